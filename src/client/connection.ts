@@ -55,6 +55,8 @@ interface Link {
   readMs: number;
   unansweredMs: number;
   stage: "connecting" | "greeting" | "ready";
+  /** Whether the sidecar has said that it stops. */
+  isEnding: boolean;
 }
 
 interface Waiter {
@@ -69,6 +71,10 @@ interface Waiter {
  * connection is made anew in the background, so that the next request finds it ready. Requests are
  * sent only to a sidecar that has answered the greeting: one that is stopped would do, when it goes
  * on, what was given up long before.
+ *
+ * A sidecar that stops says so. New requests are then postponed until the earlier ones are answered,
+ * and go to a new connection, so none crosses the close. Where a supervisor holds the socket, that
+ * connection waits for the next sidecar, for longer than the usual timeout.
  */
 export class Connection {
   readonly #options: ConnectionOptions;
@@ -85,6 +91,10 @@ export class Connection {
   #heardMs = Number.NEGATIVE_INFINITY;
   /** The requests that wait for the greeting. They are encoded again if the sidecar is older. */
   readonly #early: (() => void)[] = [];
+  /** The requests that were made after the sidecar said that it stops. */
+  readonly #postponed: (() => void)[] = [];
+  /** Until then, a socket that accepts without a greeting is taken for one of a restart. */
+  #restartUntilMs = 0;
   #isConsistent = true;
   #link: Link | undefined;
   #closed = false;
@@ -102,7 +112,10 @@ export class Connection {
     this.#options = { ...options, path: socketOption(options.path) };
     this.#pending = new PendingRequests(
       options.timeoutMs,
-      () => this.#holdProcess(),
+      () => {
+        this.#holdProcess();
+        if (this.#link?.isEnding) process.nextTick(() => this.#moveOn());
+      },
       (sentMs) => this.#expired(sentMs),
     );
   }
@@ -128,6 +141,10 @@ export class Connection {
   request<T>(encode: Encode, decode: (reader: MsgpackReader) => T, extraMs = 0): Promise<T> {
     return new Promise((resolve, reject) => {
       if (this.#closed) throw closedError();
+      if (this.#link?.isEnding) {
+        this.#postponed.push(() => this.request(encode, decode, extraMs).then(resolve, reject));
+        return;
+      }
       const unsent = this.#writer.position + (this.#link?.socket.writableLength ?? 0);
       if (unsent > limits.clientBacklogBytesMax)
         throw unavailable("the sidecar is not reading requests fast enough");
@@ -176,6 +193,7 @@ export class Connection {
     this.#endReconnecting();
     this.#drop(closedError);
     if (this.#announced === "connected") this.#announce("disconnected");
+    this.#resumePostponed();
   }
 
   #send(): void {
@@ -217,8 +235,11 @@ export class Connection {
     const path = this.#options.path ?? clientSocketPath();
     const noAnswer = () => unavailable(connectFailure(path));
     // After the app has blocked the process, what the sidecar has done meanwhile is read first.
-    const judge = (stage: Link["stage"]) =>
-      void (link.stage === stage && this.#fail(link, noAnswer));
+    const judge = (stage: Link["stage"]) => {
+      if (this.#link !== link || link.stage !== stage) return;
+      if (performance.now() < this.#restartUntilMs) timer.refresh();
+      else this.#fail(link, noAnswer);
+    };
     const timer = setTimeout(() => setImmediate(judge, link.stage), this.#options.timeoutMs);
     timer.unref();
     const splitter = new FrameSplitter(frameLimits.localFrameBytesMax);
@@ -232,6 +253,7 @@ export class Connection {
       readMs: 0,
       unansweredMs: 0,
       stage: "connecting",
+      isEnding: false,
     };
     this.#link = link;
     this.#listen(link);
@@ -274,6 +296,7 @@ export class Connection {
     });
     socket.on("close", () => {
       if (this.#link !== link) return;
+      if (link.stage === "ready") this.#expectRestart();
       if (link.stage === "connecting" && cause?.code === "EAGAIN") this.#queueAgain(link);
       else this.#fail(link, () => unavailable(this.#breakMessage(link, cause), cause));
     });
@@ -315,8 +338,25 @@ export class Connection {
   }
 
   #tell(link: Link, requestId: number): void {
+    if (requestId === helloRequestId) {
+      link.isEnding = true;
+      process.nextTick(() => this.#moveOn());
+      return;
+    }
     this.#options.event?.(requestId, this.#reader);
     if (!this.#reader.finished) this.#fail(link, malformedReply);
+  }
+
+  /** Leaves a sidecar that stops, once it has answered everything. */
+  #moveOn(): void {
+    const link = this.#link;
+    if (!link?.isEnding || this.#pending.size > 0) return;
+    this.#expectRestart();
+    this.#fail(link, () => unavailable("the sidecar has stopped"));
+  }
+
+  #expectRestart(): void {
+    this.#restartUntilMs = performance.now() + limits.clientRestartMsMax;
   }
 
   /** The sidecar does not want this connection and is about to end it. */
@@ -370,6 +410,7 @@ export class Connection {
     }
     this.#early.length = 0;
     link.stage = "ready";
+    this.#restartUntilMs = 0;
     clearTimeout(link.timer);
     this.#pending.start();
     this.#failures = 0;
@@ -398,6 +439,11 @@ export class Connection {
     this.#reconnectTimer = setTimeout(() => this.#open(), jitteredMs);
     this.#holdProcess();
     this.#announce("disconnected");
+    this.#resumePostponed();
+  }
+
+  #resumePostponed(): void {
+    for (const request of this.#postponed.splice(0)) request();
   }
 
   /** A timer that is over must not be told any more whether it holds the process. */

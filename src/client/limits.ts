@@ -22,6 +22,8 @@ export const limits = {
   lockRetryMsMax: 50,
   /** How deep lists and objects may nest in a value, so that the stack is never exceeded. */
   valueDepthMax: 256,
+  /** For how long after a sidecar has gone its successor's greeting is awaited at a held socket. */
+  clientRestartMsMax: 10_000,
   clientReconnectMsMin: 25,
   clientReconnectMsMax: 1_000,
   /** After this silence of the sidecar, a client no longer trusts its copies. */

@@ -1,7 +1,7 @@
 import { randomBytes } from "node:crypto";
 import { setTimeout as pause } from "node:timers/promises";
 import { backOffMs } from "../base/back-off.ts";
-import { ErrorCode, Verb } from "../local/protocol/messages.ts";
+import { ErrorCode, lockIdPrefix, Verb } from "../local/protocol/messages.ts";
 import type { LockRequest } from "../local/protocol/requests.ts";
 import { SessioncastError } from "./errors.ts";
 import { limits } from "./limits.ts";
@@ -27,7 +27,6 @@ export interface Lock {
 
 type Send = (request: Omit<LockRequest, "requestId">) => Promise<boolean>;
 
-const idPrefix = "lock:";
 const ttlBounds = { min: 1, max: limits.timerMsMax };
 
 /** Returns the lock, or undefined if it is still held after `waitMs`. */
@@ -39,7 +38,7 @@ export async function acquireLock(
   checkNames("lock()", options, ["ttlMs", "waitMs"]);
   requireText("the name of the lock", name);
   const giveUpMs = performance.now() + durationOption("waitMs", options.waitMs ?? 0);
-  const lock = new HeldLock(send, idPrefix + name, ttlOf(options));
+  const lock = new HeldLock(send, lockIdPrefix + name, ttlOf(options));
   for (let tries = 0; !(await lock.acquire()); tries++) {
     const leftMs = giveUpMs - performance.now();
     if (leftMs <= 0) return undefined;

@@ -3,6 +3,7 @@ import { OperatorError } from "../base/operator-error.ts";
 import type { Configuration } from "../configuration/configuration.ts";
 import { readPortAddress } from "../configuration/loopback-address.ts";
 import { readPasswordFile } from "../keys/password-file.ts";
+import { limits as localLimits } from "../local/limits.ts";
 import { type LocalServer, startServer } from "../local/native/server.ts";
 import { statsVerbs } from "../local/protocol/messages.ts";
 import { limits as redisLimits } from "../local/redis/limits.ts";
@@ -17,6 +18,7 @@ import type { InheritedSockets } from "../local/socket/inherited-sockets.ts";
 import { limits as socketLimits } from "../local/socket/limits.ts";
 import type { SocketAccess } from "../local/socket/socket-access.ts";
 import { daemonSocketPath } from "../local/socket/socket-path.ts";
+import type { StartHold } from "../local/start-hold.ts";
 import { DroppedWriteWarnings } from "./health/dropped-write-warnings.ts";
 import { RefusalWarnings } from "./health/refusal-warnings.ts";
 import type { Warning, Warnings } from "./health/warnings.ts";
@@ -46,6 +48,7 @@ export async function openLocalSockets(
     readonly trackedMax?: number | undefined;
     readonly indexBytesMax?: number | undefined;
     readonly inherited?: InheritedSockets | undefined;
+    readonly hold?: StartHold;
     readonly log: Log;
   },
 ): Promise<LocalSocketPaths> {
@@ -69,7 +72,7 @@ async function open(
   sockets: LocalSockets,
   options: Parameters<typeof openLocalSockets>[1],
 ): Promise<LocalSocketPaths> {
-  const { local, service, trackedMax, indexBytesMax, inherited, log } = options;
+  const { local, service, trackedMax, indexBytesMax, inherited, hold, log } = options;
   const port = redisPortOf(local);
   const hasRedis = local.redisSocket !== "" || port !== undefined;
   const shared = hasRedis ? observedBySeveral(service) : () => service;
@@ -89,7 +92,7 @@ async function open(
   };
   const apps = await startServer({
     ...forApps,
-    service: shared(),
+    service: hold?.around(shared(), localLimits.startHoldNativeMs) ?? shared(),
     trackedMax,
     path: local.socket || daemonSocketPath(),
     access: accessOf(local, "socket"),
@@ -111,7 +114,8 @@ async function open(
   if (hasRedis) {
     sockets.redis = await startRedisServer({
       ...forApps,
-      service: shared(),
+      service: hold?.around(shared()) ?? shared(),
+      hold,
       waits: apps.waits,
       isLocal: local.redisConsistency === "local",
       isShared: local.redisDatabases === "shared",
@@ -141,6 +145,17 @@ export function redisPortOf(local: Configuration["local"]): RedisPortOptions | u
     "local.redisPort has no password, so every user of this host could read all sessions",
     "Make one with (umask 027; openssl rand -hex 32 > FILE), and set local.redisPasswordFile",
   );
+}
+
+/** Lets the requests that apps have begun finish. The stats socket has none. */
+export async function drainLocalSockets(
+  { apps, redis }: LocalSockets,
+  leftMs: number,
+  log: Log,
+): Promise<void> {
+  const msMax = Math.min(leftMs, socketLimits.drainMsMax);
+  const [native = 0, ofRedis = 0] = await Promise.all([apps?.drain(msMax), redis?.drain(msMax)]);
+  if (native + ofRedis > 0) log.warn("requests_cut_off", { connections: native + ofRedis });
 }
 
 export async function closeLocalSockets({ apps, stats, redis }: LocalSockets): Promise<void> {

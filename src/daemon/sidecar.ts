@@ -9,6 +9,7 @@ import { EvictedKeys } from "../local/evicted-keys.ts";
 import { classifier } from "../local/eviction-classes.ts";
 import type { Removal } from "../local/protocol/requests.ts";
 import type { InheritedSockets } from "../local/socket/inherited-sockets.ts";
+import { StartHold } from "../local/start-hold.ts";
 import { Driver, type DriverOptions } from "../net/driver.ts";
 import type { ChosenInterface } from "../net/interface-choice.ts";
 import { systemLookup } from "../net/seed-resolver.ts";
@@ -20,6 +21,7 @@ import { type Condition, type Warning, Warnings } from "./health/warnings.ts";
 import { limits } from "./limits.ts";
 import {
   closeLocalSockets,
+  drainLocalSockets,
   type LocalSocketPaths,
   type LocalSockets,
   openLocalSockets,
@@ -69,7 +71,7 @@ export interface SidecarOptions {
  * sidecar that finds it in use stops before it has contacted the cluster.
  */
 export async function startSidecar(options: SidecarOptions): Promise<Sidecar> {
-  const { configuration, credentialsDirectory, log, inherited, conditions = [] } = options;
+  const { configuration, credentialsDirectory, log, inherited } = options;
   const node = resolveNodeName(configuration.node, hostname());
   const { gossip, cluster, local, sessions, backing } = configuration;
   const chosen = chooseUplink(gossip);
@@ -116,34 +118,64 @@ export async function startSidecar(options: SidecarOptions): Promise<Sidecar> {
     preload: new Preload(driver, node, sessions.tombstonesMax).ask,
     logRemoval: (removal) => logRemoval(log, removal),
   });
-  const paths = await openLocalSockets(sockets, { ...budget, local, service, inherited, log });
+  const hold = new StartHold(service.knowsAll);
+  const paths = await openLocalSockets(sockets, {
+    ...budget,
+    local,
+    service,
+    inherited,
+    hold,
+    log,
+  });
   disk?.open();
   await link?.start(driver);
   await driver.open().catch(async (error) => {
+    hold.end();
     link?.close();
     await closeLocalSockets(sockets);
     await disk?.close();
     throw error;
   });
+  hold.endIn();
   warnings.watch(() => [...budget.warnings, ...ofNetwork, ...faultWarnings(configuration)]);
+  const looking = watchHealth(sources, settled, options);
+  log.info("started", { node, cluster, socket: paths.socketPath, interface: chosen.address });
+  const close = once((lingers) => stop(sources, options, looking, lingers));
+  return { ...paths, node, failed, reloadKeys, close };
+}
+
+async function stop(
+  { driver, sockets, link, disk }: StatsSources,
+  { configuration, log }: SidecarOptions,
+  looking: NodeJS.Timeout,
+  lingers: boolean | undefined,
+): Promise<void> {
+  // Supervisors' grace periods are set by these two settings, so the drain has to fit in them.
+  const { local, gossip } = configuration;
+  const untilMs = performance.now() + Math.max(local.lingerMs, gossip.handoverMs);
+  // Clients are still served during the handover.
+  await driver.handOver(lingers ? lingerOf(configuration, sockets) : undefined);
+  clearInterval(looking);
+  await drainLocalSockets(sockets, untilMs - performance.now(), log);
+  await closeLocalSockets(sockets);
+  await driver.close();
+  link?.close();
+  await disk?.close();
+}
+
+/** Checks for warnings now and at intervals, and returns the timer. */
+function watchHealth(
+  { warnings, sockets, disk, driver }: StatsSources,
+  settled: Settled,
+  { inherited, conditions = [] }: SidecarOptions,
+): NodeJS.Timeout {
   watchSockets(warnings, sockets, inherited);
   warnings.watch(() => disk?.look() ?? []);
-  watchConditions(warnings, driver, node, configuration, settled);
+  watchConditions(warnings, driver, settled.node, settled.configuration, settled);
   for (const condition of conditions) warnings.watch(condition);
   const look = () => warnings.look(driver.now().monotonicMs);
   look();
-  const looking = setInterval(look, limits.warningsEveryMs).unref();
-  log.info("started", { node, cluster, socket: paths.socketPath, interface: chosen.address });
-  const close = once(async (lingers) => {
-    // Clients are still served during the handover.
-    await driver.handOver(lingers ? lingerOf(configuration, sockets) : undefined);
-    clearInterval(looking);
-    await closeLocalSockets(sockets);
-    await driver.close();
-    link?.close();
-    await disk?.close();
-  });
-  return { ...paths, node, failed, reloadKeys, close };
+  return setInterval(look, limits.warningsEveryMs).unref();
 }
 
 function logRemoval(log: Log, { isOfOwner, count, complete }: Removal): void {

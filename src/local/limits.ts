@@ -6,6 +6,11 @@ export const limits = {
    * and one more bucket follows the last.
    */
   waitBoundsMs: [0.1, 0.25, 0.5, 1, 2.5, 5, 10, 25, 50, 100, 250, 500, 1_000, 2_500, 5_000],
+  /** For how long after its start a node holds commands instead of refusing them; see `StartHold`. */
+  startHoldMs: 3_000,
+  startRetryMs: 10,
+  /** A native request is not repeated after this time, so that it ends within a client's timeout. */
+  startHoldNativeMs: 250,
   /** A key that is charged more is no lock, however it was written. */
   lockBytesMax: 512,
   /** Evicted keys are counted for so many patterns. */

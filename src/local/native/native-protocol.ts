@@ -1,4 +1,5 @@
 import type { NamedValue } from "../../core/commands/commands.ts";
+import { encodeWatchEvents } from "../protocol/event-codec.ts";
 import { nameOf, type RefusalReason, Verb } from "../protocol/messages.ts";
 import type { MsgpackWriter } from "../protocol/msgpack-writer.ts";
 import type { BadRequest, HelloRequest, Request } from "../protocol/requests.ts";
@@ -6,6 +7,7 @@ import { commonVersion, type Versions, versionMismatch } from "../protocol/versi
 import type { Connection, LogFields, Protocol } from "../socket/connection.ts";
 import type { ClientRole } from "../socket/connections.ts";
 import { limits as socketLimits } from "../socket/limits.ts";
+import { type Drain, type KeyKinds, RecentKeys } from "../socket/recent-keys.ts";
 import type { ChangeFeed, Subscription } from "./change-feed.ts";
 import { limits } from "./limits.ts";
 import type { Caller, RequestHandler } from "./request-handler.ts";
@@ -19,6 +21,7 @@ export interface NativeContext {
   readonly writer: MsgpackWriter;
   readonly counters: ServerCounters;
   readonly versions: Versions;
+  readonly keyKinds: KeyKinds;
   readonly helloMsMax: number;
   readonly shortStayMsMax: number;
 }
@@ -32,7 +35,11 @@ export class NativeProtocol implements Protocol, Caller {
   role: ClientRole = "unknown";
   readonly #context: NativeContext;
   readonly #isReserved: boolean;
+  readonly #recentKeys = new RecentKeys();
   #isGreeted = false;
+  #helloId = 0;
+  /** Whether the client is yet to be told that the sidecar stops. */
+  #owesNotice = false;
   #lastVerb: Request["verb"] | 0 = 0;
   #timer: NodeJS.Timeout;
 
@@ -64,6 +71,18 @@ export class NativeProtocol implements Protocol, Caller {
 
   writeEvents(): void {
     this.subscription.write(this.#context.writer);
+    if (!this.#owesNotice || !this.#isGreeted) return;
+    this.#owesNotice = false;
+    encodeWatchEvents(this.#context.writer, this.#helloId, []);
+  }
+
+  isMidRequest(drain: Drain): boolean {
+    return this.#recentKeys.isMidRequest(this.#context.keyKinds, drain, 0);
+  }
+
+  dismiss(): void {
+    this.#owesNotice = true;
+    this.connection.wake();
   }
 
   runNext(countMax: number): number {
@@ -75,10 +94,10 @@ export class NativeProtocol implements Protocol, Caller {
     }
     this.#context.counters.requests += 1;
     this.#lastVerb = request.verb;
-    if (this.role !== "app") {
-      if ("id" in request) this.role = "app";
-      else if (request.verb === Verb.stats) this.role = "monitor";
-    }
+    if ("id" in request) {
+      this.role = "app";
+      this.#recentKeys.note(request.id, request.verb !== Verb.get, this.connection.heardMs);
+    } else if (this.role !== "app" && request.verb === Verb.stats) this.role = "monitor";
     if (request.verb !== 0 && this.#isGreeted && request.verb !== Verb.hello) {
       this.#context.handler.handle(request, this);
     } else this.#runUnusual(request);
@@ -113,6 +132,8 @@ export class NativeProtocol implements Protocol, Caller {
       return;
     }
     this.#isGreeted = true;
+    this.#helloId = requestId;
+    if (this.#owesNotice) this.connection.wake();
     clearTimeout(this.#timer);
     if (this.#isReserved) {
       this.#timer = setTimeout(() => this.refuse("clientsTooMany"), shortStayMsMax).unref();

@@ -1,4 +1,4 @@
-import type { Verb } from "../protocol/messages.ts";
+import { lockIdPrefix, type Verb } from "../protocol/messages.ts";
 import { MsgpackWriter } from "../protocol/msgpack-writer.ts";
 import { localVersions, type Versions } from "../protocol/versions.ts";
 import type { SessionService } from "../service.ts";
@@ -46,6 +46,10 @@ export class LocalServer extends SocketServer<ServerCounters> {
       ),
       handler: new RequestHandler(service, writer, counters, this.waits, options.verbs),
       versions: options.versions ?? localVersions,
+      keyKinds: {
+        isSession: () => true,
+        isHeldLock: (id) => id.startsWith(lockIdPrefix) && service.get(id) !== undefined,
+      },
       helloMsMax: options.helloMsMax ?? limits.localHelloMsMax,
       shortStayMsMax: options.shortStayMsMax ?? socketLimits.localShortStayMsMax,
     };

@@ -56,6 +56,9 @@ export const Option = { ack: 1, ifStamp: 2, owner: 3, ackAll: 4, atomic: 5 } as 
 /** A sidecar names this among the `features` of hello if it has `ackAll` and the atomic requests. */
 export const consistencyFeature = "consistency";
 
+/** The client library begins the ids of its locks with this. */
+export const lockIdPrefix = "lock:";
+
 /** The events that a watch reports. `missed`: there were more than the client took in. */
 export const EventKind = { missed: 0, created: 1, changed: 2, destroyed: 3, expired: 4 } as const;
 

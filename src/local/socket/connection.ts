@@ -3,10 +3,11 @@ import type { OutputBuffer } from "../protocol/output-buffer.ts";
 import type { BusyPoll } from "./busy-poll.ts";
 import type { ClientRole, Connections } from "./connections.ts";
 import { limits } from "./limits.ts";
+import type { Drain } from "./recent-keys.ts";
 import type { ReplyBurst } from "./reply-burst.ts";
 import { ReplyGates } from "./reply-gates.ts";
 import type { SocketCounters } from "./socket-counters.ts";
-import { readChunks } from "./socket-reader.ts";
+import { readChunks, readWaiting } from "./socket-reader.ts";
 import type { TurnQueue } from "./turn-queue.ts";
 
 export type LogFields = Readonly<Record<string, string | number>>;
@@ -29,6 +30,10 @@ export interface Protocol {
    */
   runNext(countMax: number): number;
   refuse(reason: "clientsTooMany"): void;
+  /** Whether an app's request has probably begun on this connection, and is yet to end. */
+  isMidRequest(drain: Drain): boolean;
+  /** Asks the client to leave by itself, if the protocol can say so. It is called once. */
+  dismiss?(): void;
   /** The connection is over. */
   release(): void;
 }
@@ -85,6 +90,10 @@ export class Connection {
   #isServing = false;
   /** When the client had last read everything, or Infinity if it has now. */
   behindSinceMs = Number.POSITIVE_INFINITY;
+  readonly openedMs = performance.now();
+  /** When the client last sent something. */
+  heardMs = this.openedMs;
+  #dismissedMs: number | undefined;
 
   constructor(socket: Socket, context: ConnectionContext, speak: (on: Connection) => Protocol) {
     this.#socket = socket;
@@ -115,6 +124,10 @@ export class Connection {
 
   get role(): ClientRole {
     return this.#protocol.role;
+  }
+
+  get hasEnded(): boolean {
+    return this.#state === "ended";
   }
 
   /** Whether the client has closed at least its own side. */
@@ -199,6 +212,25 @@ export class Connection {
     this.destroy();
   }
 
+  /**
+   * Ends the connection if it is between two requests of an app. A command that crosses the close is
+   * never run, so its client may send it again. Not all do, so the close waits for a silence.
+   */
+  drain(drain: Drain): void {
+    if (this.#state !== "open" || this.#protocol.isMidRequest(drain)) return;
+    const { begunMs, nowMs } = drain;
+    if (this.#protocol.dismiss !== undefined) {
+      if (this.#dismissedMs === undefined) this.#protocol.dismiss();
+      this.#dismissedMs ??= nowMs;
+      if (nowMs < this.#dismissedMs + limits.drainGraceMs) return;
+    }
+    const { heardMs } = this;
+    const isQuiet = nowMs >= heardMs + limits.drainQuietMs;
+    if (this.#isAtWork() || !(isQuiet || nowMs >= begunMs + limits.drainGraceMs)) return;
+    readWaiting(this.#socket, (chunk) => this.#receive(chunk));
+    if (this.heardMs === heardMs) this.destroy();
+  }
+
   /** Runs no new request, but answers those that have run: a client might repeat an INCR. */
   shutDown(): void {
     this.#isShuttingDown = true;
@@ -229,6 +261,11 @@ export class Connection {
     return this.#socket.destroyed ? 0 : this.#socket.writableLength + this.#gates.bytes;
   }
 
+  #isAtWork(): boolean {
+    const isAnswering = this.#deferred > 0 || this.#isYielding || this.#gates.isClosed;
+    return isAnswering || this.#held.length + this.#unsentBytes() + this.#protocol.input.unread > 0;
+  }
+
   #hasRoom(): boolean {
     return this.#unsentBytes() <= this.#context.unsentBytesMax;
   }
@@ -241,6 +278,7 @@ export class Connection {
     if (this.#state === "ended") return;
     const { busyPoll, connections, counters } = this.#context;
     const protocol = this.#protocol;
+    this.heardMs = performance.now();
     protocol.input.feed(chunk);
     if (this.#state === "paused" || this.#isYielding || protocol.isBlocked) this.#limitInput();
     else if (this.#isCostly || this.#isBatching() || this.#socket.destroyed) this.#continue(true);

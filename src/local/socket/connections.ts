@@ -1,4 +1,5 @@
 import { limits } from "./limits.ts";
+import type { Drain } from "./recent-keys.ts";
 import type { SocketCounters } from "./socket-counters.ts";
 
 /** What a client has shown itself to be: an app uses sessions, a monitor has only read stats. */
@@ -9,8 +10,14 @@ export interface Traffic {
   readonly bytesWritten: number;
 }
 
+/** A connection that a stopping sidecar ends when its client can best do without it. */
+export interface Drainable {
+  readonly hasEnded: boolean;
+  drain(drain: Drain): void;
+}
+
 /** A connection, as far as the set of all connections needs to know it. */
-interface Holder extends Traffic {
+interface Holder extends Traffic, Drainable {
   readonly role: ClientRole;
   /** Bytes held in memory for it: incomplete requests, and replies and events that wait. */
   readonly heldBytes: number;
@@ -43,6 +50,10 @@ export class Connections {
 
   get count(): number {
     return this.#all.size;
+  }
+
+  get all(): Iterable<Drainable> {
+    return this.#all;
   }
 
   get heldBytes(): number {

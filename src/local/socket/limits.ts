@@ -26,6 +26,18 @@ export const limits = {
   inheritedRefusalMs: 2_000,
   /** How long a refused connection stays open, so that its client can read why. */
   localRefusalLingerMs: 1_000,
+  /** How long a sidecar that stops lets requests finish, and how often it checks on them. */
+  drainMsMax: 3_000,
+  drainLookMs: 5,
+  /** A connection is closed after this silence, since a command is then unlikely to be on its way. */
+  drainQuietMs: 50,
+  /** How long it waits for a pooled connection's save, for silence, or for a client to leave. */
+  drainGraceMs: 500,
+  /** A client that reads a session this soon after connecting has connected for one request. */
+  drainFirstUseMs: 1_000,
+  /** How many of a client's last keys are kept to find its session and lock, and how long ones. */
+  drainKeysMax: 16,
+  drainKeyCharsMax: 256,
   /** How long a server that closes waits for replies that wait for peers. */
   localShutdownMs: 500,
   /** The length of `sun_path` in Linux without its closing zero. */

@@ -42,6 +42,11 @@ export function readChunks(socket: Socket, receive: (chunk: Buffer) => void): vo
   internals._handle.useUserBuffer(incoming);
 }
 
+/** Reads what has arrived since the event loop last looked. */
+export function readWaiting(socket: Socket, receive: (chunk: Buffer) => void): void {
+  readRest((socket as unknown as SocketInternals)._handle?.fd ?? -1, receive);
+}
+
 /**
  * Node closes a socket as soon as a write fails, and the requests that the kernel still holds would
  * be lost. The socket does not block, and the kernel holds less than the bound.

@@ -1,9 +1,10 @@
 import type { Socket } from "node:net";
+import { setTimeout as delay } from "node:timers/promises";
 import type { OperatorError } from "../../base/operator-error.ts";
 import type { OutputBuffer } from "../protocol/output-buffer.ts";
 import { BusyPoll } from "./busy-poll.ts";
 import { Connection, type ConnectionContext, type LogFields, type Protocol } from "./connection.ts";
-import { Connections } from "./connections.ts";
+import { Connections, type Drainable } from "./connections.ts";
 import { InheritedListener } from "./inherited-listener.ts";
 import type { InheritedSockets } from "./inherited-sockets.ts";
 import { limits } from "./limits.ts";
@@ -112,10 +113,37 @@ export abstract class SocketServer<Counters extends SocketCounters> {
     return this.connections.heldBytes;
   }
 
-  /** Gives the path back and ends all connections. Further calls return the same promise. */
-  close(): Promise<void> {
+  /**
+   * Stops accepting, and ends each connection between two requests of its app. Returns how many
+   * were still busy after `msMax`; `close` ends those.
+   */
+  async drain(msMax: number = limits.drainMsMax): Promise<number> {
+    void this.stopAccepting();
+    const begunMs = performance.now();
+    for (;;) {
+      const drain = { begunMs, nowMs: performance.now() };
+      const all = this.allConnections();
+      for (const connection of all) connection.drain(drain);
+      const busy = all.filter(({ hasEnded }) => !hasEnded).length;
+      if (busy === 0 || drain.nowMs >= begunMs + msMax) return busy;
+      await delay(limits.drainLookMs);
+    }
+  }
+
+  protected allConnections(): Drainable[] {
+    return [...this.connections.all];
+  }
+
+  /** Gives the path back. Resolves when all connections have ended. */
+  protected stopAccepting(): Promise<void> {
     this.#closing ??= this.#listener?.close() ?? Promise.resolve();
-    this.connections.shutDown();
     return this.#closing;
+  }
+
+  /** Gives the path back and ends all connections. It may be called again. */
+  close(): Promise<void> {
+    const closing = this.stopAccepting();
+    this.connections.shutDown();
+    return closing;
   }
 }

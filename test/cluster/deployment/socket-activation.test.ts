@@ -3,6 +3,7 @@ import { once } from "node:events";
 import { readFileSync, rmSync, statSync } from "node:fs";
 import { join } from "node:path";
 import { type TestContext, test } from "node:test";
+import { connect } from "../../../src/client/connect.ts";
 import { runCommand } from "../../support/processes/command-line.ts";
 import { freeTcpPort } from "../../support/processes/free-port.ts";
 import { type HeldSockets, holdSockets } from "../../support/processes/held-sockets.ts";
@@ -45,6 +46,20 @@ test("connections made while no sidecar runs wait, and are then served", async (
     await node.kill(signal);
     assert.equal(statSync(redis).ino, ino);
   }
+});
+
+test("no request of a Node app fails through a restart", async (t) => {
+  const { cluster, hold } = await site(t);
+  const node = cluster.add("a");
+  node.held = hold([node.socket]);
+  await node.launch();
+  const client = await connect({ socket: node.socket, timeoutMs: 60_000 });
+  t.after(() => client.close());
+  const before = node.pid;
+  const ask = async () => {
+    while ((await client.stats()).pid === before);
+  };
+  await Promise.all([ask(), ask(), ask(), node.kill().then(() => node.launch())]);
 });
 
 test("sockets that only the supervisor or only the settings name are reported", async (t) => {

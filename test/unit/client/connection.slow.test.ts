@@ -99,6 +99,20 @@ test("a sidecar that does not greet before the timeout counts as unavailable", a
   });
 });
 
+test("after a break, the next sidecar's greeting is awaited beyond the timeout", async (t) => {
+  const { path, sockets } = await serveRaw(t, (socket) => {
+    if (sockets.size === 1) socket.end(greetingFrame());
+  });
+  const client = clientFor(t, path, 500);
+  stayAlive(t);
+  await Promise.all([client.ready(), once(client, "disconnect")]);
+  const ready = client.ready();
+  // A client that has met no sidecar begins later, and gives up at the usual time.
+  await assert.rejects(connect({ socket: path, timeoutMs: 600 }), unavailable);
+  for (const socket of sockets) if (socket.writable) socket.write(greetingFrame());
+  await ready;
+});
+
 test("an unanswered request times out, and the connection stays open", async (t) => {
   let chunks = 0;
   const { path } = await serveRaw(t, (socket) => {

@@ -3,6 +3,7 @@ import { type Doubt, doubts, type Need } from "../../../core/reads/doubts.ts";
 import { refusalOf, resolveThenRun } from "../../resolve-then-run.ts";
 import { runAtomically } from "../../run-atomically.ts";
 import type { BackingService, Lease, SessionService } from "../../service.ts";
+import type { StartHold } from "../../start-hold.ts";
 import { Waits } from "../../waits.ts";
 import { IndexPending, KeyTooLarge } from "../collections/indexes.ts";
 import { PageMissing, pageGroupsOf } from "../collections/pages.ts";
@@ -71,12 +72,18 @@ export class CommandRunner implements Runner {
   readonly #scripts = new ScriptCache();
   readonly #channels: Channels;
   readonly #waits: Waits;
+  readonly #hold: StartHold | undefined;
   readonly #activity: Activity;
   /** Whether the backlog has taken a write of the running transaction or script. */
   #isAdmitted = false;
 
   constructor(
-    options: { service: SessionService; isLocal?: boolean; waits?: Waits },
+    options: {
+      service: SessionService;
+      isLocal?: boolean;
+      waits?: Waits;
+      hold?: StartHold | undefined;
+    },
     reply: ReplyWriter,
     channels: Channels,
     databases: Databases,
@@ -91,6 +98,7 @@ export class CommandRunner implements Runner {
     this.#databases = databases;
     this.#channels = channels;
     this.#waits = waits;
+    this.#hold = options.hold;
     this.#activity = activity;
   }
 
@@ -126,6 +134,9 @@ export class CommandRunner implements Runner {
       return;
     }
     const call = this.#call(command, args, client, false);
+    if (this.#isHeld(call)) return;
+    const key = call.keys[0];
+    if (key !== undefined) client.recentKeys.note(key, isWrite(command), client.connection.heardMs);
     const { runStored } = command;
     const { backing } = this.#service;
     if (runStored === undefined || backing === undefined || !this.#service.knowsAll()) {
@@ -134,6 +145,17 @@ export class CommandRunner implements Runner {
       const list = () => this.suspend(call, (finish) => runStored(call, backing, finish));
       this.suspend(call, "doubt", list, [flushesId]);
     }
+  }
+
+  /** No peer can answer a command about all keys, so at the start it waits until the node is ready. */
+  #isHeld(call: Call): boolean {
+    const hold = this.#hold;
+    if (!hold?.isOn) return false;
+    const { command, args, client } = call;
+    const queued = command.name === "exec" ? (client.transaction?.queue ?? []) : [];
+    if (!command.isAboutAll && !queued.some((each) => findCommand(each)?.isAboutAll)) return false;
+    this.suspend(call, (finish) => hold.later(() => finish(() => this.run(args, client))));
+    return true;
   }
 
   /** Pieces take no lease for their count: the whole is not atomic, and would hold up other keys. */

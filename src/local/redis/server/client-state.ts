@@ -3,6 +3,7 @@ import type { LeaseScope } from "../../../core/leases/lease-scope.ts";
 import type { Retention } from "../../../core/store/eviction/retained.ts";
 import type { Lease } from "../../service.ts";
 import type { Connection } from "../../socket/connection.ts";
+import type { RecentKeys } from "../../socket/recent-keys.ts";
 import type { Keyspace } from "../keyspace/keyspace.ts";
 import type { Subscriber } from "../pubsub/channels.ts";
 import type { Arguments } from "../resp/arguments.ts";
@@ -52,6 +53,7 @@ export interface ClientState extends Subscriber {
   /** Their estimated memory, if there are any. */
   watchedBytes: number;
   readonly readSet: ReadSet;
+  readonly recentKeys: RecentKeys;
   readonly channels: Set<string>;
   readonly patterns: Set<string>;
   readonly connection: Connection;

@@ -38,6 +38,10 @@ export class Logins {
     return this.#waiting.size;
   }
 
+  get all(): Iterable<Connection> {
+    return this.#waiting.keys();
+  }
+
   add(connection: Connection): void {
     if (this.#waiting.size >= this.#countMax) {
       const [oldest] = this.#waiting.keys();

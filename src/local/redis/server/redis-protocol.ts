@@ -1,16 +1,19 @@
 import type { Connection, Protocol } from "../../socket/connection.ts";
 import type { ClientRole, Connections } from "../../socket/connections.ts";
 import { limits as socketLimits } from "../../socket/limits.ts";
+import { type Drain, RecentKeys } from "../../socket/recent-keys.ts";
 import type { SocketCounters } from "../../socket/socket-counters.ts";
 import { endSubscriptions } from "../commands/connection.ts";
 import type { CommandRunner } from "../execution/command-runner.ts";
 import type { Refusal } from "../execution/refusals.ts";
+import type { Databases } from "../keyspace/databases.ts";
 import { limits } from "../limits.ts";
 import type { Channels } from "../pubsub/channels.ts";
 import type { Arguments } from "../resp/arguments.ts";
 import { CommandStream } from "../resp/command-stream.ts";
 import type { ReplyWriter } from "../resp/reply-writer.ts";
-import { ReadSet, type SharedReads } from "../sessions/read-set.ts";
+import { ReadSet } from "../sessions/read-set.ts";
+import { mayNameSession } from "../sessions/session-signs.ts";
 import type { ClientState, Slices, Transaction, Watch } from "./client-state.ts";
 import { isHttp, type Logins } from "./logins.ts";
 
@@ -18,7 +21,7 @@ import { isHttp, type Logins } from "./logins.ts";
 export interface RedisContext {
   readonly runner: CommandRunner;
   readonly channels: Channels;
-  readonly reads: SharedReads;
+  readonly databases: Databases;
   readonly reply: ReplyWriter;
   readonly counters: SocketCounters;
   readonly connections: Connections;
@@ -53,6 +56,7 @@ export class RedisProtocol implements Protocol, ClientState {
   readonly watched = new Map<string, Watch>();
   watchedBytes = 0;
   readonly readSet: ReadSet;
+  readonly recentKeys = new RecentKeys();
   readonly channels = new Set<string>();
   readonly patterns = new Set<string>();
   readonly #context: RedisContext;
@@ -71,7 +75,7 @@ export class RedisProtocol implements Protocol, ClientState {
     this.isAuthenticated = logins === undefined;
     this.connection = connection;
     this.#context = context;
-    this.readSet = new ReadSet(context.reads);
+    this.readSet = new ReadSet(context.databases.reads);
     this.input = new CommandStream((commands) => context.runner.prefetch(commands));
   }
 
@@ -135,6 +139,19 @@ export class RedisProtocol implements Protocol, ClientState {
   refuse(reason: Refusal, text?: string): void {
     this.#context.reply.refuse(reason, text);
     this.connection.close(this.isAuthenticated ? reason : undefined);
+  }
+
+  isMidRequest(drain: Drain): boolean {
+    if (this.transaction !== undefined || this.watched.size > 0) return true;
+    const { databases } = this.#context;
+    const { rules } = databases.reads;
+    const kinds = {
+      isSession: (key: string) => rules.isSession(key) || mayNameSession(key),
+      isHeldLock: (key: string) =>
+        rules.isSessionLock(key) && databases.get(this.database).find(key) !== undefined,
+    };
+    const firstUseMs = this.connection.openedMs + socketLimits.drainFirstUseMs;
+    return this.recentKeys.isMidRequest(kinds, drain, firstUseMs);
   }
 
   release(): void {

@@ -1,9 +1,11 @@
 import type { Socket } from "node:net";
 import { assert } from "../../../base/assert.ts";
 import type { Connection, Protocol } from "../../socket/connection.ts";
+import type { Drainable } from "../../socket/connections.ts";
 import { LoopbackPort, type PortAddress } from "../../socket/loopback-port.ts";
 import { SocketCounters } from "../../socket/socket-counters.ts";
 import { type SocketOptions, SocketServer } from "../../socket/socket-server.ts";
+import type { StartHold } from "../../start-hold.ts";
 import type { Waits } from "../../waits.ts";
 import { CommandRunner } from "../execution/command-runner.ts";
 import { createRefusalCounters } from "../execution/refusals.ts";
@@ -23,6 +25,7 @@ export interface RedisServerOptions extends SocketOptions, Omit<DatabaseOptions,
   readonly port?: RedisPortOptions | undefined;
   /** By default the server has histograms of its own. */
   readonly waits?: Waits;
+  readonly hold?: StartHold | undefined;
 }
 
 export class RedisCounters extends SocketCounters {
@@ -41,6 +44,7 @@ export class RedisServer extends SocketServer<RedisCounters> {
   readonly #options: RedisServerOptions;
   readonly #logins: Logins | undefined;
   #port: LoopbackPort | undefined;
+  #closing: Promise<void> | undefined;
 
   constructor(options: RedisServerOptions) {
     const counters = new RedisCounters();
@@ -52,7 +56,7 @@ export class RedisServer extends SocketServer<RedisCounters> {
     this.databases = new Databases(options, channels, counters);
     const activity = new Activity(this, options.port?.port ?? 0);
     const runner = new CommandRunner(options, reply, channels, this.databases, activity);
-    this.#context = { reply, counters, connections, channels, runner, reads: this.databases.reads };
+    this.#context = { reply, counters, connections, channels, runner, databases: this.databases };
     this.#options = options;
     this.refused = refused;
     this.#logins = options.port && new Logins(options.port, connections, counters.refusals);
@@ -89,12 +93,19 @@ export class RedisServer extends SocketServer<RedisCounters> {
     return this.#logins?.waiting ?? 0;
   }
 
-  override async close(): Promise<void> {
-    const port = this.#port;
-    this.#port = undefined;
+  protected override allConnections(): Drainable[] {
+    return [...super.allConnections(), ...(this.#logins?.all ?? [])];
+  }
+
+  protected override stopAccepting(): Promise<void> {
+    this.#closing ??= Promise.all([this.#port?.close(), super.stopAccepting()]).then(() => {});
+    return this.#closing;
+  }
+
+  override close(): Promise<void> {
     this.#logins?.shutDown();
     this.databases.garbage.stop();
-    await Promise.all([port?.close(), super.close()]);
+    return super.close();
   }
 
   protected speak(connection: Connection): Protocol {

@@ -1,0 +1,69 @@
+import { limits } from "./limits.ts";
+import type { SessionService } from "./service.ts";
+
+/**
+ * Lets commands wait that a node cannot answer only because it has just started. An app that nobody
+ * can change takes LOADING for a lost session. The hold ends a fixed time after the start, since a
+ * node that stays unready should fail quickly, so that the load balancer tries another server.
+ */
+export class StartHold {
+  readonly #isReady: () => boolean;
+  readonly #waiting: (() => void)[] = [];
+  #isOver = false;
+
+  constructor(isReady: () => boolean) {
+    this.#isReady = isReady;
+  }
+
+  /** The node has begun to look for its peers. */
+  endIn(ms: number = limits.startHoldMs): void {
+    setTimeout(() => this.end(), ms).unref();
+  }
+
+  end(): void {
+    this.#isOver = true;
+  }
+
+  get isOn(): boolean {
+    this.#isOver ||= this.#isReady();
+    return !this.#isOver;
+  }
+
+  /** Calls `retry` in a moment. */
+  later(retry: () => void): void {
+    if (this.#waiting.push(retry) > 1) return;
+    setTimeout(() => {
+      for (const each of this.#waiting.splice(0)) each();
+    }, limits.startRetryMs);
+  }
+
+  /** Returns the service with waits that are repeated if they fail within `patienceMs`. */
+  around(service: SessionService, patienceMs = Number.POSITIVE_INFINITY): SessionService {
+    const repeat = <Result>(
+      attempt: (done: (result: Result) => void) => void,
+      hasFailed: (result: Result) => boolean,
+      done: (result: Result) => void,
+      untilMs = performance.now() + patienceMs,
+    ): void => {
+      // An attempt that began before the node was ready may fail after that.
+      const mayRepeat = this.isOn;
+      attempt((result) => {
+        const isPatient = (this.isOn || this.#isReady()) && performance.now() < untilMs;
+        if (!mayRepeat || !isPatient || !hasFailed(result)) done(result);
+        else this.later(() => repeat(attempt, hasFailed, done, untilMs));
+      });
+    };
+    const resolve: SessionService["resolve"] = (ids, need, done) => {
+      if (!this.isOn) return service.resolve(ids, need, done);
+      const isOfStart = (doubt: Parameters<typeof done>[0]) =>
+        doubt !== undefined && doubt !== "cache_stale";
+      repeat((ended) => service.resolve(ids, need, ended), isOfStart, done);
+    };
+    const lease: SessionService["lease"] = (scopes, done) => {
+      if (!this.isOn) return service.lease(scopes, done);
+      const isMissing = (given: Parameters<typeof done>[0]) => given === undefined;
+      repeat((ended) => service.lease(scopes, ended), isMissing, done);
+    };
+    return { ...service, resolve, lease };
+  }
+}

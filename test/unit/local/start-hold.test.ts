@@ -1,0 +1,57 @@
+import assert from "node:assert/strict";
+import { type TestContext, test } from "node:test";
+import { startRedisServer } from "../../../src/local/redis/server/redis-server.ts";
+import type { SessionService } from "../../../src/local/service.ts";
+import { StartHold } from "../../../src/local/start-hold.ts";
+import { socketPathFor } from "../../support/client/local-server.ts";
+import { RedisClient } from "../../support/redis/redis-client.ts";
+import { LoneReplica } from "../../support/replica/lone-replica.ts";
+import { ReplicaService } from "../../support/replica/replica-service.ts";
+import { until } from "../../support/until.ts";
+
+/** Sends the commands to a node that can answer nothing yet, and waits until the last is held. */
+async function held(t: TestContext, commands: readonly string[]) {
+  const lone = new LoneReplica();
+  lone.settle();
+  const real = new ReplicaService(lone).service;
+  const node = { isReady: false };
+  const doubt = () => (node.isReady ? undefined : "joining");
+  const service: SessionService = {
+    ...real,
+    knowsAll: () => node.isReady,
+    check: doubt,
+    resolve: (_ids, _need, done) => done(doubt()),
+    lease: (scopes, done) => (node.isReady ? real.lease(scopes, done) : done(undefined)),
+  };
+  const hold = new StartHold(service.knowsAll);
+  t.after(() => hold.end());
+  const later = t.mock.method(hold, "later");
+  const path = socketPathFor(t);
+  const server = await startRedisServer({ path, service: hold.around(service), hold });
+  t.after(() => server.close());
+  const client = await RedisClient.connect(path);
+  let reply: Promise<unknown> = Promise.resolve();
+  for (const command of commands) reply = reply.then(() => client.ask(...command.split(" ")));
+  await until(() => later.mock.callCount() > 1);
+  return { node, hold, reply };
+}
+
+const cases = [
+  [["EXISTS k"], ":0"],
+  [["SET k v NX"], "+OK"],
+  [["DBSIZE"], ":0"],
+  [["MULTI", "DBSIZE", "EXEC"], { type: "*", items: [":0"] }],
+] as const;
+for (const [commands, expected] of cases) {
+  test(`a node that starts holds ${commands.join(", ")} until it can answer`, async (t) => {
+    const { node, reply } = await held(t, commands);
+    node.isReady = true;
+    assert.deepEqual(await reply, expected);
+  });
+
+  test(`a node that stays unready refuses ${commands.join(", ")} after the hold`, async (t) => {
+    const { hold, reply } = await held(t, commands);
+    hold.end();
+    assert.match(JSON.stringify(await reply), /LOADING/);
+  });
+}
