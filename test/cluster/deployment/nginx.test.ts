@@ -70,9 +70,9 @@ for (const [name, example] of Object.entries({ "round robin": roundRobin, ip_has
 
 test("the examples on the page are the ones that are tested", () => {
   const text = readFileSync(page, "utf8");
-  for (const example of [roundRobin, ipHash]) {
-    assert(text.includes(readFileSync(example, "utf8").trim()), example);
-  }
+  assert(text.includes(readFileSync(roundRobin, "utf8").trim()));
+  const linesOf = (example: string) => readFileSync(example, "utf8").split("\n").slice(1);
+  assert.deepEqual(linesOf(ipHash), linesOf(roundRobin).toSpliced(1, 0, "    ip_hash;"));
 });
 
 /** How the first node dies. */

@@ -6,7 +6,7 @@ import { once } from "node:events";
 import { mkdirSync, readFileSync, writeFileSync } from "node:fs";
 import { connect } from "node:net";
 import { dirname, join } from "node:path";
-import { test } from "node:test";
+import { type TestContext, test } from "node:test";
 import { setTimeout as pause } from "node:timers/promises";
 import { freeTcpPort } from "../../support/processes/free-port.ts";
 import { eventually, ProcessCluster } from "../../support/processes/sidecar-process.ts";
@@ -16,6 +16,9 @@ import { withoutRedis } from "../../support/redis/redis-process.ts";
 /** What an app connects to. Redis has a password on both or on neither, so it has to know. */
 export type Way = "socket" | "port";
 
+/** The sockets of "held sidecars" outlive their processes, as under systemd's socket unit. */
+export type Store = "Redis" | "sidecars" | "held sidecars";
+
 /** How the app on one server reaches its store. */
 export interface Server {
   readonly index: number;
@@ -23,6 +26,16 @@ export interface Server {
   readonly port: number;
   /** A directory of its own. */
   readonly home: string;
+}
+
+/** What the supervisor of a server does with its sidecar. */
+export interface Supervisor {
+  /** Resolves when the new process is ready. */
+  restart(): Promise<unknown>;
+  /** Resolves when SIGKILL has ended the process. */
+  kill(): Promise<unknown>;
+  /** Resolves when the successor of a killed process is ready. */
+  recover(): Promise<unknown>;
 }
 
 /** What to say of a test that nobody has asked for; false: it runs. */
@@ -36,25 +49,43 @@ export function appTest(
   name: string,
   way: Way,
   prepare: () => string | undefined,
-  run: (site: AppSite) => Promise<void>,
+  run: (site: AppSite, t: TestContext) => Promise<void>,
 ): void {
-  for (const isControl of [true, false]) {
-    const skip = unlessWanted || (isControl && withoutRedis());
-    test(`${name}: ${isControl ? "Redis" : "sidecars"}`, { skip }, async (t) => {
+  for (const store of ["Redis", "sidecars"] as const) {
+    const skip = unlessWanted || (store === "Redis" && withoutRedis());
+    test(`${name}: ${store}`, { skip }, async (t) => {
       const missing = prepare();
       if (missing !== undefined) return t.skip(missing);
-      const site = new AppSite(await ProcessCluster.sealed(), isControl, way);
-      t.after(() => site.close());
-      try {
-        await site.open();
-        await run(site);
-        await site.assertNothingRefused();
-      } catch (error) {
-        t.diagnostic(site.logs);
-        throw error;
-      }
+      await withSite(t, store, way, (site) => run(site, t));
     });
   }
+}
+
+/** Opens a site until the test ends, and shows its logs if `run` fails. */
+export async function withSite(
+  t: TestContext,
+  store: Store,
+  way: Way,
+  run: (site: AppSite) => Promise<void>,
+): Promise<void> {
+  const site = new AppSite(await ProcessCluster.sealed(), store === "Redis", way);
+  t.after(() => site.close());
+  try {
+    await site.open(store === "held sidecars");
+    await run(site);
+    await site.assertNothingRefused();
+  } catch (error) {
+    t.diagnostic(site.logs);
+    throw error;
+  }
+}
+
+/** Returns the code blocks under a heading of redis-clients.md. */
+export function manualBlocks(heading: string): string[] {
+  const page = readFileSync("config/manual/redis-clients.md", "utf8");
+  const section = page.split(/^## /m).find((text) => text.startsWith(`${heading}\n`));
+  assert(section !== undefined, `redis-clients.md has the heading ${heading}`);
+  return [...section.matchAll(/^```\w*\n(.*?)^```/gms)].map(([, code = ""]) => code);
 }
 
 /** Each program has a process group for its workers, which Ctrl-C does not reach. */
@@ -79,7 +110,7 @@ export class AppSite {
     this.isControl = isControl;
   }
 
-  async open(): Promise<void> {
+  async open(_isHeld = false): Promise<void> {
     const { cluster, isControl, password, servers } = this;
     for (const index of [0, 1]) {
       const shared = isControl ? servers[0] : undefined;
@@ -102,12 +133,22 @@ export class AppSite {
 
   /** Returns the code blocks under a heading of redis-clients.md, with this server's addresses. */
   snippets({ socket, port }: Server, heading: string): string[] {
-    const page = readFileSync("config/manual/redis-clients.md", "utf8");
-    const section = page.split(/^## /m).find((text) => text.startsWith(`${heading}\n`));
-    assert(section !== undefined, `redis-clients.md has the heading ${heading}`);
-    return [...section.matchAll(/^```\w*\n(.*?)^```/gms)].map(([, code = ""]) =>
+    return manualBlocks(heading).map((code) =>
       code.replaceAll("6379", String(port)).replaceAll("/run/sessioncast/redis.sock", socket),
     );
+  }
+
+  nativeSocket({ index }: Server): string {
+    return this.cluster.nodes[index]?.socket ?? "";
+  }
+
+  /** They send the signals of the systemd unit, but start a killed sidecar again at once. */
+  get supervisors(): Supervisor[] {
+    return this.cluster.nodes.map((node) => ({
+      restart: () => node.kill("SIGINT").then(() => node.start()),
+      kill: () => node.kill("SIGKILL"),
+      recover: () => node.start(),
+    }));
   }
 
   /** Writes a file in the server's directory, and returns its path. */

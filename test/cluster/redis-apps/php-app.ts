@@ -1,5 +1,6 @@
 /** The shop in `php/`, in php-fpm behind nginx. */
 import { spawnSync } from "node:child_process";
+import { resolve } from "node:path";
 import { freeTcpPort } from "../../support/processes/free-port.ts";
 import { build, sources } from "./app-builds.ts";
 import { startNginx } from "./app-nginx.ts";
@@ -13,16 +14,30 @@ function fpm(): string {
 
 export const preparePhp = () => build([fpm(), "-v"], ["nginx", "-v"]);
 
+/** Returns the php.ini of the manual: its first block, and the later ones with these indexes. */
+export function phpIni(site: AppSite, server: Server, ...more: readonly number[]): string {
+  const blocks = site.snippets(server, "PHP");
+  const text = [...new Set([0, ...more])].map((index) => blocks[index]).join("");
+  return text.replace("/etc/php/php-prepend.php", resolve("config/php-prepend.php"));
+}
+
 /** `snippet`: which of the settings in the manual it has. Returns the port of its nginx. */
-export async function startPhp(site: AppSite, server: Server, snippet: number): Promise<number> {
+export async function startPhp(
+  site: AppSite,
+  server: Server,
+  snippet: number,
+  root = `${sources}/php`,
+): Promise<number> {
   const fpmPort = await freeTcpPort();
-  const ini = site.write(server, "php.ini", site.snippets(server, "PHP")[snippet] ?? "");
+  const ini = site.write(server, "php.ini", phpIni(site, server, snippet));
   const pool = `[global]\nerror_log = ${server.home}/fpm.log\n[shop]\nlisten = 127.0.0.1:${fpmPort}
     pm = static\npm.max_children = 6\nclear_env = no\n`;
   const pools = site.write(server, "fpm.conf", pool);
   await site.start(server, fpmPort, [fpm(), "-F", "-O", "-R", "-c", ini, "-y", pools]);
   const location = `fastcgi_pass 127.0.0.1:${fpmPort};
-    fastcgi_param SCRIPT_FILENAME ${sources}/php/index.php;
+    fastcgi_param SCRIPT_FILENAME ${root}/index.php; fastcgi_param SCRIPT_NAME /index.php;
+    fastcgi_param CONTENT_TYPE $content_type; fastcgi_param CONTENT_LENGTH $content_length;
+    fastcgi_param REQUEST_URI $request_uri; fastcgi_param REMOTE_ADDR $remote_addr;
     fastcgi_param REQUEST_METHOD $request_method; fastcgi_param QUERY_STRING $args;`;
   return await startNginx(site, server, location);
 }

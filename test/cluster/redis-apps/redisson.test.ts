@@ -9,7 +9,7 @@ const prepare = () => buildJava("redisson");
 
 function startTomcats(site: AppSite, readMode: string): Promise<number[]> {
   const starts = site.servers.map((server) => {
-    const [manager = "", settings = ""] = site.snippets(server, "Tomcat with Redisson");
+    const [, manager = "", settings = ""] = site.snippets(server, "Tomcat");
     const context = `<Context>${manager.replace('"REDIS"', `"${readMode}"`)}</Context>`;
     site.write(server, "shop/META-INF/context.xml", context);
     site.write(server, "redisson.yaml", settings);

@@ -3,7 +3,6 @@ import { once } from "node:events";
 import { chmodSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { visit } from "../frameworks/shop-process.ts";
 import { freeTcpPort } from "./free-port.ts";
 import { eventually } from "./sidecar-process.ts";
 
@@ -21,6 +20,7 @@ const nobody = 65_534;
 
 /** An nginx that runs an example of `config/`, without rights and in a folder of its own. */
 export class NginxProcess {
+  readonly port: number;
   readonly origin: string;
   /** What it logged, for the message of a failing test. */
   log = "";
@@ -28,6 +28,7 @@ export class NginxProcess {
   #child: ChildProcess | undefined;
 
   private constructor(port: number) {
+    this.port = port;
     this.origin = `http://127.0.0.1:${port}`;
     this.#directory = mkdtempSync(join(tmpdir(), "sessioncast-nginx-"));
     chmodSync(this.#directory, 0o777);
@@ -41,6 +42,7 @@ export class NginxProcess {
     for (const [index, server] of servers.entries()) {
       filled = filled.replace(`app-${index + 1}:3000`, server);
     }
+    filled = filled.replaceAll(/^ *server app-\d+:.*\n/gm, "");
     try {
       await nginx.#start(filled);
       return nginx;
@@ -68,7 +70,7 @@ export class NginxProcess {
     });
     await eventually(async () => {
       if (this.#child === undefined) throw new Error(`nginx has ended:\n${this.log}`);
-      return (await visit(this.origin, "GET", "/")).status === 200;
+      return (await fetch(this.origin, { method: "HEAD" })).status === 200;
     }, "nginx answers");
   }
 

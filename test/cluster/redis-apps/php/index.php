@@ -1,5 +1,9 @@
 <?php
 // A shop with the sessions of PHP. Only php.ini says where they are.
+if (isset($_GET["wait"])) {
+    // The test decides when this request goes on.
+    fgets(fsockopen("127.0.0.1", (int) $_GET["wait"]));
+}
 if (!session_start()) {
     http_response_code(500);
     exit;

@@ -1,0 +1,68 @@
+/** Debian's Tomcat with the steps of the manual, and the app in `tomcat/`, which has a FORM login. */
+import { strict as assert } from "node:assert";
+import { cpSync, existsSync, mkdirSync, readFileSync } from "node:fs";
+import { join } from "node:path";
+import { freeTcpPort } from "../../support/processes/free-port.ts";
+import type { FinishedApp } from "./active-users.ts";
+import { build, built, sources } from "./app-builds.ts";
+import { type AppSite, manualBlocks, type Server } from "./app-site.ts";
+import { Visitor } from "./visitor.ts";
+
+const home = "/usr/share/tomcat10";
+const jars = join(built, "tomcat");
+
+function prepare(): string | undefined {
+  if (!existsSync(`${home}/skel`)) return "tomcat10-user is not installed";
+  const [fetchJars = ""] = manualBlocks("Tomcat");
+  mkdirSync(jars, { recursive: true });
+  return build(["mvn", "-v"], ["sh", "-ec", `cd "$0"\n${fetchJars}`, jars]);
+}
+
+async function start(site: AppSite, server: Server): Promise<number> {
+  const port = await freeTcpPort();
+  const [, manager = "", settings = ""] = site.snippets(server, "Tomcat");
+  cpSync(`${home}/skel`, server.home, { recursive: true });
+  cpSync(`${jars}/lib`, `${server.home}/lib`, { recursive: true });
+  cpSync(`${sources}/tomcat`, `${server.home}/webapps/ROOT`, { recursive: true });
+  mkdirSync(`${server.home}/temp`, { recursive: true });
+  const edit = (name: string, from: string, to: string) => {
+    const text = readFileSync(join(server.home, "conf", name), "utf8");
+    assert(text.includes(from), `${name} has ${from}`);
+    site.write(server, `conf/${name}`, text.replace(from, to));
+  };
+  edit("context.xml", "</Context>", `${manager}</Context>`);
+  edit("server.xml", 'port="8080"', `port="${port}" address="127.0.0.1" bindOnInit="false"`);
+  // The manual says that this setting of Tomcat's own cluster can stay.
+  edit("server.xml", '"localhost">', `"localhost" jvmRoute="jvm${server.index}">`);
+  const user = '<user username="ada" password="secret" roles="user"/>';
+  edit("tomcat-users.xml", "</tomcat-users>", `${user}</tomcat-users>`);
+  site.write(server, "redisson.yaml", settings);
+  return await site.start(server, port, [`${home}/bin/catalina.sh`, "run"], {
+    CATALINA_BASE: server.home,
+    JAVA_OPTS: "-Xmx400m -XX:+UseSerialGC -XX:TieredStopAtLevel=1 -XX:-UsePerfData",
+  });
+}
+
+/** Opens a protected page and posts the form that comes instead. Returns the status of the POST. */
+export async function submitForm(visitor: Visitor): Promise<number> {
+  assert.equal(await visitor.read("/cart.jsp"), "form\n");
+  const form = { j_username: "ada", j_password: "secret" };
+  return (await visitor.visit("/j_security_check", form)).status;
+}
+
+export const tomcat: FinishedApp = {
+  way: "port",
+  prepare,
+  start: (site) => Promise.all(site.servers.map((server) => start(site, server))),
+  async logIn(visitor, server) {
+    // The login needs stickiness, and the pages after it do not.
+    const sticky = new Visitor([server], visitor.jar);
+    assert.equal(await submitForm(sticky), 303);
+    assert.equal(await sticky.read("/cart.jsp"), "ada 0\n");
+    let items = 0;
+    return async (isPost) => {
+      const page = await visitor.read("/cart.jsp", isPost ? {} : undefined);
+      assert.equal(page, `ada ${isPost ? ++items : items}\n`);
+    };
+  },
+};
