@@ -35,6 +35,8 @@ export class RecentKeys {
    * give no sign if they save nothing, so they get a moment, and none for reads during the drain.
    */
   isMidRequest(kinds: KeyKinds, { begunMs, nowMs }: Drain, firstUseMs: number): boolean {
+    // PHP takes a session for unknown if its first command fails, so that command is awaited.
+    if (this.#keys.length === 0) return nowMs < firstUseMs;
     const oldestFirst = this.#keys.map((_, at) => (this.#next + at) % this.#keys.length);
     const last = new Map(oldestFirst.map((at) => [this.#keys[at], this.#readMs[at]]));
     for (const [key = "", readMs = 0] of last) {

@@ -43,6 +43,7 @@ test("a read counts until its save, and for longer on a connection of its own", 
   const keys = new RecentKeys();
   const isBusy = (nowMs: number, firstUseMs: number, begunMs = 100) =>
     keys.isMidRequest(kinds, { begunMs, nowMs }, firstUseMs);
+  assert.deepEqual([isBusy(100, 101), isBusy(101, 101)], [true, false], "before the first command");
   for (let count = 0; count < limits.drainKeysMax; count++) keys.note(session, true, 0);
   keys.note(session, false, 100);
   keys.note("cache", false, 100);
