@@ -9,6 +9,7 @@ import { dirname, join } from "node:path";
 import { type TestContext, test } from "node:test";
 import { setTimeout as pause } from "node:timers/promises";
 import { freeTcpPort } from "../../support/processes/free-port.ts";
+import { holdSockets } from "../../support/processes/held-sockets.ts";
 import { eventually, ProcessCluster } from "../../support/processes/sidecar-process.ts";
 import { RedisClient } from "../../support/redis/redis-client.ts";
 import { withoutRedis } from "../../support/redis/redis-process.ts";
@@ -110,7 +111,7 @@ export class AppSite {
     this.isControl = isControl;
   }
 
-  async open(_isHeld = false): Promise<void> {
+  async open(isHeld = false): Promise<void> {
     const { cluster, isControl, password, servers } = this;
     for (const index of [0, 1]) {
       const shared = isControl ? servers[0] : undefined;
@@ -120,11 +121,12 @@ export class AppSite {
       servers.push(server);
       const passwordFile = this.write(server, "redis-password", `${password}\n`);
       if (isControl) continue;
-      cluster.add(`node-${index}`, {
+      const node = cluster.add(`node-${index}`, {
         SESSIONCAST_LOCAL_REDIS_SOCKET: socket,
         SESSIONCAST_LOCAL_REDIS_PORT: String(port),
         SESSIONCAST_LOCAL_REDIS_PASSWORD_FILE: passwordFile,
       });
+      if (isHeld) node.held = holdSockets([node.socket, socket, port]);
     }
     if (isControl) await this.#startRedis(servers[0] as Server);
     await Promise.all(cluster.nodes.map((node) => node.start()));
@@ -234,6 +236,7 @@ export class AppSite {
   async close(): Promise<void> {
     for (const { child } of this.#programs) await kill(child);
     await this.cluster.close();
+    for (const { held } of this.cluster.nodes) held?.close();
   }
 
   async #startRedis(server: Server): Promise<void> {

@@ -3,10 +3,13 @@ import { strict as assert } from "node:assert";
 import { spawnSync } from "node:child_process";
 import { once } from "node:events";
 import { type AddressInfo, createServer, type Socket } from "node:net";
-import { test } from "node:test";
+import { type TestContext, test } from "node:test";
+import { startRedisServer } from "../../../src/local/redis/server/redis-server.ts";
 import { freeTcpPort } from "../../support/processes/free-port.ts";
+import { ProcessCluster, type SidecarProcess } from "../../support/processes/sidecar-process.ts";
+import { serveRedis } from "../../support/redis/served-redis.ts";
 import { sources } from "./app-builds.ts";
-import { type AppSite, type Server, withSite } from "./app-site.ts";
+import { AppSite, type Server, withSite } from "./app-site.ts";
 import { phpIni } from "./php-app.ts";
 import { Visitor } from "./visitor.ts";
 
@@ -26,48 +29,86 @@ async function assertRefused(visit: ReturnType<Visitor["visit"]>): Promise<void>
   assert.deepEqual({ status, cookies }, { status: 503, cookies: [] });
 }
 
-test("with php-prepend.php, a sidecar that dies means 503 and no new cookie", { skip }, (t) =>
-  withSite(t, "sidecars", "socket", async (site) => {
-    const server = site.servers[0] as Server;
-    const visitors: Visitor[] = [];
-    for (const blocks of [[prepend], [onThePort, prepend]]) {
-      const visitor = new Visitor([await serve(site, server, phpIni(site, server, ...blocks))]);
-      assert.equal(await visitor.read("/?login=bob"), "bob 0");
-      assert.equal(await visitor.read("/?logout"), "nobody 0");
-      assert.equal(await visitor.read("/?login=ada"), "ada 0");
-      visitors.push(visitor);
-    }
-    // This request passes the check, and starts its session only when the sidecar is gone.
-    const gate = createServer().listen(0, "127.0.0.1");
-    t.after(() => gate.close());
-    await once(gate, "listening");
-    const slow = (visitors[0] as Visitor).visit(`/?wait=${(gate.address() as AddressInfo).port}`);
-    const [waiting] = (await once(gate, "connection")) as [Socket];
-    await site.supervisors[0]?.kill();
+/** Sends a POST that stops at a `step` of index.php, and resolves when it is there. */
+async function begin(t: TestContext, visitor: Visitor, step: "early" | "late") {
+  const gate = createServer().listen(0, "127.0.0.1");
+  t.after(() => gate.close());
+  await once(gate, "listening");
+  const visit = visitor.visit(`/?add&${step}=${(gate.address() as AddressInfo).port}`, {});
+  const [waiting] = (await once(gate, "connection")) as [Socket];
+  return () => {
     waiting.end();
-    await assertRefused(slow);
-    for (const visitor of visitors) {
-      await assertRefused(visitor.visit("/?add", {}));
-      assert.equal((await visitor.visit("/")).text, "Service Unavailable\n", "the app did not run");
-    }
-    await site.supervisors[0]?.recover();
-    for (const visitor of visitors) assert.equal(await visitor.read("/"), "ada 0");
+    return visit;
+  };
+}
 
-    // A real sidecar gives these answers only for moments, so a stand-in takes its place.
-    let loading = 1;
-    const answer = (command: string): string => {
-      if (command.includes("INFO")) return `$11\r\nloading:${loading}\r\n\r\n`;
-      if (command.includes("EXISTS")) return "-TRYAGAIN nothing was done\r\n";
-      return command.includes("\nGET") ? "$-1\r\n" : "+OK\r\n";
-    };
-    const standIn = createServer((php) => php.on("data", (data) => php.write(answer(`${data}`))));
-    const socket = `${server.home}/stand-in.sock`;
-    t.after(() => standIn.close());
-    await once(standIn.listen(socket), "listening");
-    const port = await serve(site, server, phpIni(site, { ...server, socket }, prepend));
-    const visitor = new Visitor([port], visitors[0]?.jar);
-    assert.equal((await visitor.visit("/")).text, "Service Unavailable\n");
-    loading = 0;
-    await assertRefused(visitor.visit("/"));
+test("with held sockets, PHP's requests finish or wait during a restart", { skip }, (t) =>
+  withSite(t, "held sidecars", "socket", async (site) => {
+    const server = site.servers[0] as Server;
+    const node = site.cluster.nodes[0] as SidecarProcess;
+    const visitor = new Visitor([await serve(site, server, phpIni(site, server))]);
+    assert.equal(await visitor.read("/?login=ada"), "ada 0");
+    const idle = await site.connect(0);
+    await idle.ask("SET", "pooled", "1");
+    const finish = await begin(t, visitor, "late");
+    const stopped = node.kill("SIGINT");
+    await idle.ended();
+    assert.deepEqual(await finish(), { status: 200, text: "ada 1", cookies: [] });
+    await stopped;
+    const waiting = (await begin(t, visitor, "early"))();
+    await node.start();
+    assert.deepEqual(await waiting, { status: 200, text: "ada 2", cookies: [] });
   }),
 );
+
+test("with php-prepend.php, a sidecar that is away means 503 and no new cookie", {
+  skip,
+}, async (t) => {
+  const site = new AppSite(await ProcessCluster.open(), false, "socket");
+  t.after(() => site.close());
+  // The server runs in this process and has no peers, so a busy machine cannot make it refuse.
+  const port = { host: "127.0.0.1", port: await freeTcpPort(), password: site.password };
+  const { server: first, waits } = await serveRedis(t, { port });
+  const server = { index: 0, socket: first.path, port: port.port, home: site.cluster.directory };
+  const visitors: Visitor[] = [];
+  for (const blocks of [[prepend], [onThePort, prepend]]) {
+    const visitor = new Visitor([await serve(site, server, phpIni(site, server, ...blocks))]);
+    assert.equal(await visitor.read("/?login=bob"), "bob 0");
+    assert.equal(await visitor.read("/?logout"), "nobody 0");
+    assert.equal(await visitor.read("/?login=ada"), "ada 0");
+    visitors.push(visitor);
+  }
+  // This request passes the check, and starts its session only when the sidecar is gone.
+  const finish = await begin(t, visitors[0] as Visitor, "early");
+  await first.close();
+  await assertRefused(finish());
+  for (const visitor of visitors) {
+    await assertRefused(visitor.visit("/?add", {}));
+    assert.equal((await visitor.visit("/")).text, "Service Unavailable\n", "the app did not run");
+  }
+
+  const { service } = waits;
+  const node = { state: "joining", isInDoubt: false };
+  const next = await startRedisServer({
+    path: first.path,
+    port,
+    service: {
+      ...service,
+      hello: () => ({ ...service.hello(), state: node.state }),
+      check: () => (node.isInDoubt ? "joining" : undefined),
+      // Only the command that looks for the session fails.
+      resolve: (_ids, _need, done) => {
+        node.isInDoubt = false;
+        done("joining");
+      },
+    },
+  });
+  t.after(() => next.close());
+  for (const visitor of visitors) {
+    node.state = "joining";
+    assert.equal((await visitor.visit("/")).text, "Service Unavailable\n", "it is loading");
+    Object.assign(node, { state: "ready", isInDoubt: true });
+    await assertRefused(visitor.visit("/"));
+    assert.equal(await visitor.read("/"), "ada 0");
+  }
+});

@@ -1,13 +1,18 @@
 <?php
 // A shop with the sessions of PHP. Only php.ini says where they are.
-if (isset($_GET["wait"])) {
-    // The test decides when this request goes on.
-    fgets(fsockopen("127.0.0.1", (int) $_GET["wait"]));
+function await_test(string $step): void
+{
+    if (isset($_GET[$step])) {
+        fgets(fsockopen("127.0.0.1", (int) $_GET[$step]));
+    }
 }
+
+await_test("early");
 if (!session_start()) {
     http_response_code(500);
     exit;
 }
+await_test("late");
 if (isset($_GET["login"])) {
     session_regenerate_id(true);
     $_SESSION = ["user" => $_GET["login"], "cart" => []];

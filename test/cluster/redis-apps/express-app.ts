@@ -1,0 +1,37 @@
+/** The Express app of the README, whose one route also takes a POST. */
+import { strict as assert } from "node:assert";
+import { mkdirSync, readFileSync, symlinkSync } from "node:fs";
+import { join, resolve } from "node:path";
+import { freeTcpPort } from "../../support/processes/free-port.ts";
+import type { FinishedApp } from "./active-users.ts";
+import type { AppSite, Server } from "./app-site.ts";
+
+async function start(site: AppSite, server: Server): Promise<number> {
+  const port = await freeTcpPort();
+  const [, example = ""] = /```js\n(.*?)```/s.exec(readFileSync("README.md", "utf8")) ?? [];
+  const code = example.replace("app.get(", "app.all(").replace("3000", `${port}, "127.0.0.1"`);
+  const modules = join(server.home, "node_modules");
+  mkdirSync(modules);
+  symlinkSync(resolve("."), join(modules, "sessioncast"));
+  for (const name of ["express", "express-session"]) {
+    symlinkSync(resolve("node_modules", name), join(modules, name));
+  }
+  return await site.start(server, port, [process.execPath, site.write(server, "app.mjs", code)], {
+    SESSION_SECRET: site.password,
+    SESSIONCAST_SOCKET: site.nativeSocket(server),
+  });
+}
+
+export const express: FinishedApp = {
+  way: "socket",
+  prepare: () => undefined,
+  start: (site) => Promise.all(site.servers.map((server) => start(site, server))),
+  async logIn(visitor) {
+    let visits = 0;
+    const click = async (isPost: boolean): Promise<void> => {
+      assert.equal(await visitor.read("/", isPost ? {} : undefined), `visit ${++visits}`);
+    };
+    await click(false);
+    return click;
+  },
+};
