@@ -1,4 +1,6 @@
 import { strict as assert } from "node:assert";
+import crypto from "node:crypto";
+import { syncBuiltinESMExports } from "node:module";
 import type { Socket } from "node:net";
 import type { TestContext } from "node:test";
 import { setImmediate as turn } from "node:timers/promises";
@@ -7,6 +9,7 @@ import {
   type RedisServerOptions,
 } from "../../../src/local/redis/server/redis-server.ts";
 import { FakeSocket } from "../client/fake-socket.ts";
+import { noiseBytes } from "../generators/noise.ts";
 import { limits } from "../limits.ts";
 import { virtualService } from "../replica/virtual-service.ts";
 import { type ClusterOptions, VirtualCluster, type VirtualNode } from "../virtual-cluster.ts";
@@ -21,6 +24,7 @@ export function virtualRedis(
   options: Partial<RedisServerOptions> = {},
   clusterOptions: Partial<ClusterOptions> = {},
 ) {
+  seedRandomBytes(t);
   const cluster = new VirtualCluster({ seed: 1, nodes: 2, ...clusterOptions });
   cluster.startAll();
   cluster.advance(3_000 + limits.cautionMs);
@@ -74,6 +78,18 @@ export function virtualRedis(
       }
     },
   };
+}
+
+/** A random id decides how a collection is split, and so how many pages a test has to hold. */
+function seedRandomBytes(t: TestContext): void {
+  if ("mock" in crypto.randomBytes) return;
+  let seed = 0;
+  const { mock } = t.mock.method(crypto, "randomBytes", (size: number) => noiseBytes(seed++, size));
+  syncBuiltinESMExports();
+  t.after(() => {
+    mock.restore();
+    syncBuiltinESMExports();
+  });
 }
 
 /** The items of an array, set or map, in order of their text. */

@@ -13,7 +13,7 @@ const fields = members(60).flatMap((member, at) => [member, at]);
 const itemsOf = (reply: RedisReply) => (typeof reply === "string" ? reply : reply?.items);
 const small = { attributesPerSessionMax: 8, redisPageItemsMax: 4 };
 
-// 60 items make about 20 pages.
+// 60 items make about 26 pages.
 beforeEach(() => useLimits(small));
 
 async function transact(ask: Ask, ...lines: string[]) {
