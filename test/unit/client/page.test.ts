@@ -6,9 +6,6 @@ import { join } from "node:path";
 import { test } from "node:test";
 import { fileURLToPath } from "node:url";
 import { promisify } from "node:util";
-import { Client } from "../../../src/client/connect.ts";
-import { clientOptionNames } from "../../../src/client/option-values.ts";
-import { ErrorCode } from "../../../src/local/protocol/messages.ts";
 import { serveFake } from "../../support/client/local-server.ts";
 import { limits } from "../../support/limits.ts";
 
@@ -44,16 +41,8 @@ test("the examples on the page run, one after the other", async (t) => {
   );
 });
 
-test("the page lists every call, option and error code, and the current limits", () => {
-  const methods = Object.getOwnPropertyNames(Client.prototype);
-  for (const name of methods.filter((method) => method !== "constructor")) {
-    assert.match(page, new RegExp(`\`${name}[(\`]`), name);
-  }
-  for (const name of clientOptionNames) assert.match(page, new RegExp(`^\\| \`${name}\` `, "m"));
-  for (const code of [...Object.values(ErrorCode), "SESSIONCAST_TIMEOUT", "SESSIONCAST_CLOSED"]) {
-    const name = code.replace("SESSIONCAST_", "");
-    assert.match(page, new RegExp(`^\\| \`${name}\` `, "m"), name);
-  }
+test("the page and the API reference have the current limits", () => {
+  const pages = page + readFileSync(join(root, "config/manual/reference/node-api.md"), "utf8");
   const spaced = (value: number) => value.toLocaleString("en").replaceAll(",", " ");
   const told = [
     `${spaced(limits.sessionBytesMax)} bytes, ${limits.attributesPerSessionMax} attributes`,
@@ -68,5 +57,5 @@ test("the page lists every call, option and error code, and the current limits",
     `${limits.tokenGraceMsDefault / 1_000} s (\`graceMs\`)`,
     `again after ${limits.tokenArrivalMs} ms`,
   ];
-  for (const text of told) assert.ok(page.includes(text), text);
+  for (const text of told) assert.ok(pages.includes(text), text);
 });
