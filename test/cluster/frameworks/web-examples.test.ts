@@ -3,9 +3,10 @@
  * Better Auth are the real ones. The others need a bundler, so the tests call the examples as they do.
  */
 import assert from "node:assert/strict";
-import { execFileSync } from "node:child_process";
+import { execFileSync, spawn } from "node:child_process";
 import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { dirname, join } from "node:path";
+import { createInterface } from "node:readline";
 import { after, before, test } from "node:test";
 import { fileURLToPath, pathToFileURL } from "node:url";
 import express from "express";
@@ -23,7 +24,7 @@ import { ProcessCluster, type SidecarProcess } from "../../support/processes/sid
 
 const root = fileURLToPath(new URL("../../../../", import.meta.url));
 const recipes = examplesOf("node-recipes.md");
-const recipeNames = ["outages.js", "login.node.test.js", "passport-app.js", "devices.js"];
+const recipeNames = ["outages.js", "login.node.test.js", "devices.js"];
 // Node cannot import JSX. The test in web-apps/ builds and fetches that page with Next.js.
 const { "app/account/page.js": _, ...ofFrameworks } = examplesOf("web-frameworks.md");
 const examples = {
@@ -198,19 +199,25 @@ test("Better Auth logs in and out", async () => {
   });
 });
 
-test("Passport logs in and out, and logs other devices out", async (t) => {
-  const check = async (name: string, password: string) => password === "right" && name;
-  const origin = await listen(t, (await load("passport-app.js")).createApp("of the test", check));
+test("the shop logs in and out with Passport, and logs other devices out", async (t) => {
+  const app = spawn(process.execPath, [join(root, "config/examples/shop/app.mjs")], {
+    env: { ...process.env, PORT: "0", SESSION_SECRET: "of the test" },
+    stdio: ["ignore", "pipe", "inherit"],
+  });
+  t.after(() => app.kill("SIGKILL"));
+  const lines = createInterface({ input: app.stdout })[Symbol.asyncIterator]();
+  const origin: string = (await lines.next()).value;
   const [phone, laptop] = [new CookieJar(), new CookieJar()];
-  const send = async (jar: CookieJar, path: string, form = {}) =>
-    (await jar.visitText(origin + path, { method: "POST", body: new URLSearchParams(form) }))
-      .status;
-  const userOf = async (jar: CookieJar) => (await jar.visitText(origin)).text;
-  assert.equal(await send(phone, "/login", { username: "ada", password: "wrong" }), 401);
+  const send = (jar: CookieJar, path: string, form = {}) =>
+    jar.visitText(origin + path, { method: "POST", body: new URLSearchParams(form) });
+  const userOf = async (jar: CookieJar) =>
+    /Hello, (\w+)/.exec((await jar.visitText(origin)).text)?.[1] ?? "nobody";
+  await send(phone, "/login", { username: "ada", password: "wrong" });
+  assert.equal(await userOf(phone), "nobody");
   for (const jar of [phone, laptop])
-    await send(jar, "/login", { username: "ada", password: "right" });
+    await send(jar, "/login", { username: "ada", password: "secret" });
   assert.equal(await userOf(laptop), "ada");
-  assert.equal(await send(phone, "/logout-others"), 204);
+  await send(phone, "/logout-others");
   assert.deepEqual([await userOf(phone), await userOf(laptop)], ["ada", "nobody"]);
   await send(phone, "/logout");
   assert.equal(await userOf(phone), "nobody");

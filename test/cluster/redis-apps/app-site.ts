@@ -81,12 +81,13 @@ export async function withSite(
   }
 }
 
-/** Returns the code blocks under a heading of redis-clients.md. */
+/** Returns the code under a heading of redis-clients.md: its blocks, and the examples it links to. */
 export function manualBlocks(heading: string): string[] {
   const page = readFileSync("config/manual/redis-clients.md", "utf8");
   const section = page.split(/^## /m).find((text) => text.startsWith(`${heading}\n`));
   assert(section !== undefined, `redis-clients.md has the heading ${heading}`);
-  return [...section.matchAll(/^```\w*\n(.*?)^```/gms)].map(([, code = ""]) => code);
+  const found = section.matchAll(/^```\w*\n(.*?)^```|\]\(\.\.\/(examples\/\S+\.(?:ini|java))\)/gms);
+  return Array.from(found, ([, code, file]) => code ?? readFileSync(`config/${file}`, "utf8"));
 }
 
 /** Each program has a process group for its workers, which Ctrl-C does not reach. */
