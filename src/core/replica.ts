@@ -666,6 +666,10 @@ export class Replica extends ReplicaArguments {
     return this.#outgoing.pending || this.renewals.size > 0;
   }
 
+  get dirtyRecords(): number {
+    return this.#outgoing.dirtyRecords;
+  }
+
   /** How fast deltas are sent, for `stats`. */
   pacing(wallMs: number): Record<string, number> {
     const { queuedTime, dirtyRecords } = this.#outgoing;

@@ -151,6 +151,7 @@ export function keyService(
     droppedTombstoneTime: (id) => store.droppedTombstoneTime(id),
     retain: () => store.retained.begin(),
     holdsAll: () => backing === undefined && !store.isIncomplete && !mayBeBehind(),
+    unsent: () => replica.dirtyRecords,
     isRoomy: () => store.roomy,
     isCache: backing !== undefined,
     mayBeBehind,

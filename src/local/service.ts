@@ -194,6 +194,8 @@ export interface KeyService {
   retain(): Retention;
   /** Whether memory has every record of the cluster, except for writes that are on their way. */
   holdsAll(): boolean;
+  /** Counts the records whose changes wait to be sent. */
+  unsent(): number;
   /** Whether the store is far from evicting records. */
   isRoomy(): boolean;
   /** Whether there is a backing store, so that this is true of every id that was not read. */

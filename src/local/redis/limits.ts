@@ -18,6 +18,8 @@ export const limits = {
   redisAtOnceItemBytes: 576,
   /** So many keys or items are allowed with any memory. */
   redisAtOnceFreeMax: 16_384,
+  /** While more records than that are unsent, a write waits for them, at most this often. */
+  redisSendWaitsMax: 16,
   /** One slice of a long command writes so many items or bytes, or reads so many pages or ids. */
   redisSliceItems: 2_048,
   redisSliceBytes: 1_048_576,

@@ -1,3 +1,4 @@
+import type { Ack } from "../../../core/commands/commands.ts";
 import { ackOfAll } from "../../../core/consistency/write-barrier.ts";
 import { type Doubt, doubts, type Need } from "../../../core/reads/doubts.ts";
 import { refusalOf, resolveThenRun } from "../../resolve-then-run.ts";
@@ -45,6 +46,8 @@ import { hasQueuedWrite, lostIds, prepareScript, queuedOf } from "./whole.ts";
 
 /** An error repeats at most this much of an unknown command. */
 const shownBytesMax = 128;
+/** A wait for no peer ends when all writes so far have been sent. */
+const ackOfNone: Ack = { ...ackOfAll, peers: 0 };
 const noPages: readonly string[] = [];
 
 /** A command throws one of these before its first write, and then runs again or is refused. */
@@ -263,9 +266,27 @@ export class CommandRunner implements Runner {
 
   #dispatch(call: Call): void {
     if (!fitsOneStep(sizeOf(call), call.keyspace)) this.#refuseAfterWait(call, "itemsTooMany");
+    else if (this.#outrunsSending(call)) this.#awaitSending(call);
     else if (!this.#needsLease(call) && this.#hasDoubt(call)) this.suspend(call, "doubt");
     else this.#start(call);
     this.#endRetention(call.client);
+  }
+
+  /**
+   * A changed record stays on the heap until it is sent. Waiting for peers does not slow down a
+   * pipeline, the pieces of a long command, or any client of a lone node.
+   */
+  #outrunsSending({ command, ids, keyspace, sendWaits }: Call): boolean {
+    if (command.access === "read" || ids.length === 0) return false;
+    return !fitsOneStep(keyspace.keys.unsent(), keyspace) && sendWaits < limits.redisSendWaitsMax;
+  }
+
+  #awaitSending(call: Call): void {
+    call.sendWaits += 1;
+    this.suspend(call, (finish) => {
+      const retry = () => finish(() => this.#dispatch(call));
+      if (!this.#service.replicate(ackOfNone, retry)) retry();
+    });
   }
 
   #endRetention(client: ClientState): void {
@@ -444,6 +465,7 @@ export class CommandRunner implements Runner {
       restarts: 0,
       missedPages: noPages,
       indexWaits: 0,
+      sendWaits: 0,
       startMs: undefined,
     };
   }

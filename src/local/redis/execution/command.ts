@@ -47,6 +47,8 @@ export interface Call {
   missedPages: readonly string[];
   /** How often it has waited for an index. */
   indexWaits: number;
+  /** How often it has waited for earlier writes to be sent. */
+  sendWaits: number;
   /** When it first had to wait; see waits.ts. */
   startMs: number | undefined;
 }

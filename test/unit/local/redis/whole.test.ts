@@ -154,3 +154,13 @@ test("a reply that is too long is refused, and the writes around it are whole", 
   assert.match(String(reply), /^-ERR the command was run, but its reply exceeds/);
   assert.deepEqual(itemsOf(await one("MGET", "a", "page")), ["2", null]);
 });
+
+test("a pipeline waits while too many of its writes are unsent", async (t) => {
+  useLimits({ redisAtOnceFreeMax: 20, redisAtOnceItemBytes: Number.MAX_SAFE_INTEGER });
+  const { sides } = virtualRedis(t);
+  const { service, pipeline } = sides[0];
+  const unsent = t.mock.method(service.keys, "unsent");
+  const replies = await pipeline(members(100).map((key) => ["SET", key, "1"]));
+  assert.deepEqual(replies, new Array(100).fill("+OK"));
+  assert.equal(Math.max(...unsent.mock.calls.map(({ result }) => result ?? 0)), 21);
+});
