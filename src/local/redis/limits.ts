@@ -39,7 +39,7 @@ export const limits = {
   redisResultItemBytes: 32,
   /** Up to so many members are looked up in another set one by one. More need its index. */
   redisLookUpsMax: 8_192,
-  /** A command that only reads keeps so many pages unpacked. */
+  /** A command unpacks at most so many pages at a time. One that only reads keeps no others. */
   redisPagesKeptMax: 512,
   /** A range is removed in rounds of so many members or bytes. */
   redisRemovalItems: 65_536,

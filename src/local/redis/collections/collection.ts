@@ -55,10 +55,12 @@ class Page {
   readonly changes = new Map<string, Value | undefined>();
   /** Caches the attributes that were looked up. */
   readonly #stored = new Map<string, Attribute | undefined>();
-  #isUnpacked = false;
   #load: { count: number; bytes: number } | undefined;
+  readonly #unpacked: Set<Page>;
 
-  constructor(id: string, held: Held | undefined) {
+  /** The pages of one command share `unpacked`, so that it never has a large key on the heap. */
+  constructor(id: string, held: Held | undefined, unpacked: Set<Page>) {
+    this.#unpacked = unpacked;
     this.id = id;
     this.held = held;
   }
@@ -67,10 +69,14 @@ class Page {
     const stored = this.#stored;
     const deferred = this.held?.access?.find((each) => each.name === name);
     if (deferred !== undefined) return deferred;
-    if (this.#isUnpacked || stored.has(name)) return stored.get(name);
-    this.#isUnpacked = stored.size === lookupsMax;
-    if (!this.#isUnpacked) stored.set(name, this.held?.record.attribute(name));
-    else for (const each of this.held?.record.attributes ?? []) stored.set(each.name, each);
+    if (this.#unpacked.has(this) || stored.has(name)) return stored.get(name);
+    if (stored.size === lookupsMax && this.#unpacked.size < limits.redisPagesKeptMax) {
+      this.#unpacked.add(this);
+      for (const each of this.held?.record.attributes ?? []) stored.set(each.name, each);
+    } else {
+      if (stored.size === lookupsMax) stored.clear();
+      stored.set(name, this.held?.record.attribute(name));
+    }
     return stored.get(name);
   }
 
@@ -128,6 +134,7 @@ export class Collection {
   readonly #kind: CollectionKind;
   readonly #top: Page;
   readonly #pages = new Map<string, Page>();
+  readonly #unpacked = new Set<Page>();
   readonly #chain: string[];
   readonly #trees: string[];
   /** Whether the key had items when the command started. */
@@ -154,7 +161,7 @@ export class Collection {
     this.#kind = kind;
     this.existed = existed;
     const held = slot.kind === kind ? slot.held : undefined;
-    this.#top = new Page(slot.id, held);
+    this.#top = new Page(slot.id, held, this.#unpacked);
     this.#chain = held === undefined ? [] : chainOf(this.#keys, held);
     this.#trees = held === undefined ? [] : linksOf(held.record);
     if (kind !== "hash" && !existed) this.#top.set(kindNames[kind], emptyText);
@@ -163,7 +170,10 @@ export class Collection {
   /** `item` is a field or member as a byte string. */
   get(item: string): Value | undefined {
     const isUnchanged = !this.#hasAdded && !this.#hasRemoved;
-    if (isUnchanged && this.#pages.size > limits.redisPagesKeptMax) this.#pages.clear();
+    if (isUnchanged && this.#pages.size > limits.redisPagesKeptMax) {
+      for (const page of this.#pages.values()) this.#unpacked.delete(page);
+      this.#pages.clear();
+    }
     const name = nameOfItem(this.#kind, item);
     const packed = this.#holders(name)[0]?.get(name);
     return packed === undefined ? undefined : unpackItem(this.#kind, name, packed)[1];
@@ -313,7 +323,7 @@ export class Collection {
   }
 
   #add(id: string, held?: Held): Page {
-    const page = new Page(id, held);
+    const page = new Page(id, held, this.#unpacked);
     this.#pages.set(id, page);
     return page;
   }
