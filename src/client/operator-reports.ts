@@ -1,9 +1,11 @@
 /** Requests of the command line, for which apps have no use. */
+import { Verb } from "../local/protocol/messages.ts";
 import type { MsgpackReader } from "../local/protocol/msgpack-reader.ts";
 import { decodeListReply, decodeNilReply } from "../local/protocol/reply-codec.ts";
 import {
   encodeList,
   encodeLogRemoval,
+  encodePlain,
   encodePreload,
   encodeWhy,
 } from "../local/protocol/request-encoder.ts";
@@ -18,9 +20,30 @@ type Report = Record<string, unknown>;
 /** The sidecar may look through all sessions. */
 const timeoutMs = 30_000;
 
-/** What the nodes know of the life of a session. */
-export function askStory(socket: string | undefined, id: string): Promise<Report> {
-  return ask(socket, (writer, requestId) => encodeWhy(writer, requestId, id), decodeReport);
+/** What the nodes know of the lives of these sessions. It asks about `atOnce` of them at a time. */
+export async function askStories(
+  socket: string | undefined,
+  ids: readonly string[],
+  atOnce: number,
+): Promise<Report[]> {
+  const connection = new Connection({ path: socket, timeoutMs });
+  const askOne = (id: string) =>
+    connection.request((writer, requestId) => encodeWhy(writer, requestId, id), decodeReport);
+  const stories: Report[] = [];
+  try {
+    for (let at = 0; at < ids.length; at += atOnce) {
+      stories.push(...(await Promise.all(ids.slice(at, at + atOnce).map(askOne))));
+    }
+    return stories;
+  } finally {
+    connection.close();
+  }
+}
+
+/** What the peers have refused or dropped of their apps' commands. Sidecars up to 0.3.0 refuse that. */
+export function askPeerWarnings(socket: string | undefined): Promise<Report> {
+  const encode: Encode = (writer, requestId) => encodePlain(writer, requestId, Verb.peerWarnings);
+  return ask(socket, encode, decodeReport);
 }
 
 /** How far the nodes have come with measuring or loading the backing store. */

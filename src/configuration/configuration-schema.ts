@@ -156,9 +156,9 @@ export const schema: { readonly [K in ConfigurationKey]: Setting<ConfigurationVa
   "local.redisDatabases": choice({ default: "separate", choices: ["separate", "shared"] }),
   "local.redisLogoutRules": list({
     allowed:
-      'a list such as "never=shop:sess:*,off=sess:cache:*"; the rules are never, spring, connection, pool and off',
+      'a list such as "never=shop:sess:*,off=sess:cache:*"; the rules are never, spring, connection, request, pool and off',
     max: limits.redisLogoutRulesMax,
-    accept: (entry) => /^(?:never|spring|connection|pool|off)=./i.test(entry),
+    accept: (entry) => /^(?:never|spring|connection|request|pool|off)=./i.test(entry),
   }),
   "local.busyPollMicros": integer({ default: 50, min: 0, max: 10_000 }),
   "local.lingerMs": duration({ default: limits.lingerMsDefault }),

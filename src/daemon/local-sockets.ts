@@ -19,8 +19,6 @@ import { limits as socketLimits } from "../local/socket/limits.ts";
 import type { SocketAccess } from "../local/socket/socket-access.ts";
 import { daemonSocketPath } from "../local/socket/socket-path.ts";
 import type { StartHold } from "../local/start-hold.ts";
-import { DroppedWriteWarnings } from "./health/dropped-write-warnings.ts";
-import { RefusalWarnings } from "./health/refusal-warnings.ts";
 import type { Warning, Warnings } from "./health/warnings.ts";
 import { limits } from "./limits.ts";
 import type { Log } from "./log/log.ts";
@@ -170,10 +168,6 @@ export function watchSockets(
   warnings.watch(() => (inherited === undefined ? [] : mismatchWarnings(inherited)));
   warnings.watch(() => lostSocketWarnings(sockets));
   warnings.watch(() => clientWarnings(sockets));
-  const refusals = new RefusalWarnings();
-  warnings.watch((nowMs) => refusals.look(sockets.redis?.refused.all ?? [], nowMs));
-  const drops = new DroppedWriteWarnings();
-  warnings.watch((nowMs) => drops.look(sockets.redis?.databases.dropped.all ?? [], nowMs));
 }
 
 /** Warns of socket files that were removed and cannot be recreated. Open connections still work. */

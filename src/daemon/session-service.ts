@@ -43,7 +43,14 @@ export function sessionService(
   teller: Pick<StoryTeller, "observe" | "tell">,
   about: Pick<
     SessionService,
-    "hello" | "stats" | "reloadKeys" | "exportState" | "importState" | "preload" | "logRemoval"
+    | "hello"
+    | "stats"
+    | "reloadKeys"
+    | "exportState"
+    | "importState"
+    | "preload"
+    | "peerWarnings"
+    | "logRemoval"
   >,
   clock: Clock = new BatchClock(driver),
 ): SessionService {

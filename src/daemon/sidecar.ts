@@ -16,6 +16,7 @@ import { systemLookup } from "../net/seed-resolver.ts";
 import type { BootId } from "../protocol/frames.ts";
 import { clusterIdentity, type KeyMaterial, Keyring } from "../wire/keyring.ts";
 import { newBootId } from "./boot-id.ts";
+import { watchApps } from "./health/app-warnings.ts";
 import { watchConditions } from "./health/conditions.ts";
 import { type Condition, type Warning, Warnings } from "./health/warnings.ts";
 import { limits } from "./limits.ts";
@@ -116,6 +117,7 @@ export async function startSidecar(options: SidecarOptions): Promise<Sidecar> {
     reloadKeys,
     ...new StateJobs(driver, cluster, keys),
     preload: new Preload(driver, node, sessions.tombstonesMax).ask,
+    peerWarnings: watchApps(warnings, driver, node, sockets),
     logRemoval: (removal) => logRemoval(log, removal),
   });
   const hold = new StartHold(service.knowsAll);

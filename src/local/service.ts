@@ -131,6 +131,8 @@ export interface SessionService {
   exportState(job: number): StatePiece | string;
   /** Merges the next piece of such a file. A text says why it is not taken. */
   importState(job: number, evenOld: boolean, bytes: Buffer): StateReport | string;
+  /** Calls back, at once or later, with the peers' warnings about the commands of their apps. */
+  peerWarnings(done: (report: Record<string, unknown>) => void): void;
   /** Writes a line about an operator's command to the log. */
   logRemoval(removal: Removal): void;
   /** Begins or goes on with loading the backing store onto all nodes, and calls back with their state. */

@@ -134,6 +134,7 @@ export const requests: readonly Write[] = [
   (writer) => encodeDestroy(writer, 17, { id: "s-2" }),
   (writer) => encodeUnwatch(writer, 18, 3),
   (writer) => encodePlain(writer, 19, Verb.reloadKeys),
+  (writer) => encodePlain(writer, 41, Verb.peerWarnings),
   (writer) => encodeWhy(writer, 20, "s-1"),
   (writer) => encodeLogRemoval(writer, 40, { isOfOwner: true, count: 2, complete: false }),
   (writer) => encodePreload(writer, 20, { job: 7, mayLoad: true }),

@@ -31,6 +31,13 @@ export const fullOption = {
 /** The options of the commands that show a session. */
 export const sessionOptions = { ...socketOption, ...jsonOption, ...fullOption } as const;
 
+/** The commands that look for a session take these; see session-ids/find-session.ts. */
+export const soughtPositional = { ...idPositional, describe: "An id, a short id or a cookie" };
+export const soughtOptions = {
+  ...sessionOptions,
+  prefix: stringOption("The prefix that the app's store uses"),
+} as const;
+
 /** Parses `30m` or `1h30m`. Only `0` may lack a unit, since any other would be a guess. */
 export function readDuration(text: string): number {
   const durationMs = text === "0" ? 0 : parseDuration(text);

@@ -1,29 +1,31 @@
 import type { Command } from "../arguments/command.ts";
-import { idPositional, sessionOptions } from "../arguments/shared-options.ts";
+import { soughtOptions, soughtPositional } from "../arguments/shared-options.ts";
 import { print, printJson } from "../output/output.ts";
 import { printNoSession } from "../output/session-output.ts";
 import { idField, shownId } from "../output/short-id.ts";
-import { logRemoval, resolveId, withClient } from "../sidecar-client.ts";
+import { logRemoval, withClient } from "../sidecar-client.ts";
 
-export const destroyCommand: Command<typeof sessionOptions, { id: string }> = {
+export const destroyCommand: Command<typeof soughtOptions, { id: string }> = {
   command: "destroy <id>",
   synonyms: ["delete", "del", "remove", "rm"],
-  options: sessionOptions,
+  options: soughtOptions,
   describe: "Delete a session on all nodes (exit code 1 if not found)",
   builder: (yargs) =>
     yargs
-      .positional("id", idPositional)
+      .positional("id", soughtPositional)
       .example("$0 destroy cart-1", "log this visitor out")
       .example("$0 destroy 3kQz…9f04ab", "use a shortened id from list"),
-  handler: async ({ id: typed, json, full, socket }) => {
-    const { id, destroyed } = await withClient(socket, async (client) => {
-      const id = await resolveId(client, typed);
-      return { id, destroyed: (await client.destroy(id, { ack: "all" })).applied };
+  handler: async (argv) => {
+    const { json, full, socket } = argv;
+    const { findSession } = await import("../session-ids/find-session.ts");
+    const { id, advice, destroyed } = await withClient(socket, async (client) => {
+      const found = await findSession(client, argv);
+      return { ...found, destroyed: (await client.destroy(found.id, { ack: "all" })).applied };
     });
     await logRemoval(socket, { isOfOwner: false, count: Number(destroyed), complete: true });
     if (!destroyed) process.exitCode = 1;
     if (json) printJson({ ...idField(id, full), destroyed });
     else if (destroyed) print(`destroyed ${shownId(id, full)}`);
-    else printNoSession(id, full);
+    else printNoSession(id, full, advice);
   },
 };

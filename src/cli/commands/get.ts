@@ -1,26 +1,29 @@
 import type { Command } from "../arguments/command.ts";
-import { idPositional, sessionOptions } from "../arguments/shared-options.ts";
+import { soughtOptions, soughtPositional } from "../arguments/shared-options.ts";
 import { printJson } from "../output/output.ts";
 import { printNoSession, printSession, sessionJson } from "../output/session-output.ts";
-import { resolveId, withClient } from "../sidecar-client.ts";
+import { withClient } from "../sidecar-client.ts";
 
-export const getCommand: Command<typeof sessionOptions, { id: string }> = {
+export const getCommand: Command<typeof soughtOptions, { id: string }> = {
   command: "get <id>",
   synonyms: ["show"],
-  options: sessionOptions,
+  options: soughtOptions,
   describe: "Show a session (exit code 1 if not found)",
   builder: (yargs) =>
     yargs
-      .positional("id", idPositional)
+      .positional("id", soughtPositional)
       .example("$0 get cart-1", "show its attributes and expiry")
       .example("$0 get cart-1 --json", "print JSON for scripts")
       .example("$0 get 3kQz…9f04ab", "use a shortened id from list"),
-  handler: async ({ id, json, full, socket }) => {
-    const session = await withClient(socket, async (client) =>
-      client.get(await resolveId(client, id)),
-    );
+  handler: async (argv) => {
+    const { json, full, socket } = argv;
+    const { findSession } = await import("../session-ids/find-session.ts");
+    const { id, advice, session } = await withClient(socket, async (client) => {
+      const found = await findSession(client, argv);
+      return { ...found, session: await client.get(found.id) };
+    });
     if (session === undefined) {
-      printNoSession(id, full);
+      printNoSession(id, full, advice);
       process.exitCode = 1;
     } else if (json) {
       printJson(sessionJson(session, full));

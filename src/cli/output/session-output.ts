@@ -34,9 +34,9 @@ export function printSession(session: Session, isFull: boolean): void {
   );
 }
 
-export function printNoSession(id: string, isFull: boolean): void {
-  const shown = shownId(id, isFull);
-  printError(`sessioncast: there is no session ${shown}; sessioncast list shows those held here`);
+export function printNoSession(id: string, isFull: boolean, advice?: string): void {
+  const next = advice === undefined ? "; sessioncast list shows those held here" : `. ${advice}`;
+  printError(`sessioncast: there is no session ${shownId(id, isFull)}${next}`);
 }
 
 /** 0, Infinity and undefined all mean that the session never expires. */

@@ -8,7 +8,7 @@ const bytesOf = (text: string) => Uint8Array.from(text, (letter) => letter.charC
 export const questionChannel = bytesOf("\0question");
 
 /** The first byte of a question says what it is about. */
-export const Topic = { subscribers: 1, preload: 3 } as const;
+export const Topic = { subscribers: 1, preload: 3, warnings: 4 } as const;
 export type Topic = (typeof Topic)[keyof typeof Topic];
 const answerKind = 2;
 /** The kind, the number of the question, and the boot id of the node that asks, in hex. */

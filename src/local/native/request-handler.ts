@@ -209,6 +209,9 @@ export class RequestHandler {
       case Verb.why:
         service.why(request.about, this.#reportLater(requestId, caller));
         break;
+      case Verb.peerWarnings:
+        service.peerWarnings(this.#reportLater(requestId, caller));
+        break;
       case Verb.preload:
         service.preload(request.job, request.mayLoad, this.#reportLater(requestId, caller));
         break;

@@ -36,6 +36,7 @@ export const Verb = {
   preload: 25,
   logRemoval: 26,
   listWithOwners: 27,
+  peerWarnings: 28,
 } as const;
 
 export type Verb = (typeof Verb)[keyof typeof Verb];

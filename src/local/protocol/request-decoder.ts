@@ -97,6 +97,7 @@ function decodeArguments(
     case Verb.stats:
     case Verb.ping:
     case Verb.reloadKeys:
+    case Verb.peerWarnings:
       if (count !== 0) break;
       return { requestId, verb };
     default:

@@ -145,7 +145,8 @@ export type PlainVerb =
   | typeof Verb.count
   | typeof Verb.stats
   | typeof Verb.ping
-  | typeof Verb.reloadKeys;
+  | typeof Verb.reloadKeys
+  | typeof Verb.peerWarnings;
 
 export type WriteRequest =
   | StoreRequest

@@ -37,6 +37,7 @@ export function nodeService(
     exportState: notSimulated,
     importState: notSimulated,
     preload: notSimulated,
+    peerWarnings: notSimulated,
     logRemoval: notSimulated,
   };
   return sessionService(host, teller, about, { beginBatch: () => {}, now: host.now });

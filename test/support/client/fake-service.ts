@@ -272,6 +272,11 @@ export class FakeService implements SessionService {
     done({});
   }
 
+  peerWarnings(done: (report: Record<string, unknown>) => void): void {
+    this.calls.push("peerWarnings");
+    done({});
+  }
+
   logRemoval(): void {
     this.calls.push("logRemoval");
   }

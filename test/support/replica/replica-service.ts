@@ -77,6 +77,7 @@ export class ReplicaService {
       exportState: () => "this sidecar has no key",
       importState: () => "this sidecar has no key",
       preload: (_job, _mayLoad, done) => done({}),
+      peerWarnings: (done) => done({}),
       logRemoval: () => {},
       reloadKeys: () => "this sidecar was started without a key file",
     };

@@ -40,6 +40,7 @@ export function virtualService(
       exportState: () => "",
       importState: () => "",
       preload: () => {},
+      peerWarnings: () => {},
       logRemoval: () => {},
     },
     { beginBatch: () => {}, now },

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { idsOfCookie } from "../../../src/cli/commands/why/cookie-ids.ts";
 import { formatStory, storyJson } from "../../../src/cli/commands/why/story.ts";
+import { idsOfCookie } from "../../../src/cli/session-ids/cookie-ids.ts";
 import { serveFake } from "../../support/client/local-server.ts";
 import { runCommand } from "../../support/processes/command-line.ts";
 
@@ -55,12 +55,15 @@ test("ids are shortened unless full ids are requested", () => {
   assert.doesNotMatch(JSON.stringify(storyJson(moved, "secret-first-id", false)), /-id"/);
 });
 
+const keysOf = (cookie: string, prefix: string | undefined) =>
+  idsOfCookie(cookie, prefix).flatMap(({ id, prefixes }) => prefixes.map((each) => each + id));
+
 test("the cookie of an Express app leads to its session", () => {
-  const idOfCookie = (cookie: string) => idsOfCookie(cookie, undefined)[0];
+  const idOfCookie = (cookie: string) => keysOf(cookie, undefined)[0];
   const signature = "c2ln".repeat(10);
   assert.equal(idOfCookie(`ImFiYyI%3D.${signature}`), "abc");
-  assert(idsOfCookie(`auth.token=abc.${signature}%3D`, undefined).includes("better-auth:abc"));
-  assert.deepEqual(idsOfCookie("abc", "shop"), ["shopabc"]);
+  assert(keysOf(`auth.token=abc.${signature}%3D`, undefined).includes("better-auth:abc"));
+  assert.deepEqual(keysOf("abc", "shop"), ["shopabc"]);
   assert.equal(idOfCookie("s%3Aab.c_d.c2ln"), "ab.c_d");
   assert.equal(idOfCookie("s:abc.c2ln%2B"), "abc");
   for (const id of ["abc", "s-1.x", "shop:s:1.2"]) assert.equal(idOfCookie(id), id);
@@ -72,25 +75,22 @@ test("the cookie of @fastify/session 11.2 leads to the id in the store", () => {
     return encodeURIComponent(`${value}.${"c2l+".repeat(10)}`);
   };
   const cookie = cookieOf('["stored-id", "session-id"]');
-  assert.equal(idsOfCookie(cookie, undefined)[0], "stored-id");
-  assert.equal(idsOfCookie(`sessionId=${cookie}`, "shop:")[0], "shop:stored-id");
+  assert.equal(keysOf(cookie, undefined)[0], "stored-id");
+  assert.equal(keysOf(`sessionId=${cookie}`, "shop:")[0], "shop:stored-id");
   for (const json of ["[", "{}", "[1]"]) {
-    assert.match(idsOfCookie(cookieOf(json), undefined)[0] ?? "", /^@fastify/);
+    assert.match(keysOf(cookieOf(json), undefined)[0] ?? "", /^@fastify/);
   }
 });
 
 test("the cookies of Spring, PHP and connect-redis lead to their Redis keys", () => {
   const id = "1f0e4c7a-9b1d-4c55-8a77-2d3e4f5a6b7c";
-  assert.deepEqual(idsOfCookie(`SESSION=${btoa(id)}`, undefined), [
-    `spring:session:sessions:expires:${id}`,
-    `spring:session:sessions:${id}`,
-  ]);
-  assert.deepEqual(idsOfCookie(btoa(id), "shop:sessions:"), [`shop:sessions:${id}`]);
-  const ofPlainId = idsOfCookie(id, undefined);
+  assert.deepEqual(keysOf(`SESSION=${btoa(id)}`, undefined), [`spring:session:sessions:${id}`]);
+  assert.deepEqual(keysOf(btoa(id), "shop:sessions:"), [`shop:sessions:${id}`]);
+  const ofPlainId = keysOf(id, undefined);
   assert.equal(ofPlainId[0], id);
   assert(ofPlainId.includes(`spring:session:sessions:${id}`));
-  assert(idsOfCookie("PHPSESSID=abc", undefined).includes("PHPREDIS_SESSION:abc"));
-  assert(idsOfCookie("s%3Aabc.c2ln", undefined).includes("sess:abc"));
+  assert(keysOf("PHPSESSID=abc", undefined).includes("PHPREDIS_SESSION:abc"));
+  assert(keysOf("s%3Aabc.c2ln", undefined).includes("sess:abc"));
 });
 
 test("the command asks the sidecar", async (t) => {

@@ -36,6 +36,7 @@ const argumentsOf: Record<keyof typeof Verb, unknown[]> = {
   preload: [1, true],
   logRemoval: [true, 1, true],
   listWithOwners: ["", 1, ""],
+  peerWarnings: [],
   why: ["s-1"],
   exportState: [0],
   importState: [0, false, Buffer.from("sealed")],

@@ -1,7 +1,7 @@
 /** Every row of the table of libraries reaches logout rules, eviction, `why` and `import --check`. */
 import { strict as assert } from "node:assert";
 import { test } from "node:test";
-import { idsOfCookie } from "../../../src/cli/commands/why/cookie-ids.ts";
+import { idsOfCookie } from "../../../src/cli/session-ids/cookie-ids.ts";
 import { classifier } from "../../../src/local/eviction-classes.ts";
 import { type LogoutRule, libraries } from "../../../src/local/redis/sessions/libraries.ts";
 import { LogoutRules } from "../../../src/local/redis/sessions/logout-rules.ts";
@@ -40,10 +40,16 @@ const examples: Readonly<Record<string, Example>> = {
   },
   "Flask-Session": { key: `session:${mixed(43)}`, rule: "never", cookie: `session=${mixed(43)}` },
   "gorilla/sessions": { key: `session_${"A7B2".repeat(13)}`, rule: "pool", login: "session:42" },
-  "scs, Shiro": { key: `shiro:session:${uuid}`, rule: "never", login: "scs:session:42" },
+  "scs, Shiro": {
+    key: `shiro:session:${uuid}`,
+    rule: "never",
+    cookie: `JSESSIONID=${uuid}`,
+    login: "scs:session:42",
+  },
   Rack: { key: `rack:session:2::${hex}`, rule: "never", login: "rack:session:42" },
   Django: {
-    key: `shop:1:django.contrib.sessions.cache${hex}`,
+    key: `:1:django.contrib.sessions.cache${hex}`,
+    cookie: `sessionid=${hex}`,
     rule: "never",
     login: ":1:django.contrib.sessions.cache42",
   },
@@ -56,7 +62,7 @@ const examples: Readonly<Record<string, Example>> = {
   },
   Symfony: { key: `sf_s${php}`, rule: "connection", cookie: `PHPSESSID=${php}` },
   CodeIgniter: {
-    key: `ci_session:${hex}`,
+    key: `ci_session:ci_session:${hex}`,
     rule: "connection",
     cookie: `ci_session=${hex}`,
     login: "ci_session:42",
@@ -69,11 +75,15 @@ const examples: Readonly<Record<string, Example>> = {
     index: "shop:index:org.springframework.session.Find:ada",
   },
   Laravel: { key: `laravel_database_${mixed(40)}`, rule: "connection" },
-  Magento: { key: `sess_${php}`, rule: "off", cookie: `PHPSESSID=${php}` },
-  starsessions: { key: `starsessions.${hex}`, rule: "off", cookie: `session=${hex}` },
+  Magento: { key: `sess_${php}`, rule: "connection", cookie: `PHPSESSID=${php}` },
+  starsessions: { key: `starsessions.${hex}`, rule: "pool", cookie: `session=${hex}` },
+  mod_auth_openidc: { key: `s:${mixed(42)}A`, rule: "never", index: `d:${mixed(42)}A` },
   Roundcube: { key: php, rule: "off", cookie: `roundcube_sessid=${php}` },
-  "Redisson for Tomcat": { key: `redisson:tomcat_session:${hex}` },
-  "Sa-Token": { key: `satoken:login:token:${uuid}` },
+  "Redisson for Tomcat": {
+    key: `redisson:tomcat_session:${hex}.web1`,
+    cookie: `JSESSIONID=${hex}.web1`,
+  },
+  "Sa-Token": { key: `satoken:login:token:${uuid}`, cookie: `satoken=${uuid}` },
   "oauth2-proxy": { key: `_oauth2_proxy-${hex}` },
 };
 
@@ -102,8 +112,9 @@ for (const library of libraries) {
     assert.equal(rules.isSession(key), rule !== undefined);
     if (library.logins) assert(login && rules.isSession(login) && !rules.isProtected(login));
     if (library.lockSuffix) assert(lock && rules.isSessionLock(lock) && !rules.isSession(lock));
-    if (library.cookie || typeof library.key?.prefix === "string") {
-      assert(cookie && idsOfCookie(cookie, undefined).includes(key));
+    if (!library.hidesId) {
+      const ids = idsOfCookie(cookie ?? assert.fail("no cookie"), undefined);
+      assert(ids.some(({ id, prefixes }) => prefixes.some((prefix) => prefix + id === key)));
     }
     if (!library.key && !library.namespace) return;
 

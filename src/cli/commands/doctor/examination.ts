@@ -11,6 +11,7 @@ import { isTransient } from "../../output/report-error.ts";
 import { wrap } from "../../output/table.ts";
 import { terminalColumns } from "../../output/terminal.ts";
 import { readStats } from "../../sidecar-client.ts";
+import { examinePeers } from "./peer-problems.ts";
 
 export interface Examination {
   /** The sidecar's state, or "unknown" if it does not respond. */
@@ -48,7 +49,9 @@ export async function examine(
   const { stats } = report;
   if (stats !== undefined) {
     const { node, cluster, state } = stats;
-    const remarks = [...remarksOn(stats), ...unconfirmedRemarks(stats)];
+    const ofPeers = await examinePeers(socket || undefined, stats);
+    problems.push(...ofPeers.problems);
+    const remarks = [...remarksOn(stats), ...ofPeers.remarks, ...unconfirmedRemarks(stats)];
     const harmless = isTrial(stats)
       ? problems.filter(({ code }) => trialWarnings.includes(code))
       : [];

@@ -3,6 +3,7 @@ import {
   argumentsFrom,
   type Call,
   type Command,
+  findFor,
   keyOf,
   type Run,
   readsKey,
@@ -67,7 +68,7 @@ function persist(call: Call): void {
 function timeLeft(unitMs: number, isTime: boolean): Run {
   return (call) => {
     const { keyspace, reply } = call;
-    const endMs = keyspace.find(keyOf(call))?.held.expiresAtMs;
+    const endMs = findFor(call, keyOf(call))?.held.expiresAtMs;
     if (endMs === undefined || endMs === 0) return reply.integer(endMs === 0 ? -1 : -2);
     // A session of the native socket may outlive its time by its touch window.
     reply.integer(Math.round(Math.max(1, endMs - (isTime ? 0 : keyspace.keys.nowMs())) / unitMs));

@@ -30,16 +30,16 @@ function exists(call: Call): void {
 }
 
 function type(call: Call): void {
-  call.reply.status(call.keyspace.find(keyOf(call))?.kind ?? "none");
+  call.reply.status(findFor(call, keyOf(call))?.kind ?? "none");
 }
 
 const encodings = { string: "raw", hash: "hashtable", set: "hashtable", zset: "skiplist" } as const;
 
 /** The encoding `msgpack` tells tools that Redis commands cannot copy this key faithfully. */
 const object: Run = (call) => {
-  const { args, keyspace, reply } = call;
+  const { args, reply } = call;
   if (args.word(1) !== "ENCODING") return reply.refuse("unknownSubcommand");
-  const found = keyspace.find(keyOf(call));
+  const found = findFor(call, keyOf(call));
   if (found === undefined) reply.null();
   else if (found.kind === "list") reply.bulk("quicklist");
   else reply.bulk(isNative(found.held.record) ? "msgpack" : encodings[found.kind]);

@@ -3,6 +3,7 @@ import type { Value } from "../../../session/record.ts";
 import {
   type Call,
   type Command,
+  findFor,
   keyOf,
   type Run,
   readsKey,
@@ -25,7 +26,8 @@ interface List {
 
 /** Returns undefined after a refusal. */
 function listOf(call: Call): List | undefined {
-  const slot = call.keyspace.locate(keyOf(call));
+  const found = call.command.access === "read" ? findFor(call, keyOf(call), "list") : undefined;
+  const slot = found ?? call.keyspace.locate(keyOf(call));
   if (!call.keyspace.exists(slot)) return { slot, items: [] };
   if (slot.kind !== "list") return void call.reply.refuse("wrongType");
   return { slot, items: listIn(slot.held.record) };
@@ -62,7 +64,7 @@ function push(end: "head" | "tail", mayCreate: boolean): Run {
     if (!fitsList(count, bytes)) return reply.refuse("listTooLong");
     const added = Array.from({ length: args.count - 2 }, (_, at) => args.value(at + 2));
     const all = end === "head" ? [...added.reverse(), ...items] : [...items, ...added];
-    const refusal = keyspace.setList(slot, all);
+    const refusal = keyspace.setList(slot, all, call.client.readSet);
     if (refusal === undefined) reply.integer(count);
     else reply.refuse(refusal);
   };
@@ -73,8 +75,7 @@ function keep(call: Call, { slot, items }: List, kept: readonly Value[]): void {
   const { client, keyspace, mayClaim } = call;
   if (kept.length === items.length) return;
   if (!mayClaim) throw new LeaseNeeded();
-  if (kept.length === 0) keyspace.delete(slot.key, client.readSet);
-  else keyspace.setList(slot, kept);
+  keyspace.setList(slot, kept, client.readSet);
 }
 
 const trim = onRange((call, range, list) => {

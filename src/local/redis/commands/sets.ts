@@ -6,6 +6,7 @@ import {
   argumentsFrom,
   type Call,
   type Command,
+  findFor,
   manyItems,
   mayWait,
   type Run,
@@ -77,7 +78,7 @@ type Combine = (
 function combining(combine: Combine): Run {
   return (call) => {
     const { keys, keyspace, reply } = call;
-    const isWrong = (key: string) => (keyspace.find(key)?.kind ?? "set") !== "set";
+    const isWrong = (key: string) => (findFor(call, key, "set")?.kind ?? "set") !== "set";
     if ([...new Set(keys)].some(isWrong)) return reply.refuse("wrongType");
     const result = new Members(call);
     combine(result, keys, (key) => {

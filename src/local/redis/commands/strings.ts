@@ -27,18 +27,9 @@ export function replyValue({ reply }: Call, value: Value | undefined): void {
   else reply.value(value);
 }
 
-/** Looks up a string, and records the read for the logout rules, since a save may follow. */
-function read(call: Call, key: string): Entry | undefined {
-  const found = findFor(call, key);
-  if (found?.kind !== "string") return found;
-  const { life, floor } = found.held.record;
-  call.client.readSet.read(key, life.stamp.time, floor.time);
-  return found;
-}
-
 function reading(run: (call: Call, found: Entry | undefined) => void): Run {
   return (call) => {
-    const found = read(call, keyOf(call));
+    const found = findFor(call, keyOf(call), "string");
     if (found !== undefined && found.kind !== "string") call.reply.refuse("wrongType");
     else run(call, found);
   };
@@ -215,7 +206,7 @@ function getMany(call: Call): void {
   call.reply.array(call.keys.length);
   for (const key of call.keys) {
     if (call.reply.isOver) return;
-    const found = read(call, key);
+    const found = findFor(call, key, "string");
     replyValue(call, found && stringOf(found));
   }
 }

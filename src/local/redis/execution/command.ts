@@ -3,7 +3,7 @@ import { Collection } from "../collections/collection.ts";
 import type { Databases } from "../keyspace/databases.ts";
 import { keyOfBytes } from "../keyspace/key-ids.ts";
 import type { Keyspace } from "../keyspace/keyspace.ts";
-import type { CollectionKind, Entry } from "../keyspace/record-layout.ts";
+import type { CollectionKind, Entry, Kind } from "../keyspace/record-layout.ts";
 import type { ScanCursors } from "../keyspace/scan-cursors.ts";
 import { limits } from "../limits.ts";
 import type { ScriptCache } from "../lua/script-cache.ts";
@@ -13,6 +13,7 @@ import type { Activity } from "../reporting/activity.ts";
 import type { Arguments } from "../resp/arguments.ts";
 import type { ReplyWriter } from "../resp/reply-writer.ts";
 import type { ClientState } from "../server/client-state.ts";
+import { isLockField } from "../sessions/logout-rules.ts";
 import type { RecordLoader } from "./record-loader.ts";
 import type { Refusal } from "./refusals.ts";
 
@@ -251,11 +252,21 @@ export function argumentsFrom({ args }: Call, first: number, end: number = args.
   return Array.from({ length: end - first }, (_, at) => args.raw(first + at));
 }
 
-/** Looks up a key, and records a miss for the logout rules. */
-export function findFor({ keyspace, client }: Call, key: string): Entry | undefined {
-  const found = keyspace.find(key);
-  if (found === undefined) client.readSet.missed(key);
+/**
+ * Looks up a key for a command that reads. `kind` is the type whose content the reply shows, if it
+ * shows any. Reads have to come here, since logout rules judge a write by what its client was told.
+ */
+export function findFor(call: Call, key: string, kind?: Kind): Entry | undefined {
+  const found = call.keyspace.find(key);
+  noteRead(call, key, found, kind);
   return found;
+}
+
+function noteRead({ client }: Call, key: string, found: Entry | undefined, kind?: Kind): void {
+  const record = found?.held.record;
+  if (record === undefined) client.readSet.missed(key);
+  else if (found?.kind !== kind) client.readSet.found(key, record);
+  else client.readSet.read(key, record.life.stamp.time, record.floor.time);
 }
 
 export type RunOn = (call: Call, items: Collection) => void;
@@ -272,12 +283,12 @@ export function writing(kind: CollectionKind, run: RunOn): Run {
 
 function on(kind: CollectionKind, isRead: boolean, run: RunOn): Run {
   return (call) => {
-    const { client, keyspace, reply } = call;
+    const { args, keyspace, reply } = call;
     const slot = keyspace.locate(keyOf(call));
     const exists = keyspace.exists(slot);
     if (exists && slot.kind !== kind) return reply.refuse("wrongType");
-    if (!exists && isRead) client.readSet.missed(slot.key);
-    else if (isRead) client.readSet.succession.found(slot.key);
+    const isOfSession = isRead && !(args.count === 3 && isLockField(slot.key, args.raw(2)));
+    if (isOfSession) noteRead(call, slot.key, exists ? slot : undefined, kind);
     run(call, new Collection(keyspace, slot, kind, exists, mayWait(call)));
   };
 }

@@ -12,9 +12,9 @@ import { accessNamesOf } from "../sessions/access-times.ts";
 import type { DroppedWrites } from "../sessions/dropped-writes.ts";
 import { isKeyRing } from "../sessions/list-uses.ts";
 import { isLockLike, isRenewedLock } from "../sessions/lock-keys.ts";
-import { isPartialSpringSave, type LogoutRules } from "../sessions/logout-rules.ts";
+import { isLockField, isPartialSpringSave, type LogoutRules } from "../sessions/logout-rules.ts";
 import type { ReadSet } from "../sessions/read-set.ts";
-import { isProbableSession } from "../sessions/session-signs.ts";
+import { isIndexName, isProbableSession } from "../sessions/session-signs.ts";
 import { hasStanding, mayBeMarked } from "../sessions/succession.ts";
 import type { Flushes } from "./flushes.ts";
 import type { GarbageCollector } from "./garbage-collector.ts";
@@ -213,8 +213,10 @@ export class Keyspace {
     return undefined;
   }
 
-  /** Creates a list, or replaces its items and keeps its TTL. It is no session, so no logout rule applies. */
-  setList(slot: Slot, items: readonly Value[]): Refusal | undefined {
+  /** Creates a list, or replaces its items and keeps its TTL. Without items it is deleted. */
+  setList(slot: Slot, items: readonly Value[], readSet: ReadSet): Refusal | undefined {
+    if (this.#isLateItem(slot, readSet)) return undefined;
+    if (items.length === 0) return void this.delete(slot.key, readSet);
     const begins = !this.exists(slot);
     const refusal = begins ? refusalOf(slot.key) : undefined;
     if (refusal !== undefined) return refusal;
@@ -223,13 +225,15 @@ export class Keyspace {
       { name: kindNames.list, value: emptyText },
       { name: stringName, value: listValue(items) },
     ];
-    this.keys.edit(slot.id, slot.held, {
+    const lifeTime = begins ? undefined : slot.held.record.life.stamp.time;
+    const stamp = this.keys.edit(slot.id, slot.held, {
       begins,
       keeps: "none",
       attributes: this.#withMark(slot, attributes),
       expiresAtMs: begins ? 0 : undefined,
       ...(isKeyRing(slot.key, rawOf(items[0] ?? "")) && { isUnlimited: true }),
     });
+    readSet.wroteItems(slot.key, lifeTime ?? stamp.time);
     return undefined;
   }
 
@@ -241,6 +245,17 @@ export class Keyspace {
     { begins, isNew, hasPages, readSet }: CollectionWrite,
   ): Refusal | "late" | undefined {
     const { key, id, held } = slot;
+    const maybeSession = kind === "hash";
+    const isLocking = changes.length === 1 && isLockField(key, changes[0]?.name ?? "");
+    const refusal = begins ? refusalOf(key) : undefined;
+    if (refusal !== undefined) return refusal;
+    if (!isNew && !isLocking) {
+      const isLate = maybeSession
+        ? this.#isLate(slot, readSet, begins ? changes : undefined)
+        : this.#isLateItem(slot, readSet);
+      if (isLate) return "late";
+      if (!begins && held !== undefined) readSet.wroteItems(key, held.record.life.stamp.time);
+    }
     if (!begins) {
       if (changes.length === 0) return undefined;
       // The mark is a removal marker, and would otherwise be dropped with the oldest ones.
@@ -255,18 +270,14 @@ export class Keyspace {
       });
       return undefined;
     }
-    const refusal = refusalOf(key);
-    if (refusal !== undefined) return refusal;
-    // A set is never a session, but it may index sessions and often has their prefix.
-    const maybeSession = kind === "hash";
-    if (maybeSession && !isNew && this.#isLate(slot, readSet, changes)) return "late";
     // Fields that slow requests wrote on other nodes after a logout must not reappear.
     const isAfterLogout = maybeSession && isTombstone(held) && this.#parts.rules.isReused(key);
     const keeps: Edit["keeps"] = slot.kind === kind ? "all" : isAfterLogout ? "none" : "concurrent";
     if (this.#takesLock(slot, changes, isNew)) changes.push(lockMark);
     if (maybeSession && readSet.succession.begins(key, this.keys)) changes.push(heirMark);
     const attributes = this.#withMark(slot, changes);
-    this.keys.edit(id, held, { begins, keeps, attributes, expiresAtMs: 0 });
+    const stamp = this.keys.edit(id, held, { begins, keeps, attributes, expiresAtMs: 0 });
+    if (!isLocking) readSet.wroteItems(key, stamp.time);
     return undefined;
   }
 
@@ -278,7 +289,8 @@ export class Keyspace {
     const slot = this.locate(key);
     if (slot.kind === undefined || this.exists(slot)) return;
     // A logout rule would take a tombstone for a logout.
-    const isRuled = slot.kind === "hash" && this.#parts.rules.ruleOf(key) !== "off";
+    const { rules } = this.#parts;
+    const isRuled = slot.kind === "hash" ? rules.ruleOf(key) !== "off" : rules.isReused(key);
     this.#parts.garbage.emptied(slot.id, isRuled ? "expiry" : "tombstone");
   }
 
@@ -389,6 +401,14 @@ export class Keyspace {
     isLate ||= logoutTime !== undefined && readSet.isBeforeLogout(key, logoutTime);
     if (isLate) dropped.note(rules.matchOf(key));
     return isLate;
+  }
+
+  /**
+   * A set or list may be an index of sessions that has their prefix, and must get each new login. So
+   * a write to one is late only if its own client has read what the logout deleted.
+   */
+  #isLateItem(slot: Slot, readSet: ReadSet): boolean {
+    return readSet.hasRead(slot.key) && !isIndexName(slot.key, true) && this.#isLate(slot, readSet);
   }
 
   #destroy(slot: Slot, isRenamed: boolean): void {

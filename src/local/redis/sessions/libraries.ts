@@ -1,6 +1,8 @@
 /**
- * The table of session libraries. Logout rules, eviction, `why` and `import --check` know a library
- * only from its row. The patterns are joined into a few expressions, so they must have no flags and
+ * The table of session libraries. Logout rules, eviction, `import --check` and the commands that take
+ * a cookie know a library only from its row.
+ *
+ * The patterns are joined into a few expressions, so they must have no flags and
  * no capturing groups, and one that starts with `^` is tried only at the start of a key.
  */
 
@@ -8,10 +10,11 @@
  * - `never`: the library chooses a new id if it finds no session.
  * - `spring`: the same, and a save of some fields does not recreate an expired session.
  * - `connection`: the library reuses the browser's id, and each request has its own connection.
- * - `pool`: the same, but a request may read on one connection and write on another.
+ * - `request`: the same, but a request reads again before it saves, so only its first read counts.
+ * - `pool`: like `connection`, but a request may read on one connection and write on another.
  * - `off`: no write is dropped.
  */
-export type LogoutRule = "never" | "spring" | "connection" | "pool" | "off";
+export type LogoutRule = "never" | "spring" | "connection" | "request" | "pool" | "off";
 
 export interface SessionLibrary {
   readonly name: string;
@@ -29,12 +32,16 @@ export interface SessionLibrary {
   readonly indexes?: RegExp;
   /** A lock's key is the session's key with this suffix. It holds under any prefix. */
   readonly lockSuffix?: string;
-  /** By default the cookie holds the id, and `why` tries `key.prefix` if that is a string. */
+  /** These fields of a session's hash are its lock. A command that uses only them is no read or save. */
+  readonly lockFields?: readonly string[];
+  /** By default the cookie holds the id, and `key.prefix` is tried if that is a string. */
   readonly cookie?: CookieForm;
+  /** The cookie is encrypted or encoded in a way that does not lead to the key. */
+  readonly hidesId?: true;
 }
 
 interface CookieForm {
-  /** `why` tries these prefixes, with every id unless `id` restricts them. */
+  /** These prefixes are tried, with every id unless `id` restricts them. */
   readonly prefixes?: readonly string[];
   readonly id?: string;
   /**
@@ -50,6 +57,7 @@ const uuid = /[\dA-Fa-f]{8}(?:-[\dA-Fa-f]{4}){3}-[\dA-Fa-f]{12}/.source;
 /** Some libraries let the app make ids. Fewer than 32 hex digits are a user's id, as in MongoDB. */
 const randomId = `${uuid}|[\\da-f]{32,}|(?![\\da-f]*$)${noWords}[\\w+/=.-]{20,}`;
 const phpId = /[A-Za-z\d,-]{22,}/.source;
+const sha256Base64 = `${noWords}[\\w-]{42}[AEIMQUYcgkosw048]`;
 
 export const betterAuthPrefix = "better-auth:";
 
@@ -79,7 +87,7 @@ export const libraries: readonly SessionLibrary[] = [
       rule: "never",
     },
     logins: /^(?:koa:)?sess:/,
-    cookie: { prefixes: ["sess:"] },
+    cookie: { prefixes: ["sess:", "koa:sess:"] },
   },
   // Flask-Session shares its prefix with gorilla's stores. A UUID there is often a user's id.
   { name: "Flask-Session", key: { prefix: "session:", id: `${noWords}[\\w-]{43}`, rule: "never" } },
@@ -87,16 +95,19 @@ export const libraries: readonly SessionLibrary[] = [
     name: "gorilla/sessions",
     key: { prefix: /^session[:_]/, id: `[A-Z2-7]{52,}|${noWords}[\\w-]{40,}`, rule: "pool" },
     logins: /^session[:_]/,
+    hidesId: true,
   },
   {
     name: "scs, Shiro",
     key: { prefix: /^(?:scs|shiro):session:/, id: randomId, rule: "never" },
     logins: /^(?:scs|shiro):session:/,
+    cookie: { prefixes: ["scs:session:", "shiro:session:"], id: randomId },
   },
   {
     name: "Rack",
     key: { prefix: /^rack:session:(?:\d::)?/, id: randomId, rule: "never" },
     logins: /^rack:session:/,
+    hidesId: true,
   },
   {
     name: "Django",
@@ -106,6 +117,10 @@ export const libraries: readonly SessionLibrary[] = [
       rule: "never",
     },
     logins: /:\d+:django\.contrib\.sessions\.c/,
+    cookie: {
+      prefixes: [":1:django.contrib.sessions.cache", ":1:django.contrib.sessions.cached_db"],
+      id: "[a-z\\d]{32}",
+    },
   },
   {
     name: "phpredis",
@@ -121,6 +136,7 @@ export const libraries: readonly SessionLibrary[] = [
     key: { prefix: "ci_session:", id: `(?:.*:)?${phpId}`, rule: "connection" },
     logins: /^ci_session:/,
     lockSuffix: ":lock",
+    cookie: { prefixes: ["ci_session:", "ci_session:ci_session:"], id: phpId },
   },
   {
     name: "Spring Session",
@@ -129,8 +145,7 @@ export const libraries: readonly SessionLibrary[] = [
     indexes:
       /:(?:sessions:(?:[\da-f]{8}-|expires:|expirations|index:)|expirations:\d+$|index:org\.springframework\.session\.)/,
     cookie: {
-      // The indexed repository keeps the hash of an expired session, so `expires` is tried first.
-      prefixes: ["spring:session:sessions:expires:", "spring:session:sessions:"],
+      prefixes: ["spring:session:sessions:"],
       id: uuid,
       decode: (value) => /^[\da-f-]{36}$/.exec(fromBase64(value))?.[0],
     },
@@ -143,13 +158,36 @@ export const libraries: readonly SessionLibrary[] = [
       id: `(?![\\dA-Fa-f]*$)${noWords}[A-Za-z\\d]{40}`,
       rule: "connection",
     },
+    hidesId: true,
   },
-  { name: "Magento", key: { prefix: "sess_", id: phpId, rule: "off" } },
-  { name: "starsessions", key: { prefix: "starsessions.", id: "[\\da-f]{32,}", rule: "off" } },
+  {
+    name: "Magento",
+    // A logout changes the id, but the response of a slow request sets the old cookie again.
+    key: { prefix: "sess_", id: phpId, rule: "connection" },
+    lockFields: ["lock", "wait", "pid"],
+  },
+  { name: "starsessions", key: { prefix: "starsessions.", id: "[\\da-f]{32,}", rule: "pool" } },
+  {
+    name: "mod_auth_openidc",
+    // It hashes its keys by default. The prefix is too common to take other ids for sessions.
+    key: { prefix: "s:", id: sha256Base64, rule: "never" },
+    indexes: new RegExp(`^d:${sha256Base64}$`),
+    hidesId: true,
+  },
+  // Roundcube needs `request`. That would harm a cache, and a key without a prefix may be anything.
   { name: "Roundcube", key: { prefix: "", id: "(?!\\d+$)[\\da-v]{26}", rule: "off" } },
-  { name: "Redisson for Tomcat", namespace: /^redisson:tomcat_session:/ },
-  { name: "Sa-Token", namespace: /^satoken:/ },
-  { name: "oauth2-proxy", namespace: /^_oauth2_proxy-/ },
+  {
+    name: "Redisson for Tomcat",
+    namespace: /^redisson:tomcat_session:/,
+    // The id may end with the name of a server (`jvmRoute`).
+    cookie: { prefixes: ["redisson:tomcat_session:"], id: "[\\dA-Fa-f]{32,}(?:\\..+)?" },
+  },
+  {
+    name: "Sa-Token",
+    namespace: /^satoken:/,
+    cookie: { prefixes: ["satoken:login:token:"], id: randomId },
+  },
+  { name: "oauth2-proxy", namespace: /^_oauth2_proxy-/, hidesId: true },
 ];
 
 /** From 11.2 on, @fastify/session may send the store's id and the session's id as a JSON array. */

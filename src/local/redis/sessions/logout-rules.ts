@@ -34,6 +34,9 @@ const known = anyOf(
 );
 const lockSuffixes = libraries.flatMap(({ lockSuffix }) => lockSuffix ?? []);
 const lock = new RegExp(`(?:${lockSuffixes.map(quoted).join("|")})$`);
+const lockedByFields = libraries.flatMap((each) =>
+  each.lockFields ? [{ fields: each.lockFields, keys: anyOf([formOf(each)]) }] : [],
+);
 
 /**
  * This has one group per rule, in the table's order. One expression costs a process that has just
@@ -83,7 +86,7 @@ function defaultMatchOf(key: string): RuleMatch | undefined {
 }
 
 function isReusing(rule: LogoutRule | undefined): boolean {
-  return rule === "connection" || rule === "pool";
+  return rule === "connection" || rule === "request" || rule === "pool";
 }
 
 export class LogoutRules {
@@ -163,6 +166,11 @@ export class LogoutRules {
   #configuredFor(key: string): RuleMatch | undefined {
     return this.#configured.find(({ glob }) => glob.matches(key));
   }
+}
+
+/** Whether this field of a hash is part of the lock that a request holds on its session. */
+export function isLockField(key: string, field: string): boolean {
+  return lockedByFields.some(({ fields, keys }) => fields.includes(field) && keys.test(key));
 }
 
 /**

@@ -1,6 +1,7 @@
 import { BoundedMap } from "../../../base/bounded-map.ts";
 import type { SessionState } from "../../../session/record.ts";
 import { limits } from "../limits.ts";
+import type { LogoutRule } from "./libraries.ts";
 import type { LogoutRules } from "./logout-rules.ts";
 import { Succession } from "./succession.ts";
 
@@ -36,8 +37,9 @@ export class ReadSet {
   /** Records that the client was told that the key does not exist. */
   missed(key: string): void {
     const { rules, misses } = this.#shared;
-    if (!rules.isReused(key)) return;
-    this.#note(key, "missing");
+    const rule = rules.reuseOf(key);
+    if (rule === undefined || (rule === "request" && this.hasRead(key))) return;
+    if (rule !== "pool") this.#own.set(key, "missing");
     misses.set(key, true);
   }
 
@@ -58,25 +60,41 @@ export class ReadSet {
 
   deleted(key: string): void {
     this.#deletedAtOnce?.add(key);
-    if (this.#shared.rules.isReused(key)) this.#note(key, "missing");
+    const rule = this.#shared.rules.reuseOf(key);
+    if (rule !== undefined && rule !== "pool") this.#own.set(key, "missing");
   }
 
-  /** Records that the client has read a session, which it may save again. */
+  /** Records that the client has read the content of a key, which it may save again. */
   read(key: string, lifeTime: number, floorTime: number): void {
     this.succession.found(key);
-    this.#knows(key, lifeTime, floorTime);
+    const rule = this.#shared.rules.reuseOf(key);
+    if (rule === undefined || (rule === "request" && this.hasRead(key))) return;
+    this.#knows(key, rule, { lifeTime, floorTime });
   }
 
-  #knows(key: string, lifeTime: number, floorTime: number): void {
-    const { rules, misses } = this.#shared;
-    const rule = rules.reuseOf(key);
-    if (rule === "connection") this.#own.set(key, { lifeTime, floorTime });
-    if (rule !== undefined && misses.size > 0) misses.delete(key);
+  /** Records that the client was told that the key exists. That does not show it a new session. */
+  found(key: string, { life, floor }: SessionState): void {
+    const rule = this.#shared.rules.reuseOf(key);
+    if (rule === undefined || this.hasRead(key)) return;
+    this.#knows(key, rule, { lifeTime: life.stamp.time, floorTime: floor.time });
   }
 
   /** Records that the client has saved a whole session, and so knows it up to that write. */
   wrote(key: string, time: number): void {
-    this.#knows(key, time, time);
+    const rule = this.#shared.rules.reuseOf(key);
+    if (rule !== undefined) this.#knows(key, rule, { lifeTime: time, floorTime: time });
+  }
+
+  /** Records a write of items to this life of a key. A client that never reads holds no old content. */
+  wroteItems(key: string, lifeTime: number): void {
+    const { misses } = this.#shared;
+    if (this.#own.size > 0 && this.#own.has(key)) this.#own.set(key, { lifeTime, floorTime: 0 });
+    if (misses.size > 0) misses.delete(key);
+  }
+
+  /** Whether the client holds content of the key, as far as a rule needs to know. */
+  hasRead(key: string): boolean {
+    return this.#versionOf(key) !== undefined;
   }
 
   hasMissed(key: string): boolean {
@@ -89,7 +107,7 @@ export class ReadSet {
     const { rules, misses, sinceTime } = this.#shared;
     const rule = rules.ruleOf(key);
     if (rule === "pool") return !misses.has(key) && time >= sinceTime;
-    if (rule !== "connection") return rule !== "off";
+    if (rule !== "connection" && rule !== "request") return rule !== "off";
     const told = this.#own.get(key);
     if (told !== undefined) return told !== "missing";
     // A new login must not be dropped because its request has lost a connection, or its sidecar.
@@ -101,12 +119,19 @@ export class ReadSet {
    * creation time alone does not prove that, because two nodes may create one session concurrently.
    */
   isOfEarlierLife(key: string, { life, floor }: SessionState): boolean {
-    const told = this.#own.size > 0 ? this.#own.get(key) : undefined;
-    if (told === undefined || told === "missing") return false;
-    return life.stamp.time > told.lifeTime && floor.time > told.floorTime;
+    const told = this.#versionOf(key);
+    if (told === undefined || life.stamp.time <= told.lifeTime) return false;
+    return floor.time > Math.max(told.floorTime, told.lifeTime);
   }
 
-  #note(key: string, told: Version | "missing"): void {
-    if (this.#shared.rules.ruleOf(key) === "connection") this.#own.set(key, told);
+  #versionOf(key: string): Version | undefined {
+    const told = this.#own.size > 0 ? this.#own.get(key) : undefined;
+    return told === "missing" ? undefined : told;
+  }
+
+  #knows(key: string, rule: LogoutRule, version: Version): void {
+    const { misses } = this.#shared;
+    if (rule !== "pool") this.#own.set(key, version);
+    if (misses.size > 0) misses.delete(key);
   }
 }

@@ -215,6 +215,7 @@ test("a default rule requires both a library's prefix and its id format", () => 
         `spring:session:sessions:expires:${uuid}`,
       ],
       ...["laravel_cache_:getAllActiveProductCategoriesForHomePage", "PHPREDIS_SESSION:admin"],
+      ...[`s:${uuid}`, `s:${idOf(1)}12345678`, `s:${mixed(42)}B`, `d:${mixed(42)}A`, "sess_count"],
       `sessioncast:moved:0::1:django.contrib.sessions.cache${idOf(1)}`,
     ],
   };

@@ -1,0 +1,63 @@
+import { randomIdAt } from "../../local/redis/sessions/key-patterns.ts";
+import { libraries, type SessionLibrary } from "../../local/redis/sessions/libraries.ts";
+
+/** A session id that a text may contain. */
+export interface CookieId {
+  readonly id: string;
+  /** Whether it is random and no part of the text was dropped on a guess, so it names one session. */
+  readonly isCertain: boolean;
+  /** The prefixes under which it may be stored, the likeliest first. */
+  readonly prefixes: readonly string[];
+}
+
+/** This matches a signature that is an SHA-1 or an SHA-256 in base64. */
+const digest = /\.(?:[\w+/-]{27}|[\w+/-]{43})=?$/;
+
+/**
+ * Returns the ids that a text may stand for, the likeliest first. The text is an id, or a session
+ * cookie with or without its name. `prefix` replaces the libraries' default prefixes.
+ */
+export function idsOfCookie(typed: string, prefix: string | undefined): CookieId[] {
+  const values = [typed, typed.replace(/^[\w.-]+=(?=[^=])/, "")].map(percentDecoded);
+  for (const { cookie: { prefixes, decode } = {} } of libraries) {
+    const [id] = values.flatMap((value) => decode?.(value) ?? []);
+    if (id === undefined || prefixes === undefined) continue;
+    return [{ id, isCertain: true, prefixes: prefix === undefined ? prefixes : [prefix] }];
+  }
+  const found = new Map<string, CookieId>();
+  const add = (id: string, isWhole: boolean) => {
+    if (found.get(id)?.isCertain) return;
+    const prefixes = prefix === undefined ? defaultPrefixesOf(id) : [prefix];
+    found.set(id, { id, isCertain: isWhole && randomIdAt(id) >= 0, prefixes });
+  };
+  for (const value of values) {
+    // Express marks a signed id with `s:`. All stores put the signature after a dot.
+    const unsigned = /^(?:s:)?(.+)\.[^.]{20,}$/.exec(value)?.[1] ?? /^s:(.+)\./.exec(value)?.[1];
+    for (const { cookie } of libraries) {
+      const decoded = cookie?.prefixes ? undefined : cookie?.decode?.(unsigned ?? value);
+      if (decoded !== undefined) add(decoded, true);
+    }
+    if (unsigned !== undefined) add(unsigned, digest.test(value));
+    add(value, true);
+  }
+  add(typed, true);
+  return [...found.values()];
+}
+
+function defaultPrefixesOf(id: string): string[] {
+  return [...new Set(["", ...libraries.flatMap((library) => prefixesOf(library, id))])];
+}
+
+function prefixesOf({ key, cookie }: SessionLibrary, id: string): readonly string[] {
+  const prefixes = cookie?.prefixes ?? (typeof key?.prefix === "string" ? [key.prefix] : []);
+  const form = (cookie?.prefixes ? cookie.id : key?.id) ?? "[^]*";
+  return new RegExp(`^(?:${form})$`).test(id) ? prefixes : [];
+}
+
+function percentDecoded(text: string): string {
+  try {
+    return decodeURIComponent(text);
+  } catch {
+    return text;
+  }
+}

@@ -1,0 +1,187 @@
+/**
+ * Decides which session an operator means, for `why`, `get` and `destroy`. The text is an id, a short
+ * id or a cookie. An id that any node knows means itself, even if it has ended, so repeating `destroy`
+ * never reaches another session. Otherwise the text is tried under the libraries' prefixes in every
+ * database. That asks the nodes for stories, which does not count as a use of a session.
+ */
+import { OperatorError } from "../../base/operator-error.ts";
+import type { Client } from "../../client/connect.ts";
+import { askStories } from "../../client/operator-reports.ts";
+import { databaseCount, idOf, isPlain, parseId } from "../../local/redis/keyspace/key-ids.ts";
+import { libraries, springKeys } from "../../local/redis/sessions/libraries.ts";
+import { LogoutRules } from "../../local/redis/sessions/logout-rules.ts";
+import { type Fields, recordOf, textsOf } from "../../monitor/report-fields.ts";
+import { printable } from "../output/format.ts";
+import { shortId } from "../output/short-id.ts";
+import { resolveId } from "../sidecar-client.ts";
+import { type CookieId, idsOfCookie } from "./cookie-ids.ts";
+
+/** The arguments of the command. */
+export interface Sought {
+  readonly id: string;
+  readonly prefix?: string | undefined;
+  readonly socket?: string | undefined;
+}
+
+export interface Found {
+  readonly id: string;
+  /** Tells the operator what to type instead, if the text does not name exactly one session. */
+  readonly advice?: string | undefined;
+}
+
+interface Candidate {
+  readonly id: string;
+  /** What the id has in front of the session's own, including the database. */
+  readonly prefix: string;
+  /** Whether the text names it, and does not merely resemble it. */
+  readonly isCertain: boolean;
+}
+
+interface Match extends Candidate {
+  readonly story: Fields;
+}
+
+/** A sidecar asks its peers about at most this many ids at a time; see `censusesMax`. */
+const parallelAsksMax = 16;
+const idBytesMax = 255;
+const pageMax = 1_000;
+const namedMax = 5;
+const ended = "It has ended, and sessioncast why tells when";
+const opaque = libraries.filter(({ hidesId }) => hidesId).map(({ name }) => name);
+const forms =
+  "Give the id, a short id from sessioncast list, or the cookie. An id includes the prefix of its " +
+  `store or Redis key, so pass your own with --prefix. The cookies of ${opaque.join(", ")} do ` +
+  "not show the id";
+
+/** Returns the session to show or end. Unless there is exactly one, the text is taken as an id. */
+export async function findSession(client: Client, sought: Sought): Promise<Found> {
+  const literal = await literalOf(client, sought);
+  // If the node cannot answer for this id, the command reports that, or works without an answer.
+  if (fits(literal) && (await client.get(literal).catch(() => true))) return { id: literal };
+  const matches = await search(client, sought, literal);
+  const live = matches.filter(isLive);
+  // A session that has ended is a rival too, or its cookie would lead to whatever else has its id.
+  const [meant, rival] = matches.filter((match) => match.isCertain && isKnown(match));
+  if (meant !== undefined && rival === undefined && isLive(meant)) return { id: meant.id };
+  const advice = live.length > 0 ? choiceOf(live) : matches.some(isKnown) ? undefined : forms;
+  if (fits(literal)) return { id: literal, advice };
+  throw new OperatorError("E_SESSION_ID", "this cookie names no single session", advice ?? ended);
+}
+
+/** Returns the story of the likeliest session, which may have ended. */
+export async function findStory(
+  client: Client,
+  sought: Sought,
+): Promise<Found & { story: Fields }> {
+  const matches = await search(client, sought, await literalOf(client, sought));
+  const known = matches.filter(isKnown);
+  const live = known.filter(isLive);
+  const certain = known.filter(({ isCertain }) => isCertain);
+  const best = certain.find(isLive) ?? certain[0] ?? live[0] ?? known[0] ?? matches[0];
+  if (best === undefined)
+    throw new OperatorError("E_SESSION_ID", "this is too long for an id", forms);
+  if (known.length === 0) return { ...best, advice: forms };
+  const isClear = live.every((each) => each === best && each.isCertain);
+  // Spring's indexed repository keeps the hash of an ended session, so the marker tells the truth.
+  const marker = best.id.replace(springKeys.session, (start) => `${start}expires:`);
+  const markers = marker === best.id || best.prefix === "" ? [] : [{ ...best, id: marker }];
+  const told = (await ask(sought, markers)).find(isKnown) ?? best;
+  return { ...told, advice: isClear ? undefined : choiceOf(live) };
+}
+
+async function literalOf(client: Client, { id, prefix = "" }: Sought): Promise<string> {
+  const expanded = await resolveId(client, id);
+  return expanded === id ? prefix + id : expanded;
+}
+
+/** Returns the stories of all candidates, the likeliest first. */
+async function search(client: Client, sought: Sought, literal: string): Promise<Match[]> {
+  const exact = await ask(sought, [{ id: literal, prefix: "", isCertain: true }]);
+  if (exact.some(isKnown)) return exact;
+  const ids = idsOfCookie(sought.id, sought.prefix);
+  const matches = await ask(sought, candidatesOf(ids));
+  if (sought.prefix !== undefined) {
+    // This lets a prefix choose database 0, which has no name in an id.
+    const ofFirst = matches.filter((match) => match.prefix === sought.prefix);
+    return ofFirst.some(isKnown) ? ofFirst : matches;
+  }
+  // With a backing store, a listing would read all of it.
+  const mayList = matches[0]?.story.stored === undefined;
+  if (!mayList || matches.some((match) => match.isCertain && isKnown(match))) return matches;
+  const listed = await listEndingWith(client, ids);
+  const isNew = ({ id }: Candidate) => !matches.some((match) => match.id === id);
+  return [...matches, ...(await ask(sought, listed.filter(isNew)))];
+}
+
+function candidatesOf(ids: readonly CookieId[]): Candidate[] {
+  const keys = ids.flatMap(({ id, isCertain, prefixes }) =>
+    prefixes.map((prefix) => ({
+      key: prefix + id,
+      prefix,
+      isCertain,
+      isLikeliest: prefix === prefixes[0],
+    })),
+  );
+  const all = new Map<string, Candidate>();
+  for (let database = 0; database < databaseCount; database++) {
+    for (const { key, prefix, isCertain, isLikeliest } of keys) {
+      if (database > 0 && !(isPlain(key) && (isCertain || isLikeliest))) continue;
+      const id = database === 0 ? key : idOf(database, key);
+      const start = id.endsWith(key) ? id.slice(0, -key.length) : "";
+      if (!all.get(id)?.isCertain) all.set(id, { id, prefix: start + prefix, isCertain });
+    }
+  }
+  return [...all.values()];
+}
+
+/**
+ * Finds live ids under prefixes that an app has chosen. Such a key may be anything that belongs to the
+ * session, so it is certain only in a library's form, as with Django's `KEY_PREFIX`.
+ */
+async function listEndingWith(client: Client, ids: readonly CookieId[]): Promise<Candidate[]> {
+  const endings = ids.filter(({ isCertain }) => isCertain).map(({ id }) => id);
+  if (endings.length === 0) return [];
+  const rules = new LogoutRules();
+  const found: Candidate[] = [];
+  let cursor: string | undefined;
+  do {
+    // A node that is joining refuses to list, and the stories are then all that there is.
+    const page = await client.list({ limit: pageMax, cursor }).catch(() => undefined);
+    for (const { id } of page?.sessions ?? []) {
+      const ending = endings.find((each) => id.endsWith(each));
+      if (ending === undefined) continue;
+      const isCertain = rules.ruleOf(parseId(id)?.key ?? id) !== "off";
+      found.push({ id, prefix: id.slice(0, -ending.length), isCertain });
+    }
+    cursor = page?.cursor;
+  } while (cursor !== undefined);
+  return found;
+}
+
+async function ask({ socket }: Sought, candidates: readonly Candidate[]): Promise<Match[]> {
+  const valid = candidates.filter(({ id }) => fits(id));
+  const ids = valid.map(({ id }) => id);
+  const stories = await askStories(socket, ids, parallelAsksMax);
+  return valid.map((candidate, at) => ({ ...candidate, story: stories[at] ?? {} }));
+}
+
+function choiceOf(live: readonly Match[]): string {
+  const named = live
+    .slice(0, namedMax)
+    .map(({ id, prefix }) => `${shortId(id)} (--prefix '${printable(prefix)}')`);
+  const more = live.length > namedMax ? ` and ${live.length - namedMax} more` : "";
+  return `This may mean ${named.join(", ")}${more}. Choose with the short id or the prefix`;
+}
+
+function fits(id: string): boolean {
+  return Buffer.byteLength(id) <= idBytesMax;
+}
+
+/** A session that all nodes have evicted has no story, but it did exist. */
+function isKnown({ story }: Match): boolean {
+  return story.state !== "unknown" || textsOf(recordOf(story.nodes).evicted).length > 0;
+}
+
+function isLive({ story }: Match): boolean {
+  return story.state === "alive";
+}

@@ -1,0 +1,39 @@
+/**
+ * Warns of the Redis commands that were refused or dropped. A load balancer sends the one request
+ * with such a command to any server, so `doctor` asks all of them. Nothing is sent until it does, and
+ * only the node concerned logs and alerts.
+ */
+import { parseJson } from "../../base/parse-json.ts";
+import { Topic } from "../../core/messages/questions.ts";
+import type { SessionService } from "../../local/service.ts";
+import type { Driver } from "../../net/driver.ts";
+import type { LocalSockets } from "../local-sockets.ts";
+import { DroppedWriteWarnings } from "./dropped-write-warnings.ts";
+import { RefusalWarnings } from "./refusal-warnings.ts";
+import type { Condition, Warnings } from "./warnings.ts";
+
+/** Watches this node and answers its peers from now on. Returns the function that asks them. */
+export function watchApps(
+  warnings: Warnings,
+  driver: Driver,
+  node: string,
+  sockets: LocalSockets,
+): SessionService["peerWarnings"] {
+  const [refusals, drops] = [new RefusalWarnings(), new DroppedWriteWarnings()];
+  const look: Condition = (nowMs) => [
+    ...refusals.look(sockets.redis?.refused.all ?? [], nowMs),
+    ...drops.look(sockets.redis?.databases.dropped.all ?? [], nowMs),
+  ];
+  warnings.watch(look);
+  const { questions } = driver.replica.messages;
+  questions.answerWith(Topic.warnings, () => {
+    const present = look(driver.now().monotonicMs).map(({ code, text }) => ({ code, text }));
+    return Buffer.from(JSON.stringify({ node, warnings: present }));
+  });
+  return (done) => {
+    questions.ask(Topic.warnings, new Uint8Array(0), driver.now().monotonicMs, (answers) =>
+      done({ answers: answers.flatMap((each) => parseJson(Buffer.from(each).toString()) ?? []) }),
+    );
+    driver.wake();
+  };
+}

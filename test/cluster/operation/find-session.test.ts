@@ -1,0 +1,106 @@
+/** Commands on one node find the sessions and the refusals of an app on another. */
+import assert from "node:assert/strict";
+import { createHash } from "node:crypto";
+import { join } from "node:path";
+import { after, test } from "node:test";
+import { shortId } from "../../../src/cli/output/short-id.ts";
+import { findSession, findStory } from "../../../src/cli/session-ids/find-session.ts";
+import { runCommand } from "../../support/processes/command-line.ts";
+import { eventually, ProcessCluster } from "../../support/processes/sidecar-process.ts";
+import { RedisClient } from "../../support/redis/redis-client.ts";
+
+const hexOf = (name: string) => createHash("md5").update(name).digest("hex");
+const signature = "c".repeat(43);
+
+const cluster = await ProcessCluster.open();
+after(() => cluster.close());
+const path = join(cluster.directory, "redis.sock");
+const one = await cluster.add("one", { SESSIONCAST_LOCAL_REDIS_SOCKET: path }).start();
+const two = await cluster.add("two").start();
+const redis = await RedisClient.connect(path);
+after(() => redis.close());
+const [client, { socket }] = [await two.client(), two];
+const run = (...words: string[]) => runCommand([...words, "--socket", socket]);
+const meant = (id: string, prefix?: string) => findSession(client, { id, prefix, socket });
+const told = (id: string, prefix?: string) => findStory(client, { id, prefix, socket });
+/** Returns the id of the key, once the other node has it. */
+const store = async (key: string, database = 0) => {
+  await redis.ask("SELECT", String(database));
+  await redis.ask("SET", key, "ada");
+  const id = database === 0 ? key : `sessioncast.db${database}:${key}`;
+  await eventually(async () => (await client.get(id)) !== undefined, id);
+  return id;
+};
+
+test("why, get and destroy take a cookie, and why tells of its end", async () => {
+  const id = await store(`sess:${hexOf("express")}`, 15);
+  const cookie = `connect.sid=s%3A${hexOf("express")}.${signature}`;
+  assert.match((await run("why", shortId(id))).stdout, /is active/);
+  assert.match((await run("get", cookie)).stdout, /"ada"/);
+  assert.equal((await run("destroy", cookie)).stdout, `destroyed ${shortId(id)}\n`);
+  assert.equal((await told(cookie)).story.state, "destroyed");
+});
+
+test("a library's form is found under an app's own prefix, and others are named", async () => {
+  const django = await store(`shop:1:django.contrib.sessions.cache${hexOf("django")}`, 2);
+  assert.equal((await meant(`sessionid=${hexOf("django")}`)).id, django);
+  const id = hexOf("cart");
+  const cart = await store(`cart:${id}`, 3);
+  const refused = await meant(id);
+  assert.equal(refused.id, id);
+  assert.match(refused.advice ?? "", /--prefix 'sessioncast\.db3:cart:'/);
+  assert.equal((await meant(id, "cart:")).id, cart);
+});
+
+test("destroy gets no session that the text only resembles", async () => {
+  const random = hexOf("resembled");
+  for (const key of ["sess:42", "ada", random]) await store(key);
+  await store("cart-1", 1);
+  for (const text of ["42", "cart-1", "user=ada", `${random}.thumbnail-of-the-avatar`]) {
+    const { id, advice } = await meant(text);
+    assert.equal(id, text);
+    assert.match(advice ?? "", /^This may mean /);
+  }
+  assert.equal((await told("42")).id, "sess:42");
+});
+
+test("destroy does not choose between two, or go on to the second", async () => {
+  const id = hexOf("twice");
+  const [first, second] = [await store(`sf_s${id}`), await store(`sf_s${id}`, 1)];
+  const { code, stderr } = await run("destroy", id);
+  assert.equal(code, 1);
+  assert(stderr.includes(shortId(first)) && stderr.includes(shortId(second)), stderr);
+  assert.equal((await meant(`PHPSESSID=${id}`, "sf_s")).id, first);
+  assert((await client.destroy(first)).applied);
+  assert.equal((await meant(`sf_s${id}`)).id, first);
+  assert.equal((await meant(id)).id, id);
+  assert.equal((await told(id)).id, second);
+});
+
+test("why tells Spring's logout by its marker, and destroy gets the session", async () => {
+  const id = "0b3c5a1e-7d52-4c1f-9a57-3f4f5a6b7c8d";
+  const session = await store(`spring:session:sessions:${id}`);
+  const marker = await store(`spring:session:sessions:expires:${id}`);
+  assert.equal((await meant(btoa(id))).id, session);
+  await client.destroy(marker);
+  assert.equal((await told(btoa(id))).story.state, "destroyed");
+});
+
+test("an encrypted cookie is answered with the forms that work", async () => {
+  const cookie = `laravel_session=${"eyJpdiI6".repeat(40)}`;
+  for (const find of [meant, told]) await assert.rejects(find(cookie), /short id.*Laravel/);
+});
+
+test("doctor names the commands that a peer has refused or dropped", async () => {
+  await redis.ask("XADD", "events", "*", "kind", "login");
+  for (const words of [["SET", "ada"], ["DEL"], ["SET", "late"]]) {
+    await redis.ask(...words.toSpliced(1, 0, `sess:${hexOf("late")}`));
+  }
+  const { code, stdout } = await run("doctor", "--json");
+  const texts = JSON.parse(stdout).problems.map((each: { text: string }) => each.text);
+  assert.equal(code, 1);
+  assert.match(texts.join("\n"), /^on one, commands .* They are XADD \(1\)\non one, writes to/m);
+  const ofOne = await runCommand(["doctor", "--socket", one.socket]);
+  assert.equal(ofOne.stdout.match(/commands_refused/g)?.length, 1);
+  assert.doesNotMatch(ofOne.stdout, /could not learn/);
+});
