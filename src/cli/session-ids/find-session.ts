@@ -7,9 +7,8 @@
 import { OperatorError } from "../../base/operator-error.ts";
 import type { Client } from "../../client/connect.ts";
 import { askStories } from "../../client/operator-reports.ts";
-import { databaseCount, idOf, isPlain, parseId } from "../../local/redis/keyspace/key-ids.ts";
+import { databaseCount, idOf, isPlain } from "../../local/redis/keyspace/key-ids.ts";
 import { libraries, springKeys } from "../../local/redis/sessions/libraries.ts";
-import { LogoutRules } from "../../local/redis/sessions/logout-rules.ts";
 import { type Fields, recordOf, textsOf } from "../../monitor/report-fields.ts";
 import { printable } from "../output/format.ts";
 import { shortId } from "../output/short-id.ts";
@@ -58,7 +57,7 @@ export async function findSession(client: Client, sought: Sought): Promise<Found
   const literal = await literalOf(client, sought);
   // If the node cannot answer for this id, the command reports that, or works without an answer.
   if (fits(literal) && (await client.get(literal).catch(() => true))) return { id: literal };
-  const matches = await search(client, sought, literal);
+  const matches = await search(sought, literal);
   const live = matches.filter(isLive);
   // A session that has ended is a rival too, or its cookie would lead to whatever else has its id.
   const [meant, rival] = matches.filter((match) => match.isCertain && isKnown(match));
@@ -73,7 +72,7 @@ export async function findStory(
   client: Client,
   sought: Sought,
 ): Promise<Found & { story: Fields }> {
-  const matches = await search(client, sought, await literalOf(client, sought));
+  const matches = await search(sought, await literalOf(client, sought), client);
   const known = matches.filter(isKnown);
   const live = known.filter(isLive);
   const certain = known.filter(({ isCertain }) => isCertain);
@@ -94,8 +93,11 @@ async function literalOf(client: Client, { id, prefix = "" }: Sought): Promise<s
   return expanded === id ? prefix + id : expanded;
 }
 
-/** Returns the stories of all candidates, the likeliest first. */
-async function search(client: Client, sought: Sought, literal: string): Promise<Match[]> {
+/**
+ * Returns the stories of all candidates, the likeliest first. With `lister` it may read through all
+ * ids, which takes seconds. Only `why` does that, since scripts call the others for ids that are gone.
+ */
+async function search(sought: Sought, literal: string, lister?: Client): Promise<Match[]> {
   const exact = await ask(sought, [{ id: literal, prefix: "", isCertain: true }]);
   if (exact.some(isKnown)) return exact;
   const ids = idsOfCookie(sought.id, sought.prefix);
@@ -106,9 +108,9 @@ async function search(client: Client, sought: Sought, literal: string): Promise<
     return ofFirst.some(isKnown) ? ofFirst : matches;
   }
   // With a backing store, a listing would read all of it.
-  const mayList = matches[0]?.story.stored === undefined;
+  const mayList = lister !== undefined && matches[0]?.story.stored === undefined;
   if (!mayList || matches.some((match) => match.isCertain && isKnown(match))) return matches;
-  const listed = await listEndingWith(client, ids);
+  const listed = await listEndingWith(lister, ids);
   const isNew = ({ id }: Candidate) => !matches.some((match) => match.id === id);
   return [...matches, ...(await ask(sought, listed.filter(isNew)))];
 }
@@ -136,12 +138,11 @@ function candidatesOf(ids: readonly CookieId[]): Candidate[] {
 
 /**
  * Finds live ids under prefixes that an app has chosen. Such a key may be anything that belongs to the
- * session, so it is certain only in a library's form, as with Django's `KEY_PREFIX`.
+ * session, so none is certain, and the operator is told the prefix that `get` and `destroy` need.
  */
 async function listEndingWith(client: Client, ids: readonly CookieId[]): Promise<Candidate[]> {
   const endings = ids.filter(({ isCertain }) => isCertain).map(({ id }) => id);
   if (endings.length === 0) return [];
-  const rules = new LogoutRules();
   const found: Candidate[] = [];
   let cursor: string | undefined;
   do {
@@ -150,8 +151,7 @@ async function listEndingWith(client: Client, ids: readonly CookieId[]): Promise
     for (const { id } of page?.sessions ?? []) {
       const ending = endings.find((each) => id.endsWith(each));
       if (ending === undefined) continue;
-      const isCertain = rules.ruleOf(parseId(id)?.key ?? id) !== "off";
-      found.push({ id, prefix: id.slice(0, -ending.length), isCertain });
+      found.push({ id, prefix: id.slice(0, -ending.length), isCertain: false });
     }
     cursor = page?.cursor;
   } while (cursor !== undefined);

@@ -41,14 +41,17 @@ test("why, get and destroy take a cookie, and why tells of its end", async () =>
   assert.equal((await told(cookie)).story.state, "destroyed");
 });
 
-test("a library's form is found under an app's own prefix, and others are named", async () => {
+test("why names an app's own prefix, which get and destroy ask for without a listing", async (t) => {
   const django = await store(`shop:1:django.contrib.sessions.cache${hexOf("django")}`, 2);
-  assert.equal((await meant(`sessionid=${hexOf("django")}`)).id, django);
+  assert.equal((await told(`sessionid=${hexOf("django")}`)).id, django);
   const id = hexOf("cart");
   const cart = await store(`cart:${id}`, 3);
+  assert.match((await told(id)).advice ?? "", /--prefix 'sessioncast\.db3:cart:'/);
+  const list = t.mock.method(client, "list");
   const refused = await meant(id);
-  assert.equal(refused.id, id);
-  assert.match(refused.advice ?? "", /--prefix 'sessioncast\.db3:cart:'/);
+  assert.deepEqual([refused.id, list.mock.callCount()], [id, 0]);
+  assert.match(refused.advice ?? "", /pass your own with --prefix/);
+  assert.equal((await meant(id, "sessioncast.db3:cart:")).id, cart);
   assert.equal((await meant(id, "cart:")).id, cart);
 });
 
