@@ -55,8 +55,7 @@ const forms =
 /** Returns the session to show or end. Unless there is exactly one, the text is taken as an id. */
 export async function findSession(client: Client, sought: Sought): Promise<Found> {
   const literal = await literalOf(client, sought);
-  // If the node cannot answer for this id, the command reports that, or works without an answer.
-  if (fits(literal) && (await client.get(literal).catch(() => true))) return { id: literal };
+  if (fits(literal) && (await mayExist(client, literal))) return { id: literal };
   const matches = await search(sought, literal);
   const live = matches.filter(isLive);
   // A session that has ended is a rival too, or its cookie would lead to whatever else has its id.
@@ -86,6 +85,14 @@ export async function findStory(
   const markers = marker === best.id || best.prefix === "" ? [] : [{ ...best, id: marker }];
   const told = (await ask(sought, markers)).find(isKnown) ?? best;
   return { ...told, advice: isClear ? undefined : choiceOf(live) };
+}
+
+/** If the node cannot answer for this id, the command reports that, or works without an answer. */
+function mayExist(client: Client, id: string): Promise<boolean> {
+  return client.get(id).then(Boolean, (error: Error & { code?: string }) => {
+    if (error.code === "SESSIONCAST_FORBIDDEN") throw error;
+    return true;
+  });
 }
 
 async function literalOf(client: Client, { id, prefix = "" }: Sought): Promise<string> {
