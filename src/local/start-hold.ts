@@ -9,6 +9,8 @@ import type { SessionService } from "./service.ts";
 export class StartHold {
   readonly #isReady: () => boolean;
   readonly #waiting: (() => void)[] = [];
+  /** The ids of those that wait. A later request for one waits too, or it would run first. */
+  readonly #waitingIds = new Set<string>();
   #isOver = false;
 
   constructor(isReady: () => boolean) {
@@ -30,9 +32,11 @@ export class StartHold {
   }
 
   /** Calls `retry` in a moment. */
-  later(retry: () => void): void {
+  later(retry: () => void, ids: readonly string[] = []): void {
+    for (const id of ids) this.#waitingIds.add(id);
     if (this.#waiting.push(retry) > 1) return;
     setTimeout(() => {
+      this.#waitingIds.clear();
       for (const each of this.#waiting.splice(0)) each();
     }, limits.startRetryMs);
   }
@@ -43,6 +47,7 @@ export class StartHold {
       attempt: (done: (result: Result) => void) => void,
       hasFailed: (result: Result) => boolean,
       done: (result: Result) => void,
+      ids: readonly string[] = [],
       untilMs = performance.now() + patienceMs,
     ): void => {
       // An attempt that began before the node was ready may fail after that.
@@ -50,20 +55,26 @@ export class StartHold {
       attempt((result) => {
         const isPatient = (this.isOn || this.#isReady()) && performance.now() < untilMs;
         if (!mayRepeat || !isPatient || !hasFailed(result)) done(result);
-        else this.later(() => repeat(attempt, hasFailed, done, untilMs));
+        else this.later(() => repeat(attempt, hasFailed, done, ids, untilMs), ids);
       });
     };
+    const isBehind = (id: string) => this.#waitingIds.size > 0 && this.#waitingIds.has(id);
+    const check: SessionService["check"] = (id, need) =>
+      isBehind(id) ? "joining" : service.check(id, need);
     const resolve: SessionService["resolve"] = (ids, need, done) => {
-      if (!this.isOn) return service.resolve(ids, need, done);
+      const isQueued = ids.some(isBehind);
+      if (!this.isOn && !isQueued) return service.resolve(ids, need, done);
       const isOfStart = (doubt: Parameters<typeof done>[0]) =>
         doubt !== undefined && doubt !== "cache_stale";
-      repeat((ended) => service.resolve(ids, need, ended), isOfStart, done);
+      const ask = () => repeat((ended) => service.resolve(ids, need, ended), isOfStart, done, ids);
+      if (isQueued) this.later(ask, ids);
+      else ask();
     };
     const lease: SessionService["lease"] = (scopes, done) => {
       if (!this.isOn) return service.lease(scopes, done);
       const isMissing = (given: Parameters<typeof done>[0]) => given === undefined;
       repeat((ended) => service.lease(scopes, ended), isMissing, done);
     };
-    return { ...service, resolve, lease };
+    return { ...service, check, resolve, lease };
   }
 }

@@ -55,3 +55,25 @@ for (const [commands, expected] of cases) {
     assert.match(JSON.stringify(await reply), /LOADING/);
   });
 }
+
+test("a request does not overtake a held one for the same session", async () => {
+  let isReady = false;
+  const doubt = () => (isReady ? undefined : "joining");
+  const service = new StartHold(() => isReady).around({
+    ...new ReplicaService(new LoneReplica()).service,
+    check: doubt,
+    resolve: (_ids, _need, done) => done(doubt()),
+  });
+  const ran: string[] = [];
+  const request = (id: string, name: string) => {
+    if (service.check(id) === undefined) ran.push(name);
+    else service.resolve([id], "save", () => ran.push(name));
+  };
+  request("a", "first");
+  isReady = true;
+  request("a", "second");
+  request("b", "other");
+  await until(() => ran.length === 3);
+  assert.deepEqual(ran, ["other", "first", "second"]);
+  assert.equal(service.check("a"), undefined);
+});
