@@ -16,6 +16,7 @@ import type { SessionService } from "../local/service.ts";
 import { observedBySeveral } from "../local/shared-observer.ts";
 import type { InheritedSockets } from "../local/socket/inherited-sockets.ts";
 import { limits as socketLimits } from "../local/socket/limits.ts";
+import type { Drain } from "../local/socket/recent-keys.ts";
 import type { SocketAccess } from "../local/socket/socket-access.ts";
 import { daemonSocketPath } from "../local/socket/socket-path.ts";
 import type { StartHold } from "../local/start-hold.ts";
@@ -145,14 +146,21 @@ export function redisPortOf(local: Configuration["local"]): RedisPortOptions | u
   );
 }
 
-/** Lets the requests that apps have begun finish. The stats socket has none. */
+/**
+ * Lets the requests that apps have begun finish. The stats socket has none. If nobody holds the
+ * sockets, a client that leaves fails until the next start, so all stay while one is in a request.
+ */
 export async function drainLocalSockets(
   { apps, redis }: LocalSockets,
   leftMs: number,
-  log: Log,
+  { log, inherited }: { readonly log: Log; readonly inherited?: InheritedSockets | undefined },
 ): Promise<void> {
   const msMax = Math.min(leftMs, socketLimits.drainMsMax);
-  const [native = 0, ofRedis = 0] = await Promise.all([apps?.drain(msMax), redis?.drain(msMax)]);
+  const servers = [apps, redis];
+  const isHeld = inherited?.isEmpty === false;
+  const keepsAll = (drain: Drain) => !isHeld && servers.some((each) => each?.hasRequest(drain));
+  const counts = servers.map((each) => each?.drain(msMax, keepsAll));
+  const [native = 0, ofRedis = 0] = await Promise.all(counts);
   if (native + ofRedis > 0) log.warn("requests_cut_off", { connections: native + ofRedis });
 }
 

@@ -148,7 +148,7 @@ export async function startSidecar(options: SidecarOptions): Promise<Sidecar> {
 
 async function stop(
   { driver, sockets, link, disk }: StatsSources,
-  { configuration, log }: SidecarOptions,
+  { configuration, log, inherited }: SidecarOptions,
   looking: NodeJS.Timeout,
   lingers: boolean | undefined,
 ): Promise<void> {
@@ -158,7 +158,7 @@ async function stop(
   // Clients are still served during the handover.
   await driver.handOver(lingers ? lingerOf(configuration, sockets) : undefined);
   clearInterval(looking);
-  await drainLocalSockets(sockets, untilMs - performance.now(), log);
+  await drainLocalSockets(sockets, untilMs - performance.now(), { log, inherited });
   await closeLocalSockets(sockets);
   await driver.close();
   link?.close();

@@ -212,6 +212,10 @@ export class Connection {
     this.destroy();
   }
 
+  isMidRequest(drain: Drain): boolean {
+    return !this.hasEnded && this.#protocol.isMidRequest(drain);
+  }
+
   /**
    * Ends the connection if it is between two requests of an app. A command that crosses the close is
    * never run, so its client may send it again. Not all do, so the close waits for a silence.

@@ -39,6 +39,10 @@ export class InheritedSockets {
     return new InheritedSockets(Array.from({ length: count }, (_, at) => firstDescriptor + at));
   }
 
+  get isEmpty(): boolean {
+    return this.#count === 0;
+  }
+
   get unused(): string[] {
     return [...this.#free.keys()];
   }

@@ -9,6 +9,7 @@ import { InheritedListener } from "./inherited-listener.ts";
 import type { InheritedSockets } from "./inherited-sockets.ts";
 import { limits } from "./limits.ts";
 import { Listener, type ListenerOptions } from "./listener.ts";
+import type { Drain } from "./recent-keys.ts";
 import { ReplyBurst } from "./reply-burst.ts";
 import { ownerAndGroup, type SocketAccess } from "./socket-access.ts";
 import type { SocketCounters } from "./socket-counters.ts";
@@ -114,20 +115,27 @@ export abstract class SocketServer<Counters extends SocketCounters> {
   }
 
   /**
-   * Stops accepting, and ends each connection between two requests of its app. Returns how many
-   * were still busy after `msMax`; `close` ends those.
+   * Stops accepting, and ends each connection between two requests of its app, unless `keepsAll`
+   * says so. Returns how many were still in a request after `msMax`; `close` ends those.
    */
-  async drain(msMax: number = limits.drainMsMax): Promise<number> {
+  async drain(
+    msMax: number = limits.drainMsMax,
+    keepsAll?: (drain: Drain) => boolean,
+  ): Promise<number> {
     void this.stopAccepting();
     const begunMs = performance.now();
     for (;;) {
       const drain = { begunMs, nowMs: performance.now() };
       const all = this.allConnections();
-      for (const connection of all) connection.drain(drain);
-      const busy = all.filter(({ hasEnded }) => !hasEnded).length;
-      if (busy === 0 || drain.nowMs >= begunMs + msMax) return busy;
+      if (!keepsAll?.(drain)) for (const connection of all) connection.drain(drain);
+      const isOver = all.every(({ hasEnded }) => hasEnded) || drain.nowMs >= begunMs + msMax;
+      if (isOver) return all.filter((each) => each.isMidRequest(drain)).length;
       await delay(limits.drainLookMs);
     }
+  }
+
+  hasRequest(drain: Drain): boolean {
+    return this.allConnections().some((each) => each.isMidRequest(drain));
   }
 
   protected allConnections(): Drainable[] {

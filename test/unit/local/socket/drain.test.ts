@@ -2,8 +2,11 @@ import assert from "node:assert/strict";
 import { existsSync } from "node:fs";
 import { test } from "node:test";
 import { connect } from "../../../../src/client/connect.ts";
+import { drainLocalSockets } from "../../../../src/daemon/local-sockets.ts";
+import { createLog } from "../../../../src/daemon/log/log.ts";
 import { limits } from "../../../../src/local/socket/limits.ts";
 import { RecentKeys } from "../../../../src/local/socket/recent-keys.ts";
+import { SocketServer } from "../../../../src/local/socket/socket-server.ts";
 import { serveFake } from "../../../support/client/local-server.ts";
 import { RedisClient } from "../../../support/redis/redis-client.ts";
 import { serveRedis } from "../../../support/redis/served-redis.ts";
@@ -36,6 +39,41 @@ test("a request that never ends is counted when the time is over", async (t) => 
   const { server } = await serveRedis(t);
   await (await RedisClient.connect(server.path)).ask("MULTI");
   assert.equal(await server.drain(0), 1);
+});
+
+test("without held sockets, clients are served until the last request has ended", async (t) => {
+  const [apps, redis] = [(await serveFake(t)).server, (await serveRedis(t)).server];
+  const client = await connect({ socket: apps.path, timeoutMs: 60_000 });
+  t.after(() => client.close());
+  const [busy, idle] = [
+    await RedisClient.connect(redis.path),
+    await RedisClient.connect(redis.path),
+  ];
+  await busy.ask("MULTI");
+  await idle.ask("SET", session, "saved");
+  // The drain does not run out of time, however slow the machine is.
+  const drain = SocketServer.prototype.drain;
+  t.mock.method(
+    SocketServer.prototype,
+    "drain",
+    function (this: typeof apps, ...[, keepsAll]: Parameters<typeof drain>) {
+      return drain.call(this, Number.POSITIVE_INFINITY, keepsAll);
+    },
+  );
+  const log = createLog({ level: "error", now: Date.now, write: assert.fail });
+  const drained = drainLocalSockets({ apps, redis, stats: undefined }, 0, { log });
+  for (let count = 0; count < 3; count++) await client.count();
+  assert.equal(await idle.ask("PING"), "+PONG");
+  await busy.ask("EXEC");
+  await drained;
+  await idle.ended();
+});
+
+test("an idle client is not counted when the time is over", async (t) => {
+  const { server } = await serveFake(t);
+  const client = await connect({ socket: server.path });
+  t.after(() => client.close());
+  assert.equal(await server.drain(0), 0);
 });
 
 test("a read counts until its save, and for longer on a connection of its own", () => {
