@@ -59,11 +59,15 @@ test("users of Magento, Roundcube and starsessions outlast a cache, though they 
   assert.deepEqual(lost(forms), []);
 });
 
-test("these session formats add no logout rule, and match no other keys", () => {
+test("of these session formats only the bare id has no logout rule, and they match no other keys", () => {
   const rules = new LogoutRules();
+  assert.deepEqual(
+    forms.map((key) => rules.ruleOf(key)),
+    ["connection", "off", "pool"],
+  );
+  assert(!rules.isSessionLock(`${phpId(2)}_LOCK`));
   for (const key of forms) {
-    assert(rules.isSession(key) && !rules.isProtected(key), key);
-    assert(!rules.isSessionLock(`${key}_LOCK`) && !new LogoutRules(["off=*"]).isSession(key), key);
+    assert(rules.isSession(key) && !new LogoutRules(["off=*"]).isSession(key), key);
   }
   for (const key of [hex(1), "sess_count", "starsessions.stats", "1".repeat(26), `a:${phpId(1)}`]) {
     assert(!rules.belongsToSessions(key) && !rules.isSession(key), key);
