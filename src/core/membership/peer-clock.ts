@@ -72,11 +72,16 @@ export class PeerClock {
     return true;
   }
 
+  /** Whether a heartbeat that arrives now comes with the answer to a ping. */
+  isAnswer(monotonicMs: number): boolean {
+    return monotonicMs === this.#answeredAtMs;
+  }
+
   told({ wallMs, machineMs }: Heartbeat, monotonicMs: number): void {
     this.toldMs = wallMs;
     this.machineAheadMs = machineMs - wallMs;
     const offsetMs = wallMs - monotonicMs;
-    const isAnswer = monotonicMs === this.#answeredAtMs;
+    const isAnswer = this.isAnswer(monotonicMs);
     this.#answersWithTime ||= isAnswer;
     const latestMs = isAnswer ? offsetMs + this.#answerMs : Number.POSITIVE_INFINITY;
     if (offsetMs >= this.#offsetMs || latestMs < this.#offsetMs) {

@@ -118,7 +118,11 @@ export class PeerTable {
    * predates the proof that the peer is alive.
    */
   introduce(peer: PeerEntry, heartbeat: Heartbeat, nowMs: number): boolean {
-    if (peer.replay.taken < peer.toldAt) return false;
+    if (peer.replay.taken < peer.toldAt) {
+      // Only the answer to a ping can show that the peer has set its time back.
+      if (peer.clock.isAnswer(nowMs)) peer.clock.told(heartbeat, nowMs);
+      return false;
+    }
     peer.toldAt = peer.replay.taken;
     const isOutdated = peer.state === "up" && peer.clock.isOutdated(heartbeat, nowMs);
     peer.clock.told(heartbeat, nowMs);

@@ -7,6 +7,8 @@ const replayedTwice = [2, 8, 19, 36, 42];
 
 testSeeds(20);
 testSeeds(1, { nodes: 20 });
+// A joining node sets its time back, and its answer to the ping about that is overtaken.
+testSeeds(7_712_081, {}, 7_712_081);
 
 test("a seed replays to the last datagram", () => {
   for (const seed of replayedTwice) {
