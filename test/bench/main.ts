@@ -40,6 +40,7 @@ import { benchMemory } from "./storage/memory.ts";
  */
 const { values, positionals } = parseArgs({
   options: {
+    help: { type: "boolean" },
     quick: { type: "boolean" },
     json: { type: "boolean" },
     nodes: { type: "string" },
@@ -224,9 +225,9 @@ const benches: Record<string, () => Promise<readonly unknown[]>> = {
 };
 
 const bench = benches[positionals[0] ?? ""];
-if (bench === undefined) {
+if (bench === undefined || values.help) {
   process.stderr.write(`usage: npm run bench -- ${Object.keys(benches).join("|")} [--json]\n`);
-  process.exitCode = 2;
+  process.exitCode = values.help ? 0 : 2;
 } else {
   print(describeMachine());
   const results = await bench();

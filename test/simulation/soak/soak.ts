@@ -135,6 +135,8 @@ export class Soak {
   /** A join takes no virtual time to speak of. On real nodes its time is that of its work. */
   async #join(host: SoakHost): Promise<{ records: number; cpu: number }> {
     const cluster = this.#cluster;
+    // The garbage of the node that has just ended would be charged to this join or not, by chance.
+    globalThis.gc?.();
     const beforeMicros = cpuMicros();
     const controls: number[] = [];
     host.start();
