@@ -23,7 +23,7 @@ export const configurationOptions = {
 } as const satisfies Record<string, Options>;
 
 export async function loadFromArguments(
-  argv: InferredOptionTypes<typeof configurationOptions>,
+  argv: Partial<InferredOptionTypes<typeof configurationOptions>>,
 ): Promise<LoadedConfiguration> {
   const { loadConfiguration } = await import("../../configuration/configuration.ts");
   return loadConfiguration({

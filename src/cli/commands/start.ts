@@ -12,17 +12,20 @@ export const startCommand: Command<typeof configurationOptions> = {
       .example("$0 start", "start one node with the defaults")
       .example("$0 start --node b --socket /tmp/b.sock", "start a second node on this machine")
       .example("$0 start --config /etc/sessioncast.json", "start with a configuration file"),
-  handler: async (argv) => {
-    checkPlatform();
-    const { InheritedSockets } = await import("../../local/socket/inherited-sockets.ts");
-    const inherited = InheritedSockets.ofProcess();
-    try {
-      const loaded = await loadFromArguments(argv);
-      const { runSidecar } = await import("../process/run-sidecar.ts");
-      await runSidecar(loaded, inherited);
-    } catch (error) {
-      inherited.refuseAfterFailure();
-      throw error;
-    }
-  },
+  handler: start,
 };
+
+/** Without `flags`, all settings come from the environment. */
+export async function start(flags: Parameters<typeof loadFromArguments>[0] = {}): Promise<void> {
+  checkPlatform();
+  const { InheritedSockets } = await import("../../local/socket/inherited-sockets.ts");
+  const inherited = InheritedSockets.ofProcess();
+  try {
+    const loaded = await loadFromArguments(flags);
+    const { runSidecar } = await import("../process/run-sidecar.ts");
+    await runSidecar(loaded, inherited);
+  } catch (error) {
+    inherited.refuseAfterFailure();
+    throw error;
+  }
+}
