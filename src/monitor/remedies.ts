@@ -1,6 +1,7 @@
 import { existsSync } from "node:fs";
 import { codeOf } from "../base/error-code.ts";
 import { shellWord } from "../base/shell-word.ts";
+import { withoutAdvice } from "../local/socket/connect-failure.ts";
 import { socketCandidates } from "../local/socket/socket-path.ts";
 
 /** An error of the client library. */
@@ -66,10 +67,12 @@ export function isServiceDown({ cause }: Error): boolean {
 }
 
 /** Whether the socket unit is installed, and a connection to a default path got no greeting. */
-export function isHeldWithoutAnswer({ message, cause }: Error): boolean {
+export function isHeldWithoutAnswer({ message, cause }: Error, unit = socketUnitFile): boolean {
   const wasConnected = [undefined, "EPIPE", "ECONNRESET"].includes(codeOf(cause));
-  const isDefault = socketCandidates().some((path) => message.endsWith(` at ${path}`));
-  return wasConnected && isDefault && existsSync(socketUnitFile);
+  const isDefault = socketCandidates().some((path) =>
+    withoutAdvice(message).endsWith(` at ${path}`),
+  );
+  return wasConnected && isDefault && existsSync(unit);
 }
 
 /** Returns advice for a missing socket, and points to a default socket if one exists. */
