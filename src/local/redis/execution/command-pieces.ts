@@ -122,7 +122,8 @@ export function* runPieces(
     }
     type = written.toString("latin1", 0, 1);
     if (type !== "+") sum += Number(line);
-    if (elements.position + written.length > limits.redisReplyBytesMax) {
+    // The command is still in memory, and both together must not get the client dropped.
+    if (type === "*" && client.heldBytes + written.length > limits.redisReplyBytesMax) {
       return reply.refuse("replyTooLarge");
     }
     elements.append(written.subarray(lineEnd + 2));

@@ -64,6 +64,8 @@ export interface ClientState extends Subscriber {
   sharedLease: SharedLease | undefined;
   /** The records that its current command has loaded or is about to use. */
   retention: Retention | undefined;
+  /** The memory for its commands, and for what the slices of the current one have kept. */
+  readonly heldBytes: number;
   /** The remaining slices of a long command. Later commands wait for them. */
   slices: Slices | undefined;
   /** Says that the slices no longer need their source; see loans.ts. */
