@@ -12,14 +12,26 @@ export async function examinePeers(
   // A sidecar of 0.3.0 and the stats socket refuse the request, which leaves all peers unasked.
   const report = up.length === 0 ? {} : await askPeerWarnings(socket).catch(() => ({}));
   const answers = listOf(recordOf(report).answers).map(recordOf);
-  const problems = answers.flatMap(({ node, warnings }) =>
-    listOf(warnings)
-      .map(recordOf)
-      .map(({ code, text }) => problemOf({ code: String(code), text: `on ${node}, ${text}` })),
-  );
   const silent = up.filter((peer) => !answers.some(({ node }) => node === peer.node));
   const names = silent.map(({ node }) => node).join(", ");
   const remark = `It could not learn which Redis commands were refused on ${names}: run doctor there too.`;
   const hasRedis = recordOf(stats.local).redis !== undefined;
-  return { problems, remarks: hasRedis && silent.length > 0 ? [remark] : [] };
+  return { problems: problemsOf(answers), remarks: hasRedis && silent.length > 0 ? [remark] : [] };
+}
+
+/** All servers run the same app, so warnings that differ only in their counts are shown once. */
+export function problemsOf(answers: readonly Fields[]): Problem[] {
+  const kinds = new Map<string, { code: string; text: string; others: unknown[] }>();
+  for (const { node, warnings } of answers) {
+    for (const { code, text } of listOf(warnings).map(recordOf)) {
+      const kind = String(text).replace(/ \(\d+\)/g, "");
+      const first = kinds.get(kind);
+      if (first !== undefined) first.others.push(node);
+      else kinds.set(kind, { code: String(code), text: `on ${node}, ${text}`, others: [] });
+    }
+  }
+  return [...kinds.values()].map(({ code, text, others }) => {
+    const likewise = others.length > 0 ? `. The same holds on ${others.join(", ")}` : "";
+    return problemOf({ code, text: text + likewise });
+  });
 }
