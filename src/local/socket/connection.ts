@@ -32,6 +32,8 @@ export interface Protocol {
   refuse(reason: "clientsTooMany"): void;
   /** Whether an app's request has probably begun on this connection, and is yet to end. */
   isMidRequest(drain: Drain): boolean;
+  /** Whether the client would miss messages while it is away, and never learn of that. */
+  readonly isSubscribed?: boolean;
   /** Asks the client to leave by itself, if the protocol can say so. It is called once. */
   dismiss?(): void;
   /** The connection is over. */
@@ -210,6 +212,10 @@ export class Connection {
     counters.clientsDropped += 1;
     log("client_dropped", { reason, backlogBytes: this.heldBytes, ...this.#protocol.logFields });
     this.destroy();
+  }
+
+  get isSubscribed(): boolean {
+    return this.#protocol.isSubscribed === true;
   }
 
   isMidRequest(drain: Drain): boolean {

@@ -13,6 +13,7 @@ export interface Traffic {
 /** A connection that a stopping sidecar ends when its client can best do without it. */
 export interface Drainable {
   readonly hasEnded: boolean;
+  readonly isSubscribed: boolean;
   isMidRequest(drain: Drain): boolean;
   drain(drain: Drain): void;
 }

@@ -127,7 +127,10 @@ export abstract class SocketServer<Counters extends SocketCounters> {
     for (;;) {
       const drain = { begunMs, nowMs: performance.now() };
       const all = this.allConnections();
-      if (!keepsAll?.(drain)) for (const connection of all) connection.drain(drain);
+      // Subscribers go last, since a message that they miss may be a logout.
+      const others = all.filter(({ hasEnded, isSubscribed }) => !hasEnded && !isSubscribed);
+      if (!keepsAll?.(drain))
+        for (const each of others.length > 0 ? others : all) each.drain(drain);
       const isOver = all.every(({ hasEnded }) => hasEnded) || drain.nowMs >= begunMs + msMax;
       if (isOver) return all.filter((each) => each.isMidRequest(drain)).length;
       await delay(limits.drainLookMs);

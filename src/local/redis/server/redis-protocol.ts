@@ -141,6 +141,10 @@ export class RedisProtocol implements Protocol, ClientState {
     this.connection.close(this.isAuthenticated ? reason : undefined);
   }
 
+  get isSubscribed(): boolean {
+    return this.channels.size + this.patterns.size > 0;
+  }
+
   isMidRequest(drain: Drain): boolean {
     if (this.transaction !== undefined || this.watched.size > 0) return true;
     const { databases } = this.#context;

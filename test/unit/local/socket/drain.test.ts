@@ -35,6 +35,21 @@ for (const [name, { begin, end, reply }] of Object.entries(unfinished)) {
   });
 }
 
+test("a subscriber gets messages until the last request has ended", async (t) => {
+  const { server } = await serveRedis(t);
+  const open = () => RedisClient.connect(server.path);
+  const [subscriber, busy, idle] = [await open(), await open(), await open()];
+  await subscriber.ask("GET", "k");
+  await subscriber.ask("SUBSCRIBE", "logouts");
+  await busy.ask("WATCH", "k");
+  await idle.ask("SET", session, "saved");
+  const drained = server.drain(Number.POSITIVE_INFINITY);
+  await idle.ended();
+  assert.equal(await busy.ask("PUBLISH", "logouts", "ada"), ":1");
+  await busy.ask("UNWATCH");
+  await Promise.all([drained, subscriber.ended()]);
+});
+
 test("a request that never ends is counted when the time is over", async (t) => {
   const { server } = await serveRedis(t);
   await (await RedisClient.connect(server.path)).ask("MULTI");
