@@ -2,7 +2,7 @@
  * Decides which session an operator means, for `why`, `get` and `destroy`. The text is an id, a short
  * id or a cookie. An id that any node knows means itself, even if it has ended, so repeating `destroy`
  * never reaches another session. Otherwise the text is tried under the libraries' prefixes in every
- * database. That asks the nodes for stories, which does not count as a use of a session.
+ * database. `why` asks only for stories, which does not count as a use of a session.
  */
 import { OperatorError } from "../../base/operator-error.ts";
 import type { Client } from "../../client/connect.ts";
@@ -55,8 +55,13 @@ const forms =
 /** Returns the session to show or end. Unless there is exactly one, the text is taken as an id. */
 export async function findSession(client: Client, sought: Sought): Promise<Found> {
   const literal = await literalOf(client, sought);
-  if (fits(literal) && (await mayExist(client, literal))) return { id: literal };
-  const matches = await search(sought, literal);
+  if (await mayExist(client, literal)) return { id: literal };
+  const candidates = candidatesOf(idsOfCookie(sought.id, sought.prefix));
+  const mayLive = await Promise.all(candidates.map(({ id }) => mayExist(client, id)));
+  // Each story wakes every peer. If nothing is live, a few are enough to choose the advice.
+  const matches = mayLive.includes(true)
+    ? await search(sought, literal)
+    : await ask(sought, [exactly(literal), ...candidates].slice(0, parallelAsksMax));
   const live = matches.filter(isLive);
   // A session that has ended is a rival too, or its cookie would lead to whatever else has its id.
   const [meant, rival] = matches.filter((match) => match.isCertain && isKnown(match));
@@ -88,7 +93,8 @@ export async function findStory(
 }
 
 /** If the node cannot answer for this id, the command reports that, or works without an answer. */
-function mayExist(client: Client, id: string): Promise<boolean> {
+async function mayExist(client: Client, id: string): Promise<boolean> {
+  if (!fits(id)) return false;
   return client.get(id).then(Boolean, (error: Error & { code?: string }) => {
     if (error.code === "SESSIONCAST_FORBIDDEN") throw error;
     return true;
@@ -105,7 +111,7 @@ async function literalOf(client: Client, { id, prefix = "" }: Sought): Promise<s
  * ids, which takes seconds. Only `why` does that, since scripts call the others for ids that are gone.
  */
 async function search(sought: Sought, literal: string, lister?: Client): Promise<Match[]> {
-  const exact = await ask(sought, [{ id: literal, prefix: "", isCertain: true }]);
+  const exact = await ask(sought, [exactly(literal)]);
   if (exact.some(isKnown)) return exact;
   const ids = idsOfCookie(sought.id, sought.prefix);
   const matches = await ask(sought, candidatesOf(ids));
@@ -120,6 +126,10 @@ async function search(sought: Sought, literal: string, lister?: Client): Promise
   const listed = await listEndingWith(lister, ids);
   const isNew = ({ id }: Candidate) => !matches.some((match) => match.id === id);
   return [...matches, ...(await ask(sought, listed.filter(isNew)))];
+}
+
+function exactly(id: string): Candidate {
+  return { id, prefix: "", isCertain: true };
 }
 
 function candidatesOf(ids: readonly CookieId[]): Candidate[] {

@@ -5,6 +5,7 @@ import { join } from "node:path";
 import { after, test } from "node:test";
 import { shortId } from "../../../src/cli/output/short-id.ts";
 import { findSession, findStory } from "../../../src/cli/session-ids/find-session.ts";
+import { Connection } from "../../../src/client/connection.ts";
 import { runCommand } from "../../support/processes/command-line.ts";
 import { eventually, ProcessCluster } from "../../support/processes/sidecar-process.ts";
 import { RedisClient } from "../../support/redis/redis-client.ts";
@@ -53,6 +54,14 @@ test("why names an app's own prefix, which get and destroy ask for without a lis
   assert.match(refused.advice ?? "", /pass your own with --prefix/);
   assert.equal((await meant(id, "sessioncast.db3:cart:")).id, cart);
   assert.equal((await meant(id, "cart:")).id, cart);
+});
+
+test("for an id that is gone, the sidecar is not asked for a story in each database", async (t) => {
+  const request = t.mock.method(Connection.prototype, "request");
+  const get = t.mock.method(client, "get");
+  await meant(hexOf("gone"));
+  assert(get.mock.callCount() > 100);
+  assert.equal(request.mock.callCount() - get.mock.callCount(), 16);
 });
 
 test("destroy gets no session that the text only resembles", async () => {
