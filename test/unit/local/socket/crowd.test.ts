@@ -65,6 +65,10 @@ test("the largest user of the shared buffer budget is dropped first, and reporte
   await askUnread(served, little, 2);
   await askUnread(served, most, 5);
   assert.equal(server.counters.clientsDropped, 0);
+  // The time that a client has been behind weighs too, and a stall must not decide by that.
+  for (const each of server.connections.all) {
+    Object.defineProperty(each, "behindSinceMs", { get: () => Infinity, set: () => {} });
+  }
   last.socket.pause();
   last.send(...[10, 11, 12].map((requestId) => frameOf([requestId, 2, "large"])));
   await until(() => server.counters.clientsDropped === 1);
