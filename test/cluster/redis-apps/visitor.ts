@@ -15,7 +15,9 @@ export class Visitor {
   visit(path: string, form?: Record<string, string>): ReturnType<CookieJar["visitText"]> {
     const port = this.#ports[this.#turn++ % this.#ports.length];
     const post = form && { method: "POST", body: new URLSearchParams(form) };
-    const init = { headers: { accept: "text/html,*/*", "x-forwarded-host": "shop.test" }, ...post };
+    // Node's fetch never ends if PHP appends an error message to a compressed page.
+    const accepted = { accept: "text/html,*/*", "accept-encoding": "identity" };
+    const init = { headers: { ...accepted, "x-forwarded-host": "shop.test" }, ...post };
     return this.jar.visitText(`http://127.0.0.1:${port}${path}`, init);
   }
 
