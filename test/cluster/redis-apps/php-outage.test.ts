@@ -48,13 +48,19 @@ test("with held sockets, PHP's requests finish or wait during a restart", { skip
     const node = site.cluster.nodes[0] as SidecarProcess;
     const visitor = new Visitor([await serve(site, server, phpIni(site, server))]);
     assert.equal(await visitor.read("/?login=ada"), "ada 0");
+    const lock = `PHPREDIS_SESSION:${visitor.jar.value("PHPSESSID")}_LOCK`;
     const idle = await site.connect(0);
     await idle.ask("SET", "pooled", "1");
     const finish = await begin(t, visitor, "late");
     const stopped = node.kill("SIGINT");
     await idle.ended();
-    assert.deepEqual(await finish(), { status: 200, text: "ada 1", cookies: [] });
+    const finished = finish();
     await stopped;
+    // A request that was cut off would still have its lock, and wait for the next sidecar.
+    const peer = await site.connect(1);
+    t.after(() => peer.close());
+    assert.equal(await peer.ask("EXISTS", lock), ":0");
+    assert.deepEqual(await finished, { status: 200, text: "ada 1", cookies: [] });
     const waiting = (await begin(t, visitor, "early"))();
     await node.start();
     assert.deepEqual(await waiting, { status: 200, text: "ada 2", cookies: [] });
