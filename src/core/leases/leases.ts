@@ -103,8 +103,9 @@ export class Leases {
     this.#holder.acquire(slotsOf(scopes, store), nowMs, (held) => {
       const hasQuorum = Math.max(nowMs, this.#nowMs) < this.#quorumMs + limits.leaseMs / 2;
       if (held === undefined) done();
-      else if (held.isCautious || !hasQuorum || this.#isApart()) this.#readFirst(ids, held, done);
-      else done(this.#lend(held));
+      else if (held.isCautious || !hasQuorum || this.#mayLack(ids)) {
+        this.#readFirst(ids, held, done);
+      } else done(this.#lend(held));
     });
   }
 
@@ -131,9 +132,15 @@ export class Leases {
     if (!this.#cautiousReads.isIdle) this.#cautiousReads.tick(this.#sources(), nowMs);
   }
 
-  /** Whether there may be a member whose writes do not wait for this node, nor its own for that. */
-  #isApart(): boolean {
-    return this.#parts.phase() === "joining" || this.#parts.discovery.unmet().length > 0;
+  /**
+   * Whether there may be a member whose writes do not wait for this node, nor its own for that. Or
+   * an update may have overtaken the write that creates a deleted key anew, and a command that
+   * creates the key would then erase both.
+   */
+  #mayLack(ids: readonly string[]): boolean {
+    const { phase, discovery, store } = this.#parts;
+    if (phase() === "joining" || discovery.unmet().length > 0) return true;
+    return ids.some((id) => store.isUpdatedAfterEnd(id));
   }
 
   /**

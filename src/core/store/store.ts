@@ -224,6 +224,11 @@ export class Store {
     return this.records.sessions.parts > 0 && this.records.isPart(id);
   }
 
+  /** Whether there is a tombstone with attributes, which are later than the deletion. */
+  isUpdatedAfterEnd(id: string): boolean {
+    return (this.records.tombstones.find(id, this.records.hashOf(id))?.count ?? 0) > 0;
+  }
+
   /** Whether there may be sessions that this node does not hold, whatever their ids. */
   get isIncomplete(): boolean {
     return this.stubs.size > 0 || this.stubs.isIncomplete || this.records.sessions.parts > 0;

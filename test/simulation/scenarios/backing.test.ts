@@ -2,3 +2,5 @@ import { testSeeds } from "./demand-passed.ts";
 
 testSeeds(20, { backing: true });
 testSeeds(2, { backing: true, disks: true });
+// An update overtakes the write that creates a deleted key anew, during a conditional command.
+testSeeds(42_000_062, { backing: true }, 42_000_062);
