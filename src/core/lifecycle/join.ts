@@ -200,6 +200,7 @@ export class Join {
     const isEarly = nowMs < Math.max(this.#notBeforeMs, introducedMs);
     if (reason !== undefined && !isEarly && !this.#waitsForRestoration(reason)) {
       this.#shortfall = this.#findShortfall(reason, nowMs);
+      if (reason !== "in_sync") doubtJoiners(peers);
       this.#ready(reason);
       return;
     }
@@ -372,4 +373,9 @@ export class Join {
       ? new Shortfall(fullest, held, nowMs)
       : undefined;
   }
+}
+
+/** A peer that had nothing at its last heartbeat may have joined a node that this one cannot reach. */
+function doubtJoiners(peers: PeerTable): void {
+  for (const peer of peers.up()) if (peer.phase === "joining") streamOf(peer).sync.separated();
 }

@@ -3,3 +3,5 @@ import { testSeeds } from "./demand-passed.ts";
 testSeeds(20, { consistency: true });
 // A node starts just after the last question of a fetch.
 testSeeds(8_900_600, { consistency: true }, 8_900_600);
+// A node starts alone, and misses the heartbeat of a peer that has just joined a third one.
+testSeeds(42_000_216, { consistency: true }, 42_000_216);
