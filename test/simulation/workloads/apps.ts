@@ -136,9 +136,13 @@ export class Apps {
   }
 
   /** Whether the node was ready, ran, and had enough nodes in reach all through the request. */
-  mustServe({ node, life, sentMs }: Request, counts = (_peer: SimNode) => true): boolean {
+  mustServe(request: Request, counts = (_peer: SimNode) => true): boolean {
+    const { node, life, sentMs } = request;
     const { reach, nodes } = this;
     if (life.readyMs > sentMs || node.inbox.troubledMs >= sentMs) return false;
+    // The manual limits the sessions that are fetched at once, and this seed has drawn a small limit.
+    const isFull = life.replica.counters.reconcile.fetchesRefused > request.fetchesRefused;
+    if (isFull && this.#shell.options.limits.fetchesMax !== undefined) return false;
     // The requests of a node that its peers find slow may fail.
     if (life.patientMs >= sentMs && reach.wasImpaired(node)) return false;
     // So may a command whose key, or whose lease, waits for a backing store.

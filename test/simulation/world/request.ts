@@ -17,6 +17,8 @@ export class Request {
   readonly node: SimNode;
   readonly life: Life;
   readonly sentMs: number;
+  /** The fetches that its node had refused before. */
+  readonly fetchesRefused: number;
   readonly #service: SessionService;
   readonly #connection: Connection;
   #onReply: ((reply: Reply) => void) | undefined;
@@ -30,6 +32,7 @@ export class Request {
     this.node = node;
     this.life = node.life;
     this.sentMs = shell.nowMs;
+    this.fetchesRefused = this.life.replica.counters.reconcile.fetchesRefused;
     this.#service = node.life.service;
     this.#onReply = onReply;
     const isOpen = () => this.#isOpen;
