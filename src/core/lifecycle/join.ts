@@ -85,6 +85,8 @@ export class Join {
   readonly #transfers = new Map<IncomingTransfer, RangeQueue>();
   /** The peers that have completed a transfer. */
   readonly #givers = new Set<Peer>();
+  /** The peers that were still joining when this node got ready without a donor. */
+  #joiners: readonly Peer[] = [];
 
   constructor(parts: Parts) {
     this.#parts = parts;
@@ -172,6 +174,7 @@ export class Join {
 
   tick(peers: PeerTable, nowMs: number): void {
     if (this.#shortfall?.isOver(nowMs)) this.#shortfall = undefined;
+    if (this.#joiners.length > 0) this.#doubtJoiners();
     if (this.#phase !== "joining") return;
     const donors = donorsAmong(peers);
     const parts = donors.length === 0 ? partsAmong(peers) : [];
@@ -200,7 +203,7 @@ export class Join {
     const isEarly = nowMs < Math.max(this.#notBeforeMs, introducedMs);
     if (reason !== undefined && !isEarly && !this.#waitsForRestoration(reason)) {
       this.#shortfall = this.#findShortfall(reason, nowMs);
-      if (reason !== "in_sync") doubtJoiners(peers);
+      if (reason !== "in_sync") this.#joiners = [...peers.up()].filter(isJoining);
       this.#ready(reason);
       return;
     }
@@ -234,6 +237,16 @@ export class Join {
   get dueMs(): number {
     if (this.#phase !== "joining") return Number.POSITIVE_INFINITY;
     return Math.min(this.#nextHelloMs(), this.#verdictDueMs);
+  }
+
+  /** One that turns out to have more records has joined a node that this one did not reach. */
+  #doubtJoiners(): void {
+    const { recordCount, stubs } = this.#parts.store;
+    for (const peer of this.#joiners) {
+      if (!isJoining(peer) && peer.count > recordCount + stubs.size)
+        streamOf(peer).sync.separated();
+    }
+    this.#joiners = this.#joiners.filter(isJoining);
   }
 
   /** From this time on the node no longer waits for a complete node to appear. */
@@ -375,7 +388,6 @@ export class Join {
   }
 }
 
-/** A peer that had nothing at its last heartbeat may have joined a node that this one cannot reach. */
-function doubtJoiners(peers: PeerTable): void {
-  for (const peer of peers.up()) if (peer.phase === "joining") streamOf(peer).sync.separated();
+function isJoining({ state, phase }: Peer): boolean {
+  return state === "up" && phase === "joining";
 }
