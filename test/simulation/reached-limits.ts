@@ -3,6 +3,7 @@
  * short run reaches them only if they are small. The bounds of the store are in `TinyOptions` and
  * `AppOptions.aged`.
  */
+import type { Counters } from "../../src/core/counters.ts";
 import type { limits } from "../support/limits.ts";
 import { prngFor, scaled } from "./world/chance.ts";
 
@@ -48,4 +49,14 @@ export function drawReachedLimits(seed: number): Record<string, number> {
     if (prng.chance(1 / 3)) drawn[name] = Math.round(scaled(prng, low, high));
   }
   return drawn;
+}
+
+/** Counts the requests that a node has refused at those limits of the manual that were made small. */
+export function refusedAtDrawnLimits(
+  { reconcile, backing }: Counters,
+  { fetchesMax, backingWaitersMax }: Readonly<Record<string, number>>,
+): number {
+  return (
+    (fetchesMax ? reconcile.fetchesRefused : 0) + (backingWaitersMax ? backing.readsRefused : 0)
+  );
 }

@@ -140,9 +140,7 @@ export class Apps {
     const { node, life, sentMs } = request;
     const { reach, nodes } = this;
     if (life.readyMs > sentMs || node.inbox.troubledMs >= sentMs) return false;
-    // The manual limits the sessions that are fetched at once, and this seed has drawn a small limit.
-    const isFull = life.replica.counters.reconcile.fetchesRefused > request.fetchesRefused;
-    if (isFull && this.#shell.options.limits.fetchesMax !== undefined) return false;
+    if (request.hasMetLimit()) return false;
     // The requests of a node that its peers find slow may fail.
     if (life.patientMs >= sentMs && reach.wasImpaired(node)) return false;
     // So may a command whose key, or whose lease, waits for a backing store.

@@ -4,6 +4,8 @@ import { resolveThenRun } from "../../../src/local/resolve-then-run.ts";
 import { runAtomically } from "../../../src/local/run-atomically.ts";
 import type { SessionService } from "../../../src/local/service.ts";
 import type { Connection } from "../../../src/local/socket/connection.ts";
+import type { SimulationOptions } from "../options.ts";
+import { refusedAtDrawnLimits } from "../reached-limits.ts";
 import type { Life, SimNode } from "./sim-node.ts";
 
 /** `refused`: nothing was done. `uncertain`: the connection was closed. */
@@ -17,14 +19,18 @@ export class Request {
   readonly node: SimNode;
   readonly life: Life;
   readonly sentMs: number;
-  /** The fetches that its node had refused before. */
-  readonly fetchesRefused: number;
+  /** Whether its node has refused a request at a small limit since this one was sent. */
+  readonly hasMetLimit: () => boolean;
   readonly #service: SessionService;
   readonly #connection: Connection;
   #onReply: ((reply: Reply) => void) | undefined;
 
   constructor(
-    shell: { readonly nowMs: number; at(atMs: number, run: () => void): void },
+    shell: {
+      readonly nowMs: number;
+      readonly options: SimulationOptions;
+      at(atMs: number, run: () => void): void;
+    },
     node: SimNode,
     onReply: (reply: Reply) => void,
   ) {
@@ -32,7 +38,9 @@ export class Request {
     this.node = node;
     this.life = node.life;
     this.sentMs = shell.nowMs;
-    this.fetchesRefused = this.life.replica.counters.reconcile.fetchesRefused;
+    const refused = () => refusedAtDrawnLimits(this.life.replica.counters, shell.options.limits);
+    const before = refused();
+    this.hasMetLimit = () => refused() > before;
     this.#service = node.life.service;
     this.#onReply = onReply;
     const isOpen = () => this.#isOpen;
