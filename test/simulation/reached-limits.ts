@@ -53,10 +53,12 @@ export function drawReachedLimits(seed: number): Record<string, number> {
 
 /** Counts the requests that a node has refused at those limits of the manual that were made small. */
 export function refusedAtDrawnLimits(
-  { reconcile, backing }: Counters,
-  { fetchesMax, backingWaitersMax }: Readonly<Record<string, number>>,
+  { reconcile, backing, leases }: Counters,
+  drawn: Readonly<Record<string, number>>,
 ): number {
   return (
-    (fetchesMax ? reconcile.fetchesRefused : 0) + (backingWaitersMax ? backing.readsRefused : 0)
+    (drawn.fetchesMax ? reconcile.fetchesRefused : 0) +
+    (drawn.backingWaitersMax ? backing.readsRefused : 0) +
+    (drawn.leasesWantedMax ? leases.refused : 0)
   );
 }
