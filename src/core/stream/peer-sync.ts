@@ -1,5 +1,6 @@
 import type { Commit, Receipt } from "../../protocol/frames.ts";
 import { limits } from "../../protocol/limits.ts";
+import { limits as latencyLimits } from "../latency/limits.ts";
 import type { IncomingStream } from "./incoming-stream.ts";
 
 /**
@@ -187,6 +188,8 @@ export class PeerSync {
     const { sentMs } = this.#commit;
     if (last < this.#required || sentMs === 0) return { last, echoMs: 0 };
     const heldMs = Math.max(0, Math.floor(heldUntilMs - this.#commitArrivedMs));
-    return { last, echoMs: Math.min(sentMs + heldMs, 2 ** 48 - 1) };
+    // After a longer time the COMMIT is simply old: this node may have stopped hearing the peer.
+    const delayMs = heldMs <= latencyLimits.retryWaitMsMax ? heldMs : 0;
+    return { last, echoMs: Math.min(sentMs + delayMs, 2 ** 48 - 1) };
   }
 }

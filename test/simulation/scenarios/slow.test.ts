@@ -2,3 +2,5 @@ import { testSeeds } from "./demand-passed.ts";
 
 // Seeds take the seven kinds of impairment in turn.
 testSeeds(7, { slow: "any" });
+// A peer that no longer hears a node asks it again and again, and echoes an old COMMIT.
+testSeeds(44_000_046, { slow: "any" }, 44_000_046);
