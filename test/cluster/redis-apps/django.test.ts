@@ -7,7 +7,7 @@ import { type AppSite, appTest, type Server } from "./app-site.ts";
 import { inParallel, Visitor } from "./visitor.ts";
 
 const python = `${built}/python/bin/python`;
-const requirements = `${sources}/../redis-libraries/requirements.txt`;
+const requirements = `${sources}/../redis/redis-libraries/requirements.txt`;
 const manage = ["-B", `${sources}/django/shop.py`];
 
 const prepare = () =>
