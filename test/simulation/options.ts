@@ -387,7 +387,9 @@ function withApps(options: SimulationOptions, wishes: Wishes): SimulationOptions
       nodesMin: isMajority ? Math.floor(nodes / 2) + 1 : 1,
       slow: often("slow", 0.1, 6_000),
       rollEveryMs: maybe(seed, "roll", 0.3, (each) => scaled(each, 100, 3_000)),
-      aged: maybe(seed, "aged", 0.3, (each) => ({
+      // These bounds drop a tombstone within seconds, while a recording of the write before it is
+      // still accepted. That is the "old copy" of storage.md, which does bring a session back.
+      aged: maybe(seed, "aged", network.replay ? 0 : 0.3, (each) => ({
         tombstones: integer(each, 20, 60),
         stubs: integer(each, 5, 100),
       })),
