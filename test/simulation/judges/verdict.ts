@@ -1,3 +1,4 @@
+import { isDead } from "../../../src/core/store/digest/stubs.ts";
 import { fingerprintOf, hashId, xorInto } from "../../../src/session/fingerprint.ts";
 import { stampsPerMs } from "../../../src/session/stamp.ts";
 import { clusterIdentity } from "../../../src/wire/keyring.ts";
@@ -62,21 +63,29 @@ export function hasConverged(nodes: readonly SimNode[]): boolean {
  */
 export function differInOldestTombstones(nodes: readonly SimNode[]): boolean {
   const all = correctNodes(nodes);
-  const roots = all.map(({ life: { replica }, capacity }) => {
-    const { trie, records, tombstoneCount } = replica.store;
-    if (tombstoneCount < capacity.tombstones || replica.phase !== "ready") return undefined;
-    return { root: { ...trie.root }, tombstones: [...records.tombstones.all()] };
-  });
-  const times = roots.flatMap((each) => each?.tombstones.map(({ life }) => life.stamp.time) ?? []);
-  const untilTime = Math.min(...times) + 1_000 * stampsPerMs;
-  const digests = roots.map((each) => {
-    if (each === undefined) return undefined;
-    for (const { life, fingerprint } of each.tombstones) {
-      if (life.stamp.time <= untilTime) xorInto(each.root, fingerprint);
+  const isAtLimit = all.every(
+    ({ life: { replica }, capacity }) =>
+      replica.phase === "ready" && replica.store.tombstoneCount >= capacity.tombstones,
+  );
+  if (!isAtLimit) return false;
+  const stores = all.map(({ life }) => life.replica.store);
+  const tombstones = stores.flatMap(({ records }) => [...records.tombstones.all()]);
+  const timeOf = ({ life }: (typeof tombstones)[number]) => life.stamp.time;
+  const untilTime = Math.min(...tombstones.map(timeOf)) + 1_000 * stampsPerMs;
+  const oldest = new Map(
+    tombstones.filter((each) => timeOf(each) <= untilTime).map(({ id, idHash }) => [id, idHash]),
+  );
+  const digests = stores.map(({ trie, records, stubs }) => {
+    const root = { ...trie.root };
+    for (const [id, idHash] of oldest) {
+      // A dropped tombstone counts in the digest for as long as its stub is kept.
+      const stub = stubs.find(idHash);
+      const end = stub && isDead(stub) ? stub : records.tombstones.find(id, idHash);
+      if (end !== undefined) xorInto(root, end.fingerprint);
     }
-    return `${each.root.high} ${each.root.low}`;
+    return `${root.high} ${root.low}`;
   });
-  return digests.every((digest) => digest !== undefined && digest === digests[0]);
+  return new Set(digests).size === 1;
 }
 
 export function whyNotConverged(nodes: readonly SimNode[]): string {

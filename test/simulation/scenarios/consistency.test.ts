@@ -5,3 +5,5 @@ testSeeds(20, { consistency: true });
 testSeeds(8_900_600, { consistency: true }, 8_900_600);
 // A node starts alone, and misses the heartbeat of a peer that has just joined a third one.
 testSeeds(42_000_216, { consistency: true }, 42_000_216);
+// Past both limits, one node has the stub of a deletion of which the other has the tombstone.
+testSeeds(45_000_092, { consistency: true }, 45_000_092);
