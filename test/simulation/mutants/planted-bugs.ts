@@ -1266,10 +1266,18 @@ const lateness: readonly PlantedBug[] = [
   {
     name: "lateness: the wait for the budget counts as a slow answer",
     file: "core/stream/peer-sync.js",
-    find: "sentMs + heldMs",
+    find: "sentMs + delayMs",
     replace: "sentMs",
     why: "a node that many peers have left out stays so, and keeps asking them",
     test: "simulation/scenarios/overload",
+  },
+  {
+    name: "lateness: the echo of an old COMMIT counts as a prompt answer",
+    file: "core/stream/peer-sync.js",
+    find: "sentMs + delayMs",
+    replace: "sentMs + heldMs",
+    why: "a peer that no longer hears a node is awaited again and again",
+    test: "simulation/scenarios/slow",
   },
   {
     name: "lateness: each pause is followed by questions to all peers",
