@@ -18,13 +18,17 @@ function startTomcats(site: AppSite, readMode: string): Promise<number[]> {
   return Promise.all(starts);
 }
 
+function showsSoon(read: () => Promise<unknown[]>, text: string): Promise<void> {
+  return eventually(async () => (await read()).every((page) => page === text), text);
+}
+
 for (const readMode of ["REDIS", "MEMORY"]) {
   appTest(`Tomcat with Redisson, reading from ${readMode}`, "port", prepare, async (site) => {
     const ports = await startTomcats(site, readMode);
     /** From MEMORY a server shows a change only when a message has told it. */
     const shows = async (read: () => Promise<unknown[]>, text: string): Promise<void> => {
       if (readMode === "REDIS") return assert.deepEqual(await read(), [text, text]);
-      await eventually(async () => (await read()).every((page) => page === text), text);
+      await showsSoon(read, text);
     };
     const visitors = Array.from({ length: 10 }, () => new Visitor(ports));
     for (const [user, visitor] of visitors.entries()) {
@@ -61,7 +65,8 @@ for (const readMode of ["REDIS", "MEMORY"]) {
       await shows(() => visitor.readOnAll("/me"), `${user} 3`);
       const readStolen = visitor.steal();
       assert.equal(await visitor.read("/logout"), "bye");
-      await shows(() => readStolen("/me"), "nobody");
+      // With `broadcastSessionEvents`, Redisson deletes the key once the other Tomcat has its message.
+      await showsSoon(() => readStolen("/me"), "nobody");
     }
   });
 }

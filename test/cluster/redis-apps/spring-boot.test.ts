@@ -6,6 +6,8 @@ import { type AppSite, appTest } from "./app-site.ts";
 import { logIn, logOut, prepareSpring, startSpring, toLogin } from "./spring-app.ts";
 import { inParallel, Visitor } from "./visitor.ts";
 
+const jedisPoolSize = 8;
+
 function startApps(site: AppSite, ...more: readonly number[]): Promise<number[]> {
   return Promise.all(site.servers.map((server) => startSpring(site, server, ...more)));
 }
@@ -46,8 +48,12 @@ for (const [client, more] of [
     });
     await useIndex(site, ports, "ada");
     await site.restart(() => areWell(ports));
+    // The health check may have missed a dead connection, which then fails one request.
+    let failuresLeft = client === "Jedis" ? jedisPoolSize : 0;
     await inParallel(visitors, async (visitor, at) => {
-      assert.deepEqual(await visitor.readOnAll("/me"), [users[at], users[at]]);
+      let pages = await visitor.readOnAll("/me");
+      while (pages.includes(500) && failuresLeft-- > 0) pages = await visitor.readOnAll("/me");
+      assert.deepEqual(pages, [users[at], users[at]]);
     });
     await eventually(() => hearOfNewSessions(ports), "both apps have subscribed again");
     await useIndex(site, ports, "grace");
