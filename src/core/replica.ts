@@ -328,6 +328,7 @@ export class Replica extends ReplicaArguments {
     clock: this.#clock,
   });
   readonly #freshness: Freshness = new Freshness({
+    separations: this.separations,
     outbox: this.#group,
     counters: this.counters,
     boot: this.boot,

@@ -8,12 +8,14 @@ import type { Evidence } from "../membership/evidence.ts";
 import type { Peer } from "../membership/peer.ts";
 import type { Uses } from "../membership/uses.ts";
 import { streamOf } from "../stream/peer-stream.ts";
+import type { Separations } from "../stream/separations.ts";
 import { limits } from "./limits.ts";
 
 interface Parts
   extends Uses<"boot" | "peers" | "outbox" | "budget" | "counters" | "phase" | "heartbeat"> {
   readonly slowPeers: SlowPeers;
   readonly evidence: Pick<Evidence, "introducedMs">;
+  readonly separations: Pick<Separations, "isMerging">;
 }
 
 /**
@@ -133,7 +135,8 @@ export class Freshness {
       const isOther = (peer: Peer) => peer.phase === "ready" && !known.has(peer);
       ahead.push(...this.inReach().filter(isOther));
     }
-    const isBehind = !isJoining && (isUnsure || ahead.some(({ phase }) => phase === "ready"));
+    const mayLack = isUnsure || this.#parts.separations.isMerging;
+    const isBehind = !isJoining && (mayLack || ahead.some(({ phase }) => phase === "ready"));
     this.#behindMs = isBehind ? Math.min(this.#behindMs, nowMs) : Number.POSITIVE_INFINITY;
     // Each of them has the writes of the others as well, unless it was left out, too.
     const isSource = (peer: Peer, at: number) => at < limits.readSourcesMax || holdsUnsaved(peer);

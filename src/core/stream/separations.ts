@@ -77,6 +77,22 @@ export class Separations {
     return [...peers.up()].some(isSeparated) || discovery.unreachable().length > 0;
   }
 
+  /**
+   * Whether a peer that has just come back may hold writes of a third node, which was separated too.
+   * If that node has died, only anti-entropy brings them, and no stream shows that they are missing.
+   */
+  get isMerging(): boolean {
+    for (const peer of this.#parts.peers.up()) {
+      const { separation, sync } = streamOf(peer);
+      if (!separation?.isOpen || !sync.mayKnowMore || peer.suspicion.suspected) continue;
+      const sinceMs = separation.fromMs - limits.suspectAfterMs;
+      for (const other of this.#byTag.values()) {
+        if (other !== separation && other.isOpen && other.fromMs > sinceMs) return true;
+      }
+    }
+    return false;
+  }
+
   /** Whether neither this node nor another one that it hears has heard the peer lately. */
   #isSilent({ boot, state, suspicion }: Peer, nowMs: number): boolean {
     if (state === "down") return !this.#parts.discovery.isReachedByPeers(boot);

@@ -955,6 +955,14 @@ const oneStore: readonly PlantedBug[] = [
     test: "simulation/scenarios/one-store",
   },
   {
+    name: "one store: a node that returns from a partition is a donor at once",
+    file: "core/reads/freshness.js",
+    find: "this.#parts.separations.isMerging",
+    replace: "false",
+    why: "the node that joins from it misses the writes of a node that has died",
+    test: "simulation/scenarios/one-store",
+  },
+  {
     name: "one store: a dead peer is asked for each new session",
     file: "core/reads/fetcher.js",
     find: "latencyOf(peer).inquiry.isSilent",

@@ -49,6 +49,25 @@ test("a node that is behind is not used as a donor for a while", () => {
   cluster.until(() => joiner.life?.replica.phase === "ready");
 });
 
+test("a node that returns from a partition is no donor until it has a dead node's writes", () => {
+  const [cluster, witness, returner, writer] = threeNodes();
+  // Each join picks its donor by chance.
+  for (let join = 0; join < 6; join++) {
+    cluster.save(writer, "cart", "old");
+    cluster.cut(returner, witness);
+    cluster.cut(returner, writer);
+    cluster.pass(limits.isolatedDownAfterMs + limits.cautionMs);
+    cluster.save(writer, "cart", "new");
+    writer.crash();
+    cluster.network.blocked.clear();
+    cluster.until(() => [...(returner.life?.replica.peers.up() ?? [])].length > 0);
+    writer.start();
+    cluster.until(() => writer.life?.replica.phase === "ready");
+    assert.equal(cluster.read(writer, "cart").value, "new");
+    cluster.pass(limits.cautionMs);
+  }
+});
+
 for (const fate of ["lives", "is dead", "is the only other node"]) {
   test(`a paused node gets the write of a node that started meanwhile and ${fate}`, () => {
     const [cluster, third, paused, newcomer] = threeNodes();
