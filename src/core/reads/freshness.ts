@@ -45,6 +45,8 @@ export class Freshness {
   #absentMs = Number.NEGATIVE_INFINITY;
   /** Since when this node is behind a ready peer, or does not know; Infinity: it is not. */
   #behindMs = Number.POSITIVE_INFINITY;
+  /** The same for `Separations.isMerging`. A long merge must not use up the caution of the other. */
+  #mergingMs = Number.POSITIVE_INFINITY;
 
   constructor(parts: Parts) {
     this.#parts = parts;
@@ -74,7 +76,9 @@ export class Freshness {
    * a node that stays behind would keep others from ever getting ready.
    */
   isCatchingUp(nowMs: number): boolean {
-    return this.#behindMs <= nowMs && nowMs < this.#behindMs + protocolLimits.cautionMs;
+    const isRecent = (sinceMs: number) =>
+      sinceMs <= nowMs && nowMs < sinceMs + protocolLimits.cautionMs;
+    return isRecent(this.#behindMs) || isRecent(this.#mergingMs);
   }
 
   /** Asks the peer how this node stands, and so finds out whether it is in reach. */
@@ -135,9 +139,10 @@ export class Freshness {
       const isOther = (peer: Peer) => peer.phase === "ready" && !known.has(peer);
       ahead.push(...this.inReach().filter(isOther));
     }
-    const mayLack = isUnsure || this.#parts.separations.isMerging;
-    const isBehind = !isJoining && (mayLack || ahead.some(({ phase }) => phase === "ready"));
+    const isBehind = !isJoining && (isUnsure || ahead.some(({ phase }) => phase === "ready"));
     this.#behindMs = isBehind ? Math.min(this.#behindMs, nowMs) : Number.POSITIVE_INFINITY;
+    const isMerging = !isJoining && this.#parts.separations.isMerging;
+    this.#mergingMs = isMerging ? Math.min(this.#mergingMs, nowMs) : Number.POSITIVE_INFINITY;
     // Each of them has the writes of the others as well, unless it was left out, too.
     const isSource = (peer: Peer, at: number) => at < limits.readSourcesMax || holdsUnsaved(peer);
     this.sources = isUnsure ? undefined : ahead.filter(isSource);

@@ -78,17 +78,23 @@ export class Separations {
   }
 
   /**
-   * Whether a peer that has just come back may hold writes of a third node, which was separated too.
-   * If that node has died, only anti-entropy brings them, and no stream shows that they are missing.
+   * Whether a peer that has just come back may hold writes of a third node, which fell silent with
+   * it and still is. Only anti-entropy brings those, and no stream shows that they are missing.
    */
   get isMerging(): boolean {
     for (const peer of this.#parts.peers.up()) {
       const { separation, sync } = streamOf(peer);
-      if (!separation?.isOpen || !sync.mayKnowMore || peer.suspicion.suspected) continue;
-      const sinceMs = separation.fromMs - limits.suspectAfterMs;
-      for (const other of this.#byTag.values()) {
-        if (other !== separation && other.isOpen && other.fromMs > sinceMs) return true;
-      }
+      const isBack = separation?.isOpen === true && !peer.suspicion.suspected;
+      if (isBack && sync.mayKnowMore && this.#isAnySilentSince(separation.fromMs)) return true;
+    }
+    return false;
+  }
+
+  #isAnySilentSince(aboutMs: number): boolean {
+    const heard = [...this.#parts.peers.up()].filter(({ suspicion }) => !suspicion.suspected);
+    for (const [tag, { isOpen, fromMs }] of this.#byTag) {
+      if (!isOpen || Math.abs(fromMs - aboutMs) >= limits.suspectAfterMs) continue;
+      if (!heard.some((peer) => peer.tag === tag)) return true;
     }
     return false;
   }

@@ -68,6 +68,19 @@ test("a node that returns from a partition is no donor until it has a dead node'
   }
 });
 
+test("a crash long after a peer fell silent keeps no healthy node from being a donor", () => {
+  const [cluster, donor, returner, joiner] = threeNodes();
+  cluster.save(donor, "cart", "old");
+  for (const node of [donor, joiner]) cluster.cut(returner, node);
+  cluster.pass(2 * limits.suspectAfterMs);
+  joiner.crash();
+  cluster.pass(limits.isolatedDownAfterMs);
+  cluster.save(donor, "cart", "new");
+  cluster.network.blocked.clear();
+  cluster.until(() => [...(donor.life?.replica.peers.up() ?? [])].length > 0);
+  assert.equal(donor.life?.replica.separations.isMerging, false);
+});
+
 for (const fate of ["lives", "is dead", "is the only other node"]) {
   test(`a paused node gets the write of a node that started meanwhile and ${fate}`, () => {
     const [cluster, third, paused, newcomer] = threeNodes();
