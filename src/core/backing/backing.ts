@@ -300,9 +300,8 @@ export class Backing implements StoreBacking, Stewardship {
       const { storeId } = message;
       const isSame = storeId === this.#storeId;
       peer.announceBacking(isSame || storeId === 0 || this.#storeId === 0, message.isSound);
-      // Until both have reached their stores, it is not known where the peer has saved anything.
-      const notice = isSame && storeId !== 0 ? message : { ...message, ...nothingSaved };
-      if (peer.isBacked) this.#of(peer).onNotice(notice, now.monotonicMs);
+      const notice = storeId === 0 ? { ...message, ...nothingSaved } : message;
+      if (peer.isBacked) this.#of(peer).onNotice(notice, isSame, now.monotonicMs);
       else this.#parts.counters.backing.foreignNotices += 1;
     } else if (peer.isBacked && !peer.clock.isApart) {
       this.#cache.takeCopies(message, this.#hasAllWrites(), now);

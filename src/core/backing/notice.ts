@@ -4,10 +4,7 @@ export interface Notice {
   readonly storeId: number;
   /** All that the sender's stream has carried up to this number is in that store. */
   readonly stored: number;
-  /**
-   * While some saves fail, it has let go of the others up to this number. The receiver discards
-   * the number unless both have reached the same store.
-   */
+  /** While some saves fail, it has let go of the others up to this number. */
   readonly released: number | undefined;
   /** All that it held at this stamp time is there as well, whoever had written it. */
   readonly savedTime: number;

@@ -83,12 +83,15 @@ export class PeerBacklog {
     if (this.#pinned.size > size) this.#node.backlog.pin(id);
   }
 
-  /** The peer has the same backing store. */
-  onNotice(notice: Notice, nowMs: number): void {
+  /**
+   * Until this node has reached its store, it is not known that the peer has saved to the same one.
+   * The peer's writes then stay pinned, but it may have evicted those that this node has missed.
+   */
+  onNotice(notice: Notice, isSameStore: boolean, nowMs: number): void {
     const { stored, released = 0, savedTime, unsentTime } = notice;
     if (unsentTime > (this.notice?.unsentTime ?? savedTime)) this.mayHoldMissed(unsentTime);
     const peer = this.#peer;
-    if (stored > (this.notice?.stored ?? 0)) this.#advancedMs = nowMs;
+    if (isSameStore && stored > (this.notice?.stored ?? 0)) this.#advancedMs = nowMs;
     const gap = this.#gap;
     const hasMoved = savedTime > (this.notice?.savedTime ?? 0);
     const letGo = Math.max(stored, hasMoved || !this.#isJudged ? released : 0);
@@ -97,7 +100,7 @@ export class PeerBacklog {
     this.notice = notice;
     this.#isJudged = true;
     for (const [id, sequence] of this.#pinned) {
-      if (sequence > stored) continue;
+      if (!isSameStore || sequence > stored) continue;
       this.#pinned.delete(id);
       this.#node.backlog.release(id);
     }

@@ -656,6 +656,21 @@ test("a node with gaps in the streams of many peers asks each of them", async (t
   }
 });
 
+test("a node that has never reached the store does not serve what it has refused a write to", async (t) => {
+  const { one, backing, cluster, restart, flood } = backed(t);
+  await one("SET", "count", "1");
+  backing.reaches = (node) => node === 0;
+  const two = restart(1);
+  cluster.advance(2 * limits.backingTakeoverMs);
+  assert.equal(await two("GET", "count"), "1");
+  const { replica } = cluster.node(1);
+  Object.defineProperty(replica.backing, "fullness", { value: limits.backlogFullForPeers });
+  await one("SET", "count", "2");
+  await flood();
+  assert(replica.store.has("count") && !cluster.node(0).replica.store.has("count"));
+  assert.match(String(await two("GET", "count")), unavailable);
+});
+
 test("a node that leaves pulls nothing from a peer that has started meanwhile", async (t) => {
   const { two, cluster } = backed(t, { nodes: 3, each: [{ countMax: 10 }] });
   const [leaver, newcomer] = [cluster.node(0), cluster.node(2)];
