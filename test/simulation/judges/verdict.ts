@@ -1,4 +1,4 @@
-import { isDead } from "../../../src/core/store/digest/stubs.ts";
+import { isDead, type Stub } from "../../../src/core/store/digest/stubs.ts";
 import { fingerprintOf, hashId, xorInto } from "../../../src/session/fingerprint.ts";
 import { stampsPerMs } from "../../../src/session/stamp.ts";
 import { clusterIdentity } from "../../../src/wire/keyring.ts";
@@ -58,30 +58,34 @@ export function hasConverged(nodes: readonly SimNode[]): boolean {
 }
 
 /**
- * Whether the nodes differ only in which tombstones of the oldest second they keep. The manual allows
- * that past the limits on both tombstones and stubs.
+ * Whether the nodes differ only in the oldest deletions that they remember: the oldest second of
+ * tombstones, and the oldest slot of their stubs. EVICTION.md allows that past the limits on both.
  */
 export function differInOldestTombstones(nodes: readonly SimNode[]): boolean {
   const all = correctNodes(nodes);
-  const isAtLimit = all.every(
-    ({ life: { replica }, capacity }) =>
-      replica.phase === "ready" && replica.store.tombstoneCount >= capacity.tombstones,
+  const isAtLimit = all.some(
+    ({ life, capacity }) => life.replica.store.tombstoneCount >= capacity.tombstones,
   );
-  if (!isAtLimit) return false;
-  const stores = all.map(({ life }) => life.replica.store);
-  const tombstones = stores.flatMap(({ records }) => [...records.tombstones.all()]);
-  const timeOf = ({ life }: (typeof tombstones)[number]) => life.stamp.time;
-  const untilTime = Math.min(...tombstones.map(timeOf)) + 1_000 * stampsPerMs;
-  const oldest = new Map(
-    tombstones.filter((each) => timeOf(each) <= untilTime).map(({ id, idHash }) => [id, idHash]),
-  );
-  const digests = stores.map(({ trie, records, stubs }) => {
-    const root = { ...trie.root };
-    for (const [id, idHash] of oldest) {
-      // A dropped tombstone counts in the digest for as long as its stub is kept.
-      const stub = stubs.find(idHash);
-      const end = stub && isDead(stub) ? stub : records.tombstones.find(id, idHash);
-      if (end !== undefined) xorInto(root, end.fingerprint);
+  if (!isAtLimit || all.some(({ life }) => life.replica.phase !== "ready")) return false;
+  const held = all.map(({ life: { replica } }) => {
+    const { trie, records, stubs } = replica.store;
+    const rows = Array.from({ length: stubs.rows }, (_, row) => stubs.at(row) ?? []).flat();
+    const tombstones = [...records.tombstones.all()];
+    return { root: { ...trie.root }, tombstones, deadStubs: rows.filter(isDead) };
+  });
+  const tombstones = held.flatMap((each) => each.tombstones);
+  const deadStubs = held.flatMap((each) => each.deadStubs);
+  const untilTime =
+    Math.min(...tombstones.map(({ life }) => life.stamp.time)) + 1_000 * stampsPerMs;
+  const firstSlot = Math.min(...deadStubs.map(({ endSlot }) => endSlot));
+  const keyOf = ({ idHash }: Pick<Stub, "idHash">) => `${idHash.high} ${idHash.low}`;
+  const oldest = new Set([
+    ...tombstones.filter(({ life }) => life.stamp.time <= untilTime).map(keyOf),
+    ...deadStubs.filter(({ endSlot }) => endSlot === firstSlot).map(keyOf),
+  ]);
+  const digests = held.map(({ root, ...ends }) => {
+    for (const end of [...ends.tombstones, ...ends.deadStubs]) {
+      if (oldest.has(keyOf(end))) xorInto(root, end.fingerprint);
     }
     return `${root.high} ${root.low}`;
   });

@@ -7,3 +7,5 @@ testSeeds(8_900_600, { consistency: true }, 8_900_600);
 testSeeds(42_000_216, { consistency: true }, 42_000_216);
 // Past both limits, one node has the stub of a deletion of which the other has the tombstone.
 testSeeds(45_000_092, { consistency: true }, 45_000_092);
+// Past both limits, only some nodes have dropped the oldest slot of stubs.
+testSeeds(46_000_298, { consistency: true }, 46_000_298);
