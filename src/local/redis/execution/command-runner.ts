@@ -473,7 +473,8 @@ export class CommandRunner implements Runner {
   #runOutermost(call: Call): Obstacle | undefined {
     this.#isAdmitted = false;
     if (call.ids.length > 1 && this.#service.keys.isCache) retain(call, [flushesId, ...call.ids]);
-    return this.#runBounded(call, limits.redisReplyBytesMax);
+    // The command is still in memory, and both together must not get the client dropped.
+    return this.#runBounded(call, limits.redisReplyBytesMax - call.args.bytes);
   }
 
   /** A command whose reply is too long runs to its end all the same, so that its writes are whole. */

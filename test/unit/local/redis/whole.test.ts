@@ -150,6 +150,8 @@ test("a reply that is too long is refused, and the writes around it are whole", 
   const { one } = virtualRedis(t);
   await one("SET", "page", "x".repeat(60_000));
   assert.match(String(await one("MGET", "page", "page")), /^-ERR the reply exceeds/);
+  const longKeys = Array.from({ length: 5 }, () => "k".repeat(10_000));
+  assert.match(String(await one("MGET", "page", ...longKeys)), /^-ERR the reply exceeds/);
   const reply = await transact(one, "INCR a", "GET page", "GET page", "GETDEL page", "INCR a");
   assert.match(String(reply), /^-ERR the command was run, but its reply exceeds/);
   assert.deepEqual(itemsOf(await one("MGET", "a", "page")), ["2", null]);
