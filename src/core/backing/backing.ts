@@ -257,6 +257,10 @@ export class Backing implements StoreBacking, Stewardship {
     return this.backlog.size + Math.ceil(this.#parts.store.recordCount * this.audit.left);
   }
 
+  get hasUnshared(): boolean {
+    return this.audit.has("unstored");
+  }
+
   /** Whether this node has writes to save, and gets on with that. */
   get isSaving(): boolean {
     return !this.#writes.isIdle && !this.#writes.hasFailed && this.isReachable;

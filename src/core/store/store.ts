@@ -70,6 +70,8 @@ export interface StoreBacking {
   restored(record: StoredRecord): void;
   /** About how many records the backing store may lack. */
   readonly unstored: number;
+  /** Whether some of those may be in no peer's backlog, as after a rollback that only this node saw. */
+  readonly hasUnshared: boolean;
 }
 
 export interface StoreHooks {

@@ -519,6 +519,22 @@ test("a node that stops does not leave its backlog to a peer with a gap", async 
   assert(backing.records.has("a"));
 });
 
+test("a node that stops does not leave a rollback to a peer that has not noticed it", async (t) => {
+  const { one, backing, cluster } = backed(t);
+  const rollBack = backing.snapshot();
+  await one("SET", "a", "1");
+  cluster.advance(limits.backingTakeoverMs + 1_000);
+  rollBack();
+  backing.reaches = () => false;
+  cluster.node(0).replica.backing?.lostWrites();
+  cluster.node(0).leave();
+  cluster.advance(10_000);
+  assert(cluster.node(0).running);
+  backing.reaches = () => true;
+  assert(cluster.advanceUntil(() => !cluster.node(0).running, 5_000));
+  assert(backing.records.has("a"));
+});
+
 test("unsaved records over the limit still reach a joining node and the disk", async (t) => {
   const { one, backing, cluster, restart } = backed(t, { each: [{}, { countMax: 10 }] });
   backing.reaches = () => false;
