@@ -374,6 +374,8 @@ export class Backing implements StoreBacking, Stewardship {
    */
   #joined(nowMs: number): void {
     this.#validity.expire(nowMs);
+    // Such a member may write, and leave before it counts as unreachable.
+    if (this.#parts.discovery.hasStrangers) this.suspectUnseenWrites();
     if (!this.#hasUnsoundDonor) return;
     this.audit.begin("stale");
     this.#askAll();

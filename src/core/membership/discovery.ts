@@ -126,6 +126,11 @@ export class Discovery {
     return [...new Map([...met, ...rumoured].map((member) => [member.name, member])).values()];
   }
 
+  /** Whether peers list a member that is not up here. */
+  get hasStrangers(): boolean {
+    return this.#rumours.size > 0;
+  }
+
   /** Whether peers miss a member that this node has never met. */
   get hasLostStrangers(): boolean {
     for (const { member } of this.#rumours.values()) if (!member.isReachable) return true;

@@ -4,3 +4,5 @@ testSeeds(20, { backing: true });
 testSeeds(2, { backing: true, disks: true });
 // An update overtakes the write that creates a deleted key anew, during a conditional command.
 testSeeds(42_000_062, { backing: true }, 42_000_062);
+// A node gets ready beside a member that it has only heard of, which logs a user out and leaves.
+testSeeds(47_000_494, { backing: true }, 47_000_494);
