@@ -117,7 +117,8 @@ export class StoreWatch {
       this.#shadows.delete(id);
       const over = isOver(model.forgetAtMs(tombstoneRetentionMs), wallMs);
       const fact = () => `${label} evicted ${id} and does not know of it any more`;
-      hold(over || this.#store.needsFetch(id), "evicted-is-known-of", fact);
+      const isDropped = model.dead && this.#store.droppedTombstoneTime(id) !== undefined;
+      hold(over || isDropped || this.#store.needsFetch(id), "evicted-is-known-of", fact);
     }
   }
 

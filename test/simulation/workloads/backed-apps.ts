@@ -110,6 +110,8 @@ export class BackedApps {
     const { faults, reach, nowMs } = this.#shell;
     const lost = this.#writes
       .ending((life as Life).boot)
+      // A node notices a rollback only by asking the store, which it does once a second.
+      .filter(({ wasRolledBack }) => !wasRolledBack || this.#backing.hasLooked(life as Life))
       .find(({ answeredMs }) => answeredMs <= nowMs);
     const isCalm = faults.lostMs < nowMs - settleMs && !reach.wasAnyCut(nowMs);
     const fact = () => `${label} leaves at ${nowMs} ms with ${show(lost as Write)}`;

@@ -22,6 +22,14 @@ interface Step {
   reply?: Reply;
 }
 
+interface Ran {
+  readonly key: Key;
+  readonly step: Step;
+  readonly writtenMs: number;
+  /** The stamp time of the write. By the time of the answer, its node may have evicted the key. */
+  readonly time: number;
+}
+
 interface Key {
   readonly id: string;
   readonly steps: Step[];
@@ -114,13 +122,14 @@ export class ConditionalKeys {
 
   #run(keys: readonly Key[], change: (saw: State) => State, done: () => void): void {
     const apps = this.#apps;
-    const ran: { key: Key; step: Step; writtenMs: number }[] = [];
+    const ran: Ran[] = [];
     const refused = apps.nodes.map(deltasRefusedBy);
     const request = apps.request(apps.anyNode(), (reply, sent) => {
-      for (const { key, step, writtenMs } of ran) {
+      for (const each of ran) {
+        const { key, step, writtenMs } = each;
         step.reply = reply;
         const isLatest = writtenMs >= (key.answered?.writtenMs ?? 0);
-        if (reply === "done" && isLatest) this.#noteAnswer(key, step, sent.node, writtenMs);
+        if (reply === "done" && isLatest) this.#noteAnswer(each, sent.node);
       }
       // A peer with a full backlog does not hold the write, which may leave too few that do.
       const holds = (peer: SimNode) => deltasRefusedBy(peer) === refused[peer.index];
@@ -136,14 +145,13 @@ export class ConditionalKeys {
         const step = { where, saw, left: change(saw), isExcused: this.#isExcused(key, request) };
         if (step.left !== saw) request.put(key.id, step.left);
         key.steps.push(step);
-        ran.push({ key, step, writtenMs: apps.nowMs });
+        ran.push({ key, step, writtenMs: apps.nowMs, time: latestTime(request.node, key.id) });
       }
     });
   }
 
-  #noteAnswer(key: Key, { saw, left }: Step, writer: SimNode, writtenMs: number): void {
-    if (saw === left) return;
-    const time = latestTime(writer, key.id);
+  #noteAnswer({ key, step, writtenMs, time }: Ran, writer: SimNode): void {
+    if (step.saw === step.left) return;
     const isAt = (node: SimNode) => latestTime(node, key.id) >= time;
     const holders = this.#apps.nodes.filter(isAt).flatMap(({ life }) => life ?? []);
     key.answered = { writer, writtenMs, isAt, holders };

@@ -77,6 +77,11 @@ export class SimBacking {
     return (this.#lookedMs.get(life) ?? Number.POSITIVE_INFINITY) > this.rolledBackMs;
   }
 
+  /** Whether the node has reached the store since the last rollback. */
+  hasLooked(life: Life): boolean {
+    return this.#lookedMs.has(life) && this.isAware(life);
+  }
+
   /** Takes a snapshot now, and later comes back from it. */
   rollBackAfter(forMs: number): void {
     const shell = this.#shell;
