@@ -189,7 +189,7 @@ export class Join {
     const isReading = this.#parts.restoration.isOpen;
     if (!isReading && !this.#compares(peers, nowMs)) this.#pullFrom(donors, parts, nowMs);
     const unreachable = unreachableAmong(peers, this.#startedWallMs, nowMs);
-    const apart = apartAmong(peers, nowMs);
+    const apart = apartAmong(peers, this.#startedMs, nowMs);
     const sources = [...donors, ...parts.filter((peer) => !this.#hasGiven(peer))];
     // Peers with sessions may be among the boots whose datagrams were left unopened.
     const overlookedMs = Math.min(

@@ -39,10 +39,15 @@ export function unreachableAmong(peers: PeerTable, sinceWallMs: number, nowMs: n
   );
 }
 
-/** Peers that have sessions and follow another time. One side soon adopts the other's. */
-export function apartAmong(peers: PeerTable, nowMs: number): Peer[] {
+/**
+ * Peers that have sessions and follow another time. One side soon adopts the other's, but not while
+ * this node is paused, so the wait counts from `awakeMs` at the earliest.
+ */
+export function apartAmong(peers: PeerTable, awakeMs: number, nowMs: number): Peer[] {
   const sinceMs = nowMs - 2 * protocolLimits.timeStubbornMs;
-  return holders(peers).filter(({ clock }) => clock.isApart && clock.apartSinceMs > sinceMs);
+  return holders(peers).filter(
+    ({ clock }) => clock.isApart && Math.max(clock.apartSinceMs, awakeMs) > sinceMs,
+  );
 }
 
 function withRecords(peers: PeerTable): Peer[] {

@@ -5,3 +5,5 @@
 import { testSeeds } from "./demand-passed.ts";
 
 testSeeds(8, { disks: true });
+// A joining node is frozen for ten seconds beside peers that follow another time.
+testSeeds(46_000_075, { disks: true }, 46_000_075);
