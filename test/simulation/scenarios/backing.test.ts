@@ -6,3 +6,5 @@ testSeeds(2, { backing: true, disks: true });
 testSeeds(42_000_062, { backing: true }, 42_000_062);
 // A node gets ready beside a member that it has only heard of, which logs a user out and leaves.
 testSeeds(47_000_494, { backing: true }, 47_000_494);
+// The update of a new key overtakes its create, and a conditional command finds no key.
+testSeeds(48_000_174, { backing: true }, 48_000_174);
