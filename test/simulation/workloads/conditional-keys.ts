@@ -34,7 +34,7 @@ interface Key {
   readonly id: string;
   readonly steps: Step[];
   readonly beganMs: number;
-  answered?: Answered & { readonly holders: readonly Life[] };
+  answered?: Answered & { readonly holders: readonly Life[]; readonly isOnlyCopy: boolean };
 }
 
 /** Keys are replaced after so many commands, so that an excuse does not last for the whole run. */
@@ -125,14 +125,16 @@ export class ConditionalKeys {
     const ran: Ran[] = [];
     const refused = apps.nodes.map(deltasRefusedBy);
     const request = apps.request(apps.anyNode(), (reply, sent) => {
+      // A peer with a full backlog does not hold the write, which may leave too few that do.
+      const holds = (peer: SimNode) => deltasRefusedBy(peer) === refused[peer.index];
+      const peers = apps.nodes.filter((peer) => peer !== sent.node && peer.life !== undefined);
+      const isOnlyCopy = peers.length > 0 && !peers.some(holds);
       for (const each of ran) {
         const { key, step, writtenMs } = each;
         step.reply = reply;
         const isLatest = writtenMs >= (key.answered?.writtenMs ?? 0);
-        if (reply === "done" && isLatest) this.#noteAnswer(each, sent.node);
+        if (reply === "done" && isLatest) this.#noteAnswer(each, sent.node, isOnlyCopy);
       }
-      // A peer with a full backlog does not hold the write, which may leave too few that do.
-      const holds = (peer: SimNode) => deltasRefusedBy(peer) === refused[peer.index];
       this.#checkProgress(sent, reply, reply === "uncertain" ? holds : undefined);
       done();
     });
@@ -150,11 +152,11 @@ export class ConditionalKeys {
     });
   }
 
-  #noteAnswer({ key, step, writtenMs, time }: Ran, writer: SimNode): void {
+  #noteAnswer({ key, step, writtenMs, time }: Ran, writer: SimNode, isOnlyCopy: boolean): void {
     if (step.saw === step.left) return;
     const isAt = (node: SimNode) => latestTime(node, key.id) >= time;
     const holders = this.#apps.nodes.filter(isAt).flatMap(({ life }) => life ?? []);
-    key.answered = { writer, writtenMs, isAt, holders };
+    key.answered = { writer, writtenMs, isAt, holders, isOnlyCopy };
   }
 
   #isExcused(key: Key, { node, sentMs }: Pick<Request, "node" | "sentMs">): boolean {
@@ -165,6 +167,7 @@ export class ConditionalKeys {
     if (answered === undefined || answered.isAt(node)) return false;
     // A majority helps only while the nodes that have confirmed a command keep their memory.
     const isKept = answered.holders.every((life) => nodes.some((one) => one.life === life));
+    if (answered.isOnlyCopy && !isKept && !hasMajority) return true;
     return !(hasMajority && isKept) && reach.cannotGet(node, answered, sentMs);
   }
 
