@@ -11,6 +11,8 @@ interface Read {
   readonly waiters: ((isValid: boolean) => void)[];
   isSent: boolean;
   tries: number;
+  /** When it was first sent. */
+  beganMs?: number;
 }
 
 interface Parts extends Uses<"counters"> {
@@ -18,6 +20,16 @@ interface Parts extends Uses<"counters"> {
   readonly requests: Requests;
   readonly cache: Cache;
   readonly validity: Validity;
+}
+
+/**
+ * Whether a read whose result was outdated on arrival is repeated. After a gap each notice of each
+ * peer invalidates the cache for some seconds, so a count of tries would not do in a large cluster.
+ */
+export function mayRetry(tries: number, isInvalidated: boolean, waitedMs: number): boolean {
+  return (
+    tries < limits.backingReadTriesMax || (isInvalidated && waitedMs < limits.backingReadMsMax)
+  );
 }
 
 /**
@@ -70,7 +82,10 @@ export class ReadThrough {
     const mark = this.#parts.validity.mark(now.monotonicMs);
     for (let at = 0; at < queue.length; at += limits.backingBatchMax) {
       const reads = queue.slice(at, at + limits.backingBatchMax);
-      for (const read of reads) read.isSent = true;
+      for (const read of reads) {
+        read.isSent = true;
+        read.beganMs ??= now.monotonicMs;
+      }
       this.#parts.counters.backing.reads += reads.length;
       const request = { kind: "load", ids: reads.map(({ id }) => id) } as const;
       this.#parts.requests.send(request, limits.backingReadMsMax, now, (answer, then) =>
@@ -82,12 +97,17 @@ export class ReadThrough {
   /** The commands of one record run before the next is merged, which might evict it. */
   #answered(reads: readonly Read[], answer: Answer, mark: Mark, now: Now): void {
     const found = new Map(answer.records.map((record) => [record.id, record]));
+    const isInvalidated = mark.atMs <= this.#parts.validity.staleMs;
     for (const read of reads) {
       const { id } = read;
       const isFailed = hasFailed(answer, id);
       const isNew = found.has(id) && !this.#parts.validity.isUsable(id);
       const isValid = !isFailed && this.#parts.cache.take(id, found.get(id), mark, now);
-      if (!isValid && !isFailed && ++read.tries < limits.backingReadTriesMax) {
+      if (
+        !isValid &&
+        !isFailed &&
+        mayRetry(++read.tries, isInvalidated, now.monotonicMs - (read.beganMs ?? 0))
+      ) {
         read.isSent = false;
         this.#queue.push(read);
         continue;

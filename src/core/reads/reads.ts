@@ -1,6 +1,6 @@
 import { showsWrite } from "../../session/record.ts";
 import type { Backing } from "../backing/backing.ts";
-import { limits as backingLimits } from "../backing/limits.ts";
+import { mayRetry } from "../backing/read-through.ts";
 import type { Join } from "../lifecycle/join.ts";
 import type { Evidence } from "../membership/evidence.ts";
 import type { Uses } from "../membership/uses.ts";
@@ -48,7 +48,16 @@ export class Reads {
   }
 
   /** Works through the doubts about these records, and calls back once. Returns whether later. */
-  resolve(ids: readonly string[], need: Need, nowMs: number, done: Resolved, tries = 1): boolean {
+  resolve(
+    ids: readonly string[],
+    need: Need,
+    nowMs: number,
+    done: Resolved,
+    tries = 1,
+    beganMs = nowMs,
+  ): boolean {
+    const { backing } = this.#parts;
+    const staleMs = backing?.staleMs;
     this.#nowMs = nowMs;
     const doubted = ids.filter((id) => this.check(id, need) !== undefined);
     let open = doubted.length;
@@ -59,13 +68,12 @@ export class Reads {
       if (failure === undefined || failure === "cache_stale") failure = doubt ?? failure;
       open -= 1;
       if (open > 0) return;
-      // The cache may have evicted one record while another was read.
+      // The cache may have evicted or invalidated one record while another was read.
       const hasLeft = failure === undefined && ids.some((id) => backing?.isUsable(id) === false);
-      if (hasLeft && tries < backingLimits.backingReadTriesMax) {
-        this.resolve(ids, need, this.#nowMs, done, tries + 1);
+      if (hasLeft && mayRetry(tries, backing?.staleMs !== staleMs, this.#nowMs - beganMs)) {
+        this.resolve(ids, need, this.#nowMs, done, tries + 1, beganMs);
       } else done(this.#verdict(need, hasLeft ? "cache_stale" : failure));
     };
-    const { backing } = this.#parts;
     for (const id of doubted) {
       if (backing === undefined) this.#askPeers(id, need, ended);
       else this.#askAll(backing, id, need, ended);

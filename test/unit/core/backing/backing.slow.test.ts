@@ -1,6 +1,7 @@
 /** Nodes with a backing store, through the Redis protocol. Time is virtual. */
 import { strict as assert } from "node:assert";
 import { type TestContext, test } from "node:test";
+import type { Backing } from "../../../../src/core/backing/backing.ts";
 import { walkState } from "../../../../src/disk/state-walk.ts";
 import type { SessionService } from "../../../../src/local/service.ts";
 import { wholeDelta } from "../../../../src/session/record.ts";
@@ -685,6 +686,48 @@ test("a node that has never reached the store does not serve what it has refused
   await flood();
   assert(replica.store.has("count") && !cluster.node(0).replica.store.has("count"));
   assert.match(String(await two("GET", "count")), unavailable);
+});
+
+/** Has the node find that it has missed a write before each reply of the store that `isDue` picks. */
+function invalidateDuringReads(t: TestContext, node: Backing, isDue: (reply: number) => boolean) {
+  const answered = node.answered.bind(node);
+  let replies = 0;
+  t.mock.method(node, "answered", (...args: Parameters<Backing["answered"]>) => {
+    if (isDue(replies++)) node.invalidate();
+    answered(...args);
+  });
+}
+
+test("a read outlasts the invalidations that the notices of twenty peers cause", async (t) => {
+  const { one, two, backing, cluster, counters, flood } = backed(t);
+  await one("SET", "a", "1");
+  await flood();
+  backing.delayMs = 5;
+  invalidateDuringReads(t, cluster.node(1).replica.backing as Backing, (reply) => reply < 20);
+  assert.equal(await two("GET", "a"), "1");
+  assert.equal(counters(1).readsFailed, 0);
+});
+
+test("a read of several keys outlasts invalidations that hit them in turn", async (t) => {
+  const { one, two, backing, cluster, flood } = backed(t);
+  await one("MSET", "a", "1", "b", "2");
+  await flood();
+  assert.equal(await two("GET", "a"), "1");
+  backing.delayMs = 5;
+  const isDue = (reply: number) => reply < 40 && reply % 2 === 0;
+  invalidateDuringReads(t, cluster.node(1).replica.backing as Backing, isDue);
+  assert.deepEqual(sortedItems(await two("MGET", "a", "b")), ["1", "2"]);
+});
+
+test("a read that is invalidated without end fails in time", async (t) => {
+  const { one, two, backing, cluster, flood } = backed(t);
+  await one("SET", "a", "1");
+  await flood();
+  backing.delayMs = 5;
+  invalidateDuringReads(t, cluster.node(1).replica.backing as Backing, () => true);
+  const { reads } = backing;
+  assert.match(String(await two("GET", "a")), unavailable);
+  assert(backing.reads - reads <= 2 * (limits.backingReadMsMax / backing.delayMs + 1));
 });
 
 test("a node that leaves pulls nothing from a peer that has started meanwhile", async (t) => {
