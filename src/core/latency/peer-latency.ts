@@ -11,6 +11,16 @@ class PeerLatency {
   /** The findings of `SlowPeers`: it is far slower than the others, or alive without replying. */
   isSlow = false;
   isCutOff = false;
+  /** Whether most members report it as slow. */
+  isAgreedSlow = false;
+
+  /**
+   * Whether it is slow, even if it cannot be left out. A node sees mild loss only by chance, so it
+   * also follows the majority.
+   */
+  seemsSlow(nowMs: number): boolean {
+    return this.isAgreedSlow || this.penalty.isSlow(nowMs);
+  }
 
   /** Whether requests go on without the peer where they can. */
   get isImpaired(): boolean {

@@ -98,6 +98,7 @@ export class SlowPeers {
       if (latencyOf(peer).isCutOff) this.#penalize(peer, passedMs, false, nowMs);
     }
     this.#judge(measured, nowMs);
+    for (const peer of all) latencyOf(peer).isAgreedSlow = this.reports.isAgreed("slow", peer.boot);
     const slow = new Set(this.#isSlowItself() ? [] : this.#chooseSlow(all, nowMs));
     for (const peer of all) {
       if (slow.has(peer) && !latencyOf(peer).isSlow)
@@ -106,7 +107,9 @@ export class SlowPeers {
       latencyOf(peer).isCutOff = isCutOff(peer, nowMs);
     }
     const cutOff = all.filter((peer) => latencyOf(peer).isCutOff);
-    if (this.reports.tick([...slow], cutOff, nowMs)) this.#parts.reportChanged(nowMs);
+    // A verdict that is only adopted is not reported, or the nodes would keep each other at it.
+    const found = [...slow].filter((peer) => latencyOf(peer).penalty.isSlow(nowMs));
+    if (this.reports.tick(found, cutOff, nowMs)) this.#parts.reportChanged(nowMs);
     const holdMs = slow.size > 0 ? nowMs + limits.echoEveryMsMax : Number.POSITIVE_INFINITY;
     this.dueMs = Math.min(this.#ask(measured, nowMs), holdMs, this.reports.dueMs);
     const heard = measured.flatMap((peer) => (isSilent(peer, nowMs) ? [] : peer.lastHeardMs));
@@ -165,11 +168,11 @@ export class SlowPeers {
    */
   #chooseSlow(all: readonly Peer[], nowMs: number): Peer[] {
     const isMember = ({ replaced, phase }: Peer) => !replaced && phase !== "leaving";
-    const slow = all.filter((peer) => isMember(peer) && latencyOf(peer).penalty.isSlow(nowMs));
+    const slow = all.filter((peer) => isMember(peer) && latencyOf(peer).seemsSlow(nowMs));
     const isSound = (peer: Peer) =>
       peer.state === "up" && peer.phase === "ready" && !latencyOf(peer).roundTrips.isStalled;
     const sound =
-      1 + all.filter((peer) => isSound(peer) && !latencyOf(peer).penalty.isSlow(nowMs)).length;
+      1 + all.filter((peer) => isSound(peer) && !latencyOf(peer).seemsSlow(nowMs)).length;
     const nodes = sound + slow.length;
     const most = Math.min(Math.ceil(nodes / 2) - 1, nodes - this.#parts.nodesMin);
     // Peers that are already slow come first, so that two do not alternate.

@@ -155,7 +155,7 @@ export class Leases {
     const sinceMs = this.#nowMs - limits.failoverMs - limits.cautionMs;
     const isLost = (peer: Peer) =>
       !all.includes(peer) && peer.phase === "ready" && peer.lastHeardMs > sinceMs;
-    const isOther = (peer: Peer) => !latencyOf(peer).penalty.isSlow(this.#nowMs);
+    const isOther = (peer: Peer) => !latencyOf(peer).seemsSlow(this.#nowMs);
     return [...peers.all()].some((peer) => isLost(peer) && isOther(peer)) ? all : sound;
   }
 
@@ -203,8 +203,7 @@ export class Leases {
       (count, isEverywhere, thenMs) => {
         const ack = { peers: nodesMin - 1, timeoutMs: limits.slowBarrierMsMax };
         const mayGrow =
-          count < ack.peers &&
-          [...peers.up()].some((peer) => latencyOf(peer).penalty.isSlow(thenMs));
+          count < ack.peers && [...peers.up()].some((peer) => latencyOf(peer).seemsSlow(thenMs));
         const again: Replicated = (holders, _, atMs) => done(holders, isEverywhere, atMs);
         if (!mayGrow || !barrier.wait(ack, thenMs, again, since)) done(count, isEverywhere, thenMs);
       },

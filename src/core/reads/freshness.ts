@@ -205,9 +205,10 @@ export class Freshness {
   /** A peer that finds this node slow will not await it soon, however often it is asked. */
   #againMs(peer: Peer): number {
     if (streamOf(peer).sync.isEnrolled) return Number.POSITIVE_INFINITY;
-    const { slowPeers, boot } = this.#parts;
-    const { reachMs, questionRetryMs } = latencyLimits;
-    return slowPeers.reports.says(peer, "slow", boot) ? reachMs : questionRetryMs;
+    const { reports } = this.#parts.slowPeers;
+    const { boot } = this.#parts;
+    const isSlow = reports.says(peer, "slow", boot) || reports.isAgreed("slow", boot);
+    return isSlow ? latencyLimits.reachMs : latencyLimits.questionRetryMs;
   }
 
   /** Sends the peer a receipt if one is owed, or if a question is due. */

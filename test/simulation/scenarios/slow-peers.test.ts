@@ -63,6 +63,17 @@ test("nodes that write nothing confirm a report of a slow peer within a second",
   assert.deepEqual(verdicts(cluster), ["3", "3", "3", ""]);
 });
 
+test("a node follows the majority's verdict on a peer, and adds no vote to it", () => {
+  const cluster = new CalmCluster(4);
+  const { network } = cluster;
+  for (const index of [1, 2]) network.slow.set(network.linkOf(3, index), 40);
+  work(cluster, 5_000);
+  assert.deepEqual(verdicts(cluster), ["3", "3", "3", ""]);
+  network.slow.delete(network.linkOf(3, 1));
+  work(cluster, limits.holdMs + 2_000);
+  assert.deepEqual(verdicts(cluster), ["", "", "3", "2"]);
+});
+
 test("a zone 5 ms away is normal", () => {
   const cluster = new CalmCluster(3);
   moveAway(cluster, [2], 5);
