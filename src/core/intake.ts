@@ -289,7 +289,7 @@ export class Intake {
     this.#counters.stream.deltasApplied += 1;
     this.#hooks.written(delta.id);
     // The record may be too large for this node.
-    const isHere = applied.record.place !== "none";
+    const isHere = !applied.record.isEvicted;
     this.#hooks.arrived(applied.record, delta, now);
     return isHere ? "changed" : "stub";
   }

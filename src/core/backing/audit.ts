@@ -8,9 +8,10 @@ import { limits } from "./limits.ts";
  * - `joined`: they came from peers, and some may still be in those peers' backlogs;
  * - `stale`: they may lack writes;
  * - `unstored`: they came from a disk, a file or a node without this backing store, or the backing
- *   store has lost writes.
+ *   store has lost writes;
+ * - `lost`: it is the latter, which peers may not have noticed.
  */
-export type AuditReason = "joined" | "stale" | "unstored";
+export type AuditReason = "joined" | "stale" | "unstored" | "lost";
 
 /**
  * Walks through all records in memory and saves each once to the backing store. A save also fetches

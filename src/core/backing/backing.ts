@@ -109,6 +109,7 @@ export class Backing implements StoreBacking, Stewardship {
   lostWrites(): void {
     this.audit.doubt();
     this.audit.begin("unstored");
+    this.audit.begin("lost");
     for (const id of this.backlog.ids()) this.#writes.add(id, true);
     this.#isRepairing = true;
     this.suspectUnseenWrites();
@@ -258,7 +259,7 @@ export class Backing implements StoreBacking, Stewardship {
   }
 
   get hasUnshared(): boolean {
-    return this.audit.has("unstored");
+    return this.audit.has("lost");
   }
 
   /** Whether this node has writes to save, and gets on with that. */
@@ -269,6 +270,11 @@ export class Backing implements StoreBacking, Stewardship {
   /** The node is about to stop. */
   hurry(): void {
     this.#writes.hurries = true;
+  }
+
+  get startedTime(): number {
+    const { wallMs, monotonicMs } = this.#now;
+    return stampTimeOf(wallMs - (monotonicMs - this.#validity.startedMs));
   }
 
   takeOver(id: string): void {

@@ -2,7 +2,7 @@ import type { Now } from "../../base/now.ts";
 import type { DeltaCodec, DeltaPacker } from "../../protocol/delta-codec.ts";
 import { limits as protocolLimits } from "../../protocol/limits.ts";
 import type { HybridClock } from "../../session/hybrid-clock.ts";
-import { latestTime, type SessionDelta, wholeDelta } from "../../session/record.ts";
+import { hasLife, latestTime, type SessionDelta, wholeDelta } from "../../session/record.ts";
 import { stampsPerMs, stampTimeOf } from "../../session/stamp.ts";
 import type { Sessions } from "../commands/sessions.ts";
 import type { Counters } from "../counters.ts";
@@ -49,7 +49,7 @@ export class Cache {
   take(id: string, stored: SessionDelta | undefined, mark: Mark, now: Now): boolean {
     const isComplete = this.#parts.validity.isComplete(id, mark);
     if (!this.#merge(id, stored, now) || !isComplete) return false;
-    this.#validate(id, mark.atMs);
+    this.#validate(id, mark.atMs, now);
     return true;
   }
 
@@ -99,13 +99,18 @@ export class Cache {
       if (!this.#merge(id, record, now) || atMs === undefined) continue;
       counters.backing.copiesTaken += 1;
       store.protect(id);
-      this.#validate(id, atMs);
+      this.#validate(id, atMs, now);
     }
   }
 
-  #validate(id: string, atMs: number): void {
-    this.#parts.store.records.settle(id);
-    this.#parts.validity.validate(id, atMs);
+  #validate(id: string, atMs: number, { wallMs }: Now): void {
+    const { store, validity } = this.#parts;
+    const part = store.isPartial(id) ? store.peek(id) : undefined;
+    // A recent update may have overtaken its create, which only peers have so far.
+    const sinceTime = stampTimeOf(wallMs - protocolLimits.underWayMs);
+    if (part === undefined || hasLife(part) || part.newest.time < sinceTime)
+      store.records.settle(id);
+    validity.validate(id, atMs);
   }
 
   /** Returns false if the record is stamped in the future, or is too large for this node. */
@@ -123,6 +128,6 @@ export class Cache {
     if (applied && held === undefined && spilled === undefined)
       this.#parts.audit.spare(applied.record);
     if (applied?.changed && mayEnd) sessions.arrived(applied.record, delta, now);
-    return applied?.record.place !== "none";
+    return applied?.record.isEvicted !== true;
   }
 }

@@ -9,6 +9,8 @@ import type { Notice } from "./notice.ts";
 /** The parts of this node that `PeerBacklog` uses. */
 export interface Stewardship {
   readonly backlog: Backlog;
+  /** The stamp time at which this node started. */
+  readonly startedTime: number;
   /** This node is to save the record in the peer's place. */
   takeOver(id: string): void;
   /** A write that this node has missed may be in the backing store, and no longer at the peer. */
@@ -47,6 +49,8 @@ export class PeerBacklog {
   #gapTime = 0;
   #isJudged = true;
   #isInReach = false;
+  /** Whether the peer has saved anything since this node started. Earlier saves came with the join. */
+  #hasSavedSinceStart = false;
   /** The state of the peer's stream at the last check. */
   #losses = 0;
   #contiguous = 0;
@@ -96,7 +100,11 @@ export class PeerBacklog {
     const hasMoved = savedTime > (this.notice?.savedTime ?? 0);
     const letGo = Math.max(stored, hasMoved || !this.#isJudged ? released : 0);
     const hasSaved = this.#gapTime > 0 && hasMoved;
-    if (hasSaved || (gap !== undefined && letGo >= gap.first)) this.#node.invalidate();
+    const isNews = this.notice !== undefined && (hasMoved || stored > this.notice.stored);
+    this.#hasSavedSinceStart ||= isNews || released > stored || savedTime >= this.#node.startedTime;
+    const hasLetGo = hasSaved || (gap !== undefined && letGo >= gap.first);
+    // Without the backing store a stale record cannot be served, so old saves must not count then.
+    if (hasLetGo && (isSameStore || this.#hasSavedSinceStart)) this.#node.invalidate();
     this.notice = notice;
     this.#isJudged = true;
     for (const [id, sequence] of this.#pinned) {

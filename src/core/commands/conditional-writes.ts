@@ -2,7 +2,6 @@ import { limits as protocolLimits } from "../../protocol/limits.ts";
 import {
   type Attribute,
   EndFlag,
-  hasLife,
   isMinorEnd,
   type Life,
   type SessionDelta,
@@ -44,8 +43,7 @@ export class Backdating {
     this.#floor = laterStamp(least, record?.floor ?? zeroStamp);
     this.#expiry = laterStamp(least, record?.expiry.stamp ?? zeroStamp);
     const { time } = this.#after(zeroStamp);
-    // An update that has overtaken its create is not visible, so the command has not seen it.
-    if (record === undefined || !hasLife(record) || record.newest.time < time) return;
+    if (record === undefined || record.newest.time < time) return;
     for (const { name, stamp } of record.inPlace("", time)) this.#recent.set(name, stamp);
   }
 

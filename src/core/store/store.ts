@@ -120,7 +120,7 @@ export class Store {
       evicted: (record, from) => this.#evicted(record, from),
       isPinned: (record) => this.backing?.isPinned(record) === true,
       isRetained: (record) => this.retained.has(record.id),
-      dropTombstone: () => this.#dropTombstone(),
+      dropTombstone: (put) => this.#dropTombstone(put),
     });
   }
 
@@ -544,8 +544,9 @@ export class Store {
     return this.#capacity.bytes;
   }
 
-  #dropTombstone(): void {
-    const record = this.records.oldestTombstone;
+  #dropTombstone(put: StoredRecord | undefined): void {
+    const oldest = this.records.oldestTombstone;
+    const record = put?.id === oldest.id ? put : oldest;
     const counter = isMinorEnd(record.life) ? "minorTombstonesDropped" : "tombstonesDropped";
     if (this.backing === undefined) this.#counters.store[counter] += 1;
     this.#noteDropped(record);

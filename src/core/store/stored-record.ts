@@ -7,6 +7,7 @@ import {
   deltaSince,
   type Expiry,
   findAttribute,
+  hasLife,
   type Life,
   neverUsed,
   ownerName,
@@ -273,6 +274,11 @@ export class StoredRecord implements SessionState, MergeTarget {
   get charge(): number {
     if (this.#source === undefined) return measureBytes(this);
     return chargeOf(this.id, this.#count, this.#textBytes);
+  }
+
+  /** Whether it has found no room. A tombstone does not count, since it shows no session either way. */
+  get isEvicted(): boolean {
+    return this.place === "none" && (this.life.alive || !hasLife(this));
   }
 
   /** See returning.ts. */

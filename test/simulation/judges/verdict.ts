@@ -66,7 +66,8 @@ export function differInOldestTombstones(nodes: readonly SimNode[]): boolean {
   const isAtLimit = all.some(
     ({ life, capacity }) => life.replica.store.tombstoneCount >= capacity.tombstones,
   );
-  if (!isAtLimit || all.some(({ life }) => life.replica.phase !== "ready")) return false;
+  const isPastBoth = isAtLimit && all.some(({ life }) => life.replica.store.stubs.hasDroppedDead);
+  if (!isPastBoth || all.some(({ life }) => life.replica.phase !== "ready")) return false;
   const held = all.map(({ life: { replica } }) => {
     const { trie, records, stubs } = replica.store;
     const rows = Array.from({ length: stubs.rows }, (_, row) => stubs.at(row) ?? []).flat();

@@ -128,12 +128,14 @@ export class ConditionalKeys {
       // A peer with a full backlog does not hold the write, which may leave too few that do.
       const holds = (peer: SimNode) => deltasRefusedBy(peer) === refused[peer.index];
       const peers = apps.nodes.filter((peer) => peer !== sent.node && peer.life !== undefined);
-      const isOnlyCopy = peers.length > 0 && !peers.some(holds);
+      const hasRefused = (peer: SimNode) =>
+        (deltasRefusedBy(peer) ?? 0) > (refused[peer.index] ?? 0);
+      const isRefused = peers.length > 0 && peers.every(hasRefused);
       for (const each of ran) {
         const { key, step, writtenMs } = each;
         step.reply = reply;
         const isLatest = writtenMs >= (key.answered?.writtenMs ?? 0);
-        if (reply === "done" && isLatest) this.#noteAnswer(each, sent.node, isOnlyCopy);
+        if (reply === "done" && isLatest) this.#noteAnswer(each, sent.node, isRefused);
       }
       this.#checkProgress(sent, reply, reply === "uncertain" ? holds : undefined);
       done();
@@ -152,10 +154,11 @@ export class ConditionalKeys {
     });
   }
 
-  #noteAnswer({ key, step, writtenMs, time }: Ran, writer: SimNode, isOnlyCopy: boolean): void {
+  #noteAnswer({ key, step, writtenMs, time }: Ran, writer: SimNode, isRefused: boolean): void {
     if (step.saw === step.left) return;
     const isAt = (node: SimNode) => latestTime(node, key.id) >= time;
     const holders = this.#apps.nodes.filter(isAt).flatMap(({ life }) => life ?? []);
+    const isOnlyCopy = isRefused && holders.every((life) => life === writer.life);
     key.answered = { writer, writtenMs, isAt, holders, isOnlyCopy };
   }
 

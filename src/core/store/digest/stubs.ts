@@ -109,6 +109,11 @@ export class Stubs {
     return this.#dead;
   }
 
+  /** Whether dead stubs have had to give way. */
+  get hasDroppedDead(): boolean {
+    return this.#deadDroppedUpTo > 0 || this.full;
+  }
+
   /** The charge that all their records would have. */
   get bytes(): number {
     return this.#bytes;

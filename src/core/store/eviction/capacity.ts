@@ -37,8 +37,8 @@ export interface Leavers {
   isPinned(record: StoredRecord): boolean;
   /** Whether it has to stay even if only pinned ones can leave. */
   isRetained(record: StoredRecord): boolean;
-  /** The oldest tombstone has to leave. */
-  dropTombstone(): void;
+  /** The oldest tombstone has to leave. It may be `put`, whose caller has to learn of that. */
+  dropTombstone(put?: StoredRecord): void;
 }
 
 type TombstoneSizes = Pick<Tombstones, "size" | "bytes" | "logoutBytes" | "isFull">;
@@ -163,7 +163,7 @@ export class StoreCapacity implements StoreMemory {
   put(record: StoredRecord, isLoaded = false): void {
     if (!record.life.alive && hasLife(record)) {
       record.place = "tombstones";
-      this.#makeRoom();
+      this.#makeRoom(record);
       return;
     }
     const bytes = record.charge;
@@ -261,7 +261,7 @@ export class StoreCapacity implements StoreMemory {
   }
 
   /** Drops the tombstones that are beyond their limits, and the sessions that are beyond a lower one. */
-  #makeRoom(): void {
+  #makeRoom(put?: StoredRecord): void {
     const { tombstonesMax } = this.#bounds;
     const deadBytesMax = this.#tombstoneBytesMax();
     while (
@@ -269,7 +269,7 @@ export class StoreCapacity implements StoreMemory {
       this.#tombstones.bytes > deadBytesMax ||
       this.#tombstones.isFull
     ) {
-      this.#leavers.dropTombstone();
+      this.#leavers.dropTombstone(put);
     }
     while (this.bytes > this.#evictsAt()) this.#evictOldest(this.#ofBytes(undefined, 0));
   }

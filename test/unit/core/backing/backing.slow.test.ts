@@ -536,6 +536,69 @@ test("a node that stops does not leave a rollback to a peer that has not noticed
   assert(backing.records.has("a"));
 });
 
+test("a node that has loaded its disk during an outage leaves its sessions to a peer", async (t) => {
+  const { one, backing, cluster } = backed(t, { nodes: 3 });
+  const node = cluster.node(2);
+  await one("SET", "a", "1");
+  cluster.advance(limits.backingTakeoverMs);
+  backing.reaches = () => false;
+  const blocks = [...walkState(node.replica.store)].map((block) => Uint8Array.from(block));
+  node.kill();
+  node.start();
+  const { restoration } = node.replica;
+  restoration.begin();
+  for (const block of blocks) restoration.take(block, node.now.wallMs, node.now);
+  restoration.end();
+  cluster.advance(30_000);
+  assert(node.replica.backing?.audit.has("unstored"));
+  node.leave();
+  assert(cluster.advanceUntil(() => !node.running, 5_000));
+});
+
+test("a node that joins during an outage, and meets a peer late, serves what it has copied", async (t) => {
+  const { one, backing, cluster, serve } = backed(t, { nodes: 3 });
+  await serve(cluster.node(2)).connect()("SET", "a", "1");
+  cluster.advance(limits.backingTakeoverMs);
+  backing.reaches = () => false;
+  cluster.advance(limits.backingTakeoverMs);
+  await one("SET", "b", "2");
+  cluster.node(2).sleep(2_000);
+  const node = cluster.add();
+  node.start();
+  cluster.advance(15_000);
+  const ask = serve(node).connect();
+  assert.deepEqual([await ask("GET", "a"), await ask("GET", "b")], ["1", "2"]);
+});
+
+test("a logout that is older than all tombstones of a full node stays in its backlog", async (t) => {
+  const { one, two, backing, cluster } = backed(t, { each: [{}, { tombstonesMax: 2 }] });
+  const ids = [1, 2, 3].map((index) => `sess:${idOf(index)}`);
+  for (const id of ids) await one("SET", id, "1");
+  cluster.advance(limits.backingTakeoverMs);
+  backing.reaches = () => false;
+  cluster.linked = () => false;
+  const deleted = one("DEL", login);
+  await deleted;
+  cluster.advance(1_100);
+  for (const id of ids.slice(1)) await two("DEL", id);
+  cluster.linked = () => true;
+  cluster.advance(2_000);
+  const { store, backing: cache } = cluster.node(1).replica;
+  assert(!store.has(login));
+  assert.equal(cache?.backlog.spilled(login)?.life.alive, false);
+});
+
+test("an old cookie finds no session on a node that has no room for its tombstone", async (t) => {
+  const { one, cluster, isHeld } = backed(t, { replica: { tombstonesMax: 2 } });
+  for (const index of [1, 2, 3]) {
+    await one("SET", `sess:${idOf(index)}`, "1");
+    await one("DEL", `sess:${idOf(index)}`);
+    cluster.advance(limits.backingTakeoverMs);
+  }
+  assert(!isHeld(login));
+  assert.equal(await one("GET", login), null);
+});
+
 test("unsaved records over the limit still reach a joining node and the disk", async (t) => {
   const { one, backing, cluster, restart } = backed(t, { each: [{}, { countMax: 10 }] });
   backing.reaches = () => false;

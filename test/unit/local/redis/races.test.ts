@@ -135,6 +135,18 @@ test("a lock that follows an expired one holds on a node that has not forgotten 
   assert.deepEqual(await run(plain, "lock", "GET k"), ["second"]);
 });
 
+test("an update that arrives after its key has expired does not outlive the next life", async (t) => {
+  const { cluster, leased, plain, run } = site(t);
+  await run(plain, "key", "HSET k count 99; PEXPIRE k 60000");
+  cluster.advance(59_990);
+  leased.node.replica.store.sweep(cluster.now.wallMs + 2 * limits.expirySlotMs);
+  await run(plain, "key", "HSET k count 100");
+  cluster.advance(20);
+  plain.node.replica.store.sweep(cluster.now.wallMs + 2 * limits.expirySlotMs);
+  const replies = await run(leased, "key", "HINCRBY k count 1; HINCRBY k count 1");
+  assert.deepEqual(replies, [":1", ":2"]);
+});
+
 test("a conditional command does not send the recent writes to other fields again", async (t) => {
   const { cluster, leased, run } = site(t);
   await run(leased, "key", "HSET k count 1 data a");
