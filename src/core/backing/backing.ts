@@ -1,4 +1,5 @@
 import type { Now } from "../../base/now.ts";
+import type { BootId } from "../../protocol/frames.ts";
 import { limits as protocolLimits } from "../../protocol/limits.ts";
 import { copyOf, type SessionDelta } from "../../session/record.ts";
 import { stampTimeOf } from "../../session/stamp.ts";
@@ -7,6 +8,7 @@ import type { Discovery } from "../membership/discovery.ts";
 import type { Peer } from "../membership/peer.ts";
 import type { PeerTable } from "../membership/peer-table.ts";
 import { backingChannel, type Messages } from "../messages/messages.ts";
+import { compareHashes } from "../store/digest/stubs.ts";
 import type { StoreBacking } from "../store/store.ts";
 import type { StoredRecord } from "../store/stored-record.ts";
 import { Audit } from "./audit.ts";
@@ -67,6 +69,8 @@ export class Backing implements StoreBacking, Stewardship {
   #wasJoining = true;
   #wasAlone = true;
   #hasUnsoundDonor = false;
+  /** The members that peers reached during the join, before this node had met them. */
+  readonly #reachedByDonors = new Set<BootId>();
   /** Nodes are saving again what the backing store has lost, and what is read meanwhile may be old. */
   #isRepairing = false;
 
@@ -258,8 +262,9 @@ export class Backing implements StoreBacking, Stewardship {
     return this.backlog.size + Math.ceil(this.#parts.store.recordCount * this.audit.left);
   }
 
-  get hasUnshared(): boolean {
-    return this.audit.has("lost");
+  hasUnsharedWith({ digest }: Pick<Peer, "digest">): boolean {
+    if (!this.audit.has("unstored")) return false;
+    return this.audit.has("lost") || compareHashes(digest, this.#parts.store.trie.root) !== 0;
   }
 
   /** Whether this node has writes to save, and gets on with that. */
@@ -272,9 +277,12 @@ export class Backing implements StoreBacking, Stewardship {
     this.#writes.hurries = true;
   }
 
-  get startedTime(): number {
+  coveredTimeOf({ boot }: Peer): number {
+    if (!this.#reachedByDonors.has(boot)) return 0;
     const { wallMs, monotonicMs } = this.#now;
-    return stampTimeOf(wallMs - (monotonicMs - this.#validity.startedMs));
+    const startedMs = wallMs - (monotonicMs - this.#validity.startedMs);
+    // A member is listed as reachable for so long after it has been cut off.
+    return stampTimeOf(startedMs - protocolLimits.downAfterMs);
   }
 
   takeOver(id: string): void {
@@ -335,10 +343,12 @@ export class Backing implements StoreBacking, Stewardship {
 
   tick(now: Now): void {
     const nowMs = now.monotonicMs;
-    const { peers, join } = this.#parts;
+    const { peers, join, discovery } = this.#parts;
     this.#now = now;
     for (const peer of peers.all()) this.#of(peer).tick(join.hasBegun, now);
     if (nowMs >= this.#lookedMs + limits.backingRoundMs) this.#look(nowMs);
+    for (const { member } of this.#wasJoining ? discovery.unmet() : [])
+      this.#reachedByDonors.add(member.boot);
     if (this.#wasJoining && join.phase !== "joining") this.#joined(nowMs);
     this.#wasJoining = join.phase === "joining";
     // A node that started cut off may have shared the backing store with others that it never met.

@@ -9,8 +9,8 @@ import type { Notice } from "./notice.ts";
 /** The parts of this node that `PeerBacklog` uses. */
 export interface Stewardship {
   readonly backlog: Backlog;
-  /** The stamp time at which this node started. */
-  readonly startedTime: number;
+  /** What the peer had saved before this stamp time has come with the join. It may be 0. */
+  coveredTimeOf(peer: Peer): number;
   /** This node is to save the record in the peer's place. */
   takeOver(id: string): void;
   /** A write that this node has missed may be in the backing store, and no longer at the peer. */
@@ -49,8 +49,8 @@ export class PeerBacklog {
   #gapTime = 0;
   #isJudged = true;
   #isInReach = false;
-  /** Whether the peer has saved anything since this node started. Earlier saves came with the join. */
-  #hasSavedSinceStart = false;
+  /** Whether the peer has saved anything that the join may not have brought. */
+  #hasSavedSinceJoin = false;
   /** The state of the peer's stream at the last check. */
   #losses = 0;
   #contiguous = 0;
@@ -101,10 +101,11 @@ export class PeerBacklog {
     const letGo = Math.max(stored, hasMoved || !this.#isJudged ? released : 0);
     const hasSaved = this.#gapTime > 0 && hasMoved;
     const isNews = this.notice !== undefined && (hasMoved || stored > this.notice.stored);
-    this.#hasSavedSinceStart ||= isNews || released > stored || savedTime >= this.#node.startedTime;
+    this.#hasSavedSinceJoin ||=
+      isNews || released > stored || savedTime >= this.#node.coveredTimeOf(peer);
     const hasLetGo = hasSaved || (gap !== undefined && letGo >= gap.first);
     // Without the backing store a stale record cannot be served, so old saves must not count then.
-    if (hasLetGo && (isSameStore || this.#hasSavedSinceStart)) this.#node.invalidate();
+    if (hasLetGo && (isSameStore || this.#hasSavedSinceJoin)) this.#node.invalidate();
     this.notice = notice;
     this.#isJudged = true;
     for (const [id, sequence] of this.#pinned) {

@@ -70,8 +70,8 @@ export interface StoreBacking {
   restored(record: StoredRecord): void;
   /** About how many records the backing store may lack. */
   readonly unstored: number;
-  /** Whether some of those may be in no peer's backlog, as after a rollback that only this node saw. */
-  readonly hasUnshared: boolean;
+  /** Whether the peer may lack some of those, or not know that they are to be saved. */
+  hasUnsharedWith(peer: { readonly digest: Hash64 }): boolean;
 }
 
 export interface StoreHooks {

@@ -2,6 +2,7 @@
 import { strict as assert } from "node:assert";
 import { type TestContext, test } from "node:test";
 import type { Backing } from "../../../../src/core/backing/backing.ts";
+import type { Store } from "../../../../src/core/store/store.ts";
 import { walkState } from "../../../../src/disk/state-walk.ts";
 import type { SessionService } from "../../../../src/local/service.ts";
 import { wholeDelta } from "../../../../src/session/record.ts";
@@ -536,13 +537,11 @@ test("a node that stops does not leave a rollback to a peer that has not noticed
   assert(backing.records.has("a"));
 });
 
-test("a node that has loaded its disk during an outage leaves its sessions to a peer", async (t) => {
-  const { one, backing, cluster } = backed(t, { nodes: 3 });
-  const node = cluster.node(2);
-  await one("SET", "a", "1");
-  cluster.advance(limits.backingTakeoverMs);
+/** Restarts a node during an outage, with a disk that has the records of `source`, and stops it. */
+function stopAfterRestore({ backing, cluster }: ReturnType<typeof backed>, source: Store) {
+  const node = cluster.node(1);
   backing.reaches = () => false;
-  const blocks = [...walkState(node.replica.store)].map((block) => Uint8Array.from(block));
+  const blocks = [...walkState(source)].map((block) => Uint8Array.from(block));
   node.kill();
   node.start();
   const { restoration } = node.replica;
@@ -550,9 +549,52 @@ test("a node that has loaded its disk during an outage leaves its sessions to a 
   for (const block of blocks) restoration.take(block, node.now.wallMs, node.now);
   restoration.end();
   cluster.advance(30_000);
-  assert(node.replica.backing?.audit.has("unstored"));
   node.leave();
-  assert(cluster.advanceUntil(() => !node.running, 5_000));
+  cluster.advance(5_000);
+}
+
+test("a node that has loaded its disk during an outage leaves to a peer with the same records", async (t) => {
+  const site = backed(t);
+  await site.one("SET", "a", "1");
+  site.cluster.advance(limits.backingTakeoverMs);
+  stopAfterRestore(site, site.cluster.node(1).replica.store);
+  assert(!site.cluster.node(1).running);
+});
+
+test("a node waits for the backing store with records of its disk that no peer has", async (t) => {
+  const [site, earlier] = [backed(t), backed(t)];
+  await earlier.one("SET", "a", "1");
+  stopAfterRestore(site, earlier.cluster.node(0).replica.store);
+  site.backing.reaches = () => true;
+  site.cluster.advance(5_000);
+  assert.equal(await site.one("GET", "a"), "1");
+});
+
+test("a node that joins during an outage does not undo a logout behind a partition", async (t) => {
+  const each = [{}, {}, { tombstonesMax: 20 }];
+  const { one, backing, cluster, serve } = backed(t, { nodes: 3, each });
+  const apart = serve(cluster.node(2)).connect();
+  await one("SET", login, "1", "EX", 3_600);
+  cluster.advance(2 * limits.backingTakeoverMs);
+  cluster.linked = (from, to) => (from === 2) === (to === 2);
+  cluster.advance(15_000);
+  await apart("DEL", login);
+  cluster.advance(1_100);
+  for (let index = 2; index < 102; index++) {
+    await apart("SET", `sess:${idOf(index)}`, "1");
+    await apart("DEL", `sess:${idOf(index)}`);
+  }
+  cluster.advance(1_000);
+  assert(!cluster.node(2).replica.store.has(login));
+  backing.reaches = () => false;
+  cluster.advance(2 * limits.downAfterMs);
+  const node = cluster.add();
+  node.start();
+  cluster.advance(15_000);
+  const ask = serve(node).connect();
+  cluster.linked = () => true;
+  cluster.advance(15_000);
+  assert.match(String(await ask("GET", login)), unavailable);
 });
 
 test("a node that joins during an outage, and meets a peer late, serves what it has copied", async (t) => {
@@ -560,7 +602,7 @@ test("a node that joins during an outage, and meets a peer late, serves what it 
   await serve(cluster.node(2)).connect()("SET", "a", "1");
   cluster.advance(limits.backingTakeoverMs);
   backing.reaches = () => false;
-  cluster.advance(limits.backingTakeoverMs);
+  cluster.advance(2 * limits.downAfterMs);
   await one("SET", "b", "2");
   cluster.node(2).sleep(2_000);
   const node = cluster.add();
@@ -577,8 +619,7 @@ test("a logout that is older than all tombstones of a full node stays in its bac
   cluster.advance(limits.backingTakeoverMs);
   backing.reaches = () => false;
   cluster.linked = () => false;
-  const deleted = one("DEL", login);
-  await deleted;
+  await one("DEL", login);
   cluster.advance(1_100);
   for (const id of ids.slice(1)) await two("DEL", id);
   cluster.linked = () => true;
