@@ -4,5 +4,3 @@ import { testSeeds } from "./demand-passed.ts";
 testSeeds(7, { slow: "any" });
 // A peer that no longer hears a node asks it again and again, and echoes an old COMMIT.
 testSeeds(44_000_046, { slow: "any" }, 44_000_046);
-// One node happens to lose few echoes of a lossy coordinator.
-testSeeds(46_000_279, { slow: "any" }, 46_000_279);

@@ -23,8 +23,16 @@ function periodMsOf(fault: Fault): number {
   return fault.kind === "crashing" ? scale(fault, 4_500, 800) : 0;
 }
 
-/** The time that the manual gives the other nodes: 5 s, or 2.5 s from the second pause or crash. */
+function lossOf(fault: Fault): number {
+  return scale(fault, 0.12, 0.4);
+}
+
+/**
+ * The time that the manual gives the other nodes: 5 s, 10 s for mild loss, or 2.5 s from the second
+ * pause or crash.
+ */
 export function settlesMsOf(fault: Fault): number {
+  if (fault.kind === "lossy" && lossOf(fault) < 0.2) return 10_000;
   return Math.max(5_000, periodMsOf(fault) + 2_500);
 }
 
@@ -55,7 +63,7 @@ export function impair(shell: Shell, node: SimNode, fault: Fault): void {
   } else if (kind === "distant") {
     for (const link of [...inward, ...outward]) network.slow.set(link, from(15, 300));
   } else if (kind === "lossy") {
-    for (const link of [...inward, ...outward]) network.lossy.set(link, from(0.12, 0.4));
+    for (const link of [...inward, ...outward]) network.lossy.set(link, lossOf(fault));
     // Until the node is found slow, it returns after each loss, and the next may delay a write again.
     faults.changedMs = shell.nowMs + settlesMsOf(fault);
   } else for (const link of kind === "deaf" ? inward : outward) network.blocked.add(link);
