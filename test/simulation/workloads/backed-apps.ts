@@ -40,6 +40,8 @@ export class BackedApps {
   readonly #competitors: Apps;
   /** How many records each start has taken from its disk. */
   readonly #restored = new Map<Life, number>();
+  /** The most tombstones that each start has held. */
+  readonly #tombstones = new WeakMap<Life, number>();
   readonly #shell: Shell;
   readonly #options: AppOptions;
   readonly #backing: SimBacking;
@@ -85,7 +87,10 @@ export class BackedApps {
     hold(store.stubs.size === 0, "caches-keep-no-stubs", () => `${label} has ${store.stubs.size}`);
     if (restoration.deltas > 0) this.#restored.set(life, restoration.deltas);
     // All that is in memory may join a backlog that has reached its last bound, also after a rollback.
-    const bound = limits.backlogFullForPeers + (2 + this.#backing.rollbacks) / limits.backlogShare;
+    const tombstones = Math.max(this.#tombstones.get(life) ?? 0, store.tombstoneCount);
+    this.#tombstones.set(life, tombstones);
+    const memories = 2 + this.#backing.rollbacks + tombstones / store.memory.countMax;
+    const bound = limits.backlogFullForPeers + memories / limits.backlogShare;
     const fullness = backing?.fullness ?? 0;
     const isBounded = fullness <= bound || this.#isSurplusOfDisks(node, 1 - bound / fullness);
     hold(isBounded, "backlogs-are-bounded", () => `${label} has ${fullness} times its bound`);
