@@ -355,6 +355,7 @@ export class Replica extends ReplicaArguments {
     freshness: this.#freshness,
     phase: this.#phase,
     heartbeat: this.#heartbeat,
+    reload: (id) => this.backing?.load(id, true, () => {}),
   });
   readonly messages: Messages = new Messages({
     outbox: this.#group,

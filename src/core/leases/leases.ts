@@ -37,6 +37,8 @@ interface Parts
   readonly discovery: Discovery;
   readonly barrier: WriteBarrier;
   readonly freshness: Freshness;
+  /** Has the next command on this id read it from the backing store, if there is one. */
+  reload(id: string): void;
 }
 
 /**
@@ -166,6 +168,8 @@ export class Leases {
     for (const id of ids) {
       this.#cautiousReads.read(id, (isFresh) => {
         areFresh &&= isFresh && this.#sources().length + 1 >= this.#parts.nodesMin;
+        // A peer may have saved the last write, and evicted it before it was asked.
+        if (areFresh) this.#parts.reload(id);
         open -= 1;
         if (open > 0) return;
         if (areFresh) this.#quorumMs = Math.max(this.#quorumMs, beganMs);

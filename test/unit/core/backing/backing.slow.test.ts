@@ -640,6 +640,23 @@ test("an old cookie finds no session on a node that has no room for its tombston
   assert.equal(await one("GET", login), null);
 });
 
+test("a node counts on from an increment that it has missed, and the peer in its reach has evicted", async (t) => {
+  const replica = { countMax: room, nodesMin: 2 };
+  const { cluster, serve, flood } = backed(t, { nodes: 3, replica });
+  const hub = cluster.nodes.findIndex(({ replica }) => replica.leases.coordinator === replica.boot);
+  const [holder, rival] = [1, 2].map((step) => serve(cluster.node((hub + step) % 3)).connect()) as [
+    Ask,
+    Ask,
+  ];
+  cluster.linked = (from, to) => from === hub || to === hub;
+  cluster.advance(20_000);
+  assert.equal(await rival("GET", "count"), null);
+  assert.equal(await holder("INCR", "count"), ":1");
+  await flood();
+  assert(!cluster.node(hub).replica.store.has("count"));
+  assert.equal(await rival("INCR", "count"), ":2");
+});
+
 test("unsaved records over the limit still reach a joining node and the disk", async (t) => {
   const { one, backing, cluster, restart } = backed(t, { each: [{}, { countMax: 10 }] });
   backing.reaches = () => false;
