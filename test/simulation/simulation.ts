@@ -402,14 +402,18 @@ export class Simulation implements World {
     return this.nodes.every((node) => !node.running || node.foreign || node.correct);
   }
 
-  /** A peer that was found slow is measured until it is awaited again, and a little longer. */
+  /**
+   * A peer that was found slow is measured until it is awaited again, and a little longer. Nodes whose
+   * digests differ check their paths, and each of those pings causes an echo.
+   */
   #demandAllAwaited(untilMs: number): void {
     const isWatchful = ({ life }: SimNode) =>
       [...(life?.replica.peers.all() ?? [])]
         .map(latencyOf)
         .some(
           ({ isSlow, roundTrips }) =>
-            isSlow || this.nowMs < roundTrips.askedMs + limits.echoEveryMsMax,
+            isSlow ||
+            (!this.#keepsComparing && this.nowMs < roundTrips.askedMs + limits.echoEveryMsMax),
         );
     while (this.nodes.some(isWatchful)) {
       if (this.nowMs >= untilMs)

@@ -42,6 +42,7 @@ export class BackedApps {
   readonly #restored = new Map<Life, number>();
   /** The most tombstones that each start has held. */
   readonly #tombstones = new WeakMap<Life, number>();
+  #valueNumber = 0;
   readonly #shell: Shell;
   readonly #options: AppOptions;
   readonly #backing: SimBacking;
@@ -198,7 +199,9 @@ export class BackedApps {
 
   /** Values differ little, so that large ones travel as differences. */
   #valuesOf(written: readonly string[]): { name: string; value: string }[] {
-    const value = `${this.#operations}`.padEnd(this.#options.valueBytes / names.length, ".");
+    // A save of the same values is no write, and requests that have waited run at one count.
+    this.#valueNumber = Math.max(this.#valueNumber + 1, this.#operations);
+    const value = `${this.#valueNumber}`.padEnd(this.#options.valueBytes / names.length, ".");
     return written.map((name) => ({ name, value }));
   }
 

@@ -82,8 +82,9 @@ export class Faults {
       node.resume();
       node.wake();
       // Somebody must be left, or the run would end with nothing to look at.
-      if (node.serving && !node.ending) continue;
-      const isNeeded = (apps?.nodesMin ?? 1) > 1 || !this.#shell.nodes.some((one) => one.serving);
+      const stays = (one: SimNode) => one.serving && !one.ending;
+      if (stays(node)) continue;
+      const isNeeded = (apps?.nodesMin ?? 1) > 1 || !this.#shell.nodes.some(stays);
       if (prng.chance(0.7) || isNeeded) this.#start(node);
     }
   }
