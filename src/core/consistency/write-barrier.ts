@@ -95,6 +95,8 @@ export class WriteBarrier {
   /** Writes were answered up to this number. */
   #committed = 0;
   #committedTime = 0;
+  /** Whether a command has ever waited for all peers. It need not have written anything. */
+  #hasWaited = false;
   #dueMs = Number.POSITIVE_INFINITY;
 
   constructor(parts: Parts) {
@@ -208,7 +210,8 @@ export class WriteBarrier {
     this.#dueMs = Number.POSITIVE_INFINITY;
     if (this.#unsent.length > 0) this.#noteSent(nowMs);
     if (this.#counting.length > 0) this.#count(nowMs);
-    if (this.#committed === 0 && this.#sent.length === 0) return;
+    this.#hasWaited ||= this.#sent.length > 0;
+    if (!this.#hasWaited) return;
     let confirmed = Number.POSITIVE_INFINITY;
     for (const peer of this.#peers.all()) {
       if (isAwaited(peer)) this.#dismissIfSlow(peer, nowMs);

@@ -74,6 +74,18 @@ test("a node follows the majority's verdict on a peer, and adds no vote to it", 
   assert.deepEqual(verdicts(cluster), ["", "", "3", "2"]);
 });
 
+test("a slow peer is awaited again by a node whose only command has written nothing", () => {
+  const cluster = new CalmCluster(4);
+  const [idle, far] = [cluster.node(0), cluster.node(3)];
+  moveAway(cluster, [3], 20);
+  work(cluster, 5_000, cluster.nodes.slice(1, 3));
+  cluster.send(idle, "absent", "conditional", (value) => value);
+  cluster.pass(1_000);
+  cluster.network.slow.clear();
+  cluster.pass(limits.holdMs + 2_000);
+  assert.equal(cluster.read(far, "absent").ms, 0);
+});
+
 test("a zone 5 ms away is normal", () => {
   const cluster = new CalmCluster(3);
   moveAway(cluster, [2], 5);
