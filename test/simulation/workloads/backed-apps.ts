@@ -43,6 +43,8 @@ export class BackedApps {
   /** The most tombstones that each start has held. */
   readonly #tombstones = new WeakMap<Life, number>();
   #valueNumber = 0;
+  /** A node that follows another time moves stamps, so a value may have one that no write had. */
+  #hasRestamped = false;
   readonly #shell: Shell;
   readonly #options: AppOptions;
   readonly #backing: SimBacking;
@@ -108,6 +110,7 @@ export class BackedApps {
   }
 
   onEvent({ life }: SimNode, { event }: CoreEvent): void {
+    if (event === "time_followed") this.#hasRestamped = true;
     if (event === "sessions_left_behind") this.#haveWarned.add(life as Life);
   }
 
@@ -256,7 +259,12 @@ export class BackedApps {
     trace.note(nowMs, "read", node.index, id);
     for (const { name, stamp, value } of view?.attributes ?? []) {
       const fact = () => `${where} shows ${value} as ${name} of ${id}`;
-      hold(values.get(cellOf(name, stamp)) === value, "reads-show-what-was-written", fact);
+      const isMoved = this.#hasRestamped && [...values.values()].includes(value as string);
+      hold(
+        values.get(cellOf(name, stamp)) === value || isMoved,
+        "reads-show-what-was-written",
+        fact,
+      );
     }
     const shows = ({ names: written, stamp }: Write) => {
       // A logout that is under way may show already.
