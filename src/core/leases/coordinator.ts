@@ -133,8 +133,9 @@ export class Coordinator {
       return;
     }
     const term = this.#term ?? this.#begin();
+    // This does not wait for consent: a holder that has left is forgotten as soon as it restarts.
+    if (term.table.size > 0) this.#expire(term.table, nowMs);
     if (!this.#hasAllConsent(term, view, nowMs) || term.table.size === 0) return;
-    this.#expire(term.table, nowMs);
     if (this.#hasQuorum(term, nowMs)) this.#grant(term, nowMs);
   }
 

@@ -9,3 +9,5 @@ testSeeds(42_000_216, { consistency: true }, 42_000_216);
 testSeeds(45_000_092, { consistency: true }, 45_000_092);
 // Past both limits, only some nodes have dropped the oldest slot of stubs.
 testSeeds(46_000_298, { consistency: true }, 46_000_298);
+// A node asks for a lease, leaves and restarts, all while a new coordinator waits for a consent.
+testSeeds(50_000_572, { consistency: true }, 50_000_572);
