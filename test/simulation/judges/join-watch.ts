@@ -90,13 +90,15 @@ export class JoinWatch {
   /**
    * What the node lacks of what it is owed of a session; undefined: nothing. Once a donor that has
    * evicted the session since hears that it is destroyed, it has a tombstone and nothing else to
-   * give: not how long the dead session would have lived, which no client can miss.
+   * give: not how long the dead session would have lived, which no client can miss. The same holds
+   * if the node has evicted it itself.
    */
   #missing(node: SimNode, id: string, model: ModelSession): string | undefined {
     const known = node.life?.stores?.known(id);
     if (known === undefined) return "all";
     const missing = [...model.cells].filter((cell) => known.clone().joinCells([cell]));
-    const isEndOwed = !known.dead || !this.#wasEvicted(node, id);
+    const isEvictedHere = node.life?.stores?.evictedSince(id, 0) !== undefined;
+    const isEndOwed = !known.dead || !(isEvictedHere || this.#wasEvicted(node, id));
     return missing.find(([key]) => isEndOwed || key !== expiryKey)?.[0];
   }
 
