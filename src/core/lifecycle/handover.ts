@@ -147,6 +147,8 @@ function isSuccessor(peer: Peer, store: Store, nowMs: number): boolean {
   // A peer that has confirmed the stream, and has no gap in any, has the whole backlog.
   if (peer.isBacked) return isThere && peer.isSound && progressOf(peer).state === "awaited";
   if (streamOf(peer).sync.mayLack) return false;
+  // A stub makes the digests equal, though the peer may have yet to fetch the session from here.
+  if (peer.stubs > 0 && store.stubs.size === 0) return false;
   return isThere && count >= (store.recordCount * reconcileLimits.donorSharePercent) / 100;
 }
 

@@ -7,3 +7,5 @@ import { testSeeds } from "./demand-passed.ts";
 testSeeds(8, { disks: true });
 // A joining node is frozen for ten seconds beside peers that follow another time.
 testSeeds(46_000_075, { disks: true }, 46_000_075);
+// The only node with a session stops just as a peer with room has got a stub of it from a third.
+testSeeds(50_000_119, { disks: true }, 50_000_119);
