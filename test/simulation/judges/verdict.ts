@@ -215,10 +215,11 @@ export function checkDestroyed(demands: Demands, expected: Survivors): void {
 
 type Running = SimNode & { readonly life: Life };
 
-/** Whether a node without room knows of it at least. */
+/** Whether a node without room knows of it at least, or another has joined from such a node. */
 function isStub(node: Running, id: string): boolean {
   const { stubs, records } = node.life.replica.store;
-  return node.tiny && stubs.find(records.hashOf(id)) !== undefined;
+  const stub = stubs.find(records.hashOf(id));
+  return stub !== undefined && (node.tiny || isDead(stub));
 }
 
 function checkSame(first: Running, other: Running): void {
