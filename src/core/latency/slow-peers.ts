@@ -186,7 +186,10 @@ export class SlowPeers {
       .map((peer) => ({ peer, score: latencyOf(peer).penalty.at(nowMs) }))
       .sort((one, other) => other.score - one.score)
       .map(({ peer }) => peer);
-    const watched = ranked.filter((peer) => isWatched(peer, nowMs)).slice(0, limits.watchedMax);
+    const reporters = this.reports.reporters("slow");
+    const watched = ranked
+      .filter((peer) => isWatched(peer, reporters.has(peer.boot), nowMs))
+      .slice(0, limits.watchedMax);
     const best = ranked.slice(1).findLast((peer) => !latencyOf(peer).roundTrips.isStalled);
     this.#control = watched.length > 0 ? best : undefined;
     this.#areAllSlow = watched.every((peer) => latencyOf(peer).isSlow);
@@ -215,11 +218,14 @@ function isMeasured(peer: Peer): boolean {
   return peer.state === "up" && peer.hasAnnounced;
 }
 
-/** Late replies alone do not prolong a watch, or a network with jitter would never be idle. */
-function isWatched(peer: Peer, nowMs: number): boolean {
+/**
+ * Late replies alone do not prolong a watch, or a network with jitter would never be idle. Each report
+ * causes a request, so a reported peer needs a control too, or jitter alone would confirm the report.
+ */
+function isWatched(peer: Peer, isReported: boolean, nowMs: number): boolean {
   const { isSlow, penalty, roundTrips } = latencyOf(peer);
   const isLate = nowMs < penalty.lateMs + limits.watchMs;
-  return isSlow || (isLate && nowMs < roundTrips.doubtedMs + limits.watchMsMax);
+  return isSlow || ((isLate || isReported) && nowMs < roundTrips.doubtedMs + limits.watchMsMax);
 }
 
 /** Whether the peer shows signs of life, but has not replied for as long as a lease lasts. */

@@ -4,3 +4,5 @@ import { testSeeds } from "./demand-passed.ts";
 testSeeds(7, { slow: "any" });
 // A peer that no longer hears a node asks it again and again, and echoes an old COMMIT.
 testSeeds(44_000_046, { slow: "any" }, 44_000_046);
+// With jitter on all links, the reports of a slow peer must not keep confirming each other.
+testSeeds(97, {}, 97);
