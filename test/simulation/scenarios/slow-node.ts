@@ -36,7 +36,9 @@ export class SlowNode {
   }
 
   check(): void {
-    for (const kind of kinds) {
+    // The slow node's requests can fill a lease table that the seed has made tiny.
+    const wasFull = this.#shell.nodes.some(({ life }) => life?.replica.counters.leases.tableFull);
+    for (const kind of kinds.filter((each) => each !== "lock" || !wasFull)) {
       const [before, after] = [this.#before[kind], this.#after[kind]];
       const isEnough = Math.min(before.length, after.length) >= samplesMin;
       hold(isEnough, "something-is-judged", () => `${before.length} and ${after.length} ${kind}s`);
