@@ -204,6 +204,8 @@ export class Join {
     if (reason !== undefined && !isEarly && !this.#waitsForRestoration(reason)) {
       this.#shortfall = this.#findShortfall(reason, nowMs);
       if (reason !== "in_sync") this.#joiners = [...peers.up()].filter(isJoining);
+      // They may have joined the donor that this node has lost.
+      for (const peer of this.#shortfall ? this.#joiners : []) streamOf(peer).sync.separated();
       this.#ready(reason);
       return;
     }

@@ -27,3 +27,5 @@ test("different seeds leave different traces", () => {
   const hashes = new Set(replayedTwice.map((seed) => runSeed(seed).hash));
   assert.equal(hashes.size, replayedTwice.length);
 });
+// A node loses its only donor, from which the nodes that it still hears have just joined.
+testSeeds(53_000_105, {}, 53_000_105);
