@@ -326,6 +326,7 @@ export class Replica extends ReplicaArguments {
     budget: this.#budget,
     stream: this.#outgoing,
     clock: this.#clock,
+    discovery: this.discovery,
   });
   readonly #freshness: Freshness = new Freshness({
     separations: this.separations,

@@ -7,6 +7,7 @@ import type { Counters } from "../counters.ts";
 import { limits as latencyLimits } from "../latency/limits.ts";
 import { latencyOf } from "../latency/peer-latency.ts";
 import type { SlowPeers } from "../latency/slow-peers.ts";
+import type { Discovery } from "../membership/discovery.ts";
 import type { Peer } from "../membership/peer.ts";
 import type { PeerTable } from "../membership/peer-table.ts";
 import type { Uses } from "../membership/uses.ts";
@@ -53,6 +54,7 @@ interface Parts extends Uses<"peers" | "budget" | "counters"> {
   readonly slowPeers: SlowPeers;
   readonly stream: OutgoingStream;
   readonly clock: HybridClock;
+  readonly discovery: Pick<Discovery, "unmet">;
 }
 
 /**
@@ -75,6 +77,7 @@ interface Parts extends Uses<"peers" | "budget" | "counters"> {
  */
 export class WriteBarrier {
   readonly #peers: PeerTable;
+  readonly #discovery: Parts["discovery"];
   readonly #slowPeers: SlowPeers;
   readonly #budget: Budget;
   readonly #stream: OutgoingStream;
@@ -101,6 +104,7 @@ export class WriteBarrier {
 
   constructor(parts: Parts) {
     this.#peers = parts.peers;
+    this.#discovery = parts.discovery;
     this.#slowPeers = parts.slowPeers;
     this.#budget = parts.budget;
     this.#stream = parts.stream;
@@ -407,8 +411,12 @@ export class WriteBarrier {
     };
   }
 
-  /** A joining node may take its state from a peer that is left out and has not heard of that. */
+  /**
+   * A joining node may take its state from a peer that is left out and has not heard of that, or from
+   * a member that only the others reach.
+   */
   #settledAtDonors(): number {
+    if (this.#committed > 0 && this.#discovery.unmet().length > 0) return 0;
     let settled = this.#settled();
     for (const peer of this.#peers.up()) {
       const progress = progressOf(peer);

@@ -11,3 +11,5 @@ testSeeds(45_000_092, { consistency: true }, 45_000_092);
 testSeeds(46_000_298, { consistency: true }, 46_000_298);
 // A node asks for a lease, leaves and restarts, all while a new coordinator waits for a consent.
 testSeeds(50_000_572, { consistency: true }, 50_000_572);
+// A node joins from a donor that a writer does not reach.
+testSeeds(52_000_021, { consistency: true }, 52_000_021);
