@@ -9,6 +9,8 @@ testSeeds(20);
 testSeeds(1, { nodes: 20 });
 // A joining node sets its time back, and its answer to the ping about that is overtaken.
 testSeeds(7_712_081, {}, 7_712_081);
+// A node loses its only donor, from which the nodes that it still hears have just joined.
+testSeeds(53_000_105, {}, 53_000_105);
 
 test("a seed replays to the last datagram", () => {
   for (const seed of replayedTwice) {
@@ -27,5 +29,3 @@ test("different seeds leave different traces", () => {
   const hashes = new Set(replayedTwice.map((seed) => runSeed(seed).hash));
   assert.equal(hashes.size, replayedTwice.length);
 });
-// A node loses its only donor, from which the nodes that it still hears have just joined.
-testSeeds(53_000_105, {}, 53_000_105);
