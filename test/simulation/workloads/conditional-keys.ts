@@ -34,7 +34,7 @@ interface Key {
   readonly id: string;
   readonly steps: Step[];
   readonly beganMs: number;
-  answered?: Answered & { readonly holders: readonly Life[]; readonly isOnlyCopy: boolean };
+  answered?: Answered & { readonly holders: readonly Life[]; readonly isRefused: boolean };
 }
 
 /** Keys are replaced after so many commands, so that an excuse does not last for the whole run. */
@@ -127,15 +127,14 @@ export class ConditionalKeys {
     const request = apps.request(apps.anyNode(), (reply, sent) => {
       // A peer with a full backlog does not hold the write, which may leave too few that do.
       const holds = (peer: SimNode) => deltasRefusedBy(peer) === refused[peer.index];
-      const peers = apps.nodes.filter((peer) => peer !== sent.node && peer.life !== undefined);
-      const hasRefused = (peer: SimNode) =>
-        (deltasRefusedBy(peer) ?? 0) > (refused[peer.index] ?? 0);
-      const isRefused = peers.length > 0 && peers.every(hasRefused);
+      const refusers = apps.nodes.filter(
+        (peer) => (deltasRefusedBy(peer) ?? 0) > (refused[peer.index] ?? 0),
+      );
       for (const each of ran) {
         const { key, step, writtenMs } = each;
         step.reply = reply;
         const isLatest = writtenMs >= (key.answered?.writtenMs ?? 0);
-        if (reply === "done" && isLatest) this.#noteAnswer(each, sent.node, isRefused);
+        if (reply === "done" && isLatest) this.#noteAnswer(each, sent.node, refusers);
       }
       this.#checkProgress(sent, reply, reply === "uncertain" ? holds : undefined);
       done();
@@ -154,12 +153,17 @@ export class ConditionalKeys {
     });
   }
 
-  #noteAnswer({ key, step, writtenMs, time }: Ran, writer: SimNode, isRefused: boolean): void {
+  #noteAnswer(
+    { key, step, writtenMs, time }: Ran,
+    writer: SimNode,
+    refusers: readonly SimNode[],
+  ): void {
     if (step.saw === step.left) return;
     const isAt = (node: SimNode) => latestTime(node, key.id) >= time;
     const holders = this.#apps.nodes.filter(isAt).flatMap(({ life }) => life ?? []);
-    const isOnlyCopy = isRefused && holders.every((life) => life === writer.life);
-    key.answered = { writer, writtenMs, isAt, holders, isOnlyCopy };
+    const others = this.#apps.nodes.filter((node) => node.running && !isAt(node));
+    const isRefused = others.length > 0 && others.every((node) => refusers.includes(node));
+    key.answered = { writer, writtenMs, isAt, holders, isRefused };
   }
 
   #isExcused(key: Key, { node, sentMs }: Pick<Request, "node" | "sentMs">): boolean {
@@ -170,7 +174,8 @@ export class ConditionalKeys {
     if (answered === undefined || answered.isAt(node)) return false;
     // A majority helps only while the nodes that have confirmed a command keep their memory.
     const isKept = answered.holders.every((life) => nodes.some((one) => one.life === life));
-    if (answered.isOnlyCopy && !isKept && !hasMajority) return true;
+    const isLost = !answered.holders.some((life) => nodes.some((one) => one.life === life));
+    if (answered.isRefused && isLost && !hasMajority) return true;
     return !(hasMajority && isKept) && reach.cannotGet(node, answered, sentMs);
   }
 
