@@ -63,6 +63,19 @@ for (const [deleted, isMinor] of [60, 400].flatMap((n) =>
   });
 }
 
+test("a dropped tombstone does not pass for an evicted session on a node that has some", () => {
+  const { nodes, write } = commandCluster({ replica: { countMax: 10, tombstonesMax: 2 } });
+  const { store } = nodes[0].replica;
+  for (let at = 0; at < 20; at++) write(nodes[0], `session-${at}`, "1");
+  const ids = ["first", "second", "third"];
+  for (const id of ids) createAndDelete(nodes[0], id);
+  assert(store.stubs.size > 0 && store.stubs.dead > 0);
+  assert.deepEqual(
+    ids.filter((id) => store.needsFetch(id)),
+    [],
+  );
+});
+
 test("the operator is told how long logouts are remembered, until that is a day again", () => {
   const warningsOf = ({ replica, now }: VirtualNode, laterMs: number) =>
     tombstoneWarnings(replica, now.wallMs + laterMs).map(({ text }) => text);
@@ -159,6 +172,7 @@ test("a key that is deleted in a partition stays deleted, although the other sid
     renew(nodes[2]);
     cluster.advance(10_000);
   }
+  assert(nodes[0].replica.store.has("key"));
   cluster.linked = () => true;
   cluster.advance(10_000);
   for (const node of nodes) assert.equal(held(node, "key"), undefined);
