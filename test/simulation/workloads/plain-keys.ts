@@ -12,6 +12,8 @@ interface Visit {
   readonly id: string;
   readonly lastVersion: number;
   answered?: Answered & { readonly version: number };
+  /** Whether the logout was written, answered or not. */
+  isEnded?: boolean;
 }
 
 /** What the manual allows a dead or slow peer to cost. */
@@ -76,6 +78,7 @@ export class PlainKeys {
     request?.plain(visit.id, () => {
       if (!this.#checkRead(visit, visit.answered, request)) return;
       writtenMs = apps.nowMs;
+      visit.isEnded = version > visit.lastVersion;
       request.put(visit.id, version > visit.lastVersion ? undefined : apps.padded(version));
     });
   }
@@ -94,9 +97,9 @@ export class PlainKeys {
     const { node, sentMs } = request;
     const value = request.get(visit.id);
     // The logout may be under way, and a node need not have a tombstone to show that.
-    const isOut = write.version >= visit.lastVersion && value === undefined;
+    const isOut = visit.isEnded === true && value === undefined;
     const isRight =
-      write.version > visit.lastVersion ? isOut : heldVersion(node, visit) >= write.version;
+      isOut || (write.version <= visit.lastVersion && heldVersion(node, visit) >= write.version);
     const fact = () =>
       `${node.label} shows ${value?.trim()} of ${visit.id} at ${this.#apps.nowMs} ms, asked at ${sentMs} ms; ` +
       `${write.writer.label} wrote ${write.version} at ${write.writtenMs} ms`;
