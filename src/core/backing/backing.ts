@@ -211,7 +211,7 @@ export class Backing implements StoreBacking, Stewardship {
   pulled(peer: Peer, record: StoredRecord, whole: SessionDelta, isChanged: boolean): void {
     const { isSound } = peer;
     const isWhole = whole.life !== undefined && this.backlog.spilled(record.id) === undefined;
-    if (isSound && isWhole) this.#validity.inherit(record.id);
+    if (isSound && isWhole) this.#validity.inherit(record);
     const isJoining = this.#parts.join.phase === "joining";
     if (isJoining && !isSound) this.#hasUnsoundDonor = true;
     if (!isChanged) return;

@@ -91,8 +91,13 @@ export class Validity {
     else this.#ofOthers.set(id, latestMs);
   }
 
-  /** A peer that can vouch for it has given the whole record. */
-  inherit(id: string): void {
+  /**
+   * A peer that can vouch for it has given the whole record. That does not count if this node may
+   * have evicted a later state, which the peer has missed without knowing it yet.
+   */
+  inherit(record: StoredRecord): void {
+    const { id, leaf } = record;
+    if (latestOf(record) < (this.#leftTimes[leaf] as number)) return;
     if (!this.isUsable(id)) this.validate(id, this.#staleMs + justAfterMs);
   }
 

@@ -8,3 +8,5 @@ testSeeds(42_000_062, { backing: true }, 42_000_062);
 testSeeds(47_000_494, { backing: true }, 47_000_494);
 // The update of a new key overtakes its create, and a conditional command finds no key.
 testSeeds(48_000_174, { backing: true }, 48_000_174);
+// A node that has evicted a lock gets its older tombstone from a peer, while the store is slow.
+testSeeds(54_000_865, { backing: true }, 54_000_865);
