@@ -115,7 +115,10 @@ function fits(bug: PlantedBug): boolean {
   const text = isThere ? readFileSync(join(dist, "src", bug.file), "utf8") : "";
   const isFit = plant(text, bug) !== undefined;
   if (!isFit) print(`UNFIT     ${bug.name}: not exactly one place in ${bug.file}`);
-  return isFit;
+  const source = join(repository, "test", `${bug.test}.test.ts`);
+  const hasTest = bug.test === undefined || existsSync(source);
+  if (!hasTest) print(`UNFIT     ${bug.name}: there is no ${source}`);
+  return isFit && hasTest;
 }
 
 async function main(): Promise<number> {

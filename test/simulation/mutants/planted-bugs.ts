@@ -1392,7 +1392,7 @@ const renewals: readonly PlantedBug[] = [
   },
 ];
 
-const model = "../conformance/login-model";
+const model = "conformance/login-model.slow";
 const logins: readonly PlantedBug[] = [
   {
     name: "a login with a replaced id gets the values of a user",
