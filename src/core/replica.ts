@@ -357,6 +357,10 @@ export class Replica extends ReplicaArguments {
     phase: this.#phase,
     heartbeat: this.#heartbeat,
     reload: (id) => this.backing?.load(id, true, () => {}),
+    writeBack: (id) => {
+      // What has left the backlog is in the backing store, where every cautious holder reads it.
+      if (this.backing?.backlog.has(id) !== false) this.sessions.resend(id, this.#now);
+    },
   });
   readonly messages: Messages = new Messages({
     outbox: this.#group,

@@ -13,6 +13,7 @@ import {
   type SessionDelta,
   type Value,
 } from "../../session/record.ts";
+import { earliestTime } from "../../session/restamp.ts";
 import { compareStamps, type Stamp, stampTimeOf, stampWallMs } from "../../session/stamp.ts";
 import type { Counters } from "../counters.ts";
 import type { Discovery } from "../membership/discovery.ts";
@@ -521,6 +522,14 @@ export class Sessions {
     if (this.#condition !== undefined) record.noteBackdated(delta);
     this.#hooks.changed(record, stamp, delta);
     return { applied: true, stamp, refusal: undefined };
+  }
+
+  /** Sends a whole record again, whoever has written it. */
+  resend(id: string, { wallMs }: Now): void {
+    const held = this.#store.peek(id);
+    if (held === undefined) return;
+    if (held.dirtySince === undefined) held.queuedTime = stampTimeOf(wallMs);
+    this.#hooks.changed(held, { time: earliestTime(held), tag: this.#options.tag });
   }
 
   stamp(wallMs: number): Stamp {

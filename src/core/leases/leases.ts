@@ -39,6 +39,8 @@ interface Parts
   readonly freshness: Freshness;
   /** Has the next command on this id read it from the backing store, if there is one. */
   reload(id: string): void;
+  /** Sends the whole record with this turn's writes. */
+  writeBack(id: string): void;
 }
 
 /**
@@ -50,7 +52,8 @@ interface Parts
  * are a majority, the cautious reads under the next coordinator reach at least one of them. A
  * command also runs only if that many nodes have recently answered a read, which shows that they
  * have not moved on without this node. Otherwise its unconfirmed write would overwrite theirs when
- * a partition heals.
+ * a partition heals. A cautious holder may have read an unconfirmed write, so it writes the record
+ * back, as a read does in ABD (Attiya, Bar-Noy and Dolev 1995).
  */
 export class Leases {
   readonly #parts: Parts;
@@ -98,7 +101,7 @@ export class Leases {
       return;
     }
     if (peers.isEmpty && phase() !== "joining") {
-      done(this.#lend(undefined));
+      done(this.#lend(undefined, []));
       return;
     }
     const ids = idsOfScopes(scopes);
@@ -107,7 +110,7 @@ export class Leases {
       if (held === undefined) done();
       else if (held.isCautious || !hasQuorum || this.#mayLack(ids)) {
         this.#readFirst(ids, held, done);
-      } else done(this.#lend(held));
+      } else done(this.#lend(held, ids));
     });
   }
 
@@ -174,16 +177,19 @@ export class Leases {
         if (open > 0) return;
         if (areFresh) this.#quorumMs = Math.max(this.#quorumMs, beganMs);
         else this.#holder.release(held, [], this.#nowMs);
-        done(areFresh ? this.#lend(held) : undefined);
+        done(areFresh ? this.#lend(held, ids) : undefined);
       });
     }
   }
 
   /** `held` is undefined on a node without peers. */
-  #lend(held: HeldLease | undefined): KeyLease {
+  #lend(held: HeldLease | undefined, ids: readonly string[]): KeyLease {
     const isValid = (nowMs: number) =>
       held === undefined || nowMs < Math.min(held.validUntilMs, this.#quorumMs + limits.leaseMs);
-    const release: KeyLease["release"] = (nowMs, done) =>
+    const release: KeyLease["release"] = (nowMs, done) => {
+      if (held?.isCautious && this.#parts.nodesMin > 1) {
+        for (const id of ids) this.#parts.writeBack(id);
+      }
       this.#replicate(nowMs, (peers, isEverywhere, thenMs) => {
         const isCertain = peers + 1 >= this.#parts.nodesMin && isValid(thenMs);
         if (!isCertain) this.#parts.counters.leases.uncertain += 1;
@@ -193,6 +199,7 @@ export class Leases {
         if (held !== undefined) this.#holder.release(held, isKnown ? missed : "unknown", thenMs);
         done(isCertain, peers);
       });
+    };
     return { isValid, release };
   }
 

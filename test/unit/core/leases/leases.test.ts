@@ -1,6 +1,7 @@
 /** Leases through the failures of holders and coordinators. Time is virtual. */
 import { strict as assert } from "node:assert";
 import { test } from "node:test";
+import { wholeDelta } from "../../../../src/session/record.ts";
 import { commandCluster } from "../../../support/replica/virtual-commands.ts";
 
 const many = Array.from({ length: 500 }, (_, at) => `key-${at}`);
@@ -76,3 +77,18 @@ for (const nodesMin of [1, 2]) {
     assert.deepEqual(outcomes, [nodesMin === 1, true]);
   });
 }
+
+test("with a minimum, a majority gets the unconfirmed write that a command has only read", () => {
+  const { nodes, lease, release, write, held } = commandCluster({ replica: { nodesMin: 2 } });
+  lease(nodes[2], "a");
+  write(nodes[2], "a", "1");
+  const record = nodes[2].replica.store.peek("a");
+  assert(record);
+  const delta = wholeDelta(record);
+  nodes[2].kill();
+  const { result } = lease(nodes[1], "a");
+  // The write has reached one node, and anti-entropy has not spread it yet.
+  nodes[1].replica.store.apply(delta, nodes[1].now.wallMs);
+  assert(release(nodes[1], result));
+  assert.equal(held(nodes[0], "a"), "1");
+});
