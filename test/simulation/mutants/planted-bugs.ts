@@ -1116,7 +1116,7 @@ const backing: readonly PlantedBug[] = [
   {
     name: "what the backing store has lost is not saved again",
     file: "core/backing/backing.js",
-    find: 'this.audit.begin("unstored");',
+    find: 'this.audit.begin("unstored");\n        this.audit.begin("lost");',
     replace: "",
     why: "a restart of the engine from a snapshot undoes logouts that the nodes still have",
     seeds: "backing",
