@@ -1,3 +1,4 @@
+import type { BootId } from "../../protocol/frames.ts";
 import { leafCount } from "../store/digest/digest-trie.ts";
 import type { Store } from "../store/store.ts";
 import type { StoredRecord } from "../store/stored-record.ts";
@@ -21,6 +22,8 @@ export type AuditReason = "joined" | "stale" | "unstored" | "lost";
 export class Audit {
   readonly #store: Store;
   readonly #reasons = new Set<AuditReason>();
+  /** The peers that have had the same records as this node since the last unstored one came. */
+  readonly sharers = new Set<BootId>();
   #leaf = leafCount;
   /** Unstored tombstones are saved first, since an undone logout is worse than a lost login. */
   #tombstoneLeaf = leafCount;
@@ -47,7 +50,9 @@ export class Audit {
   begin(reason: AuditReason): void {
     this.#reasons.add(reason);
     this.#leaf = 0;
-    if (reason === "unstored") this.#tombstoneLeaf = 0;
+    if (reason !== "unstored") return;
+    this.#tombstoneLeaf = 0;
+    this.sharers.clear();
   }
 
   /** Whether the record may be the only copy. */

@@ -262,9 +262,9 @@ export class Backing implements StoreBacking, Stewardship {
     return this.backlog.size + Math.ceil(this.#parts.store.recordCount * this.audit.left);
   }
 
-  hasUnsharedWith({ digest }: Pick<Peer, "digest">): boolean {
+  hasUnsharedWith(boot: BootId): boolean {
     if (!this.audit.has("unstored")) return false;
-    return this.audit.has("lost") || compareHashes(digest, this.#parts.store.trie.root) !== 0;
+    return this.audit.has("lost") || !this.audit.sharers.has(boot);
   }
 
   /** Whether this node has writes to save, and gets on with that. */
@@ -346,6 +346,7 @@ export class Backing implements StoreBacking, Stewardship {
     const { peers, join, discovery } = this.#parts;
     this.#now = now;
     for (const peer of peers.all()) this.#of(peer).tick(join.hasBegun, now);
+    if (this.audit.has("unstored")) this.#noteSharers();
     if (nowMs >= this.#lookedMs + limits.backingRoundMs) this.#look(nowMs);
     for (const { member } of this.#wasJoining ? discovery.unmet() : [])
       this.#reachedByDonors.add(member.boot);
@@ -378,6 +379,14 @@ export class Backing implements StoreBacking, Stewardship {
       this.#ofPeers.set(peer, ofPeer);
     }
     return ofPeer;
+  }
+
+  /** Under writes, two digests are equal only for a moment. The streams carry what follows it. */
+  #noteSharers(): void {
+    const { peers, store } = this.#parts;
+    for (const { boot, digest } of peers.up()) {
+      if (compareHashes(digest, store.trie.root) === 0) this.audit.sharers.add(boot);
+    }
   }
 
   /** Reads ask the peers, until each has saved what it holds now. */

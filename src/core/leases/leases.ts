@@ -164,6 +164,12 @@ export class Leases {
     return [...peers.all()].some((peer) => isLost(peer) && isOther(peer)) ? all : sound;
   }
 
+  #asksAll(): boolean {
+    const { peers, discovery } = this.#parts;
+    if (discovery.hasStrangers || discovery.unreachable().length > 0) return false;
+    return this.#sources().length === [...peers.up()].length;
+  }
+
   #readFirst(ids: readonly string[], held: HeldLease, done: (lease?: KeyLease) => void): void {
     const beganMs = this.#nowMs;
     let open = ids.length;
@@ -171,8 +177,8 @@ export class Leases {
     for (const id of ids) {
       this.#cautiousReads.read(id, (isFresh) => {
         areFresh &&= isFresh && this.#sources().length + 1 >= this.#parts.nodesMin;
-        // A peer may have saved the last write, and evicted it before it was asked.
-        if (areFresh) this.#parts.reload(id);
+        // Peers may have saved and evicted the last write of a member that was not asked.
+        if (areFresh && !this.#asksAll()) this.#parts.reload(id);
         open -= 1;
         if (open > 0) return;
         if (areFresh) this.#quorumMs = Math.max(this.#quorumMs, beganMs);

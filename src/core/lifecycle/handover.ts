@@ -143,7 +143,7 @@ function isSuccessor(peer: Peer, store: Store, nowMs: number): boolean {
   const { state, phase, count, lastHeardMs } = peer;
   if (state !== "up" || phase !== "ready") return false;
   const isThere = nowMs <= lastHeardMs + limits.successorSilentMs;
-  if (peer.isBacked && store.backing?.hasUnsharedWith(peer)) return false;
+  if (peer.isBacked && store.backing?.hasUnsharedWith(peer.boot)) return false;
   // A peer that has confirmed the stream, and has no gap in any, has the whole backlog.
   if (peer.isBacked) return isThere && peer.isSound && progressOf(peer).state === "awaited";
   if (streamOf(peer).sync.mayLack) return false;

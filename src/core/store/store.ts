@@ -1,5 +1,6 @@
 import { RecentMap } from "../../base/recent-map.ts";
 import type { DeltaCodec, RecordReader } from "../../protocol/delta-codec.ts";
+import type { BootId } from "../../protocol/frames.ts";
 import { limits as protocolLimits } from "../../protocol/limits.ts";
 import type { Hash64, HashKey } from "../../session/fingerprint.ts";
 import { merge, mergeHead } from "../../session/merge.ts";
@@ -71,7 +72,7 @@ export interface StoreBacking {
   /** About how many records the backing store may lack. */
   readonly unstored: number;
   /** Whether the peer may lack some of those, or not know that they are to be saved. */
-  hasUnsharedWith(peer: { readonly digest: Hash64 }): boolean;
+  hasUnsharedWith(peer: BootId): boolean;
 }
 
 export interface StoreHooks {

@@ -538,7 +538,10 @@ test("a node that stops does not leave a rollback to a peer that has not noticed
 });
 
 /** Restarts a node during an outage, with a disk that has the records of `source`, and stops it. */
-function stopAfterRestore({ backing, cluster }: ReturnType<typeof backed>, source: Store) {
+async function stopAfterRestore(
+  { backing, cluster, one }: ReturnType<typeof backed>,
+  source: Store,
+) {
   const node = cluster.node(1);
   backing.reaches = () => false;
   const blocks = [...walkState(source)].map((block) => Uint8Array.from(block));
@@ -549,22 +552,25 @@ function stopAfterRestore({ backing, cluster }: ReturnType<typeof backed>, sourc
   for (const block of blocks) restoration.take(block, node.now.wallMs, node.now);
   restoration.end();
   cluster.advance(30_000);
-  node.leave();
-  cluster.advance(5_000);
+  for (let turn = 0; turn < 250; turn++) {
+    await one("SET", "busy", turn);
+    if (turn === 0) node.leave();
+    cluster.advance(20);
+  }
 }
 
 test("a node that has loaded its disk during an outage leaves to a peer with the same records", async (t) => {
   const site = backed(t);
   await site.one("SET", "a", "1");
   site.cluster.advance(limits.backingTakeoverMs);
-  stopAfterRestore(site, site.cluster.node(1).replica.store);
+  await stopAfterRestore(site, site.cluster.node(1).replica.store);
   assert(!site.cluster.node(1).running);
 });
 
 test("a node waits for the backing store with records of its disk that no peer has", async (t) => {
   const [site, earlier] = [backed(t), backed(t)];
   await earlier.one("SET", "a", "1");
-  stopAfterRestore(site, earlier.cluster.node(0).replica.store);
+  await stopAfterRestore(site, earlier.cluster.node(0).replica.store);
   site.backing.reaches = () => true;
   site.cluster.advance(5_000);
   assert.equal(await site.one("GET", "a"), "1");
@@ -655,6 +661,20 @@ test("a node counts on from an increment that it has missed, and the peer in its
   await flood();
   assert(!cluster.node(hub).replica.store.has("count"));
   assert.equal(await rival("INCR", "count"), ":2");
+});
+
+test("a change of coordinator makes no increment wait for the backing store", async (t) => {
+  const { cluster, serve } = backed(t, { nodes: 3 });
+  const hub = cluster.nodes.findIndex(({ replica }) => replica.leases.coordinator === replica.boot);
+  const node = cluster.node((hub + 1) % 3);
+  const ask = serve(node).connect();
+  await ask("INCR", "count");
+  cluster.node(hub).leave();
+  assert(cluster.advanceUntil(() => !cluster.node(hub).running, 5_000));
+  const { backing, consistency } = node.replica.counters;
+  const [reads, pulls] = [backing.reads, consistency.remoteReads];
+  assert.equal(await ask("INCR", "count"), ":2");
+  assert.deepEqual([backing.reads, consistency.remoteReads], [reads, pulls + 1]);
 });
 
 test("unsaved records over the limit still reach a joining node and the disk", async (t) => {
