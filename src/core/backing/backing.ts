@@ -399,8 +399,8 @@ export class Backing implements StoreBacking, Stewardship {
    */
   #joined(nowMs: number): void {
     this.#validity.expire(nowMs);
-    // Such a member may write, and leave before it counts as unreachable.
-    if (this.#parts.discovery.hasStrangers) this.suspectUnseenWrites();
+    // A node that this one has never met may write and leave, or have died with a save under way.
+    this.suspectUnseenWrites();
     if (!this.#hasUnsoundDonor) return;
     this.audit.begin("stale");
     this.#askAll();

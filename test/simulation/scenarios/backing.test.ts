@@ -10,3 +10,5 @@ testSeeds(47_000_494, { backing: true }, 47_000_494);
 testSeeds(48_000_174, { backing: true }, 48_000_174);
 // A node that has evicted a lock gets its older tombstone from a peer, while the store is slow.
 testSeeds(54_000_865, { backing: true }, 54_000_865);
+// The last save of a dead node arrives after nodes that never met it have read the id.
+testSeeds(55_001_155, { backing: true }, 55_001_155);
