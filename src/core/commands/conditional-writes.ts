@@ -82,7 +82,7 @@ export class Backdating {
     const tag = present.tag ^ writerTags;
     const aheadMs = this.#wallMs + protocolLimits.clockDriftMsMax;
     const early = backdatedStamp(replaced, tag, aheadMs);
-    const stamp = (early && withWriter(early, tag)) ?? { time: replaced.time + 1, tag };
+    const stamp = (early && withWriter(early, tag)) ?? afterOverflow(replaced, tag);
     return stamp.time < present.time ? stamp : present;
   }
 }
@@ -91,6 +91,14 @@ export class Backdating {
 function withWriter(stamp: Stamp, writer: number): Stamp | undefined {
   const tag = stamp.tag + ((writer - stamp.tag) & (writerTags - 1));
   return tag <= tagMax ? { time: stamp.time, tag } : undefined;
+}
+
+/** The tag saturates first, since a plain write that has seen the replaced one may have the next time. */
+function afterOverflow(replaced: Stamp, writer: number): Stamp {
+  const tag = tagMax - writerTags + 1 + (writer & (writerTags - 1));
+  return tag > replaced.tag
+    ? { time: replaced.time, tag }
+    : { time: replaced.time + 1, tag: writer };
 }
 
 /**

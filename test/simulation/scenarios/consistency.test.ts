@@ -13,3 +13,5 @@ testSeeds(46_000_298, { consistency: true }, 46_000_298);
 testSeeds(50_000_572, { consistency: true }, 50_000_572);
 // A node joins from a donor that a writer does not reach.
 testSeeds(52_000_021, { consistency: true }, 52_000_021);
+// A node whose tag is near the greatest takes a key that it has just set.
+testSeeds(55_100_699, { consistency: true }, 55_100_699);
