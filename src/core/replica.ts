@@ -358,7 +358,7 @@ export class Replica extends ReplicaArguments {
     heartbeat: this.#heartbeat,
     reload: (id) => this.backing?.load(id, true, () => {}),
     writeBack: (id) => {
-      // What has left the backlog is in the backing store, where every cautious holder reads it.
+      // What has left the backlog is in the backing store, where a node that has missed it reads it.
       if (this.backing?.backlog.has(id) !== false) this.sessions.resend(id, this.#now);
     },
   });

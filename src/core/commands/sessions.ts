@@ -524,12 +524,14 @@ export class Sessions {
     return { applied: true, stamp, refusal: undefined };
   }
 
-  /** Sends a whole record again, whoever has written it. */
+  /** Sends a record again, whoever has written it. Peers refuse an old life, so that stays behind. */
   resend(id: string, { wallMs }: Now): void {
     const held = this.#store.peek(id);
     if (held === undefined) return;
     if (held.dirtySince === undefined) held.queuedTime = stampTimeOf(wallMs);
-    this.#hooks.changed(held, { time: earliestTime(held), tag: this.#options.tag });
+    const oldTime = stampTimeOf(wallMs - this.#store.tombstoneRetentionMs / 2);
+    const time = held.life.stamp.time < oldTime ? oldTime : earliestTime(held);
+    this.#hooks.changed(held, { time, tag: this.#options.tag });
   }
 
   stamp(wallMs: number): Stamp {

@@ -14,6 +14,7 @@ import type { Freshness } from "../reads/freshness.ts";
 import { ReadRepair } from "../reads/read-repair.ts";
 import type { Puller } from "../reconcile/puller.ts";
 import type { Store } from "../store/store.ts";
+import { streamOf } from "../stream/peer-stream.ts";
 import { Coordinator } from "./coordinator.ts";
 import { type View, viewOf } from "./election.ts";
 import { type HeldLease, LeaseHolder } from "./lease-holder.ts";
@@ -39,7 +40,7 @@ interface Parts
   readonly freshness: Freshness;
   /** Has the next command on this id read it from the backing store, if there is one. */
   reload(id: string): void;
-  /** Sends the whole record with this turn's writes. */
+  /** Sends the record again with this turn's writes. */
   writeBack(id: string): void;
 }
 
@@ -164,10 +165,13 @@ export class Leases {
     return [...peers.all()].some((peer) => isLost(peer) && isOther(peer)) ? all : sound;
   }
 
-  #asksAll(): boolean {
+  #isInSyncWithAll(): boolean {
     const { peers, discovery } = this.#parts;
     if (discovery.hasStrangers || discovery.unreachable().length > 0) return false;
-    return this.#sources().length === [...peers.up()].length;
+    const inSync = this.#sources()
+      .map((peer) => streamOf(peer).sync)
+      .filter(({ isAhead, mayKnowMore }) => !isAhead && !mayKnowMore);
+    return inSync.length === [...peers.up()].length;
   }
 
   #readFirst(ids: readonly string[], held: HeldLease, done: (lease?: KeyLease) => void): void {
@@ -177,8 +181,8 @@ export class Leases {
     for (const id of ids) {
       this.#cautiousReads.read(id, (isFresh) => {
         areFresh &&= isFresh && this.#sources().length + 1 >= this.#parts.nodesMin;
-        // Peers may have saved and evicted the last write of a member that was not asked.
-        if (areFresh && !this.#asksAll()) this.#parts.reload(id);
+        // The peers may have saved and evicted a write that this node has missed.
+        if (areFresh && !this.#isInSyncWithAll()) this.#parts.reload(id);
         open -= 1;
         if (open > 0) return;
         if (areFresh) this.#quorumMs = Math.max(this.#quorumMs, beganMs);

@@ -663,6 +663,30 @@ test("a node counts on from an increment that it has missed, and the peer in its
   assert.equal(await rival("INCR", "count"), ":2");
 });
 
+test("a node counts on from an increment that its writer has evicted during a short cut", async (t) => {
+  const { cluster, serve } = backed(t, { nodes: 3, replica: { countMax: 20 } });
+  const at = cluster.nodes.findIndex(({ replica }) => replica.leases.coordinator === replica.boot);
+  const [hub, writer, rival] = [cluster.node(at), cluster.node((at + 1) % 3), (at + 2) % 3];
+  const [one, two] = [serve(writer).connect(), serve(cluster.node(rival)).connect()];
+  await one("INCR", "count");
+  cluster.advance(500);
+  assert.equal(await two("GET", "count"), "1");
+  cluster.advance(2_500);
+  cluster.linked = (from, to) => from === at || to === at;
+  const healMs = cluster.nowMs + 1_500;
+  assert.equal(await one("INCR", "count"), ":2");
+  cluster.advance(150);
+  for (let index = 0; index < 20; index++) {
+    await one("SET", `flood:${index}`, "x", "EX", 600);
+    for (const { replica } of [hub, writer]) replica.store.protect(`flood:${index}`);
+    cluster.advance(20);
+  }
+  cluster.advance(healMs - cluster.nowMs);
+  assert(!hub.replica.store.has("count") && !writer.replica.store.has("count"));
+  cluster.linked = () => true;
+  assert.equal(await two("INCR", "count"), ":3");
+});
+
 test("a change of coordinator makes no increment wait for the backing store", async (t) => {
   const { cluster, serve } = backed(t, { nodes: 3 });
   const hub = cluster.nodes.findIndex(({ replica }) => replica.leases.coordinator === replica.boot);

@@ -92,3 +92,13 @@ test("with a minimum, a majority gets the unconfirmed write that a command has o
   assert(release(nodes[1], result));
   assert.equal(held(nodes[0], "a"), "1");
 });
+
+test("with a minimum, a cautious command is confirmed on a key older than the retention", () => {
+  const replica = { nodesMin: 2, tombstoneRetentionMs: 60_000 };
+  const { cluster, nodes, lease, release, save } = commandCluster({ replica });
+  save(nodes[1], "a", "1");
+  cluster.advance(replica.tombstoneRetentionMs + 1_000);
+  nodes[0].kill();
+  assert(release(nodes[1], lease(nodes[1], "a").result));
+  assert.equal(nodes[2].replica.counters.stream.ancientDeltas, 0);
+});
