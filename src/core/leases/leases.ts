@@ -107,9 +107,12 @@ export class Leases {
     }
     const ids = idsOfScopes(scopes);
     this.#holder.acquire(slotsOf(scopes, store), nowMs, (held) => {
-      const hasQuorum = Math.max(nowMs, this.#nowMs) < this.#quorumMs + limits.leaseMs / 2;
       if (held === undefined) done();
-      else if (held.isCautious || !hasQuorum || this.#mayLack(ids)) {
+      else if (
+        held.isCautious ||
+        this.#needsQuorum(Math.max(nowMs, this.#nowMs)) ||
+        this.#mayLack(ids)
+      ) {
         this.#readFirst(ids, held, done);
       } else done(this.#lend(held, ids));
     });
@@ -136,6 +139,13 @@ export class Leases {
     this.#holder.tick(nowMs);
     this.#coordinator.tick(this.#view, nowMs);
     if (!this.#cautiousReads.isIdle) this.#cautiousReads.tick(this.#sources(), nowMs);
+  }
+
+  /** A recent read of `nodesMin` nodes will do, unless this node is known to lack a write. */
+  #needsQuorum(nowMs: number): boolean {
+    const { nodesMin, peers } = this.#parts;
+    if (nowMs >= this.#quorumMs + limits.leaseMs / 2) return true;
+    return nodesMin > 1 && [...peers.up()].some((peer) => streamOf(peer).sync.isAhead);
   }
 
   /**

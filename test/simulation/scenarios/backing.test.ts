@@ -12,3 +12,5 @@ testSeeds(48_000_174, { backing: true }, 48_000_174);
 testSeeds(54_000_865, { backing: true }, 54_000_865);
 // The last save of a dead node arrives after nodes that never met it have read the id.
 testSeeds(55_001_155, { backing: true }, 55_001_155);
+// A coordinator that has refused a write for lack of room is cut off from the majority.
+testSeeds(56_000_570, { backing: true }, 56_000_570);
