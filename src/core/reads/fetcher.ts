@@ -4,6 +4,7 @@ import { Tag, type TrieRange } from "../../protocol/frames.ts";
 import { limits as protocolLimits } from "../../protocol/limits.ts";
 import { showsWrite } from "../../session/record.ts";
 import { type Stamp, tagOf } from "../../session/stamp.ts";
+import { limits as latencyLimits } from "../latency/limits.ts";
 import { latencyOf } from "../latency/peer-latency.ts";
 import type { Join } from "../lifecycle/join.ts";
 import type { Evidence } from "../membership/evidence.ts";
@@ -172,13 +173,19 @@ export class Fetcher {
    * joined, and know nothing of the session itself. If a ready peer has answered, those that are slow or
    * out of reach do not count, or each new session would fail until a dead peer is found to be down.
    */
-  #isNowhere({ id, write, without, openedMs }: Fetch): boolean {
+  #isNowhere({ id, write, without, openedMs }: Fetch, nowMs: number): boolean {
     if (this.#isJoining() || write !== undefined || this.#parts.store.needsFetch(id)) return false;
     const hasWitness = [...without].some(({ phase }) => phase === "ready");
     // A node that has started meanwhile may have come too late for the last question.
     const isNew = (peer: Peer) => peer.phase === "joining" && peer.listRequest.upSinceMs > openedMs;
+    // The question that would show a peer to be out of reach may be waiting for the retry budget.
+    const isUnheard = ({ lastHeardMs }: Peer) =>
+      nowMs >= Math.max(openedMs + latencyLimits.reachMs, lastHeardMs + protocolLimits.pingAfterMs);
     const isExempt = (peer: Peer) =>
-      latencyOf(peer).inquiry.isSilent || latencyOf(peer).isImpaired || isNew(peer);
+      latencyOf(peer).inquiry.isSilent ||
+      isUnheard(peer) ||
+      latencyOf(peer).isImpaired ||
+      isNew(peer);
     return [...this.#parts.peers.up()].every(
       (peer) => without.has(peer) || (hasWitness && isExempt(peer)),
     );
@@ -233,7 +240,7 @@ export class Fetcher {
       else if (!isJoining && this.#isGone(fetch)) {
         this.#parts.store.nobodyHas(fetch.id);
         this.#end(fetch, true, true);
-      } else if (this.#isNowhere(fetch)) this.#end(fetch, true);
+      } else if (this.#isNowhere(fetch, nowMs)) this.#end(fetch, true);
       else if (nowMs >= fetch.giveUpMs) this.#end(fetch, false);
       else if (nowMs >= fetch.askDueMs) {
         fetch.askDueMs = Math.min(

@@ -235,7 +235,7 @@ export class Freshness {
     const { boot } = peer;
     const { sync } = streamOf(peer);
     if (sync.isReceiptOwed) this.#parts.counters.confirmations.given += 1;
-    const { last, echoMs } = sync.takeReceipt(heldUntilMs);
+    const { last, echoMs } = sync.takeReceipt(isAsking, heldUntilMs);
     const nonce = isAsking ? latencyOf(peer).inquiry.nonce : 0;
     const receipt = { tag: Tag.receipt, boot, first: streamOf(peer).heldFrom, last, nonce, echoMs };
     const frames: Frame[] = isAsking ? [announcement(), receipt] : [receipt];

@@ -1,6 +1,5 @@
 import type { Commit, Receipt } from "../../protocol/frames.ts";
 import { limits } from "../../protocol/limits.ts";
-import { limits as latencyLimits } from "../latency/limits.ts";
 import type { IncomingStream } from "./incoming-stream.ts";
 
 /**
@@ -27,6 +26,7 @@ export class PeerSync {
   /** The peer's latest COMMIT, and the counter of its datagram. */
   #commit: Pick<Commit, "settled" | "sentMs"> = { settled: -1, sentMs: 0 };
   #commitCounter = 0;
+  /** When it arrived, or Infinity once a question has echoed it. */
   #commitArrivedMs = 0;
   /** The peer waits for a receipt up to the first number, and has got one up to the second. */
   #wanted = 0;
@@ -180,16 +180,16 @@ export class PeerSync {
   /**
    * Returns what a receipt says now, and notes that it was sent. The time for which the retry budget
    * has held it back is added to the echo, like QUIC's ACK delay. Otherwise a node that has to ask
-   * many peers would look slow to all of them, and go on asking for ever.
+   * many peers would look slow to all of them, and go on asking for ever. Only the first echo gets
+   * that, since this node may have stopped hearing the peer.
    */
-  takeReceipt(heldUntilMs = 0): Pick<Receipt, "last" | "echoMs"> {
+  takeReceipt(isAsking: boolean, heldUntilMs: number): Pick<Receipt, "last" | "echoMs"> {
     const last = this.#incoming.contiguous;
     this.#receipted = last;
     const { sentMs } = this.#commit;
-    if (last < this.#required || sentMs === 0) return { last, echoMs: 0 };
     const heldMs = Math.max(0, Math.floor(heldUntilMs - this.#commitArrivedMs));
-    // After a longer time the COMMIT is simply old: this node may have stopped hearing the peer.
-    const delayMs = heldMs <= latencyLimits.retryWaitMsMax ? heldMs : 0;
-    return { last, echoMs: Math.min(sentMs + delayMs, 2 ** 48 - 1) };
+    if (isAsking) this.#commitArrivedMs = Number.POSITIVE_INFINITY;
+    if (last < this.#required || sentMs === 0) return { last, echoMs: 0 };
+    return { last, echoMs: Math.min(sentMs + heldMs, 2 ** 48 - 1) };
   }
 }

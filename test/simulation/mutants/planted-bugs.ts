@@ -1274,7 +1274,7 @@ const lateness: readonly PlantedBug[] = [
   {
     name: "lateness: the wait for the budget counts as a slow answer",
     file: "core/stream/peer-sync.js",
-    find: "sentMs + delayMs",
+    find: "sentMs + heldMs",
     replace: "sentMs",
     why: "a node that many peers have left out stays so, and keeps asking them",
     test: "simulation/scenarios/overload",
@@ -1282,8 +1282,8 @@ const lateness: readonly PlantedBug[] = [
   {
     name: "lateness: the echo of an old COMMIT counts as a prompt answer",
     file: "core/stream/peer-sync.js",
-    find: "sentMs + delayMs",
-    replace: "sentMs + heldMs",
+    find: "this.#commitArrivedMs = Number.POSITIVE_INFINITY;",
+    replace: ";",
     why: "a peer that no longer hears a node is awaited again and again",
     test: "simulation/scenarios/slow",
   },
