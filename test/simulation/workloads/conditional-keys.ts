@@ -55,6 +55,8 @@ export class ConditionalKeys {
   readonly #all: Key[] = [];
   readonly #present = new Map<string, Key>();
   #tokens = 0;
+  /** When a command has last seen the nodes disagree on whether their coordinator is slow. */
+  #contestedMs = Number.NEGATIVE_INFINITY;
 
   constructor(apps: Apps, seed: number) {
     this.#apps = apps;
@@ -124,6 +126,7 @@ export class ConditionalKeys {
     const apps = this.#apps;
     const ran: Ran[] = [];
     const refused = apps.nodes.map(deltasRefusedBy);
+    if (isContested(apps.nodes)) this.#contestedMs = apps.nowMs;
     const request = apps.request(apps.anyNode(), (reply, sent) => {
       // A peer with a full backlog does not hold the write, which may leave too few that do.
       const holds = (peer: SimNode) => deltasRefusedBy(peer) === refused[peer.index];
@@ -184,7 +187,7 @@ export class ConditionalKeys {
     const { node, life, sentMs } = request;
     if (node.life !== life || !node.serving || !this.#apps.mustServe(request, counts)) return;
     const fact = () => `${node.label} replies ${reply} at ${nowMs} ms, asked at ${sentMs} ms`;
-    const isCalm = faults.lostMs < sentMs - failoverMsMax;
+    const isCalm = faults.lostMs < sentMs - failoverMsMax && this.#contestedMs < sentMs;
     const sinceMs = Math.max(sentMs, faults.lostMs);
     const mostMs = isCalm ? promptMsMax : failoverMsMax;
     hold(nowMs <= sinceMs + mostMs, "conditional-commands-go-on", fact);
@@ -217,6 +220,17 @@ function checkSteps({ id, steps }: Key, tally: Tally): void {
     if (left !== saw) uncertain.clear();
     tally.commands += 1;
   }
+}
+
+/** Whether one node still follows a coordinator that another has deposed for being slow. */
+function isContested(nodes: readonly SimNode[]): boolean {
+  const replicas = nodes.flatMap(({ life }) => life?.replica ?? []);
+  return replicas.some(({ leases: { coordinator = "" } }) =>
+    replicas.some(
+      ({ leases, slowPeers }) =>
+        leases.coordinator !== coordinator && slowPeers.reports.isAgreed("slow", coordinator),
+    ),
+  );
 }
 
 function deltasRefusedBy({ life }: SimNode): number | undefined {

@@ -23,16 +23,22 @@ function periodMsOf(fault: Fault): number {
   return fault.kind === "crashing" ? scale(fault, 4_500, 800) : 0;
 }
 
+/** For how long of every 100 ms the node stands still. */
+function throttledMsOf(fault: Fault): number {
+  return scale(fault, 50, 95);
+}
+
 function lossOf(fault: Fault): number {
   return scale(fault, 0.12, 0.4);
 }
 
 /**
- * The time that the manual gives the other nodes: 5 s, 10 s for mild loss, or 2.5 s from the second
+ * The time that the manual gives the other nodes: 5 s, 10 s for mild loss or throttling, or 2.5 s from the second
  * pause or crash.
  */
 export function settlesMsOf(fault: Fault): number {
   if (fault.kind === "lossy" && lossOf(fault) < 0.2) return 10_000;
+  if (fault.kind === "throttled" && throttledMsOf(fault) < 60) return 10_000;
   return Math.max(5_000, periodMsOf(fault) + 2_500);
 }
 
@@ -53,7 +59,7 @@ export function impair(shell: Shell, node: SimNode, fault: Fault): void {
   };
   const pause = (ms: number) => () => node.inbox.pause(shell.nowMs + ms);
   faults.changedMs = shell.nowMs;
-  if (kind === "throttled") every(100, pause(from(50, 95)));
+  if (kind === "throttled") every(100, pause(throttledMsOf(fault)));
   else if (kind === "pausing") every(periodMsOf(fault), pause(from(250, 3_800)));
   else if (kind === "crashing") {
     every(periodMsOf(fault), () => {
