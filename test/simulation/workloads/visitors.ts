@@ -1,4 +1,5 @@
 import type { Prng } from "../../../src/base/prng.ts";
+import { ackOfAll } from "../../../src/core/consistency/write-barrier.ts";
 import type { VirtualNode } from "../../support/virtual-cluster.ts";
 import { hold } from "../judges/violation.ts";
 import { oneOf } from "../world/chance.ts";
@@ -9,7 +10,7 @@ interface Visitor {
   nextMs: number;
 }
 
-/** Replication is asynchronous, so a visitor's requests are this far apart. */
+/** Only logouts wait for the peers, so a visitor's requests are this far apart. */
 const thinkMs = 300;
 /** Only the latest visitors come back, since their sessions are the ones at risk. */
 const activeMax = 20;
@@ -30,7 +31,7 @@ export class Visitors {
     return [...this.#waiting.values()].some((request) => request.pod === pod);
   }
 
-  /** Ends the requests whose fetch has ended, and sends one more to one of these pods. */
+  /** Ends the requests whose wait has ended, and sends one more to one of these pods. */
   step(pods: readonly VirtualNode[], nowMs: number): void {
     for (const [visitor, { pod, outcome }] of this.#waiting) {
       if (pod.running && outcome() === undefined) continue;
@@ -77,6 +78,11 @@ export class Visitors {
     if (!visitor.isIn || !this.#prng.chance(0.2)) return;
     pod.replica.sessions.destroy(visitor.id, pod.now);
     visitor.isIn = false;
+    let outcome: string | undefined;
+    pod.replica.barrier.wait(ackOfAll, pod.now.monotonicMs, () => {
+      outcome = "known";
+    });
+    this.#waiting.set(visitor, { pod, outcome: () => outcome });
     pod.wake();
   }
 }
