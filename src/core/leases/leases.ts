@@ -145,7 +145,8 @@ export class Leases {
   #needsQuorum(nowMs: number): boolean {
     const { nodesMin, peers } = this.#parts;
     if (nowMs >= this.#quorumMs + limits.leaseMs / 2) return true;
-    return nodesMin > 1 && [...peers.up()].some((peer) => streamOf(peer).sync.isAhead);
+    // Being left out is not enough, since a peer that hears nobody leaves out every node.
+    return nodesMin > 1 && [...peers.up()].some((peer) => streamOf(peer).sync.lacksWrites);
   }
 
   /**

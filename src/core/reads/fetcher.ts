@@ -179,8 +179,10 @@ export class Fetcher {
     // A node that has started meanwhile may have come too late for the last question.
     const isNew = (peer: Peer) => peer.phase === "joining" && peer.listRequest.upSinceMs > openedMs;
     // The question that would show a peer to be out of reach may be waiting for the retry budget.
+    const listensMs = Math.max(openedMs, this.#parts.freshness.resumedMs);
     const isUnheard = ({ lastHeardMs }: Peer) =>
-      nowMs >= Math.max(openedMs + latencyLimits.reachMs, lastHeardMs + protocolLimits.pingAfterMs);
+      nowMs >=
+      Math.max(listensMs + latencyLimits.reachMs, lastHeardMs + protocolLimits.pingAfterMs);
     const isExempt = (peer: Peer) =>
       latencyOf(peer).inquiry.isSilent ||
       isUnheard(peer) ||

@@ -40,7 +40,8 @@ export class Freshness {
   #nonce = 0;
   /** When a question was last answered. */
   #answeredMs = Number.NEGATIVE_INFINITY;
-  #resumedMs = Number.NEGATIVE_INFINITY;
+  /** When the last pause of this node has ended. */
+  resumedMs = Number.NEGATIVE_INFINITY;
   /** The end of the last pause in which a new member may have begun to write without this node. */
   #absentMs = Number.NEGATIVE_INFINITY;
   /** Since when this node is behind a ready peer, or does not know; Infinity: it is not. */
@@ -53,7 +54,7 @@ export class Freshness {
   }
 
   resumed(pausedMs: number, nowMs: number): void {
-    this.#resumedMs = nowMs;
+    this.resumedMs = nowMs;
     this.#behindMs = nowMs;
     if (pausedMs >= limits.meetingMs) {
       this.#absentMs = nowMs;
@@ -166,7 +167,7 @@ export class Freshness {
    * older datagrams. After a pause those may be from any peer, until the first answer has come.
    */
   #anyHeardMs(): number {
-    if (this.#answeredMs >= this.#resumedMs) return Number.NEGATIVE_INFINITY;
+    if (this.#answeredMs >= this.resumedMs) return Number.NEGATIVE_INFINITY;
     return Math.max(...[...this.#parts.peers.up()].map(({ lastHeardMs }) => lastHeardMs));
   }
 
@@ -188,7 +189,7 @@ export class Freshness {
     const { state } = peer;
     const { sync } = streamOf(peer);
     return (
-      state === "up" && sync.isUnsure && nowMs < this.#resumedMs + protocolLimits.timeStubbornMs
+      state === "up" && sync.isUnsure && nowMs < this.resumedMs + protocolLimits.timeStubbornMs
     );
   }
 

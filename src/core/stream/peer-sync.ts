@@ -39,10 +39,10 @@ export class PeerSync {
   }
 
   get isAhead(): boolean {
-    return !this.#isAwaited || this.#lacksWrites();
+    return !this.#isAwaited || this.lacksWrites;
   }
 
-  #lacksWrites(): boolean {
+  get lacksWrites(): boolean {
     return this.#incoming.contiguous < this.#required || (this.#isSynchronous && this.#hasGap);
   }
 
@@ -89,7 +89,7 @@ export class PeerSync {
    * `isFollowed`: its stream still arrives, so being left out does no harm.
    */
   mayHaveLeftWrites(isFollowed: boolean): boolean {
-    const mayLack = this.#lacksWrites() || this.isUnsure || (!this.#isAwaited && !isFollowed);
+    const mayLack = this.lacksWrites || this.isUnsure || (!this.#isAwaited && !isFollowed);
     return this.#isSynchronous && mayLack;
   }
 
