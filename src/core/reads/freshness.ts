@@ -137,7 +137,8 @@ export class Freshness {
     isUnsure ||= nowMs < this.#absentMs + limits.meetingMs && newcomers.some(isUnmet);
     if (needsStandIn || newcomers.length > 0) {
       const known = new Set(ahead);
-      const isOther = (peer: Peer) => peer.phase === "ready" && !known.has(peer);
+      // A peer that is leaving may be the only one left with the write.
+      const isOther = (peer: Peer) => peer.phase !== "joining" && !known.has(peer);
       ahead.push(...this.inReach().filter(isOther));
     }
     const isBehind = !isJoining && (isUnsure || ahead.some(({ phase }) => phase === "ready"));

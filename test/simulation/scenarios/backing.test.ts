@@ -14,3 +14,5 @@ testSeeds(54_000_865, { backing: true }, 54_000_865);
 testSeeds(55_001_155, { backing: true }, 55_001_155);
 // A coordinator that has refused a write for lack of room is cut off from the majority.
 testSeeds(56_000_570, { backing: true }, 56_000_570);
+// A node has refused a write whose writer dies, and the only other holder is leaving.
+testSeeds(57_001_035, { backing: true }, 57_001_035);
