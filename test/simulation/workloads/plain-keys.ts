@@ -1,4 +1,5 @@
 import type { Prng } from "../../../src/base/prng.ts";
+import { progressOf } from "../../../src/core/consistency/peer-progress.ts";
 import { hasLife } from "../../../src/session/record.ts";
 import type { Answered } from "../judges/in-reach.ts";
 import { hold } from "../judges/violation.ts";
@@ -124,6 +125,18 @@ export class PlainKeys {
     return life.replica.store.needsFetch(visit.id) && !isHeld && answering.length < peers.length;
   }
 
+  /** Whether a peer in reach was left out while the repair of a loss waited for the retry budget. */
+  #wasRepairPutOff(node: SimNode, { replica }: Life, writtenMs: number): boolean {
+    const { nodes, reach } = this.#apps;
+    return nodes.some((other) => {
+      const peer = other.life && replica.peers.get(other.life.boot);
+      if (!peer || !reach.answers(other, node, writtenMs)) return false;
+      const { timedOutMs, budgetMs } = progressOf(peer);
+      const sinceMs = node.now.monotonicMs - (this.#apps.nowMs - writtenMs);
+      return timedOutMs >= sinceMs && budgetMs > sinceMs;
+    });
+  }
+
   #checkDelay({ node, life }: Request, writtenMs: number): void {
     const { nowMs, faults, reach } = this.#apps;
     const delayMs = nowMs - writtenMs;
@@ -132,7 +145,7 @@ export class PlainKeys {
     const isSlow = life.patientMs > writtenMs - slowDelayMsMax && reach.wasImpaired(node);
     const mostMs = isSlow ? slowDelayMsMax : delayMsMax;
     hold(delayMs <= mostMs + roundingMs, "writes-wait-briefly", fact);
-    if (isSlow) return;
+    if (isSlow || this.#wasRepairPutOff(node, life, writtenMs)) return;
     const before = this.#delayed.get(life);
     if (before !== undefined && writtenMs < before.answeredMs) return;
     this.#delayed.set(life, { writtenMs, answeredMs: nowMs });
