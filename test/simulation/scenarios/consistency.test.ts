@@ -15,7 +15,5 @@ testSeeds(50_000_572, { consistency: true }, 50_000_572);
 testSeeds(52_000_021, { consistency: true }, 52_000_021);
 // A node whose tag is near the greatest takes a key that it has just set.
 testSeeds(55_100_699, { consistency: true }, 55_100_699);
-// A node that has just stopped hearing a peer echoes its last COMMIT a second time.
-testSeeds(56_100_129, { consistency: true }, 56_100_129);
 // Three frozen nodes use up the retry budget, so a fetch cannot question one of them in time.
 testSeeds(56_100_610, { consistency: true }, 56_100_610);

@@ -1,5 +1,6 @@
 import type { Prng } from "../../../src/base/prng.ts";
 import { hasLife } from "../../../src/session/record.ts";
+import { limits } from "../../support/limits.ts";
 import type { Answered } from "../judges/in-reach.ts";
 import type { Tally } from "../judges/tally.ts";
 import { hold } from "../judges/violation.ts";
@@ -130,8 +131,11 @@ export class ConditionalKeys {
     const request = apps.request(apps.anyNode(), (reply, sent) => {
       // A peer with a full backlog does not hold the write, which may leave too few that do.
       const holds = (peer: SimNode) => deltasRefusedBy(peer) === refused[peer.index];
+      // A peer that the write has not waited for refuses it only later.
+      const isFull = ({ life }: SimNode) =>
+        (life?.replica.backing?.fullness ?? 0) >= limits.backlogFullForPeers;
       const refusers = apps.nodes.filter(
-        (peer) => (deltasRefusedBy(peer) ?? 0) > (refused[peer.index] ?? 0),
+        (peer) => isFull(peer) || (deltasRefusedBy(peer) ?? 0) > (refused[peer.index] ?? 0),
       );
       for (const each of ran) {
         const { key, step, writtenMs } = each;
