@@ -36,15 +36,18 @@ export class SlowNode {
   }
 
   check(): void {
-    // The slow node's requests can fill a lease table that the seed has made tiny.
-    const wasFull = this.#shell.nodes.some(({ life }) => life?.replica.counters.leases.tableFull);
-    for (const kind of kinds.filter((each) => each !== "lock" || !wasFull)) {
+    for (const kind of kinds.filter((each) => each !== "lock" || !this.#wasTableFull())) {
       const [before, after] = [this.#before[kind], this.#after[kind]];
       const isEnough = Math.min(before.length, after.length) >= samplesMin;
       hold(isEnough, "something-is-judged", () => `${before.length} and ${after.length} ${kind}s`);
       const fact = () => `the p95 of a ${kind} rises from ${p95(before)} to ${p95(after)} ms`;
       hold(p95(after) <= 2 * p95(before), "the-slow-node-pays", fact);
     }
+  }
+
+  /** The slow node's requests can fill a lease table that the seed has made tiny. */
+  #wasTableFull(): boolean {
+    return this.#shell.nodes.some(({ life }) => life?.replica.counters.leases.tableFull);
   }
 
   #begin(): void {
@@ -79,7 +82,8 @@ export class SlowNode {
       if (sentMs < impairedFromMs + settlesMsOf(this.#impairment)) return;
       const fact = () =>
         `${node.label} replies ${reply} to a ${kind} of ${sentMs} ms after ${ms} ms`;
-      hold(reply === "done", "healthy-nodes-serve", fact);
+      const isOverLimit = kind === "lock" && this.#wasTableFull() && request.hasMetLimit();
+      hold(reply === "done" || isOverLimit, "healthy-nodes-serve", fact);
       const isLocal = ms === 0 || (this.#mayAskHealthy(sentMs) && ms <= p95(this.#before.lock));
       hold(kind !== "read" || isLocal, "healthy-nodes-read-locally", fact);
       this.#after[kind].push(ms);
