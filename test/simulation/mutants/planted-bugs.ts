@@ -1285,7 +1285,7 @@ const lateness: readonly PlantedBug[] = [
     find: "this.#commitArrivedMs = Number.POSITIVE_INFINITY;",
     replace: ";",
     why: "a peer that no longer hears a node is awaited again and again",
-    test: "simulation/scenarios/slow",
+    test: "unit/core/stream/peer-sync",
   },
   {
     name: "lateness: each pause is followed by questions to all peers",
