@@ -1,6 +1,7 @@
 /** Leases through the failures of holders and coordinators. Time is virtual. */
 import { strict as assert } from "node:assert";
 import { test } from "node:test";
+import { streamOf } from "../../../../src/core/stream/peer-stream.ts";
 import { wholeDelta } from "../../../../src/session/record.ts";
 import { commandCluster } from "../../../support/replica/virtual-commands.ts";
 
@@ -101,4 +102,23 @@ test("with a minimum, a cautious command is confirmed on a key older than the re
   nodes[0].kill();
   assert(release(nodes[1], lease(nodes[1], "a").result));
   assert.equal(nodes[2].replica.counters.stream.ancientDeltas, 0);
+});
+
+test("with a minimum, a peer that does not hear this node does not make each command a remote read", () => {
+  const { cluster, nodes, lease, release, save } = commandCluster({ replica: { nodesMin: 2 } });
+  const { peers, counters } = nodes[1].replica;
+  const deaf = peers.get(nodes[2].replica.boot);
+  assert(deaf);
+  cluster.linked = (from, to) => from !== 1 || to !== 2;
+  for (let turn = 0; turn < 20 && !streamOf(deaf).sync.isAhead; turn++) {
+    save(nodes[2], "b", "1");
+    cluster.advance(300);
+  }
+  assert(streamOf(deaf).sync.isAhead, "its writes no longer wait for this node");
+  const command = () => assert(release(nodes[1], lease(nodes[1], "a").result));
+  // The first command waits until the peer counts as out of reach.
+  command();
+  const before = counters.consistency.remoteReads;
+  for (let turn = 0; turn < 10; turn++) command();
+  assert(counters.consistency.remoteReads - before <= 1, "one read of a majority serves all");
 });

@@ -232,6 +232,29 @@ test("a miss on a ready node with far fewer records does not prove absence", () 
   assert.equal(ended(lone), true);
 });
 
+test("a pause of this node does not count as the silence of a peer that may have the session", () => {
+  const lone = new LoneReplica();
+  lone.settle();
+  const [other, address] = ["2".repeat(24), "peer:2"];
+  const differing = { digest: { high: 1, low: 1 }, count: 1 };
+  lone.receive(peerHeartbeat(differing));
+  lone.receiveFrom(other, address, "unicast", peerHeartbeat({ ...differing, name: "other" }));
+  lone.pass(limits.pingAfterMs / 2);
+  lone.resolve("s");
+  lone.tick();
+  const nonce = lone.outbox.framesOf(Tag.fetch)[0]?.nonce ?? 0;
+  lone.receiveFrom(other, address, "unicast", { tag: Tag.absent, nonce });
+  lone.pause(limits.pingAfterMs / 2);
+  assert.equal(ended(lone), undefined);
+  lone.receive({
+    tag: Tag.found,
+    nonce,
+    kept: true,
+    block: blockOf([created("s", lone.peerTime)]),
+  });
+  assert.equal(ended(lone), true);
+});
+
 test("a miss on another joining node does not prove absence", () => {
   const lone = joiningWithPeer();
   lone.receive(peerHeartbeat({ count: 10, phase: "joining" }));
