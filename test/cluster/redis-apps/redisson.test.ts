@@ -18,8 +18,17 @@ function startTomcats(site: AppSite, readMode: string): Promise<number[]> {
   return Promise.all(starts);
 }
 
-function showsSoon(read: () => Promise<unknown[]>, text: string): Promise<void> {
-  return eventually(async () => (await read()).every((page) => page === text), text);
+/**
+ * Redisson keeps an ended session for a minute, beside a set of the Tomcats that have dropped it. A
+ * request that comes before a Tomcat is in the set can load the session into its memory again.
+ */
+async function bothHaveEnded(site: AppSite, id: string | undefined): Promise<void> {
+  for (const { index } of site.servers) {
+    const client = await site.connect(index);
+    const count = () => client.ask("SCARD", `redisson:tomcat_notified_nodes:${id}`);
+    await eventually(async () => (await count()) === ":2", "both Tomcats have dropped the session");
+    client.close();
+  }
 }
 
 for (const readMode of ["REDIS", "MEMORY"]) {
@@ -28,7 +37,7 @@ for (const readMode of ["REDIS", "MEMORY"]) {
     /** From MEMORY a server shows a change only when a message has told it. */
     const shows = async (read: () => Promise<unknown[]>, text: string): Promise<void> => {
       if (readMode === "REDIS") return assert.deepEqual(await read(), [text, text]);
-      await showsSoon(read, text);
+      await eventually(async () => (await read()).every((page) => page === text), text);
     };
     const visitors = Array.from({ length: 10 }, () => new Visitor(ports));
     for (const [user, visitor] of visitors.entries()) {
@@ -64,9 +73,10 @@ for (const readMode of ["REDIS", "MEMORY"]) {
       assert.equal(await visitor.read("/add"), "3");
       await shows(() => visitor.readOnAll("/me"), `${user} 3`);
       const readStolen = visitor.steal();
+      const id = visitor.jar.value("JSESSIONID");
       assert.equal(await visitor.read("/logout"), "bye");
-      // With `broadcastSessionEvents`, Redisson deletes the key once the other Tomcat has its message.
-      await showsSoon(() => readStolen("/me"), "nobody");
+      await bothHaveEnded(site, id);
+      assert.deepEqual(await readStolen("/me"), ["nobody", "nobody"]);
     }
   });
 }
