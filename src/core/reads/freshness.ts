@@ -146,7 +146,10 @@ export class Freshness {
     const isMerging = !isJoining && this.#parts.separations.isMerging;
     this.#mergingMs = isMerging ? Math.min(this.#mergingMs, nowMs) : Number.POSITIVE_INFINITY;
     // Each of them has the writes of the others as well, unless it was left out, too.
-    const isSource = (peer: Peer, at: number) => at < limits.readSourcesMax || holdsUnsaved(peer);
+    const first = ahead.filter(({ phase }) => phase !== "leaving").slice(0, limits.readSourcesMax);
+    // Peers that leave together are asked in addition, or they would displace all ready ones.
+    const isSource = (peer: Peer) =>
+      first.includes(peer) || peer.phase === "leaving" || holdsUnsaved(peer);
     this.sources = isUnsure ? undefined : ahead.filter(isSource);
   }
 

@@ -3,7 +3,7 @@ import { strict as assert } from "node:assert";
 import { test } from "node:test";
 import { roundsOf } from "../../../../src/core/reconcile/rounds.ts";
 import { Tag } from "../../../../src/protocol/frames.ts";
-import { limits } from "../../../../src/protocol/limits.ts";
+import { limits } from "../../../support/limits.ts";
 import { virtualRedis } from "../../../support/redis/virtual-redis.ts";
 import {
   created,
@@ -64,6 +64,28 @@ test("a command does not overtake one that waits for peers", () => {
     reader.wake();
   }
   assert.equal(order.join(""), "0123456789");
+});
+
+test("peers that leave together do not keep a reader from a ready one that has a logout", () => {
+  const { cluster, save, replicate, read } = commandCluster({ nodes: limits.readSourcesMax + 3 });
+  const reader = cluster.node(limits.readSourcesMax);
+  const peers = Array.from(reader.replica.peers.up(), ({ name }) => Number(name.split("-")[1]));
+  const leaving = peers.slice(0, limits.readSourcesMax);
+  const writer = cluster.node(peers.at(-1) ?? 0);
+  save(writer, "s", "1");
+  cluster.advance(1_000);
+  cluster.linked = (from, to) => from !== writer.index || !leaving.includes(to);
+  cluster.queue.push(cluster.nowMs + 400, () => {
+    for (const index of leaving) cluster.node(index).leave();
+  });
+  reader.sleep(210);
+  writer.replica.sessions.destroy("s", writer.now);
+  replicate(writer);
+  writer.kill();
+  for (let reads = 0; reads < 100; reads++) {
+    cluster.advance(15);
+    assert.equal(read(reader, "s"), undefined);
+  }
 });
 
 test("a ready node with a silent peer tells a Redis client to try again, and why", async (t) => {
