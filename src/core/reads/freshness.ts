@@ -135,22 +135,18 @@ export class Freshness {
     }
     const newcomers = this.#newcomers(nowMs);
     isUnsure ||= nowMs < this.#absentMs + limits.meetingMs && newcomers.some(isUnmet);
-    if (needsStandIn || newcomers.length > 0) {
-      const known = new Set(ahead);
-      // A peer that is leaving may be the only one left with the write.
-      const isOther = (peer: Peer) => peer.phase !== "joining" && !known.has(peer);
-      ahead.push(...this.inReach().filter(isOther));
-    }
+    const asksOthers = needsStandIn || newcomers.length > 0;
+    const standIns = asksOthers ? this.inReach().filter((peer) => !ahead.includes(peer)) : [];
+    ahead.push(...standIns.filter(({ phase }) => phase === "ready"));
     const isBehind = !isJoining && (isUnsure || ahead.some(({ phase }) => phase === "ready"));
     this.#behindMs = isBehind ? Math.min(this.#behindMs, nowMs) : Number.POSITIVE_INFINITY;
     const isMerging = !isJoining && this.#parts.separations.isMerging;
     this.#mergingMs = isMerging ? Math.min(this.#mergingMs, nowMs) : Number.POSITIVE_INFINITY;
     // Each of them has the writes of the others as well, unless it was left out, too.
-    const first = ahead.filter(({ phase }) => phase !== "leaving").slice(0, limits.readSourcesMax);
-    // Peers that leave together are asked in addition, or they would displace all ready ones.
-    const isSource = (peer: Peer) =>
-      first.includes(peer) || peer.phase === "leaving" || holdsUnsaved(peer);
-    this.sources = isUnsure ? undefined : ahead.filter(isSource);
+    const isSource = (peer: Peer, at: number) => at < limits.readSourcesMax || holdsUnsaved(peer);
+    // A peer that is leaving may be the only one left with the write, but displaces no ready one.
+    const leaving = standIns.filter(({ phase }) => phase === "leaving");
+    this.sources = isUnsure ? undefined : ahead.filter(isSource).concat(leaving);
   }
 
   /** The part of a tick that confirms writes. */

@@ -1,7 +1,7 @@
 export const limits = {
   /** How long the clients of a joining node wait for a member that it has just heard of. */
   meetingMs: 500,
-  /** A node that is behind asks so many peers, besides those that are leaving. */
+  /** A node that is behind asks so many peers. */
   readSourcesMax: 3,
   /** A read fails if the node pauses so often before its peers have answered. */
   readPausesMax: 8,

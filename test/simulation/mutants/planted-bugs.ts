@@ -933,7 +933,7 @@ const oneStore: readonly PlantedBug[] = [
   {
     name: "one store: a node that is behind answers from memory",
     file: "core/reads/freshness.js",
-    find: "this.sources = isUnsure ? undefined : ahead.filter(isSource);",
+    find: "this.sources = isUnsure ? undefined : ahead.filter(isSource).concat(leaving);",
     replace: "this.sources = isUnsure ? undefined : [];",
     why: "it misses the writes that were answered without it",
     seeds: "consistency",
