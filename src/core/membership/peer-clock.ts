@@ -84,11 +84,14 @@ export class PeerClock {
     const isAnswer = this.isAnswer(monotonicMs);
     this.#answersWithTime ||= isAnswer;
     const latestMs = isAnswer ? offsetMs + this.#answerMs : Number.POSITIVE_INFINITY;
-    if (offsetMs >= this.#offsetMs || latestMs < this.#offsetMs) {
+    const isSetBack = latestMs < this.#offsetMs;
+    if (offsetMs >= this.#offsetMs || isSetBack) {
       this.#offsetMs = Math.min(latestMs, Math.max(offsetMs, this.#offsetMs));
       this.#lowerMs = Number.NEGATIVE_INFINITY;
     } else this.#late(offsetMs, monotonicMs);
     this.isInDoubt = offsetMs < this.#offsetMs - protocolLimits.timeApartMs;
+    // A slow answer does not show how far back the time was set, so the peer is asked again at once.
+    if (isSetBack && this.isInDoubt) this.pingDueMs = Number.NEGATIVE_INFINITY;
   }
 
   #late(offsetMs: number, monotonicMs: number): void {
