@@ -43,7 +43,7 @@ const nothingSaved = { stored: 0, released: undefined, savedTime: 0 };
  * keep no stubs and compare no digests.
  */
 export class Backing implements StoreBacking, Stewardship {
-  readonly backlog = new Backlog();
+  readonly backlog = new Backlog((leaf) => this.#validity.dropped(leaf));
   readonly audit: Audit;
   readonly scans: Scans;
   readonly #parts: BackingParts;

@@ -23,6 +23,12 @@ export class Backlog {
   bytes = 0;
   readonly #entries = new Map<string, Entry>();
   readonly #spilledOfLeaves = new Map<number, Spilled[]>();
+  readonly #dropped: (leaf: number) => void;
+
+  /** `dropped` is called when a spilled copy in this leaf of the trie is released. */
+  constructor(dropped: (leaf: number) => void) {
+    this.#dropped = dropped;
+  }
 
   get size(): number {
     return this.#entries.size;
@@ -52,6 +58,7 @@ export class Backlog {
     this.bytes -= limits.backlogEntryBytes + entry.bytes;
     if (entry.spilled === undefined) return;
     const { leaf } = entry.spilled;
+    this.#dropped(leaf);
     const others = this.spilledOf(leaf).filter((spilled) => spilled !== entry.spilled);
     if (others.length > 0) this.#spilledOfLeaves.set(leaf, others);
     else this.#spilledOfLeaves.delete(leaf);

@@ -132,8 +132,13 @@ export class Validity {
   left(record: StoredRecord): void {
     const { id, leaf } = record;
     this.#ofOthers.delete(id);
-    this.#leftCounts[leaf] = ++this.#left;
+    this.dropped(leaf);
     this.#leftTimes[leaf] = Math.max(this.#leftTimes[leaf] as number, latestOf(record));
+  }
+
+  /** Memory loses a record of this leaf, or its spilled copy, which a reply under way may lack. */
+  dropped(leaf: number): void {
+    this.#leftCounts[leaf] = ++this.#left;
   }
 
   #validatedMs(id: string): number {
