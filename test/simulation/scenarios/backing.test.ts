@@ -16,5 +16,3 @@ testSeeds(55_001_155, { backing: true }, 55_001_155);
 testSeeds(56_000_570, { backing: true }, 56_000_570);
 // A node has refused a write whose writer dies, and the only other holder is leaving.
 testSeeds(57_001_035, { backing: true }, 57_001_035);
-// A spilled record is saved and released while an earlier load of it is on its way back.
-testSeeds(60_100_295, { backing: true }, 60_100_295);

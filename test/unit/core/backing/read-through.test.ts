@@ -1,0 +1,43 @@
+/** Loads and saves whose replies arrive in the order that the test chooses. */
+import { strict as assert } from "node:assert";
+import { test } from "node:test";
+import type { BackingRequest } from "../../../../src/core/backing/backing-store.ts";
+import { limits } from "../../../support/limits.ts";
+import { LoneReplica } from "../../../support/replica/lone-replica.ts";
+import { MemoryBacking } from "../../../support/replica/memory-backing.ts";
+
+test("a load that the save of a spilled session overtakes does not report it as absent", () => {
+  const stored = new MemoryBacking();
+  const requests: BackingRequest[] = [];
+  const backingStore = { send: (request: BackingRequest) => requests.push(request) };
+  const lone = new LoneReplica({ countMax: 1, backingStore });
+  const { backing, sessions } = lone.replica;
+  assert(backing);
+  const run = () => requests.splice(0).map((request) => stored.run(request, lone.now.wallMs));
+  const serve = () => {
+    for (let round = 0; round < 3; round++) {
+      lone.pass(limits.backingRoundMs);
+      for (const reply of run()) backing.answered(reply, lone.now);
+    }
+  };
+  backing.reached(stored.id);
+  lone.settle();
+  serve();
+
+  const attributes = [{ name: "user", value: "ada" }];
+  for (const id of ["a", "b"]) sessions.set(id, attributes, { idleMs: 0, absoluteMs: 0 }, lone.now);
+  assert(backing.backlog.spilled("a"));
+  lone.resolve("a");
+  lone.tick();
+  requests.sort((one, other) => Number(other.kind === "load") - Number(one.kind === "load"));
+  const [load, ...saves] = run();
+  assert(load);
+  for (const reply of saves) backing.answered(reply, lone.now);
+  serve();
+  assert.equal(backing.backlog.spilled("a"), undefined);
+
+  backing.answered(load, lone.now);
+  serve();
+  assert.deepEqual(lone.resolved, [true]);
+  assert.equal(sessions.get("a", lone.now)?.attributes[0]?.value, "ada");
+});
