@@ -335,7 +335,7 @@ export class Simulation implements World {
   #standing(): ReadonlyMap<SimNode, Standing> {
     return new Map(
       correctNodes(this.nodes).map((node) => {
-        const { reconcile, membership, paths } = node.life.replica.counters;
+        const { reconcile, membership, paths, consistency } = node.life.replica.counters;
         const { missingSequences = 0, reassemblyBytes = 0 } = node.life.replica.buffers;
         const waits = missingSequences + reassemblyBytes > 0;
         const { rounds, refills } = reconcile;
@@ -353,6 +353,8 @@ export class Simulation implements World {
           proofs,
           suspects,
           wideProbes,
+          probes: paths.probesSent,
+          echoes: consistency.echoes,
         };
         return [node, { bytes, ...found, waits, ways, narrow, joins }];
       }),
@@ -366,7 +368,12 @@ export class Simulation implements World {
    */
   #unrestSince(before: ReadonlyMap<SimNode, Standing>): boolean {
     if (this.#refillsSince(before)) return true;
-    return [...this.#standing()].some(([node, { proofs, wideProbes }]) => {
+    const standing = [...this.#standing()];
+    const rose = (count: "probes" | "echoes") =>
+      standing.some(([node, now]) => now[count] !== before.get(node)?.[count]);
+    // The probe of a path causes an echo, and a late reply to that starts a watch of a few seconds.
+    if (rose("probes") && rose("echoes")) return true;
+    return standing.some(([node, { proofs, wideProbes }]) => {
       const then = before.get(node);
       if (then === undefined || then.suspects > 0 || then.waits || then.joins) return true;
       return proofs !== then.proofs || wideProbes !== then.wideProbes;

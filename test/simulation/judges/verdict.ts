@@ -316,6 +316,8 @@ export interface Standing {
   readonly narrow: number;
   /** Large probes, each of which is more than an idle node sends in a second. */
   readonly wideProbes: number;
+  readonly probes: number;
+  readonly echoes: number;
   readonly joins: boolean;
 }
 
