@@ -158,6 +158,8 @@ export class PeerWaits {
   /** Whether the session's end has come by this node's clock, then or by what was written since. */
   #isOver(node: SimNode, { id, state }: Written): boolean {
     if (state === undefined) return false;
+    // A later life hides from the join that this one has ended.
+    if (this.#shell.issued.hasEnded(id, state)) return true;
     const { wallMs } = node.now;
     const states = [state, this.#shell.issued.joinedWith(id, state)];
     return states.some((each) => isOver(each.forgetAtMs(node.retentionMs), wallMs));
