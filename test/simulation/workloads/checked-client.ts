@@ -16,6 +16,9 @@ import { hold } from "../judges/violation.ts";
 import type { WriteLedger } from "../judges/write-ledger.ts";
 import type { Life, SimNode } from "../world/sim-node.ts";
 
+/** A rotate may add a mark to the session, and its new id may be longer. */
+const rotateGrowthBytesMax = 64;
+
 export interface ClientShell {
   readonly nowMs: number;
   readonly ledger: WriteLedger;
@@ -98,6 +101,8 @@ export class CheckedClient {
     if (life?.stores === undefined) return;
     const now = node.now;
     const [old, target] = [id, newId].map((each) => life.stores?.visibility(each, now.wallMs));
+    const { store } = life.replica;
+    const bytes = (store.peek(id)?.bytes ?? 0) + rotateGrowthBytesMax;
     const { outcome, written } = life.stores.writing([id, newId], () =>
       life.replica.sessions.rotate(id, newId, now),
     );
@@ -106,7 +111,10 @@ export class CheckedClient {
     if (applied) {
       hold(old?.may === true && target?.must === false, "rotate-moves-what-is-there", name);
       hold(life.replica.sessions.get(id, now) === undefined, "nothing-under-the-old-id", name);
-      hold(life.replica.sessions.get(newId, now) !== undefined, "all-under-the-new-id", name);
+      // A session that outgrows the node's whole memory is evicted, and its stub sends readers to peers.
+      const isTooLarge = bytes > store.memory.bytesMax && store.needsFetch(newId);
+      const isThere = life.replica.sessions.get(newId, now) !== undefined;
+      hold(isThere || isTooLarge, "all-under-the-new-id", name);
     } else if (refusal === "exists") {
       hold(id === newId || target?.may === true, "rotate-moves-what-is-there", name);
     } else hold(old?.must === false, "rotate-moves-what-is-there", name);
