@@ -36,8 +36,6 @@ export const limits = {
   ownerBytesMax: 255,
   /** The encoded session, with all its attributes. */
   sessionBytesMax: 1_048_576,
-  /** Writes on one node within this time of a create are of the same request. */
-  oneVisitMs: 250,
   /** The longest idle or absolute time of a session: ten years. */
   durationMsMax: 315_360_000_000,
   /** The shortest configurable time for which a destroyed session is remembered. */

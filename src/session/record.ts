@@ -1,4 +1,5 @@
 import { compareStamps, type Stamp, zeroStamp } from "./stamp.ts";
+import { isConcurrentFloor } from "./write-stamps.ts";
 
 /**
  * An attribute's value: bytes that no sidecar ever interprets, held as a string with one character
@@ -56,30 +57,9 @@ export interface Life {
   readonly alive: boolean;
   /**
    * When the session ends whatever its use, in milliseconds since 1970; 0: there is no such limit.
-   * A tombstone needs no deadline, and has the bits of `EndFlag` here.
+   * A tombstone needs no deadline, and keeps its kind here; see tombstone.ts.
    */
   readonly absoluteDeadlineMs: number;
-}
-
-/**
- * Two bits from `term` on say for how long a minor tombstone is needed; see `briefTermOf`. The bits
- * from `lead` on say by how much its floor is backdated; see core/commands/conditional-writes.ts.
- */
-export const EndFlag = { minor: 1, renamed: 2, term: 4, lead: 16 } as const;
-
-/** Returns 1 to 3 for a tombstone that ends early, and 0 for one that lasts the whole retention. */
-export function briefTermOf(life: Life): number {
-  return isMinorEnd(life) ? Math.floor(life.absoluteDeadlineMs / EndFlag.term) % 4 : 0;
-}
-
-/** Whether this is the end of a lock or a cache key, and no logout. */
-export function isMinorEnd({ alive, absoluteDeadlineMs }: Life): boolean {
-  return !alive && (absoluteDeadlineMs & EndFlag.minor) !== 0;
-}
-
-/** Whether the content lives on under another key. */
-export function isRenamedEnd({ alive, absoluteDeadlineMs }: Life): boolean {
-  return !alive && (absoluteDeadlineMs & EndFlag.renamed) !== 0;
 }
 
 export interface Expiry {
@@ -166,7 +146,7 @@ export function deltaSince(
     if (isFresh(attribute.stamp, since)) attributes.push(attribute);
   }
   // A create that keeps concurrent creates of other nodes has an earlier floor without a writer.
-  const isOfStart = isFresh(life.stamp, since) && floor.time > 0 && floor.tag === 0;
+  const isOfStart = isFresh(life.stamp, since) && floor.time > 0 && isConcurrentFloor(floor);
   return {
     id: state.id,
     life: isFresh(life.stamp, since) ? life : undefined,

@@ -1,4 +1,5 @@
 /** The limits of all folders in one object, so that a test need not know where each stands. */
+
 import { limits as bridge } from "../../src/backing/limits.ts";
 import { limits as client } from "../../src/client/limits.ts";
 import { limits as configuration } from "../../src/configuration/limits.ts";
@@ -27,6 +28,7 @@ import { limits as migration } from "../../src/migration/limits.ts";
 import { limits as monitor } from "../../src/monitor/limits.ts";
 import { limits as net } from "../../src/net/limits.ts";
 import { limits as protocol } from "../../src/protocol/limits.ts";
+import { limits as session } from "../../src/session/limits.ts";
 import { limits as wire } from "../../src/wire/limits.ts";
 
 export const limitsOfFolders = [
@@ -58,6 +60,7 @@ export const limitsOfFolders = [
   monitor,
   net,
   protocol,
+  session,
   wire,
 ] as const;
 

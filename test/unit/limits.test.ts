@@ -63,6 +63,7 @@ test("a heartbeat with the longest name and a full report fit the smallest datag
 });
 
 test("renewals lose against later writes, and reach peers in time", () => {
+  assert.equal(limits.renewalBackdatedMs - limits.conditionalBackdatedMs, limits.clockDriftMsMax);
   assert(limits.renewalBackdatedMs > limits.clockDriftMsMax, "no peer's clock is further behind");
   assert(
     limits.renewalBackdatedMs < limits.returnToldAfterMs - limits.oneVisitMs,

@@ -1,6 +1,7 @@
 import type { RecordReader } from "../../protocol/delta-codec.ts";
 import type { Attribute, Value } from "../../session/record.ts";
 import type { Stamp } from "../../session/stamp.ts";
+import type { EndKind } from "../../session/tombstone.ts";
 
 export interface NamedValue {
   readonly name: string;
@@ -13,13 +14,9 @@ export interface Lifetime {
   readonly absoluteMs: number | undefined;
 }
 
-export interface Ending {
+export interface Ending extends EndKind {
   /** The client's writes wait for all peers, so a session that is made later is spared. */
   readonly isConfirmed?: boolean;
-  /** Whether it is a lock or a cache key, whose tombstone is dropped before those of logouts. */
-  readonly isMinor?: boolean;
-  /** Its content lives on under another id. */
-  readonly isRenamed?: boolean;
   /** It is stamped just after the last write that is here, and so cannot end a later life. */
   readonly isBackdated?: boolean;
   /** Whether a plain write that a conditional command has not seen may create it again. */

@@ -1,15 +1,14 @@
 import { limits as protocolLimits } from "../../protocol/limits.ts";
+import { type Attribute, type SessionDelta, valueBytesOf } from "../../session/record.ts";
+import { laterStamp, type Stamp, stampWallMs, zeroStamp } from "../../session/stamp.ts";
+import { isYielding, seenTimeOf } from "../../session/tombstone.ts";
 import {
-  type Attribute,
-  EndFlag,
-  isMinorEnd,
-  type Life,
-  type SessionDelta,
-  valueBytesOf,
-} from "../../session/record.ts";
-import { laterStamp, type Stamp, stampWallMs, tagMax, zeroStamp } from "../../session/stamp.ts";
-import { backdatedStamp } from "../renewals/renewals.ts";
-import { writerTags } from "../store/eviction/returning.ts";
+  conditionalStamp,
+  isConcurrentFloor,
+  lastReleaseStamp,
+  ownStampAfter,
+  revivalStamp,
+} from "../../session/write-stamps.ts";
 import { latestOf, type Store } from "../store/store.ts";
 import type { StoredRecord } from "../store/stored-record.ts";
 
@@ -62,43 +61,14 @@ export class Backdating {
     return this.#after(laterStamp(replaced, floor));
   }
 
-  /**
-   * The next time after a backdated stamp, with this node's own tag. It is for readers that find the
-   * writer by the tag, or that notice a write only by its time.
-   */
-  asOwn(backdated: Stamp): Stamp {
-    const { time, tag } = this.#present;
-    return { time: Math.min(backdated.time + 1, time), tag };
-  }
-
   /** Clients compare the latest stamp of a session, and may ask for a read that includes it. */
   ofPatch(newest: Stamp): Stamp {
-    return this.asOwn(this.#after(newest));
+    return ownStampAfter(this.#after(newest), this.#present);
   }
 
   #after(replaced: Stamp): Stamp {
-    const present = this.#present;
-    // Other parts rely on the order of the stamps that have this node's tag.
-    const tag = present.tag ^ writerTags;
-    const aheadMs = this.#wallMs + protocolLimits.clockDriftMsMax;
-    const early = backdatedStamp(replaced, tag, aheadMs);
-    const stamp = (early && withWriter(early, tag)) ?? afterOverflow(replaced, tag);
-    return stamp.time < present.time ? stamp : present;
+    return conditionalStamp(replaced, this.#present, this.#wallMs);
   }
-}
-
-/** Raises a tag until it shows this writer, or a second write of one request would look like a return. */
-function withWriter(stamp: Stamp, writer: number): Stamp | undefined {
-  const tag = stamp.tag + ((writer - stamp.tag) & (writerTags - 1));
-  return tag <= tagMax ? { time: stamp.time, tag } : undefined;
-}
-
-/** The tag saturates first, since a plain write that has seen the replaced one may have the next time. */
-function afterOverflow(replaced: Stamp, writer: number): Stamp {
-  const tag = tagMax - writerTags + 1 + (writer & (writerTags - 1));
-  return tag > replaced.tag
-    ? { time: replaced.time, tag }
-    : { time: replaced.time + 1, tag: writer };
 }
 
 /**
@@ -114,26 +84,7 @@ function leastStamp(
   if (record?.place === "tombstones" || (record?.life.alive && !begins)) return zeroStamp;
   if (store.needsFetch(id)) return undefined;
   const time = record?.life.alive ? latestOf(record) : store.forgottenTime;
-  return { time: time + 1, tag: tagMax };
-}
-
-/**
- * Makes a tombstone yield to writes that its command has not seen. An update has no life with which
- * it could win. So the floor is backdated, which lets its attributes stay, and the flags tell by
- * how much; see `revivalOf`.
- */
-export function yielding(end: SessionDelta, early: Backdating): SessionDelta {
-  const floor = early.ofWhole;
-  // The TTL ends with the key, unless the plain write sets one.
-  const expiry = { stamp: early.ofExpiry, idleMs: 0, idleDeadlineMs: 0 };
-  const life = end.life as Life;
-  const lead = life.stamp.time - floor.time;
-  const absoluteDeadlineMs = life.absoluteDeadlineMs + lead * EndFlag.lead;
-  return { ...end, floor, expiry, life: { ...life, absoluteDeadlineMs } };
-}
-
-export function isYielding(life: Life): boolean {
-  return isMinorEnd(life) && life.absoluteDeadlineMs >= EndFlag.lead;
+  return lastReleaseStamp(time);
 }
 
 /**
@@ -142,17 +93,17 @@ export function isYielding(life: Life): boolean {
  */
 export function revivalOf(record: StoredRecord, absoluteMs: number): SessionDelta | undefined {
   const { id, life, floor } = record;
-  if (!isYielding(life) || life.stamp.tag === tagMax) return undefined;
-  const { time, tag } = life.stamp;
-  const endedMs = stampWallMs(time);
+  const stamp = isYielding(life) ? revivalStamp(life.stamp) : undefined;
+  if (stamp === undefined) return undefined;
+  const endedMs = stampWallMs(stamp.time);
   if (stampWallMs(record.newest.time) > endedMs + protocolLimits.underWayMs) return undefined;
-  const seenTime = time - Math.floor(life.absoluteDeadlineMs / EndFlag.lead);
+  const seenTime = seenTimeOf(life);
   const isUnseen = (each: Attribute) => each.stamp.time > seenTime && valueBytesOf(each) >= 0;
   if (!record.some(isUnseen)) return undefined;
   const absoluteDeadlineMs = absoluteMs === 0 ? 0 : endedMs + absoluteMs;
   return {
     id,
-    life: { stamp: { time, tag: tag + 1 }, alive: true, absoluteDeadlineMs },
+    life: { stamp, alive: true, absoluteDeadlineMs },
     floor: floor.time > 0 ? floor : undefined,
     attributes: [],
     expiry: undefined,
@@ -161,5 +112,5 @@ export function revivalOf(record: StoredRecord, absoluteMs: number): SessionDelt
 
 /** Whether a deletion has removed the backdated content of a key, though not its later life. */
 export function isErased({ count, floor, life }: StoredRecord): boolean {
-  return count === 0 && floor.tag !== 0 && floor.time < life.stamp.time;
+  return count === 0 && !isConcurrentFloor(floor) && floor.time < life.stamp.time;
 }

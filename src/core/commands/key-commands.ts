@@ -1,6 +1,14 @@
 import type { Now } from "../../base/now.ts";
 import { type Attribute, type Expiry, hasLife, type SessionDelta } from "../../session/record.ts";
 import { type Stamp, stampWallMs } from "../../session/stamp.ts";
+import { isYielding, tombstone } from "../../session/tombstone.ts";
+import {
+  concurrentFloor,
+  isConcurrentFloor,
+  isInFirstVisit,
+  ownStampAfter,
+  releaseStamp,
+} from "../../session/write-stamps.ts";
 import {
   classify,
   type Effect,
@@ -8,14 +16,13 @@ import {
   type RecordEdit,
   type RenewalParts,
 } from "../renewals/classify.ts";
-import { visitTime } from "../store/eviction/returning.ts";
 import { deadlinesOf, expiresAtMs, isVisible } from "../store/expiry/lifetime.ts";
 import { latestOf, type Store } from "../store/store.ts";
 import type { StoredRecord } from "../store/stored-record.ts";
 import type { ClusterTime } from "../time/cluster-time.ts";
-import { type Backdating, isErased, isYielding } from "./conditional-writes.ts";
-import { type Sessions, tombstone, touchOf } from "./sessions.ts";
-import { settledTime, shedRemovals } from "./shed-removals.ts";
+import { type Backdating, isErased } from "./conditional-writes.ts";
+import { type Sessions, touchOf } from "./sessions.ts";
+import { shedRemovals } from "./shed-removals.ts";
 
 /** A record together with its pending renewal. It is valid until that record is written. */
 export interface Held {
@@ -85,7 +92,7 @@ export class KeyCommands {
     if (record === undefined || this.#store.backing?.isStale(record)) return undefined;
     const isThere = isVisible(record, now.wallMs) && !isErased(record);
     const begun = record.life.stamp;
-    if (isUse && isThere && latestOf(record) < begun.time + visitTime) {
+    if (isUse && isThere && isInFirstVisit(latestOf(record), begun.time)) {
       this.#sessions.visited(id, begun, true, now, record);
     }
     const renewal = this.#parts.renewals.of(record);
@@ -123,7 +130,7 @@ export class KeyCommands {
     else if (edit.keeps === "concurrent") {
       const isHeld = record !== undefined && hasLife(record);
       const lastTime = isHeld ? lastTimeOf(record) : this.#store.expiredTime(id);
-      floor = { time: Math.max(lastTime + 1, settledTime(wallMs)), tag: 0 };
+      floor = concurrentFloor(lastTime, wallMs);
     } else if (record !== undefined) {
       floor = shedRemovals(record, attributes, stamp.tag, wallMs, () => this.mayBeBehind);
       since = floor ?? stamp;
@@ -158,7 +165,7 @@ export class KeyCommands {
    */
   discard({ record }: Held, by: "expiry" | "tombstone", { wallMs }: Now): void {
     const { id } = record;
-    const stamp = { time: latestOf(record) + 1, tag: this.#sessions.stamp(wallMs).tag };
+    const stamp = releaseStamp(latestOf(record), this.#sessions.stamp(wallMs).tag);
     const expiry = { stamp, idleMs: 0, idleDeadlineMs: Math.floor(wallMs) };
     const end = by === "expiry" ? touchOf(id, expiry) : tombstone(id, stamp, { isMinor: true });
     this.#sessions.write(end, wallMs, stamp, record);
@@ -191,10 +198,10 @@ function backdated(
   const attributes = delta.attributes.map((each) => {
     if (each.stamp !== present) return each;
     const stamp = whole ?? early.ofAttribute(each.name, floor);
-    return { ...each, stamp: movesTimes ? early.asOwn(stamp) : stamp };
+    return { ...each, stamp: movesTimes ? ownStampAfter(stamp, present) : stamp };
   });
   // A concurrent create of a collection says that there is no TTL, which must not undo the first.
-  const isFirstTtl = isOfThisTurn && held.floor.tag === 0 && delta.attributes.length === 0;
+  const isFirstTtl = isOfThisTurn && isConcurrentFloor(held.floor) && delta.attributes.length === 0;
   const expiry = delta.expiry && { ...delta.expiry, stamp: isFirstTtl ? present : early.ofExpiry };
   return { ...delta, floor, attributes, expiry };
 }

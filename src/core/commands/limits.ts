@@ -1,5 +1,3 @@
-import { limits as storeLimits } from "../store/limits.ts";
-
 export const limits = {
   /** With more removal markers than this, the next write sheds those that are old enough... */
   removalsPerSessionMax: 64,
@@ -11,7 +9,5 @@ export const limits = {
   earlyEndsMax: 32_768,
   /** Sessions of one owner that are ended in one turn. */
   destroyAllPerTurnMax: 2_000,
-  /** Hashes and sets that are begun on several nodes within this time are one. */
-  redisTogetherMs: storeLimits.shortLifeMs,
   listScanMax: 20_000,
 } as const;

@@ -1,13 +1,12 @@
 import type { Now } from "../../base/now.ts";
 import { limits as protocolLimits } from "../../protocol/limits.ts";
 import type { HybridClock } from "../../session/hybrid-clock.ts";
+import { limits as sessionLimits } from "../../session/limits.ts";
 import {
   type Attribute,
-  EndFlag,
   type Expiry,
   isFixed,
   isNote,
-  type Life,
   names,
   ownerName,
   type SessionDelta,
@@ -15,6 +14,13 @@ import {
 } from "../../session/record.ts";
 import { earliestTime } from "../../session/restamp.ts";
 import { compareStamps, type Stamp, stampTimeOf, stampWallMs } from "../../session/stamp.ts";
+import { isYielding, tombstone, yielding } from "../../session/tombstone.ts";
+import {
+  isInFirstVisit,
+  isOfLaterVisit,
+  releaseStamp,
+  visitStamp,
+} from "../../session/write-stamps.ts";
 import type { Counters } from "../counters.ts";
 import type { Discovery } from "../membership/discovery.ts";
 import type { PeerTable } from "../membership/peer-table.ts";
@@ -27,7 +33,7 @@ import {
   type RenewalParts,
 } from "../renewals/classify.ts";
 import { isUse } from "../store/change.ts";
-import { heirMark, isOfLaterVisit, visitTime } from "../store/eviction/returning.ts";
+import { heirMark } from "../store/eviction/returning.ts";
 import {
   deadlinesOf,
   expiresAtMs,
@@ -52,7 +58,7 @@ import type {
   SessionView,
   WriteOutcome,
 } from "./commands.ts";
-import { Backdating, isYielding, revivalOf, yielding } from "./conditional-writes.ts";
+import { Backdating, revivalOf } from "./conditional-writes.ts";
 import { limits } from "./limits.ts";
 import { type Arrived, PendingDestroys } from "./pending-destroys.ts";
 import { isKept, refusalOf, sizeAfter, sizeOf } from "./session-size.ts";
@@ -162,7 +168,7 @@ export class Sessions {
       return undefined;
     }
     const { lifeTime, latestTime, newestTag } = found.record;
-    if (latestTime < lifeTime + visitTime) {
+    if (isInFirstVisit(latestTime, lifeTime)) {
       this.visited(id, { time: lifeTime, tag: newestTag }, readsBack, now);
       found = this.#store.open(id) ?? found;
     }
@@ -185,7 +191,7 @@ export class Sessions {
     const { tag } = this.#options;
     const ageMs = wallMs - stampWallMs(begun.time);
     if (ageMs < limits.returnToldAfterMs) {
-      if (!readsBack || begun.tag !== tag || ageMs >= protocolLimits.oneVisitMs)
+      if (!readsBack || begun.tag !== tag || ageMs >= sessionLimits.oneVisitMs)
         this.#store.protect(id);
       return;
     }
@@ -195,7 +201,7 @@ export class Sessions {
     if (record === undefined || this.#store.isPartial(id)) return;
     const { renewals } = this.#renewalParts;
     if (renewals.of(record) !== undefined) return;
-    const stamp = { time: begun.time + visitTime, tag };
+    const stamp = visitStamp(begun, tag);
     const expiry = { ...record.expiry, stamp };
     this.#counters.store.returnsTold += 1;
     if (renewals.noteReturn(record, expiry)) return void this.#store.protect(id);
@@ -296,14 +302,15 @@ export class Sessions {
     const isKnown = held === undefined ? this.#store.hasStub(id) : held.place !== "tombstones";
     if (!isKnown) return nothingWritten;
     let stamp = this.stamp(wallMs);
-    if (ending.isBackdated && visible) stamp = { time: latestOf(held) + 1, tag: stamp.tag };
+    if (ending.isBackdated && visible) stamp = releaseStamp(latestOf(held), stamp.tag);
     const endedMs = Math.min(wallMs, stampWallMs(stamp.time));
     const term =
       ending.isMinor && held !== undefined ? this.#store.tombstoneTermFor(held, endedMs) : 0;
     // A member that is cut off may go on renewing the value.
     let end = tombstone(id, stamp, ending, term > 0 && !this.mayBeBehind ? term : 0);
     if (ending.mayYield && visible && this.#condition === "values") {
-      end = yielding(end, new Backdating(this.#store, id, stamp, wallMs));
+      const early = new Backdating(this.#store, id, stamp, wallMs);
+      end = yielding(end, early.ofWhole, early.ofExpiry);
     }
     return { ...this.write(end, wallMs, stamp), applied: visible };
   }
@@ -560,12 +567,6 @@ function exceedsWindow(record: StoredRecord, { idleMs, idleDeadlineMs }: Expiry)
 
 export function touchOf(id: string, expiry: Expiry | undefined): SessionDelta {
   return { id, life: undefined, floor: undefined, attributes: [], expiry };
-}
-
-export function tombstone(id: string, stamp: Stamp, ending: Ending = {}, term = 0): SessionDelta {
-  const flags = (ending.isMinor ? EndFlag.minor : 0) | (ending.isRenamed ? EndFlag.renamed : 0);
-  const life: Life = { stamp, alive: false, absoluteDeadlineMs: flags + term * EndFlag.term };
-  return { id, life, floor: stamp, attributes: [], expiry: undefined };
 }
 
 function refused(refusal: Refusal): WriteOutcome {

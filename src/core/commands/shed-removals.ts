@@ -1,13 +1,9 @@
 import { type Attribute, names } from "../../session/record.ts";
-import { compareStamps, type Stamp, stampTimeOf } from "../../session/stamp.ts";
+import { compareStamps, type Stamp } from "../../session/stamp.ts";
+import { settledTime } from "../../session/write-stamps.ts";
 import type { StoredRecord } from "../store/stored-record.ts";
 import { limits } from "./limits.ts";
 import { isKept } from "./session-size.ts";
-
-/** No write that is stamped before this time is still on its way among nodes in reach. */
-export function settledTime(wallMs: number): number {
-  return Math.max(1, stampTimeOf(wallMs - limits.redisTogetherMs));
-}
 
 /**
  * Returns a floor that drops the oldest markers of removed attributes once too many have piled up,

@@ -1,10 +1,10 @@
 import type { Now } from "../../base/now.ts";
 import { limits as protocolLimits } from "../../protocol/limits.ts";
+import { limits } from "../../session/limits.ts";
 import { type Attribute, type Expiry, isFixed, ownerName } from "../../session/record.ts";
 import { stampWallMs } from "../../session/stamp.ts";
 import { touchSlackMs } from "../store/expiry/lifetime.ts";
 import type { StoredRecord } from "../store/stored-record.ts";
-import { limits } from "./limits.ts";
 import type { Renewals } from "./renewals.ts";
 import type { Stability } from "./stability.ts";
 

@@ -5,16 +5,9 @@ import {
   names,
   type SessionDelta,
 } from "../../session/record.ts";
-import {
-  compareStamps,
-  type Stamp,
-  stampsPerMs,
-  stampTimeOf,
-  stampWallMs,
-  tagMax,
-} from "../../session/stamp.ts";
+import { compareStamps, type Stamp } from "../../session/stamp.ts";
+import { renewalStamp } from "../../session/write-stamps.ts";
 import type { Counters } from "../counters.ts";
-import { visitTime } from "../store/eviction/returning.ts";
 import { isVisible } from "../store/expiry/lifetime.ts";
 import type { Store } from "../store/store.ts";
 import type { StoredRecord } from "../store/stored-record.ts";
@@ -115,7 +108,7 @@ export class Renewals {
     if (!this.isOpen || !isFarFromEnd(endMs - wallMs, idleDeadlineMs - wallMs)) return false;
     const before = this.of(record);
     if (idleDeadlineMs < (before?.expiry?.idleDeadlineMs ?? endMs)) return false;
-    const stamp = this.#stampAfter(record, record.expiry.stamp, wallMs);
+    const stamp = renewalStamp(record.expiry.stamp, record.life.stamp, this.#parts.tag, wallMs);
     if (stamp === undefined) return false;
     this.#defer(record, { ...before, expiry: { stamp, idleMs, idleDeadlineMs } });
     return true;
@@ -131,7 +124,7 @@ export class Renewals {
     const access: Attribute[] = [];
     for (const { name, value } of times) {
       const held = record.attribute(name);
-      const stamp = held && this.#stampAfter(record, held.stamp, wallMs);
+      const stamp = held && renewalStamp(held.stamp, record.life.stamp, this.#parts.tag, wallMs);
       if (stamp === undefined || value === undefined) return false;
       access.push({ name, stamp, value });
     }
@@ -198,30 +191,6 @@ export class Renewals {
     renewed(record, delta);
     return true;
   }
-
-  /**
-   * Returns the stamp for a renewal, or undefined if there is none. A session has none in its first
-   * visit, which returning.ts detects by stamps.
-   */
-  #stampAfter({ life }: StoredRecord, replaced: Stamp, wallMs: number): Stamp | undefined {
-    const stamp = backdatedStamp(replaced, this.#parts.tag, wallMs);
-    return stamp && stamp.time > life.stamp.time + visitTime ? stamp : undefined;
-  }
-}
-
-/**
- * Returns a stamp in the past that is later than the replaced one. If that is recent, only its tag
- * grows, by the time elapsed. So such stamps of several nodes keep their order, and any write that
- * has seen the replaced one has a later time. Returns undefined if the tag would overflow.
- */
-export function backdatedStamp(replaced: Stamp, own: number, wallMs: number): Stamp | undefined {
-  // Writes do not count this far within a millisecond, so none of them has the same stamp.
-  const time = stampTimeOf(wallMs - limits.renewalBackdatedMs) + stampsPerMs / 2 - 1;
-  if (time > replaced.time) return { time, tag: own };
-  const sinceMs = Math.max(0, Math.floor(wallMs) - stampWallMs(replaced.time));
-  const writers = limits.renewalWritersMax;
-  const tag = replaced.tag + sinceMs * writers + (own % writers) + 1;
-  return tag <= tagMax ? { time: replaced.time, tag } : undefined;
 }
 
 function isOfLife({ begun }: Deferred, { life }: StoredRecord): boolean {

@@ -1,3 +1,4 @@
+import { limits as sessionLimits } from "../../session/limits.ts";
 export const limits = {
   /**
    * The share of the capacity that is reserved for new sessions and other keys against returning
@@ -11,7 +12,7 @@ export const limits = {
   sweptPerTurnMax: 256,
   /** The store remembers so many records that have expired within this time of their last write. */
   shortLivesMax: 8_192,
-  shortLifeMs: 10_000,
+  shortLifeMs: sessionLimits.redisTogetherMs,
   /** An eviction passes over so many pinned sessions of each segment in turn, and so many in all. */
   pinnedSkipsInRow: 16,
   pinnedSkipsMax: 1_024,

@@ -5,9 +5,7 @@ import { limits as protocolLimits } from "../../protocol/limits.ts";
 import type { Hash64, HashKey } from "../../session/fingerprint.ts";
 import { merge, mergeHead } from "../../session/merge.ts";
 import {
-  briefTermOf,
   hasLife,
-  isMinorEnd,
   isNote,
   latestTime,
   ownerName,
@@ -16,6 +14,7 @@ import {
 } from "../../session/record.ts";
 import { type Correction, earliestTime, restamp } from "../../session/restamp.ts";
 import { compareStamps, stampTimeOf, stampWallMs } from "../../session/stamp.ts";
+import { briefTermOf, isMinorEnd, type Term } from "../../session/tombstone.ts";
 import type { Counters } from "../counters.ts";
 import { changeOf, isUse, mayChangeOwner, type Observer } from "./change.ts";
 import { DigestTrie } from "./digest/digest-trie.ts";
@@ -159,7 +158,7 @@ export class Store {
   }
 
   /** The term for the tombstone of a key that is deleted now; see `briefTermOf`. */
-  tombstoneTermFor(record: StoredRecord, wallMs: number): number {
+  tombstoneTermFor(record: StoredRecord, wallMs: number): Term {
     const isRecreated = this.records.sessions.hasReplacedTombstone(record.row);
     return isRecreated ? 0 : briefTermFor(record, wallMs);
   }

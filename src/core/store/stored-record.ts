@@ -17,7 +17,8 @@ import {
   valueBytesOf,
 } from "../../session/record.ts";
 import { laterStamp, type Stamp, zeroStamp } from "../../session/stamp.ts";
-import { hasReturned, heirMark, isOfLaterVisit } from "./eviction/returning.ts";
+import { isConcurrentFloor, isOfLaterVisit } from "../../session/write-stamps.ts";
+import { hasReturned, heirMark } from "./eviction/returning.ts";
 
 /** A table of packed records. */
 export interface RecordSource {
@@ -238,7 +239,7 @@ export class StoredRecord implements SessionState, MergeTarget {
   /** A write with backdated stamps is to be sent. */
   noteBackdated({ floor, expiry, attributes }: SessionDelta): void {
     const backdated = this.backdated ?? { time: Number.POSITIVE_INFINITY, names: new Set() };
-    for (const stamp of [floor?.tag === 0 ? undefined : floor, expiry?.stamp]) {
+    for (const stamp of [floor && isConcurrentFloor(floor) ? undefined : floor, expiry?.stamp]) {
       if (stamp !== undefined) backdated.time = Math.min(backdated.time, stamp.time);
     }
     for (const { name, stamp } of attributes) {

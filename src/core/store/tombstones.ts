@@ -1,8 +1,7 @@
 import type { Content, DeltaCodec, RecordReader } from "../../protocol/delta-codec.ts";
 import type { TrieRange } from "../../protocol/frames.ts";
 import type { Hash64, HashKey } from "../../session/fingerprint.ts";
-import { briefTermOf, isMinorEnd } from "../../session/record.ts";
-import { briefTerms } from "./expiry/lifetime.ts";
+import { briefTermOf, briefTerms, isMinorEnd } from "../../session/tombstone.ts";
 import { limits } from "./limits.ts";
 import { PackedTombstones } from "./packed/packed-tombstones.ts";
 import type { StoredRecord } from "./stored-record.ts";

@@ -8,8 +8,9 @@ import type { Observer } from "../../core/store/change.ts";
 import { deadlinesOf, expiresAtMs, isVisible } from "../../core/store/expiry/lifetime.ts";
 import type { Driver } from "../../net/driver.ts";
 import { limits as protocolLimits } from "../../protocol/limits.ts";
-import { isRenamedEnd, type SessionState } from "../../session/record.ts";
+import type { SessionState } from "../../session/record.ts";
 import { compareStamps, type Stamp, stampWallMs, tagOf } from "../../session/stamp.ts";
+import { isRenamedEnd } from "../../session/tombstone.ts";
 import { limits } from "../limits.ts";
 import { ExpiredSessions } from "./expired-sessions.ts";
 

@@ -1368,7 +1368,7 @@ const renewals: readonly PlantedBug[] = [
   },
   {
     name: "races: conditional writes are stamped by the clock",
-    file: "core/commands/conditional-writes.js",
+    file: "session/write-stamps.js",
     find: "stamp.time < present.time ? stamp : present",
     replace: "present",
     why: "a plain write that is on its way is lost",

@@ -1,4 +1,5 @@
 /** A full node keeps sessions that no rule knows, and says so where it may have guessed wrong. */
+
 import { strict as assert } from "node:assert";
 import { createHash } from "node:crypto";
 import { type TestContext, test } from "node:test";
@@ -10,7 +11,7 @@ import { limits } from "../../../src/local/limits.ts";
 import { Glob } from "../../../src/local/redis/keyspace/glob.ts";
 import { patternOf, randomIdAt } from "../../../src/local/redis/sessions/key-patterns.ts";
 import { LogoutRules } from "../../../src/local/redis/sessions/logout-rules.ts";
-import { briefTermOf, isMinorEnd } from "../../../src/session/record.ts";
+import { briefTermOf, isMinorEnd } from "../../../src/session/tombstone.ts";
 import { virtualRedis } from "../../support/redis/virtual-redis.ts";
 
 type Command = (string | number)[];

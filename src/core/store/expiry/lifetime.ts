@@ -1,13 +1,8 @@
 import { limits } from "../../../protocol/limits.ts";
-import {
-  briefTermOf,
-  type Expiry,
-  type SessionDelta,
-  type SessionHead,
-  type SessionState,
-} from "../../../session/record.ts";
+import type { Expiry, SessionDelta, SessionHead, SessionState } from "../../../session/record.ts";
 import { stampWallMs } from "../../../session/stamp.ts";
-import { isOfLaterVisit } from "../eviction/returning.ts";
+import { briefTermOf, briefTerms, type Term } from "../../../session/tombstone.ts";
+import { isOfLaterVisit } from "../../../session/write-stamps.ts";
 
 /**
  * Returns the touch window: how far a session's replicated deadline may lag. A touch is replicated
@@ -87,15 +82,13 @@ export function tombstoneEndMs(time: number, term: number, retentionMs: number):
  * Chooses the shortest term for the tombstone of a key that outlasts its value. Afterwards the value
  * has expired wherever it may still be: on a node that was away, on a disk or in a backing store.
  */
-export function briefTermFor(deleted: SessionHead, wallMs: number): number {
+export function briefTermFor(deleted: SessionHead, wallMs: number): Term {
   const endMs = deleted.life.alive ? visibleUntilMs(deadlinesOf(deleted)) : 0;
   // If the TTL was changed later, an older copy may have a longer one.
   if (endMs === 0 || isOfLaterVisit(deleted.expiry.stamp, deleted.life.stamp)) return 0;
   const neededMs = endMs - wallMs + limits.briefTombstoneMarginMs;
   return briefTerms.find((term) => termMs(term) >= neededMs) ?? 0;
 }
-
-export const briefTerms: readonly number[] = [1, 2, 3];
 
 function termMs(term: number): number {
   return limits.briefTombstoneMs * limits.briefTombstoneFactor ** (term - 1);

@@ -1,10 +1,10 @@
 import type { Held } from "../../../core/commands/key-commands.ts";
-import { limits as commandsLimits } from "../../../core/commands/limits.ts";
 import type { Retention } from "../../../core/store/eviction/retained.ts";
 import { attributeBytes } from "../../../core/store/stored-record.ts";
 import { limits as protocolLimits } from "../../../protocol/limits.ts";
 import { type Attribute, type Value, valueBytesOf } from "../../../session/record.ts";
-import { compareStamps, stampTimeOf } from "../../../session/stamp.ts";
+import { compareStamps } from "../../../session/stamp.ts";
+import { settledTime } from "../../../session/write-stamps.ts";
 import type { KeyService } from "../../service.ts";
 import type { Refusal } from "../execution/refusals.ts";
 import { reservedPrefix, treePrefix } from "../keyspace/key-ids.ts";
@@ -96,14 +96,14 @@ class Page {
   /** Removal markers count until they can be dropped, so a busy collection spreads over pages. */
   load(nowMs: number): { count: number; bytes: number } {
     if (this.#load !== undefined) return this.#load;
-    const settledTime = stampTimeOf(nowMs - commandsLimits.redisTogetherMs);
+    const settled = settledTime(nowMs);
     const load = { count: this.changes.size, bytes: 0 };
     for (const [name, value] of this.changes) load.bytes += bytesOf(name, value);
     const count = (attribute: Attribute | undefined, sign: 1 | -1) => {
       if (attribute === undefined) return;
       const valueBytes = valueBytesOf(attribute);
       const isKept = valueBytes >= 0;
-      if (isKept || attribute.stamp.time > settledTime) load.count += sign;
+      if (isKept || attribute.stamp.time > settled) load.count += sign;
       // The bytes of a name are known without unpacking it, and are no fewer than its characters.
       const nameBytes = attribute.nameBytes ?? attribute.name.length;
       if (isKept) load.bytes += sign * (nameBytes + valueBytes + blankBytes);

@@ -1,7 +1,7 @@
 import { BoundedMap } from "../../../base/bounded-map.ts";
 import type { Observer } from "../../../core/store/change.ts";
-import { isRenamedEnd } from "../../../session/record.ts";
 import { stampTimeOf } from "../../../session/stamp.ts";
+import { isRenamedEnd } from "../../../session/tombstone.ts";
 import type { SessionService } from "../../service.ts";
 import { type IndexCounters, Indexes } from "../collections/indexes.ts";
 import { limits } from "../limits.ts";

@@ -2,10 +2,12 @@
  * Guesses which keys are sessions or their indexes if no library or rule covers them. A guess decides
  * what is evicted and how long a deletion is remembered, but never whether a write is dropped.
  */
-import { heirMark, visitTime } from "../../../core/store/eviction/returning.ts";
+
+import { heirMark } from "../../../core/store/eviction/returning.ts";
 import type { StoredRecord } from "../../../core/store/stored-record.ts";
 import { type Attribute, isFixed, valueBytesOf } from "../../../session/record.ts";
 import { stampWallMs } from "../../../session/stamp.ts";
+import { isAfterVisit } from "../../../session/write-stamps.ts";
 import { reservedPrefix } from "../keyspace/key-ids.ts";
 import { databaseMark, isSet, keyName, memberPrefix } from "../keyspace/record-layout.ts";
 import { rawOf } from "../keyspace/stored-value.ts";
@@ -35,7 +37,7 @@ export function isProbableSession(key: string, record: StoredRecord, rules: Logo
   const ttlMs = expiry.idleDeadlineMs - stampWallMs(expiry.stamp.time);
   if (!isFixed(expiry) || ttlMs < limits.redisSessionTtlMsMin) return false;
   // A mere read stamps the expiry exactly one visit after the start; see `Sessions.visited`.
-  const isRenewed = expiry.stamp.time > life.stamp.time + visitTime;
+  const isRenewed = isAfterVisit(expiry.stamp, life.stamp);
   if (!isRenewed && !record.has(heirMark.name)) return false;
   if (isLock(record) || isSet(record)) return false;
   return mayNameSession(key) && !isCounter(record) && !rules.isOff(key);
@@ -43,7 +45,7 @@ export function isProbableSession(key: string, record: StoredRecord, rules: Logo
 
 /** A rate limiter changes its numbers at each renewal. A session that holds only a user's id does not. */
 function isCounter(record: StoredRecord): boolean {
-  const isChanging = record.expiry.stamp.time <= record.newest.time + visitTime;
+  const isChanging = !isAfterVisit(record.expiry.stamp, record.newest);
   return isChanging && !record.some(isText);
 }
 

@@ -4,7 +4,7 @@
  * connection deletes a returning user's session, one new key of the same form inherits its protection
  * from eviction (its standing). If requests share the connection, that key may be another visitor's.
  */
-import { limits as protocolLimits } from "../../../protocol/limits.ts";
+import { limits as sessionLimits } from "../../../session/limits.ts";
 import { stampWallMs } from "../../../session/stamp.ts";
 import type { KeyService } from "../../service.ts";
 import { type Entry, stringName } from "../keyspace/record-layout.ts";
@@ -57,7 +57,7 @@ function isSuccessor(key: string, old: string): boolean {
 /** Whether the key's user has returned after the first visit, if only with this command. */
 export function hasStanding({ held: { record } }: Entry, clock: Clock): boolean {
   const ageMs = clock.nowMs() - stampWallMs(record.life.stamp.time);
-  return record.hasReturned || ageMs >= protocolLimits.oneVisitMs;
+  return record.hasReturned || ageMs >= sessionLimits.oneVisitMs;
 }
 
 /** A mark would turn a string without attributes into an empty hash; see `kindOf`. */

@@ -1,0 +1,69 @@
+/**
+ * A tombstone is a record whose life has ended. It needs no deadline, so its life keeps the kind of
+ * end in `absoluteDeadlineMs`. Only this file knows the bits; see PROTOCOL.md, "Ends of sessions".
+ */
+import type { Life, SessionDelta } from "./record.ts";
+import type { Stamp } from "./stamp.ts";
+
+/** The term takes two bits. The lead takes the rest, and says by how much the floor is backdated. */
+const Bit = { minor: 1, renamed: 2, term: 4, lead: 16 } as const;
+
+/** How long a tombstone is kept. 0 means the whole retention, and the others end earlier. */
+export type Term = 0 | 1 | 2 | 3;
+
+export const briefTerms: readonly Term[] = [1, 2, 3];
+
+export interface EndKind {
+  /** Whether it ends a lock or a cache key, whose tombstone is dropped before those of logouts. */
+  readonly isMinor?: boolean;
+  /** Whether the content lives on under another id. */
+  readonly isRenamed?: boolean;
+}
+
+export function tombstone(
+  id: string,
+  stamp: Stamp,
+  kind: EndKind = {},
+  term: Term = 0,
+): SessionDelta & { readonly life: Life } {
+  const flags = (kind.isMinor ? Bit.minor : 0) | (kind.isRenamed ? Bit.renamed : 0);
+  const life = { stamp, alive: false, absoluteDeadlineMs: flags + term * Bit.term };
+  return { id, life, floor: stamp, attributes: [], expiry: undefined };
+}
+
+/**
+ * Makes a tombstone yield to writes that its command has not seen. An update has no life with which
+ * it could win. So the floor is backdated, which lets the update's attributes stay.
+ */
+export function yielding(
+  end: ReturnType<typeof tombstone>,
+  floor: Stamp,
+  expiryStamp: Stamp,
+): typeof end {
+  // The TTL ends with the key, unless the plain write sets one.
+  const expiry = { stamp: expiryStamp, idleMs: 0, idleDeadlineMs: 0 };
+  const lead = end.life.stamp.time - floor.time;
+  const absoluteDeadlineMs = end.life.absoluteDeadlineMs + lead * Bit.lead;
+  return { ...end, floor, expiry, life: { ...end.life, absoluteDeadlineMs } };
+}
+
+export function isMinorEnd({ alive, absoluteDeadlineMs }: Life): boolean {
+  return !alive && (absoluteDeadlineMs & Bit.minor) !== 0;
+}
+
+export function isRenamedEnd({ alive, absoluteDeadlineMs }: Life): boolean {
+  return !alive && (absoluteDeadlineMs & Bit.renamed) !== 0;
+}
+
+export function briefTermOf(life: Life): Term {
+  return isMinorEnd(life) ? ((Math.floor(life.absoluteDeadlineMs / Bit.term) % 4) as Term) : 0;
+}
+
+export function isYielding(life: Life): boolean {
+  return isMinorEnd(life) && life.absoluteDeadlineMs >= Bit.lead;
+}
+
+/** The stamp time up to which the command of a yielding tombstone has seen the key. */
+export function seenTimeOf({ stamp, absoluteDeadlineMs }: Life): number {
+  return stamp.time - Math.floor(absoluteDeadlineMs / Bit.lead);
+}
