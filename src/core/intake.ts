@@ -3,7 +3,7 @@ import type { DeltaCodec } from "../protocol/delta-codec.ts";
 import type { Difference } from "../protocol/difference-codec.ts";
 import { limits as protocolLimits } from "../protocol/limits.ts";
 import type { HybridClock } from "../session/hybrid-clock.ts";
-import { latestTime, type SessionDelta } from "../session/record.ts";
+import { latestTime, type SessionDelta, wholeDelta } from "../session/record.ts";
 import { compareStamps, stampTimeOf, stampWallMs } from "../session/stamp.ts";
 import { limits } from "./backing/limits.ts";
 import type { Arrived } from "./commands/pending-destroys.ts";
@@ -15,6 +15,7 @@ import type { Taken } from "./reconcile/puller.ts";
 import { roundsOf } from "./reconcile/rounds.ts";
 import { readStubs } from "./reconcile/stub-block.ts";
 import { compareHashes } from "./store/digest/stubs.ts";
+import type { OlderCopies } from "./store/expiry/older-copies.ts";
 import type { Store } from "./store/store.ts";
 import type { StoredRecord } from "./store/stored-record.ts";
 import { baseIn, versionOf } from "./stream/difference-base.ts";
@@ -26,6 +27,7 @@ type Outcome = "changed" | "known" | "late" | "skewed" | "stub" | "skipped";
 type FetchOutcome = "complete" | "partial" | "rejected";
 
 export interface IntakeHooks {
+  readonly olderCopies: Pick<OlderCopies, "markArrival">;
   /** Whether this node has yet to take over a whole state. */
   isJoining(): boolean;
   /** A peer has written to this session, whether or not this node kept the write. */
@@ -239,7 +241,7 @@ export class Intake {
   ): Outcome {
     const store = this.#store;
     const isPart = delta.life === undefined && store.hasStub(delta.id);
-    const hasRoom = store.has(delta.id) || store.hasRoomFor(delta);
+    const hasRoom = store.has(delta.id) || store.hasRoomFor(delta, now.wallMs);
     const isTakenIn = isWanted(delta.id) || hasRoom;
     if (!isPart && isTakenIn) return this.#apply(peer, delta, now);
     if (this.#isSkewed(peer, delta, now)) return "skewed";
@@ -252,11 +254,17 @@ export class Intake {
   /**
    * Whether a delta is too old for the stream, which carries what was written just before. If it
    * creates a session older than the tombstone retention, the session may have been destroyed
-   * since, and the tombstone forgotten.
+   * since, and the tombstone forgotten. A create without a TTL is too old much sooner: the write
+   * that gave it one may have overtaken it, and been dropped. Anti-entropy brings what still lives.
    */
-  #isAncient({ life }: SessionDelta, wallMs: number): boolean {
+  #isAncient({ id, life, expiry }: SessionDelta, wallMs: number): boolean {
     if (life?.alive !== true) return false;
-    return stampWallMs(life.stamp.time) + this.#store.tombstoneRetentionMs < wallMs;
+    const ageMs = wallMs - stampWallMs(life.stamp.time);
+    if (ageMs > this.#store.tombstoneRetentionMs) return true;
+    const mayLackTtl =
+      expiry?.idleDeadlineMs === 0 &&
+      ageMs > protocolLimits.unbornRetentionMs - protocolLimits.underWayMs;
+    return mayLackTtl && !this.#store.has(id);
   }
 
   #isSkewed(peer: Peer, delta: SessionDelta, now: Now): boolean {
@@ -276,7 +284,10 @@ export class Intake {
     isOfStream = false,
   ): Outcome {
     if (this.#isSkewed(peer, delta, now)) return "skewed";
-    const applied = this.#store.apply(delta, now.wallMs, found);
+    const held = found ?? this.#store.find(delta.id);
+    const wasExpired = held?.place === "expired";
+    const marked = this.#hooks.olderCopies.markArrival(held, delta, now.wallMs);
+    const applied = this.#store.apply(marked, now.wallMs, held);
     if (applied === undefined) {
       this.#counters.stream.lateDeltas += 1;
       this.#hooks.backing()?.late(peer, delta, isOfStream, now);
@@ -290,7 +301,8 @@ export class Intake {
     this.#hooks.written(delta.id);
     // The record may be too large for this node.
     const isHere = !applied.record.isEvicted;
-    this.#hooks.arrived(applied.record, delta, now);
+    // A mere renewal brings an expired record back as a whole, and its owner may have logged out.
+    this.#hooks.arrived(applied.record, wasExpired ? wholeDelta(applied.record) : delta, now);
     return isHere ? "changed" : "stub";
   }
 }

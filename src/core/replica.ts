@@ -42,6 +42,7 @@ import { Refill } from "./reconcile/refill.ts";
 import { Renewals } from "./renewals/renewals.ts";
 import { Stability } from "./renewals/stability.ts";
 import { isRoutine, isSteady } from "./routine.ts";
+import { OlderCopies } from "./store/expiry/older-copies.ts";
 import { latestOf, Store, type StoreOptions } from "./store/store.ts";
 import { Gaps } from "./stream/gaps.ts";
 import { limits as streamLimits } from "./stream/limits.ts";
@@ -120,6 +121,7 @@ export class Replica extends ReplicaArguments {
     evicted: (id) => this.fetcher.askAnew(id),
     backing: () => this.backing,
   });
+  readonly #olderCopies: OlderCopies = new OlderCopies(this.store, () => this.sessions.mayBeBehind);
   readonly membership: Membership = new Membership(
     {
       boot: this.boot,
@@ -208,6 +210,7 @@ export class Replica extends ReplicaArguments {
       counters: this.counters,
       renewals: this.renewals,
       stability: this.#stability,
+      olderCopies: this.#olderCopies,
       separations: this.separations,
       peers: this.peers,
       discovery: this.discovery,
@@ -234,6 +237,7 @@ export class Replica extends ReplicaArguments {
     this.options.absoluteMsDefault,
   );
   readonly #intake: Intake = new Intake(this.codec, this.store, this.#clock, this.counters, {
+    olderCopies: this.#olderCopies,
     isJoining: () => this.join.phase === "joining",
     written: (id) => this.fetcher.askAnew(id),
     arrived: (session, delta, now) => this.sessions.arrived(session, delta, now),
@@ -292,7 +296,13 @@ export class Replica extends ReplicaArguments {
   readonly #baseMisses = new BaseMisses(this.store, this.#puller, this.counters, this.#lost);
   readonly #refill = new Refill(this.store, this.#puller, this.counters);
   readonly #departure = new Departure(this.boot, this.#group, this.options.handoverMs);
-  readonly #sweep = new Sweep(this.store, this.restoration, this.peers, this.#gaps);
+  readonly #sweep = new Sweep(
+    this.store,
+    this.restoration,
+    this.peers,
+    this.#gaps,
+    this.#olderCopies,
+  );
   readonly #agreement: TimeAgreement = new TimeAgreement({
     peers: this.peers,
     outbox: this.#group,

@@ -3,6 +3,7 @@ import { Feature } from "../protocol/features.ts";
 import type { Peer } from "./membership/peer.ts";
 import type { PeerTable } from "./membership/peer-table.ts";
 import { roundsOf } from "./reconcile/rounds.ts";
+import type { OlderCopies } from "./store/expiry/older-copies.ts";
 import { limits } from "./store/limits.ts";
 import type { Store } from "./store/store.ts";
 
@@ -12,17 +13,20 @@ import type { Store } from "./store/store.ts";
  * peer that is up has configured. Heartbeats carry the configured value, not the effective one, or
  * a long retention would keep circulating among the nodes that have heard of it. The retention
  * falls only after the node that asked for it has been away for a while, so that its restart loses
- * no tombstones. For the same reasons no tombstone ends early while a peer of 0.3.0 is there.
+ * no tombstones. For the same reasons no tombstone ends early while a peer of 0.3.0 is there, and no
+ * expired record is kept beside one of 0.4.0.
  */
 export class Retention {
   readonly #store: Store;
   readonly #peers: PeerTable;
+  readonly #olderCopies: OlderCopies;
   readonly #ownMs: number;
   /** When the time falls, if no node with a longer one comes back; Infinity: it need not fall. */
   #fallsMs = Number.POSITIVE_INFINITY;
   #endEarlyFromMs = Number.NEGATIVE_INFINITY;
 
-  constructor(store: Store, peers: PeerTable) {
+  constructor(store: Store, peers: PeerTable, olderCopies: OlderCopies) {
+    this.#olderCopies = olderCopies;
     this.#store = store;
     this.#peers = peers;
     this.#ownMs = store.tombstoneRetentionMs;
@@ -30,7 +34,28 @@ export class Retention {
 
   check(now: Now): void {
     this.#checkEarlyEnds(now);
+    this.#checkKeepMarks();
     this.#checkTime(now);
+    this.#checkLostPeers(now);
+  }
+
+  /** A peer that counts as down may still be heard, and then it may still get writes. */
+  #checkLostPeers({ monotonicMs, wallMs }: Now): void {
+    for (const { state, wasUp, lastHeardMs } of this.#peers.all()) {
+      const silentMs = monotonicMs - lastHeardMs;
+      const isLost = state === "left" || (state !== "up" && silentMs > limits.lateTtlLostMs);
+      if (wasUp && isLost) this.#olderCopies.peerLost(wallMs - silentMs, wallMs);
+    }
+  }
+
+  /** A peer that is joining does not count, since it needs the expired records to end its copies. */
+  #checkKeepMarks(): void {
+    const ignoresMarks = (peer: Peer) =>
+      peer.phase !== "joining" && peer.features !== undefined && !peer.supports(Feature.keepMarks);
+    const keepsExpired = ![...this.#peers.up()].some(ignoresMarks);
+    if (keepsExpired === this.#store.keepsExpired) return;
+    this.#store.keepsExpired = keepsExpired;
+    for (const peer of this.#peers.all()) roundsOf(peer).compareSoon();
   }
 
   #checkEarlyEnds({ monotonicMs }: Now): void {

@@ -3,6 +3,7 @@ import { limits } from "../protocol/limits.ts";
 import type { Restoration } from "./lifecycle/restoration.ts";
 import type { PeerTable } from "./membership/peer-table.ts";
 import { Retention } from "./retention.ts";
+import type { OlderCopies } from "./store/expiry/older-copies.ts";
 import type { Store } from "./store/store.ts";
 import type { Gaps } from "./stream/gaps.ts";
 
@@ -17,11 +18,17 @@ export class Sweep {
   readonly #retention: Retention;
   #dueMs = 0;
 
-  constructor(store: Store, restoration: Restoration, peers: PeerTable, gaps: Gaps) {
+  constructor(
+    store: Store,
+    restoration: Restoration,
+    peers: PeerTable,
+    gaps: Gaps,
+    olderCopies: OlderCopies,
+  ) {
     this.#store = store;
     this.#restoration = restoration;
     this.#gaps = gaps;
-    this.#retention = new Retention(store, peers);
+    this.#retention = new Retention(store, peers, olderCopies);
   }
 
   /** It is due at once while the store has more to forget. */

@@ -11,7 +11,7 @@ import type {
   SessionView,
   WriteOutcome,
 } from "../core/commands/commands.ts";
-import type { Edit, Held } from "../core/commands/key-commands.ts";
+import type { Discard, Edit, Held } from "../core/commands/key-commands.ts";
 import type { Condition } from "../core/commands/sessions.ts";
 import type { Mark } from "../core/consistency/write-barrier.ts";
 import type { LeaseScope } from "../core/leases/lease-scope.ts";
@@ -184,7 +184,7 @@ export interface KeyService {
   isStable(held: Held): boolean;
   /** Whether `Ending.isBackdated` is safe for this record. */
   mayBackdateEnd(held: Held): boolean;
-  discard(held: Held, by: "expiry" | "tombstone"): void;
+  discard(held: Held, by: Discard): void;
   /** The first ids with this prefix behind `after`, in order. Some may have just expired. */
   ids(prefix: string, after: string, countMax: number): string[];
   count(prefix: string): number;

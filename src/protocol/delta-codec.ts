@@ -91,6 +91,8 @@ export interface MergeTarget extends SessionHead {
   readonly idHash: Hash64;
   /** Told of each attribute of the result. Negative `valueBytes`: it was removed. */
   tally(nameBytes: number, valueBytes: number, stamp: Stamp): void;
+  /** Told also of the name of each one that may be a keep mark. */
+  tallyMark(name: string): void;
 }
 
 /** Merges deltas into packed records. Its content is the record that was merged last. */

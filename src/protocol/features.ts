@@ -20,6 +20,8 @@ export const Feature = {
   questions: 32,
   /** No frames. Tombstones of keys with a short time to live end early. */
   briefTombstones: 64,
+  /** No frames. Records with a keep mark stay after they have expired. */
+  keepMarks: 128,
 } as const;
 
 const ownFeatures: number = Object.values<number>(Feature).reduce((all, bit) => all | bit);

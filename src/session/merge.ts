@@ -1,6 +1,7 @@
 import { type Hash64, hashComponent, xorInto } from "./fingerprint.ts";
+import { isKeepMark } from "./keep-mark.ts";
 import type { Attribute, Expiry, Life, SessionDelta, SessionHead, SessionState } from "./record.ts";
-import { compareStamps, type Stamp } from "./stamp.ts";
+import { compareStamps, laterStamp, type Stamp } from "./stamp.ts";
 
 /** The effect of a merge; `use`: only the time of the last use changed, and with it the end. */
 export type Merged = "nothing" | "use" | "content";
@@ -38,7 +39,8 @@ export function merge(
   if (state.floor !== floor) dropBelowFloor(state, idHash, fingerprint);
   const indexes = delta.attributes.length > scannedMax ? indexesOf(state.attributes) : undefined;
   for (const attribute of delta.attributes) {
-    if (mergeAttribute(state, attribute, idHash, fingerprint, indexes)) merged = "content";
+    if (!mergeAttribute(state, attribute, idHash, fingerprint, indexes)) continue;
+    if (merged !== "content") merged = isKeepMark(attribute) ? "use" : "content";
   }
   return merged;
 }
@@ -67,6 +69,15 @@ export function mergeHead(
     merged = "content";
   }
   return merged;
+}
+
+/** Returns the head that a merge would give, which is `head` itself if nothing would change. */
+export function headAfter(head: SessionHead, delta: SessionDelta): SessionHead {
+  const life = delta.life && lifeWins(delta.life, head.life) ? delta.life : head.life;
+  const floor = delta.floor ? laterStamp(head.floor, delta.floor) : head.floor;
+  const expiry = delta.expiry && expiryWins(delta.expiry, head.expiry) ? delta.expiry : head.expiry;
+  const isSame = life === head.life && floor === head.floor && expiry === head.expiry;
+  return isSame ? head : { life, floor, expiry };
 }
 
 function dropBelowFloor(state: SessionState, idHash: Hash64, fingerprint: Hash64): void {

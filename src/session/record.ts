@@ -92,6 +92,8 @@ export const neverUsed: Expiry = Object.freeze({ stamp: zeroStamp, idleMs: 0, id
 export interface SessionState extends SessionHead {
   readonly id: string;
   attributes: Attribute[];
+  /** The time of its longest keep mark, if that is known without reading the attributes. */
+  readonly keepMs?: number;
 }
 
 /** All components of a session but its attributes. */

@@ -1,5 +1,6 @@
 import type { MergeTarget, RecordMerger } from "../protocol/delta-codec.ts";
 import { type Hash64, hashComponent, xorInto } from "../session/fingerprint.ts";
+import { isKeepMark, mayBeKeepMark } from "../session/keep-mark.ts";
 import { attributeWins, indexesOf } from "../session/merge.ts";
 import { type Attribute, ownerName, valueBytesOf } from "../session/record.ts";
 import { compareStamps, type Stamp, zeroStamp } from "../session/stamp.ts";
@@ -113,6 +114,7 @@ export class PackedMerger implements RecordMerger {
       if (held.valueBytes >= Apart.bytesMin) this.#putApart(bytes, held.valueAt, held.valueBytes);
       this.#count += 1;
       record.tally(nameBytes, held.valueBytes, stamp);
+      if (mayBeKeepMark(nameBytes, held.valueBytes)) record.tallyMark(held.name());
     }
   }
 
@@ -142,7 +144,9 @@ export class PackedMerger implements RecordMerger {
     if (this.#countPiece < 0) this.#writeHead(record, stamp);
     const nameAt = out.position;
     out.text(name);
-    record.tally(out.position - nameAt - 1, size, stamp);
+    const nameBytes = out.position - nameAt - 1;
+    record.tally(nameBytes, size, stamp);
+    if (mayBeKeepMark(nameBytes, size)) record.tallyMark(name);
     this.#writer.stamp(stamp);
     out.varint(size + 1);
     const { bytes, valueAt = 0 } = attribute;
@@ -151,7 +155,7 @@ export class PackedMerger implements RecordMerger {
     else if (size > 0) this.#content.add(source, valueAt, size);
     if (name === ownerName) this.owner = attribute;
     this.#count += 1;
-    this.#hasWinner = true;
+    this.#hasWinner ||= !isKeepMark(attribute);
   }
 
   #putApart(source: Uint8Array | string, start: number, length: number): void {

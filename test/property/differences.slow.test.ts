@@ -1,5 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
+import { isKeepMark } from "../../src/session/keep-mark.ts";
 import { copyOf, type SessionDelta } from "../../src/session/record.ts";
 import { ByteWriter } from "../../src/wire/byte-writer.ts";
 import { deltaCodec } from "../../src/wire/delta-codec.ts";
@@ -163,7 +164,10 @@ test("differences give each node the same state as full values would", () => {
             writes.filter((delta) => delta.id === id),
             id,
           ).state;
-          assert.equal(canonical(replica.store.peek(id) ?? assert.fail()), canonical(expected));
+          const held = replica.store.peek(id) ?? assert.fail();
+          // Keep marks are added after the oracle has seen a write.
+          const attributes = held.attributes.filter((each) => !isKeepMark(each));
+          assert.equal(canonical({ ...held, attributes }), canonical(expected));
         }
         const { stream } = replica.counters;
         assert.deepEqual([stream.baseMissesLost, replica.buffers.differenceBaseBytes], [0, 0]);

@@ -8,12 +8,14 @@
  *     npm run sim -- --runs 1000 --backing     small nodes in front of a faulty backing store
  *     npm run sim -- --runs 1000 --slow any    one node is throttled, deaf, ..., or of the kind named
  *     npm run sim -- --runs 1000 --overload    nodes share too little CPU for a while
+ *     npm run sim -- --runs 1000 --lifetimes   lifetimes change while a node is away for long
  *     npm run sim -- --figures                 what their writes cost with 3, 8 and 40 nodes
  *
  * `--nodes K` overrides the number of nodes; `--disks` gives each node a disk, and `--wide` jumbo
  * frames; `--keep-going` runs on after a failure; `--json` prints one line a run. The exit code
  * names the first failure: 127 something was thrown, 128 no convergence, 129 a broken invariant.
  */
+
 import { parseArgs } from "node:util";
 import { type Tally, whyUnproven } from "./judges/tally.ts";
 import { exitCodes } from "./judges/violation.ts";
@@ -22,6 +24,7 @@ import { failureOf, type Outcome, runSeed } from "./run.ts";
 import { figures } from "./scenarios/figures.ts";
 import { drawOverload, Overload, type OverloadOptions } from "./scenarios/overload.ts";
 import { type DeployOptions, Deploys, drawDeploy } from "./workloads/deploys.ts";
+import { drawLifetimes, type LifetimeOptions, Lifetimes } from "./workloads/lifetimes.ts";
 
 function parse() {
   const { values } = parseArgs({
@@ -37,6 +40,7 @@ function parse() {
       slow: { type: "string" },
       deploys: { type: "boolean", default: false },
       overload: { type: "boolean", default: false },
+      lifetimes: { type: "boolean", default: false },
       figures: { type: "boolean", default: false },
       trace: { type: "boolean", default: false },
       json: { type: "boolean", default: false },
@@ -54,6 +58,7 @@ function parse() {
     slow: values.slow === undefined ? undefined : kindOf(values.slow),
     deploys: values.deploys,
     overload: values.overload,
+    lifetimes: values.lifetimes,
     figures: values.figures,
     single: values.seed !== undefined,
     trace: values.trace,
@@ -100,16 +105,16 @@ function status({ options, failure, hash, simulatedMs, datagrams, statistics }: 
 type Parsed = ReturnType<typeof parse>;
 
 /** Runs a kind that has options of its own. `run` returns what is worth showing of a run. */
-function runScripted<Options>(
+async function runScripted<Options>(
   { first, runs, keepGoing }: Parsed,
   draw: (seed: number) => Options,
-  run: (options: Options) => string,
-): number {
+  run: (options: Options) => string | Promise<string>,
+): Promise<number> {
   let code = 0;
   for (let seed = first; seed < first + runs && (code === 0 || keepGoing); seed++) {
     const options = draw(seed);
     try {
-      print(`${JSON.stringify(options)}${run(options)}  ok`);
+      print(`${JSON.stringify(options)}${await run(options)}  ok`);
     } catch (error) {
       const { kind, rule, detail } = failureOf(error);
       print(`${JSON.stringify(options)}  ${rule}: ${detail}`);
@@ -134,11 +139,20 @@ function runOverload(options: OverloadOptions): string {
   return `  ${phases.join("; ")}`;
 }
 
-function main(): number {
+async function runLifetimes(options: LifetimeOptions): Promise<string> {
+  const lifetimes = new Lifetimes(options);
+  await lifetimes.run();
+  return `  ${JSON.stringify(lifetimes.model.judged)}`;
+}
+
+async function main(): Promise<number> {
   const wishes = parse();
-  if (wishes.deploys) return runScripted(wishes, drawDeploy, runDeploy);
+  if (wishes.deploys) return await runScripted(wishes, drawDeploy, runDeploy);
   if (wishes.overload) {
-    return runScripted(wishes, (seed) => drawOverload(seed, wishes.nodes), runOverload);
+    return await runScripted(wishes, (seed) => drawOverload(seed, wishes.nodes), runOverload);
+  }
+  if (wishes.lifetimes) {
+    return await runScripted(wishes, (seed) => drawLifetimes(seed, wishes.nodes), runLifetimes);
   }
   if (wishes.figures) {
     for (const line of figures(wishes.nodes === undefined ? [3, 8, 40] : [wishes.nodes]))
@@ -179,4 +193,4 @@ function main(): number {
   return code;
 }
 
-process.exitCode = main();
+process.exitCode = await main();

@@ -17,6 +17,8 @@ export interface Lifetime {
 export interface Ending extends EndKind {
   /** The client's writes wait for all peers, so a session that is made later is spared. */
   readonly isConfirmed?: boolean;
+  /** Its tombstone lasts for the whole retention, even if it is minor. */
+  readonly isLasting?: boolean;
   /** It is stamped just after the last write that is here, and so cannot end a later life. */
   readonly isBackdated?: boolean;
   /** Whether a plain write that a conditional command has not seen may create it again. */

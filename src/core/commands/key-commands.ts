@@ -35,6 +35,12 @@ export interface Held {
   readonly access?: readonly Attribute[] | undefined;
 }
 
+/**
+ * How garbage ends. `hidden` is an expiry that leaves nothing behind. It is for records whose older
+ * copies no client can see either, such as flushed keys.
+ */
+export type Discard = "tombstone" | "expiry" | "hidden";
+
 /** One write to one record. The caller has checked its size. */
 export interface Edit extends RecordEdit {
   /** Whether it begins a new life, which also ends that of a tombstone. */
@@ -163,12 +169,12 @@ export class KeyCommands {
    * Ends a record that nobody can see any more. The end is stamped directly after the last write
    * that is here, so it loses against a new life that is on its way.
    */
-  discard({ record }: Held, by: "expiry" | "tombstone", { wallMs }: Now): void {
+  discard({ record }: Held, by: Discard, { wallMs }: Now): void {
     const { id } = record;
     const stamp = releaseStamp(latestOf(record), this.#sessions.stamp(wallMs).tag);
     const expiry = { stamp, idleMs: 0, idleDeadlineMs: Math.floor(wallMs) };
-    const end = by === "expiry" ? touchOf(id, expiry) : tombstone(id, stamp, { isMinor: true });
-    this.#sessions.write(end, wallMs, stamp, record);
+    const end = by === "tombstone" ? tombstone(id, stamp, { isMinor: true }) : touchOf(id, expiry);
+    this.#sessions.write(end, wallMs, stamp, record, by === "hidden" ? by : undefined);
   }
 
   #expiry(machineMs: number | undefined, stamp: Stamp, now: Now): Expiry | undefined {

@@ -41,6 +41,7 @@ import {
   isVisible,
   touchWindowMs,
 } from "../store/expiry/lifetime.ts";
+import type { OlderCopies } from "../store/expiry/older-copies.ts";
 import { latestOf, type Store } from "../store/store.ts";
 import type { StoredRecord } from "../store/stored-record.ts";
 import { streamOf } from "../stream/peer-stream.ts";
@@ -76,6 +77,7 @@ export interface SessionsOptions {
 
 interface Parts extends RenewalParts {
   readonly store: Store;
+  readonly olderCopies: OlderCopies;
   readonly clock: HybridClock;
   readonly counters: Counters;
   readonly separations: Pick<Separations, "wasSeparated">;
@@ -113,6 +115,7 @@ export class Sessions {
   writes = 0;
   readonly #options: SessionsOptions;
   readonly #store: Store;
+  readonly #olderCopies: OlderCopies;
   readonly #clock: HybridClock;
   readonly #counters: Counters;
   readonly #renewalParts: RenewalParts;
@@ -126,6 +129,7 @@ export class Sessions {
   constructor(options: SessionsOptions, parts: Parts) {
     this.#options = options;
     this.#store = parts.store;
+    this.#olderCopies = parts.olderCopies;
     this.#clock = parts.clock;
     this.#counters = parts.counters;
     this.#renewalParts = parts;
@@ -304,10 +308,13 @@ export class Sessions {
     let stamp = this.stamp(wallMs);
     if (ending.isBackdated && visible) stamp = releaseStamp(latestOf(held), stamp.tag);
     const endedMs = Math.min(wallMs, stampWallMs(stamp.time));
-    const term =
-      ending.isMinor && held !== undefined ? this.#store.tombstoneTermFor(held, endedMs) : 0;
-    // A member that is cut off may go on renewing the value.
-    let end = tombstone(id, stamp, ending, term > 0 && !this.mayBeBehind ? term : 0);
+    const mayBeBrief = ending.isMinor && !ending.isLasting && held !== undefined;
+    let end = tombstone(
+      id,
+      stamp,
+      ending,
+      mayBeBrief ? this.#olderCopies.termFor(held, endedMs) : 0,
+    );
     if (ending.mayYield && visible && this.#condition === "values") {
       const early = new Backdating(this.#store, id, stamp, wallMs);
       end = yielding(end, early.ofWhole, early.ofExpiry);
@@ -506,25 +513,30 @@ export class Sessions {
     this.#store.records.sessions.noteUse(record);
   }
 
-  /** Merges a write and has all from `stamp` on sent. `held`: the record, if it was found already. */
+  /**
+   * Merges a write and has all from `stamp` on sent. `held`: the record, if it was found already.
+   * With the effect `hidden`, no client can see any copy of the record, so its end is not remembered.
+   */
   write(
     delta: SessionDelta,
     wallMs: number,
     stamp: Stamp,
     held?: StoredRecord,
-    effect: Effect = isUse(delta) ? "touched" : "saved",
+    effect: Effect | "hidden" = isUse(delta) ? "touched" : "saved",
   ): WriteOutcome {
     if (delta.life?.alive === true) this.#pendingDestroys.forget(delta.id);
     this.writes += 1;
     if (effect === "saved") this.saves += 1;
     if (held !== undefined) this.#hooks.willChange(held, delta);
-    const applied = this.#store.apply(delta, wallMs, held, true);
+    const found = held && this.#store.records.isCurrent(held) ? held : this.#store.find(delta.id);
+    const marked = effect === "hidden" ? delta : this.#olderCopies.markWrite(found, delta, wallMs);
+    const applied = this.#store.apply(marked, wallMs, found, true);
     // A session that ends the moment it starts is not worth keeping.
     if (applied === undefined) return { applied: true, stamp, refusal: undefined };
     const { record } = applied;
     if (record.dirtySince === undefined) {
       record.queuedTime = stampTimeOf(wallMs);
-      record.written = delta.attributes;
+      record.written = marked.attributes;
     }
     if (this.#condition !== undefined) record.noteBackdated(delta);
     this.#hooks.changed(record, stamp, delta);

@@ -131,7 +131,7 @@ export class Restoration {
     const store = this.#parts.store;
     // Its stamps are no later than what peers accepted then.
     if (!this.#parts.clock.observe(latestTime(delta), wallMs)) return false;
-    if (mayEvict || store.has(delta.id) || store.hasRoomFor(delta)) {
+    if (mayEvict || store.has(delta.id) || store.hasRoomFor(delta, writtenMs)) {
       if (delta.life !== undefined || !store.hasStub(delta.id)) {
         const applied = store.apply(delta, writtenMs);
         if (applied?.changed) store.backing?.restored(applied.record);

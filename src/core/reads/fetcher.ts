@@ -112,7 +112,10 @@ export class Fetcher {
     const isEnough = fetch.write === undefined || (kept && wrote(peer, fetch.write));
     // The record may have been found, and be too large for this node.
     if (this.#parts.store.needsFetch(fetch.id)) return;
-    if (isEnough || this.#isSettled(fetch)) this.#end(fetch, true);
+    // Another peer may have renewed what has expired on this one.
+    const mayLive = fetch.write === undefined && this.#parts.store.hasExpired(fetch.id);
+    if (mayLive && !this.#isJoining()) fetch.without.add(peer);
+    else if (isEnough || this.#isSettled(fetch)) this.#end(fetch, true);
   }
 
   /**
@@ -195,7 +198,7 @@ export class Fetcher {
 
   /** Whether the session is held, and not only a part of it. */
   #isHere(id: string): boolean {
-    return this.#parts.store.has(id) && !this.#parts.store.needsFetch(id);
+    return this.#parts.store.knows(id) && !this.#parts.store.needsFetch(id);
   }
 
   /**

@@ -114,11 +114,11 @@ export class Reads {
     if (!evidence.hasMinimum) return "below_minimum";
     if (join.isDoubtful) return "restored";
     if (store.needsFetch(id)) return "evicted";
-    if (need === "linked" && backing === undefined && !store.has(id)) return "evicted";
+    if (need === "linked" && backing === undefined && !store.knows(id)) return "evicted";
     // The search comes last: this node is nearly always ready, and knows as much as its peers.
     const isJoining = join.phase !== "ready";
     const mayBeElsewhere = isJoining || (need !== "create" && anyMayKnowMore(peers));
-    if (mayBeElsewhere && !store.has(id) && !fetcher.isAbsent(id)) {
+    if (mayBeElsewhere && !store.knows(id) && !fetcher.isAbsent(id)) {
       return isJoining ? "joining" : "maybe_elsewhere";
     }
     if (typeof need === "string") return undefined;
@@ -143,7 +143,7 @@ export class Reads {
     const askPeers = () =>
       this.#askPeers(id, need, (failure) => (failure ? done(failure) : load(true, done)));
     // A joining node lacks the backlog of its peers, and would not ask them for what it holds.
-    if (join.phase === "joining" && !store.has(id)) askPeers();
+    if (join.phase === "joining" && !store.knows(id)) askPeers();
     else load(false, () => (this.#doubtOfPeers(id, need) ? askPeers() : done()));
   }
 

@@ -1,3 +1,4 @@
+import { isKeepMark } from "../../session/keep-mark.ts";
 import type { Merged } from "../../session/merge.ts";
 import { type Life, ownerName, type SessionDelta } from "../../session/record.ts";
 import { compareStamps } from "../../session/stamp.ts";
@@ -27,7 +28,7 @@ export function changeOf({ life }: StoredRecord, merged: Merged, before: Life): 
 
 /** Whether a delta says no more than that the session was used. */
 export function isUse({ life, floor, attributes }: SessionDelta): boolean {
-  return life === undefined && floor === undefined && attributes.length === 0;
+  return life === undefined && floor === undefined && attributes.every(isKeepMark);
 }
 
 /** Whether a delta may change the owner of a session that stays alive. */

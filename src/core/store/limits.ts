@@ -13,6 +13,13 @@ export const limits = {
   /** The store remembers so many records that have expired within this time of their last write. */
   shortLivesMax: 8_192,
   shortLifeMs: sessionLimits.redisTogetherMs,
+  /** A further keep mark is longer by this factor, so a record collects at most some dozens. */
+  keepGrowthFactor: 1.25,
+  /** So many keys that got their TTL in a second command are noted, for so long. */
+  lateTtlsMax: 8_192,
+  lateTtlNotedMs: 20_000,
+  /** A lost peer may lack such a TTL if it was set within this time of the peer's last datagram. */
+  lateTtlLostMs: 5_000,
   /** An eviction passes over so many pinned sessions of each segment in turn, and so many in all. */
   pinnedSkipsInRow: 16,
   pinnedSkipsMax: 1_024,

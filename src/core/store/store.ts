@@ -3,6 +3,7 @@ import type { DeltaCodec, RecordReader } from "../../protocol/delta-codec.ts";
 import type { BootId } from "../../protocol/frames.ts";
 import { limits as protocolLimits } from "../../protocol/limits.ts";
 import type { Hash64, HashKey } from "../../session/fingerprint.ts";
+import { isKeepMark, keptFromMs } from "../../session/keep-mark.ts";
 import { merge, mergeHead } from "../../session/merge.ts";
 import {
   hasLife,
@@ -14,7 +15,7 @@ import {
 } from "../../session/record.ts";
 import { type Correction, earliestTime, restamp } from "../../session/restamp.ts";
 import { compareStamps, stampTimeOf, stampWallMs } from "../../session/stamp.ts";
-import { briefTermOf, isMinorEnd, type Term } from "../../session/tombstone.ts";
+import { isMinorEnd } from "../../session/tombstone.ts";
 import type { Counters } from "../counters.ts";
 import { changeOf, isUse, mayChangeOwner, type Observer } from "./change.ts";
 import { DigestTrie } from "./digest/digest-trie.ts";
@@ -33,7 +34,7 @@ import { Retained } from "./eviction/retained.ts";
 import { countEviction, type Segment } from "./eviction/segments.ts";
 import { ExpiryQueue } from "./expiry/expiry-queue.ts";
 import { currentSlot, isPast, slotOf } from "./expiry/expiry-wheel.ts";
-import { briefTermFor, latestEndMs } from "./expiry/lifetime.ts";
+import { latestEndMs } from "./expiry/lifetime.ts";
 import { Journal } from "./journal.ts";
 import { limits } from "./limits.ts";
 import { LiveSessions, ownerOf } from "./packed/live-sessions.ts";
@@ -157,10 +158,13 @@ export class Store {
     this.#expiryQueue.endsEarly = endsEarly;
   }
 
-  /** The term for the tombstone of a key that is deleted now; see `briefTermOf`. */
-  tombstoneTermFor(record: StoredRecord, wallMs: number): Term {
-    const isRecreated = this.records.sessions.hasReplacedTombstone(record.row);
-    return isRecreated ? 0 : briefTermFor(record, wallMs);
+  /** Whether records with a keep mark stay after they have expired; see `Retention`. */
+  get keepsExpired(): boolean {
+    return this.#expiryQueue.keepsExpired;
+  }
+
+  set keepsExpired(keepsExpired: boolean) {
+    this.#expiryQueue.keepsExpired = keepsExpired;
   }
 
   /** The time of the latest logout whose tombstone found no room here, or 0. */
@@ -211,6 +215,16 @@ export class Store {
     return this.records.has(id);
   }
 
+  /** Whether there is only an expired record, which a peer may have renewed. */
+  hasExpired(id: string): boolean {
+    return this.records.tombstones.hasExpired(id, this.records.hashOf(id));
+  }
+
+  /** Whether there is a record that says more than that a peer may have the session. */
+  knows(id: string): boolean {
+    return this.has(id) && !this.hasExpired(id);
+  }
+
   /**
    * Whether there may be such a session though this node cannot show it: a stub says so, or a stub
    * was dropped, or an update came before its create. Only peers can tell.
@@ -228,7 +242,8 @@ export class Store {
 
   /** Whether there is a tombstone with attributes, which are later than the deletion. */
   isUpdatedAfterEnd(id: string): boolean {
-    return (this.records.tombstones.find(id, this.records.hashOf(id))?.count ?? 0) > 0;
+    const ended = this.records.tombstones.find(id, this.records.hashOf(id));
+    return ended?.place === "tombstones" && ended.count > 0;
   }
 
   /** Whether there may be sessions that this node does not hold, whatever their ids. */
@@ -281,18 +296,21 @@ export class Store {
     const isCurrent = found !== undefined && this.records.isCurrent(found);
     const held = isCurrent ? found : this.find(delta.id);
     const record = held ?? new StoredRecord(delta.id, this.records.hashOf(delta.id));
-    const { expiry, life, floor } = record;
+    const { expiry, floor } = record;
+    // To observers an expired record has ended, and a renewal from a peer creates it again.
+    const life = record.place === "expired" ? { ...record.life, alive: false } : record.life;
     const difference = { high: 0, low: 0 };
     let merged = mergeHead(record, delta, record.idHash, difference);
     // Observers are shown what a session held before its end.
     const before = life.alive && !record.life.alive ? record.attributes : undefined;
     if (this.records.merge(record, merged === "nothing", delta.attributes, difference))
       merged = "content";
+    // A keep mark is no content, and shows only in the fingerprint.
+    else if (merged === "nothing" && (difference.high | difference.low) !== 0) merged = "use";
     const changed = merged !== "nothing";
-    const forgetAt = this.#forgetAtMs(record, delta);
     let wasStub = false;
     if (held === undefined) {
-      if (!changed || isPast(forgetAt, wallMs)) {
+      if (!changed || isPast(this.#forgetAtMs(record, delta), wallMs)) {
         this.#forgottenTime = Math.max(this.#forgottenTime, latestTime(delta));
         return undefined;
       }
@@ -303,26 +321,28 @@ export class Store {
     this.journal.changed(delta, isWrite);
     this.trie.toggle(record.leaf, difference);
     if (record.expiry !== expiry) record.ownDeadlineMs = undefined;
+    // The sweep reports the end of a live record. Any other that has expired comes and stays unseen.
+    const isExpired = !life.alive && this.#isExpired(record, wallMs);
     this.#pack(record, life.alive, mayChangeOwner(delta));
     if (merged === "content" && !this.#isLoading) {
       this.#changedTime = Math.min(this.#changedTime, record.newest.time);
     }
-    if (record.row > 0) {
-      if (life.stamp.time === 0) this.records.sessions.setPart(record.row, !hasLife(record));
-      // Any later tombstone of the key outlasts one with the shortest term.
-      else if (!life.alive && briefTermOf(life) !== 1)
-        this.records.sessions.markReplacedTombstone(record.row);
-      this.#expiryQueue.schedule(record.row, forgetAt, wallMs);
+    if (isExpired) this.#keepExpired(record);
+    else {
+      if (record.row > 0) {
+        if (life.stamp.time === 0) this.records.sessions.setPart(record.row, !hasLife(record));
+        this.#expiryQueue.schedule(record.row, this.#expiryQueue.dueAtMs(record), wallMs);
+      }
+      // A record that comes back from a peer existed all the time, unless it has ended meanwhile.
+      const isDestroyed = hasLife(record) && !record.life.alive;
+      const change = wasStub ? isDestroyed && "destroyed" : changeOf(record, merged, life);
+      if (this.#isLoading && life.stamp.time === 0) this.#observer?.(record.id, "touched");
+      else if (change === "destroyed") {
+        const ended = new StoredRecord(record.id, record.idHash);
+        Object.assign(ended, { life, floor, expiry, attributes: before ?? [] });
+        this.#observer?.(record.id, change, ended, record.life);
+      } else if (change) this.#observer?.(record.id, change, record);
     }
-    // A record that comes back from a peer existed all the time, unless it has ended meanwhile.
-    const isDestroyed = hasLife(record) && !record.life.alive;
-    const change = wasStub ? isDestroyed && "destroyed" : changeOf(record, merged, life);
-    if (this.#isLoading && life.stamp.time === 0) this.#observer?.(record.id, "touched");
-    else if (change === "destroyed") {
-      const ended = new StoredRecord(record.id, record.idHash);
-      Object.assign(ended, { life, floor, expiry, attributes: before ?? [] });
-      this.#observer?.(record.id, change, ended, record.life);
-    } else if (change) this.#observer?.(record.id, change, record);
     this.#capacity.put(record, this.#isLoading);
     this.records.tidy();
     return { record, changed };
@@ -377,6 +397,21 @@ export class Store {
     else if (hasNewOwner) this.live.own(record);
   }
 
+  /** Whether a record belongs among the expired ones. */
+  #isExpired(record: StoredRecord, wallMs: number): boolean {
+    const isKept = record.keepMs > 0 || record.place === "expired";
+    return isKept && record.life.alive && isPast(this.#expiryQueue.dueAtMs(record), wallMs);
+  }
+
+  /** Moves an expired session to the tombstones. The caller has to make room there. */
+  #keepExpired(record: StoredRecord): void {
+    const isSession = this.#capacity.isSession(record);
+    record.detach();
+    this.live.remove(record, ownerOf(record));
+    this.#leaveSessions(record);
+    this.records.packExpired(record, isSession);
+  }
+
   #leaveSessions(record: StoredRecord): void {
     this.backing?.freed(record.row);
     this.#expiryQueue.remove(record.row);
@@ -391,13 +426,16 @@ export class Store {
   restamp(correction: Correction, wallMs: number): { records: number; latestTime: number } {
     let records = 0;
     let latest = 0;
+    const revived: string[] = [];
     for (const record of this.records.all()) {
       if (latestOf(record) > correction.keptTime) {
         records += 1;
         this.#restamp(record, correction, wallMs);
       }
       latest = Math.max(latest, latestOf(record));
+      if (record.place === "expired" && !this.#isExpired(record, wallMs)) revived.push(record.id);
     }
+    for (const id of revived) this.#unexpire(id, wallMs);
     this.#forgottenTime = Math.min(this.#forgottenTime, stampTimeOf(wallMs));
     return { records, latestTime: latest };
   }
@@ -410,18 +448,38 @@ export class Store {
     record.ownDeadlineMs = undefined;
     if (record.dirtySince !== undefined) record.dirtySince = earliestTime(record);
     record.queuedTime = Math.min(record.queuedTime, latestOf(record));
+    if (record.place === "expired") {
+      this.records.tombstones.remove(record);
+      this.records.packExpired(record, this.#capacity.isSession(record));
+      return;
+    }
     this.records.mergeWhole(record);
     if (record.place === "tombstones") this.records.packTombstone(record);
     else {
       this.records.packSession(record);
-      this.#expiryQueue.schedule(record.row, this.#expiryQueue.forgetAtMs(record), wallMs);
+      this.#expiryQueue.schedule(record.row, this.#expiryQueue.dueAtMs(record), wallMs);
     }
     this.#observer?.(record.id, "touched");
   }
 
+  /** The record had expired only by a wrong clock. */
+  #unexpire(id: string, wallMs: number): void {
+    const record = this.peek(id);
+    if (record === undefined) return;
+    record.detach();
+    this.records.mergeWhole(record);
+    this.#pack(record, false, false);
+    this.#expiryQueue.schedule(record.row, this.#expiryQueue.dueAtMs(record), wallMs);
+    this.#observer?.(id, "created", record);
+    this.#capacity.put(record);
+  }
+
   /** Whether there is room for a whole record without evicting one that matters as much. */
-  hasRoomFor(whole: SessionDelta): boolean {
+  hasRoomFor(whole: SessionDelta, wallMs: number): boolean {
     if (this.backing !== undefined) return true;
+    if (whole.attributes.some(isKeepMark) && this.#isExpired(this.#recordOf(whole), wallMs)) {
+      return this.#capacity.hasRoomFor(0);
+    }
     if (this.#capacity.hasRoomFor(whole.life?.alive === false ? 0 : measureBytes(whole)))
       return true;
     return whole.life?.alive === true && this.#capacity.outranks(this.#recordOf(whole));
@@ -459,7 +517,7 @@ export class Store {
     const { idHash } = record;
     const forgetAt = this.#expiryQueue.forgetAtMs(record);
     if (isPast(forgetAt, wallMs)) return false;
-    const stub = stubOf(record, forgetAt);
+    const stub = stubOf(record, forgetAt, this.#isExpired(record, wallMs));
     if (isDead(stub)) this.#noteDropped(record);
     else if (this.stubs.full && !this.stubs.has(idHash)) {
       this.stubs.markIncomplete(stub.endSlot);
@@ -510,6 +568,7 @@ export class Store {
   sweep(wallMs: number): void {
     this.stubs.sweep(currentSlot(wallMs));
     for (const record of this.#expiryQueue.past(wallMs)) this.#forget(record, wallMs);
+    this.#capacity.makeRoom();
     this.records.tidy();
   }
 
@@ -547,25 +606,32 @@ export class Store {
   #dropTombstone(put: StoredRecord | undefined): void {
     const oldest = this.records.oldestTombstone;
     const record = put?.id === oldest.id ? put : oldest;
-    const counter = isMinorEnd(record.life) ? "minorTombstonesDropped" : "tombstonesDropped";
+    const counter = this.#isMinor(record) ? "minorTombstonesDropped" : "tombstonesDropped";
     if (this.backing === undefined) this.#counters.store[counter] += 1;
     this.#noteDropped(record);
     this.#leaveStub(record);
   }
 
-  #noteDropped({ life }: StoredRecord): void {
-    if (isMinorEnd(life) || this.backing !== undefined) return;
-    this.#logoutDroppedMs = Math.max(this.#logoutDroppedMs, stampWallMs(life.stamp.time));
+  #isMinor(ended: StoredRecord): boolean {
+    return ended.life.alive ? !this.#capacity.isSession(ended) : isMinorEnd(ended.life);
+  }
+
+  #noteDropped(ended: StoredRecord): void {
+    if (this.#isMinor(ended) || this.backing !== undefined) return;
+    const endedMs = ended.life.alive ? keptFromMs(ended) : stampWallMs(ended.life.stamp.time);
+    this.#logoutDroppedMs = Math.max(this.#logoutDroppedMs, endedMs);
   }
 
   #forget(record: StoredRecord, wallMs: number): void {
-    if (record.life.alive) {
+    if (record.life.alive && !record.hasEnded) {
       const { time } = record.newest;
       if (stampWallMs(time) > wallMs - limits.shortLifeMs) this.#expiredTimes.set(record.id, time);
       if (!isNote(record.id)) this.#counters.store.expired += 1;
       this.#observer?.(record.id, "expired", record);
     }
-    this.#unlink(record);
+    if (record.hasEnded || isPast(this.#expiryQueue.forgetAtMs(record), wallMs))
+      this.#unlink(record);
+    else this.#keepExpired(record);
   }
 
   #evicted(record: StoredRecord, from: Segment): void {
@@ -579,9 +645,10 @@ export class Store {
   }
 
   #leaveStub(record: StoredRecord): void {
+    const isExpired = record.place === "expired";
     this.#unlink(record);
     if (this.backing !== undefined) return;
-    this.stubs.put(stubOf(record, this.#expiryQueue.forgetAtMs(record)));
+    this.stubs.put(stubOf(record, this.#expiryQueue.forgetAtMs(record), isExpired));
   }
 
   #unlink(record: StoredRecord): void {
@@ -589,7 +656,7 @@ export class Store {
     record.detach();
     this.backing?.leaving(record);
     this.trie.toggle(record.leaf, record.fingerprint);
-    if (record.life.alive) this.live.remove(record, ownerOf(record));
+    if (record.life.alive && record.row > 0) this.live.remove(record, ownerOf(record));
     if (record.row > 0) this.#leaveSessions(record);
     else this.records.tombstones.remove(record);
     this.records.gone(record);

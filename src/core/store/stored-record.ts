@@ -2,6 +2,14 @@ import type { MergeTarget, RecordReader } from "../../protocol/delta-codec.ts";
 import { limits } from "../../protocol/limits.ts";
 import { fingerprintOf, type Hash64 } from "../../session/fingerprint.ts";
 import {
+  isKeepMark,
+  keepMsOf,
+  keepMsOfName,
+  keepPrefix,
+  longestKeepMs,
+  mayBeKeepMark,
+} from "../../session/keep-mark.ts";
+import {
   type Attribute,
   copyOf,
   deltaSince,
@@ -40,8 +48,11 @@ export class StoredRecord implements SessionState, MergeTarget {
   life: Life = unborn;
   floor: Stamp = zeroStamp;
   expiry: Expiry = neverUsed;
-  /** Where the record is kept; `none`: it is not in the store yet, or no longer. */
-  place: "none" | "sessions" | "tombstones" = "none";
+  /**
+   * Where the record is kept. `none` means that it is not in the store yet, or no longer. An `expired`
+   * one has a keep mark and lies beside the tombstones, but is no logout.
+   */
+  place: "none" | "sessions" | "tombstones" | "expired" = "none";
   /** The row of the record while it is in `sessions`. */
   row = 0;
   /** These tell the store whether the copy is still valid, and whether its row is. */
@@ -73,6 +84,8 @@ export class StoredRecord implements SessionState, MergeTarget {
   /** The sums over packed attributes. */
   #count = 0;
   #textBytes = 0;
+  #keepMarks = 0;
+  #keepMs = 0;
   #newestTime = 0;
   #newestTag = 0;
   /** The newest stamp time before the last change. */
@@ -102,7 +115,9 @@ export class StoredRecord implements SessionState, MergeTarget {
     this.beginTally();
     for (let left = reader.count; left > 0; left--) {
       reader.next();
-      this.tally(reader.bytes[reader.nameAt] as number, reader.valueBytes, reader.stamp);
+      const nameBytes = reader.bytes[reader.nameAt] as number;
+      this.tally(nameBytes, reader.valueBytes, reader.stamp);
+      if (mayBeKeepMark(nameBytes, reader.valueBytes)) this.tallyMark(reader.attribute().name);
     }
     this.attach(source);
   }
@@ -115,6 +130,8 @@ export class StoredRecord implements SessionState, MergeTarget {
     this.#earlierTime = this.#newestTime;
     this.#count = 0;
     this.#textBytes = 0;
+    this.#keepMarks = 0;
+    this.#keepMs = 0;
     this.#newestTime = time;
     this.#newestTag = tag;
     this.#hasLaterVisit = isOfLaterVisit(this.expiry.stamp, this.life.stamp);
@@ -129,6 +146,17 @@ export class StoredRecord implements SessionState, MergeTarget {
     if (time < this.#newestTime || (time === this.#newestTime && tag <= this.#newestTag)) return;
     this.#newestTime = time;
     this.#newestTag = tag;
+  }
+
+  tallyMark(name: string): void {
+    const keepMs = keepMsOfName(name);
+    if (keepMs > 0) this.#keepMarks += 1;
+    this.#keepMs = Math.max(this.#keepMs, keepMs);
+  }
+
+  /** The time of its longest keep mark, or 0. It is known as soon as a merge is done. */
+  get keepMs(): number {
+    return this.#keepMs || (this.#own === undefined ? 0 : longestKeepMs(this.#own));
   }
 
   /** Gives the record attributes of its own, which outlast its place in the store. */
@@ -227,6 +255,17 @@ export class StoredRecord implements SessionState, MergeTarget {
 
   /** See `deltaSince`. The values are in place, and valid until the store changes. */
   since(since: Stamp, ofAll: boolean): SessionDelta {
+    const delta = this.#changesSince(since, ofAll);
+    const { id, life, floor, expiry } = delta;
+    if (this.#keepMarks === 0 || !(life || floor || expiry)) return delta;
+    // The stamp of a keep mark does not show that it is new, so it goes with each change of the head.
+    const isLongest = (each: Attribute) => keepMsOf(each) === this.#keepMs;
+    if (delta.attributes.some(isLongest)) return delta;
+    const attributes = [...delta.attributes, ...this.inPlace(keepPrefix).filter(isLongest)];
+    return { id, life, floor, attributes, expiry };
+  }
+
+  #changesSince(since: Stamp, ofAll: boolean): SessionDelta {
     if (this.backdated !== undefined) return this.#withBackdated(since, this.backdated);
     if (this.#source === undefined) return deltaSince(this, since, ofAll);
     const { id, life, floor, expiry, written } = this;
@@ -266,15 +305,21 @@ export class StoredRecord implements SessionState, MergeTarget {
     return { ...head, life: undefined, floor: undefined, attributes };
   }
 
-  /** The number of attributes, removed ones included. */
+  /** The number of attributes, with removed ones but without keep marks. */
   get count(): number {
-    return this.#source === undefined ? this.attributes.length : this.#count;
+    if (this.#source !== undefined) return this.#count - this.#keepMarks;
+    return this.attributes.filter((each) => !isKeepMark(each)).length;
   }
 
   /** The memory to charge for the record as it is; see `measureBytes`. */
   get charge(): number {
     if (this.#source === undefined) return measureBytes(this);
     return chargeOf(this.id, this.#count, this.#textBytes);
+  }
+
+  /** Whether it lies in a table of the tombstones. */
+  get hasEnded(): boolean {
+    return this.place === "tombstones" || this.place === "expired";
   }
 
   /** Whether it has found no room. A tombstone does not count, since it shows no session either way. */

@@ -9,18 +9,22 @@ import type { StoredRecord } from "./stored-record.ts";
 /**
  * All tombstones. Locks and cache keys are deleted far more often than users log out, and their
  * tombstones must not displace those that keep users logged out. So they have tables of their own,
- * one for each term.
+ * one for each term. Expired records with a keep mark lie here too, and displace no logout either.
  */
 export class Tombstones {
   readonly #logouts: PackedTombstones;
   /** The index is the term; see `briefTermOf`. */
   readonly #minor: readonly PackedTombstones[];
+  readonly #expiredSessions: PackedTombstones;
+  readonly #expiredKeys: PackedTombstones;
   readonly #tables: readonly PackedTombstones[];
 
   constructor(codec: DeltaCodec, hashKey: HashKey) {
     this.#logouts = new PackedTombstones(codec, hashKey);
     this.#minor = [0, ...briefTerms].map(() => new PackedTombstones(codec, hashKey));
-    this.#tables = [this.#logouts, ...this.#minor];
+    this.#expiredSessions = new PackedTombstones(codec, hashKey);
+    this.#expiredKeys = new PackedTombstones(codec, hashKey);
+    this.#tables = [this.#logouts, ...this.#minor, this.#expiredSessions, this.#expiredKeys];
   }
 
   get size(): number {
@@ -36,7 +40,7 @@ export class Tombstones {
   }
 
   get logoutBytes(): number {
-    return this.#logouts.bytes;
+    return this.#logouts.bytes + this.#expiredSessions.bytes;
   }
 
   get isFull(): boolean {
@@ -52,7 +56,13 @@ export class Tombstones {
     const { size } = this;
     const full = this.#tables.find((table) => table.isFull);
     if (full !== undefined) return full.oldest;
-    if (size - this.#logouts.size <= size * limits.probationShare) return this.#logouts.oldest;
+    // An expired key still has its value, and may be as large as thousands of tombstones.
+    const keys = this.#expiredKeys;
+    if (keys.bytes > this.bytes * limits.probationShare) return keys.oldest;
+    const minorSize = size - this.#logouts.size - this.#expiredSessions.size - keys.size;
+    if (minorSize <= size * limits.probationShare) {
+      return keys.oldest ?? this.#expiredSessions.oldest ?? this.#logouts.oldest;
+    }
     // Going by age, all nodes drop the same ones, in whatever order they got them.
     const times = this.#minor.map((table) => table.oldestTime);
     return this.#minor[times.indexOf(Math.min(...times))]?.oldest;
@@ -61,6 +71,14 @@ export class Tombstones {
   add(record: StoredRecord, content: Content): void {
     const minor = isMinorEnd(record.life) ? this.#minor[briefTermOf(record.life)] : undefined;
     (minor ?? this.#logouts).add(record, content);
+  }
+
+  addExpired(record: StoredRecord, content: Content, isSession: boolean): void {
+    (isSession ? this.#expiredSessions : this.#expiredKeys).add(record, content);
+  }
+
+  hasExpired(id: string, hash: Readonly<Hash64>): boolean {
+    return this.#expiredSessions.has(id, hash) || this.#expiredKeys.has(id, hash);
   }
 
   remove(record: StoredRecord): void {
@@ -99,11 +117,18 @@ export class Tombstones {
     for (const table of this.#tables) yield* table.all();
   }
 
-  /** `isPast` gets the stamp time of a destroy, and its term. */
-  past(isPast: (time: number, term: number) => boolean, countMax: number): StoredRecord[] {
+  /** `isPast` gets the stamp time of a destroy, and its term. `isMarkOver` gets the end of a mark. */
+  past(
+    isPast: (time: number, term: number) => boolean,
+    isMarkOver: (time: number) => boolean,
+    countMax: number,
+  ): StoredRecord[] {
     const found = this.#logouts.past((time) => isPast(time, 0), countMax);
     for (const [term, table] of this.#minor.entries()) {
       found.push(...table.past((time) => isPast(time, term), countMax - found.length));
+    }
+    for (const table of [this.#expiredSessions, this.#expiredKeys]) {
+      found.push(...table.past(isMarkOver, countMax - found.length));
     }
     return found;
   }

@@ -2,7 +2,7 @@ import { parseJson } from "../../base/parse-json.ts";
 import { limits as backingLimits } from "../../core/backing/limits.ts";
 import type { ScanPage } from "../../core/backing/scans.ts";
 import { Topic } from "../../core/messages/questions.ts";
-import { forgetAtMs } from "../../core/store/expiry/lifetime.ts";
+import { forgetAtMs, isVisible } from "../../core/store/expiry/lifetime.ts";
 import { measureBytes } from "../../core/store/stored-record.ts";
 import type { SessionService } from "../../local/service.ts";
 import type { Driver } from "../../net/driver.ts";
@@ -127,8 +127,9 @@ export class Preload {
     for (const record of records) {
       const endMs = forgetAtMs(record, store.tombstoneRetentionMs);
       if (endMs > 0 && endMs <= wallMs) continue;
-      pass[record.life.alive ? "sessions" : "tombstones"] += 1;
-      if (record.life.alive) pass.bytes += measureBytes(record);
+      const isLive = isVisible(record, wallMs);
+      pass[isLive ? "sessions" : "tombstones"] += 1;
+      if (isLive) pass.bytes += measureBytes(record);
     }
     pass.cursor = cursor;
     pass.share = cursor === "" ? 1 : Math.min(1, pass.share + share);

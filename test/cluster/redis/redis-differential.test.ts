@@ -2,9 +2,15 @@
  * Random valid commands go to a real Redis and, in alternation, to two sidecars. The replies and the
  * events of deleted keys have to be equal, but for the limits that the manual states.
  */
+
 import assert from "node:assert/strict";
 import { test } from "node:test";
+import type { Client } from "../../../src/client/connect.ts";
 import { fc } from "../../support/generators/seeded-fast-check.ts";
+import { withoutLongTests } from "../../support/long-tests.ts";
+import { expectInReach, judgeRounds } from "../../support/processes/judged-rounds.ts";
+import { eventually } from "../../support/processes/sidecar-process.ts";
+import { StallWatch } from "../../support/processes/stall-watch.ts";
 import { RedisClient } from "../../support/redis/redis-client.ts";
 import { RedisProcess, withoutRedis } from "../../support/redis/redis-process.ts";
 import type { RedisReply } from "../../support/redis/redis-replies.ts";
@@ -239,3 +245,85 @@ test("two sidecars reply and notify as one Redis does", { skip: withoutRedis() }
     [],
   );
 });
+
+/** Every key gets one of these. Each brings an end forward, or leaves the key alone. */
+const endings = [
+  "PEXPIRE $key 30",
+  "SET $key brief PX 30",
+  "DEL $key; SET $key brief NX PX 30",
+  "DEL $key; HSET $key a 1; PEXPIRE $key 30",
+  "SET draft brief EX 5000; RENAME draft $key; PEXPIRE $key 30",
+  "EXPIRE $key 4000",
+  "PING",
+];
+const dump = ["TYPE", "GET", "HGETALL", "SMEMBERS", "ZCARD", "LLEN", "TTL"];
+
+for (const [rounds, skip] of [
+  [2, withoutRedis()],
+  [40, withoutRedis() || withoutLongTests],
+] as const) {
+  test(`three sidecars reply as one Redis does through expiries and ${rounds} restarts from disk`, {
+    skip,
+  }, async (t) => {
+    const redis = await RedisProcess.start();
+    t.after(() => redis.close());
+    const site = await RedisSite.sealed(3, { hasDisks: true });
+    t.after(() => site.close());
+    const model = await RedisClient.connect(redis.socket);
+    t.after(() => model.close());
+    const ours = new Map<number, RedisClient>();
+    for (const at of site.nodes.keys()) ours.set(at, await site.connect(at));
+    const stalls = new StallWatch(site);
+    t.after(() => stalls.close());
+    let turn = 0;
+    async function compare(step: readonly Command[]): Promise<void> {
+      const own = [...ours.values()][turn++ % ours.size] ?? assert.fail();
+      const expected = { step, replies: await run(model, step, forRedis) };
+      const ask = async () => ({ step, replies: await run(own, step) });
+      await expectInReach(stalls, ask, expected, () => true);
+    }
+    async function work(sequences: readonly Command[][][]): Promise<void> {
+      // A new connection starts in database 0, and a flush would hide the old copies.
+      for (const step of sequences.flat()) if (!/SELECT|FLUSH/.test(`${step}`)) await compare(step);
+    }
+    const sequences = fc.array(stepsOn(keys), { minLength: 5, maxLength: 5 });
+    const chosen = fc.tuple(...keys.map(() => fc.constantFrom(...endings)));
+    const plans = fc.sample(fc.tuple(sequences, sequences, chosen), rounds);
+    await judgeRounds(t, rounds, async (round) => {
+      const [before, meanwhile, ends] = plans[round % rounds] ?? assert.fail();
+      const at = round % 3;
+      const away = site.nodes[at] ?? assert.fail();
+      const client = await (site.nodes[(at + 1) % 3] ?? assert.fail()).client();
+      await compare([["FLUSHALL"]]);
+      await work(before);
+      await expire(client, `flushed-${round}`);
+      ours.delete(at);
+      stalls.unwatch(away);
+      await away.kill(round % 2 === 0 ? "SIGINT" : "SIGKILL");
+      try {
+        await work(meanwhile);
+        for (const [index, key] of keys.entries()) {
+          for (const line of ends[index]?.split("; ") ?? [])
+            await compare([line.replace("$key", key).split(" ")]);
+        }
+        await expire(client, `swept-${round}`);
+      } finally {
+        await away.start();
+        await site.cluster.converged();
+        stalls.watch(away);
+        ours.set(at, await site.connect(at));
+      }
+      for (const key of keys) for (const name of dump) await compare([[name, key]]);
+    });
+  });
+}
+
+/** Lets a session expire. By then the nodes have written their disks, and swept all shorter TTLs. */
+async function expire(client: Client, id: string): Promise<void> {
+  let hasExpired = false;
+  await client.watch({ prefix: id }, ({ type }) => {
+    hasExpired ||= type === "expired";
+  });
+  await client.create(id, {}, { absoluteMs: 2_500 });
+  await eventually(() => hasExpired, `${id} has expired`);
+}

@@ -31,7 +31,7 @@ import { withoutRedis } from "../../support/redis/redis-process.ts";
 import type { RedisReply } from "../../support/redis/redis-replies.ts";
 import { RedisSite } from "../../support/redis/redis-site.ts";
 
-const previous = { commit: "533158f", version: "0.3.0+533158f" };
+const previous = { commit: "d461297b", version: "0.4.0+d461297b" };
 /** Its nodes do not share a cluster with these, but its clients and directories have to work. */
 const oldest = { commit: "7bb69f0" };
 const skip = withoutCommit(previous.commit) || withoutCommit(oldest.commit);
@@ -100,6 +100,9 @@ class Users {
     const cart = id.padEnd(user % 10 === 0 ? 10_000 : 1_000, "x");
     await client.patch(id, { set: { cart } });
     this.expected.set(id, { user, cart });
+    // A shortened lifetime leaves a record that only nodes of this release would keep.
+    await client.create(`brief-${user}`, { user }, { idleMs: "1h" });
+    await client.touch(`brief-${user}`, { idleMs: 100 });
     if (user % 4 !== 3) return;
     // An old session, which the disk of a stopped node still has.
     const oldId = `user-${user >> 1}`;

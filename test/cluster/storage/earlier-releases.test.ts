@@ -19,6 +19,7 @@ const releases = [
   { version: "0.1.0", commit: "7bb69f0", hasBackingStore: false },
   { version: "0.2.0", commit: "c0074d3", hasBackingStore: true },
   { version: "0.3.0", commit: "533158f", hasBackingStore: true },
+  { version: "0.4.0", commit: "d461297b", hasBackingStore: true },
 ];
 
 const users = Array.from({ length: 60 }, (_, user) => user);

@@ -19,6 +19,10 @@ export const expiryKey = "expiry";
 export const attributePrefix = "attribute ";
 const removed = "removed";
 
+export function isMarkKey(key: string): boolean {
+  return key.startsWith(`${attributePrefix}sessioncast.keep:`);
+}
+
 /** The components of a state or of a part of it, each with its name. */
 export function cellsOf(state: SessionState | SessionDelta): [string, Cell][] {
   const cells: [string, Cell][] = [];
@@ -149,6 +153,17 @@ export class ModelSession {
 
   /** Wall time from which the record is to be forgotten; Infinity: never. */
   forgetAtMs(tombstoneRetentionMs: number): number {
+    const endMs = this.endMs(tombstoneRetentionMs);
+    const marks = [...this.cells.keys()].filter(isMarkKey);
+    if (!this.alive || marks.length === 0) return endMs;
+    const seconds = Math.max(...marks.map((key) => Number.parseInt(key.slice(-6), 36)));
+    const times = [lifeKey, expiryKey].map((key) => this.cells.get(key)?.time ?? 0);
+    const keptMs = wallOf(Math.max(...times)) + 1_000 * seconds;
+    return keptMs > endMs + limits.expirySlotMs ? keptMs : endMs;
+  }
+
+  /** The same without keep marks. No client sees a session from then on. */
+  endMs(tombstoneRetentionMs: number): number {
     const life = this.cells.get(lifeKey);
     if (life === undefined) {
       const newest = Math.max(...[...this.cells.values()].map(({ time }) => time));

@@ -8,7 +8,15 @@ import type { SessionDelta } from "../../../src/session/record.ts";
 import { stampsPerMs, stampTimeOf } from "../../../src/session/stamp.ts";
 import { clusterIdentity } from "../../../src/wire/keyring.ts";
 import type { Issued } from "./issued.ts";
-import { cellsOf, expiryKey, grantedMs, isOver, lifeKey, ModelSession } from "./model.ts";
+import {
+  cellsOf,
+  expiryKey,
+  grantedMs,
+  isMarkKey,
+  isOver,
+  lifeKey,
+  ModelSession,
+} from "./model.ts";
 import { hold } from "./violation.ts";
 
 interface Shadow {
@@ -117,7 +125,8 @@ export class StoreWatch {
       this.#shadows.delete(id);
       const over = isOver(model.forgetAtMs(tombstoneRetentionMs), wallMs);
       const fact = () => `${label} evicted ${id} and does not know of it any more`;
-      const isDropped = model.dead && this.#store.droppedTombstoneTime(id) !== undefined;
+      const hasEnded = model.dead || isOver(model.endMs(tombstoneRetentionMs), wallMs);
+      const isDropped = hasEnded && this.#store.droppedTombstoneTime(id) !== undefined;
       hold(over || isDropped || this.#store.needsFetch(id), "evicted-is-known-of", fact);
     }
   }
@@ -144,7 +153,7 @@ export class StoreWatch {
     const name = () => `${label} shows ${id}`;
     hold(model?.alive === true, "visible-only-alive", name);
     if (model === undefined) return;
-    const endMs = model.forgetAtMs(this.#options.tombstoneRetentionMs);
+    const endMs = model.endMs(this.#options.tombstoneRetentionMs);
     hold(wallMs < endMs, "hidden-after-its-end", name);
     const shown = view.attributes
       .flatMap(({ name, value }) => (value === undefined ? [] : [[name, value] as const]))
@@ -156,7 +165,7 @@ export class StoreWatch {
   visibility(id: string, wallMs: number): { readonly may: boolean; readonly must: boolean } {
     const model = this.known(id);
     if (model === undefined || !model.alive) return { may: false, must: false };
-    const endMs = model.forgetAtMs(this.#options.tombstoneRetentionMs);
+    const endMs = model.endMs(this.#options.tombstoneRetentionMs);
     return { may: wallMs < endMs, must: wallMs < this.#certainUntilMs(id) };
   }
 
@@ -196,7 +205,11 @@ export class StoreWatch {
     const { id } = delta;
     const { label } = this.#options;
     const cells = cellsOf(delta);
-    const own = this.#noteWriter(delta, cells);
+    // No client writes a keep mark, and any node may add one.
+    const own = this.#noteWriter(
+      delta,
+      cells.filter(([key]) => !isMarkKey(key)),
+    );
     const held = this.#held(id);
     const model = held?.model ?? new ModelSession();
     const changed = model.joinCells(cells);

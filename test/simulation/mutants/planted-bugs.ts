@@ -88,8 +88,8 @@ const dataModel: readonly PlantedBug[] = [
     name: "the digest keeps what was forgotten",
     file: "core/store/store.js",
     find: `this.trie.toggle(record.leaf, record.fingerprint);
-        if (record.life.alive)`,
-    replace: "if (record.life.alive)",
+        if (record.life.alive &&`,
+    replace: "if (record.life.alive &&",
     why: "a node that forgot a session looks different for ever",
   },
   {
@@ -236,7 +236,7 @@ const lifetimes: readonly PlantedBug[] = [
   {
     name: "expired sessions are taken in",
     file: "core/store/store.js",
-    find: "!changed || isPast(forgetAt, wallMs)",
+    find: "!changed || isPast(this.#forgetAtMs(record, delta), wallMs)",
     replace: "!changed",
     why: "nodes trade a dead session back and forth for ever",
     test: "unit/core/replica.slow",
@@ -669,9 +669,9 @@ const stubs: readonly PlantedBug[] = [
   {
     name: "an eviction leaves no stub",
     file: "core/store/store.js",
-    find: `#leaveStub(record) {
+    find: `const isExpired = record.place === "expired";
         this.#unlink(record);`,
-    replace: `#leaveStub(record) {
+    replace: `const isExpired = record.place === "expired";
         this.#unlink(record);
         return;`,
     why: "a node without room says that there is no session while a peer has it",
@@ -1315,6 +1315,54 @@ const lateness: readonly PlantedBug[] = [
 
 const tombstones: readonly PlantedBug[] = [
   {
+    name: "ends: no write gets a keep mark",
+    file: "core/store/expiry/older-copies.js",
+    find: "[...delta.attributes, mark]",
+    replace: "delta.attributes",
+    why: "an older copy outlives a shorter TTL",
+    test: "simulation/scenarios/lifetimes",
+  },
+  {
+    name: "ends: a tombstone ignores the keep mark",
+    file: "core/store/expiry/older-copies.js",
+    find: "keptUntilMs(deleted, deleted.keepMs)",
+    replace: "0",
+    why: "a replaced value comes back",
+    test: "simulation/scenarios/lifetimes",
+  },
+  {
+    name: "ends: a race removes the keep mark",
+    file: "core/intake.js",
+    find: "apply(marked,",
+    replace: "apply(delta,",
+    why: "a parallel save lets an older copy return",
+    test: "unit/core/store/older-copies",
+  },
+  {
+    name: "ends: a lost peer is taken to have every TTL",
+    file: "core/retention.js",
+    find: "wasUp && isLost",
+    replace: "false",
+    why: "a counter returns without its TTL",
+    test: "unit/core/store/older-copies",
+  },
+  {
+    name: "ends: every first TTL gets a keep mark",
+    file: "core/store/expiry/older-copies.js",
+    find: "!awaitsTtl(held, wallMs) ||",
+    replace: "true ||",
+    why: "each rate limit stays for a day",
+    test: "unit/core/store/older-copies",
+  },
+  {
+    name: "ends: an old create is repeated without its TTL",
+    file: "core/intake.js",
+    find: "return mayLackTtl &&",
+    replace: "return false &&",
+    why: "a counter never expires after a partition",
+    test: "unit/core/store/older-copies",
+  },
+  {
     name: "tombstones: a dropped one counts as an evicted session",
     file: "core/store/digest/stubs.js",
     find: "const row = this.size > 0 ? this.#find(idHash) : -1;\n        return row >= 0 && !this.#isDeadAt(row);",
@@ -1324,9 +1372,9 @@ const tombstones: readonly PlantedBug[] = [
   },
   {
     name: "tombstones: they end early in a partition",
-    file: "core/commands/sessions.js",
-    find: "term > 0 && !this.mayBeBehind",
-    replace: "true",
+    file: "core/store/expiry/older-copies.js",
+    find: "term === undefined || this.#mayBeBehind()",
+    replace: "term === undefined",
     why: "a key that the other side renews comes back",
     test: "simulation/scenarios/tombstones",
   },
@@ -1340,8 +1388,8 @@ const tombstones: readonly PlantedBug[] = [
   },
   {
     name: "tombstones: they end before the value would have",
-    file: "core/store/expiry/lifetime.js",
-    find: "termMs(term) >= neededMs",
+    file: "core/store/expiry/older-copies.js",
+    find: "termMs(each) >= neededMs",
     replace: "true",
     why: "an old disk brings the value back",
     test: "simulation/scenarios/tombstones",

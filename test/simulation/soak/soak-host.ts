@@ -36,6 +36,10 @@ export class SoakHost {
     return this.#listFiles().reduce((sum, { bytes }) => sum + bytes, 0);
   }
 
+  get garbage() {
+    return this.#server?.databases.garbage;
+  }
+
   start(): void {
     this.node.start();
     if (this.#files !== undefined) this.#openDisk(this.#files);

@@ -105,7 +105,12 @@ export class SoakSite {
   #limiter(): Step[] {
     const ids = this.#newIds(perStep.limits);
     const opened = ids.map((id): Step => ["+OK", "SETEX", `limit:${id}`, "60", "1"]);
-    return [...opened, [":2", "INCR", `limit:${ids[0]}`]];
+    // Many limiters set the TTL with a second command.
+    const counted: Step[] = [
+      [":1", "INCR", `hits:${ids[0]}`],
+      [":1", "EXPIRE", `hits:${ids[0]}`, "60"],
+    ];
+    return [...opened, [":2", "INCR", `limit:${ids[0]}`], ...counted];
   }
 
   #cache(): Step[] {

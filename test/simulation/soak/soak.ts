@@ -19,6 +19,8 @@ import { expectReplies, SoakSite, type Step, stepMs } from "./soak-site.ts";
 /** What a day has cost. All but the last three are the same in each run. */
 export interface Day {
   readonly storeBytes: number;
+  /** The tombstones and expired records that are kept, and the stubs of dropped ones. */
+  readonly ends: number;
   readonly diskBytes: number;
   readonly datagramsPerCommand: number;
   readonly joinRecords: number;
@@ -74,6 +76,7 @@ export class Soak {
     const { store } = this.#hosts[1].node.replica;
     const storeBytes =
       store.memory.chargedBytes + (store.stubs.size + store.stubs.dead) * stubBytes;
+    const ends = store.tombstoneCount + store.stubs.dead;
     // Memory outside the heap is released some turns after its owner.
     for (let round = 0; round < 5; round++) await turn(globalThis.gc?.());
     const { heapUsed, arrayBuffers } = process.memoryUsage();
@@ -86,7 +89,7 @@ export class Soak {
       deploy.joinRecords += records / this.#hosts.length;
       deploy.joinCpu += cpu / this.#hosts.length;
     }
-    return { ...served, ...deploy, storeBytes, processBytes };
+    return { ...served, ...deploy, storeBytes, ends, processBytes };
   }
 
   async #serve(): Promise<Pick<Day, "diskBytes" | "datagramsPerCommand" | "cpuPerCommand">> {

@@ -380,9 +380,9 @@ function leafOf(idHash: Readonly<Hash64>): number {
 }
 
 /** The stub of a record that is about to be forgotten. */
-export function stubOf(record: StoredRecord, forgetAtMs: number): Stub {
+export function stubOf(record: StoredRecord, forgetAtMs: number, isExpired: boolean): Stub {
   const { idHash, fingerprint, life } = record;
-  const dead = !life.alive && hasLife(record);
+  const dead = isExpired || (!life.alive && hasLife(record));
   const bytes = dead ? 0 : record.charge;
   return { idHash, fingerprint, endSlot: slotOf(forgetAtMs), bytes, version: 0 };
 }

@@ -102,7 +102,7 @@ export class StoreCapacity implements StoreMemory {
 
   set memoryMax(bytes: number) {
     this.#memoryMax = bytes;
-    this.#makeRoom();
+    this.makeRoom();
   }
 
   get countMax(): number {
@@ -161,9 +161,9 @@ export class StoreCapacity implements StoreMemory {
 
   /** Makes room for a new or changed record, which was packed where it belongs. `isLoaded`: see `Shortage`. */
   put(record: StoredRecord, isLoaded = false): void {
-    if (!record.life.alive && hasLife(record)) {
-      record.place = "tombstones";
-      this.#makeRoom(record);
+    if (!record.life.alive && hasLife(record)) record.place = "tombstones";
+    if (record.hasEnded) {
+      this.makeRoom(record);
       return;
     }
     const bytes = record.charge;
@@ -174,6 +174,12 @@ export class StoreCapacity implements StoreMemory {
     this.take(record);
     record.bytes = bytes;
     this.#putSession(record, segment, isLoaded);
+  }
+
+  /** Whether a record is known to be a session or to belong to sessions, and is no lock or cache key. */
+  isSession(record: StoredRecord): boolean {
+    const evictionClass = this.#classify(record);
+    return evictionClass === "session" || evictionClass === "kept";
   }
 
   /** The session leaves the order of use, and is charged for no longer. */
@@ -261,7 +267,7 @@ export class StoreCapacity implements StoreMemory {
   }
 
   /** Drops the tombstones that are beyond their limits, and the sessions that are beyond a lower one. */
-  #makeRoom(put?: StoredRecord): void {
+  makeRoom(put?: StoredRecord): void {
     const { tombstonesMax } = this.#bounds;
     const deadBytesMax = this.#tombstoneBytesMax();
     while (

@@ -1,9 +1,10 @@
 import type { SessionState } from "../../../session/record.ts";
+import { stampWallMs } from "../../../session/stamp.ts";
 import { limits } from "../limits.ts";
 import type { Records } from "../packed/records.ts";
 import type { StoredRecord } from "../stored-record.ts";
 import { ExpiryWheel, isPast } from "./expiry-wheel.ts";
-import { forgetAtMs, tombstoneEndMs } from "./lifetime.ts";
+import { deadlinesOf, forgetAtMs, tombstoneEndMs, visibleUntilMs } from "./lifetime.ts";
 
 /**
  * Schedules the removal of expired records. A million sessions created together also expire
@@ -18,6 +19,8 @@ export class ExpiryQueue {
   retentionMs: number;
   /** Whether those with a brief term end before that; see `Retention`. */
   endsEarly = true;
+  /** Whether keep marks count; see `Retention`. */
+  keepsExpired = true;
 
   constructor(records: Records, retentionMs: number) {
     this.#records = records;
@@ -27,6 +30,13 @@ export class ExpiryQueue {
 
   /** See `forgetAtMs` in lifetime.ts. */
   forgetAtMs(state: SessionState): number {
+    if (!this.keepsExpired) return this.dueAtMs(state);
+    return forgetAtMs(state, this.retentionMs, this.endsEarly);
+  }
+
+  /** The same without keep marks, which is when a session has to leave its row. */
+  dueAtMs(state: SessionState): number {
+    if (state.life.alive) return visibleUntilMs(deadlinesOf(state));
     return forgetAtMs(state, this.retentionMs, this.endsEarly);
   }
 
@@ -49,14 +59,15 @@ export class ExpiryQueue {
     const past: StoredRecord[] = [];
     for (const row of this.#wheel.due(wallMs, sweptPerTurnMax)) {
       const record = this.#records.read(row);
-      const atMs = this.forgetAtMs(record);
+      const atMs = this.dueAtMs(record);
       if (isPast(atMs, wallMs)) past.push(record);
       else this.schedule(row, atMs, wallMs);
     }
     const isForgotten = (time: number, term: number) =>
       isPast(tombstoneEndMs(time, this.endsEarly ? term : 0, this.retentionMs), wallMs);
+    const isMarkOver = (time: number) => !this.keepsExpired || isPast(stampWallMs(time), wallMs);
     const left = sweptPerTurnMax - past.length;
-    for (const record of this.#records.tombstones.past(isForgotten, left)) {
+    for (const record of this.#records.tombstones.past(isForgotten, isMarkOver, left)) {
       past.push(this.#records.current(record));
     }
     return past;

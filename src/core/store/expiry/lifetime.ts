@@ -1,8 +1,8 @@
 import { limits } from "../../../protocol/limits.ts";
+import { keptUntilMs, longestKeepMs } from "../../../session/keep-mark.ts";
 import type { Expiry, SessionDelta, SessionHead, SessionState } from "../../../session/record.ts";
 import { stampWallMs } from "../../../session/stamp.ts";
-import { briefTermOf, briefTerms, type Term } from "../../../session/tombstone.ts";
-import { isOfLaterVisit } from "../../../session/write-stamps.ts";
+import { briefTermOf } from "../../../session/tombstone.ts";
 
 /**
  * Returns the touch window: how far a session's replicated deadline may lag. A touch is replicated
@@ -64,7 +64,7 @@ export function deadlinesOf({ life, expiry }: SessionHead): Deadlines {
  */
 export function forgetAtMs(state: SessionState, retentionMs: number, endsEarly = true): number {
   const { life } = state;
-  if (life.alive) return visibleUntilMs(deadlinesOf(state));
+  if (life.alive) return keptEndMs(state);
   if (life.stamp.time > 0) {
     return tombstoneEndMs(life.stamp.time, endsEarly ? briefTermOf(life) : 0, retentionMs);
   }
@@ -73,24 +73,19 @@ export function forgetAtMs(state: SessionState, retentionMs: number, endsEarly =
   return stampWallMs(newest) + limits.unbornRetentionMs;
 }
 
+/** The same for a record that was not destroyed: its end, or the later time of its keep mark. */
+export function keptEndMs(state: SessionState): number {
+  const endMs = visibleUntilMs(deadlinesOf(state));
+  const keptMs = keptUntilMs(state, state.keepMs ?? longestKeepMs(state.attributes));
+  return endMs > 0 && keptMs > endMs + limits.expirySlotMs ? keptMs : endMs;
+}
+
 /** The same, of a session that was destroyed at this stamp time; `term`: see `briefTermOf`. */
 export function tombstoneEndMs(time: number, term: number, retentionMs: number): number {
   return stampWallMs(time) + (term === 0 ? retentionMs : Math.min(termMs(term), retentionMs));
 }
 
-/**
- * Chooses the shortest term for the tombstone of a key that outlasts its value. Afterwards the value
- * has expired wherever it may still be: on a node that was away, on a disk or in a backing store.
- */
-export function briefTermFor(deleted: SessionHead, wallMs: number): Term {
-  const endMs = deleted.life.alive ? visibleUntilMs(deadlinesOf(deleted)) : 0;
-  // If the TTL was changed later, an older copy may have a longer one.
-  if (endMs === 0 || isOfLaterVisit(deleted.expiry.stamp, deleted.life.stamp)) return 0;
-  const neededMs = endMs - wallMs + limits.briefTombstoneMarginMs;
-  return briefTerms.find((term) => termMs(term) >= neededMs) ?? 0;
-}
-
-function termMs(term: number): number {
+export function termMs(term: number): number {
   return limits.briefTombstoneMs * limits.briefTombstoneFactor ** (term - 1);
 }
 

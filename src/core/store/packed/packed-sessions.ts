@@ -12,10 +12,7 @@ import { Field, RecordRows } from "./record-rows.ts";
 
 /** Marks a record of which peers may have more: its create is missing, or a later state. */
 const partMark = 1 << 31;
-/** See `hasReplacedTombstone`. */
-const replacedMark = 1 << 30;
-const marks = partMark | replacedMark;
-/** The other 30 bits hold a distance: in milliseconds up to eleven days, and coarsely above. */
+/** The other 31 bits hold a distance: in milliseconds up to eleven days, and coarsely above. */
 const exactMsMax = 1_000_000_000;
 const coarseMs = 10_000;
 /** The processor itself loads what follows. */
@@ -148,7 +145,7 @@ export class PackedSessions implements RecordSource {
 
   /** See `StoredRecord.ownDeadlineMs`. */
   ownDeadlineMs(row: number, idleDeadlineMs: number): number | undefined {
-    const own = this.rows.get(row, Field.own) & ~marks;
+    const own = this.rows.get(row, Field.own) & ~partMark;
     return own === 0 ? undefined : idleDeadlineMs + distanceOf(own);
   }
 
@@ -172,7 +169,7 @@ export class PackedSessions implements RecordSource {
   /** Keeps the deadline that was moved by uses on this node. */
   noteUse({ row, ownDeadlineMs, expiry }: StoredRecord): void {
     const distanceMs = (ownDeadlineMs ?? 0) - expiry.idleDeadlineMs;
-    const marked = this.rows.get(row, Field.own) & marks;
+    const marked = this.rows.get(row, Field.own) & partMark;
     this.rows.set(row, Field.own, marked | (distanceMs > 0 ? packedDistance(distanceMs) : 0));
   }
 
@@ -185,15 +182,6 @@ export class PackedSessions implements RecordSource {
     if (own < 0 === isPart) return;
     this.rows.set(row, Field.own, own ^ partMark);
     this.#parts += isPart ? 1 : -1;
-  }
-
-  /** Whether the record took the place of a tombstone, which an old copy of the key may outlive. */
-  hasReplacedTombstone(row: number): boolean {
-    return (this.rows.get(row, Field.own) & replacedMark) > 0;
-  }
-
-  markReplacedTombstone(row: number): void {
-    this.rows.set(row, Field.own, this.rows.get(row, Field.own) | replacedMark);
   }
 
   /** The record must be in no other structure any more. */
@@ -296,7 +284,7 @@ export class PackedSessions implements RecordSource {
 
 function packedDistance(ms: number): number {
   const coarse = exactMsMax + Math.floor((ms - exactMsMax) / coarseMs);
-  return ms <= exactMsMax ? ms : Math.min(coarse, replacedMark - 1);
+  return ms <= exactMsMax ? ms : Math.min(coarse, ~partMark);
 }
 
 function distanceOf(packed: number): number {

@@ -1,7 +1,9 @@
 import type { Content, DeltaCodec, RecordReader } from "../../../protocol/delta-codec.ts";
 import type { TrieRange } from "../../../protocol/frames.ts";
 import { type Hash64, type HashKey, hashId } from "../../../session/fingerprint.ts";
+import { stampTimeOf } from "../../../session/stamp.ts";
 import { isWithin } from "../digest/digest-trie.ts";
+import { keptEndMs } from "../expiry/lifetime.ts";
 import { TombstoneAges } from "../expiry/tombstone-ages.ts";
 import { type RecordSource, StoredRecord } from "../stored-record.ts";
 import { LeafTable } from "./leaf-table.ts";
@@ -12,7 +14,7 @@ import { contentAt, entriesOf, RecordPages } from "./record-pages.ts";
 const tableBytes = 6;
 
 /**
- * The records of destroyed sessions, packed outside the heap. They may be a whole day's logouts of
+ * The records of ended sessions, packed outside the heap. They may be a whole day's logouts of
  * a busy site, so they have no rows: they are only looked up by id, and removed by age.
  */
 export class PackedTombstones implements RecordSource {
@@ -34,7 +36,7 @@ export class PackedTombstones implements RecordSource {
     this.#ownReader = codec.reader();
     this.#reader = codec.reader();
     this.#hashKey = hashKey;
-    this.#ages = new TombstoneAges(pages, (entry) => this.#open(entry).lifeTime);
+    this.#ages = new TombstoneAges(pages, (entry) => this.#timeOf(entry));
     this.#table = new LeafTable({
       next: (entry) => pages.linkOf(entry),
       setNext: (entry, next) => pages.setLink(entry, next),
@@ -59,11 +61,11 @@ export class PackedTombstones implements RecordSource {
     return this.#pages.isFull;
   }
 
-  /** The session must have been destroyed, and have no tombstone yet. */
+  /** The session must have ended, and have no tombstone yet. */
   add(record: StoredRecord, content: Content): void {
     const entry = this.#pages.add(0, record.gaveUp, content);
     record.attach(this);
-    this.#ages.note(entry, record.life.stamp.time);
+    this.#ages.note(entry, timeOf(record));
     this.#table.link(entry, record.idHash.high);
     this.#size += 1;
   }
@@ -138,7 +140,7 @@ export class PackedTombstones implements RecordSource {
   /** The stamp time of `oldest`, or infinity. */
   get oldestTime(): number {
     const entry = this.#ages.oldest();
-    return entry === undefined ? Number.POSITIVE_INFINITY : this.#open(entry).lifeTime;
+    return entry === undefined ? Number.POSITIVE_INFINITY : this.#timeOf(entry);
   }
 
   /**
@@ -167,7 +169,7 @@ export class PackedTombstones implements RecordSource {
     if (!this.#pages.hasManyHoles) return;
     this.#pages.tidy((_, from, to) => {
       this.#table.replace(from, to, this.#hashOf(to).high);
-      this.#ages.note(to, this.#open(to).lifeTime);
+      this.#ages.note(to, this.#timeOf(to));
     });
   }
 
@@ -187,9 +189,14 @@ export class PackedTombstones implements RecordSource {
     const id = reader.id();
     const record = new StoredRecord(id, hashId(this.#hashKey, id));
     record.read(this, reader);
-    record.place = "tombstones";
+    record.place = record.life.alive ? "expired" : "tombstones";
     record.gaveUp = this.#pages.hasFlag(entry);
     return record;
+  }
+
+  #timeOf(entry: number): number {
+    const { isAlive, lifeTime } = this.#open(entry);
+    return isAlive ? timeOf(this.#read(entry)) : lifeTime;
   }
 
   #hashOf(entry: number): Hash64 {
@@ -200,4 +207,9 @@ export class PackedTombstones implements RecordSource {
     this.#ownReader.open(this.#pages.pageOf(entry).bytes, contentAt(entry));
     return this.#ownReader;
   }
+}
+
+/** A destroyed record is ordered by the time of its destroy, and an expired one by that of its mark. */
+function timeOf(record: StoredRecord): number {
+  return record.life.alive ? stampTimeOf(keptEndMs(record)) : record.life.stamp.time;
 }

@@ -97,7 +97,7 @@ export class Records {
     attributes: readonly Attribute[],
     fingerprint: Hash64,
   ): boolean {
-    const table = record.place === "tombstones" ? this.tombstones : this.sessions;
+    const table = record.place === "sessions" ? this.sessions : this.tombstones;
     const held = record.place === "none" ? undefined : table.openRecord(record);
     record.beginTally();
     return this.#merger.merge(record, held, isHeadKept, attributes, fingerprint);
@@ -117,15 +117,26 @@ export class Records {
   /** Packs the record that was merged last: a session that may have had a tombstone. */
   packSession(record: StoredRecord): void {
     this.#changes += 1;
-    if (record.place === "tombstones") this.tombstones.remove(record);
+    if (record.hasEnded) {
+      this.tombstones.remove(record);
+      record.place = "none";
+    }
     this.sessions.write(record, this.#merger);
   }
 
   /** The same for a destroyed session, which has left the others. */
   packTombstone(record: StoredRecord): void {
     this.#changes += 1;
-    if (record.place === "tombstones") this.tombstones.remove(record);
+    if (record.hasEnded) this.tombstones.remove(record);
     this.tombstones.add(record, this.#merger);
+  }
+
+  /** Packs an expired record that has left the sessions, and has all its attributes itself. */
+  packExpired(record: StoredRecord, isSession: boolean): void {
+    this.#changes += 1;
+    this.mergeWhole(record);
+    this.tombstones.addExpired(record, this.#merger, isSession);
+    record.place = "expired";
   }
 
   /** The record was removed. */

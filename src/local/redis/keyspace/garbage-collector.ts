@@ -1,5 +1,5 @@
 import { limits as backingLimits } from "../../../core/backing/limits.ts";
-import type { Held } from "../../../core/commands/key-commands.ts";
+import type { Discard, Held } from "../../../core/commands/key-commands.ts";
 import { stampWallMs } from "../../../session/stamp.ts";
 import type { KeyService, SessionService } from "../../service.ts";
 import type { Indexes } from "../collections/indexes.ts";
@@ -9,8 +9,6 @@ import type { Flushes } from "./flushes.ts";
 import { databaseCount, flushesId, isPlain, pagePrefix, parseId, treePrefix } from "./key-ids.ts";
 import { isCollection, isMarked, kindOf, stringName, valueIn } from "./record-layout.ts";
 import { rawOf } from "./stored-value.ts";
-
-type Ending = "expiry" | "tombstone";
 
 const stepMax = limits.redisCollectedPerStepMax;
 
@@ -24,7 +22,7 @@ export class GarbageCollector {
   readonly #flushes: Flushes;
   readonly #indexes: Indexes;
   /** These map ids to the time since which they look like garbage, oldest first. */
-  readonly #emptied = new Map<string, { sinceMs: number; by: Ending }>();
+  readonly #emptied = new Map<string, { sinceMs: number; by: Discard }>();
   readonly #orphans = new Map<string, number>();
   #treeCursor = "";
   /** The last page of an orphaned tree that was ended. */
@@ -48,7 +46,7 @@ export class GarbageCollector {
     this.#timer = undefined;
   }
 
-  emptied(id: string, by: Ending): void {
+  emptied(id: string, by: Discard): void {
     this.#emptied.delete(id);
     if (this.#emptied.size < limits.redisGarbageMax) {
       this.#emptied.set(id, { sinceMs: this.#keys.nowMs(), by });
@@ -104,7 +102,7 @@ export class GarbageCollector {
         if (failure === undefined) then(this.#keys.lookUp(wanted, false));
       });
     const discardIf = (isGarbage: (held: Held) => boolean) =>
-      load(id, (held) => held?.isVisible && isGarbage(held) && this.#keys.discard(held, "expiry"));
+      load(id, (held) => held?.isVisible && isGarbage(held) && this.#keys.discard(held, "hidden"));
     const isOld = stampWallMs(newest.time) < this.#keys.nowMs() - limits.redisGarbageAgeMs;
     if (this.#isFlushed(stored)) discardIf((held) => this.#isFlushed(held));
     else if (id.startsWith(treePrefix)) load(id, () => {});
@@ -123,7 +121,7 @@ export class GarbageCollector {
     const ids = this.#keys.ids("", this.#flushCursor, stepMax);
     for (const id of ids) {
       const held = this.#keys.lookUp(id, false);
-      if (held !== undefined && this.#isFlushed(held)) this.#discard(held, "expiry");
+      if (held !== undefined && this.#isFlushed(held)) this.#discard(held, "hidden");
     }
     this.#flushCursor = ids.length < stepMax ? undefined : ids.at(-1);
     return this.#flushCursor !== undefined;
@@ -147,12 +145,13 @@ export class GarbageCollector {
       if (!held?.isVisible) continue;
       const kind = kindOf(held.record);
       if (!isCollection(kind) || this.#indexes.hasItems(this.#keys, held, kind)) continue;
-      this.#discard(held, by);
+      // A tombstone counts from the last write to this record, which may be long before that to a page.
+      this.#discard(held, linksOf(held.record).length > 0 ? "expiry" : by);
     }
     return left < 0;
   }
 
-  #discard(held: Held, by: Ending): void {
+  #discard(held: Held, by: Discard): void {
     const pages = chainOf(this.#keys, held).map((id) => this.#keys.lookUp(id, false));
     for (const page of [held, ...pages]) if (page !== undefined) this.#keys.discard(page, by);
   }
@@ -189,7 +188,7 @@ export class GarbageCollector {
       for (const id of ids) {
         if (left-- === 0) return true;
         const held = this.#keys.lookUp(id, false);
-        if (held?.isVisible) this.#keys.discard(held, "expiry");
+        if (held?.isVisible) this.#keys.discard(held, "hidden");
         this.#pageCursor = id;
       }
       this.#orphans.delete(treeId);

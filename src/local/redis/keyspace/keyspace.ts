@@ -414,11 +414,12 @@ export class Keyspace {
   #destroy(slot: Slot, isRenamed: boolean): void {
     const { service, isLocal, rules } = this.#parts;
     this.#destroyChain(slot);
-    // A guess must not displace real logouts. A renewed key keeps its tombstone for the day anyway.
+    // A guess must not displace real logouts.
     const isMinor = !rules.isSession(slot.key);
     const isConfirmed = !isLocal || !rules.isProtected(slot.key);
-    const mayYield = isRevivable(slot) && !this.#isSession(slot) && !this.isSessionLock(slot.key);
-    service.destroy(slot.id, { isConfirmed, isMinor, isRenamed, mayYield });
+    const isLasting = this.#isSession(slot);
+    const mayYield = isRevivable(slot) && !isLasting && !this.isSessionLock(slot.key);
+    service.destroy(slot.id, { isConfirmed, isMinor, isLasting, isRenamed, mayYield });
   }
 
   #destroyChain({ held, kind }: Slot): void {

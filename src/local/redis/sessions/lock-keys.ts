@@ -1,5 +1,7 @@
 /** Redis has no lock type, so a lock is recognized by how it is written, and then marked. */
+
 import { measureBytes, type StoredRecord } from "../../../core/store/stored-record.ts";
+import { isKeepMark } from "../../../session/keep-mark.ts";
 import type { Value } from "../../../session/record.ts";
 import { limits } from "../../limits.ts";
 import {
@@ -22,7 +24,10 @@ export function isLockLike(
 }
 
 export function isLock(record: StoredRecord): boolean {
-  return record.has(lockMark.name) && record.charge <= limits.lockBytesMax;
+  if (!record.has(lockMark.name)) return false;
+  if (record.charge <= limits.lockBytesMax) return true;
+  const attributes = record.inPlace().filter((each) => !isKeepMark(each));
+  return measureBytes({ id: record.id, attributes }) <= limits.lockBytesMax;
 }
 
 /** Redlock extends a lock by setting the same value again. */

@@ -8,6 +8,7 @@ import {
   touchWindowMs,
   visibleUntilMs,
 } from "../../../../src/core/store/expiry/lifetime.ts";
+import { OlderCopies } from "../../../../src/core/store/expiry/older-copies.ts";
 import type { Store } from "../../../../src/core/store/store.ts";
 import { HybridClock } from "../../../../src/session/hybrid-clock.ts";
 import { deltaSince, wholeDelta } from "../../../../src/session/record.ts";
@@ -37,6 +38,7 @@ class Node {
       { tag, idleMsDefault: idleMs, absoluteMsDefault: 0 },
       {
         store: this.store,
+        olderCopies: new OlderCopies(this.store, never),
         clock: new HybridClock(limits.clockDriftMsMax),
         counters: new Counters(),
         renewals: {

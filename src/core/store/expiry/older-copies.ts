@@ -1,0 +1,188 @@
+import { limits as protocolLimits } from "../../../protocol/limits.ts";
+import { keepMark, keepMsOf, keptFromMs, keptUntilMs } from "../../../session/keep-mark.ts";
+import { headAfter } from "../../../session/merge.ts";
+import {
+  hasLife,
+  isFixed,
+  latestTime,
+  type SessionDelta,
+  type SessionHead,
+} from "../../../session/record.ts";
+import { compareStamps, stampWallMs } from "../../../session/stamp.ts";
+import { briefTermOf, briefTerms, type Term, tombstone } from "../../../session/tombstone.ts";
+import { releaseStamp } from "../../../session/write-stamps.ts";
+import { limits } from "../limits.ts";
+import { latestOf, type Store } from "../store.ts";
+import type { StoredRecord } from "../stored-record.ts";
+import {
+  deadlinesOf,
+  expiresAtMs,
+  isBefore,
+  termMs,
+  tombstoneEndMs,
+  touchWindowMs,
+  visibleUntilMs,
+} from "./lifetime.ts";
+
+const never = Number.POSITIVE_INFINITY;
+/** Clients round TTLs to seconds and clocks differ, so an end that moves by less has not moved. */
+const slackMs = protocolLimits.expirySlotMs;
+
+interface LateTtl extends SessionHead {
+  readonly id: string;
+}
+
+/**
+ * Decides how long an end is remembered: while an older copy of the record could be alive, up to the
+ * retention. Such a copy may be on a disk, in a backing store or behind a partition.
+ *
+ * A change that lets a record end before its older copies gets a keep mark. The store keeps a marked
+ * record after it has expired, so an older copy that is merged into it expires too. The record does
+ * not become a tombstone: a node that has missed renewals would then log an active user out.
+ *
+ * Rate limits and many libraries write a key without a TTL, and set one with the next command. That
+ * gets no mark, unless a node is lost at about that time and so may have only the first write.
+ */
+export class OlderCopies {
+  readonly #store: Store;
+  readonly #mayBeBehind: () => boolean;
+  /** The keys that have just got their TTL in a second command, oldest first. */
+  readonly #lateTtls: LateTtl[] = [];
+
+  /** `mayBeBehind` says whether a member may be cut off, and go on renewing its copies. */
+  constructor(store: Store, mayBeBehind: () => boolean) {
+    this.#store = store;
+    this.#mayBeBehind = mayBeBehind;
+  }
+
+  /** The shortest term for the tombstone of a key that outlasts all copies of its value. */
+  termFor(deleted: StoredRecord, wallMs: number): Term {
+    const endMs = (deleted.life.alive && visibleUntilMs(deadlinesOf(deleted))) || never;
+    const keptMs = keptUntilMs(deleted, deleted.keepMs) - slackMs;
+    const neededMs = Math.max(endMs + protocolLimits.briefTombstoneMarginMs, keptMs) - wallMs;
+    const term = briefTerms.find((each) => termMs(each) >= neededMs);
+    return term === undefined || this.#mayBeBehind() ? 0 : term;
+  }
+
+  /** Returns a write of this node, with a mark if it needs one. */
+  markWrite(held: StoredRecord | undefined, delta: SessionDelta, wallMs: number): SessionDelta {
+    const next = held && changedHead(held, delta);
+    if (held === undefined || next === undefined) return delta;
+    const ownMs = this.#isExempt(held, next, wallMs) ? 0 : this.#endOf(held);
+    const isShortened = held.life.alive && ownMs > deadlineOf(next) + slackMs;
+    const copiesMs = isShortened && this.#mayBeBehind() ? never : ownMs;
+    return this.#mark(held, delta, next, copiesMs, wallMs);
+  }
+
+  /**
+   * The same for a peer's delta. Its writer may not have seen this node's copy, or be of 0.4.0. The
+   * mark is not sent, and reaches by anti-entropy those peers that do not add it themselves.
+   */
+  markArrival(held: StoredRecord | undefined, delta: SessionDelta, wallMs: number): SessionDelta {
+    const next = held && changedHead(held, delta);
+    if (held === undefined || next === undefined) return delta;
+    // Marks on each lock or persistent key of 0.4.0 would keep anti-entropy busy.
+    if (briefTermOf(held.life) === 1 || deadlineOf(next) === never) return delta;
+    const ownMs = this.#isExempt(held, next, stampWallMs(latestTime(delta)))
+      ? 0
+      : this.#endOf(held);
+    // Only its writer knows whether a record that expires at once is mere garbage.
+    if (deadlineOf(next) <= wallMs + protocolLimits.clockDriftMsMax) return delta;
+    return this.#mark(held, delta, next, ownMs, keptFromMs(next));
+  }
+
+  /** A peer that was last heard at `heardMs` is gone, and may return with keys that lack their TTL. */
+  peerLost(heardMs: number, wallMs: number): void {
+    if (heardMs < wallMs - limits.lateTtlNotedMs) return;
+    for (const noted of this.#lateTtls.splice(0)) {
+      if (Math.abs(keptFromMs(noted) - heardMs) > limits.lateTtlLostMs) this.#lateTtls.push(noted);
+      else this.#remember(noted, wallMs);
+    }
+  }
+
+  /** Keeps a key for the whole retention. Every node that has noted it does the same. */
+  #remember(noted: LateTtl, wallMs: number): void {
+    const [store, { id }] = [this.#store, noted];
+    const held = store.peek(id);
+    const isExpired = !isBefore(wallMs, deadlinesOf(noted)) && !store.hasStub(id);
+    if (held === undefined ? isExpired : held.life.alive) {
+      const attributes = [keepMark(held ?? noted, store.tombstoneRetentionMs)];
+      store.apply({ ...noted, attributes }, wallMs);
+    } else if (held !== undefined && briefTermOf(held.life) > 0) {
+      const stamp = releaseStamp(latestOf(held), held.life.stamp.tag);
+      store.apply(tombstone(id, stamp, { isMinor: true }), wallMs);
+    }
+  }
+
+  /** Whether the change gives a key the TTL that it awaits, or leaves it waiting. */
+  #isExempt(held: StoredRecord, next: SessionHead, wallMs: number): boolean {
+    if (!awaitsTtl(held, wallMs) || !next.life.alive) return false;
+    if (!isFixed(next.expiry)) return next.expiry === held.expiry;
+    // The commands of one turn are sent and stored together.
+    if (held.expiry.stamp.time >= (held.backdated?.time ?? held.dirtySince ?? never)) return true;
+    const noted = this.#lateTtls;
+    noted.push({ id: held.id, life: next.life, floor: next.floor, expiry: next.expiry });
+    if (noted.length > limits.lateTtlsMax) noted.shift();
+    while (noted[0] && keptFromMs(noted[0]) < wallMs - limits.lateTtlNotedMs) noted.shift();
+    return true;
+  }
+
+  /** Until when the value that a record holds, or that a tombstone has ended, may be alive. */
+  #endOf(held: StoredRecord): number {
+    const { life } = held;
+    if (life.alive) return deadlineOf(held);
+    const term = briefTermOf(life);
+    const endMs = tombstoneEndMs(life.stamp.time, term, this.#store.tombstoneRetentionMs);
+    return term === 0 ? endMs : Math.min(endMs, deadlineOf(held));
+  }
+
+  /** Adds a mark unless the changed record lasts until `copiesMs`, and as long as its marks said. */
+  #mark(
+    held: StoredRecord,
+    delta: SessionDelta,
+    next: SessionHead,
+    copiesMs: number,
+    wallMs: number,
+  ): SessionDelta {
+    const lastMs = wallMs + this.#store.tombstoneRetentionMs;
+    const neededMs = Math.min(Math.max(copiesMs, keptUntilMs(held, held.keepMs)), lastMs);
+    const endMs = awaitsTtl(next, wallMs) ? 0 : deadlineOf(next);
+    if (neededMs <= Math.max(wallMs, endMs) + slackMs) return delta;
+    const keepMs = keepMsAfter(held, delta, next);
+    if (neededMs <= keptUntilMs(next, keepMs) + slackMs) return delta;
+    const fromMs = keptFromMs(next);
+    const shownMs = copiesMs + touchWindowMs(held.expiry.idleMs);
+    const untilMs = Math.max(neededMs, shownMs, fromMs + keepMs * limits.keepGrowthFactor);
+    const mark = keepMark(next, Math.min(untilMs, lastMs) - fromMs);
+    const { id, life, floor, expiry } = delta;
+    return { id, life, floor, attributes: [...delta.attributes, mark], expiry };
+  }
+}
+
+/** Returns the head after a change, or undefined if the change cannot need a mark. */
+function changedHead(held: StoredRecord, delta: SessionDelta): SessionHead | undefined {
+  const next = hasLife(held) ? headAfter(held, delta) : held;
+  return next !== held && (next.life.alive || briefTermOf(next.life) > 0) ? next : undefined;
+}
+
+/** The longest mark that is left after a change. A new floor removes the old ones. */
+function keepMsAfter(held: StoredRecord, delta: SessionDelta, { floor }: SessionHead): number {
+  let keepMs = floor === held.floor ? held.keepMs : 0;
+  for (const each of delta.attributes) {
+    if (compareStamps(each.stamp, floor) >= 0) keepMs = Math.max(keepMs, keepMsOf(each));
+  }
+  return keepMs;
+}
+
+/** The end without the touch window. A tombstone keeps the expiry of the value that it has ended. */
+function deadlineOf(head: SessionHead): number {
+  return (
+    (head.life.alive ? expiresAtMs(deadlinesOf(head), 0) : head.expiry.idleDeadlineMs) || never
+  );
+}
+
+/** Whether a record was just written without a TTL, which the next command may set. */
+function awaitsTtl({ life, expiry }: SessionHead, wallMs: number): boolean {
+  if (!life.alive || expiry.idleDeadlineMs > 0) return false;
+  return wallMs < stampWallMs(expiry.stamp.time) + protocolLimits.underWayMs;
+}

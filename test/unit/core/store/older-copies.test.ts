@@ -1,0 +1,187 @@
+import assert from "node:assert/strict";
+import { type TestContext, test } from "node:test";
+import { classifier } from "../../../../src/local/eviction-classes.ts";
+import { Feature } from "../../../../src/protocol/features.ts";
+import { wholeDelta } from "../../../../src/session/record.ts";
+import { idOf } from "../../../support/generators/session-id.ts";
+import { virtualRedis } from "../../../support/redis/virtual-redis.ts";
+import { commandCluster } from "../../../support/replica/virtual-commands.ts";
+import type { VirtualNode } from "../../../support/virtual-cluster.ts";
+
+const hourMs = 3_600_000;
+const classify = classifier({ logoutRules: [], evictLast: [] });
+
+function site(t: TestContext, key = "key") {
+  const redis = virtualRedis(t, {}, { replica: { classify } });
+  const { node } = redis.sides[0];
+  const { store } = node.replica;
+  /** A number among the commands lets that many seconds pass. */
+  async function run(lines: string) {
+    for (const line of lines.split("; ")) {
+      if (Number(line) > 0) redis.cluster.advance(1_000 * Number(line));
+      else await redis.one(...line.split(" ").map((word) => (word === "k" ? key : word)));
+    }
+  }
+  /** Copies all records, and returns a function that merges the copies, as from an old disk. */
+  function copy() {
+    const copies = [...store.records.all()].map(wholeDelta);
+    return () => copies.map((each) => store.apply(each, node.now.wallMs));
+  }
+  return { ...redis, store, run, copy };
+}
+
+function shorten(node: VirtualNode, id: string, idleMs = 2_000): void {
+  const { sessions } = node.replica;
+  const values = [
+    { name: "v", value: "1" },
+    { name: "", value: "ada" },
+  ];
+  sessions.create(id, values, { idleMs: hourMs, absoluteMs: 0 }, node.now);
+  sessions.touch(id, idleMs, node.now);
+  node.wake();
+}
+
+for (const lines of [
+  "SET k 1 EX 20; 5; EXPIRE k 20; 5; SET k 2 EX 20",
+  "SET k 1 EX 20; EXPIRE k 19",
+  "INCR k; INCR k; EXPIRE k 20; 5; INCR k",
+  "MULTI; HSET k f 1; EXPIRE k 20; EXEC",
+  "SET k 1; EXPIRE k 20; 5; SET k 2; EXPIRE k 20",
+  "SET k 1 NX EX 20; DEL k; SET k 2 NX EX 20",
+  "SET k 1; 5; FLUSHDB",
+]) {
+  test(`${lines} leaves nothing behind`, async (t) => {
+    const { run, sides } = site(t);
+    await run(`${lines}; 25`);
+    for (const { node } of sides) assert.equal(node.replica.store.has("key"), false);
+  });
+}
+
+test("a lock that is taken again and again keeps the shortest tombstone", async (t) => {
+  const { run, store } = site(t);
+  for (let round = 0; round < 5; round++) await run("SET k 1 NX EX 30; DELIFEQ k 1; 0.3");
+  await run("123");
+  assert.equal(store.recordCount, 0);
+});
+
+test("a shortened key is kept unseen until its old end, and expires once", async (t) => {
+  const { run, copy, store, one, sides } = site(t);
+  await run("SET k 1 EX 60");
+  const restore = copy();
+  await run("EXPIRE k 1; 50");
+  restore();
+  assert.deepEqual([await one("GET", "key"), await one("DBSIZE")], [null, ":0"]);
+  await run("15");
+  assert.deepEqual([store.recordCount, sides[0].node.replica.counters.store.expired], [0, 1]);
+});
+
+test("an expiry is no logout, so the session can be saved again", async (t) => {
+  const key = `sess:${idOf(1)}`;
+  const { run, two, store } = site(t, key);
+  await run("SET k 1 EX 3600; GET k; EXPIRE k 1; 5");
+  assert(store.hasExpired(key));
+  await run("SET k 2 EX 3600");
+  assert.equal(await two("GET", key), "2");
+});
+
+for (const [key, count] of [
+  [`sess:${idOf(1)}`, 2],
+  ["small", 2],
+  ["large", 400],
+] as const) {
+  test(`the emptied hash ${key} stays empty`, async (t) => {
+    const { run, copy, one, collect } = site(t, key);
+    const fields = Array.from({ length: count }, (_, at) => `f${at}`);
+    await run(`HSET k ${fields.join(" 1 ")} 1; 5`);
+    const restore = copy();
+    await run(`HDEL k ${fields.join(" ")}`);
+    for (let round = 0; round < 3; round++) collect();
+    restore();
+    assert.equal(await one("EXISTS", key), ":0");
+  });
+}
+
+for (const lines of ["EXPIRE k 1", "EXPIRE k 20", "EXPIRE k 20; DEL k"]) {
+  test(`a node that dies before ${lines} cannot bring the counter back`, async (t) => {
+    const { run, copy, one, sides } = site(t, `sess:${idOf(1)}_LOCK`);
+    await run("INCR k");
+    const restore = copy();
+    sides[1].node.kill();
+    await run(`${lines}; 130`);
+    restore();
+    assert.equal(await one("DBSIZE"), ":0");
+  });
+}
+
+test("a TTL that goes up and down does not pile up marks", async (t) => {
+  const { run, store } = site(t);
+  await run("HSET k f 1");
+  for (let at = 0; at < 100; at++) await run(`EXPIRE k ${50 + 10 * at}; EXPIRE k 10`);
+  assert((store.peek("key")?.attributes.length ?? 99) < 20);
+});
+
+test("a node that has missed the renewals of a shortened session logs nobody out", () => {
+  const { cluster, nodes, read } = commandCluster();
+  shorten(nodes[0], "s", 8_000);
+  cluster.advance(100);
+  cluster.linked = (from, to) => from !== 2 && to !== 2;
+  for (let round = 0; round < 8; round++) {
+    nodes[0].replica.sessions.touch("s", undefined, nodes[0].now);
+    cluster.advance(3_000);
+  }
+  assert(nodes[2].replica.store.hasExpired("s"));
+  cluster.linked = () => true;
+  assert(cluster.advanceUntil(() => cluster.converged, 5_000));
+  for (const node of nodes) assert.equal(read(node, "s"), "1");
+  assert.equal(nodes[2].replica.sessions.destroyAll("ada", undefined, nodes[2].now).count, 1);
+});
+
+test("a save that races with a shorter lifetime does not remove the mark", () => {
+  const { cluster, nodes } = commandCluster();
+  const save = ({ replica, now }: VirtualNode, value: string) =>
+    replica.sessions.set("s", [{ name: "v", value }], { idleMs: hourMs, absoluteMs: 0 }, now);
+  save(nodes[0], "1");
+  cluster.advance(1_000);
+  nodes[0].replica.sessions.touch("s", 4_000, nodes[0].now);
+  save(nodes[1], "2");
+  cluster.advance(10_000);
+  for (const { replica } of nodes) assert(replica.store.hasExpired("s"));
+});
+
+test("expired records displace no logout, and the loss of one is counted", () => {
+  const { cluster, nodes, write } = commandCluster({ replica: { tombstonesMax: 10 } });
+  write(nodes[0], "logout", "1");
+  nodes[0].replica.sessions.destroy("logout", nodes[0].now);
+  for (let at = 0; at < 30; at++) shorten(nodes[0], `s-${at}`);
+  cluster.advance(10_000);
+  const { store, counters } = nodes[1].replica;
+  assert.deepEqual(
+    [store.has("logout"), store.isIncomplete, cluster.converged],
+    [true, false, true],
+  );
+  assert.equal(counters.store.tombstonesDropped, 21);
+});
+
+test("no expired record is kept beside a peer that would drop it", () => {
+  const { cluster, nodes } = commandCluster();
+  const old = nodes[0].replica.peers.get(nodes[2].replica.boot) ?? assert.fail();
+  const features = (old.features ?? 0) & ~Feature.keepMarks;
+  Object.defineProperty(old, "features", { get: () => features, set: () => {} });
+  shorten(nodes[0], "s");
+  cluster.advance(10_000);
+  assert.deepEqual(
+    nodes.map(({ replica }) => replica.store.has("s")),
+    [false, true, true],
+  );
+});
+
+test("counters that are repeated out of order after a partition do not lose their TTL", async (t) => {
+  const { run, cluster, two } = site(t);
+  cluster.linked = () => false;
+  await run("10; SET lasting 1");
+  for (let at = 0; at < 20; at++) await run(`SET hits:${at} 1; 0.1; EXPIRE hits:${at} 5; 0.1`);
+  await run("70");
+  cluster.linked = () => true;
+  await run("10");
+  assert.deepEqual(await two("KEYS", "*"), { type: "*", items: ["lasting"] });
+});
