@@ -51,13 +51,16 @@ function isChanged({ client }: Call): boolean {
 function exec(call: Call): void {
   const { client, reply, runner } = call;
   const { transaction } = client;
+  if (transaction === undefined) {
+    reply.refuse("withoutMulti");
+    return;
+  }
   const refusal = runner.refusalOfQueued(call);
-  if (transaction?.isBroken === false && refusal === undefined) prepareTransaction(call);
+  if (!transaction.isBroken && refusal === undefined) prepareTransaction(call);
   client.transaction = undefined;
   const isStale = isChanged(call);
   client.watched.clear();
-  if (transaction === undefined) reply.refuse("withoutMulti");
-  else if (transaction.isBroken) reply.refuse("transactionAborted");
+  if (transaction.isBroken) reply.refuse("transactionAborted");
   else if (refusal !== undefined) reply.refuse(refusal);
   else if (isStale) reply.nullArray();
   else {

@@ -116,7 +116,8 @@ export class CommandRunner implements Runner {
     const command = findCommand(args);
     const { transaction } = client;
     if (command === undefined || !hasArity(command, args.count)) {
-      this.#refuseUnknown(args, command);
+      if (command?.name === "exec") this.#abortExec(client);
+      else this.#refuseUnknown(args, command);
       if (transaction !== undefined) transaction.isBroken = true;
       return;
     }
@@ -569,6 +570,16 @@ export class CommandRunner implements Runner {
     transaction.bytes = bytes;
     transaction.queue.push(args.copy());
     this.#reply.status("QUEUED");
+  }
+
+  /** As in Redis, an EXEC with arguments ends the transaction, or later commands would be queued. */
+  #abortExec(client: ClientState): void {
+    client.transaction = undefined;
+    client.watched.clear();
+    this.#reply.refuse(
+      "wrongArguments",
+      "EXECABORT Transaction discarded because of: wrong number of arguments for 'exec' command",
+    );
   }
 
   #refuseUnknown(args: Arguments, command: Command | undefined): void {
