@@ -4,6 +4,7 @@ import { limits } from "./limits.ts";
 import { checkNames, type Duration, durationOption } from "./option-values.ts";
 import type {
   AckOptions,
+  PatchOptions,
   RenewOptions,
   SessionOptions,
   TokenOptions,
@@ -17,6 +18,7 @@ import type { Session } from "./session.ts";
 interface Client {
   create(id: string, attributes: object, options: SessionOptions): Promise<WriteResult>;
   get<T extends object>(id: string): Promise<Session<T> | undefined>;
+  patch(id: string, changes: PatchOptions): Promise<WriteResult>;
   touch(id: string, options: TouchOptions): Promise<WriteResult>;
   destroy(id: string, options?: AckOptions): Promise<WriteResult>;
 }
@@ -24,6 +26,9 @@ interface Client {
 /** Scanners for secrets find a token in code, logs and chats by it. */
 const beginning = "sct_";
 const secretBytes = 32;
+
+/** Removing this attribute protects a new session from eviction like that of a returning user. */
+const heirMarkName = "sessioncast.inheritedStanding";
 
 /**
  * Bearer tokens. What belongs to one is a session whose id is a hash of it: who sees ids, values or
@@ -72,7 +77,11 @@ export class Tokens {
     if (old === undefined) return undefined;
     const renewed = await this.issue(old.attributes, lifetime, { ...ack, owner: old.owner });
     const endMs = Math.min(graceEndMs, old.expiresAt ?? graceEndMs);
-    const { applied } = await this.#endAt(old.id, endMs, confirmed(ack));
+    const [, { applied }] = await Promise.all([
+      // The old token ends in any case, so a failure here must not cost the user the new one.
+      this.#client.patch(this.#idOf(renewed), { unset: [heirMarkName] }).catch(() => {}),
+      this.#endAt(old.id, endMs, confirmed(ack)),
+    ]);
     if (applied) return renewed;
     // It was revoked meanwhile, and so is what has come of it.
     await this.revoke(renewed, ack);
