@@ -42,6 +42,11 @@ export function isOfLaterVisit({ time, tag }: Stamp, begun: Stamp): boolean {
   return time > begun.time && (tag - begun.tag) % writerTags !== 0;
 }
 
+/** Whether a stamp may be of the boot with this tag. A conditional write keeps only part of the tag. */
+export function mayBeOfWriter({ tag }: Stamp, writer: number): boolean {
+  return (tag - writer) % writerTags === 0;
+}
+
 /**
  * The stamp of a deferred renewal. Returns undefined if there is none, as in a record's first visit,
  * where it would hide that the user has returned.
