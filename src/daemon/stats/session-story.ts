@@ -11,6 +11,7 @@ import { limits as protocolLimits } from "../../protocol/limits.ts";
 import type { SessionState } from "../../session/record.ts";
 import { compareStamps, type Stamp, stampWallMs, tagOf } from "../../session/stamp.ts";
 import { isRenamedEnd } from "../../session/tombstone.ts";
+import { mayBeOfWriter } from "../../session/write-stamps.ts";
 import { limits } from "../limits.ts";
 import { ExpiredSessions } from "./expired-sessions.ts";
 
@@ -156,7 +157,7 @@ export class StoryTeller {
       return { state: "destroyed", ended, ...(isRenamedEnd(life) && { isRenamed: true }) };
     }
     const isOver = !isVisible(record, this.#driver.now().wallMs);
-    const written = this.#markOf(newest);
+    const written = this.#markOfWrite(newest);
     const usedMs = Math.max(expiry.idleDeadlineMs, ownDeadlineMs) - expiry.idleMs;
     return {
       state: isOver ? "expired" : "alive",
@@ -169,6 +170,14 @@ export class StoryTeller {
 
   #markOf({ time, tag }: Stamp): Mark {
     return { atMs: stampWallMs(time), by: this.#writers.get(tag) };
+  }
+
+  /** Unlike a start or an end, a write may be backdated, and its tag may then fit several nodes. */
+  #markOfWrite(stamp: Stamp): Mark {
+    const mark = this.#markOf(stamp);
+    const fitting = [...this.#writers].filter(([tag]) => mayBeOfWriter(stamp, tag));
+    const [name, other] = new Set(fitting.map(([, each]) => each));
+    return mark.by === undefined && other === undefined ? { ...mark, by: name } : mark;
   }
 
   /**

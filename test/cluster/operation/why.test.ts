@@ -58,3 +58,19 @@ test("a Spring session that a login has renamed is not taken for a logout", asyn
   await cluster.converged(0);
   assert.match(await why(after), /was destroyed .* on one: /);
 });
+
+test("a conditional write is ascribed to its node", async (t) => {
+  const cluster = await ProcessCluster.open();
+  t.after(() => cluster.close());
+  const path = join(cluster.directory, "redis.sock");
+  const one = await cluster.add("one", { SESSIONCAST_LOCAL_REDIS_SOCKET: path }).start();
+  const redis = await RedisClient.connect(path);
+  t.after(() => redis.close());
+  await redis.ask("SET", "cart", "empty");
+  // A write that closely follows another is stamped in another way than a single one.
+  for (const values of [["a", "b"], ["c"]]) {
+    for (const value of values) await redis.ask("SET", "cart", value, "XX");
+    const { stdout } = await runCommand(["why", "cart", "--socket", one.socket]);
+    assert.match(stdout, /^written .*, on one$/m);
+  }
+});

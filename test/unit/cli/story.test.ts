@@ -24,7 +24,7 @@ test("a live session is shown with the nodes that hold it", () => {
     [
       "s-1 is active",
       "created     2026-01-02T02:04:05Z (1h ago), on app-1",
-      "written     2026-01-02T03:04:04Z (1 s ago), on a node that has stopped",
+      "written     2026-01-02T03:04:04Z (1 s ago), on an unknown node",
       "used        2026-01-02T03:04:05Z (0 ms ago)",
       "ends        in 1m",
       "held by     app-1, app-2",

@@ -27,7 +27,7 @@ export function formatStory(story: Fields, shown: ShownStory): string {
   const time = (atMs: unknown) => formatTime(numberOf(atMs), shown.nowMs);
   const mark = (of: unknown) => {
     const { atMs, by } = recordOf(of);
-    return atMs === undefined ? undefined : `${time(atMs)}, on ${by ?? "a node that has stopped"}`;
+    return atMs === undefined ? undefined : `${time(atMs)}, on ${by ?? "an unknown node"}`;
   };
   const names = (having: string) => textsOf(recordOf(nodes)[having]).join(", ") || undefined;
   const end = state === "alive" ? formatEnd(numberOf(endsMs), shown.nowMs) : undefined;
@@ -56,7 +56,7 @@ function headingOf(story: Fields, shown: ShownStory): string {
   const id = shownId(shown.id, isFull);
   const { atMs, by } = recordOf(ended);
   const when = formatTime(numberOf(atMs), nowMs);
-  const where = by ?? "a node that has stopped";
+  const where = by ?? "an unknown node";
   switch (state) {
     case "alive":
       return `${id} is active`;
