@@ -11,6 +11,8 @@ import type { PackedSessions } from "./packed-sessions.ts";
  * form changes. Notes are left out, so that nothing lists or counts them.
  */
 export class LiveSessions {
+  /** Whether any session has had an owner, which shows that an app sets them. */
+  hasSeenOwner = false;
   readonly #sessions: PackedSessions;
   readonly #ids: OrderedRows;
   /** The sessions that have an owner, those of the same owner together; see `ownedText`. */
@@ -47,6 +49,7 @@ export class LiveSessions {
   own(record: StoredRecord): void {
     const owner = ownerOf(record);
     if (owner === undefined || isNote(record.id)) return;
+    this.hasSeenOwner = true;
     this.#owned.add(record.row, this.#ownedText(owner, record.id));
   }
 
