@@ -46,6 +46,15 @@ export function askPeerWarnings(socket: string | undefined): Promise<Report> {
   return ask(socket, encode, decodeReport);
 }
 
+/** How apps keep their sessions. Returns undefined if the sidecar is of 0.4.0 or earlier. */
+export function askSurvey(socket: string | undefined): Promise<Report | undefined> {
+  const encode: Encode = (writer, requestId) => encodePlain(writer, requestId, Verb.survey);
+  return ask(socket, encode, decodeReport).catch((error: Error & { code?: string }) => {
+    if (error.code !== "SESSIONCAST_PROTOCOL") throw error;
+    return undefined;
+  });
+}
+
 /** How far the nodes have come with measuring or loading the backing store. */
 export function askPreload(socket: string | undefined, job: number, mayLoad: boolean) {
   const encode: Encode = (writer, requestId) => encodePreload(writer, requestId, { job, mayLoad });

@@ -50,6 +50,7 @@ export function sessionService(
     | "importState"
     | "preload"
     | "peerWarnings"
+    | "survey"
     | "logRemoval"
   >,
   clock: Clock = new BatchClock(driver),

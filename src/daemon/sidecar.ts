@@ -7,6 +7,7 @@ import type { CoreEvent } from "../core/outbox.ts";
 import type { Classifier } from "../core/store/eviction/eviction-class.ts";
 import { EvictedKeys } from "../local/evicted-keys.ts";
 import { classifier } from "../local/eviction-classes.ts";
+import { KeySurvey } from "../local/key-survey.ts";
 import type { Removal } from "../local/protocol/requests.ts";
 import type { InheritedSockets } from "../local/socket/inherited-sockets.ts";
 import { StartHold } from "../local/start-hold.ts";
@@ -87,7 +88,8 @@ export async function startSidecar(options: SidecarOptions): Promise<Sidecar> {
     driverOptions(settled, log, (event) => onEvent(event), onCloned),
   );
   const disk = makeSessionDisk(configuration, driver, keys, log);
-  const teller = new StoryTeller(driver, { name: node, boot });
+  const survey = new KeySurvey((id) => driver.replica.store.peek(id), local.redisLogoutRules);
+  const teller = new StoryTeller(driver, { name: node, boot }, (id) => survey.note(id));
   const onEvent = eventHandler({ teller, disk, link }, log);
   const budget = boundMemory(driver.replica.store.memory, sessions, link !== undefined);
   if (budget.hasHeadroom) keepHeapHeadroom();
@@ -118,6 +120,7 @@ export async function startSidecar(options: SidecarOptions): Promise<Sidecar> {
     ...new StateJobs(driver, cluster, keys),
     preload: new Preload(driver, node, sessions.tombstonesMax).ask,
     peerWarnings: watchApps(warnings, driver, node, sockets),
+    survey: () => surveyReport(survey, driver),
     logRemoval: (removal) => logRemoval(log, removal),
   });
   const hold = new StartHold(service.knowsAll);
@@ -140,7 +143,7 @@ export async function startSidecar(options: SidecarOptions): Promise<Sidecar> {
   });
   hold.endIn();
   warnings.watch(() => [...budget.warnings, ...ofNetwork, ...faultWarnings(configuration)]);
-  const looking = watchHealth(sources, settled, options);
+  const looking = watchHealth(sources, settled, options, survey);
   log.info("started", { node, cluster, socket: paths.socketPath, interface: chosen.address });
   const close = once((lingers) => stop(sources, options, looking, lingers));
   return { ...paths, node, failed, reloadKeys, close };
@@ -165,19 +168,30 @@ async function stop(
   await disk?.close();
 }
 
-/** Checks for warnings now and at intervals, and returns the timer. */
+/** Checks for warnings and surveys the keys now and at intervals, and returns the timer. */
 function watchHealth(
   { warnings, sockets, disk, driver }: StatsSources,
   settled: Settled,
   { inherited, conditions = [] }: SidecarOptions,
+  survey: KeySurvey,
 ): NodeJS.Timeout {
   watchSockets(warnings, sockets, inherited);
   warnings.watch(() => disk?.look() ?? []);
   watchConditions(warnings, driver, settled.node, settled.configuration, settled);
   for (const condition of conditions) warnings.watch(condition);
-  const look = () => warnings.look(driver.now().monotonicMs);
+  const look = () => {
+    const { monotonicMs } = driver.now();
+    warnings.look(monotonicMs);
+    survey.look(monotonicMs);
+  };
   look();
   return setInterval(look, limits.warningsEveryMs).unref();
+}
+
+function surveyReport(survey: KeySurvey, driver: Driver): Record<string, unknown> {
+  const { store, backing } = driver.replica;
+  const lacksOwners = !store.live.hasSeenOwner && (store.live.size > 0 || backing !== undefined);
+  return { ...survey.findings(driver.now().monotonicMs), lacksOwners };
 }
 
 function logRemoval(log: Log, { isOfOwner, count, complete }: Removal): void {

@@ -95,7 +95,7 @@ export function keyOfRecord(record: StoredRecord): string | undefined {
 }
 
 /** If the databases are shared, a hash without a TTL cannot be told from a native session. */
-function isKey(record: StoredRecord): boolean {
+export function isKey(record: StoredRecord): boolean {
   const { expiry } = record;
   if (expiry.idleMs > 0) return false;
   return (

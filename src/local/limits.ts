@@ -15,4 +15,12 @@ export const limits = {
   lockBytesMax: 512,
   /** Evicted keys are counted for so many patterns. */
   evictedPatternsMax: 64,
+  /** How many of the latest changes a survey examines each time it looks; see `KeySurvey`. */
+  surveySampleMax: 256,
+  /** The size of each of its tables. */
+  surveyPrefixesMax: 64,
+  /** It proposes a rule once so many keys of one form have behaved like sessions. */
+  surveyKeysMin: 3,
+  /** It reports a kind of session for this long after it has last seen one. */
+  surveyMemoryMs: 86_400_000,
 } as const;

@@ -133,6 +133,8 @@ export interface SessionService {
   importState(job: number, evenOld: boolean, bytes: Buffer): StateReport | string;
   /** Calls back, at once or later, with the peers' warnings about the commands of their apps. */
   peerWarnings(done: (report: Record<string, unknown>) => void): void;
+  /** Returns what this node has learned of how apps keep their sessions; see key-survey.ts. */
+  survey(): Record<string, unknown>;
   /** Writes a line about an operator's command to the log. */
   logRemoval(removal: Removal): void;
   /** Begins or goes on with loading the backing store onto all nodes, and calls back with their state. */

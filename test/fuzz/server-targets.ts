@@ -135,6 +135,7 @@ export const requests: readonly Write[] = [
   (writer) => encodeUnwatch(writer, 18, 3),
   (writer) => encodePlain(writer, 19, Verb.reloadKeys),
   (writer) => encodePlain(writer, 41, Verb.peerWarnings),
+  (writer) => encodePlain(writer, 42, Verb.survey),
   (writer) => encodeWhy(writer, 20, "s-1"),
   (writer) => encodeLogRemoval(writer, 40, { isOfOwner: true, count: 2, complete: false }),
   (writer) => encodePreload(writer, 20, { job: 7, mayLoad: true }),

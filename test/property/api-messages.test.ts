@@ -160,7 +160,14 @@ test("all other requests round-trip", () => {
         ...piece,
         bytes: bytes.toString("latin1"),
       });
-      for (const verb of [Verb.count, Verb.stats, Verb.ping, Verb.reloadKeys, Verb.peerWarnings]) {
+      for (const verb of [
+        Verb.count,
+        Verb.stats,
+        Verb.ping,
+        Verb.reloadKeys,
+        Verb.peerWarnings,
+        Verb.survey,
+      ]) {
         both((writer) => encodePlain(writer, requestId, verb), { requestId, verb });
       }
       both((writer) => encodeTouch(writer, requestId, { id, idleMs, ack }), {

@@ -60,7 +60,11 @@ export class StoryTeller {
   /** The store allows one observer, so this class forwards changes to a second one. */
   #observer: Observer | undefined;
 
-  constructor(driver: Driver, self: Pick<PeerName, "name" | "boot">) {
+  constructor(
+    driver: Driver,
+    self: Pick<PeerName, "name" | "boot">,
+    onChange: (id: string) => void,
+  ) {
     this.#driver = driver;
     this.#node = self.name;
     this.#startedMs = driver.now().wallMs;
@@ -68,6 +72,7 @@ export class StoryTeller {
     const { store } = driver.replica;
     store.observe((id, change, state, end) => {
       if (change === "expired" && state) this.expired.note(state, driver.now().wallMs);
+      onChange(id);
       this.#observer?.(id, change, state, end);
     });
   }

@@ -222,6 +222,9 @@ export class RequestHandler {
       case Verb.stats:
         encodeReportReply(writer, requestId, service.stats());
         break;
+      case Verb.survey:
+        encodeReportReply(writer, requestId, service.survey());
+        break;
       case Verb.reloadKeys:
         this.#reloadKeys(requestId);
         break;

@@ -37,6 +37,7 @@ export const Verb = {
   logRemoval: 26,
   listWithOwners: 27,
   peerWarnings: 28,
+  survey: 29,
 } as const;
 
 export type Verb = (typeof Verb)[keyof typeof Verb];

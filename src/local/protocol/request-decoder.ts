@@ -98,6 +98,7 @@ function decodeArguments(
     case Verb.ping:
     case Verb.reloadKeys:
     case Verb.peerWarnings:
+    case Verb.survey:
       if (count !== 0) break;
       return { requestId, verb };
     default:

@@ -146,7 +146,8 @@ export type PlainVerb =
   | typeof Verb.stats
   | typeof Verb.ping
   | typeof Verb.reloadKeys
-  | typeof Verb.peerWarnings;
+  | typeof Verb.peerWarnings
+  | typeof Verb.survey;
 
 export type WriteRequest =
   | StoreRequest

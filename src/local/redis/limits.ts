@@ -138,6 +138,8 @@ export const limits = {
   /** A random id has at least this many characters, and changes of character class. */
   redisRandomIdCharsMin: 20,
   redisRandomIdMixesMin: 3,
+  /** A shorter id is not taken for a session's, but from this length on reports hide it too. */
+  redisShortIdCharsMin: 8,
   /** The longest key without a prefix that a report names by one `?` for each character. */
   redisBareIdCharsMax: 64,
   /** A key with a shorter TTL is not taken for a session by its behaviour. */

@@ -38,6 +38,7 @@ export function nodeService(
     importState: notSimulated,
     preload: notSimulated,
     peerWarnings: notSimulated,
+    survey: notSimulated,
     logRemoval: notSimulated,
   };
   return sessionService(host, teller, about, { beginBatch: () => {}, now: host.now });

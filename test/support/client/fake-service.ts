@@ -277,6 +277,11 @@ export class FakeService implements SessionService {
     done({});
   }
 
+  survey(): Record<string, unknown> {
+    this.calls.push("survey");
+    return {};
+  }
+
   logRemoval(): void {
     this.calls.push("logRemoval");
   }

@@ -78,6 +78,7 @@ export class ReplicaService {
       importState: () => "this sidecar has no key",
       preload: (_job, _mayLoad, done) => done({}),
       peerWarnings: (done) => done({}),
+      survey: () => ({}),
       logRemoval: () => {},
       reloadKeys: () => "this sidecar was started without a key file",
     };

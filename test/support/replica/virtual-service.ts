@@ -41,6 +41,7 @@ export function virtualService(
       importState: () => "",
       preload: () => {},
       peerWarnings: () => {},
+      survey: () => ({}),
       logRemoval: () => {},
     },
     { beginBatch: () => {}, now },

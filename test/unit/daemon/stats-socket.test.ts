@@ -37,6 +37,7 @@ const argumentsOf: Record<keyof typeof Verb, unknown[]> = {
   logRemoval: [true, 1, true],
   listWithOwners: ["", 1, ""],
   peerWarnings: [],
+  survey: [],
   why: ["s-1"],
   exportState: [0],
   importState: [0, false, Buffer.from("sealed")],

@@ -4,10 +4,14 @@ import { limits } from "../limits.ts";
 /** An import records each key that it has copied under this prefix; see migration/notes.ts. */
 export const importNotePrefix = "sessioncast:moved:";
 
-const longRuns = new RegExp(`[\\w+/=-]{${limits.redisRandomIdCharsMin},}`, "g");
-/** This matches where letters meet digits, or where the case changes inside a word. */
-const mixes = /[A-Za-z](?=\d)|\d(?=[A-Za-z])|[a-z](?=[A-Z](?![a-z]{2}))/g;
-const leadingWords = /^(?:(?:[a-z]{2,}|[A-Z]{3,})[_-])*/;
+const longRuns = new RegExp(`[\\w+/=!#$%^*~-]{${limits.redisRandomIdCharsMin},}`, "g");
+/** This matches where letters meet digits, a change of case inside a word, or a sign that no word follows. */
+const mixes =
+  /[A-Za-z](?=\d)|\d(?=[A-Za-z])|[a-z](?=[A-Z](?![a-z]{2}))|[!$^*](?![A-Za-z][a-z]{2})/g;
+const leadingWords = /^(?:(?:[a-z]{2,}|[A-Z]{3,})[_-]|\w*[a-z]{4}[!#$~])*/;
+/** The escapes in a URL mix letters and digits too. */
+const escapes = /%[\dA-F]{2}/g;
+const shortIds = new RegExp(`[A-Za-z\\d]{${limits.redisShortIdCharsMin},}`, "g");
 const word = /(?:\{?[A-Za-z_.-]{1,40}\d?\}?)/.source;
 const prefixes = new RegExp(`^(?::\\d+:|${word}:(?:[a-z_.{}-]{1,40}:)?|(?:[a-z]{2,20}[_-]){1,2})`);
 const plainText = /^[\w:.{}-]{1,64}$/;
@@ -15,10 +19,17 @@ const plainText = /^[\w:.{}-]{1,64}$/;
 /** Returns the offset of the first part of the key that looks random or hashed, or -1. */
 export function randomIdAt(key: string): number {
   for (const { 0: run, index } of key.matchAll(longRuns)) {
-    if ((run.match(mixes)?.length ?? 0) < limits.redisRandomIdMixesMin) continue;
+    if (!isMixed(run.includes("%") ? run.replace(escapes, "%") : run)) continue;
     return index + (leadingWords.exec(run)?.[0].length ?? 0);
   }
   return -1;
+}
+
+function isMixed(text: string): boolean {
+  let left: number = limits.redisRandomIdMixesMin;
+  mixes.lastIndex = 0;
+  while (left > 0 && mixes.test(text)) left -= 1;
+  return left === 0;
 }
 
 /** Returns up to two leading words, such as `bull:mail:` or `laravel_database_`, and never an id. */
@@ -30,8 +41,14 @@ export function prefixOf(key: string): string {
 export function patternOf(key: string): string {
   const at = randomIdAt(key);
   if (at === 0) return key.length <= limits.redisBareIdCharsMax ? "?".repeat(key.length) : "";
-  const head = key.slice(0, Math.max(0, at));
-  // A number before the id is usually a user's id.
-  const prefix = plainText.test(head) ? head.replace(/\b\d+\b/g, "*") : prefixOf(key);
+  const prefix = patternOfHead(key.slice(0, Math.max(0, at))) ?? prefixOf(key);
   return prefix === "" ? "" : `${prefix}*`;
+}
+
+/** Returns a pattern for what precedes a random id, or undefined if that is no plain text. */
+export function patternOfHead(head: string): string | undefined {
+  if (!plainText.test(head)) return undefined;
+  const isId = (run: string) => run.length >= limits.redisRandomIdCharsMin || isMixed(run);
+  // A number before the id is usually a user's id.
+  return head.replace(/\b\d+\b/g, "*").replace(shortIds, (run) => (isId(run) ? "*" : run));
 }

@@ -101,6 +101,11 @@ export class LogoutRules {
     });
   }
 
+  /** The patterns that the operator has configured as sessions. */
+  get patterns(): string[] {
+    return this.#configured.filter(({ rule }) => rule !== "off").map(({ keys }) => keys);
+  }
+
   ruleOf(key: string): LogoutRule {
     const rule = this.#configured.length > 0 ? this.#configuredFor(key)?.rule : undefined;
     if (rule === "spring" && key.includes(springKeys.expiresInfix)) return "off";
