@@ -1,9 +1,10 @@
 import { betterAuthPrefix } from "../../local/redis/sessions/libraries.ts";
+import { recordOf } from "../../monitor/report-fields.ts";
 import type { Command } from "../arguments/command.ts";
 import { jsonOption, socketOption, stringOption } from "../arguments/shared-options.ts";
 import { count } from "../output/format.ts";
 import { print, printError, printJson } from "../output/output.ts";
-import { logRemoval, resolveId, withClient } from "../sidecar-client.ts";
+import { logRemoval, readStats, resolveId, withClient } from "../sidecar-client.ts";
 
 const options = {
   ...socketOption,
@@ -12,6 +13,10 @@ const options = {
   except: stringOption("Id of a session to keep"),
 } as const;
 const betterAuthIdLengthMax = 64;
+const ownerAdvice = "The app's store must set the option owner. If it has a prefix, pass --prefix";
+const redisAdvice =
+  "Sessions of Redis clients have no owner, so this command does not find them. End those in the " +
+  "app, or one by one with sessioncast destroy";
 
 export const logoutCommand: Command<typeof options, { owner: string }> = {
   command: "logout <owner>",
@@ -37,12 +42,22 @@ export const logoutCommand: Command<typeof options, { owner: string }> = {
       const ofBetterAuth = await end(`${betterAuthPrefix}:${owner}`);
       return { ...ofBetterAuth, complete: own.complete && ofBetterAuth.complete };
     });
-    await logRemoval(socket, { ...outcome, isOfOwner: true });
-    if (json) printJson(outcome);
+    const unowned = await adviceOnUnowned(socket);
+    // A user who had sessions with an owner belongs to an app that sets owners.
+    const ownersUnknown = unowned !== undefined && outcome.count === 0;
+    await logRemoval(socket, {
+      ...outcome,
+      complete: outcome.complete && !ownersUnknown,
+      isOfOwner: true,
+    });
+    // `complete` stays as it is, because scripts repeat the command until that is true.
+    if (json) printJson({ ...outcome, ...(ownersUnknown && { ownersUnknown }) });
     else print(`destroyed ${count(outcome.count, "session")}`);
-    if (outcome.count === 0 && outcome.complete && !json) {
-      printError("The app's store must set the option owner. If it has a prefix, pass --prefix");
-    }
+    if (ownersUnknown) {
+      process.exitCode = 1;
+      printError(`sessioncast: the user may still be logged in. ${unowned}`);
+    } else if (unowned !== undefined) printError(unowned);
+    else if (outcome.count === 0 && outcome.complete && !json) printError(ownerAdvice);
     if (outcome.complete) return;
     process.exitCode = 1;
     printError(
@@ -53,3 +68,17 @@ export const logoutCommand: Command<typeof options, { owner: string }> = {
     );
   },
 };
+
+/** Says what to do if an app keeps sessions whose users the sidecar does not know. */
+async function adviceOnUnowned(socket: string | undefined): Promise<string | undefined> {
+  const { askSurvey } = await import("../../client/operator-reports.ts");
+  const survey = await askSurvey(socket);
+  if (survey?.hasRedisSessions === true) return redisAdvice;
+  if (survey?.lacksOwners === false) return undefined;
+  const servesRedis = recordOf((await readStats(socket)).local).redis !== undefined;
+  // An older sidecar does not tell what its Redis clients store.
+  if (survey === undefined) return servesRedis ? redisAdvice : undefined;
+  const advice =
+    "This node has seen no session with an owner: a store for Node needs the option owner";
+  return servesRedis ? `${advice}. ${redisAdvice}` : advice;
+}

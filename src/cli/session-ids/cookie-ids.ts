@@ -1,5 +1,7 @@
+import { parseJson } from "../../base/parse-json.ts";
 import { randomIdAt } from "../../local/redis/sessions/key-patterns.ts";
 import { libraries, type SessionLibrary } from "../../local/redis/sessions/libraries.ts";
+import { recordOf } from "../../monitor/report-fields.ts";
 
 /** A session id that a text may contain. */
 export interface CookieId {
@@ -18,7 +20,8 @@ const digest = /\.(?:[\w+/-]{27}|[\w+/-]{43})=?$/;
  * cookie with or without its name. `prefix` replaces the libraries' default prefixes.
  */
 export function idsOfCookie(typed: string, prefix: string | undefined): CookieId[] {
-  const values = [typed, typed.replace(/^[\w.-]+=(?=[^=])/, "")].map(percentDecoded);
+  const unnamed = typed.replace(/^[\w.-]+=(?=[^=])/, "");
+  const values = [typed, unnamed].map(percentDecoded);
   for (const { cookie: { prefixes, decode } = {} } of libraries) {
     const [id] = values.flatMap((value) => decode?.(value) ?? []);
     if (id === undefined || prefixes === undefined) continue;
@@ -40,8 +43,20 @@ export function idsOfCookie(typed: string, prefix: string | undefined): CookieId
     if (unsigned !== undefined) add(unsigned, digest.test(value));
     add(value, true);
   }
+  // A percent sign may be part of the id itself.
   add(typed, true);
+  add(unnamed, true);
+  for (const claim of randomClaimsOf(unnamed)) add(claim, false);
   return [...found.values()];
+}
+
+/** A JSON Web Token may carry the id of its session, under a name that the app chooses. */
+function randomClaimsOf(value: string): string[] {
+  const [, payload = ""] = /^eyJ[\w-]*\.([\w-]+)\.[\w-]*$/.exec(value) ?? [];
+  const claims = recordOf(parseJson(Buffer.from(payload, "base64url").toString()));
+  return Object.values(claims).filter(
+    (claim): claim is string => typeof claim === "string" && randomIdAt(claim) >= 0,
+  );
 }
 
 function defaultPrefixesOf(id: string): string[] {

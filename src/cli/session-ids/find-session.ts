@@ -1,18 +1,18 @@
 /**
  * Decides which session an operator means, for `why`, `get` and `destroy`. The text is an id, a short
  * id or a cookie. An id that any node knows means itself, even if it has ended, so repeating `destroy`
- * never reaches another session. Otherwise the text is tried under the libraries' prefixes in every
- * database. `why` asks only for stories, which does not count as a use of a session.
+ * never reaches another session. Otherwise the text is tried under the prefixes of
+ * candidates.ts. `why` asks only for stories, which does not count as a use of a session.
  */
 import { OperatorError } from "../../base/operator-error.ts";
 import type { Client } from "../../client/connect.ts";
-import { askStories } from "../../client/operator-reports.ts";
-import { databaseCount, idOf, isPlain } from "../../local/redis/keyspace/key-ids.ts";
+import { askStories, askSurvey } from "../../client/operator-reports.ts";
 import { libraries, springKeys } from "../../local/redis/sessions/libraries.ts";
 import { type Fields, recordOf, textsOf } from "../../monitor/report-fields.ts";
 import { printable } from "../output/format.ts";
 import { shortId } from "../output/short-id.ts";
 import { resolveId } from "../sidecar-client.ts";
+import { type Candidate, type Candidates, candidatesOf } from "./candidates.ts";
 import { type CookieId, idsOfCookie } from "./cookie-ids.ts";
 
 /** The arguments of the command. */
@@ -26,14 +26,6 @@ export interface Found {
   readonly id: string;
   /** Tells the operator what to type instead, if the text does not name exactly one session. */
   readonly advice?: string | undefined;
-}
-
-interface Candidate {
-  readonly id: string;
-  /** What the id has in front of the session's own, including the database. */
-  readonly prefix: string;
-  /** Whether the text names it, and does not merely resemble it. */
-  readonly isCertain: boolean;
 }
 
 interface Match extends Candidate {
@@ -56,7 +48,8 @@ const forms =
 export async function findSession(client: Client, sought: Sought): Promise<Found> {
   const literal = await literalOf(client, sought);
   if (await mayExist(client, literal)) return { id: literal };
-  const candidates = candidatesOf(idsOfCookie(sought.id, sought.prefix));
+  const { named, seen } = await candidatesFor(sought);
+  const candidates = [...named, ...seen.filter(({ isCertain }) => isCertain)];
   const mayLive = await Promise.all(candidates.map(({ id }) => mayExist(client, id)));
   // Each story wakes every peer. If nothing is live, a few are enough to choose the advice.
   const matches = mayLive.includes(true)
@@ -113,18 +106,20 @@ async function literalOf(client: Client, { id, prefix = "" }: Sought): Promise<s
 async function search(sought: Sought, literal: string, lister?: Client): Promise<Match[]> {
   const exact = await ask(sought, [exactly(literal)]);
   if (exact.some(isKnown)) return exact;
-  const ids = idsOfCookie(sought.id, sought.prefix);
-  const matches = await ask(sought, candidatesOf(ids));
+  const { named, seen } = await candidatesFor(sought);
+  const matches = await ask(sought, named);
   if (sought.prefix !== undefined) {
     // This lets a prefix choose database 0, which has no name in an id.
     const ofFirst = matches.filter((match) => match.prefix === sought.prefix);
     return ofFirst.some(isKnown) ? ofFirst : matches;
   }
+  const isFound = () => matches.some((match) => match.isCertain && isKnown(match));
+  const isNew = ({ id }: Candidate) => !matches.some((match) => match.id === id);
+  if (!isFound()) matches.push(...(await ask(sought, seen.filter(isNew))));
   // With a backing store, a listing would read all of it.
   const mayList = lister !== undefined && matches[0]?.story.stored === undefined;
-  if (!mayList || matches.some((match) => match.isCertain && isKnown(match))) return matches;
-  const listed = await listEndingWith(lister, ids);
-  const isNew = ({ id }: Candidate) => !matches.some((match) => match.id === id);
+  if (!mayList || isFound()) return matches;
+  const listed = await listEndingWith(lister, idsOfCookie(sought.id, undefined));
   return [...matches, ...(await ask(sought, listed.filter(isNew)))];
 }
 
@@ -132,25 +127,9 @@ function exactly(id: string): Candidate {
   return { id, prefix: "", isCertain: true };
 }
 
-function candidatesOf(ids: readonly CookieId[]): Candidate[] {
-  const keys = ids.flatMap(({ id, isCertain, prefixes }) =>
-    prefixes.map((prefix) => ({
-      key: prefix + id,
-      prefix,
-      isCertain,
-      isLikeliest: prefix === prefixes[0],
-    })),
-  );
-  const all = new Map<string, Candidate>();
-  for (let database = 0; database < databaseCount; database++) {
-    for (const { key, prefix, isCertain, isLikeliest } of keys) {
-      if (database > 0 && !(isPlain(key) && (isCertain || isLikeliest))) continue;
-      const id = database === 0 ? key : idOf(database, key);
-      const start = id.endsWith(key) ? id.slice(0, -key.length) : "";
-      if (!all.get(id)?.isCertain) all.set(id, { id, prefix: start + prefix, isCertain });
-    }
-  }
-  return [...all.values()];
+async function candidatesFor({ id, prefix, socket }: Sought): Promise<Candidates> {
+  const survey = prefix === undefined ? await askSurvey(socket) : undefined;
+  return candidatesOf(idsOfCookie(id, prefix), survey);
 }
 
 /**

@@ -61,7 +61,8 @@ test("for an id that is gone, the sidecar is not asked for a story in each datab
   const get = t.mock.method(client, "get");
   await meant(hexOf("gone"));
   assert(get.mock.callCount() > 100);
-  assert.equal(request.mock.callCount() - get.mock.callCount(), 16);
+  const [stories, surveys] = [16, 1];
+  assert.equal(request.mock.callCount() - get.mock.callCount(), stories + surveys);
 });
 
 test("destroy gets no session that the text only resembles", async () => {

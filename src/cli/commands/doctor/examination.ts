@@ -12,6 +12,7 @@ import { wrap } from "../../output/table.ts";
 import { terminalColumns } from "../../output/terminal.ts";
 import { readStats } from "../../sidecar-client.ts";
 import { examinePeers } from "./peer-problems.ts";
+import { proposeRules } from "./rule-proposal.ts";
 
 export interface Examination {
   /** The sidecar's state, or "unknown" if it does not respond. */
@@ -57,6 +58,7 @@ export async function examine(
       : [];
     if (stats.backing !== undefined)
       remarks.push(`Its backing store is ${describeBacking(stats)}.`);
+    remarks.push(...(await proposeRules(socket || undefined)));
     return {
       state: String(state),
       node: String(node),

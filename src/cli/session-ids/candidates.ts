@@ -1,0 +1,76 @@
+/** Turns the ids that a text may stand for into the ids of the records that may hold them. */
+import { Glob } from "../../local/redis/keyspace/glob.ts";
+import { databaseCount, idOf, isPlain, parseId } from "../../local/redis/keyspace/key-ids.ts";
+import { randomIdAt } from "../../local/redis/sessions/key-patterns.ts";
+import { LogoutRules } from "../../local/redis/sessions/logout-rules.ts";
+import { type Fields, textsOf } from "../../monitor/report-fields.ts";
+import type { CookieId } from "./cookie-ids.ts";
+
+export interface Candidate {
+  readonly id: string;
+  /** What the id has in front of the session's own, including the database. */
+  readonly prefix: string;
+  /** Whether the text names it, and does not merely resemble it. */
+  readonly isCertain: boolean;
+}
+
+export interface Candidates {
+  /** Those under the libraries' prefixes and the configured patterns, in every database. */
+  readonly named: readonly Candidate[];
+  /** Those under the prefixes that the sidecar has seen. Only a logout rule makes one certain. */
+  readonly seen: readonly Candidate[];
+}
+
+/** `survey` is the sidecar's report; see local/key-survey.ts. */
+export function candidatesOf(ids: readonly CookieId[], survey: Fields = {}): Candidates {
+  const rules = new LogoutRules(textsOf(survey.logoutRules));
+  const seen = ids
+    .filter(({ id }) => randomIdAt(id) >= 0)
+    .flatMap((each) =>
+      textsOf(survey.prefixes).map((prefix) => {
+        const id = prefix + each.id;
+        return {
+          id,
+          prefix,
+          isCertain: each.isCertain && rules.isProtected(parseId(id)?.key ?? id),
+        };
+      }),
+    );
+  return { named: namedCandidatesOf(ids, rules), seen };
+}
+
+function namedCandidatesOf(ids: readonly CookieId[], rules: LogoutRules): Candidate[] {
+  const frames = rules.patterns.map(frameOf);
+  const keys = ids.flatMap(({ id, isCertain, prefixes }) => [
+    ...frames
+      .map(({ prefix, suffix }) => ({
+        key: prefix + id + suffix,
+        prefix,
+        isCertain,
+        isLikeliest: true,
+      }))
+      .filter(({ key }) => rules.isProtected(key)),
+    ...prefixes.map((prefix) => ({
+      key: prefix + id,
+      prefix,
+      isCertain,
+      isLikeliest: prefix === prefixes[0],
+    })),
+  ]);
+  const all = new Map<string, Candidate>();
+  for (let database = 0; database < databaseCount; database++) {
+    for (const { key, prefix, isCertain, isLikeliest } of keys) {
+      if (database > 0 && !(isPlain(key) && (isCertain || isLikeliest))) continue;
+      const id = database === 0 ? key : idOf(database, key);
+      const start = id.endsWith(key) ? id.slice(0, -key.length) : "";
+      if (!all.get(id)?.isCertain) all.set(id, { id, prefix: start + prefix, isCertain });
+    }
+  }
+  return [...all.values()];
+}
+
+/** Returns the text before a pattern's first wildcard, and that after its last. */
+function frameOf(pattern: string): { prefix: string; suffix: string } {
+  const end = /(?:\\.|[^*?\]\\])*$/.exec(pattern)?.[0] ?? "";
+  return { prefix: new Glob(pattern).prefix, suffix: new Glob(end).prefix };
+}

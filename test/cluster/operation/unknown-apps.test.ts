@@ -1,0 +1,115 @@
+/** The commands of an operator whose app is not in the table of libraries. */
+import assert from "node:assert/strict";
+import { execFileSync } from "node:child_process";
+import { createHash } from "node:crypto";
+import { join } from "node:path";
+import { type TestContext, test } from "node:test";
+import { runCommand } from "../../support/processes/command-line.ts";
+import { eventually, ProcessCluster } from "../../support/processes/sidecar-process.ts";
+import { RedisClient } from "../../support/redis/redis-client.ts";
+
+const hex = (seed: unknown) => createHash("md5").update(String(seed)).digest("hex");
+const variable = "SESSIONCAST_LOCAL_REDIS_LOGOUT_RULES";
+const punctuated = "q7Lw!x2KpZ9#Vb%41e*8HsYc1R^dm5Ua";
+
+async function site(t: TestContext, rules = "") {
+  const cluster = await ProcessCluster.open();
+  t.after(() => cluster.close());
+  const path = join(cluster.directory, "redis.sock");
+  const settings = rules === "" ? {} : { [variable]: rules };
+  const one = cluster.add("one", { ...settings, SESSIONCAST_LOCAL_REDIS_SOCKET: path });
+  await one.start();
+  const redis = await RedisClient.connect(path);
+  t.after(() => redis.close());
+  const run = (...words: string[]) => runCommand([...words, "--socket", one.socket]);
+  return { cluster, settings, one, redis, run };
+}
+
+test("doctor proposes a line that keeps the configured rules, and makes the logout hold", async (t) => {
+  const keys = [1, 2, 3].map((seed) => `login_tokens:${hex(seed)}`);
+  const afterLateSave = async ({ redis }: { redis: RedisClient }) => {
+    const key = `login_tokens:${hex("slow")}`;
+    await redis.ask("SETEX", key, "1800", "ada");
+    await redis.ask("DEL", key);
+    await redis.ask("SETEX", key, "1800", "late");
+    return redis.ask("GET", key);
+  };
+  const before = await site(t, "off=ada's:$x:*,pool=shop:*");
+  await eventually(async () => {
+    for (const key of keys) await before.redis.ask("SETEX", key, "1800", `ada ${Date.now()}`);
+    return (await before.run("doctor")).stdout.includes("login_tokens:*");
+  }, "doctor names the sessions");
+  const { code, stdout } = await before.run("doctor");
+  assert.equal(code, 0);
+  assert.doesNotMatch(stdout, /login_tokens:\w/);
+  assert.equal(await afterLateSave(before), "late");
+  const line = stdout.split("\n").find((each) => each.startsWith(variable));
+  const pasted = execFileSync("sh", ["-c", `${line}; printf %s "$${variable}"`]).toString();
+  assert.equal(pasted, `off=ada's:$x:*,pool=shop:*,never=login_tokens:${"?".repeat(32)}`);
+  assert.equal(await afterLateSave(await site(t, pasted)), null);
+});
+
+test("get, destroy and why try the configured patterns", async (t) => {
+  const { redis, run } = await site(t, "never=a:*,never=b:*:data,pool=*:MWSession:*");
+  await redis.ask("SELECT", "2");
+  for (const [cookie, key] of [
+    [`authelia_session=${punctuated}`, `a:${punctuated}`],
+    [hex(1), `b:${hex(1)}:data`],
+    [hex(2), `wiki:MWSession:${hex(2)}`],
+  ] as const) {
+    await redis.ask("SETEX", key, "1800", "ada");
+    assert.match((await run("get", cookie)).stdout, /"ada"/, key);
+    assert.equal((await run("destroy", cookie)).code, 0, key);
+    assert.equal(await redis.ask("GET", key), null);
+    assert.match((await run("why", cookie)).stdout, /was destroyed/, key);
+  }
+});
+
+test("a node that has joined after a logout finds it by the configured pattern", async (t) => {
+  const { cluster, settings, redis } = await site(t, "never=a:*");
+  await redis.ask("SETEX", `a:${hex(1)}`, "1800", "ada");
+  await redis.ask("DEL", `a:${hex(1)}`);
+  const { socket } = await cluster.add("two", settings).start();
+  assert.match((await runCommand(["why", hex(1), "--socket", socket])).stdout, /was destroyed/);
+});
+
+test("without a rule, why tells of an end, and destroy does not guess", async (t) => {
+  const { redis, run } = await site(t, "off=a:*");
+  await redis.ask("SETEX", `a:${punctuated}`, "1800", "ada");
+  assert.equal((await run("destroy", punctuated)).code, 1);
+  assert.equal(await redis.ask("DEL", `a:${punctuated}`), ":1");
+  assert.match((await run("why", punctuated)).stdout, /was destroyed/);
+  await redis.ask("PSETEX", `login_tokens:${hex(1)}`, "100", "ada");
+  const parts = [{ alg: "HS512" }, { sub: "ada", login_user_key: hex(1) }, "s".repeat(200)];
+  const jwt = parts
+    .map((each) => Buffer.from(JSON.stringify(each)).toString("base64url"))
+    .join(".");
+  const isExpired = async () => /expired/.test((await run("why", `Admin-Token=${jwt}`)).stdout);
+  await eventually(isExpired, "why tells of the expiry");
+});
+
+test("logout fails where it cannot know the owners", async (t) => {
+  const { one, redis, run } = await site(t);
+  const client = await one.client();
+  assert.equal((await run("logout", "ada")).code, 0);
+  await client.create("of-a-store-without-owners", { user: "ada" });
+  const unowned = await run("logout", "ada");
+  assert.equal(unowned.code, 1);
+  assert.match(unowned.stderr, /may still be logged in.*option owner/);
+
+  await client.create("owned", {}, { owner: "ada" });
+  await redis.ask("SETEX", `cache:${hex(1)}`, "1800", "page");
+  for (const count of [1, 0]) {
+    const { code, stdout } = await run("logout", "ada", "--json");
+    assert.deepEqual([code, JSON.parse(stdout).count], [0, count]);
+  }
+
+  await redis.ask("HSET", `spring:session:sessions:${hex(1)}`, "creationTime", "1");
+  const { code, stdout, stderr } = await run("logout", "ada", "--json");
+  assert.deepEqual([code, JSON.parse(stdout).ownersUnknown], [1, true]);
+  assert.match(stderr, /Redis clients have no owner/);
+  await client.create("owned-again", {}, { owner: "ada" });
+  const mixed = await run("logout", "ada");
+  assert.equal(mixed.code, 0);
+  assert.match(mixed.stderr, /Redis clients have no owner/);
+});
