@@ -1,6 +1,12 @@
 import { limits as protocolLimits } from "../../protocol/limits.ts";
 import { type Attribute, type SessionDelta, valueBytesOf } from "../../session/record.ts";
-import { laterStamp, type Stamp, stampWallMs, zeroStamp } from "../../session/stamp.ts";
+import {
+  compareStamps,
+  laterStamp,
+  type Stamp,
+  stampWallMs,
+  zeroStamp,
+} from "../../session/stamp.ts";
 import { isYielding, seenTimeOf } from "../../session/tombstone.ts";
 import {
   conditionalStamp,
@@ -11,6 +17,8 @@ import {
 } from "../../session/write-stamps.ts";
 import { latestOf, type Store } from "../store/store.ts";
 import type { StoredRecord } from "../store/stored-record.ts";
+import { limits } from "./limits.ts";
+import { isKept } from "./session-size.ts";
 
 /**
  * Stamps for a write under a lease. A plain write takes no lease, so one may be on its way that
@@ -49,6 +57,21 @@ export class Backdating {
   /** The stamp of a write that replaces all attributes. */
   get ofWhole(): Stamp {
     return this.#after([...this.#recent.values()].reduce(laterStamp, this.#floor));
+  }
+
+  /**
+   * The floor and the removals of a deletion. A floor after the latest field would also remove an
+   * earlier one that is still on its way from a third node. So recent fields are removed by name.
+   */
+  ofDeletion(record: StoredRecord): { floor: Stamp; attributes: Attribute[] } {
+    if (this.#recent.size > limits.deletionRemovalsMax)
+      return { floor: this.ofWhole, attributes: [] };
+    const floor = this.#after(this.#floor);
+    const attributes = record
+      .inPlace("", floor.time)
+      .filter((each) => isKept(each) && compareStamps(each.stamp, floor) >= 0)
+      .map(({ name }) => ({ name, stamp: this.ofAttribute(name), value: undefined }));
+    return { floor, attributes };
   }
 
   get ofExpiry(): Stamp {

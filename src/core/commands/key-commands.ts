@@ -21,6 +21,7 @@ import { latestOf, type Store } from "../store/store.ts";
 import type { StoredRecord } from "../store/stored-record.ts";
 import type { ClusterTime } from "../time/cluster-time.ts";
 import { type Backdating, isErased } from "./conditional-writes.ts";
+import { isKept } from "./session-size.ts";
 import { type Sessions, touchOf } from "./sessions.ts";
 import { shedRemovals } from "./shed-removals.ts";
 
@@ -187,7 +188,7 @@ export class KeyCommands {
 
 /** The time of a floor that removes all of the record, but no write to which its end yields. */
 function lastTimeOf(record: StoredRecord): number {
-  return isYielding(record.life) && record.count === 0 ? record.floor.time : latestOf(record);
+  return isYielding(record.life) && !record.some(isKept) ? record.floor.time : latestOf(record);
 }
 
 /** Gives earlier stamps to the parts of a conditional write that have the present one. */

@@ -3,6 +3,8 @@ export const limits = {
   removalsPerSessionMax: 64,
   /** ...and with more than this, all. */
   recentRemovalsMax: 1_024,
+  /** A deletion under a lease removes up to so many recent fields by name. More would fill the record. */
+  deletionRemovalsMax: 192,
   /** A read tells peers that somebody has come back once the session is this old. */
   returnToldAfterMs: 1_000,
   /** How many destroys of sessions, and of owners, wait for an arrival; 100 bytes each. */

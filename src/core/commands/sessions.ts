@@ -317,7 +317,8 @@ export class Sessions {
     );
     if (ending.mayYield && visible && this.#condition === "values") {
       const early = new Backdating(this.#store, id, stamp, wallMs);
-      end = yielding(end, early.ofWhole, early.ofExpiry);
+      const { floor, attributes } = early.ofDeletion(held);
+      end = yielding({ ...end, attributes }, floor, early.ofExpiry);
     }
     return { ...this.write(end, wallMs, stamp), applied: visible };
   }

@@ -12,6 +12,7 @@ import {
   ownerName,
   type SessionDelta,
   type SessionState,
+  valueBytesOf,
 } from "../../session/record.ts";
 import { type Correction, earliestTime, restamp } from "../../session/restamp.ts";
 import { compareStamps, stampTimeOf, stampWallMs } from "../../session/stamp.ts";
@@ -243,7 +244,9 @@ export class Store {
   /** Whether there is a tombstone with attributes, which are later than the deletion. */
   isUpdatedAfterEnd(id: string): boolean {
     const ended = this.records.tombstones.find(id, this.records.hashOf(id));
-    return ended?.place === "tombstones" && ended.count > 0;
+    if (ended?.place !== "tombstones" || ended.count === 0) return false;
+    // The deletion itself may have removed some by name.
+    return ended.some((each) => valueBytesOf(each) >= 0 || each.stamp.time > ended.life.stamp.time);
   }
 
   /** Whether there may be sessions that this node does not hold, whatever their ids. */

@@ -66,6 +66,8 @@ for (const [before, write, command, prefix = "key"] of [
   ["SET k 1", "SET k 100", "DELIFEQ k 1; SETNX k 2"],
   ["SET k 1", "SET k 100", "RENAME k elsewhere"],
   ["HSET k f 1 g 1; EXPIRE k 3600", "HMSET k f 100", "MULTI; HGET k f; DEL k; EXEC"],
+  ["HSET k g 1", "HMSET k f 100", "HMSET k h 1; MULTI; HKEYS k; DEL k; EXEC"],
+  ["HSET k g 1", "HMSET k f 100", "HMSET k h 1; MULTI; HKEYS k; DEL k; EXEC; HMSET k i 1"],
   ["HSET k f 1", "DEL k", "HINCRBY k f 1", session],
   ["PING", "SET k 100; DEL k", "SETNX k 1", session],
 ] as const) {
