@@ -2,13 +2,15 @@
  * The octets of the protocol, frozen. A change that makes one of these tests fail is a change of
  * the protocol: it needs a new version, not new vectors.
  */
+
 import assert from "node:assert/strict";
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
 import { test } from "node:test";
 import { Tag } from "../../src/protocol/frames.ts";
-import { limits } from "../../src/protocol/limits.ts";
+import { limits as protocolLimits } from "../../src/protocol/limits.ts";
 import { hashComponent, hashId } from "../../src/session/fingerprint.ts";
+import { limits as sessionLimits } from "../../src/session/limits.ts";
 import { copyOf } from "../../src/session/record.ts";
 import { DatagramCodec } from "../../src/wire/datagram-codec.ts";
 import { deltaCodec } from "../../src/wire/delta-codec.ts";
@@ -21,6 +23,8 @@ import {
   hashHex,
   readVectors,
 } from "../support/golden-form.ts";
+
+const limits = { ...protocolLimits, ...sessionLimits };
 
 const vectors = readVectors();
 
