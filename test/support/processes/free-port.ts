@@ -25,7 +25,8 @@ const bindUdp: Bind = async (port) => {
 };
 
 export function freeTcpPort(): Promise<number> {
-  return reserve(10_000, 1, bindTcp, bindUdp);
+  // Browsers and `fetch` refuse port 10080.
+  return reserve(10_081, 1, bindTcp, bindUdp);
 }
 
 /** The ports after it are free too, since further sidecars of one host take those. */
