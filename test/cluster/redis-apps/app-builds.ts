@@ -1,6 +1,6 @@
 /** Builds the apps of this folder with packages from their registries, once for each process. */
 import { execFileSync } from "node:child_process";
-import { mkdtempSync, rmSync } from "node:fs";
+import { cpSync, mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join, resolve } from "node:path";
 import { freeTcpPort } from "../../support/processes/free-port.ts";
@@ -29,6 +29,12 @@ export function build(...commands: readonly (readonly string[])[]): string | und
     done.add(line);
   }
   return undefined;
+}
+
+/** Copies the folder `name` into `built`, and installs what its package-lock.json names. */
+export function buildNode(name: string): string | undefined {
+  cpSync(join(sources, name), join(built, name), { recursive: true });
+  return build(["npm", "ci", "--no-audit", "--no-fund", "--prefix", join(built, name)]);
 }
 
 /** The folder `name` has a pom.xml and the class shop.App in App.java. */

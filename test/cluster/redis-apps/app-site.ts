@@ -13,12 +13,13 @@ import { holdSockets } from "../../support/processes/held-sockets.ts";
 import { eventually, ProcessCluster } from "../../support/processes/sidecar-process.ts";
 import { RedisClient } from "../../support/redis/redis-client.ts";
 import { withoutRedis } from "../../support/redis/redis-process.ts";
+import { RequestGate } from "./request-gate.ts";
 
 /** What an app connects to. Redis has a password on both or on neither, so it has to know. */
 export type Way = "socket" | "port";
 
 /** The sockets of "held sidecars" outlive their processes, as under systemd's socket unit. */
-export type Store = "Redis" | "sidecars" | "held sidecars";
+export type Store = "Redis" | "sidecars" | "held sidecars" | "sidecars with disks";
 
 /** How the app on one server reaches its store. */
 export interface Server {
@@ -62,17 +63,18 @@ export function appTest(
   }
 }
 
-/** Opens a site until the test ends, and shows its logs if `run` fails. */
+/** Opens a site until the test ends, and shows its logs if `run` fails. `settings` go to the sidecars. */
 export async function withSite(
   t: TestContext,
   store: Store,
   way: Way,
   run: (site: AppSite) => Promise<void>,
+  settings: Readonly<Record<string, string>> = {},
 ): Promise<void> {
   const site = new AppSite(await ProcessCluster.sealed(), store === "Redis", way);
   t.after(() => site.close());
   try {
-    await site.open(store === "held sidecars");
+    await site.open(store, settings);
     await run(site);
     await site.assertNothingRefused();
   } catch (error) {
@@ -102,6 +104,8 @@ export class AppSite {
   readonly servers: Server[] = [];
   /** Programs find it in the variable REDIS_PASSWORD. */
   readonly password: string = randomBytes(16).toString("hex");
+  /** Programs find its port in the variable GATE_PORT. */
+  readonly gate = new RequestGate();
   readonly cluster: ProcessCluster;
   readonly #way: Way;
   readonly #programs: { child: ChildProcess; home: string; log: string }[] = [];
@@ -112,7 +116,8 @@ export class AppSite {
     this.isControl = isControl;
   }
 
-  async open(isHeld = false): Promise<void> {
+  async open(store?: Store, settings: Readonly<Record<string, string>> = {}): Promise<void> {
+    await this.gate.open();
     const { cluster, isControl, password, servers } = this;
     for (const index of [0, 1]) {
       const shared = isControl ? servers[0] : undefined;
@@ -126,8 +131,12 @@ export class AppSite {
         SESSIONCAST_LOCAL_REDIS_SOCKET: socket,
         SESSIONCAST_LOCAL_REDIS_PORT: String(port),
         SESSIONCAST_LOCAL_REDIS_PASSWORD_FILE: passwordFile,
+        ...(store === "sidecars with disks" && {
+          SESSIONCAST_SESSIONS_DIRECTORY: join(home, "disk"),
+        }),
+        ...settings,
       });
-      if (isHeld) node.held = holdSockets([node.socket, socket, port]);
+      if (store === "held sidecars") node.held = holdSockets([node.socket, socket, port]);
     }
     if (isControl) await this.#startRedis(servers[0] as Server);
     await Promise.all(cluster.nodes.map((node) => node.start()));
@@ -139,6 +148,12 @@ export class AppSite {
     return manualBlocks(heading).map((code) =>
       code.replaceAll("6379", String(port)).replaceAll("/run/sessioncast/redis.sock", socket),
     );
+  }
+
+  /** Returns the first of these blocks that has the text. */
+  snippet(server: Server, heading: string, text: string): string {
+    const found = this.snippets(server, heading).find((code) => code.includes(text));
+    return found ?? assert.fail(`the section ${heading} has code with ${text}`);
   }
 
   nativeSocket({ index }: Server): string {
@@ -170,7 +185,12 @@ export class AppSite {
     environment: Readonly<Record<string, string>> = {},
   ): Promise<number> {
     const PATH = `${process.env.PATH}:/usr/sbin`;
-    const env = { PATH, REDIS_PASSWORD: this.password, ...environment };
+    const env = {
+      PATH,
+      REDIS_PASSWORD: this.password,
+      GATE_PORT: String(this.gate.port),
+      ...environment,
+    };
     const child = spawn(program, argv, { cwd: home, env, detached: true });
     const started = { child, home, log: "" };
     this.#programs.push(started);
@@ -236,6 +256,7 @@ export class AppSite {
 
   async close(): Promise<void> {
     for (const { child } of this.#programs) await kill(child);
+    this.gate.close();
     await this.cluster.close();
     for (const { held } of this.cluster.nodes) held?.close();
   }

@@ -1,18 +1,15 @@
 /** Better Auth in production, where its rate limit is on and counts with a Lua script. */
 import { strict as assert } from "node:assert";
-import { cpSync, writeFileSync } from "node:fs";
+import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { CookieJar } from "../../support/frameworks/cookie-jar.ts";
 import { freeTcpPort } from "../../support/processes/free-port.ts";
-import { build, built, sources } from "./app-builds.ts";
+import { buildNode, built } from "./app-builds.ts";
 import { appTest, type Server } from "./app-site.ts";
 
 const folder = join(built, "better-auth");
 
-function prepare(): string | undefined {
-  cpSync(join(sources, "better-auth"), folder, { recursive: true });
-  return build(["npm", "ci", "--no-audit", "--no-fund", "--prefix", folder]);
-}
+const prepare = () => buildNode("better-auth");
 
 /** A browser at an address of its own, whose requests go to the servers in turn. */
 function browser(ports: readonly number[], host: number, jar = new CookieJar()) {

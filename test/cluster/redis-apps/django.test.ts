@@ -1,52 +1,11 @@
 /** Django with its admin, its sessions in one database, and its cache in another. */
 import { strict as assert } from "node:assert";
-import { execFileSync } from "node:child_process";
-import { freeTcpPort } from "../../support/processes/free-port.ts";
-import { build, built, sources } from "./app-builds.ts";
-import { type AppSite, appTest, type Server } from "./app-site.ts";
+import { appTest } from "./app-site.ts";
+import { preparePython, startDjango, submit } from "./django-app.ts";
 import { inParallel, Visitor } from "./visitor.ts";
 
-const python = `${built}/python/bin/python`;
-const requirements = `${sources}/../redis/redis-libraries/requirements.txt`;
-const manage = ["-B", `${sources}/django/shop.py`];
-
-const prepare = () =>
-  build(
-    ["python3", "-m", "venv", `${built}/python`],
-    [python, "-m", "pip", "install", "--quiet", "--no-compile", "--no-deps", "-r", requirements],
-  );
-
-async function startApps(site: AppSite): Promise<number[]> {
-  for (const server of site.servers) {
-    site.write(server, "stores.py", site.snippets(server, "Django").join(""));
-  }
-  const env = { DJANGO_SUPERUSER_PASSWORD: "secret" };
-  const options = { cwd: (site.servers[0] as Server).home, env };
-  for (const command of ["migrate", "createsuperuser --noinput --username ada --email a@a.test"]) {
-    execFileSync(python, [...manage, ...command.split(" ")], options);
-  }
-  const starts = site.servers.map(async (server) => {
-    const port = await freeTcpPort();
-    return await site.start(server, port, [
-      python,
-      ...manage,
-      "runserver",
-      "--noreload",
-      `${port}`,
-    ]);
-  });
-  return await Promise.all(starts);
-}
-
-/** Gets a page with a form from one server, and sends the form to the other. */
-async function submit(visitor: Visitor, page: string, action: string, fields = {}) {
-  const form = String(await visitor.read(page));
-  const [, token = ""] = /name="csrfmiddlewaretoken" value="([^"]+)"/.exec(form) ?? [];
-  return await visitor.read(action, { ...fields, csrfmiddlewaretoken: token });
-}
-
-appTest("Django", "socket", prepare, async (site) => {
-  const ports = await startApps(site);
+appTest("Django", "socket", preparePython, async (site) => {
+  const ports = await Promise.all(site.servers.map((server) => startDjango(site, server)));
   const visitors = Array.from({ length: 5 }, () => new Visitor(ports));
   for (const [at, visitor] of visitors.entries()) {
     const user = { username: "ada", password: "secret" };

@@ -1,83 +1,19 @@
 /** oauth2-proxy, which refreshes the tokens of a session under a lock made of Lua scripts. */
 import { strict as assert } from "node:assert";
-import { generateKeyPairSync, randomUUID, sign } from "node:crypto";
-import { once } from "node:events";
-import { createServer } from "node:http";
-import { join } from "node:path";
-import { text } from "node:stream/consumers";
-import { freeTcpPort } from "../../support/processes/free-port.ts";
 import { eventually } from "../../support/processes/sidecar-process.ts";
-import { build, built } from "./app-builds.ts";
 import { appTest } from "./app-site.ts";
+import { logInAtProxy, prepareProxy, startProvider, startProxy } from "./oauth2-proxy-app.ts";
 import { Visitor } from "./visitor.ts";
 
-const module = "github.com/oauth2-proxy/oauth2-proxy/v7@v7.15.6";
-const prepare = () => build(["go", "version"], ["env", `GOBIN=${built}`, "go", "install", module]);
-
-/** An OpenID provider. The code of a login is the user's name, and a refresh token works once. */
-async function startProvider() {
-  const port = await freeTcpPort();
-  const issuer = `http://127.0.0.1:${port}`;
-  const { publicKey, privateKey } = generateKeyPairSync("rsa", { modulusLength: 2048 });
-  const unused = new Map<string, string>();
-  const seen = { refreshed: [] as string[], refused: 0 };
-  const tokensOf = (user: string) => {
-    const exp = Math.floor(Date.now() / 1_000) + 3_600;
-    const claims = { iss: issuer, aud: "shop", sub: user, email: `${user}@shop.test`, exp };
-    const signed = [{ alg: "RS256" }, claims]
-      .map((part) => Buffer.from(JSON.stringify(part)).toString("base64url"))
-      .join(".");
-    const signature = sign("sha256", Buffer.from(signed), privateKey).toString("base64url");
-    const refresh = randomUUID();
-    unused.set(refresh, user);
-    const tokens = { id_token: `${signed}.${signature}`, refresh_token: refresh };
-    return { ...tokens, access_token: "access", token_type: "Bearer", expires_in: 3_600 };
-  };
-  const server = createServer(async (request, response) => {
-    const form = new URLSearchParams(await text(request));
-    const answer = (body: object) =>
-      response.setHeader("content-type", "application/json").end(JSON.stringify(body));
-    if (request.url === "/keys") return answer({ keys: [publicKey.export({ format: "jwk" })] });
-    if (request.url !== "/token") {
-      const urls = { authorization_endpoint: `${issuer}/auth`, token_endpoint: `${issuer}/token` };
-      return answer({ issuer, jwks_uri: `${issuer}/keys`, ...urls });
-    }
-    const refresh = form.get("refresh_token");
-    if (refresh === null) return answer(tokensOf(String(form.get("code"))));
-    const user = unused.get(refresh);
-    unused.delete(refresh);
-    if (user === undefined) seen.refused += 1;
-    else seen.refreshed.push(user);
-    response.statusCode = user === undefined ? 400 : 200;
-    return answer(user === undefined ? { error: "invalid_grant" } : tokensOf(user));
-  });
-  await once(server.listen(port, "127.0.0.1").unref(), "listening");
-  return { issuer, seen };
-}
-
-appTest("oauth2-proxy", "socket", prepare, async (site) => {
+appTest("oauth2-proxy", "socket", prepareProxy, async (site) => {
   const { issuer, seen } = await startProvider();
-  const starts = site.servers.map(async (server) => {
-    const port = await freeTcpPort();
-    const file = site.write(server, "proxy.cfg", site.snippets(server, "oauth2-proxy").join(""));
-    const flags = [
-      ...[`config=${file}`, `http-address=127.0.0.1:${port}`, "upstream=static://200"],
-      ...["provider=oidc", `oidc-issuer-url=${issuer}`, "client-id=shop", "client-secret=shop"],
-      ...["email-domain=*", `cookie-secret=${site.password}`, "cookie-refresh=2s"],
-    ];
-    const argv = [join(built, "oauth2-proxy"), ...flags.map((flag) => `--${flag}`)];
-    return await site.start(server, port, argv);
-  });
+  const starts = site.servers.map((server) => startProxy(site, server, issuer));
   const ports = await Promise.all(starts);
   const users = Array.from({ length: 10 }, (_, index) => ({
     name: `user-${index}`,
     visitor: new Visitor(ports),
   }));
-  for (const { name, visitor } of users) {
-    const start = await visitor.visit("/oauth2/start");
-    const [, state] = /state=([^&"]*)/.exec(start.text) ?? [];
-    assert.equal((await visitor.visit(`/oauth2/callback?code=${name}&state=${state}`)).status, 302);
-  }
+  for (const { name, visitor } of users) await logInAtProxy(visitor, name);
   /** Each user sends parallel requests to both servers until its tokens are refreshed. */
   const stayOverRefresh = async (): Promise<void> => {
     seen.refreshed.length = 0;

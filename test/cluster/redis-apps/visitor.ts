@@ -13,11 +13,15 @@ export class Visitor {
 
   /** With a form the request is a POST. Redirects are not followed. */
   visit(path: string, form?: Record<string, string>): ReturnType<CookieJar["visitText"]> {
-    const port = this.#ports[this.#turn++ % this.#ports.length];
     const post = form && { method: "POST", body: new URLSearchParams(form) };
     // Node's fetch never ends if PHP appends an error message to a compressed page.
     const accepted = { accept: "text/html,*/*", "accept-encoding": "identity" };
     const init = { headers: { ...accepted, "x-forwarded-host": "shop.test" }, ...post };
+    return this.send(path, init);
+  }
+
+  send(path: string, init: RequestInit): ReturnType<CookieJar["visitText"]> {
+    const port = this.#ports[this.#turn++ % this.#ports.length];
     return this.jar.visitText(`http://127.0.0.1:${port}${path}`, init);
   }
 

@@ -7,6 +7,9 @@ function await_test(string $step): void
     }
 }
 
+if (isset($_GET["seconds"])) {
+    ini_set("redis.session.lock_expire", $_GET["seconds"]);
+}
 await_test("early");
 if (!session_start()) {
     http_response_code(500);

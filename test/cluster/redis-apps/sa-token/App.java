@@ -4,6 +4,8 @@ import cn.dev33.satoken.SaManager;
 import cn.dev33.satoken.exception.NotLoginException;
 import cn.dev33.satoken.stp.StpUtil;
 import cn.dev33.satoken.temp.SaTempUtil;
+import java.io.IOException;
+import java.net.Socket;
 import org.springframework.boot.SpringApplication;
 import org.springframework.boot.autoconfigure.SpringBootApplication;
 import org.springframework.web.bind.annotation.ExceptionHandler;
@@ -48,6 +50,15 @@ public class App {
     String cart = StpUtil.getSession().get("cart", "") + "x".repeat(1000);
     StpUtil.getSession().set("cart", cart);
     return String.valueOf(cart.length() / 1000);
+  }
+
+  @GetMapping("/slow")
+  void slow() throws IOException {
+    var session = StpUtil.getSession();
+    try (var gate = new Socket("127.0.0.1", Integer.parseInt(System.getenv("GATE_PORT")))) {
+      gate.getInputStream().read();
+    }
+    session.set("cart", "book");
   }
 
   @GetMapping("/timeout")

@@ -1,6 +1,8 @@
 package shop;
 
 import jakarta.servlet.http.HttpSession;
+import java.io.IOException;
+import java.net.Socket;
 import java.security.Principal;
 import java.util.Set;
 import java.util.concurrent.ConcurrentHashMap;
@@ -99,6 +101,14 @@ public class App {
     String cart = session.getAttribute("cart") instanceof String old ? old : "";
     session.setAttribute("cart", cart + "x".repeat(1000));
     return String.valueOf(cart.length() / 1000 + 1);
+  }
+
+  @GetMapping("/slow")
+  String slow(HttpSession session) throws IOException {
+    try (var gate = new Socket("127.0.0.1", Integer.parseInt(System.getenv("GATE_PORT")))) {
+      gate.getInputStream().read();
+    }
+    return add(session);
   }
 
   @GetMapping("/brief")
