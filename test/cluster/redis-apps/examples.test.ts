@@ -1,10 +1,11 @@
-/** The examples for Spring Boot and PHP in config/examples, built and started as they are. */
+/** The examples for Spring Boot, PHP and Tomcat in config/examples, built and started as they are. */
 import { strict as assert } from "node:assert";
-import { cpSync } from "node:fs";
+import { cpSync, readFileSync } from "node:fs";
 import { join, resolve } from "node:path";
 import { freeTcpPort } from "../../support/processes/free-port.ts";
 import { build, built } from "./app-builds.ts";
 import { type AppSite, appTest, type Server } from "./app-site.ts";
+import { runTomcat, tomcat, tomcatExample } from "./tomcat-app.ts";
 import { Visitor } from "./visitor.ts";
 
 async function countVisits(
@@ -43,4 +44,32 @@ appTest("the example for PHP counts visits", "socket", findPhp, (site) =>
     ...["php", "-c", `${php}/php.ini`, "-d", `session.save_path=unix://${socket}`],
     ...["-S", `127.0.0.1:${port}`, "-t", php],
   ]),
+);
+
+appTest(
+  "the example for Tomcat keeps a login and a logout",
+  "port",
+  tomcat.prepare,
+  async (site) => {
+    const start = async (server: Server) => {
+      const port = await freeTcpPort();
+      cpSync(tomcatExample, server.home, { recursive: true });
+      const read = (name: string) => readFileSync(join(tomcatExample, name), "utf8");
+      site.write(server, "conf/server.xml", read("conf/server.xml").replace("3000", `${port}`));
+      site.write(server, "redisson.yaml", read("redisson.yaml").replace("6379", `${server.port}`));
+      return [await runTomcat(site, server, port)];
+    };
+    const first = await start(site.servers[0] as Server);
+    const [stays, leaves] = [new Visitor(first), new Visitor(first)];
+    for (const visitor of [stays, leaves]) {
+      assert.match(`${await visitor.read("/")}`, /Log in/);
+      await visitor.visit("/j_security_check", { j_username: "ada", j_password: "secret" });
+      assert.match(`${await visitor.read("/")}`, /ada, visit 1/);
+    }
+    const stolen = leaves.jar.copy();
+    assert.equal(await leaves.read("/logout.jsp", {}), 302);
+    const second = await start(site.servers[1] as Server);
+    assert.match(`${await new Visitor(second, stolen).read("/")}`, /Log in/);
+    assert.match(`${await new Visitor(second, stays.jar).read("/")}`, /ada, visit 2/);
+  },
 );

@@ -10,15 +10,19 @@ import { Visitor } from "./visitor.ts";
 
 const home = "/usr/share/tomcat10";
 const jars = join(built, "tomcat");
+/** Maven writes into the project, so it gets a copy. */
+export const tomcatExample = join(built, "tomcat-example");
 
 function prepare(): string | undefined {
   if (!existsSync(`${home}/skel`)) return "tomcat10-user is not installed";
   const [fetchJars = ""] = manualBlocks("Tomcat");
-  mkdirSync(jars, { recursive: true });
-  return build(["mvn", "-v"], ["sh", "-ec", `cd "$0"\n${fetchJars}`, jars]);
+  cpSync("config/examples/tomcat", tomcatExample, { recursive: true });
+  const script = `cd "$0"; CATALINA_BASE=$1\n${fetchJars}`;
+  return build(["mvn", "-v"], ["sh", "-ec", script, tomcatExample, jars]);
 }
 
-async function start(site: AppSite, server: Server): Promise<number> {
+/** With the class of a valve for single sign-on, it serves the app under /other too. */
+export async function startTomcat(site: AppSite, server: Server, signOn?: string): Promise<number> {
   const port = await freeTcpPort();
   const [, manager = "", settings = ""] = site.snippets(server, "Tomcat");
   cpSync(`${home}/skel`, server.home, { recursive: true });
@@ -37,7 +41,16 @@ async function start(site: AppSite, server: Server): Promise<number> {
   const user = '<user username="ada" password="secret" roles="user"/>';
   edit("tomcat-users.xml", "</tomcat-users>", `${user}</tomcat-users>`);
   site.write(server, "redisson.yaml", settings);
-  return await site.start(server, port, [`${home}/bin/catalina.sh`, "run"], {
+  if (signOn !== undefined) {
+    edit("server.xml", "</Host>", `<Valve className="${signOn}"/></Host>`);
+    cpSync(`${sources}/tomcat`, `${server.home}/webapps/other`, { recursive: true });
+  }
+  return await runTomcat(site, server, port);
+}
+
+/** The server's directory is Tomcat's base directory. */
+export function runTomcat(site: AppSite, server: Server, port: number): Promise<number> {
+  return site.start(server, port, [`${home}/bin/catalina.sh`, "run"], {
     CATALINA_BASE: server.home,
     JAVA_OPTS: "-Xmx400m -XX:+UseSerialGC -XX:TieredStopAtLevel=1 -XX:-UsePerfData",
   });
@@ -53,7 +66,7 @@ export async function submitForm(visitor: Visitor): Promise<number> {
 export const tomcat: FinishedApp = {
   way: "port",
   prepare,
-  start: (site) => Promise.all(site.servers.map((server) => start(site, server))),
+  start: (site) => Promise.all(site.servers.map((server) => startTomcat(site, server))),
   async logIn(visitor, server) {
     // The login needs stickiness, and the pages after it do not.
     const sticky = new Visitor([server], visitor.jar);

@@ -1,10 +1,12 @@
 /** What the manual says about a stock Tomcat and the container's own login. */
 import { strict as assert } from "node:assert";
+import { runCommand } from "../../support/processes/command-line.ts";
 import { NginxProcess } from "../../support/processes/nginx-process.ts";
-import { eventually } from "../../support/processes/sidecar-process.ts";
-import { appTest } from "./app-site.ts";
-import { submitForm, tomcat } from "./tomcat-app.ts";
+import { type AppSite, appTest } from "./app-site.ts";
+import { startTomcat, submitForm, tomcat } from "./tomcat-app.ts";
 import { Visitor } from "./visitor.ts";
+
+const forms = ["form\n", "form\n"];
 
 appTest("a stock Tomcat with a FORM login", tomcat.way, tomcat.prepare, async (site, t) => {
   const ports = await tomcat.start(site);
@@ -25,12 +27,9 @@ appTest("a stock Tomcat with a FORM login", tomcat.way, tomcat.prepare, async (s
       assert.equal(await visitor.read("/cart.jsp", {}), `ada ${items}\n`);
       assert.deepEqual(await visitor.readOnAll("/cart.jsp"), Array(2).fill(`ada ${items}\n`));
     }
-    const copy = visitor.jar.copy();
+    const readStolen = visitor.steal();
     assert.equal(await new Visitor(ports.slice(leaveAt), visitor.jar).read("/logout.jsp"), "bye\n");
-    for (const port of ports) {
-      const readStolen = () => new Visitor([port], copy.copy()).read("/cart.jsp");
-      await eventually(async () => (await readStolen()) === "form\n", "the logout holds");
-    }
+    assert.deepEqual(await readStolen("/cart.jsp"), forms);
   }
 
   const survivor = await logIn();
@@ -38,4 +37,63 @@ appTest("a stock Tomcat with a FORM login", tomcat.way, tomcat.prepare, async (s
   for (const server of site.servers) await site.stopApp(server);
   const restarted = new Visitor(await tomcat.start(site), survivor.jar);
   assert.deepEqual(await restarted.readOnAll("/cart.jsp"), ["ada 1\n", "ada 1\n"]);
+});
+
+async function logInAtFirst(ports: readonly number[]): Promise<Visitor> {
+  const sticky = new Visitor(ports.slice(0, 1));
+  assert.equal(await submitForm(sticky), 303);
+  assert.equal(await sticky.read("/cart.jsp"), "ada 0\n");
+  return new Visitor(ports, sticky.jar);
+}
+
+async function destroy(site: AppSite, { jar }: Visitor): Promise<void> {
+  const id = `${jar.value("JSESSIONID")}`;
+  const [node] = site.cluster.nodes;
+  if (node)
+    return assert.equal((await runCommand(["destroy", id, "--socket", node.socket])).code, 0);
+  const client = await site.connect(0);
+  await client.ask("DEL", `redisson:tomcat_session:${id}`);
+  client.close();
+}
+
+appTest("deleting a session ends its FORM login", tomcat.way, tomcat.prepare, async (site) => {
+  const ports = await tomcat.start(site);
+  for (const isBusy of [false, true]) {
+    const visitor = await logInAtFirst(ports);
+    const finish = isBusy ? await site.gate.hold(() => visitor.read("/slow.jsp")) : undefined;
+    await destroy(site, visitor);
+    await finish?.();
+    // The second Tomcat loads what the slow request has left, and saves it as a whole session.
+    for (const port of ports.toReversed()) {
+      assert.equal(await new Visitor([port], visitor.jar.copy()).read("/cart.jsp"), "form\n");
+    }
+  }
+});
+
+appTest("Tomcat has the limits that its guide names", tomcat.way, tomcat.prepare, async (site) => {
+  const signOn = "org.redisson.tomcat.RedissonSingleSignOn";
+  const ports = await Promise.all(site.servers.map((server) => startTomcat(site, server, signOn)));
+  const { jar } = await logInAtFirst(ports);
+  const first = new Visitor(ports.slice(0, 1), jar);
+  for (const _ of [1, 2])
+    assert.equal(await first.read("/list.jsp"), "1\n", "a change in place is lost");
+  assert.equal(await new Visitor(ports.slice(1), jar).read("/cart.jsp"), "ada 0\n");
+  assert.match(`${jar.value("JSESSIONID")}`, /\.jvm0$/, "the route is not rewritten");
+
+  const signOnAtSecond = ({ jar }: Visitor) => {
+    const visitor = new Visitor(ports.slice(1));
+    visitor.jar.put("JSESSIONIDSSO", `${jar.value("JSESSIONIDSSO")}`);
+    return visitor;
+  };
+  assert.equal(
+    await signOnAtSecond(first).read("/other/cart.jsp"),
+    "ada 0\n",
+    "one login is enough",
+  );
+
+  const leaving = await logInAtFirst(ports);
+  const thief = signOnAtSecond(leaving);
+  assert.equal(await thief.read("/user.jsp"), "ada\n");
+  assert.equal(await leaving.read("/logout.jsp"), "bye\n");
+  assert.equal(await thief.read("/user.jsp"), "ada\n", "single sign-on outlasts a logout");
 });

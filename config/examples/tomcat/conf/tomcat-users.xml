@@ -1,0 +1,3 @@
+<tomcat-users>
+  <user username="ada" password="secret" roles="user"/>
+</tomcat-users>
