@@ -31,7 +31,11 @@ const examples: Readonly<Record<string, Example>> = {
     cookie: `@fastify/session:v1.${Buffer.from('["stored","a"]').toString("base64url")}.${signature}`,
   },
   unstorage: { key: `unstorage:${uuid}`, cookie: uuid },
-  "Better Auth": { key: `better-auth:${hex}`, cookie: `auth.token=${hex}.${signature}` },
+  "Better Auth": {
+    key: `better-auth:${hex}`,
+    rule: "never",
+    cookie: `auth.token=${hex}.${signature}`,
+  },
   "connect-redis, koa-redis": {
     key: `sess:${mixed(32)}`,
     rule: "never",

@@ -75,6 +75,7 @@ export const libraries: readonly SessionLibrary[] = [
   { name: "unstorage", cookie: { prefixes: ["unstorage:"] } },
   {
     name: "Better Auth",
+    key: { prefix: betterAuthPrefix, id: `${noWords}[A-Za-z\\d]{32}`, rule: "never" },
     namespace: new RegExp(`^${betterAuthPrefix}`),
     cookie: { prefixes: [betterAuthPrefix] },
   },

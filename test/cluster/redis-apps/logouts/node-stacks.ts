@@ -1,0 +1,111 @@
+/** The stacks that run on Node, with a Redis client or with a store of sessioncast. */
+import { strict as assert } from "node:assert";
+import { readFileSync, writeFileSync } from "node:fs";
+import { fileURLToPath } from "node:url";
+import { frameworks } from "../../../support/frameworks/framework-sites.ts";
+import { webFrameworks } from "../../../support/frameworks/web-sites.ts";
+import { freeTcpPort } from "../../../support/processes/free-port.ts";
+import { buildNode, built } from "../app-builds.ts";
+import type { AppSite, Server } from "../app-site.ts";
+import { linkModules } from "../express-app.ts";
+import type { Visitor } from "../visitor.ts";
+import { plainPages, type Stack, showsUser, withSettings } from "./scenario.ts";
+
+async function startNode(
+  site: AppSite,
+  server: Server,
+  ...argv: readonly string[]
+): Promise<number> {
+  linkModules(
+    server,
+    "express",
+    "express-session",
+    "passport",
+    "connect-redis",
+    "redis",
+    "ioredis",
+  );
+  const port = await freeTcpPort();
+  return await site.start(server, port, [process.execPath, ...argv], {
+    PORT: String(port),
+    SESSION_SECRET: site.password,
+    SESSIONCAST_SOCKET: site.nativeSocket(server),
+  });
+}
+
+/** `codeOf` returns a program that makes an Express `app` with sessions. */
+const passport = (name: string, codeOf: (site: AppSite, server: Server) => string): Stack => ({
+  ...plainPages,
+  name: `Express with Passport and ${name}`,
+  start(site, server) {
+    const code = withSettings("passport-shop.mjs", codeOf(site, server));
+    return startNode(site, server, site.write(server, "app.mjs", code));
+  },
+});
+
+function withOwnStore(): string {
+  const page = readFileSync("config/manual/node-frameworks.md", "utf8");
+  return /```js\n(.*?)app\.get\(/s.exec(page)?.[1] ?? assert.fail("the page has an Express app");
+}
+
+const withConnectRedis = (site: AppSite, server: Server) => `
+  import { RedisStore } from "connect-redis";
+  import express from "express";
+  import session from "express-session";
+  import { Redis } from "ioredis";
+  import { createClient } from "redis";
+  const [app, secret] = [express(), process.env.SESSION_SECRET];
+  ${site.snippet(server, "Other libraries", "RedisStore")}`;
+
+const ownStore = (name: string): Stack => ({
+  name: `the store for ${name}`,
+  start: (site, server) =>
+    startNode(site, server, fileURLToPath(new URL("store-shop.js", import.meta.url)), name),
+  logIn: async (visitor, user) => assert.equal((await visitor.visit(`/login/${user}`)).status, 200),
+  logOut: plainPages.logOut,
+  isLoggedIn: async (visitor) => showsUser(await visitor.read("/show"), /"user-/, "{}"),
+  slow: (visitor) => visitor.read("/hold/cart/book"),
+});
+
+async function askBetterAuth(visitor: Visitor, path: string, body = {}): Promise<number> {
+  const headers = { origin: "http://shop.test", "content-type": "application/json" };
+  const init = { method: "POST", headers, body: JSON.stringify(body) };
+  return (await visitor.send(`/api/auth/${path}`, init)).status;
+}
+
+/** Better Auth confirms a sign-out although its storage has failed. */
+const hidesFailure = { except: ["a logout whose own sidecar is down"] } as const;
+
+const betterAuth: Stack = {
+  ...hidesFailure,
+  name: "Better Auth with ioredis",
+  prepare: () => buildNode("better-auth"),
+  async start(site, server) {
+    const port = await freeTcpPort();
+    const folder = `${built}/better-auth`;
+    const file = `${folder}/storage-${server.index}.mjs`;
+    writeFileSync(file, site.snippet(server, "Better Auth", "redisStorage"));
+    return await site.start(server, port, [
+      process.execPath,
+      `${folder}/app.mjs`,
+      `${port}=${file}`,
+    ]);
+  },
+  async logIn(visitor, name) {
+    const account = { name, email: `${name}@shop.test`, password: "long enough" };
+    assert.equal(await askBetterAuth(visitor, "sign-up/email", account), 200);
+  },
+  logOut: async (visitor) => assert.equal(await askBetterAuth(visitor, "sign-out"), 200),
+  isLoggedIn: async (visitor) =>
+    showsUser(await visitor.read("/api/auth/get-session"), /"user-/, "null"),
+  slow: (visitor) => askBetterAuth(visitor, "update-session", { cart: "slow" }),
+};
+
+export const nodeStacks: readonly Stack[] = [
+  passport("connect-redis", withConnectRedis),
+  passport("our store", withOwnStore),
+  betterAuth,
+  ...[...frameworks, ...webFrameworks].map(({ name }) => ownStore(name)),
+  ownStore("unstorage"),
+  { ...ownStore("Better Auth"), ...hidesFailure },
+];

@@ -1,0 +1,59 @@
+# Rails with Devise, whose users need no database. The argument is the port.
+require "logger"
+require "rails"
+require "action_controller/railtie"
+require "active_model"
+require "devise"
+require "redis-actionpack"
+
+class Shop < Rails::Application
+  config.root = __dir__
+  config.eager_load = false
+  config.cache_classes = true
+  config.hosts.clear
+  config.logger = Logger.new($stderr, level: :warn)
+  config.log_level = :warn
+  secrets.secret_key_base = "the same on both servers"
+end
+
+# The test puts the manual's code here.
+
+class User
+  include ActiveModel::Model
+  include ActiveModel::Validations::Callbacks
+  extend Devise::Models
+  attr_accessor :name
+  devise
+
+  def self.serialize_into_session(user) = [user.name]
+  def self.serialize_from_session(name) = new(name: name)
+end
+
+Shop.routes.append do
+  devise_for :users, skip: :all
+  %w[login logout slow me].each { |page| get page, to: "application##{page}" }
+end
+Shop.initialize!
+
+class ApplicationController < ActionController::Base
+  def login
+    sign_in User.new(name: params[:user])
+    me
+  end
+
+  # This is the call of Devise's own controller, with its default settings.
+  def logout
+    sign_out
+    me
+  end
+
+  def slow
+    session[:cart] = "book"
+    TCPSocket.open("127.0.0.1", ENV["GATE_PORT"], &:read)
+    me
+  end
+
+  def me = render(plain: current_user&.name || "nobody")
+end
+
+Rack::Handler::WEBrick.run(Shop, Host: "127.0.0.1", Port: ARGV[0], AccessLog: [])
