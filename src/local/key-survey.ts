@@ -24,6 +24,7 @@ export interface KeyFindings {
   readonly prefixes: readonly string[];
   /** Patterns of keys that behave like sessions and have no rule. They reveal no id. */
   readonly unruled: readonly string[];
+  /** Guesses do not count, because this decides the exit code of `logout`. */
   readonly hasRedisSessions: boolean;
 }
 
@@ -85,7 +86,7 @@ export class KeySurvey {
       logoutRules: this.#logoutRules,
       prefixes: [...new Set([...this.#sessionPrefixes.keys(), ...this.#otherPrefixes.keys()])],
       unruled,
-      hasRedisSessions: unruled.length > 0 || this.#knownSeenMs >= sinceMs,
+      hasRedisSessions: this.#knownSeenMs >= sinceMs,
     };
   }
 

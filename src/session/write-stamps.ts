@@ -89,8 +89,8 @@ export function lastReleaseStamp(latestTime: number): Stamp {
   return releaseStamp(latestTime, tagMax);
 }
 
-/** The stamp of the life that follows a yielding tombstone. Every node computes the same one. */
-export function revivalStamp({ time, tag }: Stamp): Stamp | undefined {
+/** The stamp that revives a tombstone or changes its term. Every node computes the same one. */
+export function successorStamp({ time, tag }: Stamp): Stamp | undefined {
   return tag === tagMax ? undefined : { time, tag: tag + 1 };
 }
 

@@ -13,7 +13,7 @@ import {
   isConcurrentFloor,
   lastReleaseStamp,
   ownStampAfter,
-  revivalStamp,
+  successorStamp,
 } from "../../session/write-stamps.ts";
 import { latestOf, type Store } from "../store/store.ts";
 import type { StoredRecord } from "../store/stored-record.ts";
@@ -116,7 +116,7 @@ function leastStamp(
  */
 export function revivalOf(record: StoredRecord, absoluteMs: number): SessionDelta | undefined {
   const { id, life, floor } = record;
-  const stamp = isYielding(life) ? revivalStamp(life.stamp) : undefined;
+  const stamp = isYielding(life) ? successorStamp(life.stamp) : undefined;
   if (stamp === undefined) return undefined;
   const endedMs = stampWallMs(stamp.time);
   if (stampWallMs(record.newest.time) > endedMs + protocolLimits.underWayMs) return undefined;

@@ -303,7 +303,7 @@ export class Sessions {
       this.writes += 1;
       if (held.life.stamp.tag !== this.#options.tag) this.#hooks.changed(held, held.life.stamp);
     }
-    const isKnown = held === undefined ? this.#store.hasStub(id) : held.place !== "tombstones";
+    const isKnown = held === undefined ? this.#store.hasStub(id) : !held.hasEnded;
     if (!isKnown) return nothingWritten;
     let stamp = this.stamp(wallMs);
     if (ending.isBackdated && visible) stamp = releaseStamp(latestOf(held), stamp.tag);

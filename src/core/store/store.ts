@@ -3,7 +3,7 @@ import type { DeltaCodec, RecordReader } from "../../protocol/delta-codec.ts";
 import type { BootId } from "../../protocol/frames.ts";
 import { limits as protocolLimits } from "../../protocol/limits.ts";
 import type { Hash64, HashKey } from "../../session/fingerprint.ts";
-import { isKeepMark, keptFromMs } from "../../session/keep-mark.ts";
+import { isKeepMark } from "../../session/keep-mark.ts";
 import { merge, mergeHead } from "../../session/merge.ts";
 import {
   hasLife,
@@ -520,7 +520,7 @@ export class Store {
     const { idHash } = record;
     const forgetAt = this.#expiryQueue.forgetAtMs(record);
     if (isPast(forgetAt, wallMs)) return false;
-    const stub = stubOf(record, forgetAt, this.#isExpired(record, wallMs));
+    const stub = this.#stubOf(record, this.#isExpired(record, wallMs));
     if (isDead(stub)) this.#noteDropped(record);
     else if (this.stubs.full && !this.stubs.has(idHash)) {
       this.stubs.markIncomplete(stub.endSlot);
@@ -611,6 +611,7 @@ export class Store {
     const record = put?.id === oldest.id ? put : oldest;
     const counter = this.#isMinor(record) ? "minorTombstonesDropped" : "tombstonesDropped";
     if (this.backing === undefined) this.#counters.store[counter] += 1;
+    record.isDropped = true;
     this.#noteDropped(record);
     this.#leaveStub(record);
   }
@@ -621,7 +622,8 @@ export class Store {
 
   #noteDropped(ended: StoredRecord): void {
     if (this.#isMinor(ended) || this.backing !== undefined) return;
-    const endedMs = ended.life.alive ? keptFromMs(ended) : stampWallMs(ended.life.stamp.time);
+    // An expired record counts like a logout that would have been kept until the same time.
+    const endedMs = this.#expiryQueue.forgetAtMs(ended) - this.tombstoneRetentionMs;
     this.#logoutDroppedMs = Math.max(this.#logoutDroppedMs, endedMs);
   }
 
@@ -651,7 +653,13 @@ export class Store {
     const isExpired = record.place === "expired";
     this.#unlink(record);
     if (this.backing !== undefined) return;
-    this.stubs.put(stubOf(record, this.#expiryQueue.forgetAtMs(record), isExpired));
+    this.stubs.put(this.#stubOf(record, isExpired));
+  }
+
+  /** The stub of a live record ends with it, since it tells clients that a session may be elsewhere. */
+  #stubOf(record: StoredRecord, isExpired: boolean): Stub {
+    const queue = this.#expiryQueue;
+    return stubOf(record, isExpired ? queue.forgetAtMs(record) : queue.dueAtMs(record), isExpired);
   }
 
   #unlink(record: StoredRecord): void {

@@ -74,6 +74,8 @@ export class StoredRecord implements SessionState, MergeTarget {
   hasContent = true;
   /** The attributes of a client's write, if it was the last change and made in this turn. */
   written: readonly Attribute[] | undefined = undefined;
+  /** Whether it had ended, and then found no room among the tombstones. */
+  isDropped = false;
   /** Whether everybody gets this object. */
   isHeld = false;
   /**
@@ -322,9 +324,9 @@ export class StoredRecord implements SessionState, MergeTarget {
     return this.place === "tombstones" || this.place === "expired";
   }
 
-  /** Whether it has found no room. A tombstone does not count, since it shows no session either way. */
+  /** Whether it has found no room. One that has ended does not count, since it shows no session either way. */
   get isEvicted(): boolean {
-    return this.place === "none" && (this.life.alive || !hasLife(this));
+    return this.place === "none" && !this.isDropped && (this.life.alive || !hasLife(this));
   }
 
   /** See returning.ts. */

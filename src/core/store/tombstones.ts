@@ -40,7 +40,7 @@ export class Tombstones {
   }
 
   get logoutBytes(): number {
-    return this.#logouts.bytes + this.#expiredSessions.bytes;
+    return this.#logouts.bytes;
   }
 
   get isFull(): boolean {

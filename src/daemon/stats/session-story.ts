@@ -5,7 +5,12 @@ import type { PeerName } from "../../core/outbox.ts";
 import type { Holding } from "../../core/reads/census.ts";
 import { limits as readsLimits } from "../../core/reads/limits.ts";
 import type { Observer } from "../../core/store/change.ts";
-import { deadlinesOf, expiresAtMs, isVisible } from "../../core/store/expiry/lifetime.ts";
+import {
+  deadlinesOf,
+  expiresAtMs,
+  isVisible,
+  visibleUntilMs,
+} from "../../core/store/expiry/lifetime.ts";
 import type { Driver } from "../../net/driver.ts";
 import { limits as protocolLimits } from "../../protocol/limits.ts";
 import type { SessionState } from "../../session/record.ts";
@@ -169,6 +174,7 @@ export class StoryTeller {
       created: this.#markOf(life.stamp),
       written,
       usedMs: expiry.idleMs > 0 ? Math.max(usedMs, written.atMs) : undefined,
+      ...(isOver && { ended: { atMs: visibleUntilMs(deadlinesOf(record)), by: undefined } }),
       endsMs: expiresAtMs(deadlinesOf(record), ownDeadlineMs),
     };
   }

@@ -23,11 +23,14 @@ test("any node reports what happened to a session, and which nodes hold it", asy
     /^first is active\ncreated .*on one\nwritten .*on two\n.*held by +two, one\n/s,
   );
   await client.create("short", {}, { idleMs: 1 });
+  await client.create("shortened", {});
+  await client.touch("shortened", { idleMs: 1 });
   await client.rotate("first", "second");
   await told("first", /^first got a new id .* on one, as at a login: second\n/);
   await client.destroy("second");
   await told("second", /^second was destroyed .* on one: /);
   await told("short", /^short expired .*\ncreated .*on one\n/);
+  await told("shortened", /^shortened expired .*\ncreated .*on one\n/);
   await told("never", /^no node has heard of never since .* two remembers\n/);
   // What is replicated outlives the node that did it.
   await one.kill("SIGKILL");

@@ -123,10 +123,9 @@ export class StoreWatch {
       held.joinCells(this.#evicted.get(id)?.model.cells ?? []);
       this.#evicted.set(id, { model: held, atMs: nowMs });
       this.#shadows.delete(id);
-      const over = isOver(model.forgetAtMs(tombstoneRetentionMs), wallMs);
+      const over = isOver(model.endMs(tombstoneRetentionMs), wallMs);
       const fact = () => `${label} evicted ${id} and does not know of it any more`;
-      const hasEnded = model.dead || isOver(model.endMs(tombstoneRetentionMs), wallMs);
-      const isDropped = hasEnded && this.#store.droppedTombstoneTime(id) !== undefined;
+      const isDropped = model.dead && this.#store.droppedTombstoneTime(id) !== undefined;
       hold(over || isDropped || this.#store.needsFetch(id), "evicted-is-known-of", fact);
     }
   }

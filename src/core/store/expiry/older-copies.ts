@@ -9,10 +9,16 @@ import {
   type SessionHead,
 } from "../../../session/record.ts";
 import { compareStamps, stampWallMs } from "../../../session/stamp.ts";
-import { briefTermOf, briefTerms, type Term, tombstone } from "../../../session/tombstone.ts";
-import { releaseStamp } from "../../../session/write-stamps.ts";
+import {
+  briefTermOf,
+  briefTerms,
+  isYielding,
+  type Term,
+  tombstone,
+} from "../../../session/tombstone.ts";
+import { successorStamp } from "../../../session/write-stamps.ts";
 import { limits } from "../limits.ts";
-import { latestOf, type Store } from "../store.ts";
+import type { Store } from "../store.ts";
 import type { StoredRecord } from "../stored-record.ts";
 import {
   deadlinesOf,
@@ -108,9 +114,12 @@ export class OlderCopies {
     if (held === undefined ? isExpired : held.life.alive) {
       const attributes = [keepMark(held ?? noted, store.tombstoneRetentionMs)];
       store.apply({ ...noted, attributes }, wallMs);
-    } else if (held !== undefined && briefTermOf(held.life) > 0) {
-      const stamp = releaseStamp(latestOf(held), held.life.stamp.tag);
-      store.apply(tombstone(id, stamp, { isMinor: true }), wallMs);
+    } else if (held !== undefined && mayBeRevived(held, wallMs)) this.#lateTtls.push(noted);
+    else if (held !== undefined && briefTermOf(held.life) > 0) {
+      // The key may be a lock whose next holder is on the way, so the floor and the time stay.
+      const stamp = successorStamp(held.life.stamp);
+      if (stamp)
+        store.apply({ ...tombstone(id, stamp, { isMinor: true }), floor: undefined }, wallMs);
     }
   }
 
@@ -185,4 +194,9 @@ function deadlineOf(head: SessionHead): number {
 function awaitsTtl({ life, expiry }: SessionHead, wallMs: number): boolean {
   if (!life.alive || expiry.idleDeadlineMs > 0) return false;
   return wallMs < stampWallMs(expiry.stamp.time) + protocolLimits.underWayMs;
+}
+
+/** Whether a plain write that has raced with this tombstone may still arrive and win. */
+function mayBeRevived({ life }: SessionHead, wallMs: number): boolean {
+  return isYielding(life) && wallMs < stampWallMs(life.stamp.time) + protocolLimits.underWayMs;
 }

@@ -1,10 +1,12 @@
 import assert from "node:assert/strict";
 import { type TestContext, test } from "node:test";
+import { tombstoneWarnings } from "../../../../src/daemon/health/store-warnings.ts";
 import { classifier } from "../../../../src/local/eviction-classes.ts";
 import { Feature } from "../../../../src/protocol/features.ts";
 import { wholeDelta } from "../../../../src/session/record.ts";
 import { idOf } from "../../../support/generators/session-id.ts";
 import { virtualRedis } from "../../../support/redis/virtual-redis.ts";
+import { MemoryBacking } from "../../../support/replica/memory-backing.ts";
 import { commandCluster } from "../../../support/replica/virtual-commands.ts";
 import type { VirtualNode } from "../../../support/virtual-cluster.ts";
 
@@ -184,4 +186,54 @@ test("counters that are repeated out of order after a partition do not lose thei
   cluster.linked = () => true;
   await run("10");
   assert.deepEqual(await two("KEYS", "*"), { type: "*", items: ["lasting"] });
+});
+
+test("deleting an expired session is no logout either", async (t) => {
+  const key = `sess:${idOf(1)}`;
+  const { run, two } = site(t, key);
+  await run("SET k 1 EX 3600; EXPIRE k 1; 5; DEL k; 5");
+  await two("SET", key, 2);
+  assert.equal(await two("GET", key), "2");
+});
+
+test("an expired record that a cache has no room for is absent, and no error", () => {
+  const options = { backing: new MemoryBacking(), replica: { tombstonesMax: 1 } };
+  const { cluster, nodes, write, read } = commandCluster(options);
+  write(nodes[0], "logout", "1");
+  nodes[0].replica.sessions.destroy("logout", nodes[0].now);
+  shorten(nodes[0], "s");
+  cluster.advance(10_000);
+  assert.equal(read(nodes[1], "s"), undefined);
+});
+
+test("prolonging a lock's tombstone does not erase the next holder, who is on the way", async (t) => {
+  const { run, store, sides } = site(t);
+  await run("SETNX k 1; EXPIRE k 30; DEL k");
+  const { floor, life } = store.peek("key") ?? assert.fail();
+  sides[1].node.leave();
+  await run("130");
+  const kept = store.peek("key") ?? assert.fail();
+  assert.deepEqual([kept.floor, kept.life.stamp.time], [floor, life.stamp.time]);
+});
+
+test("expired records evict no live session", () => {
+  const { cluster, nodes, write } = commandCluster();
+  const { store, counters } = nodes[0].replica;
+  store.memory.memoryMax = 200_000;
+  for (let at = 0; at < 130; at++) write(nodes[0], `live-${at}`, "x".repeat(1_000));
+  for (let at = 0; at < 800; at++) {
+    shorten(nodes[0], `s-${at}`);
+    cluster.advance(100);
+  }
+  assert.equal(counters.store.evicted, 0);
+});
+
+test("neither stubs nor a warning outlast what they stand for", () => {
+  const { cluster, nodes } = commandCluster({ replica: { countMax: 5, tombstonesMax: 2 } });
+  for (let at = 0; at < 20; at++) shorten(nodes[0], `s-${at}`);
+  cluster.advance(10_000);
+  const { replica, now } = nodes[0];
+  assert.equal(replica.store.isIncomplete, false);
+  const warnings = [0, 2 * hourMs].map((ms) => tombstoneWarnings(replica, now.wallMs + ms).length);
+  assert.deepEqual(warnings, [1, 0]);
 });
