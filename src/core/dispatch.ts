@@ -283,7 +283,9 @@ export class Dispatch {
     if (block === undefined) return;
     const { intake, baseMisses } = this.#to;
     const onMiss = (miss: BaseMiss) => baseMisses.add(peer, frame.sequence, miss, monotonicMs);
-    if (!intake.takeBlock(peer, block, this.#now, onMiss)) incoming.spoil(frame.sequence);
+    const isOvertaken = frame.sequence < incoming.highest;
+    if (!intake.takeBlock(peer, block, isOvertaken, this.#now, onMiss))
+      incoming.spoil(frame.sequence);
   }
 
   #onConsistency(peer: Peer, frame: Receipt | Commit | LeaseFrame | Confirmed): void {

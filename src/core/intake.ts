@@ -75,7 +75,13 @@ export class Intake {
    * Merges a block of the peer's delta stream. Returns whether all of it is now part of the state
    * here, but for the differences of which `onMiss` was told.
    */
-  takeBlock(peer: Peer, bytes: Uint8Array, now: Now, onMiss: (miss: BaseMiss) => void): boolean {
+  takeBlock(
+    peer: Peer,
+    bytes: Uint8Array,
+    isOvertaken: boolean,
+    now: Now,
+    onMiss: (miss: BaseMiss) => void,
+  ): boolean {
     const { block, differences } = this.#codec.differences.split(bytes) ?? { block: bytes };
     const deltas = this.#decode(block);
     if (deltas === undefined) return false;
@@ -97,7 +103,7 @@ export class Intake {
       const found = difference && this.#store.find(sent.id);
       const delta = difference === undefined ? sent : this.#rebuild(sent, difference, found);
       if (delta !== undefined) {
-        const outcome = this.#applyPart(peer, delta, now, found);
+        const outcome = this.#applyPart(peer, delta, isOvertaken, now, found);
         if (outcome !== "changed" && outcome !== "known") whole = false;
       } else if (difference !== undefined) onMiss({ id: sent.id, stamp: difference.stamp });
     });
@@ -214,8 +220,14 @@ export class Intake {
   }
 
   /** Merges a delta of the stream. A destroy is kept even where only a stub is here. */
-  #applyPart(peer: Peer, delta: SessionDelta, now: Now, found?: StoredRecord): Outcome {
-    if (this.#isAncient(delta, now.wallMs)) {
+  #applyPart(
+    peer: Peer,
+    delta: SessionDelta,
+    isOvertaken: boolean,
+    now: Now,
+    found?: StoredRecord,
+  ): Outcome {
+    if (this.#isAncient(delta, isOvertaken, now.wallMs)) {
       this.#counters.stream.ancientDeltas += 1;
       return "late";
     }
@@ -254,14 +266,15 @@ export class Intake {
   /**
    * Whether a delta is too old for the stream, which carries what was written just before. If it
    * creates a session older than the tombstone retention, the session may have been destroyed
-   * since, and the tombstone forgotten. A create without a TTL is too old much sooner: the write
-   * that gave it one may have overtaken it, and been dropped. Anti-entropy brings what still lives.
+   * since, and the tombstone forgotten. An overtaken create without a TTL is too old much sooner:
+   * the write that gave it one may have been dropped. Anti-entropy brings what still lives.
    */
-  #isAncient({ id, life, expiry }: SessionDelta, wallMs: number): boolean {
+  #isAncient({ id, life, expiry }: SessionDelta, isOvertaken: boolean, wallMs: number): boolean {
     if (life?.alive !== true) return false;
     const ageMs = wallMs - stampWallMs(life.stamp.time);
     if (ageMs > this.#store.tombstoneRetentionMs) return true;
     const mayLackTtl =
+      isOvertaken &&
       expiry?.idleDeadlineMs === 0 &&
       ageMs > protocolLimits.unbornRetentionMs - protocolLimits.underWayMs;
     return mayLackTtl && !this.#store.has(id);

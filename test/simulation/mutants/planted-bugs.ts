@@ -1328,7 +1328,7 @@ const tombstones: readonly PlantedBug[] = [
     find: "keptUntilMs(deleted, deleted.keepMs)",
     replace: "0",
     why: "a replaced value comes back",
-    test: "simulation/scenarios/lifetimes",
+    test: "unit/core/store/older-copies",
   },
   {
     name: "ends: a race removes the keep mark",

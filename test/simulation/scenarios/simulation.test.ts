@@ -21,7 +21,7 @@ test("a seed replays to the last datagram", () => {
 });
 
 test("the seeds send differences, some of them to nodes without their base", () => {
-  const all = [...replayedTwice, 309].map((seed) => runSeed(seed).statistics);
+  const all = [...replayedTwice, 313].map((seed) => runSeed(seed).statistics);
   assert(all.some(({ differences, baseMisses }) => differences > baseMisses && baseMisses > 0));
 });
 

@@ -77,6 +77,15 @@ test("a shortened key is kept unseen until its old end, and expires once", async
   assert.deepEqual([store.recordCount, sides[0].node.replica.counters.store.expired], [0, 1]);
 });
 
+test("a lock that has replaced a lasting value leaves a tombstone that outlasts it", async (t) => {
+  const { run, copy, one } = site(t, `sess:${idOf(1)}_LOCK`);
+  await run("SET k old EX 3600; 5");
+  const restore = copy();
+  await run("SET k new EX 10; 1; DEL k; 300");
+  restore();
+  assert.equal(await one("DBSIZE"), ":0");
+});
+
 test("an expiry is no logout, so the session can be saved again", async (t) => {
   const key = `sess:${idOf(1)}`;
   const { run, two, store } = site(t, key);
