@@ -13,7 +13,7 @@ import expressSession from "express-session";
 import fastify from "fastify";
 import { SessioncastStore } from "../../src/adapters/express.ts";
 import { SessioncastStore as FastifyStore } from "../../src/adapters/fastify.ts";
-import type { Client } from "../../src/client/connect.ts";
+import { Client } from "../../src/client/connect.ts";
 import type { FakeService } from "../support/client/fake-service.ts";
 import { serveFake } from "../support/client/local-server.ts";
 import { CookieJar } from "../support/frameworks/cookie-jar.ts";
@@ -243,6 +243,9 @@ test("Fastify with the wrapper waits for a logout that the app does not await", 
 
 test("write commands wait for all nodes", async (t) => {
   const { path, service } = await serveFake(t);
+  const client = new Client({ socket: path, timeoutMs });
+  t.after(() => client.close());
+  await client.create("of-ada", {}, { owner: "ada" });
   const { mock } = t.mock.method(service, "replicate");
   for (const command of ["set s-1 a=1", "rotate s-1 s-2", "destroy s-2", "logout ada"]) {
     mock.resetCalls();

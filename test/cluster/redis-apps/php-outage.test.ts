@@ -72,6 +72,7 @@ test("with php-prepend.php, a sidecar that is away means 503 and no new cookie",
 }, async (t) => {
   const site = new AppSite(await ProcessCluster.open(), false, "socket");
   t.after(() => site.close());
+  await site.gate.open();
   // The server runs in this process and has no peers, so a busy machine cannot make it refuse.
   const port = { host: "127.0.0.1", port: await freeTcpPort(), password: site.password };
   const { server: first, waits } = await serveRedis(t, { port });
