@@ -10,20 +10,19 @@ import {
   settleSoon,
 } from "./engine/callback.ts";
 import type { CompanionCookie, Visit } from "./engine/consistency.ts";
+import type { OwnerId } from "./engine/owner-id.ts";
 import { SessionEngine } from "./engine/session-engine.ts";
 import type { StoreOptions } from "./engine/store-options.ts";
 import { loadExpressSession } from "./express/express-base.ts";
-import { holdWhileSaving } from "./express/express-hold.ts";
 import {
   beforeHeaders,
   type HttpResponse,
-  holdUntilEnd,
   type Middleware,
-  type SessionAtEnd,
   type SessionRequest,
-  saveBeforeEnd,
 } from "./express/express-requests.ts";
-import { hasCookieWith } from "./login/outdated-cookie.ts";
+import { HeldResponse, type Saves } from "./express/held-response.ts";
+import { ResponseDraft } from "./express/response-draft.ts";
+import { cookiesWithout, hasCookieWith } from "./login/outdated-cookie.ts";
 
 export type { StoredSession } from "./cookies/cookie-session.ts";
 export type SessioncastStoreOptions = StoreOptions;
@@ -58,8 +57,6 @@ export class SessioncastStore extends ExpressStore {
   readonly #responses = new WeakMap<object, object>();
   /** The requests whose responses wait for their saves. */
   readonly #held = new WeakSet<object>();
-  /** Maps a session to its response, while that has ended and waits for express-session to save. */
-  readonly #ended = new WeakMap<object, HttpResponse>();
   /** The current request's state, set only during the synchronous call of express-session. */
   #visit: Visit | undefined;
   /** Set while `get` reports to express-session that this replaced id has no session. */
@@ -67,13 +64,6 @@ export class SessioncastStore extends ExpressStore {
   #generate: Generate | undefined;
   /** Whether each response repeats the cookie. That is assumed until one has shown otherwise. */
   #isRolling = true;
-  readonly #ending: SessionAtEnd = {
-    isWorthSaving: (session) => this.#isWorthSaving(session),
-    failed: (session) => {
-      const baseline = this.#baselines.get(session);
-      if (baseline !== undefined) baseline.standing = "lost";
-    },
-  };
   /** The events whose next listener is ignored; see `on`. */
   readonly #ignoredEvents = new Set<string | symbol>();
 
@@ -115,17 +105,19 @@ export class SessioncastStore extends ExpressStore {
    * An object that did not come from this store creates a session, replacing any with the same id.
    */
   set(id: string, session: object, callback?: Callback): void {
-    settleDone(() => this.#set(id, session), callback);
+    settleDone(() => this.#set(id, session), HeldResponse.watch("set", callback));
   }
 
   /** Ends the session on all nodes. */
   destroy(id: string, callback?: Callback): void {
-    settleDone(() => this.#engine.logOut(id), callback);
+    settleDone(() => this.#engine.logOut(id), HeldResponse.watch("destroy", callback));
   }
 
   /** Renews the session's TTL without changing its data. Does nothing for a missing session. */
   touch(id: string, session: object, callback?: Callback): void {
-    settleDone(() => this.#sessions.touch(this.#baselineOf(id, session), session), callback);
+    const touch = () => this.#sessions.touch(this.#baselineOf(id, session), session);
+    if (HeldResponse.needsSave && this.#baselines.has(session)) this.set(id, session, callback);
+    else settleDone(touch, HeldResponse.watch("touch", callback));
   }
 
   /** Calls back with all sessions under this store's prefix, each with its `id`. */
@@ -145,7 +137,7 @@ export class SessioncastStore extends ExpressStore {
 
   /** Ends a user's sessions on all nodes, apart from the id `except`. Needs the `owner` option. */
   destroyAll(
-    owner: string | number,
+    owner: OwnerId,
     { except }: { readonly except?: string | undefined } = {},
   ): Promise<DestroyAllResult> {
     return this.#engine.destroyAll(owner, except);
@@ -163,10 +155,9 @@ export class SessioncastStore extends ExpressStore {
    */
   consistent<M extends (...given: never[]) => unknown>(middleware: M): M {
     const { consistency } = this.#engine;
-    const inner = this.#guarded(middleware as unknown as Middleware);
-    if (consistency === undefined) {
-      return (this.#engine.ack.ack ? this.#confirmed(inner) : inner) as unknown as M;
-    }
+    const guarded = this.#guarded(middleware as unknown as Middleware);
+    const inner = consistency || this.#engine.ack.ack ? this.#drafted(guarded) : guarded;
+    if (consistency === undefined) return inner as unknown as M;
     const outer: Middleware = (request: SessionRequest, response, next) => {
       const visit = consistency.visit(request.headers.cookie);
       this.#visits.set(request, visit);
@@ -176,12 +167,10 @@ export class SessioncastStore extends ExpressStore {
         sessionCookie = request.session?.cookie ?? sessionCookie;
         if (cookie) response.appendHeader("Set-Cookie", headerOf(cookie, sessionCookie));
       });
-      const hold = holdUntilEnd(response);
       this.#visit = visit;
       try {
         inner(request, response, (error) => {
           sessionCookie = request.session?.cookie;
-          saveBeforeEnd(request, response, { ...this.#ending, hold }, next);
           next(error);
         });
       } finally {
@@ -229,7 +218,12 @@ export class SessioncastStore extends ExpressStore {
     const { sessionID: id = "", session } = request;
     const baseline = this.#baselineOf(id, session ?? {});
     const renew = (error?: unknown) => {
-      this.#generate?.(request);
+      try {
+        this.#generate?.(request);
+      } catch (thrown) {
+        // The app's `genid` or `cookie` function has thrown.
+        return callback(thrown);
+      }
       const { session: renewed, sessionID: newId = "" } = request;
       if (error) this.#engine.outages.share(id, newId);
       else if (renewed)
@@ -279,16 +273,16 @@ export class SessioncastStore extends ExpressStore {
       });
   }
 
-  #confirmed(inner: Middleware): Middleware {
-    const isWorthSaving = (each: object) => this.#isChanged(each) || this.#repeatsCookie(each);
-    const at: SessionAtEnd = { ...this.#ending, isWorthSaving };
+  #drafted(inner: Middleware): Middleware {
     return (request, response, next) => {
       // Apps give `{}` as the response when they look up the session of a WebSocket.
-      if (typeof response.cork !== "function") return inner(request, response, next);
+      if (typeof response.cork !== "function" || request.session)
+        return inner(request, response, next);
       this.#held.add(request);
+      const draft = new ResponseDraft(response);
       return inner(request, response, (error) => {
-        this.#hold(request, response, next);
-        saveBeforeEnd(request, response, { ...at, hold: (act) => act() }, next);
+        if (request.session)
+          new HeldResponse(response, this.#savesOf(request, response, next), draft);
         next(error);
       });
     };
@@ -313,46 +307,50 @@ export class SessioncastStore extends ExpressStore {
     };
   }
 
-  #repeatsCookie(session: object): boolean {
-    const baseline = this.#baselines.get(session);
-    return baseline?.standing === "stored" && baseline.repeatsCookie;
-  }
-
   #holdUnwrapped(request: SessionRequest): void {
     const response = request.res as HttpResponse | undefined;
     const isWanted = this.#engine.ack.ack !== undefined && typeof response?.cork === "function";
     if (!isWanted || this.#held.has(request)) return;
     this.#held.add(request);
-    this.#hold(request, response, undefined);
+    new HeldResponse(response, this.#savesOf(request, response, request.next ?? (() => {})));
   }
 
-  /** Holds the response for unconfirmed saves. Without `next`, express-session reports failures. */
-  #hold(request: SessionRequest, response: HttpResponse, next: Next | undefined): void {
+  #savesOf(request: SessionRequest, response: HttpResponse, report: Next): Saves {
     const firstId = request.sessionID;
-    let savesAtEnd = next !== undefined;
-    holdWhileSaving(response, {
-      unconfirmed: () => this.#engine.unconfirmed(firstId, request.sessionID),
-      begin: (isEnd) => {
+    // The app may replace its session after the end, so this is the one that the response is about.
+    let baseline: Baseline | undefined;
+    return {
+      isDue: (moment) => {
         const { session, sessionID: id } = request;
-        if (!session || typeof id !== "string") return undefined;
-        if (isEnd && !savesAtEnd) return void this.#ended.set(session, response);
-        if (!this.#isChanged(session)) return undefined;
-        // express-session does not know of this save, and would miss a change that undoes it.
-        savesAtEnd = true;
-        return this.#set(id, session);
+        baseline = session && typeof id === "string" ? this.#baselines.get(session) : undefined;
+        if (moment !== "draft" && this.#engine.ack.ack === undefined) return false;
+        // express-session destroys a session that the app has unset, and saves one that it has made.
+        if (!session || baseline === undefined) return moment !== "write";
+        return (
+          (moment === "draft" && this.#decidesCookie(baseline)) ||
+          this.#sessions.isChanged(baseline, session)
+        );
       },
-      failed: (error) => {
-        response.destroy();
-        if (next === undefined) return;
-        if (request.session) this.#ending.failed(request.session);
-        next(error);
+      save: (callback) => {
+        const { session, sessionID: id = "" } = request;
+        if (baseline && session) this.set(id, session, callback);
+        else callback();
       },
-    });
+      unconfirmed: () => this.#engine.unconfirmed(firstId, request.sessionID),
+      revise: () => {
+        if (!baseline?.isOutdated || !hasCookieWith(response, baseline.id)) return;
+        response.setHeader("Set-Cookie", cookiesWithout(response, baseline.id));
+      },
+      abandon: () => {
+        if (baseline !== undefined) baseline.standing = "lost";
+      },
+      report,
+    };
   }
 
-  #isChanged(session: object): boolean {
-    const baseline = this.#baselines.get(session);
-    return baseline !== undefined && this.#sessions.isChanged(baseline, session);
+  /** Whether only a save shows which cookies the response may carry. */
+  #decidesCookie({ standing, repeatsCookie }: Baseline): boolean {
+    return standing === "stored" && (repeatsCookie || this.#engine.consistency !== undefined);
   }
 
   #register({ session = { cookie: {} }, baseline }: LoadedSession): StoredSession {
@@ -365,14 +363,7 @@ export class SessioncastStore extends ExpressStore {
   async #set(id: string, session: object): Promise<void> {
     const baseline = this.#baselineOf(id, session);
     this.#baselines.set(session, baseline);
-    try {
-      await this.#sessions.save(baseline, session);
-    } catch (error) {
-      // Otherwise express-session would send the page, and report a login that was not stored.
-      const response = this.#ended.get(session);
-      if (response !== undefined && this.#isChanged(session)) response.destroy();
-      throw error;
-    }
+    await this.#sessions.save(baseline, session);
   }
 
   #baselineOf(id: string, session: object): Baseline {
@@ -388,12 +379,6 @@ export class SessioncastStore extends ExpressStore {
     const made = request.session as StoredSession | undefined;
     if (made?.cookie) session.cookie = made.cookie;
     if (id !== undefined) request.sessionID = id;
-  }
-
-  /** An empty new session is not saved early; express-session decides whether to save it. */
-  #isWorthSaving(session: object): boolean {
-    const isNew = this.#baselines.get(session)?.standing === "absent";
-    return !isNew || Object.keys(session).some((name) => name !== "cookie");
   }
 
   #requireVisit(request: SessionRequest): void {

@@ -6,6 +6,8 @@ import { type Callback, type ResultCallback, settle, settleDone } from "./engine
 import type { Visit } from "./engine/consistency.ts";
 import { StoreBase } from "./engine/store-base.ts";
 import type { StoreOptions } from "./engine/store-options.ts";
+import type { HttpResponse } from "./express/express-requests.ts";
+import { sendAfter } from "./express/socket-hold.ts";
 import { limits } from "./limits.ts";
 import {
   generationOf,
@@ -36,6 +38,7 @@ interface Request {
 }
 
 interface Reply {
+  readonly raw: HttpResponse;
   getHeader(name: string): unknown;
   removeHeader(name: string): unknown;
   header(name: string, value: string[]): unknown;
@@ -160,7 +163,7 @@ export class SessioncastStore extends StoreBase {
           const ending = baseline?.regenerated && this.engine.conclude(baseline, valuesIn(session));
           const saving = this.engine.unconfirmed(firstId, session?.sessionId) ?? ending;
           if (saving === undefined) next();
-          else settle(Promise.allSettled([saving, ending]), () => next());
+          else sendAfter(reply.raw, Promise.allSettled([saving, ending]), next);
         });
       });
       done();

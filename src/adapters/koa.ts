@@ -2,11 +2,11 @@ import type { Session } from "../client/connect.ts";
 import { asDuration } from "./cookies/cookie-session.ts";
 import { attributesOf, withAttributes } from "./engine/attributes.ts";
 import { Baseline } from "./engine/baseline.ts";
-import { settle } from "./engine/callback.ts";
 import type { Visit } from "./engine/consistency.ts";
 import { StoreBase } from "./engine/store-base.ts";
 import type { StoreOptions } from "./engine/store-options.ts";
 import { beforeHeaders } from "./express/express-requests.ts";
+import { sendAfter } from "./express/socket-hold.ts";
 import { formerOwnerName, Inheritance, lastOwnerOf } from "./login/inheritance.ts";
 import { cookiesWithout } from "./login/outdated-cookie.ts";
 
@@ -171,9 +171,11 @@ export class SessioncastStore extends StoreBase {
     const get = (): object | null => {
       const session: object | null = Reflect.get(plain, "session", ctx);
       if (session === null || session === watched) return session;
-      const isCopy = watched === undefined || (owner && this.engine.ownerOf(session) === owner);
-      if (isCopy) inheritance.watch(session, watched);
+      // If `owner` throws, the error handler must still be able to read the session.
+      const previous = watched;
       watched = session;
+      const isCopy = previous === undefined || (owner && this.engine.ownerOf(session) === owner);
+      if (isCopy) inheritance.watch(session, previous);
       return session;
     };
     const set = (session: unknown) => {
@@ -203,7 +205,13 @@ export class SessioncastStore extends StoreBase {
     res.end = (...given: unknown[]) => {
       const ending = ctx.session && this.engine.conclude(baseline, ctx.session.toJSON());
       if (!ending) return end.apply(res, given);
-      settle(ending, () => end.apply(res, given));
+      sendAfter(res, ending, () => {
+        try {
+          end.apply(res, given);
+        } catch (error) {
+          ctx.onerror(error);
+        }
+      });
       return res;
     };
   }

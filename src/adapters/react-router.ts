@@ -12,6 +12,7 @@ import {
   RequestSessions,
 } from "./cookies/request-session.ts";
 import { cookiesIn } from "./engine/consistency.ts";
+import type { OwnerId } from "./engine/owner-id.ts";
 import { limits } from "./limits.ts";
 
 /** The parts of a cookie from React Router's `createCookie` that are used. */
@@ -145,7 +146,7 @@ export class SessioncastStorage<Data = AnyData, Flash = Data> extends EventEmitt
 
   /** Ends a user's sessions on all nodes, apart from the id `except`. Needs the `owner` option. */
   readonly destroyAll = (
-    owner: string | number,
+    owner: OwnerId,
     { except }: { readonly except?: string | undefined } = {},
   ): Promise<DestroyAllResult> => this.#sessions.engine.destroyAll(owner, except);
 

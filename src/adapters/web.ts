@@ -17,6 +17,7 @@ import {
   type ResponseHeaders,
   type SessionSource,
 } from "./cookies/web-exchange.ts";
+import type { OwnerId } from "./engine/owner-id.ts";
 import { removeSymbols } from "./login/inheritance.ts";
 
 export type { CookieOptions } from "./cookies/web-cookie.ts";
@@ -114,7 +115,7 @@ export class SessioncastStore<Data extends object = Record<string, unknown>> ext
 
   /** Ends a user's sessions on all nodes, apart from the id `except`. Needs the `owner` option. */
   destroyAll(
-    owner: string | number,
+    owner: OwnerId,
     { except }: { readonly except?: string | undefined } = {},
   ): Promise<DestroyAllResult> {
     return this.#sessions.engine.destroyAll(owner, except);

@@ -123,6 +123,17 @@ const pages: Record<string, [(request: Request, response: Response) => unknown, 
     /\r\n\r\nax{600000}z$/,
   ],
   filtered: [(_request, response) => response.send(`${large}z`), /\r\n\r\nx{300000}z$/],
+  chunked: [
+    (_request, response) => Readable.from(["a", large, "z"]).pipe(response),
+    /z\r\n0\r\n\r\n$/,
+  ],
+  cutOff: [
+    ({ socket }, response) => [
+      response.write("a"),
+      setImmediate(() => socket.destroy() && response.end("b")),
+    ],
+    /\r\na\r\n$/,
+  ],
   unawaitedSave: [({ session }, response) => [session.save(), response.redirect("/")], /302 /],
   unawaitedLogout: [
     ({ session }, response) => [session.destroy(() => {}), response.redirect("/")],
@@ -191,6 +202,12 @@ for (const isWrapped of [true, false]) {
     assert.deepEqual(errors, []);
   });
 
+  test(`Express ${how} the wrapper answers pipelined requests in order`, async (t) => {
+    const site = await (await serveApp(t, isWrapped)).visit();
+    const first = `/bare HTTP/1.1\r\nHost: a\r\n\r\nGET`;
+    assert.match(await heldResponse(t, site, `${first} /piped`), /^HTTP\/1.1 303 .*ax{600000}z$/s);
+  });
+
   test(`Express ${how} the wrapper saves a change that undoes an early save`, async (t) => {
     const site = await (await serveApp(t, isWrapped)).visit();
     await ask(t, site, "/undone").received;
@@ -217,7 +234,7 @@ test("without the wrapper, a page whose save failed is cut off", async (t) => {
   t.mock.method(site.service, "patch", () => refusal);
   for (const page of ["/redirect", "/bare", "/flushed", "/piped"])
     assert.equal(await ask(t, site, page).received, "", page);
-  assert.equal(errors[0], "SESSIONCAST_TOO_LARGE");
+  assert.deepEqual(errors, Array(4).fill("SESSIONCAST_TOO_LARGE"));
 });
 
 test("Fastify with the wrapper waits for a logout that the app does not await", async (t) => {

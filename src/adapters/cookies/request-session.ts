@@ -6,6 +6,7 @@ import { type Attribute, attributesOf, Json, withAttributes } from "../engine/at
 import { Baseline } from "../engine/baseline.ts";
 import { endName, endOf, isOver } from "../engine/fixed-end.ts";
 import { markName } from "../engine/namespace.ts";
+import type { OwnerId } from "../engine/owner-id.ts";
 import { touchWindowMs } from "../engine/recent-touches.ts";
 import type { SessionEngine } from "../engine/session-engine.ts";
 import { type SharedOptions, sharedEngine } from "../engine/shared-engine.ts";
@@ -20,7 +21,7 @@ import { asDuration, durationMsMax } from "./cookie-session.ts";
 export type AnyData = Record<string, any>;
 
 /** Method syntax makes the parameter bivariant, so a function for a narrower type is accepted. */
-type OwnerOf<Values> = { of(data: Values): string | number | null | undefined }["of"];
+type OwnerOf<Values> = { of(data: Values): OwnerId | null | undefined }["of"];
 
 export interface RequestSessionOptions<Values = AnyData>
   extends SharedOptions,

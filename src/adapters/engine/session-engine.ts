@@ -1,6 +1,7 @@
 import type { EventEmitter } from "node:events";
 import { isDeepStrictEqual } from "node:util";
 import { codeOf } from "../../base/error-code.ts";
+import { traceOf } from "../../base/error-trace.ts";
 import {
   Client,
   type DestroyAllResult,
@@ -8,13 +9,14 @@ import {
   type Session,
   type WriteResult,
 } from "../../client/connect.ts";
-import { warnOnce, wrongOption } from "../../client/option-values.ts";
+import { warnOnce } from "../../client/option-values.ts";
 import { formerOwnerName } from "../login/inheritance.ts";
 import { ignoreOutage, Rotations, type Succession } from "../login/rotations.ts";
 import { type Attribute, valuesOf } from "./attributes.ts";
 import { Baseline, type Changes, type Owner } from "./baseline.ts";
 import { type CompanionCookie, Consistency, type Visit } from "./consistency.ts";
 import { markName, Namespace, notePrefix, ownCopy } from "./namespace.ts";
+import { type OwnerId, ownerIn, ownerText } from "./owner-id.ts";
 import { RecentOutages } from "./recent-outages.ts";
 import { RecentTouches } from "./recent-touches.ts";
 import { sharedClient } from "./shared-client.ts";
@@ -85,12 +87,23 @@ export class SessionEngine {
     this.#events = events;
     this.#onConnect = () => {
       this.outages = new RecentOutages();
-      events.emit("connect");
+      this.#emitOutsideRequest("connect");
     };
-    this.#onDisconnect = () => events.emit("disconnect");
+    this.#onDisconnect = () => this.#emitOutsideRequest("disconnect");
     if (connection === "shared") return;
     this.client.on("connect", this.#onConnect);
     this.client.on("disconnect", this.#onDisconnect);
+  }
+
+  /** No error handler can take what a listener throws here, and a sidecar's restart must not end the app. */
+  #emitOutsideRequest(event: "connect" | "disconnect"): void {
+    try {
+      this.#events.emit(event);
+    } catch (error) {
+      warnOnce(
+        `a listener for the store's "${event}" event must catch its errors: ${traceOf(error)}`,
+      );
+    }
   }
 
   /** Detaches from the client, and closes it unless the app supplied it. */
@@ -156,12 +169,8 @@ export class SessionEngine {
   /** Returns the prefixed result of the `owner` option, or undefined if that option is not set. */
   ownerOf(session: object): Owner | undefined {
     if (this.#settings.owner === undefined) return undefined;
-    const owner: unknown = this.#settings.owner(session);
-    if (owner === undefined || owner === null || owner === false || owner === "") return null;
-    if (typeof owner === "string" || typeof owner === "number" || typeof owner === "bigint") {
-      return this.sessions.ownerOf(String(owner));
-    }
-    throw wrongOption("the result of owner()", owner, "the id of a user, or nothing");
+    const owner = ownerIn(session, this.#settings.owner);
+    return owner === null ? null : this.sessions.ownerOf(owner);
   }
 
   /**
@@ -293,16 +302,23 @@ export class SessionEngine {
 
   /** Call this once the request has filled a regenerated session; see `Rotations.conclude`. */
   conclude(baseline: Baseline, values: object): Promise<void> | undefined {
-    const ended = this.rotations.conclude(baseline, values, () => this.ownerOf(values));
+    const ended = this.rotations.conclude(baseline, values, () => {
+      try {
+        return this.ownerOf(values);
+      } catch {
+        // The save reports this. Here the error page itself may be ending.
+        return undefined;
+      }
+    });
     if (ended !== undefined) void this.#track(baseline.id, ended);
     return ended;
   }
 
   /** Destroys all sessions of a user, apart from the one whose id is `except`. */
-  destroyAll(owner: string | number, except: string | undefined): Promise<DestroyAllResult> {
+  async destroyAll(owner: OwnerId, except: string | undefined): Promise<DestroyAllResult> {
     if (this.#settings.owner === undefined) warnOnce(ownerMissingWarning);
-    return this.client.destroyAll({
-      owner: this.sessions.ownerOf(String(owner)),
+    return await this.client.destroyAll({
+      owner: this.sessions.ownerOf(ownerText(owner)),
       except: except ? this.sessions.idOf(except) : undefined,
       ...this.ack,
     });

@@ -1,5 +1,6 @@
 import { EventEmitter } from "node:events";
 import type { Client, DestroyAllResult } from "../../client/connect.ts";
+import type { OwnerId } from "./owner-id.ts";
 import { SessionEngine } from "./session-engine.ts";
 import type { StoreOptions } from "./store-options.ts";
 
@@ -37,7 +38,7 @@ export abstract class StoreBase extends EventEmitter {
 
   /** Ends a user's sessions on all nodes, apart from the id `except`. Needs the `owner` option. */
   destroyAll(
-    owner: string | number,
+    owner: OwnerId,
     { except }: { readonly except?: string | undefined } = {},
   ): Promise<DestroyAllResult> {
     return this.#engine.destroyAll(owner, except);

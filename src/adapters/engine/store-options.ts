@@ -11,6 +11,7 @@ import {
 import { durationMsMax } from "../cookies/cookie-session.ts";
 import { limits } from "../limits.ts";
 import type { ConsistencyOptions } from "./consistency.ts";
+import type { OwnerId } from "./owner-id.ts";
 
 /** Options of the Express, Fastify and Koa stores, including those of their client. */
 export interface StoreOptions extends ClientOptions, ConsistencyOptions {
@@ -34,7 +35,7 @@ export interface StoreOptions extends ClientOptions, ConsistencyOptions {
    * `(session) => session.passport?.user`.
    */
   // biome-ignore lint/suspicious/noExplicitAny: what a session looks like only the app knows
-  readonly owner?: ((session: any) => string | number | null | undefined) | undefined;
+  readonly owner?: ((session: any) => OwnerId | null | undefined) | undefined;
   /**
    * For this long after a login, a request with the previous id cannot set a cookie, so that it does
    * not replace the login's. Defaults to 4 seconds, and may be up to 30. 0 turns it off.

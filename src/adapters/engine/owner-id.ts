@@ -1,0 +1,41 @@
+import { SessioncastError } from "../../client/errors.ts";
+import { wrongOption } from "../../client/option-values.ts";
+
+/** The id of a user: a string, a number, or an object that JSON stores as one, such as an ObjectId. */
+export type OwnerId = string | number | bigint | { toJSON(): string | number };
+
+/** Calls the app's `owner` function, and returns the user's id as text, or null for a guest. */
+export function ownerIn(session: object, owner: (session: object) => unknown): string | null {
+  let id: unknown;
+  try {
+    id = storedFormOf(owner(session));
+  } catch (cause) {
+    const message =
+      "the store's owner() has thrown an error. It must accept every session, also a guest's, " +
+      "as (session) => session.user?.id does";
+    throw new SessioncastError("SESSIONCAST_INVALID", message, { cause });
+  }
+  if (id === undefined || id === null || id === false || id === "") return null;
+  if (["string", "number", "bigint"].includes(typeof id)) return String(id);
+  // Nobody awaits this promise, and its rejection would end the process.
+  if (id instanceof Promise) id.catch(() => {});
+  const remedy =
+    id instanceof Promise
+      ? "owner() cannot be async"
+      : "return only the id, as (session) => session.passport?.user?.id does";
+  throw wrongOption("the result of owner()", id, `the id of a user, or nothing: ${remedy}`);
+}
+
+/** Returns the text under which `ownerIn` has stored this id. */
+export function ownerText(id: OwnerId): string {
+  const stored = storedFormOf(id);
+  const text = String(typeof stored === "object" ? id : stored);
+  if (text !== "[object Object]") return text;
+  throw wrongOption("the user of destroyAll()", id, "an id as owner() returns it, such as user.id");
+}
+
+/** The next request gets the id back from JSON, and must find the same owner. */
+function storedFormOf(id: unknown): unknown {
+  const toJSON: unknown = typeof id === "object" && id !== null && Reflect.get(id, "toJSON");
+  return typeof toJSON === "function" ? toJSON.call(id) : id;
+}

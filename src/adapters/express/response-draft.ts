@@ -1,0 +1,142 @@
+import type { HttpResponse } from "./express-requests.ts";
+
+/** The headers that describe a page or a redirect, and would be wrong on an error response. */
+const pageHeaders = [
+  "Accept-Ranges",
+  "Cache-Control",
+  "Content-Disposition",
+  "Content-Encoding",
+  "Content-Language",
+  "Content-Length",
+  "Content-Location",
+  "Content-Range",
+  "Content-Type",
+  "ETag",
+  "Expires",
+  "Last-Modified",
+  "Location",
+  "Refresh",
+  "Trailer",
+  "Transfer-Encoding",
+];
+
+/** The methods that throw once the headers are sent, with the verb of Node's message. */
+const headerMethods = [
+  ["setHeader", "set"],
+  ["appendHeader", "append"],
+  ["removeHeader", "remove"],
+] as const;
+
+type Methods = Pick<HttpResponse, "writeHead" | "write" | "flushHeaders" | "end">;
+
+/**
+ * Records a response that the app sends in one piece, so that the result of its save can still
+ * correct a cookie or replace it with an error page. Node cannot take back headers that it has
+ * rendered. To the app and to express-session, the response looks as if it had been sent.
+ *
+ * Create it before express-session runs, so that it sees what express-session writes.
+ */
+export class ResponseDraft {
+  readonly #response: HttpResponse;
+  readonly #real: Methods;
+  #state: "passing" | "recording" | "discarded" = "passing";
+  #hadHeaders = false;
+  #calls: [keyof Methods, unknown[]][] = [];
+  #status: Pick<HttpResponse, "statusCode" | "statusMessage"> | undefined;
+  /** The properties of the response that are overridden while it is recorded. */
+  #overridden: [string, PropertyDescriptor | undefined][] = [];
+
+  constructor(response: HttpResponse) {
+    const { writeHead, write, flushHeaders, end } = response;
+    this.#response = response;
+    this.#real = { writeHead, write, flushHeaders, end };
+    for (const name of ["writeHead", "write", "flushHeaders", "end"] as const) {
+      response[name] = (...given) => this.#call(name, given);
+    }
+  }
+
+  get isRecording(): boolean {
+    return this.#state === "recording";
+  }
+
+  /** False if the app had begun the response, so that only its rest is recorded. */
+  get isRevisable(): boolean {
+    return this.isRecording && !this.#hadHeaders;
+  }
+
+  get isDiscarded(): boolean {
+    return this.#state === "discarded";
+  }
+
+  record(): void {
+    this.#state = "recording";
+    this.#hadHeaders = this.#response.headersSent;
+  }
+
+  /** Sends what was recorded, after `revise` has seen the headers. This throws what Node throws. */
+  send(revise: () => void): void {
+    const calls = this.#stop("passing");
+    Object.assign(this.#response, this.#status);
+    if (!this.#hadHeaders) revise();
+    for (const [name, given] of calls) this.#real[name].apply(this.#response, given);
+  }
+
+  /** Resets the response for an error page. A stale Content-Length would make the browser hang. */
+  discard(): void {
+    this.#stop("discarded");
+    for (const name of pageHeaders) this.#response.removeHeader(name);
+    Object.assign(this.#response, { statusCode: 200, statusMessage: "" });
+  }
+
+  /** Ends the error page, which express-session would ignore as a second response. */
+  endInstead(given: unknown[]): unknown {
+    const response = this.#response;
+    return response.writableEnded ? response : this.#real.end.apply(response, given);
+  }
+
+  #call(name: keyof Methods, given: unknown[]): unknown {
+    const response = this.#response;
+    if (this.isDiscarded && name === "end") return response;
+    if (!this.isRecording) return this.#real[name].apply(response, given);
+    if (name === "writeHead") this.#freezeHeaders();
+    else if (!response.headersSent) {
+      // The listeners for headers must run now. Node makes its own call, with the Content-Length.
+      response.writeHead(response.statusCode);
+      this.#calls.pop();
+    }
+    this.#calls.push([name, given]);
+    if (name === "end") this.#override("writableEnded", true);
+    // A stream that is piped into the ended response stops here.
+    return name === "write" ? false : response;
+  }
+
+  #freezeHeaders(): void {
+    if (this.#response.headersSent) throwHeadersSent("write");
+    const { statusCode, statusMessage } = this.#response;
+    this.#status = { statusCode, statusMessage };
+    this.#override("headersSent", true);
+    for (const [name, verb] of headerMethods) this.#override(name, () => throwHeadersSent(verb));
+  }
+
+  #override(name: string, value: unknown): void {
+    this.#overridden.unshift([name, Object.getOwnPropertyDescriptor(this.#response, name)]);
+    Object.defineProperty(this.#response, name, { value, configurable: true, writable: true });
+  }
+
+  #stop(state: "passing" | "discarded"): [keyof Methods, unknown[]][] {
+    const response = this.#response;
+    for (const [name, own] of this.#overridden.splice(0)) {
+      if (own === undefined) Reflect.deleteProperty(response, name);
+      else Object.defineProperty(response, name, own);
+    }
+    // Later middleware has had its call of `writeHead`.
+    if (this.#status || state === "discarded") response.writeHead = this.#real.writeHead;
+    this.#state = state;
+    return this.#calls.splice(0);
+  }
+}
+
+function throwHeadersSent(verb: string): never {
+  const error = new Error(`Cannot ${verb} headers after they are sent to the client`);
+  throw Object.assign(error, { code: "ERR_HTTP_HEADERS_SENT" });
+}

@@ -1,0 +1,108 @@
+import { settle } from "../engine/callback.ts";
+import type { HttpResponse, Outlet } from "./express-requests.ts";
+
+const holds = new WeakMap<Outlet, SocketHold>();
+
+/**
+ * Keeps what a response writes in its socket until the returned function is called. The app sees
+ * what it would with a slow client. `response.cork()` does not do this: `end` undoes it, and from
+ * Node 22 on it can lose the `drain` event (nodejs/node#60432).
+ *
+ * `isComplete` says whether the app has ended the response.
+ */
+export function holdSocket(response: HttpResponse, isComplete: () => boolean): () => void {
+  let hold: SocketHold | undefined;
+  const begin = (socket: Outlet) => {
+    if (typeof socket.cork !== "function") return;
+    hold = holds.get(socket) ?? new SocketHold(socket);
+    holds.set(socket, hold);
+    hold.begin(isComplete);
+  };
+  const socket = outletOf(response);
+  // The response to a pipelined request gets its socket when those before it have finished.
+  if (socket) begin(socket);
+  else response.once("socket", begin);
+  return () => {
+    if (!socket) response.off("socket", begin);
+    hold?.release();
+  };
+}
+
+/** Whether all output goes through the socket. That of Bun, HTTP/2 and simulated requests does not. */
+export function canHoldSocket({ socket, stream }: HttpResponse): boolean {
+  return (
+    !process.versions.bun && !stream?.cork && (socket === null || "bytesWritten" in Object(socket))
+  );
+}
+
+/** Keeps the output of `send` back until `writes` has settled. If it can, it calls `send` at once. */
+export function sendAfter(
+  response: HttpResponse,
+  writes: Promise<unknown>,
+  send: () => void,
+): void {
+  if (canHoldSocket(response)) {
+    settle(
+      writes,
+      holdSocket(response, () => true),
+    );
+    send();
+  } else settle(writes, () => send());
+}
+
+/** Closes the connection without sending what is held. */
+export function abortResponse(response: HttpResponse): void {
+  const socket = outletOf(response);
+  const abort = (each: Outlet) => (holds.get(each) ?? each).destroy();
+  if (socket) abort(socket);
+  else response.once("socket", abort);
+  response.destroy();
+}
+
+function outletOf({ stream, socket }: HttpResponse): Outlet | null | undefined {
+  return typeof stream?.cork === "function" ? stream : socket;
+}
+
+class SocketHold {
+  readonly destroy: Outlet["destroy"];
+  readonly #socket: Outlet;
+  #count = 0;
+  #isComplete: (() => boolean) | undefined;
+  #closings: (() => unknown)[] = [];
+
+  constructor(socket: Outlet) {
+    const { uncork, end } = socket;
+    this.#socket = socket;
+    this.destroy = socket.destroy.bind(socket);
+    socket.uncork = () => {
+      if (this.#count === 0) uncork.call(socket);
+    };
+    // Express closes the connection if a handler throws after its answer, which must still arrive.
+    socket.destroy = (...given) =>
+      given[0] ? this.destroy(...given) : this.#closeAfterHold(() => this.destroy(...given));
+    // Node 20 never closes a socket that is uncorked after its end.
+    socket.end = (...given) => this.#closeAfterHold(() => end.apply(socket, given));
+  }
+
+  begin(isComplete: () => boolean): void {
+    this.#isComplete = isComplete;
+    this.#count += 1;
+    this.#socket.cork();
+  }
+
+  release(): void {
+    this.#count -= 1;
+    if (this.#count > 0) return;
+    this.#isComplete = undefined;
+    for (let corks = this.#socket.writableCorked; corks > 0; corks--) this.#socket.uncork();
+    for (const close of this.#closings.splice(0)) close();
+  }
+
+  #closeAfterHold(close: () => unknown): unknown {
+    if (this.#count === 0) return close();
+    // A response that was cut off must not be completed afterwards.
+    if (!this.#isComplete?.()) this.#socket.write = () => false;
+    this.#closings.push(close);
+    return this.#socket;
+  }
+}
