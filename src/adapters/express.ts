@@ -17,6 +17,7 @@ import { loadExpressSession } from "./express/express-base.ts";
 import {
   beforeHeaders,
   type HttpResponse,
+  interceptSave,
   type Middleware,
   type SessionRequest,
 } from "./express/express-requests.ts";
@@ -52,6 +53,8 @@ export class SessioncastStore extends ExpressStore {
   readonly #engine: SessionEngine;
   readonly #sessions: CookieSessions;
   readonly #baselines = new WeakMap<object, Baseline>();
+  /** The last save of each session object, unless it has succeeded. */
+  readonly #lastSaves = new WeakMap<object, Promise<void> | "failed">();
   readonly #visits = new WeakMap<object, Visit>();
   /** Maps a request to its response, for servers that do not set `request.res`. */
   readonly #responses = new WeakMap<object, object>();
@@ -105,19 +108,19 @@ export class SessioncastStore extends ExpressStore {
    * An object that did not come from this store creates a session, replacing any with the same id.
    */
   set(id: string, session: object, callback?: Callback): void {
-    settleDone(() => this.#set(id, session), HeldResponse.watch("set", callback));
+    settleDone(() => this.#set(id, session), HeldResponse.waitFor(callback));
   }
 
   /** Ends the session on all nodes. */
   destroy(id: string, callback?: Callback): void {
-    settleDone(() => this.#engine.logOut(id), HeldResponse.watch("destroy", callback));
+    settleDone(() => this.#engine.logOut(id), HeldResponse.waitFor(callback));
   }
 
   /** Renews the session's TTL without changing its data. Does nothing for a missing session. */
   touch(id: string, session: object, callback?: Callback): void {
     const touch = () => this.#sessions.touch(this.#baselineOf(id, session), session);
-    if (HeldResponse.needsSave && this.#baselines.has(session)) this.set(id, session, callback);
-    else settleDone(touch, HeldResponse.watch("touch", callback));
+    if (this.#baselines.has(session) && HeldResponse.saveInstead(callback)) return;
+    settleDone(touch, HeldResponse.waitFor(callback));
   }
 
   /** Calls back with all sessions under this store's prefix, each with its `id`. */
@@ -336,6 +339,8 @@ export class SessioncastStore extends ExpressStore {
         if (baseline && session) this.set(id, session, callback);
         else callback();
       },
+      last: () => (request.session ? this.#lastSaves.get(request.session) : undefined),
+      intercept: (end, wrap) => interceptSave(request.session, end, wrap),
       unconfirmed: () => this.#engine.unconfirmed(firstId, request.sessionID),
       revise: () => {
         if (!baseline?.isOutdated || !hasCookieWith(response, baseline.id)) return;
@@ -363,7 +368,15 @@ export class SessioncastStore extends ExpressStore {
   async #set(id: string, session: object): Promise<void> {
     const baseline = this.#baselineOf(id, session);
     this.#baselines.set(session, baseline);
-    await this.#sessions.save(baseline, session);
+    const saving = this.#sessions.save(baseline, session);
+    this.#lastSaves.set(session, saving);
+    try {
+      await saving;
+      if (this.#lastSaves.get(session) === saving) this.#lastSaves.delete(session);
+    } catch (error) {
+      if (this.#lastSaves.get(session) === saving) this.#lastSaves.set(session, "failed");
+      throw error;
+    }
   }
 
   #baselineOf(id: string, session: object): Baseline {

@@ -24,6 +24,7 @@ const timeoutMs = 60_000;
 const owner = ({ user }: { user?: string }) => user;
 const fail = () => assert.fail("of the app");
 const objectId = { toJSON: () => "65f0c0ffee" };
+const large = "x".repeat(1_100_000);
 const circle: Record<string, unknown> = {};
 circle.self = circle;
 
@@ -65,8 +66,13 @@ for (const framework of [...frameworks, ...webFrameworks]) {
 }
 
 /** The app has no error handler of its own, so Express answers outside of any `try`. */
-async function expressPage(t: TestContext, isWrapped: boolean, handler: RequestHandler) {
-  const store = new SessioncastStore({ socket: (await serveFake(t)).path, timeoutMs, owner });
+async function expressPage(
+  t: TestContext,
+  isWrapped: boolean,
+  handler: RequestHandler,
+  Store = SessioncastStore,
+) {
+  const store = new Store({ socket: (await serveFake(t)).path, timeoutMs, owner });
   t.after(() => store.close());
   const ids = ["first", "second"];
   const genid = () => ids.shift() ?? fail();
@@ -105,6 +111,7 @@ test("Express: an error of a deferred end reaches the error handler", async (t) 
 
 test("Express: a failed save is an error also if the handler ignores it or goes on", async (t) => {
   const handlers: RequestHandler[] = [
+    ({ session }, response) => [Object.assign(session, { large }).save(), response.json({})],
     ({ session }, response) => Object.assign(session, { user: {} }).save(() => response.json({})),
     ({ session }, response, next) => [
       Object.assign(session, { user: {} }),
@@ -113,7 +120,30 @@ test("Express: a failed save is an error also if the handler ignores it or goes 
     ],
   ];
   for (const each of handlers)
-    assert.match(await expressPage(t, true, each), /^500 .*only the id/s);
+    assert.match(await expressPage(t, true, each), /^500 .*SessioncastError/s);
+});
+
+test("Express: an app may answer a failed save itself", async (t) => {
+  const refuse: RequestHandler = ({ session }, response) =>
+    Object.assign(session, { large }).save(() => response.status(413).send("too much"));
+  for (const isWrapped of [true, false])
+    assert.equal(await expressPage(t, isWrapped, refuse), "413 too much");
+});
+
+test("Express: a subclass of the store decides whether a save has failed", async (t) => {
+  const saving =
+    (user: unknown): RequestHandler =>
+    ({ session }, response) => [Object.assign(session, { user }), response.send("ok")];
+  let calls = 0;
+  class Contrary extends SessioncastStore {
+    override set(id: string, session: object, callback?: (error?: unknown) => void): void {
+      calls += 1;
+      setImmediate(() => super.set(id, session, (error) => callback?.(error ? null : new Error())));
+    }
+  }
+  assert.match(await expressPage(t, true, saving("ada"), Contrary), /^500/);
+  assert.equal(await expressPage(t, true, saving({}), Contrary), "200 ok");
+  assert.equal(calls, 2);
 });
 
 test("Koa: a replaced session whose owner is an object fails only the request", async (t) => {

@@ -237,6 +237,33 @@ test("without the wrapper, a page whose save failed is cut off", async (t) => {
   assert.deepEqual(errors, Array(4).fill("SESSIONCAST_TOO_LARGE"));
 });
 
+test("a stream whose saves always overlap still sends, and sees its client leave", async (t) => {
+  const { path, service } = await serveFake(t);
+  const store = new SessioncastStore({ socket: path, timeoutMs });
+  t.after(() => store.close());
+  let [sendEvent, isClosed] = [() => {}, false];
+  t.mock.method(service, "replicate", (_ack: unknown, done: (peers: number) => void) => {
+    if (!isClosed) sendEvent();
+    setImmediate(done, 2);
+    return true;
+  });
+  const app = express().use(
+    expressSession({ store, secret, resave: false, saveUninitialized: false }),
+  );
+  app.use(({ session }, response) => {
+    let count = 0;
+    sendEvent = () => Object.assign(session, { count: count++ }) && response.write("event");
+    response.on("close", () => {
+      isClosed = true;
+    });
+    sendEvent();
+  });
+  const { socket } = ask(t, { origin: await listen(t, app), cookie: "" } as Site, "/");
+  await eventually(() => socket.bytesRead > 0, "an event arrives");
+  socket.destroy();
+  await eventually(() => isClosed, "the response closes");
+});
+
 test("Fastify with the wrapper waits for a logout that the app does not await", async (t) => {
   const { path, service } = await serveFake(t);
   const store = new FastifyStore({ socket: path, timeoutMs });

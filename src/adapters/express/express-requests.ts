@@ -1,3 +1,5 @@
+import type { Callback } from "../engine/callback.ts";
+
 /** The parts of a socket, or of a stream of HTTP/2, that are used. */
 export interface Outlet {
   readonly writableCorked: number;
@@ -57,4 +59,25 @@ export function beforeHeaders(response: HttpResponse, act: () => void): void {
     isDone = true;
     return writeHead.apply(response, given);
   };
+}
+
+/**
+ * Runs `act`, and wraps the callback of each `session.save` in it. Unlike the store's own `set`, this
+ * sees the result after a subclass has delayed, repeated or excused the save.
+ */
+export function interceptSave(
+  session: object | null | undefined,
+  act: () => unknown,
+  wrap: (callback?: Callback) => Callback,
+): unknown {
+  const save: unknown = session && Reflect.get(session, "save");
+  if (!session || typeof save !== "function") return act();
+  const define = (value: unknown) =>
+    Reflect.defineProperty(session, "save", { value, configurable: true, writable: true });
+  define((callback?: Callback) => save.call(session, wrap(callback)));
+  try {
+    return act();
+  } finally {
+    define(save);
+  }
 }

@@ -1,4 +1,5 @@
 import { type Callback, settle } from "../engine/callback.ts";
+import { limits } from "../limits.ts";
 import type { HttpResponse } from "./express-requests.ts";
 import type { ResponseDraft } from "./response-draft.ts";
 import { abortResponse, canHoldSocket, holdSocket } from "./socket-hold.ts";
@@ -8,6 +9,10 @@ export interface Saves {
   /** Whether the next bytes must wait for a save. A draft also waits to get its cookies right. */
   isDue(moment: "write" | "end" | "draft"): boolean;
   save(callback: Callback): void;
+  /** The session's last save, if that is pending or has failed. */
+  last(): Promise<void> | "failed" | undefined;
+  /** Runs `end`, and wraps the callback of the save that express-session begins in it. */
+  intercept(end: () => unknown, wrap: (callback?: Callback) => Callback): unknown;
   /** Resolves when the pending writes have finished. Returns undefined if there are none. */
   unconfirmed(): Promise<unknown> | undefined;
   /** Corrects the cookies of a draft after its save. */
@@ -35,10 +40,13 @@ export class HeldResponse {
   readonly #draft: ResponseDraft | undefined;
   #waits = 0;
   #release: (() => void) | undefined;
+  #heldSinceMs = 0;
   #isEnded = false;
-  #isSavedAtEnd = false;
-  /** Whether the response would claim too much if a save failed now. */
-  #dependsOnSave = true;
+  #hasSaved = false;
+  /** Whether the end needs a save that express-session has not begun. */
+  #owesSave = false;
+  /** Whether the response is the app's own report of a failed save. */
+  #isErrorPage = false;
   #hasFailed = false;
 
   constructor(response: HttpResponse, saves: Saves, draft?: ResponseDraft) {
@@ -60,18 +68,18 @@ export class HeldResponse {
     };
   }
 
-  /** Whether a response is ending for which a touch is not enough. */
-  static get needsSave(): boolean {
+  /** Wraps the callback of a store's method, so that a response that is ending waits for it. */
+  static waitFor(callback?: Callback): Callback | undefined {
     const held = HeldResponse.#ending;
-    return held === undefined ? false : held.#dependsOnSave;
+    return held ? held.#waitFor(callback) : callback;
   }
 
-  /** Wraps the callback of a store's method, so that a response that is ending waits for it. */
-  static watch(method: "set" | "touch" | "destroy", callback?: Callback): Callback | undefined {
+  /** Saves the session and returns true, if a response is ending for which a touch is not enough. */
+  static saveInstead(callback?: Callback): boolean {
     const held = HeldResponse.#ending;
-    if (held === undefined || callback === undefined) return callback;
-    held.#isSavedAtEnd ||= method !== "touch";
-    return held.#watch(callback);
+    if (held === undefined || !held.#owesSave) return false;
+    held.#save(callback);
+    return true;
   }
 
   #beforeWrite(): void {
@@ -80,54 +88,59 @@ export class HeldResponse {
   }
 
   #end(end: () => unknown): unknown {
-    const isDraft = this.#draft !== undefined && !this.#response.headersSent;
-    const isDue = this.#saves.isDue(isDraft ? "draft" : "end");
+    const [response, saves, outer] = [this.#response, this.#saves, HeldResponse.#ending];
+    const isDraft = this.#draft !== undefined && !response.headersSent;
+    const isDue = saves.isDue(isDraft ? "draft" : "end");
+    const last = saves.last();
     this.#isEnded = true;
-    // An error page claims no success, and is often the answer to an earlier try of this save.
-    this.#dependsOnSave = (isDue || this.#waits > 0) && this.#response.statusCode < 500;
+    this.#isErrorPage = last === "failed" && response.statusCode >= 400;
+    // express-session overlooks a change that undoes an early save, or whose save has failed.
+    this.#owesSave = isDue && (this.#draft !== undefined || this.#hasSaved);
+    if (last instanceof Promise) settle(last, this.#dependOn());
     this.#waitForUnconfirmed();
     const done = isDue ? this.#wait() : undefined;
-    if (this.#waits > 0 && (isDraft || !canHoldSocket(this.#response))) this.#draft?.record();
+    if (this.#waits > 0 && (isDraft || !canHoldSocket(response))) this.#draft?.record();
+    HeldResponse.#ending = this;
     try {
-      const result = this.#watching(end);
-      // express-session overlooks a change that undoes an early save, or whose save has failed.
-      if (isDue && !this.#isSavedAtEnd) this.#save();
+      const result =
+        this.#waits === 0
+          ? end()
+          : saves.intercept(end, (callback) => {
+              this.#owesSave = false;
+              return this.#dependOn(callback);
+            });
+      if (this.#owesSave) this.#save();
       this.#waitForUnconfirmed();
       return result;
     } catch (error) {
       // express-session could not serialize the session, and would never end this response.
       this.#fail(error);
-      return this.#response;
+      return response;
     } finally {
+      HeldResponse.#ending = outer;
       done?.();
     }
   }
 
-  #watching(end: () => unknown): unknown {
-    const outer = HeldResponse.#ending;
-    HeldResponse.#ending = this;
-    try {
-      return end();
-    } finally {
-      HeldResponse.#ending = outer;
-    }
+  #save(callback?: Callback): void {
+    this.#hasSaved = true;
+    this.#owesSave = false;
+    this.#saves.save(this.#dependOn(callback));
   }
 
-  #save(): void {
-    const report: Callback = (error) => {
-      if (error && this.#dependsOnSave) setImmediate(this.#saves.report, error);
-    };
-    this.#saves.save(this.#watch(report));
+  /** Wraps the callback of a save, whose failure withdraws the response. */
+  #dependOn(callback?: Callback): Callback {
+    return this.#waitFor((error) => {
+      if (error && !this.#isErrorPage) this.#fail(error);
+      callback?.();
+    });
   }
 
-  /** `callback` must report an error with `setImmediate`, as express-session does. */
-  #watch(callback: Callback): Callback {
+  #waitFor(callback?: Callback): Callback {
     const done = this.#wait();
     return (error) => {
-      const isNews = error && !this.#hasFailed;
-      if (isNews && this.#dependsOnSave) this.#withdraw();
       try {
-        callback(isNews ? error : undefined);
+        callback?.(error);
       } catch (thrown) {
         this.#fail(thrown);
       }
@@ -137,13 +150,18 @@ export class HeldResponse {
 
   #waitForUnconfirmed(): void {
     const writes = this.#saves.unconfirmed();
-    if (writes !== undefined) settle(writes, this.#wait());
+    if (writes === undefined) return;
+    const done = this.#wait();
+    settle(writes, () => {
+      done();
+      if (this.#waits > 0 && !this.#isEnded) setImmediate(() => this.#flushIfStarved());
+    });
   }
 
   /** Holds the response at least until the returned function is called. */
   #wait(): () => void {
     this.#waits += 1;
-    this.#release ??= holdSocket(this.#response, () => this.#isEnded);
+    if (this.#release === undefined) this.#hold();
     return () => {
       if (this.#waits === 1 && !this.#hasFailed && this.#draft?.isRecording)
         this.#send(this.#draft);
@@ -153,6 +171,19 @@ export class HeldResponse {
       this.#release = undefined;
       release?.();
     };
+  }
+
+  #hold(): void {
+    this.#heldSinceMs = performance.now();
+    this.#release = holdSocket(this.#response, () => this.#isEnded);
+  }
+
+  /** A stream whose saves keep overlapping would never send, nor notice that its client has left. */
+  #flushIfStarved(): void {
+    if (this.#release === undefined || this.#isEnded) return;
+    if (performance.now() - this.#heldSinceMs < limits.streamHoldMs) return;
+    this.#release();
+    this.#hold();
   }
 
   #send(draft: ResponseDraft): void {
@@ -166,23 +197,17 @@ export class HeldResponse {
 
   #fail(error: unknown): void {
     if (this.#hasFailed) return;
-    this.#withdraw();
-    setImmediate(this.#saves.report, error);
-  }
-
-  #withdraw(): void {
-    const draft = this.#draft;
     this.#hasFailed = true;
     this.#saves.abandon();
-    if (!draft?.isRevisable) {
-      abortResponse(this.#response);
-      return;
-    }
-    // The response counts as sent until the error handler runs, so that nobody else answers.
-    const done = this.#wait();
+    const draft = this.#draft?.isRevisable ? this.#draft : undefined;
+    if (draft === undefined) abortResponse(this.#response);
+    // A handler that has called `next()` must not find the response unsent, and answer with a 404.
     setImmediate(() => {
-      draft.discard();
-      done();
+      draft?.discard();
+      // The error page waits for nothing, since a save that has thrown may never call back.
+      this.#release?.();
+      this.#release = undefined;
+      this.#saves.report(error);
     });
   }
 }

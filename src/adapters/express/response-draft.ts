@@ -102,10 +102,11 @@ export class ResponseDraft {
     else if (!response.headersSent) {
       // The listeners for headers must run now. Node makes its own call, with the Content-Length.
       response.writeHead(response.statusCode);
-      this.#calls.pop();
+      if (String(this.#calls.at(-1)?.[1]) === String(response.statusCode)) this.#calls.pop();
     }
     this.#calls.push([name, given]);
-    if (name === "end") this.#override("writableEnded", true);
+    if (name === "end")
+      for (const flag of ["writableEnded", "finished"]) this.#override(flag, true);
     // A stream that is piped into the ended response stops here.
     return name === "write" ? false : response;
   }
