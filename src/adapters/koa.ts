@@ -114,6 +114,7 @@ export class SessioncastStore extends StoreBase {
     if (retired !== undefined) {
       state.retired = undefined;
       const successor = this.engine.rotations.successorOf(retired, key);
+      this.engine.rotations.join(retired, successor);
       state.baselines.set(key, successor);
       this.#concludeAtEnd(ctx, successor);
       // koa-session leaves the old key here, and apps pass it as `except` to `destroyAll`.

@@ -363,6 +363,7 @@ export class SessionEngine {
     }
     const { regenerated } = baseline;
     if (regenerated === undefined) return;
+    if (regenerated.mayBeLogout) await this.rotations.doubt(id);
     await this.rotations.succeed(regenerated.from, id, idleMs, regenerated.isReturningUser);
   }
 
