@@ -7,7 +7,7 @@ import type { Visit } from "./engine/consistency.ts";
 import { StoreBase } from "./engine/store-base.ts";
 import type { StoreOptions } from "./engine/store-options.ts";
 import { beforeHeaders } from "./express/express-requests.ts";
-import { formerOwnerName, Inheritance, lastOwnerOf } from "./login/inheritance.ts";
+import { formerOwnerName, guestValuesName, Inheritance, lastOwnerOf } from "./login/inheritance.ts";
 import { cookiesWithout } from "./login/outdated-cookie.ts";
 
 export type SessioncastStoreOptions = StoreOptions;
@@ -61,6 +61,7 @@ const sessionLike = {
   manuallyCommit: undefined,
   commit: undefined,
   [formerOwnerName]: undefined,
+  [guestValuesName]: undefined,
 };
 
 /**
@@ -130,7 +131,15 @@ export class SessioncastStore extends StoreBase {
     }
     if (baseline.standing === "lost") for (const name of ownNames) attributes.delete(name);
     const [idleMs, lastOwner] = [this.#idleMsOf(session, maxAge), inheritance?.lastOwner];
-    await this.engine.save(baseline, { attributes, idleMs, owner, lastOwner, isWhole });
+    const guestValues = inheritance?.guestValues(key, ctx.session ?? {}, attributes);
+    await this.engine.save(baseline, {
+      attributes,
+      idleMs,
+      owner,
+      lastOwner,
+      guestValues,
+      isWhole,
+    });
     this.#setCompanionCookie(ctx, key);
   }
 
@@ -164,7 +173,7 @@ export class SessioncastStore extends StoreBase {
     const owner = this.engine.ownerOf(values);
     if (owner === undefined || ctx === undefined || state.inheritance !== undefined) return;
     if (Object.hasOwn(ctx, "session") || !("session" in ctx)) return;
-    const inheritance = new Inheritance(baseline, lastOwnerOf(stored, owner));
+    const inheritance = new Inheritance(baseline, lastOwnerOf(stored, owner), owner);
     state.inheritance = inheritance;
     if (inheritance.lastOwner === undefined) return;
     const plain = Object.getPrototypeOf(ctx);

@@ -116,6 +116,24 @@ for (const framework of [...frameworks, ...webFrameworks]) {
   });
 }
 
+for (const framework of [...frameworks, ...webFrameworks].filter((each) => !each.startsEmpty)) {
+  test(`${framework.name}: the next user keeps what a guest has stored, and nothing of the last user`, async (t) => {
+    const { visit, show, hold } = await withCart(t, framework);
+    for (const path of ["/login/ada/admin", "/list/orders", "/push/orders/of-ada"])
+      await visit(path);
+    const finish = await hold("/hold/token/of-ada");
+    await visit("/remove/user");
+    const ofGuest = ["/put/cart/mug", "/list/seen", "/push/seen/mug"];
+    const stillOfAda = ["/put/role/admin", "/push/orders/mug", "/put/token/overwritten"];
+    for (const path of [...ofGuest, ...stillOfAda]) await visit(path);
+    await finish();
+    for (const path of ["/renew", "/login/bob"]) await visit(path);
+    assert.deepEqual(await show(), { cart: "mug", seen: ["mug"], user: "bob" });
+    for (const path of ["/remove/user", "/login/eve"]) await visit(path);
+    assert.deepEqual(await show(), { user: "eve" });
+  });
+}
+
 for (const framework of webFrameworks) {
   const { name } = framework;
 

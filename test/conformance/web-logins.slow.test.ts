@@ -153,13 +153,13 @@ test("in Next.js the data has no symbol, which React would refuse as a prop", as
   assert.deepEqual([data, Object.getOwnPropertySymbols(data)], [{ user: "ada" }, []]);
 });
 
-test("a user inherits nothing through a guest's login step, or without a new id", async (t) => {
+test("a user inherits nothing of another through a guest's login step, or without a new id", async (t) => {
   const { put, login, read } = await openSite(t);
   await login({ user: "ada", isAdmin: true });
   await put({ user: undefined });
   await login({ state: "xyz" });
   await login({ user: "bob", token: "of-bob" });
-  assert.deepEqual(await read(), { user: "bob", token: "of-bob" });
+  assert.deepEqual(await read(), { state: "xyz", user: "bob", token: "of-bob" });
   await put({ user: "eve" });
   assert.deepEqual(await read(), { user: "eve" });
 });

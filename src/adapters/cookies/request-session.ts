@@ -3,7 +3,7 @@ import type { EventEmitter } from "node:events";
 import { assign } from "../../base/assign.ts";
 import type { Session } from "../../client/connect.ts";
 import { type Attribute, attributesOf, Json, withAttributes } from "../engine/attributes.ts";
-import { Baseline } from "../engine/baseline.ts";
+import { Baseline, type Owner } from "../engine/baseline.ts";
 import { endName, endOf, isOver } from "../engine/fixed-end.ts";
 import { markName } from "../engine/namespace.ts";
 import { touchWindowMs } from "../engine/recent-touches.ts";
@@ -12,7 +12,12 @@ import { type SharedOptions, sharedEngine } from "../engine/shared-engine.ts";
 import type { StoreOptions } from "../engine/store-options.ts";
 import { limits } from "../limits.ts";
 import { afterFirstLogin, digestsOf, guestValuesFor } from "../login/double-click.ts";
-import { formerOwnerName, Inheritance, lastOwnerOf } from "../login/inheritance.ts";
+import {
+  formerOwnerName,
+  guestValuesName,
+  Inheritance,
+  lastOwnerOf,
+} from "../login/inheritance.ts";
 import { digestOf } from "../login/rotations.ts";
 import { asDuration, durationMsMax } from "./cookie-session.ts";
 
@@ -59,6 +64,7 @@ const reserved: object = Object.assign(Object.create(null), {
   [idleName]: null,
   [choiceName]: null,
   [formerOwnerName]: null,
+  [guestValuesName]: null,
   [markName]: null,
 });
 const nothing = new Baseline("", "absent");
@@ -102,9 +108,10 @@ export class RequestSessions {
         withLifetime(attributes, lifetime, id),
         idleMs,
       );
-      const lastOwner = lastOwnerOf(loaded, engine.ownerOf(data));
+      const owner = engine.ownerOf(data);
+      const lastOwner = lastOwnerOf(loaded, owner);
       await engine.touch(baseline, Math.max(1, idleMs));
-      return new RequestSession(this, { named, baseline, data, lifetime, lastOwner });
+      return new RequestSession(this, { named, baseline, data, lifetime, owner, lastOwner });
     }
     return new RequestSession(this, found);
   }
@@ -123,6 +130,7 @@ interface Opened {
   readonly baseline?: Baseline;
   readonly data?: Data;
   readonly lifetime?: Lifetime;
+  readonly owner?: Owner | undefined;
   readonly lastOwner?: string | undefined;
 }
 
@@ -145,10 +153,10 @@ export class RequestSession {
   #idleMs: number;
 
   constructor(sessions: RequestSessions, opened: Opened) {
-    const { named, baseline, data = {}, lifetime = {}, lastOwner } = opened;
+    const { named, baseline, data = {}, lifetime = {}, owner, lastOwner } = opened;
     this.data = data;
     this.#sessions = sessions;
-    this.#inheritance = new Inheritance(baseline ?? nothing, lastOwner);
+    this.#inheritance = new Inheritance(baseline ?? nothing, lastOwner, owner);
     if (baseline?.standing === "stored") this.#inheritance.watch(data);
     this.#named = named;
     this.#baseline = baseline;
@@ -221,8 +229,9 @@ export class RequestSession {
       baseline.id,
     );
     const { set, unset } = baseline.changesTo(attributes);
-    const { lastOwner } = this;
-    await engine.save(baseline, { attributes, idleMs: this.#idleMs, owner, lastOwner, isWhole });
+    const [idleMs, lastOwner] = [this.#idleMs, this.lastOwner];
+    const guestValues = this.#inheritance.guestValues(baseline.id, this.data, attributes);
+    await engine.save(baseline, { attributes, idleMs, owner, lastOwner, guestValues, isWhole });
     return set.size > 0 || unset.some((name) => !(name in reserved));
   }
 

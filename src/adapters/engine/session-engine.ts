@@ -9,7 +9,7 @@ import {
   type WriteResult,
 } from "../../client/connect.ts";
 import { warnOnce, wrongOption } from "../../client/option-values.ts";
-import { formerOwnerName } from "../login/inheritance.ts";
+import { formerOwnerName, guestValuesName } from "../login/inheritance.ts";
 import { ignoreOutage, Rotations, type Succession } from "../login/rotations.ts";
 import { type Attribute, valuesOf } from "./attributes.ts";
 import { Baseline, type Changes, type Owner } from "./baseline.ts";
@@ -33,6 +33,8 @@ export interface Wanted {
   readonly owner: Owner | undefined;
   /** The last user that the session had, which is stored while it has none; see `Inheritance`. */
   readonly lastOwner?: string | undefined;
+  /** The result of `Inheritance.guestValues`. */
+  readonly guestValues?: string | undefined;
   /** Whether the attributes also replace what parallel requests have saved. */
   readonly isWhole?: boolean;
 }
@@ -148,8 +150,9 @@ export class SessionEngine {
     if (this.sessions.mark !== undefined && stored[markName] === this.sessions.mark) {
       attributes.set(markName, this.sessions.mark);
     }
-    const former = stored[formerOwnerName];
-    if (typeof former === "string") attributes.set(formerOwnerName, former);
+    for (const name of [formerOwnerName, guestValuesName]) {
+      if (typeof stored[name] === "string") attributes.set(name, stored[name]);
+    }
     return new Baseline(id, "stored", { attributes, idleMs, owner });
   }
 
@@ -170,7 +173,7 @@ export class SessionEngine {
    */
   async save(baseline: Baseline, wanted: Wanted): Promise<void> {
     const { id, standing } = baseline;
-    const { attributes, idleMs, owner, lastOwner } = wanted;
+    const { attributes, idleMs, owner, lastOwner, guestValues } = wanted;
     baseline.wasSaved = true;
     if (baseline.isUnsaved) {
       if (standing === "lost" && attributes.size > 0) this.#events.emit("dropped");
@@ -178,6 +181,7 @@ export class SessionEngine {
     }
     if (this.sessions.mark !== undefined) attributes.set(markName, this.sessions.mark);
     if (!owner && lastOwner !== undefined) attributes.set(formerOwnerName, lastOwner);
+    if (guestValues) attributes.set(guestValuesName, guestValues);
     const { saving } = baseline;
     const write = (): Promise<unknown> => {
       if (idleMs <= 0) return this.#destroy(id);

@@ -4,9 +4,10 @@
  */
 import { setTimeout } from "node:timers/promises";
 import type { Session } from "../../client/connect.ts";
-import { Composite, withAttributes } from "../engine/attributes.ts";
+import { withAttributes } from "../engine/attributes.ts";
 import { limits } from "../limits.ts";
-import { digestOf, type Succession } from "./rotations.ts";
+import { valueDigestOf } from "./inheritance.ts";
+import type { Succession } from "./rotations.ts";
 
 type Values = Record<string, unknown>;
 
@@ -47,8 +48,9 @@ export async function afterFirstLogin<Other extends string>(
 
 function entriesOf(stored: Session): { name: string; value: unknown; digest: string }[] {
   const { session, attributes } = withAttributes(stored.attributes, Object.create(null));
-  return Array.from(attributes, ([name, attribute]) => {
-    const text = attribute instanceof Composite ? attribute.text : JSON.stringify(attribute);
-    return { name, value: session[name], digest: digestOf(JSON.stringify(name) + text) };
-  });
+  return Array.from(attributes, ([name, attribute]) => ({
+    name,
+    value: session[name],
+    digest: valueDigestOf(name, attribute),
+  }));
 }

@@ -1,10 +1,16 @@
 import { assign } from "../../base/assign.ts";
 import type { Session } from "../../client/connect.ts";
-import { attributeOf } from "../engine/attributes.ts";
+import { type Attribute, type Attributes, attributeOf, Composite } from "../engine/attributes.ts";
 import type { Baseline, Owner } from "../engine/baseline.ts";
+import { digestOf } from "./rotations.ts";
 
 /** The attribute that names the last user of a session whose user the app has removed. */
 export const formerOwnerName = "sessioncast.formerOwner";
+/**
+ * The attribute with the digests of what guests have stored since then. Any other value counts as
+ * the last user's, also one that a slow request of that user has saved later.
+ */
+export const guestValuesName = "sessioncast.guestValues";
 
 const inspectKey = Symbol.for("nodejs.util.inspect.custom");
 
@@ -18,10 +24,14 @@ export class Inheritance {
   /** The user whose values the session holds, or undefined if it never had one. */
   lastOwner: string | undefined;
   readonly #loaded: Baseline;
+  /** The names of the loaded values that guests have stored. Undefined once there is a user. */
+  #ofGuests: ReadonlySet<string> | undefined;
 
-  constructor(baseline: Baseline, lastOwner: string | undefined) {
+  /** `owner` is the user that the loaded values name. */
+  constructor(baseline: Baseline, lastOwner: string | undefined, owner?: Owner) {
     this.#loaded = baseline.under(baseline.id);
     this.lastOwner = lastOwner;
+    if (owner === null && lastOwner !== undefined) this.#ofGuests = guestNamesIn(baseline);
   }
 
   /** Call this before the app gets the data. A copy keeps the assigned values of its `original`. */
@@ -38,9 +48,9 @@ export class Inheritance {
   }
 
   /** Removes the values that this request has neither assigned nor changed, and returns them. */
-  strip(data: object): Record<string, unknown> {
+  strip(data: object, except?: ReadonlySet<string>): Record<string, unknown> {
     const inherited = Object.entries(data).filter(([name, value]) => {
-      if (!isWatched(data, name)) return false;
+      if (!isWatched(data, name) || except?.has(name)) return false;
       const attribute = attributeOf(name, value);
       return attribute !== undefined && this.#loaded.holds(name, attribute);
     });
@@ -53,9 +63,37 @@ export class Inheritance {
     if (!owner) return false;
     const isOther = this.lastOwner !== undefined && this.lastOwner !== owner;
     this.lastOwner = owner;
-    if (isOther) this.strip(data);
+    if (isOther) this.strip(data, this.#ofGuests);
+    this.#ofGuests = undefined;
     return isOther;
   }
+
+  /**
+   * Returns the `guestValuesName` attribute for a save under `id`. A value of the last user becomes
+   * a guest's only by being replaced, since one that was changed in place still has the rest.
+   */
+  guestValues(id: string, data: object, attributes: Attributes): string | undefined {
+    const known = this.#ofGuests;
+    if (known === undefined) return undefined;
+    const digests = [...attributes].flatMap(([name, attribute]) => {
+      const isAssigned = Object.hasOwn(data, name) && !isWatched(data, name);
+      const isOfGuest = known.has(name) || (isAssigned && !this.#loaded.holds(name, attribute));
+      return isOfGuest ? valueDigestOf(name, attribute, id) : [];
+    });
+    return digests.sort().join(" ");
+  }
+}
+
+function guestNamesIn({ id, attributes }: Baseline): Set<string> {
+  const digests = new Set(String(attributes.get(guestValuesName)).split(" "));
+  const ofGuests = [...attributes].filter((entry) => digests.has(valueDigestOf(...entry, id)));
+  return new Set(ofGuests.map(([name]) => name));
+}
+
+/** `id` ties the digest to one session id, since an app of 0.4.0 copies it to the next login. */
+export function valueDigestOf(name: string, attribute: Attribute, id = ""): string {
+  const text = attribute instanceof Composite ? attribute.text : JSON.stringify(attribute);
+  return digestOf(id + JSON.stringify(name) + text);
 }
 
 /** `ownerNow` is what the `owner` option returns for the session's values. */
