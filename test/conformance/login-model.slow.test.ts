@@ -1,21 +1,69 @@
-/** Random logins on two nodes, for every store. */
-import { test } from "node:test";
+/** Random logins on two nodes, for every store. The frameworks' own stores are the control. */
+import { type TestContext, test } from "node:test";
+import fastifySession from "@fastify/session";
+import { MemoryStore } from "express-session";
 import { maxAge } from "../support/frameworks/framework-shop.ts";
-import { frameworks } from "../support/frameworks/framework-sites.ts";
-import { checkLogins, loginRoutes, owner, seeds } from "../support/frameworks/login-model.ts";
+import {
+  type FrameworkStore,
+  frameworks,
+  type Site,
+} from "../support/frameworks/framework-sites.ts";
+import {
+  checkLogins,
+  loginRoutes,
+  owner,
+  seeds,
+  type TwoApps,
+} from "../support/frameworks/login-model.ts";
 import { webFrameworks } from "../support/frameworks/web-sites.ts";
 import { virtualSidecars } from "../support/replica/virtual-service.ts";
 
+const koaSessions = new Map<string, object>();
+const ownStores: Readonly<Record<string, object>> = {
+  "express-session": new MemoryStore(),
+  "@fastify/session": new fastifySession.MemoryStore(),
+  "koa-session": {
+    get: (id: string) => koaSessions.get(id),
+    set: (id: string, values: object) => koaSessions.set(id, values),
+    destroy: (id: string) => koaSessions.delete(id),
+  },
+};
+
+/** These use `owner` through the same code as another store, so one run is enough. */
+const variants = ["@fastify/session 11.1", "Hono", "React Router"];
+
+async function check(t: TestContext, stores: FrameworkStore[], apps: Omit<TwoApps, "sites">) {
+  const { framework, kind } = apps;
+  const sites: Site[] = [];
+  for (const [node, store] of stores.entries()) {
+    const routes = loginRoutes(framework, store, kind);
+    sites.push(await framework.serve(t, store, { maxAge, rolling: node === 0, routes }));
+  }
+  // The control checks only the model, whose part without our rules is small.
+  const chosen = kind === "its own store" ? seeds.slice(0, seeds.length / 2) : seeds;
+  for (const seed of chosen) await checkLogins({ ...apps, sites }, seed);
+}
+
 for (const framework of [...frameworks, ...webFrameworks]) {
-  test(`${framework.name}: every cookie reads what the model of logins allows`, async (t) => {
-    const { sockets, pass } = await virtualSidecars(t);
-    const origins: string[] = [];
-    for (const [node, socket] of sockets.entries()) {
-      const store = framework.openStore({ socket, timeoutMs: 60_000, owner, prefix: "shop" });
-      t.after(() => store.close());
-      const site = { maxAge, rolling: node === 0, routes: loginRoutes(framework, store) };
-      origins.push((await framework.serve(t, store, site)).origin);
-    }
-    for (const seed of seeds) await checkLogins({ framework, origins, pass }, seed);
+  for (const kind of ["with owner", "without owner"] as const) {
+    if (kind === "without owner" && variants.includes(framework.name)) continue;
+    test(`${framework.name} ${kind}: every cookie reads what the model of logins says`, async (t) => {
+      const { sockets, pass } = await virtualSidecars(t);
+      const options = {
+        timeoutMs: 60_000,
+        prefix: "shop",
+        ...(kind === "with owner" && { owner }),
+      };
+      const stores = sockets.map((socket) => framework.openStore({ socket, ...options }));
+      t.after(() => Promise.all(stores.map((store) => store.close())));
+      await check(t, stores, { framework, kind, pass });
+    });
+  }
+
+  const own = ownStores[framework.name];
+  if (own === undefined) continue;
+  test(`${framework.name}: without our rules, the model describes its own store`, async (t) => {
+    const store = Object.assign(own as FrameworkStore, { consistent: (plain: unknown) => plain });
+    await check(t, [store, store], { framework, kind: "its own store", pass() {} });
   });
 }

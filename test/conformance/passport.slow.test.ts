@@ -32,8 +32,13 @@ async function act(request: Request): Promise<void> {
   if (action === "eager") await call(request.session, "regenerate");
   if (action === "eager") await call(request.session, "save");
   if (action === "eager") values().passport = { user };
-  if (action === "password") await call(request, "login", user, keeping);
-  if (action === "password") values().needsCode = true;
+  if (action === "saved-password") await call(request.session, "save");
+  if (/leave|switch/.test(action)) await call(request, "logout");
+  if (action === "leave") values().state = stamp;
+  if (/password|switch/.test(action)) {
+    await call(request, "login", user, keeping);
+    values().needsCode = true;
+  }
   if (/code|change/.test(action) && known) await call(request, "login", known, keeping);
   if (action === "code" && known) Object.assign(values(), { needsCode: false, secret: stamp });
   if (/forget|both/.test(action)) await call(request, "logout");
