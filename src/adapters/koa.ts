@@ -7,7 +7,7 @@ import { StoreBase } from "./engine/store-base.ts";
 import type { StoreOptions } from "./engine/store-options.ts";
 import { beforeHeaders } from "./express/express-requests.ts";
 import { sendAfter } from "./express/socket-hold.ts";
-import { formerOwnerName, Inheritance, lastOwnerOf } from "./login/inheritance.ts";
+import { formerOwnerName, guestValuesName, Inheritance, lastOwnerOf } from "./login/inheritance.ts";
 import { cookiesWithout } from "./login/outdated-cookie.ts";
 
 export type SessioncastStoreOptions = StoreOptions;
@@ -61,6 +61,7 @@ const sessionLike = {
   manuallyCommit: undefined,
   commit: undefined,
   [formerOwnerName]: undefined,
+  [guestValuesName]: undefined,
 };
 
 /**
@@ -114,6 +115,7 @@ export class SessioncastStore extends StoreBase {
     if (retired !== undefined) {
       state.retired = undefined;
       const successor = this.engine.rotations.successorOf(retired, key);
+      this.engine.rotations.join(retired, successor);
       state.baselines.set(key, successor);
       this.#concludeAtEnd(ctx, successor);
       // koa-session leaves the old key here, and apps pass it as `except` to `destroyAll`.
@@ -129,7 +131,15 @@ export class SessioncastStore extends StoreBase {
     }
     if (baseline.standing === "lost") for (const name of ownNames) attributes.delete(name);
     const [idleMs, lastOwner] = [this.#idleMsOf(session, maxAge), inheritance?.lastOwner];
-    await this.engine.save(baseline, { attributes, idleMs, owner, lastOwner, isWhole });
+    const guestValues = inheritance?.guestValues(key, ctx.session ?? {}, attributes);
+    await this.engine.save(baseline, {
+      attributes,
+      idleMs,
+      owner,
+      lastOwner,
+      guestValues,
+      isWhole,
+    });
     this.#setCompanionCookie(ctx, key);
   }
 
@@ -163,7 +173,7 @@ export class SessioncastStore extends StoreBase {
     const owner = this.engine.ownerOf(values);
     if (owner === undefined || ctx === undefined || state.inheritance !== undefined) return;
     if (Object.hasOwn(ctx, "session") || !("session" in ctx)) return;
-    const inheritance = new Inheritance(baseline, lastOwnerOf(stored, owner));
+    const inheritance = new Inheritance(baseline, lastOwnerOf(stored, owner), owner);
     state.inheritance = inheritance;
     if (inheritance.lastOwner === undefined) return;
     const plain = Object.getPrototypeOf(ctx);
