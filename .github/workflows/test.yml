@@ -20,7 +20,7 @@ jobs:
     strategy:
       fail-fast: false
       matrix:
-        node: [20, 22, 24]
+        node: [20, 22, 24, 26]
     steps:
       - uses: actions/checkout@v6
         with:
@@ -38,7 +38,7 @@ jobs:
     timeout-minutes: 45
     # The script installs Debian's packages as root, and its tests make network namespaces.
     container:
-      image: node:20-bookworm
+      image: node:24-bookworm
       options: --init --privileged
     steps:
       - uses: actions/checkout@v6

@@ -1440,7 +1440,7 @@ const renewals: readonly PlantedBug[] = [
   },
 ];
 
-const model = "conformance/login-model.slow";
+const model = "conformance/stores/login-model.slow";
 const logins: readonly PlantedBug[] = [
   {
     name: "a login with a replaced id gets the values of a user",
@@ -1465,7 +1465,7 @@ const logins: readonly PlantedBug[] = [
     find: 'return typeof grace === "string" ? grace : "replaced";',
     replace: 'return typeof grace === "string" ? grace : grace.heirs[0] ?? "replaced";',
     why: "a replaced id reads a session",
-    test: "conformance/passport.slow",
+    test: "conformance/stores/passport.slow",
   },
   {
     name: "the grace of a login outlasts its logout",

@@ -8,13 +8,13 @@ import {
   SessioncastStore,
   type SessioncastStoreOptions,
   type StoredSession,
-} from "../../src/adapters/express.ts";
-import { createClient } from "../../src/client/connect.ts";
-import { startServer } from "../../src/local/native/server.ts";
-import { FakeService } from "../support/client/fake-service.ts";
-import { serveFake, socketPathFor } from "../support/client/local-server.ts";
-import { CookieJar } from "../support/frameworks/cookie-jar.ts";
-import { listen } from "../support/frameworks/framework-sites.ts";
+} from "../../../src/adapters/express.ts";
+import { createClient } from "../../../src/client/connect.ts";
+import { startServer } from "../../../src/local/native/server.ts";
+import { FakeService } from "../../support/client/fake-service.ts";
+import { serveFake, socketPathFor } from "../../support/client/local-server.ts";
+import { CookieJar } from "../../support/frameworks/cookie-jar.ts";
+import { listen } from "../../support/frameworks/framework-sites.ts";
 
 /** What the app keeps in its sessions. */
 interface Visitor {

@@ -2,11 +2,11 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { MemoryStore } from "express-session";
-import { SessioncastError } from "../../src/client/connect.ts";
-import { CookieJar } from "../support/frameworks/cookie-jar.ts";
-import { clockOf, maxAge, openShop, type Shop } from "../support/frameworks/framework-shop.ts";
-import { frameworks, serveExpress } from "../support/frameworks/framework-sites.ts";
-import { webFrameworks } from "../support/frameworks/web-sites.ts";
+import { SessioncastError } from "../../../src/client/connect.ts";
+import { CookieJar } from "../../support/frameworks/cookie-jar.ts";
+import { clockOf, maxAge, openShop, type Shop } from "../../support/frameworks/framework-shop.ts";
+import { frameworks, serveExpress } from "../../support/frameworks/framework-sites.ts";
+import { webFrameworks } from "../../support/frameworks/web-sites.ts";
 
 /** One request has loaded the session and is held while others change it and look at it. */
 async function changeTwice({ site, jar, visit }: Pick<Shop, "site" | "jar" | "visit">) {

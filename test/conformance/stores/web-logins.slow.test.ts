@@ -2,16 +2,16 @@
 import assert from "node:assert/strict";
 import { type TestContext, test } from "node:test";
 import { inspect } from "node:util";
-import { afterFirstLogin } from "../../src/adapters/login/double-click.ts";
-import type { Succession } from "../../src/adapters/login/rotations.ts";
+import { afterFirstLogin } from "../../../src/adapters/login/double-click.ts";
+import type { Succession } from "../../../src/adapters/login/rotations.ts";
 import {
   type LoginOptions,
   SessioncastStore,
   type SessioncastStoreOptions,
-} from "../../src/adapters/web.ts";
-import { CookieJar } from "../support/frameworks/cookie-jar.ts";
-import { listen } from "../support/frameworks/framework-sites.ts";
-import { virtualSidecars } from "../support/replica/virtual-service.ts";
+} from "../../../src/adapters/web.ts";
+import { CookieJar } from "../../support/frameworks/cookie-jar.ts";
+import { listen } from "../../support/frameworks/framework-sites.ts";
+import { virtualSidecars } from "../../support/replica/virtual-service.ts";
 
 const [hour, month] = [3_600, 30 * 86_400];
 

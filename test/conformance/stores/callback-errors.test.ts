@@ -5,20 +5,20 @@ import express, { type RequestHandler } from "express";
 import expressSession from "express-session";
 import Koa from "koa";
 import koaSession from "koa-session";
-import type { StoreOptions } from "../../src/adapters/engine/store-options.ts";
-import { SessioncastStore } from "../../src/adapters/express.ts";
-import { SessioncastStore as KoaStore } from "../../src/adapters/koa.ts";
-import { serveFake } from "../support/client/local-server.ts";
-import { warningsOf } from "../support/client/warnings-of.ts";
-import { CookieJar } from "../support/frameworks/cookie-jar.ts";
+import type { StoreOptions } from "../../../src/adapters/engine/store-options.ts";
+import { SessioncastStore } from "../../../src/adapters/express.ts";
+import { SessioncastStore as KoaStore } from "../../../src/adapters/koa.ts";
+import { serveFake } from "../../support/client/local-server.ts";
+import { warningsOf } from "../../support/client/warnings-of.ts";
+import { CookieJar } from "../../support/frameworks/cookie-jar.ts";
 import {
   act,
   type Framework,
   frameworks,
   listen,
   type Routes,
-} from "../support/frameworks/framework-sites.ts";
-import { webFrameworks } from "../support/frameworks/web-sites.ts";
+} from "../../support/frameworks/framework-sites.ts";
+import { webFrameworks } from "../../support/frameworks/web-sites.ts";
 
 const timeoutMs = 60_000;
 const owner = ({ user }: { user?: string }) => user;

@@ -3,10 +3,10 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import Koa from "koa";
 import koaSession from "koa-session";
-import { SessioncastStore } from "../../src/adapters/koa.ts";
-import { serveFake } from "../support/client/local-server.ts";
-import { CookieJar } from "../support/frameworks/cookie-jar.ts";
-import { listen } from "../support/frameworks/framework-sites.ts";
+import { SessioncastStore } from "../../../src/adapters/koa.ts";
+import { serveFake } from "../../support/client/local-server.ts";
+import { CookieJar } from "../../support/frameworks/cookie-jar.ts";
+import { listen } from "../../support/frameworks/framework-sites.ts";
 
 test("koa-session sees the sidecar's expiry, and a touch extends it", async (t) => {
   const { path, service } = await serveFake(t);

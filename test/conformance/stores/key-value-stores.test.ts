@@ -2,12 +2,18 @@
 import assert from "node:assert/strict";
 import { type TestContext, test } from "node:test";
 import { createStorage } from "unstorage";
-import { sessioncastStorage } from "../../src/adapters/better-auth.ts";
-import sessioncastDriver, { type SessioncastDriverOptions } from "../../src/adapters/unstorage.ts";
-import { unavailable } from "../../src/client/errors.ts";
-import { limits } from "../../src/protocol/limits.ts";
-import { openFakeClient } from "../support/client/fake-client.ts";
-import { accountOf, authOrigin, betterAuthApp } from "../support/frameworks/whole-session-sites.ts";
+import { sessioncastStorage } from "../../../src/adapters/better-auth.ts";
+import sessioncastDriver, {
+  type SessioncastDriverOptions,
+} from "../../../src/adapters/unstorage.ts";
+import { unavailable } from "../../../src/client/errors.ts";
+import { limits } from "../../../src/protocol/limits.ts";
+import { openFakeClient } from "../../support/client/fake-client.ts";
+import {
+  accountOf,
+  authOrigin,
+  betterAuthApp,
+} from "../../support/frameworks/whole-session-sites.ts";
 
 async function openStorage(t: TestContext, options: SessioncastDriverOptions = {}) {
   const sidecar = await openFakeClient(t);

@@ -2,21 +2,21 @@
 import { type TestContext, test } from "node:test";
 import fastifySession from "@fastify/session";
 import { MemoryStore } from "express-session";
-import { maxAge } from "../support/frameworks/framework-shop.ts";
+import { maxAge } from "../../support/frameworks/framework-shop.ts";
 import {
   type FrameworkStore,
   frameworks,
   type Site,
-} from "../support/frameworks/framework-sites.ts";
+} from "../../support/frameworks/framework-sites.ts";
 import {
   checkLogins,
   loginRoutes,
   owner,
   seeds,
   type TwoApps,
-} from "../support/frameworks/login-model.ts";
-import { webFrameworks } from "../support/frameworks/web-sites.ts";
-import { virtualSidecars } from "../support/replica/virtual-service.ts";
+} from "../../support/frameworks/login-model.ts";
+import { webFrameworks } from "../../support/frameworks/web-sites.ts";
+import { virtualSidecars } from "../../support/replica/virtual-service.ts";
 
 const koaSessions = new Map<string, object>();
 const ownStores: Readonly<Record<string, object>> = {

@@ -1,10 +1,10 @@
 /** A session that gets a new id is evicted no sooner than it would have been under the old one. */
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { CookieJar } from "../support/frameworks/cookie-jar.ts";
-import { frameworks } from "../support/frameworks/framework-sites.ts";
-import { webFrameworks } from "../support/frameworks/web-sites.ts";
-import { virtualSidecars } from "../support/replica/virtual-service.ts";
+import { CookieJar } from "../../support/frameworks/cookie-jar.ts";
+import { frameworks } from "../../support/frameworks/framework-sites.ts";
+import { webFrameworks } from "../../support/frameworks/web-sites.ts";
+import { virtualSidecars } from "../../support/replica/virtual-service.ts";
 
 const room = 50;
 const owner = ({ user }: { user?: string }) => user;

@@ -4,10 +4,10 @@ import { type TestContext, test } from "node:test";
 import { promisify } from "node:util";
 import express from "express";
 import session from "express-session";
-import { SessioncastStore } from "../../src/adapters/express.ts";
-import { CookieJar } from "../support/frameworks/cookie-jar.ts";
-import { Gate, listen } from "../support/frameworks/framework-sites.ts";
-import { virtualSidecars } from "../support/replica/virtual-service.ts";
+import { SessioncastStore } from "../../../src/adapters/express.ts";
+import { CookieJar } from "../../support/frameworks/cookie-jar.ts";
+import { Gate, listen } from "../../support/frameworks/framework-sites.ts";
+import { virtualSidecars } from "../../support/replica/virtual-service.ts";
 
 async function openStore(t: TestContext) {
   const { sockets, pass } = await virtualSidecars(t);

@@ -5,12 +5,12 @@ import { type TestContext, test } from "node:test";
 import { promisify } from "node:util";
 import express, { type Request } from "express";
 import session, { MemoryStore, type Store } from "express-session";
-import { SessioncastStore } from "../../src/adapters/express.ts";
-import { limits } from "../../src/adapters/limits.ts";
-import { CookieJar } from "../support/frameworks/cookie-jar.ts";
-import { listen, shown } from "../support/frameworks/framework-sites.ts";
-import { seeds, stepsOf } from "../support/frameworks/login-model.ts";
-import { virtualSidecars } from "../support/replica/virtual-service.ts";
+import { SessioncastStore } from "../../../src/adapters/express.ts";
+import { limits } from "../../../src/adapters/limits.ts";
+import { CookieJar } from "../../support/frameworks/cookie-jar.ts";
+import { listen, shown } from "../../support/frameworks/framework-sites.ts";
+import { seeds, stepsOf } from "../../support/frameworks/login-model.ts";
+import { virtualSidecars } from "../../support/replica/virtual-service.ts";
 
 const passport = createRequire(import.meta.url)("passport");
 for (const step of ["serializeUser", "deserializeUser"]) {

@@ -3,12 +3,12 @@ import assert from "node:assert/strict";
 import { type TestContext, test } from "node:test";
 import { Hono } from "hono";
 import { createCookie, createSession, isSession, type SessionStorage } from "react-router";
-import { SessioncastStore as HonoStore, type SessionEnv } from "../../src/adapters/hono.ts";
-import { SessioncastStorage } from "../../src/adapters/react-router.ts";
-import { SessioncastStore, type SessioncastStoreOptions } from "../../src/adapters/web.ts";
-import { openFakeClient } from "../support/client/fake-client.ts";
-import { CookieJar } from "../support/frameworks/cookie-jar.ts";
-import { listen } from "../support/frameworks/framework-sites.ts";
+import { SessioncastStore as HonoStore, type SessionEnv } from "../../../src/adapters/hono.ts";
+import { SessioncastStorage } from "../../../src/adapters/react-router.ts";
+import { SessioncastStore, type SessioncastStoreOptions } from "../../../src/adapters/web.ts";
+import { openFakeClient } from "../../support/client/fake-client.ts";
+import { CookieJar } from "../../support/frameworks/cookie-jar.ts";
+import { listen } from "../../support/frameworks/framework-sites.ts";
 
 const dayMs = 86_400_000;
 

@@ -1,16 +1,16 @@
 /** A login gives a new id while other requests of the browser still have the old one. */
 import assert from "node:assert/strict";
 import { type TestContext, test } from "node:test";
-import { limits } from "../../src/adapters/limits.ts";
-import type { CookieJar } from "../support/frameworks/cookie-jar.ts";
-import { clockOf, openShop } from "../support/frameworks/framework-shop.ts";
+import { limits } from "../../../src/adapters/limits.ts";
+import type { CookieJar } from "../../support/frameworks/cookie-jar.ts";
+import { clockOf, openShop } from "../../support/frameworks/framework-shop.ts";
 import {
   type Framework,
   frameworks,
   onFastify,
   unwrappedFastifies,
-} from "../support/frameworks/framework-sites.ts";
-import { webFrameworks } from "../support/frameworks/web-sites.ts";
+} from "../../support/frameworks/framework-sites.ts";
+import { webFrameworks } from "../../support/frameworks/web-sites.ts";
 
 const owner = ({ user }: { user?: string }) => user;
 

@@ -17,20 +17,20 @@ import fastify from "fastify";
 import { Hono, type MiddlewareHandler } from "hono";
 import Koa from "koa";
 import koaSession from "koa-session";
-import { SessioncastStore as ExpressStore } from "../../src/adapters/express.ts";
-import { SessioncastStore as FastifyStore } from "../../src/adapters/fastify.ts";
-import { SessioncastStore as HonoStore, type SessionEnv } from "../../src/adapters/hono.ts";
-import { SessioncastStore as KoaStore } from "../../src/adapters/koa.ts";
-import { Client } from "../../src/client/connect.ts";
-import { serveFake } from "../support/client/local-server.ts";
+import { SessioncastStore as ExpressStore } from "../../../src/adapters/express.ts";
+import { SessioncastStore as FastifyStore } from "../../../src/adapters/fastify.ts";
+import { SessioncastStore as HonoStore, type SessionEnv } from "../../../src/adapters/hono.ts";
+import { SessioncastStore as KoaStore } from "../../../src/adapters/koa.ts";
+import { Client } from "../../../src/client/connect.ts";
+import { serveFake } from "../../support/client/local-server.ts";
 import {
   large,
   type Play,
   pieces,
   type Steps,
   serveScripts,
-} from "../support/frameworks/generated-handlers.ts";
-import { fc, tries } from "../support/generators/seeded-fast-check.ts";
+} from "../../support/frameworks/generated-handlers.ts";
+import { fc, tries } from "../../support/generators/seeded-fast-check.ts";
 
 const require = createRequire(import.meta.url);
 const secret = "a secret of at least thirty-two characters";

@@ -1,8 +1,8 @@
 /** A logout on a node where the session of the browser has yet to arrive, with real frameworks. */
 import assert from "node:assert/strict";
 import { type TestContext, test } from "node:test";
-import { openShop } from "../support/frameworks/framework-shop.ts";
-import { type Framework, frameworks } from "../support/frameworks/framework-sites.ts";
+import { openShop } from "../../support/frameworks/framework-shop.ts";
+import { type Framework, frameworks } from "../../support/frameworks/framework-sites.ts";
 
 const everything = { prefix: "", owner: undefined, limit: 9, cursor: "" };
 

@@ -5,8 +5,8 @@ import { promisify } from "node:util";
 import fastifyCookie from "@fastify/cookie";
 import fastifySession from "@fastify/session";
 import fastify, { type FastifyRequest } from "fastify";
-import { SessioncastStore } from "../../src/adapters/fastify.ts";
-import { serveFake } from "../support/client/local-server.ts";
+import { SessioncastStore } from "../../../src/adapters/fastify.ts";
+import { serveFake } from "../../support/client/local-server.ts";
 
 const timeoutMs = 60_000;
 

@@ -11,9 +11,9 @@ import {
   expressBearer,
   fastifyBearer,
   koaBearer,
-} from "../../src/adapters/bearer.ts";
-import { type Client, connect } from "../../src/client/connect.ts";
-import { serveFake } from "../support/client/local-server.ts";
+} from "../../../src/adapters/bearer.ts";
+import { type Client, connect } from "../../../src/client/connect.ts";
+import { serveFake } from "../../support/client/local-server.ts";
 
 type User = { readonly user: string };
 type Serve = (t: TestContext, client: Client, options?: BearerOptions) => Promise<string>;
