@@ -34,6 +34,7 @@ import { preloadCommand } from "./commands/preload/preload.ts";
 import { rotateCommand } from "./commands/rotate.ts";
 import { runCommand } from "./commands/run/run.ts";
 import { setCommand } from "./commands/set.ts";
+import { setupCommand } from "./commands/setup/setup.ts";
 import { startCommand } from "./commands/start.ts";
 import { statsCommand } from "./commands/stats.ts";
 import { waitCommand } from "./commands/wait.ts";
@@ -90,6 +91,7 @@ export function createParser(commands: GroupedCommand[]) {
     parser.command({ ...command, builder });
   };
   add("Run a node", startCommand);
+  add("Run a node", setupCommand);
   add("Run a node", runCommand);
   add("Run a node", waitCommand);
   add("Run a node", drainCommand);

@@ -7,6 +7,7 @@ import {
   type LoadedConfiguration,
   resolveNodeName,
 } from "../configuration/configuration.ts";
+import type { ConfigurationKey } from "../configuration/configuration-schema.ts";
 import { LoopbackPort } from "../local/socket/loopback-port.ts";
 import { type SocketAccess, unusable } from "../local/socket/socket-access.ts";
 import { prepareDirectory } from "../local/socket/socket-directory.ts";
@@ -31,11 +32,12 @@ export interface Finding {
  * Returns the errors that would stop a sidecar with this configuration from starting, and the
  * warnings that it would give at once. Each step is tried separately, so that an operator sees all
  * problems in one run. Nothing is created, sent or removed, but the ports are bound briefly.
+ * `provided` names the sockets and ports not to try, because the sidecar will take them over.
  */
-export async function checkStart({
-  configuration,
-  credentialsDirectory,
-}: LoadedConfiguration): Promise<Finding[]> {
+export async function checkStart(
+  { configuration, credentialsDirectory }: LoadedConfiguration,
+  provided: readonly ConfigurationKey[] = [],
+): Promise<Finding[]> {
   const { node, gossip, local, sessions } = configuration;
   const findings: Finding[] = [];
   const steps: (() => unknown)[] = [
@@ -43,11 +45,17 @@ export async function checkStart({
     () => gossip.keyFile && new NodeKeys(gossip.keyFile, credentialsDirectory),
     () => guardDisk(sessions, gossip),
     () => configuration.backing.url && checkBacking(configuration),
-    async () => findings.push(...(await checkNetwork(gossip))),
-    () => checkSocket(local.socket || daemonSocketPath(), accessOf(local, "socket")),
-    () => checkSocket(local.statsSocket, accessOf(local, "statsSocket")),
-    () => checkSocket(local.redisSocket, accessOf(local, "redisSocket")),
-    () => checkPort(local),
+    async () => findings.push(...(await checkNetwork(gossip, provided.includes("gossip.port")))),
+    () =>
+      provided.includes("local.socket") ||
+      checkSocket(local.socket || daemonSocketPath(), accessOf(local, "socket")),
+    () =>
+      provided.includes("local.statsSocket") ||
+      checkSocket(local.statsSocket, accessOf(local, "statsSocket")),
+    () =>
+      provided.includes("local.redisSocket") ||
+      checkSocket(local.redisSocket, accessOf(local, "redisSocket")),
+    () => (provided.includes("local.redisPort") ? redisPortOf(local) : checkPort(local)),
   ];
   for (const step of steps) {
     try {
@@ -60,9 +68,13 @@ export async function checkStart({
   return findings;
 }
 
-async function checkNetwork(gossip: Configuration["gossip"]): Promise<Warning[]> {
+async function checkNetwork(
+  gossip: Configuration["gossip"],
+  isProvided: boolean,
+): Promise<Warning[]> {
   const chosen = chooseUplink(gossip);
   const ofNetwork = guardNetwork(gossip, chosen);
+  if (isProvided) return ofNetwork;
   const transport = await openTransport(uplinkOptions(gossip, chosen), () => {});
   const sockets = { transport, networkTrouble: undefined };
   const warnings = [...ofNetwork, ...uplinkWarnings(gossip, sockets)];

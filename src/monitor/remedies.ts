@@ -1,4 +1,5 @@
 import { existsSync } from "node:fs";
+import { resolve } from "node:path";
 import { codeOf } from "../base/error-code.ts";
 import { shellWord } from "../base/shell-word.ts";
 import { withoutAdvice } from "../local/socket/connect-failure.ts";
@@ -47,7 +48,7 @@ export function remedyOf(error: CodedError): string | undefined {
   if (error.message.includes("backing store")) return "See sessioncast doctor";
   if (error.code !== "SESSIONCAST_UNAVAILABLE") return remedies.get(error.code);
   if (isServiceDown(error)) {
-    return "journalctl --unit sessioncast shows why the service stopped; then run systemctl start sessioncast";
+    return "journalctl --unit sessioncast shows why the service stopped; then run systemctl start sessioncast, or on a new server sessioncast setup";
   }
   if (isHeldWithoutAnswer(error)) {
     return "systemd holds the socket, but the service is starting, failing or busy: see journalctl --unit sessioncast";
@@ -55,24 +56,33 @@ export function remedyOf(error: CodedError): string | undefined {
   return remediesByConnectError.get(codeOf(error.cause)) ?? missingSocketRemedy();
 }
 
-/** Where the manual installs the systemd units. */
-const unitFile = "/etc/systemd/system/sessioncast.service";
-const socketUnitFile = "/etc/systemd/system/sessioncast.socket";
+/** A package installs its units in /usr, and all other ways in /etc. */
+function isInstalled(unit: string): boolean {
+  const directories = ["/etc/systemd/system", "/usr/lib/systemd/system"];
+  return directories.some((directory) => existsSync(resolve(directory, unit)));
+}
 
 /** Whether the systemd service is installed, and nobody listens on a default socket path. */
 export function isServiceDown({ cause }: Error): boolean {
   if (!(cause instanceof Error && "address" in cause)) return false;
   const isAbsent = codeOf(cause) === "ENOENT" || codeOf(cause) === "ECONNREFUSED";
-  return isAbsent && socketCandidates().includes(String(cause.address)) && existsSync(unitFile);
+  return (
+    isAbsent &&
+    socketCandidates().includes(String(cause.address)) &&
+    isInstalled("sessioncast.service")
+  );
 }
 
 /** Whether the socket unit is installed, and a connection to a default path got no greeting. */
-export function isHeldWithoutAnswer({ message, cause }: Error, unit = socketUnitFile): boolean {
+export function isHeldWithoutAnswer(
+  { message, cause }: Error,
+  unit = "sessioncast.socket",
+): boolean {
   const wasConnected = [undefined, "EPIPE", "ECONNRESET"].includes(codeOf(cause));
   const isDefault = socketCandidates().some((path) =>
     withoutAdvice(message).endsWith(` at ${path}`),
   );
-  return wasConnected && isDefault && existsSync(unit);
+  return wasConnected && isDefault && isInstalled(unit);
 }
 
 /** Returns advice for a missing socket, and points to a default socket if one exists. */

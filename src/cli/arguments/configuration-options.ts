@@ -1,5 +1,6 @@
 import type { InferredOptionTypes, Options } from "yargs";
 import type { LoadedConfiguration } from "../../configuration/configuration.ts";
+import type { NextStart } from "../service/next-start.ts";
 import { socketOption, stringOption } from "./shared-options.ts";
 
 /** The values stay strings, so that the schema validates them exactly like environment variables. */
@@ -21,6 +22,17 @@ export const configurationOptions = {
   "backing-url": stringOption("Backing store (Valkey or Redis), such as redis://host:6379"),
   "log-level": stringOption("debug, info, warn or error"),
 } as const satisfies Record<string, Options>;
+
+/** Checks the systemd service, if there is one and the user has given no settings of their own. */
+export async function checkMeantService(
+  argv: Readonly<Record<string, unknown>>,
+): Promise<NextStart | undefined> {
+  const { meantService } = await import("../service/service.ts");
+  const service = meantService(
+    Object.keys(configurationOptions).some((name) => argv[name] !== undefined),
+  );
+  return service && (await import("../service/next-start.ts")).checkNextStart(service);
+}
 
 export async function loadFromArguments(
   argv: Partial<InferredOptionTypes<typeof configurationOptions>>,

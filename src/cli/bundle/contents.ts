@@ -1,7 +1,7 @@
 import { existsSync, readdirSync, readFileSync, statSync } from "node:fs";
 import { dirname, join } from "node:path";
-import { fileURLToPath } from "node:url";
 import { OperatorError } from "../../base/operator-error.ts";
+import { programRoot as checkout, shippedUnits } from "../service/shipped-units.ts";
 import type { Entry } from "./tar.ts";
 
 interface Manifest {
@@ -11,8 +11,6 @@ interface Manifest {
   readonly dependencies?: Readonly<Record<string, string>>;
 }
 
-/** Other paths in this file are relative to the checkout. */
-const checkout = fileURLToPath(new URL("../../../../", import.meta.url));
 const packageFolder = "lib/sessioncast";
 /** npm publishes these although `files` does not list them. */
 const alwaysPublished = ["package.json", "README.md", "README.zh-CN.md", "LICENSE"];
@@ -35,8 +33,10 @@ export function contentsOf(node: string, nodeLicense: Buffer, prefix: string): E
     { path: "bin/sessioncast", content: read("src/cli/bundle/launcher.sh"), isExecutable: true },
     { path: "lib/node", content: readFileSync(node), isExecutable: true },
     ...copied.map((path) => ({ path: join(packageFolder, path), content: read(path) })),
-    { path: "sessioncast.service", content: unitFor(prefix) },
-    { path: "sessioncast.socket", content: read("config/sessioncast.socket") },
+    ...shippedUnits(join(prefix, "bin/sessioncast")).map(({ name, text }) => ({
+      path: name,
+      content: Buffer.from(text),
+    })),
     { path: "manual", linkTo: `${packageFolder}/config/manual` },
     { path: "licenses/sessioncast.txt", content: read("LICENSE") },
     { path: "licenses/node.txt", content: nodeLicense },
@@ -81,10 +81,4 @@ function licenseOfPackage(folder: string): Entry {
   }
   const path = `licenses/${name.replace("/", "-")}-${version}.txt`;
   return { path, content: read(join(folder, file)) };
-}
-
-function unitFor(prefix: string): Buffer {
-  const unit = read("config/sessioncast.service").toString();
-  const launcher = join(prefix, "bin/sessioncast");
-  return Buffer.from(unit.replace(/^(Exec\w+=)sessioncast\b/gm, `$1${launcher}`));
 }

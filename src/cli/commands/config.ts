@@ -1,8 +1,13 @@
+import type { LoadedConfiguration } from "../../configuration/configuration.ts";
 import type { Command } from "../arguments/command.ts";
-import { configurationOptions, loadFromArguments } from "../arguments/configuration-options.ts";
+import {
+  checkMeantService,
+  configurationOptions,
+  loadFromArguments,
+} from "../arguments/configuration-options.ts";
 import { jsonOption } from "../arguments/shared-options.ts";
 import { formatDuration, formatSize, printable } from "../output/format.ts";
-import { print, printJson } from "../output/output.ts";
+import { print, printError, printJson } from "../output/output.ts";
 import { formatTable } from "../output/table.ts";
 
 const options = { ...configurationOptions, ...jsonOption };
@@ -13,19 +18,28 @@ export const configCommand: Command<typeof options> = {
   describe: "Show every setting with its value and source",
   builder: (yargs) =>
     yargs
-      .example("$0 config", "show the settings that start would use")
+      .example("$0 config", "check the service's settings, or show those of start")
       .example("$0 config --config sessioncast.json", "validate a file and show the result")
       .example("$0 config --json", "print JSON for scripts"),
   handler: async (argv) => {
-    const { entries } = await loadFromArguments(argv);
-    if (argv.json) {
-      printJson(Object.fromEntries(entries.map(({ key, ...entry }) => [key, entry])));
-      return;
-    }
-    const rows = entries.map(({ key, value, origin }) => [key, formatValue(key, value), origin]);
-    print(formatTable([{ title: "key" }, { title: "value" }, { title: "from" }], rows));
+    const service = await checkMeantService(argv);
+    if (service === undefined) return show(await loadFromArguments(argv), argv.json);
+    const { loaded, findings, remarks } = service;
+    if (loaded !== undefined) show(loaded, argv.json);
+    const lines = [...findings.map(({ code, text }) => `${text} (${code})`), ...remarks];
+    for (const line of lines) printError(`sessioncast: ${printable(line)}`);
+    if (findings.length > 0) process.exitCode = 1;
   },
 };
+
+function show({ entries }: LoadedConfiguration, isJson: boolean): void {
+  if (isJson) {
+    printJson(Object.fromEntries(entries.map(({ key, ...entry }) => [key, entry])));
+    return;
+  }
+  const rows = entries.map(({ key, value, origin }) => [key, formatValue(key, value), origin]);
+  print(formatTable([{ title: "key" }, { title: "value" }, { title: "from" }], rows));
+}
 
 /** Shows the value as a file would have it, and adds a readable form to large durations and sizes. */
 function formatValue(key: string, value: unknown): string {

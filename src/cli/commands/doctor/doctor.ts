@@ -1,5 +1,9 @@
 import type { Command } from "../../arguments/command.ts";
-import { configurationOptions, loadFromArguments } from "../../arguments/configuration-options.ts";
+import {
+  checkMeantService,
+  configurationOptions,
+  loadFromArguments,
+} from "../../arguments/configuration-options.ts";
 import { jsonOption } from "../../arguments/shared-options.ts";
 import { print, printJson } from "../../output/output.ts";
 
@@ -19,8 +23,10 @@ export const doctorCommand: Command<typeof options> = {
       )
       .example("$0 doctor --json", "print JSON for scripts"),
   handler: async (argv) => {
-    const { examine, formatExamination } = await import("./examination.ts");
-    const found = await examine(() => loadFromArguments(argv), argv.socket);
+    const { examine, examineService, formatExamination } = await import("./examination.ts");
+    const found =
+      (await examineService(() => checkMeantService(argv))) ??
+      (await examine(() => loadFromArguments(argv), argv.socket));
     if (argv.json) printJson(found);
     else print(formatExamination(found));
     if (found.problems.length > 0) process.exitCode = 1;

@@ -10,6 +10,7 @@ import { formatHeading } from "../../output/overview.ts";
 import { isTransient } from "../../output/report-error.ts";
 import { wrap } from "../../output/table.ts";
 import { terminalColumns } from "../../output/terminal.ts";
+import type { NextStart } from "../../service/next-start.ts";
 import { readStats } from "../../sidecar-client.ts";
 import { examinePeers } from "./peer-problems.ts";
 import { proposeRules } from "./rule-proposal.ts";
@@ -24,12 +25,31 @@ export interface Examination {
   readonly remarks: readonly string[];
 }
 
+/** Examines the service's node and its next start. Returns undefined if no service is meant. */
+export async function examineService(
+  check: () => Promise<NextStart | undefined>,
+): Promise<Examination | undefined> {
+  // A user who may not read the settings can still ask the node.
+  const next = await check().catch((error: unknown) => ({
+    loaded: undefined,
+    findings: [],
+    remarks: [`The service's next start was not checked: ${problemOfError(error).text}.`],
+  }));
+  if (next === undefined) return undefined;
+  const found = await examine(async () => undefined, next.loaded?.configuration.local.socket);
+  return {
+    ...found,
+    problems: [...next.findings.map(problemOf), ...found.problems],
+    remarks: [...found.remarks, ...next.remarks],
+  };
+}
+
 /**
  * Asks the running node for its problems. If none is running, checks whether one could start with
  * this configuration.
  */
 export async function examine(
-  load: () => Promise<LoadedConfiguration>,
+  load: () => Promise<LoadedConfiguration | undefined>,
   givenSocket: string | undefined,
 ): Promise<Examination> {
   const problems: Problem[] = [];
