@@ -10,6 +10,8 @@ export const limits = {
   growthPauseMs: 6_000,
   /** For how long a shortage of CPU hides a warning that it may have caused. */
   symptomMsMax: 30_000,
+  /** How long an overflow of the receive buffer is a warning. One alone fires no shipped alert. */
+  overflowWarningMs: 600_000,
   /** The largest cluster that is tested. `doctor` warns of a larger one. */
   clusterNodesMax: 64,
   /** How long the warning of a refused Redis command lasts, and how many commands it lists. */

@@ -26,6 +26,7 @@ import { chooseUplink, uplinkOptions, uplinkWarnings } from "./uplink.ts";
 export interface Finding {
   readonly code: string;
   readonly text: string;
+  readonly isRemark?: boolean;
 }
 
 /**

@@ -101,7 +101,7 @@ function bufferWarnings({ receiveBufferBytes: asked }: Gossip, { transport }: So
   const text =
     `the kernel granted ${granted} of ${asked} bytes of receive buffer, so bursts may be lost; ` +
     `raise it with: sysctl -w ${setting}`;
-  return [{ code: "receive_buffer_small", text }];
+  return [{ code: "receive_buffer_small", text, isRemark: true }];
 }
 
 function rangeWarnings({ ttl }: Gossip, { transport }: Sockets): Warning[] {

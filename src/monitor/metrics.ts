@@ -1,6 +1,6 @@
 import type { Family, Sample } from "./open-metrics.ts";
 import { isUp, memberKey, presentPeers, unreachableMembers } from "./present-peers.ts";
-import type { Report } from "./problems.ts";
+import { type Report, remarksIn } from "./problems.ts";
 import { type Fields, numberOf, recordOf } from "./report-fields.ts";
 
 /** Maps a number in `stats`, given by its path, to a metric's name and help text. */
@@ -163,11 +163,13 @@ const histograms: readonly Row[] = [
 
 /** Returns the metrics for alerts and dashboards; `stats --json` has all counters. */
 export function metricsOf({ stats, problems }: Report): Family[] {
-  const codes = new Map(problems.map(({ code, severity }) => [code, severity]));
+  const codes = new Map(
+    [...remarksIn(stats), ...problems].map(({ code, severity }) => [code, severity]),
+  );
   const up = gauge("up", "1 if the sidecar responds.", [{ value: stats === undefined ? 0 : 1 }]);
   const warnings = gauge(
     "warning",
-    "1 for each active warning or error that sessioncast doctor reports.",
+    "1 for each active remark, warning or error that sessioncast doctor reports.",
     [...codes].map(([code, severity]) => ({ labels: { code, severity }, value: 1 })),
   );
   if (stats === undefined) return [up, warnings];

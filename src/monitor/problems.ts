@@ -20,8 +20,12 @@ export interface Report {
   readonly problems: readonly Problem[];
 }
 
-export function problemOf({ code, text }: Pick<Problem, "code" | "text">): Problem {
-  return { code, severity: severityOf(code), text };
+export function problemOf({
+  code,
+  text,
+  isRemark,
+}: Pick<Problem, "code" | "text"> & { readonly isRemark?: boolean }): Problem {
+  return { code, severity: isRemark ? "remark" : severityOf(code), text };
 }
 
 /** Fetches a sidecar's health. Reports an unreachable sidecar as a problem instead of throwing. */
@@ -38,6 +42,12 @@ export async function askReport(ask: () => ReturnType<Client["stats"]>): Promise
 function problemsIn({ warnings, warningCodes }: Fields): Problem[] {
   const codes = textsOf(warningCodes);
   return textsOf(warnings).map((text, at) => problemOf({ code: codes[at] ?? "warning", text }));
+}
+
+/** Returns what a node reports although it needs no action. */
+export function remarksIn({ remarks, remarkCodes }: Fields = {}): Problem[] {
+  const found = problemsIn({ warnings: remarks, warningCodes: remarkCodes });
+  return found.map((each) => ({ ...each, severity: "remark" }));
 }
 
 /** Converts an operator or client error to a problem. Rethrows any other, which is a bug. */

@@ -55,6 +55,6 @@ function messageIfTransient(error: unknown): string {
 function format(stats: Fields, shown: { readonly json: boolean; readonly all: boolean }): string {
   if (shown.json) return JSON.stringify(stats, jsonValue);
   if (!shown.all) return formatOverview(stats);
-  const { warnings, warningCodes, ...counters } = stats;
+  const { warnings, warningCodes, remarks, remarkCodes, ...counters } = stats;
   return `${formatWarnings(stats)}\n\n${formatCounters(counters)}`;
 }

@@ -99,6 +99,7 @@ function warningTexts({ warnings, warningCodes }: Fields): readonly string[] {
 
 export function formatWarnings(stats: Fields): string {
   const texts = warningTexts(stats);
-  if (texts.length === 0) return "warnings  none";
-  return ["warnings:", ...texts.map((text) => `  ${text}`)].join("\n");
+  const remarks = warningTexts({ warnings: stats.remarks, warningCodes: stats.remarkCodes });
+  const warnings = texts.length === 0 ? "warnings  none" : ["warnings:", ...texts].join("\n  ");
+  return remarks.length === 0 ? warnings : `${warnings}\n${["remarks:", ...remarks].join("\n  ")}`;
 }

@@ -28,6 +28,8 @@ export class PeerClock {
   /** Its last heartbeat was late, or its time is earlier now: the answer to a ping tells which. */
   isInDoubt = false;
   pingDueMs = Number.NEGATIVE_INFINITY;
+  /** How long its proof took. If it or this node is starved, all its heartbeats may be as late. */
+  proofMs = 0;
   /** Its time in the last heartbeat; 0: there was none. */
   toldMs = 0;
   /** How far its machine's clock was ahead of that. */

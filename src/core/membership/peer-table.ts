@@ -159,6 +159,7 @@ export class PeerTable {
       peer.lingers = true;
       return false;
     }
+    peer.clock.proofMs = nowMs - peer.challengeMs;
     this.#admit(peer, nowMs);
     return true;
   }

@@ -1,5 +1,6 @@
 import type { Now } from "../../base/now.ts";
 import { limits } from "../../protocol/limits.ts";
+import { latencyOf } from "../latency/peer-latency.ts";
 import type { Peer } from "../membership/peer.ts";
 import type { PeerTable } from "../membership/peer-table.ts";
 import type { ClusterTime } from "./cluster-time.ts";
@@ -14,13 +15,17 @@ export interface WrongClock {
 
 /**
  * Returns the hosts whose clock differs from the median. With two middle values, the one nearer to
- * the cluster's time is used. The median itself need not be the true time.
+ * the cluster's time is used. The median itself need not be the true time. A late heartbeat
+ * looks like a clock that is behind, so a difference counts only beyond the longest round trip.
  */
 export function wrongClocks(time: ClusterTime, peers: PeerTable, now: Now): WrongClock[] {
   const shown: WrongClock[] = [{ peer: undefined, aheadMs: time.machineAheadMs }];
+  let delayMs = 0;
   for (const peer of peers.up()) {
     const followedMs = peer.clock.aheadMs(now);
     if (followedMs === undefined) continue;
+    const { confirmMs = Number.POSITIVE_INFINITY } = latencyOf(peer).roundTrips;
+    delayMs = Math.max(delayMs, Math.min(peer.clock.proofMs, confirmMs));
     shown.push({ peer, aheadMs: followedMs + peer.clock.machineAheadMs });
   }
   const sorted = shown.map(({ aheadMs }) => aheadMs).sort((left, right) => left - right);
@@ -28,5 +33,5 @@ export function wrongClocks(time: ClusterTime, peers: PeerTable, now: Now): Wron
   const middleMs = Math.abs(low) < Math.abs(high) ? low : high;
   return shown
     .map(({ peer, aheadMs }) => ({ peer, aheadMs: aheadMs - middleMs }))
-    .filter(({ aheadMs }) => Math.abs(aheadMs) > limits.clockDriftMsMax);
+    .filter(({ aheadMs }) => Math.abs(aheadMs) > limits.clockDriftMsMax + delayMs);
 }

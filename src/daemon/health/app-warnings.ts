@@ -27,7 +27,7 @@ export function watchApps(
   warnings.watch(look);
   const { questions } = driver.replica.messages;
   questions.answerWith(Topic.warnings, () => {
-    const present = look(driver.now().monotonicMs).map(({ code, text }) => ({ code, text }));
+    const present = look(driver.now().monotonicMs).map(({ about, ...told }) => told);
     return Buffer.from(JSON.stringify({ node, warnings: present }));
   });
   return (done) => {

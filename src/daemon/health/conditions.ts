@@ -1,12 +1,14 @@
 import { networkInterfaces } from "node:os";
 import type { Configuration } from "../../configuration/configuration.ts";
 import type { EvictedKeys } from "../../local/evicted-keys.ts";
+import { parseAddress } from "../../net/address.ts";
 import type { Driver } from "../../net/driver.ts";
 import { limits } from "../../net/limits.ts";
 import { limits as protocolLimits } from "../../protocol/limits.ts";
 import type { BackingLink } from "../storage/backing-link.ts";
 import { uplinkWarnings } from "../uplink.ts";
 import { BackingWarnings } from "./backing-warnings.ts";
+import { BufferOverflows } from "./buffer-overflows.ts";
 import { clockWarnings } from "./clock-warnings.ts";
 import { ConsistencyWarnings } from "./consistency-warnings.ts";
 import { CpuWarnings, sizeWarnings } from "./cpu-warnings.ts";
@@ -31,7 +33,11 @@ export function watchConditions(
 ): void {
   const { replica } = driver;
   const conditions: Condition[] = [() => sizeWarnings(replica)];
-  conditions.push(() => uplinkWarnings(gossip, driver));
+  const overflows = new BufferOverflows();
+  conditions.push((nowMs) => {
+    const ports = [gossip.port, parseAddress(driver.transport?.address ?? "").port];
+    return uplinkWarnings(gossip, driver).map((each) => overflows.judge(each, ports, nowMs));
+  });
   conditions.push((nowMs) => floodWarnings(driver, nowMs));
   conditions.push(() => clockWarnings(replica, driver.now()));
   conditions.push(() => joinWarnings(driver));

@@ -31,10 +31,11 @@ export class CpuWarnings {
     if (isLate && !wasLate) this.#sinceMs = nowMs;
     if (isLate) this.#lateMs = nowMs;
     else if (!wasLate) return others;
-    // A CPU shortage comes and goes, so a warning that persists is probably real.
-    const isNew = (code: WarningCode) =>
-      nowMs < (this.#firstMs.get(code) ?? nowMs) + limits.symptomMsMax;
-    const rest = others.filter(({ code }) => !(symptoms.has(code) && isNew(code)));
+    // A CPU shortage comes and goes, so a warning that persists is probably real. But a wrong
+    // clock harms nobody meanwhile, and a steady delay looks just like it.
+    const isDoubtful = (code: WarningCode) =>
+      code === "clock_wrong" || nowMs < (this.#firstMs.get(code) ?? nowMs) + limits.symptomMsMax;
+    const rest = others.filter(({ code }) => !(symptoms.has(code) && isDoubtful(code)));
     const isLasting = this.#lateMs >= this.#sinceMs + limits.growthMs;
     if (!isLasting && rest.length === others.length) return others;
     const text =

@@ -5,25 +5,28 @@ import type { Warning } from "./warnings.ts";
 
 type Dropped = Readonly<DroppedWrite>;
 
-/** Warns of writes that a logout rule has dropped. Repeated drops may mean a wrong rule. */
+/** Remarks on writes that a logout rule has dropped, and warns if they look like new logins. */
 export class DroppedWriteWarnings {
-  readonly #recent = new RecentCounts<Dropped>();
+  readonly #recent = new RecentCounts<{ readonly count: number }>();
 
   look(all: readonly Dropped[], nowMs: number): Warning[] {
-    const shown = this.#recent.among(all, nowMs).reverse().slice(0, limits.refusedShownMax);
+    const isRecent = (counted: { readonly count: number }) =>
+      counted.count > 0 && this.#recent.among([counted], nowMs).length > 0;
+    const recent = all.filter(isRecent);
+    const blocking = all.filter(({ logins }) => isRecent(logins));
+    const isRemark = blocking.length === 0;
+    const shown = (isRemark ? recent : blocking).reverse().slice(0, limits.refusedShownMax);
     if (shown.length === 0) return [];
     const list = shown.map(({ rule, keys, count }) => `rule ${rule} on ${keys} (${count})`);
-    const repeated = shown.find(({ count }) => count > 1);
-    const remedy = repeated
-      ? `. If your app writes such a key again on purpose, add off=${repeated.keys} to ` +
-        "local.redisLogoutRules"
-      : "";
+    const remedy = isRemark
+      ? ""
+      : ". If your app writes such a key again at a login, as it seems to, users cannot log in: " +
+        `add off=${shown[0]?.keys} to local.redisLogoutRules`;
     const text =
       "writes to deleted sessions were answered with OK and dropped, so that a slow request " +
       `does not undo a logout: ${list.join(", ")}${remedy}`;
-    // This logs the first drop, the second, and each time the count gains a digit.
-    const step = (count: number) => (count > 1 ? String(count).length : 0);
-    const about = shown.map(({ rule, keys, count }) => `${rule} ${keys} ${step(count)}`);
-    return [{ code: "writes_dropped", text, about }];
+    // This logs the first drop, and each time the count gains a digit.
+    const about = shown.map(({ rule, keys, count }) => `${rule} ${keys} ${String(count).length}`);
+    return [{ code: "writes_dropped", text, about, isRemark }];
   }
 }

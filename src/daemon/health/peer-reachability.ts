@@ -33,7 +33,7 @@ export function narrowWarnings(peers: Iterable<Peer>): Warning[] {
   const text =
     `datagrams to all nodes are smaller than ${limits.datagramBytesUsual} bytes, as the path to ` +
     `some drops larger ones: ${sizes}; raise the MTU on the way there`;
-  return [{ code: "path_narrow", text, about: behind.map(({ name }) => name) }];
+  return [{ code: "path_narrow", text, isRemark: true, about: behind.map(({ name }) => name) }];
 }
 
 /** Warns of peers whose multicast arrives here, but which do not get this node's multicast. */

@@ -78,7 +78,7 @@ const lesser = [
 /** A warning's name in the log, `stats`, `doctor`, the metrics and the status page. */
 export type WarningCode = (typeof critical)[number] | (typeof lesser)[number];
 
-export type Severity = "critical" | "warning";
+export type Severity = "critical" | "warning" | "remark";
 
 /** All codes, the worst first. */
 export const warningCodes: readonly WarningCode[] = [...critical, ...lesser];

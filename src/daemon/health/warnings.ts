@@ -11,6 +11,8 @@ export interface Warning {
   readonly text: string;
   /** The affected peers, if there are any. Each new one is logged. */
   readonly about?: readonly string[];
+  /** A remark needs no action. It is logged at `info`, fails no `doctor` and fires no alert. */
+  readonly isRemark?: boolean;
 }
 
 /** A health check, which returns its active warnings. It is called every few seconds. */
@@ -62,7 +64,7 @@ export class Warnings {
     return present;
   }
 
-  #notePresent({ code, text, about = [""] }: Warning, nowMs: number): void {
+  #notePresent({ code, text, about = [""], isRemark }: Warning, nowMs: number): void {
     let known = this.#known.get(code);
     if (known === undefined || known.isOver) {
       known = {
@@ -78,9 +80,11 @@ export class Warnings {
     }
     known.goneMs = Number.POSITIVE_INFINITY;
     const { logged } = known;
-    if (about.every((name) => logged.has(name))) return;
-    for (const name of about) logged.add(name);
-    this.#log.warn(code, { text });
+    const level = isRemark ? "info" : "warn";
+    // A remark that turns into a warning is logged again.
+    if (about.every((name) => logged.has(level + name))) return;
+    for (const name of about) logged.add(level + name);
+    this.#log[level](code, { text });
   }
 
   #noteAbsent(code: WarningCode, known: LogState, nowMs: number): void {

@@ -11,7 +11,7 @@ import { featureNames } from "../../protocol/features.ts";
 import { describeSearch } from "../health/discovery-warnings.ts";
 import { describeReachability } from "../health/peer-reachability.ts";
 import { standingOf } from "../health/peer-standing.ts";
-import type { Warnings } from "../health/warnings.ts";
+import type { Warning, Warnings } from "../health/warnings.ts";
 import type { LocalSockets } from "../local-sockets.ts";
 import type { NodeKeys } from "../node-keys.ts";
 import type { BackingLink } from "../storage/backing-link.ts";
@@ -47,7 +47,7 @@ export function collectStats(sources: StatsSources): Record<string, unknown> {
   const counters = (group: keyof Counters) => publicCounters(replica.counters, group);
   const now = driver.now();
   const memory = process.memoryUsage();
-  const warnings = sources.warnings.look(now.monotonicMs);
+  const present = sources.warnings.look(now.monotonicMs);
   return {
     version: sources.version,
     pid: process.pid,
@@ -66,9 +66,7 @@ export function collectStats(sources: StatsSources): Record<string, unknown> {
       .unreachable()
       .map(({ name, address }) => ({ node: name, address })),
     digest: hex(store.trie.root.high) + hex(store.trie.root.low),
-    warnings: warnings.map(({ text }) => text),
-    /** The code of each warning, in the same order. */
-    warningCodes: warnings.map(({ code }) => code),
+    ...describeWarnings(present),
     datagrams: {
       ...transport?.counters,
       rejected: driver.rejects,
@@ -114,6 +112,18 @@ export function collectStats(sources: StatsSources): Record<string, unknown> {
       /** Memory outside the heap, which includes buffers. */
       externalBytes: memory.external,
     },
+  };
+}
+
+/** Each list of codes is in the order of its texts. */
+function describeWarnings(present: readonly Warning[]): object {
+  const warnings = present.filter(({ isRemark }) => !isRemark);
+  const remarks = present.filter(({ isRemark }) => isRemark);
+  return {
+    warnings: warnings.map(({ text }) => text),
+    warningCodes: warnings.map(({ code }) => code),
+    remarks: remarks.map(({ text }) => text),
+    remarkCodes: remarks.map(({ code }) => code),
   };
 }
 

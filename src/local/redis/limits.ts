@@ -129,6 +129,10 @@ export const limits = {
   /** Dropped writes are counted for this many prefixes, each truncated to this length. */
   redisDroppedPrefixesMax: 32,
   redisDroppedPrefixBytesMax: 96,
+  /** The keys of so many dropped writes are remembered, to see whether their app tries again. */
+  redisDroppedKeysMax: 256,
+  /** A write this long after a logout is hardly a slow request's: nginx gives up after this time. */
+  redisSlowRequestMsMax: 60_000,
   /** A connection remembers its reads of this many sessions. */
   redisReadSetMax: 64,
   /** All connections together remember this many missing sessions. */

@@ -2,7 +2,13 @@ import { codeOf } from "../../../base/error-code.ts";
 import type { LoadedConfiguration } from "../../../configuration/configuration.ts";
 import { describeBacking } from "../../../monitor/backing-figures.ts";
 import { isUp, presentPeers } from "../../../monitor/present-peers.ts";
-import { askReport, type Problem, problemOf, problemOfError } from "../../../monitor/problems.ts";
+import {
+  askReport,
+  type Problem,
+  problemOf,
+  problemOfError,
+  remarksIn,
+} from "../../../monitor/problems.ts";
 import { isHeldWithoutAnswer, isServiceDown } from "../../../monitor/remedies.ts";
 import { type Fields, numberOf, recordOf } from "../../../monitor/report-fields.ts";
 import { count, printable } from "../../output/format.ts";
@@ -71,7 +77,7 @@ export async function examine(
   if (stats !== undefined) {
     const { node, cluster, state } = stats;
     const ofPeers = await examinePeers(socket || undefined, stats);
-    problems.push(...ofPeers.problems);
+    problems.push(...remarksIn(stats), ...ofPeers.problems);
     const remarks = [...remarksOn(stats), ...ofPeers.remarks, ...unconfirmedRemarks(stats)];
     const harmless = isTrial(stats)
       ? problems.filter(({ code }) => trialWarnings.includes(code))
@@ -79,13 +85,13 @@ export async function examine(
     if (stats.backing !== undefined)
       remarks.push(`Its backing store is ${describeBacking(stats)}.`);
     remarks.push(...(await proposeRules(socket || undefined)));
-    return {
+    return withRemarksApart({
       state: String(state),
       node: String(node),
       cluster: String(cluster),
       problems: problems.filter((problem) => !harmless.includes(problem)),
       remarks: [...remarks, ...harmless.map(({ text }) => `Before you add a server: ${text}`)],
-    };
+    });
   }
   const unchecked = { state: "unknown", problems, remarks: [] };
   if (absence === undefined || loaded === undefined) return unchecked;
@@ -99,7 +105,20 @@ export async function examine(
   problems.push(...findings.map(problemOf));
   const isStartable = !findings.some(({ code }) => code.startsWith("E_"));
   const remarks = isStartable ? ["Nothing prevents a sidecar from starting."] : [];
-  return { state: "unknown", problems, remarks: [...remarks, settingsRemark(own)] };
+  return withRemarksApart({
+    state: "unknown",
+    problems,
+    remarks: [...remarks, settingsRemark(own)],
+  });
+}
+
+function withRemarksApart(found: Examination): Examination {
+  const harmless = found.problems.filter(({ severity }) => severity === "remark");
+  return {
+    ...found,
+    problems: found.problems.filter((problem) => !harmless.includes(problem)),
+    remarks: [...found.remarks, ...harmless.map(({ text, code }) => `Remark: ${text} (${code})`)],
+  };
 }
 
 function settingsRemark(own: readonly string[]): string {

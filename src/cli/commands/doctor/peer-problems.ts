@@ -21,17 +21,26 @@ export async function examinePeers(
 
 /** All servers run the same app, so warnings that differ only in their counts are shown once. */
 export function problemsOf(answers: readonly Fields[]): Problem[] {
-  const kinds = new Map<string, { code: string; text: string; others: unknown[] }>();
+  const kinds = new Map<
+    string,
+    { code: string; text: string; isRemark: boolean; others: unknown[] }
+  >();
   for (const { node, warnings } of answers) {
-    for (const { code, text } of listOf(warnings).map(recordOf)) {
+    for (const { code, text, isRemark } of listOf(warnings).map(recordOf)) {
       const kind = String(text).replace(/ \(\d+\)/g, "");
       const first = kinds.get(kind);
       if (first !== undefined) first.others.push(node);
-      else kinds.set(kind, { code: String(code), text: `on ${node}, ${text}`, others: [] });
+      else
+        kinds.set(kind, {
+          code: String(code),
+          text: `on ${node}, ${text}`,
+          isRemark: isRemark === true,
+          others: [],
+        });
     }
   }
-  return [...kinds.values()].map(({ code, text, others }) => {
+  return [...kinds.values()].map(({ code, text, isRemark, others }) => {
     const likewise = others.length > 0 ? `. The same holds on ${others.join(", ")}` : "";
-    return problemOf({ code, text: text + likewise });
+    return problemOf({ code, text: text + likewise, isRemark });
   });
 }

@@ -60,7 +60,7 @@ export class Databases {
     this.indexes = indexes;
     this.events = new KeyEvents(channels, flushes);
     const misses = new BoundedMap<string, true>(limits.redisMissesMax);
-    this.reads = { rules, misses, sinceTime: stampTimeOf(service.keys.nowMs()) };
+    this.reads = { rules, misses, dropped, sinceTime: stampTimeOf(service.keys.nowMs()) };
     service.observe(this.#onChange);
   }
 

@@ -4,6 +4,7 @@ import { attributeBytes } from "../../../core/store/stored-record.ts";
 import type { RecordReader } from "../../../protocol/delta-codec.ts";
 import { limits } from "../../../protocol/limits.ts";
 import { copyOf, type Value } from "../../../session/record.ts";
+import { stampWallMs } from "../../../session/stamp.ts";
 import type { KeyService, SessionService } from "../../service.ts";
 import type { Indexes } from "../collections/indexes.ts";
 import { chainOf, linksOf, ownerIdName, ownerIdValue } from "../collections/pages.ts";
@@ -398,8 +399,12 @@ export class Keyspace {
     else if (fields !== undefined && isPartialSpringSave(fields)) {
       isLate = rules.dropsPartialSave(key, logoutTime !== undefined);
     }
-    isLate ||= logoutTime !== undefined && readSet.isBeforeLogout(key, logoutTime);
-    if (isLate) dropped.note(rules.matchOf(key));
+    let sinceLogoutMs: number | undefined;
+    if (!isLate && logoutTime !== undefined && readSet.isBeforeLogout(key, logoutTime)) {
+      isLate = true;
+      if (!readSet.isStale(key)) sinceLogoutMs = service.keys.nowMs() - stampWallMs(logoutTime);
+    }
+    if (isLate) dropped.note(rules.matchOf(key), key, sinceLogoutMs);
     return isLate;
   }
 

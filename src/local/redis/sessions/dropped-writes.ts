@@ -1,28 +1,51 @@
+import { BoundedMap } from "../../../base/bounded-map.ts";
 import { limits } from "../limits.ts";
 import type { RuleMatch } from "./logout-rules.ts";
 
 export interface DroppedWrite extends RuleMatch {
   count: number;
+  /** Those that look like a new login, and not like a slow request. */
+  readonly logins: { count: number };
 }
 
 /** Counts the writes that logout rules have dropped, because their clients were told OK. */
 export class DroppedWrites {
   readonly #counters: { lateWrites: number };
   readonly #all = new Map<string, DroppedWrite>();
+  /** Whether a client has looked for the key in vain since its last write was dropped. */
+  readonly #wasMissed = new BoundedMap<string, boolean>(limits.redisDroppedKeysMax);
 
   constructor(counters: { lateWrites: number }) {
     this.#counters = counters;
   }
 
-  note({ rule, keys: given }: RuleMatch): void {
+  missed(key: string): void {
+    if (this.#wasMissed.size > 0 && this.#wasMissed.has(key)) this.#wasMissed.set(key, true);
+  }
+
+  /**
+   * A user who cannot log in writes long after the logout, or writes, finds nothing and writes
+   * again. `sinceLogoutMs` is undefined if the write is known to be of the old session.
+   */
+  note({ rule, keys: given }: RuleMatch, key: string, sinceLogoutMs: number | undefined): void {
     this.#counters.lateWrites += 1;
     // Clients choose the prefixes, so their length and number are limited.
     const shown = given.slice(-limits.redisDroppedPrefixBytesMax).replace(/[^ -~]/g, "?");
     const hasRoom = this.#all.size < limits.redisDroppedPrefixesMax;
     const keys = hasRoom || this.#all.has(`${rule}=${shown}`) ? shown : "other keys";
-    const dropped = this.#all.get(`${rule}=${keys}`) ?? { rule, keys, count: 0 };
+    const dropped = this.#all.get(`${rule}=${keys}`) ?? {
+      rule,
+      keys,
+      count: 0,
+      logins: { count: 0 },
+    };
     dropped.count += 1;
     this.#all.set(`${rule}=${keys}`, dropped);
+    if (sinceLogoutMs === undefined) return;
+    if (sinceLogoutMs > limits.redisSlowRequestMsMax || this.#wasMissed.get(key)) {
+      dropped.logins.count += 1;
+    }
+    if (key.length <= limits.redisLibraryKeyCharsMax) this.#wasMissed.set(key, false);
   }
 
   /** The entries are in the order of their first dropped write. */

@@ -1,6 +1,7 @@
 import { BoundedMap } from "../../../base/bounded-map.ts";
 import type { SessionState } from "../../../session/record.ts";
 import { limits } from "../limits.ts";
+import type { DroppedWrites } from "./dropped-writes.ts";
 import type { LogoutRule } from "./libraries.ts";
 import type { LogoutRules } from "./logout-rules.ts";
 import { Succession } from "./succession.ts";
@@ -17,6 +18,7 @@ export interface SharedReads {
   /** The keys that were reported as missing to any client since the stamp time `sinceTime`. */
   readonly misses: BoundedMap<string, true>;
   readonly sinceTime: number;
+  readonly dropped: DroppedWrites;
 }
 
 /**
@@ -36,7 +38,8 @@ export class ReadSet {
 
   /** Records that the client was told that the key does not exist. */
   missed(key: string): void {
-    const { rules, misses } = this.#shared;
+    const { rules, misses, dropped } = this.#shared;
+    dropped.missed(key);
     const rule = rules.reuseOf(key);
     if (rule === undefined || (rule === "request" && this.hasRead(key))) return;
     if (rule !== "pool") this.#own.set(key, "missing");
@@ -95,6 +98,11 @@ export class ReadSet {
   /** Whether the client holds content of the key, as far as a rule needs to know. */
   hasRead(key: string): boolean {
     return this.#versionOf(key) !== undefined;
+  }
+
+  /** Whether the client's last read found the key. The rule `request` keeps only its first. */
+  isStale(key: string): boolean {
+    return this.hasRead(key) && this.#shared.rules.ruleOf(key) === "connection";
   }
 
   hasMissed(key: string): boolean {

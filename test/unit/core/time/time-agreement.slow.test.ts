@@ -194,6 +194,21 @@ test("a host with a wrong clock is reported by itself and its peers until it is 
   }
 });
 
+test("nodes that read their datagrams late blame no clock, unless one is wrong by more", () => {
+  const nodes = new VirtualCluster({ seed: 1, nodes: 2 });
+  nodes.faults.delayMs = 700;
+  nodes.startAll();
+  const blamed = () =>
+    nodes.nodes.flatMap(({ replica, now }) => wrongClocks(replica.time, replica.peers, now)).length;
+  for (let seconds = 0; seconds < 60; seconds++) {
+    nodes.advance(second);
+    assert.equal(blamed(), 0);
+  }
+  nodes.node(1).machineAheadMs = 30 * second;
+  nodes.advance(5 * second);
+  assert.equal(blamed(), 2);
+});
+
 test("no single host is blamed when the cluster time itself is wrong", () => {
   const nodes = new VirtualCluster({ seed: 1, nodes: 3 });
   for (const node of nodes.nodes) node.machineAheadMs = -57 * year;

@@ -40,6 +40,13 @@ test("a member that stays unreachable is reported by a node that stays late", ()
   assert.deepEqual(codes, ["cpu_short", "members_unreachable"]);
 });
 
+test("a node that stays late never blames a clock", () => {
+  const look = looker();
+  look(true, 0, "clock_wrong");
+  assert.deepEqual(look(true, limits.symptomMsMax, "clock_wrong"), ["cpu_short"]);
+  assert.deepEqual(look(false, 2 * limits.symptomMsMax, "clock_wrong"), ["clock_wrong"]);
+});
+
 test("a cluster beyond the supported size is reported, but not the surge of a deploy", () => {
   const codes = (ready: number, joining: number) => {
     const up = [...Array(ready).fill({ phase: "ready" }), ...Array(joining).fill({})];

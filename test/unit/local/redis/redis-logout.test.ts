@@ -240,7 +240,7 @@ test("a transaction or script that deletes a session may write it again", async 
   assert.equal(await slow.ask("GET", key), null);
 });
 
-test("a dropped write is reported with its rule and prefix, and with a remedy if it repeats", async (t) => {
+test("a dropped write is reported with its rule and prefix, and with a remedy if it blocks a login", async (t) => {
   const key = `shiro:session:${uuid}`;
   const { server, quick, slow } = await loggedIn(t, key);
   const warnings = new DroppedWriteWarnings();
@@ -250,6 +250,9 @@ test("a dropped write is reported with its rule and prefix, and with a remedy if
   await slow.ask("SET", key, "late");
   assert.match(look(), /: rule never on shiro:session:\* \(1\)$/);
   await slow.ask("SET", key, "later");
-  assert.match(look(), /\(2\)\. If .* add off=shiro:session:\* to local.redisLogoutRules$/);
+  assert.match(look(), /\(2\)$/);
+  assert.equal(await quick.ask("GET", key), null);
+  await quick.ask("SET", key, "a new login");
+  assert.match(look(), /\(3\)\. If .* add off=shiro:session:\* to local.redisLogoutRules$/);
   assert.equal(look(limits.refusalWarningMs), "");
 });
