@@ -258,7 +258,9 @@ export class Replica extends ReplicaArguments {
     counters: this.counters,
     store: this.store,
     codec: this.codec,
-    isEarly: () => this.restoration.isOpen,
+    restoringUntilMs: () => (this.restoration.isOpen ? this.restoration.lastWrittenMs : undefined),
+    isDispensable: () =>
+      [...this.peers.up()].filter(({ phase }) => phase !== "joining").length >= this.#nodesMin,
     isCatchingUp: (nowMs) => this.#freshness.isCatchingUp(nowMs),
   });
   readonly #puller: Puller = new Puller({

@@ -31,6 +31,7 @@ export class Restoration {
   readonly #parts: Parts;
   #isOpen = false;
   #untilMs = 0;
+  #lastMs = 0;
   #deltas = 0;
   #withoutRoom = 0;
   #useSpare: ((isWanted: boolean) => void) | undefined;
@@ -66,6 +67,7 @@ export class Restoration {
    * since the start are shifted with it, so call it before `take`.
    */
   goOn(last: Written, now: Now): void {
+    this.#lastMs = last.wallMs;
     this.#parts.followTime(this.#parts.time.since(last, now) - now.wallMs, now);
   }
 
@@ -85,6 +87,11 @@ export class Restoration {
   /** The latest time at which any of it was written; 0: there was nothing. */
   get untilMs(): number {
     return this.#untilMs;
+  }
+
+  /** The same, with what is yet to be read. */
+  get lastWrittenMs(): number {
+    return Math.max(this.#lastMs, this.#untilMs);
   }
 
   /** Merges a block that was written at this time. Returns false if the block is invalid. */

@@ -17,8 +17,10 @@ import { OutgoingTransfer } from "./outgoing-transfer.ts";
 interface Parts extends Uses<"outbox" | "counters"> {
   readonly store: Store;
   readonly codec: DeltaCodec;
-  /** Whether this node still reads its disk, so that a peer would mistake a part for the whole. */
-  isEarly(): boolean;
+  /** While this node reads its disk: until when that was written. */
+  restoringUntilMs(): number | undefined;
+  /** Whether the ready peers make up `nodesMin` without this node. */
+  isDispensable(): boolean;
   /** A joining node would miss the answered writes that this one still lacks. */
   isCatchingUp(nowMs: number): boolean;
 }
@@ -46,7 +48,7 @@ export class Donor {
         this.#transfers.size >= limits.transfersKeptMax;
       // A node that reads single records asks several peers, and does not rely on one.
       const isRead = want.ranges.every(({ level }) => level > leafLevel);
-      if (this.#parts.isEarly() || isFull || (!isRead && this.#wouldMislead(peer, nowMs))) {
+      if (this.#isEarly(isRead) || isFull || (!isRead && this.#wouldMislead(peer, nowMs))) {
         this.#parts.counters.reconcile.transfersRefused += 1;
         this.#parts.outbox.unicast(peer.address, [endOfTransfer(want.transfer)]);
         return;
@@ -98,6 +100,15 @@ export class Donor {
     return [...this.#transfers.values()].filter(({ isShort }) => !isShort).length;
   }
 
+  /**
+   * While this node reads its disk, a peer would mistake a part for the whole. But it serves clients
+   * already, so the locks and reads of its peers wait for its answer. They get what it has written
+   * since its start, unless they would count that answer towards the minimum.
+   */
+  #isEarly(isRead: boolean): boolean {
+    return this.#parts.restoringUntilMs() !== undefined && !(isRead && this.#parts.isDispensable());
+  }
+
   #wouldMislead({ phase }: Peer, nowMs: number): boolean {
     return phase === "joining" && this.#parts.isCatchingUp(nowMs);
   }
@@ -114,7 +125,9 @@ export class Donor {
     };
     // A transfer waits with a block that is not full, so it has a packer of its own.
     const packer = this.#parts.codec.packer();
-    const source = { store: this.#parts.store, packer, onRecord, onStub };
+    // A session that is only from the disk may have a logout that is yet to be read.
+    const sinceTime = stampTimeOf((this.#parts.restoringUntilMs() ?? -1) + 1);
+    const source = { store: this.#parts.store, packer, sinceTime, onRecord, onStub };
     return new OutgoingTransfer(want.transfer, want.ranges, source, monotonicMs);
   }
 

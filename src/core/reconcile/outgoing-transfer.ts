@@ -135,6 +135,8 @@ export class OutgoingTransfer {
 export interface TransferSource {
   readonly store: Store;
   readonly packer: DeltaPacker;
+  /** Records without a stamp of this time or later are left out. */
+  readonly sinceTime?: number;
   /** Called when the record has been read. */
   onRecord(record: RecordReader): void;
   onStub(): void;
@@ -156,7 +158,7 @@ function* framedBlocks(
         if (isWithin(range, idHash)) packer.add(wholeDelta(state), Number.POSITIVE_INFINITY);
         if (packer.bytes >= protocolLimits.transferBlockBytes) full.push(records(packer));
       }
-      for (const record of store.records.inPlace(leaf, range)) {
+      for (const record of recordsOf(source, leaf, range)) {
         packer.copy(record);
         source.onRecord(record);
         if (packer.bytes >= protocolLimits.transferBlockBytes) full.push(records(packer));
@@ -173,6 +175,20 @@ function* framedBlocks(
   }
   if (packer.count > 0) yield records(packer);
   if (stubs.length > 0) yield framed({ kind: "stubs", bytes: packStubs(stubs) });
+}
+
+function recordsOf({ store, sinceTime }: TransferSource, leaf: number, range: TrieRange) {
+  const all = store.records.inPlace(leaf, range);
+  return sinceTime ? writtenSince(sinceTime, all) : all;
+}
+
+function* writtenSince(time: number, all: Iterable<RecordReader>): Generator<RecordReader> {
+  for (const record of all) {
+    for (let left = record.count; left > 0; left--) record.next();
+    if (record.latestTime < time) continue;
+    record.rewind();
+    yield record;
+  }
 }
 
 function records(packer: DeltaPacker): Uint8Array {

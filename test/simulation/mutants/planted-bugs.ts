@@ -59,6 +59,14 @@ const disks: readonly PlantedBug[] = [
     test: "simulation/scenarios/restoration",
   },
   {
+    name: "a half-read disk is given to peers",
+    file: "core/reconcile/outgoing-transfer.js",
+    find: "sinceTime ? writtenSince(sinceTime, all) : all",
+    replace: "all",
+    why: "a session comes back whose logout is further on in the journal",
+    test: "simulation/scenarios/restoration",
+  },
+  {
     name: "an old disk beats what peers have",
     file: "core/lifecycle/restoration.js",
     find: "this.#untilMs = Math.max(this.#untilMs, writtenMs);",

@@ -182,3 +182,69 @@ test("writes from a clock that was ahead are restored as if written now", () => 
   cluster.advance(90_000);
   assert.equal(node.replica.sessions.get("short", node.now), undefined);
 });
+
+/** Restarts the node with a restoration that reads these blocks and never ends. */
+function restoreSlowly(cluster: VirtualCluster, node: VirtualNode, kept = keep(node)): void {
+  const { written } = keep(node);
+  node.leave();
+  cluster.advance(500);
+  node.start();
+  const { restoration } = node.replica;
+  restoration.begin();
+  restoration.goOn(written, node.now);
+  for (const block of kept.blocks) restoration.take(block, kept.written.wallMs, node.now);
+  cluster.advance(300);
+}
+
+function getsLease(cluster: VirtualCluster, node: VirtualNode, id: string): boolean {
+  let isGranted: boolean | undefined;
+  node.replica.leases.acquire([id], node.now.monotonicMs, (lease) => {
+    isGranted = lease !== undefined;
+    lease?.release(node.now.monotonicMs, () => {});
+  });
+  node.wake();
+  assert(cluster.advanceUntil(() => isGranted !== undefined, 10_000));
+  return isGranted === true;
+}
+
+test("a node that reads its disk for long fails no lock on its peer", () => {
+  for (const restarted of [0, 1]) {
+    const cluster = filled(2);
+    restoreSlowly(cluster, cluster.node(restarted));
+    for (let round = 0; round < 10; round++) {
+      assert(getsLease(cluster, cluster.node(1 - restarted), `s-${round}`), `round ${round}`);
+      cluster.advance(300);
+    }
+  }
+});
+
+test("a node that reads its disk gives its new writes to a peer, but nothing half read", () => {
+  const cluster = filled(2);
+  // A new coordinator reads from all peers before it uses a lease.
+  const at = cluster.nodes.findIndex(({ replica }) => replica.leases.coordinator === replica.boot);
+  const [back, peer] = [cluster.node(at), cluster.node(1 - at)];
+  // The logout of this session is further on in the journal, and the peer has forgotten it.
+  const past = filled(1).node(0);
+  create(past, "ended");
+  cluster.advance(5_000);
+  restoreSlowly(cluster, back, keep(past));
+  // A merge is not sent, so the peer has to ask for this one.
+  const lone = filled(1);
+  lone.advance(back.now.wallMs - lone.node(0).now.wallMs);
+  create(lone.node(0), "new");
+  for (const block of keep(lone.node(0)).blocks)
+    back.replica.restoration.bring(block, back.now.wallMs, back.now);
+  for (const id of ["ended", "new"]) assert(getsLease(cluster, peer, id));
+  assert.deepEqual([peer.replica.store.has("ended"), peer.replica.store.has("new")], [false, true]);
+});
+
+test("a node that reads its disk does not make up the minimum for a lock", () => {
+  for (const nodes of [2, 3]) {
+    const cluster = new VirtualCluster({ seed: 4, nodes, replica: { nodesMin: 2 } });
+    cluster.startAll();
+    assert(cluster.advanceUntil(() => cluster.ready, 5_000));
+    restoreSlowly(cluster, cluster.node(0));
+    cluster.advance(5_000);
+    assert.equal(getsLease(cluster, cluster.node(1), "lock"), nodes === 3);
+  }
+});

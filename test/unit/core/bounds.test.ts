@@ -35,7 +35,8 @@ test("a donor sends at most one window, whatever a credit claims", () => {
     codec: deltaCodec,
     outbox,
     counters: new Counters(),
-    isEarly: () => false,
+    restoringUntilMs: () => undefined,
+    isDispensable: () => true,
     isCatchingUp: () => false,
   });
   const peer = new PeerEntry("e".repeat(24), "p:1", 0, new Prng(1));

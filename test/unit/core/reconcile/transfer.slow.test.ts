@@ -33,7 +33,8 @@ class Link {
     codec: deltaCodec,
     outbox: this.donorOutbox,
     counters: this.counters,
-    isEarly: () => false,
+    restoringUntilMs: () => undefined,
+    isDispensable: () => true,
     isCatchingUp: () => false,
   });
   /** The donor as the puller sees it, and the other way round. */
