@@ -4,6 +4,8 @@ import { codeOf, readFile } from "./restore.ts";
 
 const fileName = "members";
 const partName = "members.part";
+/** Earlier releases read this as a list without names. */
+const stoppedLast = "\n";
 
 /** Seals content as a file of one block. */
 export type SealFile = (content: Buffer) => Buffer;
@@ -24,13 +26,23 @@ export class MemberFile {
     this.#seal = seal;
   }
 
-  /** Returns no names if the file is missing or cannot be decrypted. */
-  async read(opener: BlockOpener): Promise<string[]> {
+  /**
+   * Returns no names if the file is missing or cannot be decrypted. `stoppedLastMs` is the host's
+   * time of `writeStoppedLast`.
+   */
+  async read(opener: BlockOpener): Promise<{ names: string[]; stoppedLastMs: number | undefined }> {
     let text = "";
-    await readFile(this.#directory, fileName, opener, ({ content }) => {
+    let stoppedLastMs: number | undefined;
+    await readFile(this.#directory, fileName, opener, ({ content, machineMs }) => {
       text = Buffer.from(content).toString();
+      if (text === stoppedLast) stoppedLastMs = machineMs;
     });
-    return text.split("\n").filter((name) => name !== "");
+    return { names: text.split("\n").filter((name) => name !== ""), stoppedLastMs };
+  }
+
+  /** Notes that no member outlives this node, and that the directory has all its sessions. */
+  writeStoppedLast(): Promise<void> {
+    return this.write([stoppedLast]);
   }
 
   /** Replaces the file if the names have changed. After a failure the next call tries again. */

@@ -35,6 +35,7 @@ export class Evidence {
   readonly #discoveryMs: number;
   readonly #nodesMin: number;
   readonly #survivors = new Set<string>();
+  #hasStoppedLast = false;
   #startedMs = 0;
   /** When to look next whether the doubts that outlasted the wait are gone. */
   #reviewMs = 0;
@@ -54,6 +55,20 @@ export class Evidence {
   /** Takes what `membersToRecall` was when this node last ran. */
   recall(names: readonly string[]): void {
     if (this.#state === "searching") for (const name of names) this.#survivors.add(name);
+  }
+
+  /**
+   * The disk has all that this node had when it stopped so long ago, and `isLast` held. A member that
+   * has started since is still waiting for this node, so it has nothing newer.
+   */
+  stoppedLast(agoMs: number): void {
+    const agoMsMax = Math.min(this.#discoveryMs, limits.stoppedLastMsMax);
+    this.#hasStoppedLast = agoMs >= 0 && agoMs < agoMsMax;
+  }
+
+  /** Whether this node has ended its search, and no other runs beside it. */
+  get isLast(): boolean {
+    return this.#state !== "searching" && [...this.#peers.up()].length === 0;
   }
 
   /** The members that go on if this node stops now. It serves without those that are down. */
@@ -114,6 +129,7 @@ export class Evidence {
   /** The time from which this node may conclude that no ready member has sessions. */
   searchedMs(): number {
     if (!this.hasMinimum) return Number.POSITIVE_INFINITY;
+    if (this.#hasStoppedLast) return this.#startedMs;
     if (this.doubts() !== undefined || this.searchingPeers().length > 0) return this.#timeoutMs();
     if (this.#state === "found" || !this.#discovery.seeds.areConfigured) return this.#startedMs;
     // A member that the names no longer list may be about to find this node.

@@ -56,6 +56,8 @@ export const limits = {
   seedResolveEveryMs: 5_000,
   /** A node with configured peers starts alone no sooner, so that others can greet it twice. */
   seedAloneMs: 2_500,
+  /** A node that stopped last less than this ago does not wait for its configured peers. */
+  stoppedLastMsMax: 60_000,
   /** How long a node waits for members that may exist. DNS caches keep an answer for 30 s. */
   discoveryMsDefault: 45_000,
   /** How long a joining node waits for a member that it has just heard of. */

@@ -184,6 +184,9 @@ export class SessionDisk {
     await this.#working;
     await this.#writeMembers();
     await this.#keeper.close();
+    const { evidence, join } = this.#options.driver.replica;
+    const hasAll = join.phase === "ready" && this.isKeeping && this.#diskLog.pendingBytes === 0;
+    if (hasAll && evidence.isLast) await this.#members.writeStoppedLast();
     this.#lock?.release();
   }
 
@@ -217,9 +220,12 @@ export class SessionDisk {
   async #restore(found: Awaited<ReturnType<Directory["list"]>>): Promise<void> {
     const { driver, cluster } = this.#options;
     const opener = new BlockOpener(this.#ring, cluster);
-    driver.replica.evidence.recall(await this.#members.read(opener));
+    const { names: survivors, stoppedLastMs } = await this.#members.read(opener);
+    driver.replica.evidence.recall(survivors);
     this.#members.invalidate();
     this.#hasRead = true;
+    // The note is good for one start.
+    if (stoppedLastMs !== undefined) await this.#writeMembers();
     const isPartial = lacksRanges(found.map(({ name }) => name));
     this.#trouble = { ...this.#trouble, isPartial };
     const { time, ownRetentionMs, phase, restoration } = driver.replica;
@@ -233,6 +239,9 @@ export class SessionDisk {
     const files = { names, outdated, opener, last };
     if (isOld(last)) this.#offerOldFiles(files);
     else await this.#read(files, true);
+    // A node that has lost a file needs its peers.
+    if (stoppedLastMs !== undefined && last !== undefined && this.isKeeping)
+      driver.replica.evidence.stoppedLast(Date.now() - stoppedLastMs);
   }
 
   /**

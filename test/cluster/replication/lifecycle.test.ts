@@ -8,6 +8,7 @@ import { type TestContext, test } from "node:test";
 import { connect } from "../../../src/client/connect.ts";
 import { runCommand } from "../../support/processes/command-line.ts";
 import { DiskSite } from "../../support/processes/disk-site.ts";
+import { freeUdpPort } from "../../support/processes/free-port.ts";
 import { eventually } from "../../support/processes/sidecar-process.ts";
 
 const unavailable = { code: "SESSIONCAST_UNAVAILABLE" };
@@ -19,6 +20,33 @@ async function openSite(context: TestContext): Promise<DiskSite> {
   context.after(() => site.close());
   return site;
 }
+
+test("only a node that has just stopped last, in order, does not wait for listed peers", async (context) => {
+  const site = await openSite(context);
+  const ports = [await freeUdpPort(), await freeUdpPort()];
+  const add = (name: string, at: number) =>
+    site.add(name, {
+      ...patient,
+      SESSIONCAST_GOSSIP_MODE: "unicast",
+      SESSIONCAST_GOSSIP_PORT: String(ports[at]),
+      SESSIONCAST_GOSSIP_PEERS: ports.map((port) => `127.0.0.1:${port}`).join(),
+    });
+  const [first, last] = await Promise.all([add("first", 0).start(), add("last", 1).start()]);
+  await (await last.client()).create("stayer", {});
+  await first.kill("SIGINT");
+  for (const _ of ["once", "again"]) {
+    await site.written(last);
+    await last.kill("SIGINT");
+    assert.notEqual(await (await (await last.start()).client()).get("stayer"), undefined);
+  }
+  // Neither a crash nor a stop during the wait shows anything.
+  for (const signal of ["SIGKILL", "SIGINT"] as const) {
+    await last.kill(signal);
+    await last.launch();
+    const { stderr } = await runCommand(["wait", "--socket", last.socket, "--timeout", "1s"]);
+    assert.match(stderr, /E_NOT_READY/, signal);
+  }
+});
 
 test("the node that stopped first waits for the one that outlived it", async (context) => {
   const site = await openSite(context);

@@ -183,6 +183,22 @@ test("a node waits for the members that outlived it, and for those that outlived
   assert.deepEqual(first.replica.evidence.membersToRecall(), ["node-2"]);
 });
 
+test("a node that stopped last waits for a listed peer unless that was moments ago", () => {
+  for (const agoMs of [1_000, -1_000, limits.discoveryMsDefault]) {
+    const pods = new Pods(2);
+    const last = pods.node(0);
+    assert(!last.replica.evidence.isLast);
+    pods.node(1).leave();
+    assert(pods.advanceUntil(() => last.replica.evidence.isLast, 5_000));
+    last.kill();
+    last.start();
+    assert(!last.replica.evidence.isLast);
+    last.replica.evidence.stoppedLast(agoMs);
+    pods.advance(agoMs === 1_000 ? 600 : limits.discoveryMsDefault - 1_000);
+    assert.equal(last.replica.state, agoMs === 1_000 ? "ready" : "joining");
+  }
+});
+
 test("a join that loses its last donor reports how much is missing until it arrives", () => {
   const pods = new Pods(1);
   pods.logIn(1_000);
