@@ -1,6 +1,6 @@
 import type { NetworkInterfaceInfo } from "node:os";
 import { OperatorError } from "../base/operator-error.ts";
-import { canonicalHost } from "./address.ts";
+import { canonicalHost, isIpv6 } from "./address.ts";
 
 export interface ChosenInterface {
   readonly name: string;
@@ -31,7 +31,7 @@ export type Interfaces = NodeJS.Dict<NetworkInterfaceInfo[]>;
 /**
  * Chooses the interface. Multicast always leaves through one. The kernel would take the one with
  * the default route, which on a host with several networks is often wrong, and nobody notices. The
- * choices are `loopback`, `auto` (the only candidate, or an error that lists them), a name or an
+ * choices are `loopback`, `auto` (the only network, or an error that lists them), a name or an
  * address. If an interface has several IPv6 addresses, one that is valid beyond its link goes
  * first.
  */
@@ -49,9 +49,7 @@ export function chooseInterface(
     return loopback === undefined ? { name: "lo", address, loopback: true } : chosen(loopback);
   }
   if (setting === "auto") {
-    const external = candidates.filter(
-      (candidate) => !candidate.internal && !isSecondChoice(candidate, candidates),
-    );
+    const external = linksOf(interfaces).flatMap((link) => ownAddress(link, candidates) ?? []);
     if (external.length === 1 && external[0] !== undefined) return chosen(external[0]);
     throw new OperatorError(
       "E_INTERFACE",
@@ -96,12 +94,45 @@ export function followInterface(
  * do not count: every interface has one of IPv6, and some IPv6 pods get one of IPv4 for egress.
  */
 export function isIpv6Only(setting: string, interfaces: Interfaces): boolean {
+  const links = linksOf(interfaces);
   const has = (family: Family) =>
     candidatesOf(interfaces, family).some(({ name, address, internal }) => {
-      const isMeant = setting === "auto" ? !internal : name === setting;
-      return isMeant && !isLinkLocal(address) && !address.startsWith("169.254.");
+      const isMeant =
+        setting === "auto" ? !internal && links.includes(linkOf(name)) : name === setting;
+      return isMeant && isRoutable(address);
     });
   return has("IPv6") && !has("IPv4");
+}
+
+/** The interface of an address. Linux shows further addresses of one interface as "eth0:1". */
+export function linkOf(name: string): string {
+  return name.split(":")[0] ?? name;
+}
+
+/** What container engines, hypervisors and keepalived add to a host. No peer is behind these. */
+const addedLink =
+  /^(?:docker|br-[0-9a-f]{12}$|podman|cni|flannel|cali|veth|virbr|vnet|lx[cd]br|incusbr|vrrp)/;
+
+/** The interfaces among which `auto` chooses. */
+function linksOf(interfaces: Interfaces): string[] {
+  const all = [...candidatesOf(interfaces, "IPv4"), ...candidatesOf(interfaces, "IPv6")];
+  const links = [...new Set(all.flatMap(({ name, internal }) => (internal ? [] : linkOf(name))))];
+  const own = links.filter((link) => !addedLink.test(link));
+  return own.length > 0 ? own : links;
+}
+
+/**
+ * The oldest address of an interface, since a later one may float between hosts. Linux lists it
+ * first for IPv4, and last for IPv6.
+ */
+function ownAddress(link: string, candidates: readonly Candidate[]): Candidate | undefined {
+  const all = candidates.filter(({ name }) => linkOf(name) === link);
+  if (all.some(({ address }) => isIpv6(address))) all.reverse();
+  return all.find(({ address }) => isRoutable(address)) ?? all[0];
+}
+
+function isRoutable(address: string): boolean {
+  return !isLinkLocal(address) && !address.startsWith("169.254.");
 }
 
 function chosen({ name, address, loopback }: Candidate): ChosenInterface {

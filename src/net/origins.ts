@@ -1,6 +1,6 @@
 import type { Address } from "../core/outbox.ts";
 import { isIpv6, parseAddress } from "./address.ts";
-import { type ChosenInterface, type Interfaces, isLoopback } from "./interface-choice.ts";
+import { type ChosenInterface, type Interfaces, isLoopback, linkOf } from "./interface-choice.ts";
 import { limits } from "./limits.ts";
 
 /**
@@ -76,11 +76,6 @@ export class Origins {
 
 /** The characters of `bitsOf` that tell the family. */
 const familyMark = 2;
-
-/** The interface of an address. Linux shows further addresses of one interface as "eth0:1". */
-export function linkOf(name: string): string {
-  return name.split(":")[0] ?? name;
-}
 
 /** The bits of an address as the system writes it, after the mark of its family. */
 function bitsOf(address: string): string {

@@ -4,9 +4,9 @@ import type { Via } from "../core/membership/reachability.ts";
 import type { Address } from "../core/outbox.ts";
 import { limits as protocolLimits } from "../protocol/limits.ts";
 import { parseAddress } from "./address.ts";
-import type { ChosenInterface, Interfaces } from "./interface-choice.ts";
+import { type ChosenInterface, type Interfaces, linkOf } from "./interface-choice.ts";
 import { limits } from "./limits.ts";
-import { linkOf, Origins } from "./origins.ts";
+import { Origins } from "./origins.ts";
 import {
   canHavePort,
   openTransport,

@@ -49,9 +49,30 @@ test("auto does not guess between several interfaces, and lists them", () => {
   assert.match(error.remedy, /gossip\.interface/);
 });
 
-test("auto does not guess between several addresses of one interface", () => {
-  const error = refusalOf("auto", { lo, eth0: [v4("10.0.0.5"), v4("10.0.0.6")] });
-  assert.match(error.fact, /2 of /);
+test("auto keeps the host's own address when a floating one is added", () => {
+  const floating = v4("10.0.0.2");
+  for (const added of [
+    { eth0: [...eth0, floating] },
+    { eth0: [v4("169.254.7.7"), ...eth0] },
+    { "eth0:1": [floating] },
+    { "vrrp.51": [floating] },
+  ]) {
+    assert.equal(chooseInterface("auto", { lo, eth0, ...added }).address, "10.0.0.5");
+  }
+  const newestFirst = [v6("fd00::50"), v6("fd00::2"), v6("fe80::2")];
+  assert.equal(chooseInterface("auto", { lo, eth0: newestFirst }, "IPv6").address, "fd00::2");
+});
+
+test("auto passes over the networks of containers and guests, unless there is no other", () => {
+  for (const name of ["docker0", "br-0123456789ab", "podman1", "virbr0", "cni0", "veth1a2b3c"]) {
+    const added = { [name]: [v4("172.17.0.1"), v6("fe80::7")] };
+    assert.equal(chooseInterface("auto", { lo, ...added, eth0 }).name, "eth0");
+    assert.equal(chooseInterface("auto", { lo, ...added, eth0 }, "IPv6").name, "eth0");
+    assert.equal(chooseInterface("auto", { lo, ...added }).name, name);
+    const gossip = { mode: "unicast", group: "", interface: "auto", peers: [] } as const;
+    assert.equal(familyOf(gossip, { lo, ...added, eth0: [v6("fd00::2")] }), "IPv6");
+  }
+  assert.match(refusalOf("auto", { lo, eth0, br0: eth1 }).fact, /2 of /);
 });
 
 test("auto does not fall back to the loopback interface", () => {
