@@ -44,6 +44,11 @@ export const limits = {
   /** How often a log that could not be written is tried again. */
   logRetryMs: 1_000,
 
+  /** In how many steps the watchdog counts its time. */
+  watchdogLooks: 6,
+  /** A turn may compute for that time once more per so many pages, since some visit all records. */
+  watchdogTurnPages: 262_144,
+
   // How the memory of the process is divided.
   /** Memory for code, stacks, and the buffers that have their own bounds. */
   memoryOutsideHeapBytes: 117_440_512,

@@ -7,6 +7,7 @@ import { createLog, formatLine } from "../../daemon/log/log.ts";
 import { LogOutput } from "../../daemon/log/log-output.ts";
 import type { Sidecar } from "../../daemon/sidecar.ts";
 import { readVersion } from "../../daemon/version.ts";
+import { startWatchdog } from "../../daemon/watchdog.ts";
 import type { InheritedSockets } from "../../local/socket/inherited-sockets.ts";
 import { commandName, count } from "../output/format.ts";
 import { printIfPossible } from "../output/output.ts";
@@ -39,6 +40,7 @@ export async function serveUntil(
     write: (line) => output.write(line),
     now: Date.now,
   });
+  startWatchdog(log);
   const { startSidecar } = await import("../../daemon/sidecar.ts");
   const starting = startSidecar({
     configuration,
