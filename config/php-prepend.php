@@ -1,7 +1,7 @@
 <?php
 // While its sidecar is away, PHP takes every session id for unknown and sends a new cookie, which
 // logs the user out. As auto_prepend_file, this script answers 503 instead and leaves the cookie.
-// See "PHP in containers" in manual/redis-clients.md.
+// See "PHP" in manual/redis-clients.md.
 
 (static function (): void {
     if (PHP_SAPI === "cli" || ini_get("session.save_handler") !== "redis") {
@@ -10,28 +10,83 @@
     [$address, $query] = explode("?", ini_get("session.save_path"), 2) + ["", ""];
     parse_str($query, $options);
 
-    $isReady = static function () use ($address, $options): bool {
+    // Returns why the sidecar cannot serve this request, or "". phpredis would hide the reason, and
+    // wait anew each time that it reconnects.
+    $probe = static function (float $seconds) use ($address, $options): string {
+        $url = preg_replace(['#^/#', '#^redis://#'], ["unix:///", "tcp://"], $address);
+        $port = preg_match('#^unix:|:\d+/?$#', $url) ? "" : ":6379";
+        $socket = stream_socket_client($url . $port, $code, $reason, $seconds);
+        if ($socket === false) {
+            return $reason ?: "no connection";
+        }
+        stream_set_timeout($socket, (int) $seconds, (int) (fmod($seconds, 1) * 1e6));
+        $ask = static function (string ...$words) use ($socket): string {
+            $parts = array_map(static fn ($word) => "$" . strlen($word) . "\r\n$word\r\n", $words);
+            fwrite($socket, "*" . count($words) . "\r\n" . implode($parts));
+            $line = fgets($socket) ?: (stream_get_meta_data($socket)["timed_out"] ? "-no answer" : "-closed");
+            if ($line[0] === "-") {
+                throw new RuntimeException(trim(substr($line, 1)));
+            }
+            return $line[0] === "$" ? stream_get_contents($socket, (int) substr($line, 1) + 2) : $line;
+        };
+        try {
+            if (isset($options["auth"])) {
+                $auth = (array) $options["auth"];
+                $ask("AUTH", $auth["pass"] ?? end($auth));
+            }
+            // A sidecar that is loading serves the sessions that a peer can give it.
+            if (strpos($ask("INFO", "persistence"), "\nloading:0") === false) {
+                $id = $_COOKIE[session_name()] ?? "";
+                $id = is_string($id) && preg_match('/^[\w,-]{1,128}$/D', $id) ? $id : "";
+                $ask("SELECT", $options["database"] ?? "0");
+                $ask("EXISTS", ($options["prefix"] ?? "PHPREDIS_SESSION:") . $id);
+            }
+            return "";
+        } catch (RuntimeException $error) {
+            return $error->getMessage();
+        }
+    };
+
+    // If each request waited for a frozen sidecar, all others would queue for a worker. So a timeout
+    // leaves a mark, and until the sidecar answers, only one request per second tries it, briefly.
+    $check = static function () use ($address, $options, $probe): string {
+        $user = function_exists("posix_geteuid") ? posix_geteuid() : "";
+        $mark = sys_get_temp_dir() . "/sessioncast-silent-$user-" . md5($address);
+        // Only a private directory counts, since other users can put anything there.
+        $found = is_writable($mark) ? lstat($mark) : false;
+        $isMarked = $found !== false && ($found["mode"] & 0170777) === 0040700;
+        if ($isMarked && $found["mtime"] === time()) {
+            return "no answer";
+        }
+        $seconds = $isMarked && touch($mark, time()) ? 0.5 : (float) ($options["read_timeout"] ?? 0);
+        $seconds = $seconds > 0 ? $seconds : 7;
+        $end = microtime(true) + $seconds;
+        $reason = $probe($seconds);
+        // systemd closes the connections that wait when a sidecar dies. A later one waits for the next.
+        if ($reason === "closed" && !$isMarked) {
+            usleep(100000);
+            $reason = $probe(max(0.5, $end - microtime(true)));
+        }
+        if ($reason === "no answer" || $reason === "closed") {
+            mkdir($mark, 0700);
+        } elseif ($isMarked) {
+            rmdir($mark);
+        }
+        return $reason;
+    };
+
+    $isReady = static function () use ($address, $check): bool {
         // The app's error handler must not see the warnings of a connection that fails.
         set_error_handler(static fn (): bool => true);
         try {
-            $redis = new Redis();
-            $host = preg_replace('#^unix://|:\d+$#', "", $address);
-            $redis->connect($host, parse_url($address, PHP_URL_PORT) ?: -1, 5);
-            $redis->setOption(Redis::OPT_READ_TIMEOUT, 5);
-            if (isset($options["auth"])) {
-                $redis->auth($options["auth"]);
-            }
-            if (($redis->info("persistence")["loading"] ?? 1) === 0) {
-                return true;
-            }
-            $reason = "it is still loading sessions";
-        } catch (RedisException $error) {
-            $reason = $error->getMessage();
+            $reason = $check();
         } finally {
             restore_error_handler();
         }
-        error_log("sessioncast: answering 503, because the sidecar at $address is not ready: $reason");
-        return false;
+        if ($reason !== "") {
+            error_log("sessioncast: answering 503, because the sidecar at $address is not ready: $reason");
+        }
+        return $reason === "";
     };
 
     $refuse = static function (): void {

@@ -34,7 +34,9 @@ class Site extends AppSite {
 
   override snippets(server: Server, heading: string): string[] {
     return super.snippets(server, heading).map((text) => {
-      const own = text.replace(`127.0.0.1:${server.port}`, `${stores[server.index]}`);
+      // A site on Redis has no such script, and all stores get the same requests.
+      const plain = text.replace(/^auto_prepend_file.*/m, "");
+      const own = plain.replace(`127.0.0.1:${server.port}`, `${stores[server.index]}`);
       return this.hasLocks ? own : own.replace("locking_enabled = 1", "locking_enabled = 0");
     });
   }
@@ -88,6 +90,7 @@ async function logInAll(shop: Shop, port: number): Promise<Visitor[]> {
 const medians: Record<string, number[]> = {};
 for (const [name, shop] of Object.entries(shops)) {
   const site = new Site(await ProcessCluster.open(), false, "port");
+  await site.gate.open();
   try {
     const crowds = stores.map(async (_, index) => {
       const home = join(site.cluster.directory, `server-${index}`);

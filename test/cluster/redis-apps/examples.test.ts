@@ -42,6 +42,7 @@ const findPhp = () => build(["php", "--ri", "redis"]);
 appTest("the example for PHP counts visits", "socket", findPhp, (site) =>
   countVisits(site, ({ socket }, port) => [
     ...["php", "-c", `${php}/php.ini`, "-d", `session.save_path=unix://${socket}`],
+    ...["-d", `auto_prepend_file=${resolve("config/php-prepend.php")}`],
     ...["-S", `127.0.0.1:${port}`, "-t", php],
   ]),
 );

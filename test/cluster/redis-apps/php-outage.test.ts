@@ -6,7 +6,11 @@ import { type AddressInfo, createServer, type Socket } from "node:net";
 import { type TestContext, test } from "node:test";
 import { startRedisServer } from "../../../src/local/redis/server/redis-server.ts";
 import { freeTcpPort } from "../../support/processes/free-port.ts";
-import { ProcessCluster, type SidecarProcess } from "../../support/processes/sidecar-process.ts";
+import {
+  eventually,
+  ProcessCluster,
+  type SidecarProcess,
+} from "../../support/processes/sidecar-process.ts";
 import { serveRedis } from "../../support/redis/served-redis.ts";
 import { sources } from "./app-builds.ts";
 import { AppSite, type Server, withSite } from "./app-site.ts";
@@ -14,12 +18,14 @@ import { phpIni } from "./php-app.ts";
 import { Visitor } from "./visitor.ts";
 
 const skip = spawnSync("php", ["--ri", "redis"]).status !== 0 && "phpredis is not installed";
-const [onThePort, prepend] = [1, 2];
+const onThePort = 1;
 
-/** The gate has no php-fpm, so this is PHP's own web server. */
-async function serve(site: AppSite, server: Server, ini: string): Promise<number> {
+/** PHP's own web server. By default no timeout strikes on a slow machine. */
+async function serve(site: AppSite, server: Server, ini: string, seconds = 60): Promise<number> {
   const port = await freeTcpPort();
-  const file = site.write(server, "php.ini", `display_errors = 0\n${ini}`);
+  const own = `display_errors = 0\nsys_temp_dir = ${server.home}\n`;
+  const timed = ini.replaceAll("read_timeout=7", `read_timeout=${seconds}`);
+  const file = site.write(server, "php.ini", own + timed);
   const command = ["php", "-c", file, "-S", `127.0.0.1:${port}`, "-t", `${sources}/php`];
   return await site.start(server, port, command, { PHP_CLI_SERVER_WORKERS: "4" });
 }
@@ -61,7 +67,7 @@ test("with held sockets, PHP's requests finish or wait during a restart", { skip
     t.after(() => peer.close());
     assert.equal(await peer.ask("EXISTS", lock), ":0");
     assert.deepEqual(await finished, { status: 200, text: "ada 1", cookies: [] });
-    const waiting = (await begin(t, visitor, "early"))();
+    const waiting = visitor.visit("/?add", {});
     await node.start();
     assert.deepEqual(await waiting, { status: 200, text: "ada 2", cookies: [] });
   }),
@@ -72,12 +78,13 @@ test("with php-prepend.php, a sidecar that is away means 503 and no new cookie",
 }, async (t) => {
   const site = new AppSite(await ProcessCluster.open(), false, "socket");
   t.after(() => site.close());
+  await site.gate.open();
   // The server runs in this process and has no peers, so a busy machine cannot make it refuse.
   const port = { host: "127.0.0.1", port: await freeTcpPort(), password: site.password };
   const { server: first, waits } = await serveRedis(t, { port });
   const server = { index: 0, socket: first.path, port: port.port, home: site.cluster.directory };
   const visitors: Visitor[] = [];
-  for (const blocks of [[prepend], [onThePort, prepend]]) {
+  for (const blocks of [[], [onThePort]]) {
     const visitor = new Visitor([await serve(site, server, phpIni(site, server, ...blocks))]);
     assert.equal(await visitor.read("/?login=bob"), "bob 0");
     assert.equal(await visitor.read("/?logout"), "nobody 0");
@@ -111,10 +118,36 @@ test("with php-prepend.php, a sidecar that is away means 503 and no new cookie",
   });
   t.after(() => next.close());
   for (const visitor of visitors) {
-    node.state = "joining";
+    Object.assign(node, { state: "joining", isInDoubt: true });
     assert.equal((await visitor.visit("/")).text, "Service Unavailable\n", "it is loading");
+    assert.equal(await visitor.read("/"), "ada 0", "it is loading, and a peer has the session");
     Object.assign(node, { state: "ready", isInDoubt: true });
     await assertRefused(visitor.visit("/"));
     assert.equal(await visitor.read("/"), "ada 0");
   }
+});
+
+test("with php-prepend.php, requests do not queue up behind a frozen sidecar", {
+  skip,
+}, async (t) => {
+  const site = new AppSite(await ProcessCluster.open(), false, "socket");
+  t.after(() => site.close());
+  await site.gate.open();
+  const { server: first, waits } = await serveRedis(t);
+  const server = { index: 0, socket: first.path, port: 0, home: site.cluster.directory };
+  const hasty = new Visitor([await serve(site, server, phpIni(site, server), 0.2)]);
+  const patient = new Visitor([await serve(site, server, phpIni(site, server), 3_600)]);
+  assert.equal(await patient.read("/?login=ada"), "ada 0");
+  await first.close();
+  const frozen = createServer((client) => client.resume())
+    .listen(first.path)
+    .unref();
+  await once(frozen, "listening");
+  await assertRefused(hasty.visit("/"));
+  // Only the other worker's timeout can keep this one from waiting for an hour.
+  await assertRefused(patient.visit("/"));
+  await once(frozen.close(), "close");
+  const next = await startRedisServer({ path: first.path, service: waits.service });
+  t.after(() => next.close());
+  await eventually(async () => (await patient.read("/")) === "ada 0", "it is asked again");
 });

@@ -59,8 +59,7 @@ const formLogin: Stack = {
 const php: Stack = {
   name: "PHP",
   prepare: preparePhp,
-  // Nothing holds the socket, so the guide asks for php-prepend.php.
-  start: (site, server) => startPhp(site, server, 2),
+  start: (site, server) => startPhp(site, server, 0),
   logIn: async (visitor, name) => assert.equal(await visitor.read(`/?login=${name}`), `${name} 0`),
   logOut: async (visitor) => assert.equal(await visitor.read("/?logout"), "nobody 0"),
   isLoggedIn: async (visitor) => showsUser(await visitor.read("/"), /^user-/, "nobody 0"),
