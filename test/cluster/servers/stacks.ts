@@ -1,0 +1,85 @@
+/** The shipped examples with the shipped settings. Each counts a user's visits, on port 3000. */
+import { strict as assert } from "node:assert";
+import { cpSync, existsSync, readdirSync, readFileSync, writeFileSync } from "node:fs";
+import { join } from "node:path";
+import type { BootedServer } from "../../support/servers/booted-server.ts";
+import { build, built } from "../redis-apps/app-builds.ts";
+
+export interface Stack {
+  readonly name: string;
+  /** What `sessioncast setup` is told about the app's way to the sidecar. */
+  readonly option: string;
+  /** Builds the app, and returns what is missing on this machine, if anything is. */
+  prepare(): string | undefined;
+  install(server: BootedServer): Promise<unknown>;
+}
+
+const phpVersion = (existsSync("/etc/php") ? readdirSync("/etc/php") : []).find((version) =>
+  existsSync(`/usr/sbin/php-fpm${version}`),
+);
+export const fpm = `php${phpVersion}-fpm`;
+export const phpIni = `/etc/php/${phpVersion}/fpm/conf.d/90-sessions.ini`;
+
+export const php: Stack = {
+  name: "PHP",
+  option: "--redis-socket",
+  prepare: () => (phpVersion === undefined ? "php-fpm is not installed" : build(["nginx", "-v"])),
+  install(server) {
+    server.write(
+      "/etc/nginx/nginx.conf",
+      `user www-data; pid /run/nginx.pid; error_log /var/log/nginx/error.log; events {}
+      http { access_log off; server { listen 3000; location / { include fastcgi_params;
+        fastcgi_param SCRIPT_FILENAME /srv/index.php; fastcgi_pass unix:/run/php/${fpm}.sock; } } }`,
+    );
+    return server.run(`cd /opt/checkout/config; cp php-prepend.php /etc/php/
+      cp examples/php/php.ini ${phpIni}; cp examples/php/index.php /srv/
+      systemctl enable --now nginx ${fpm}`);
+  },
+};
+
+/** Returns the first code block of a page that has this text. */
+export function blockOf(page: string, text: string): string {
+  const blocks = readFileSync(page, "utf8").matchAll(/^```\w*\n(.*?)^```/gms);
+  const found = Array.from(blocks, ([, code = ""]) => code).find((code) => code.includes(text));
+  return found ?? assert.fail(`${page} has code with ${text}`);
+}
+
+function startApp(server: BootedServer, unit: string): Promise<string> {
+  const rest = "User=www-data\n[Install]\nWantedBy=multi-user.target\n";
+  server.write("/etc/systemd/system/shop.service", `${unit}\n${rest}`);
+  return server.run("systemctl enable --now shop");
+}
+
+export const express: Stack = {
+  name: "Express",
+  option: "",
+  prepare: () => build(["nginx", "-v"]),
+  async install(server) {
+    const app = blockOf("README.md", "app.listen").replace("app.get(", "app.all(");
+    const outages = blockOf("config/manual/node-recipes.md", "// outages.js");
+    server.write("/srv/app.mjs", `${app}${outages}onExpress(app);`);
+    await server.run(`mkdir /srv/node_modules; cd /srv/node_modules
+      ln -s /opt/checkout sessioncast; ln -s /opt/checkout/node_modules/express* .`);
+    const service = "Environment=SESSION_SECRET=test\nExecStart=node /srv/app.mjs";
+    await startApp(server, `[Unit]\nAfter=sessioncast.service\n[Service]\n${service}`);
+  },
+};
+
+const project = join(built, "spring-servers");
+
+export const spring: Stack = {
+  name: "Spring Boot",
+  option: "--redis-port 6379",
+  prepare() {
+    cpSync("config/examples/spring-boot", project, { recursive: true });
+    const app = join(project, "src/main/java/shop/App.java");
+    writeFileSync(app, readFileSync(app, "utf8").replaceAll("GetMapping", "RequestMapping"));
+    return build(["nginx", "-v"], ["mvn", "-q", "-B", "-f", project, "package"]);
+  },
+  install(server) {
+    server.write("/srv/shop/app.jar", readFileSync(join(project, "target/app.jar")));
+    const unit = blockOf("config/manual/redis-clients.md", "LoadCredential=REDIS_PASSWORD");
+    const variables = "SERVER_ADDRESS=0.0.0.0 JAVA_TOOL_OPTIONS=-XX:TieredStopAtLevel=1";
+    return startApp(server, `${unit}Environment=${variables}`);
+  },
+};
