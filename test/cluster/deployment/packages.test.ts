@@ -1,0 +1,162 @@
+/** The .deb and the .rpm, from their installation to their removal. */
+import assert from "node:assert/strict";
+import { execFile, spawnSync } from "node:child_process";
+import { existsSync, mkdtempSync, readdirSync, readFileSync, rmSync } from "node:fs";
+import { tmpdir } from "node:os";
+import { basename, join } from "node:path";
+import { after, type TestContext, test } from "node:test";
+import { promisify } from "node:util";
+import { portableRuntime } from "../../../src/cli/bundle/node-runtime.ts";
+import { readVersion } from "../../../src/daemon/version.ts";
+import { withoutLongTests } from "../../support/long-tests.ts";
+import { Rack, withoutServers } from "../../support/servers/booted-server.ts";
+
+const out = mkdtempSync(join(tmpdir(), "sessioncast-packages-"));
+after(() => rmSync(out, { recursive: true, force: true }));
+const run = async (program: string, ...words: string[]) =>
+  (await promisify(execFile)(program, words)).stdout.trim();
+
+const node = [process.execPath, "/usr/bin/node"].find((path) => {
+  try {
+    return portableRuntime(path);
+  } catch {
+    return false;
+  }
+});
+const without = (name: string) =>
+  spawnSync(name, ["--version"]).status !== 0 && `${name} is not installed`;
+const skip =
+  (process.getuid?.() !== 0 && "packages need root") ||
+  (node === undefined && "this Node needs shared libraries") ||
+  without("nfpm") ||
+  without("rpm");
+const long = { skip: skip || withoutLongTests || withoutServers() };
+
+async function make(format: string, revision = "1"): Promise<string> {
+  const words = [
+    "--fast",
+    "--out",
+    out,
+    "--node",
+    String(node),
+    "--format",
+    format,
+    "--revision",
+    revision,
+  ];
+  return basename(await run(process.execPath, "dist/src/cli/bundle/main.js", ...words));
+}
+
+async function boot(t: TestContext) {
+  const rack = await Rack.open();
+  t.after(() => rack.close());
+  return rack.add({ made: out });
+}
+
+test("the .rpm installs into an empty root, runs from there, and leaves it again", {
+  skip,
+}, async () => {
+  const root = join(out, "root");
+  // An empty root has no shell for the scripts. The next test runs them.
+  const rpm = (...words: string[]) =>
+    run("rpm", "--root", root, "--nodeps", "--noscripts", ...words);
+  await rpm("--install", join(out, await make("rpm")));
+  assert.equal(await run(join(root, "usr/bin/sessioncast"), "--version"), readVersion());
+  const units = join(root, "usr/lib/systemd/system");
+  for (const name of [
+    "sessioncast.service",
+    "sessioncast.socket",
+    "sessioncast-exporter.service",
+  ]) {
+    const shipped = readFileSync(join(root, "usr/share/sessioncast", name), "utf8");
+    assert.equal(
+      readFileSync(join(units, name), "utf8"),
+      shipped.replace(/^Exec\w+=/gm, "$&/usr/bin/"),
+    );
+  }
+  await rpm("--erase", "sessioncast");
+  assert.deepEqual(readdirSync(units), []);
+  assert(!existsSync(join(root, "usr/lib/sessioncast")));
+});
+
+for (const [format, install, remove] of [
+  ["deb", "dpkg --install", "dpkg --purge"],
+  ["rpm", "rpm --upgrade --oldpackage --nodeps", "rpm --erase"],
+] as const) {
+  test(
+    `the .${format} keeps key, settings and sessions through its whole life`,
+    long,
+    async (t) => {
+      const [server, older, newer] = await Promise.all([boot(t), make(format), make(format, "2")]);
+      const put = (name: string) => server.run(`${install} /opt/made/${name}`);
+      const runOf = (unit: string) =>
+        server.run(`systemctl show -p InvocationID sessioncast.${unit}`);
+      await put(older);
+      assert.equal(await server.run("ss -Hlntu; find /etc/systemd -name 'sessioncast*'"), "");
+      await server.run(
+        "sessioncast setup --disk; sessioncast set cart items=3; sha256sum /etc/sessioncast/* > sums",
+      );
+      assert.equal(await server.run("ss -Hlnt"), "");
+      await server.run("systemctl enable --now sessioncast-exporter");
+      await server.until(
+        `node -e 'fetch("http://127.0.0.1:9464/readyz").then((r) => assert(r.ok))'`,
+      );
+      const isKept = "sha256sum --check sums; sessioncast get cart";
+      for (const name of [newer, older]) {
+        const [socket, service] = [await runOf("socket"), await runOf("service")];
+        await put(name);
+        assert.equal(await runOf("socket"), socket);
+        assert.notEqual(await runOf("service"), service);
+        await server.run(isKept);
+      }
+      const service = await runOf("service");
+      await server.run("echo SESSIONCAST_UNKNOWN=1 >> /etc/sessioncast/environment");
+      assert.match(await put(newer), /E_CONFIG_KEY.*not restarted/s);
+      assert.equal(await runOf("service"), service);
+      await server.run(`sed -i /UNKNOWN/d /etc/sessioncast/environment; ${remove} sessioncast`);
+      assert.equal(
+        await server.run("ss -Hlntu; find /etc/systemd -type l -name 'sessioncast*'"),
+        "",
+      );
+      await put(newer);
+      await server.run(`sessioncast setup; ${isKept}`);
+    },
+  );
+}
+
+test(
+  "a server moves from hand-edited units to an archive, and on to the package",
+  long,
+  async (t) => {
+    const [server, archive, deb] = await Promise.all([boot(t), make("tar"), make("deb")]);
+    await server.run(`ln -s /opt/checkout/bin/sessioncast.js /usr/local/bin/sessioncast
+    useradd --system --user-group sessioncast; sessioncast keygen
+    cd /etc/systemd/system; cp /opt/checkout/config/sessioncast.s* .
+    sed -i -E '/^#(LoadCred|State|Env.*(%d|DIRECTORY))/s/#//' sessioncast.service
+    systemctl enable --now sessioncast; sessioncast set cart items=3`);
+    const program = "sessioncast get cart; systemctl show -p ExecStart sessioncast";
+    await server.run(
+      `tar -xzf /opt/made/${archive} -C /opt; ln -sf /opt/sessioncast-*/bin/sessioncast /usr/local/bin/`,
+    );
+    assert.match(
+      await server.run(`sessioncast setup; ${program}`),
+      /cluster default.*path=\/opt\/sessioncast-/s,
+    );
+    assert.match(await server.run(`dpkg --install /opt/made/${deb}`), /installed by hand/);
+    assert.match(await server.run(`/usr/bin/sessioncast setup; ${program}`), /path=\/usr\/bin\//);
+    assert.equal(await server.run("stat -c %U /etc/sessioncast/key"), "root");
+  },
+);
+
+test("the buffer's unit raises the kernel's limit, and never lowers it", long, async (t) => {
+  const server = await boot(t);
+  // The real limit is this host's, so a file stands in for it.
+  await server.run(`mount -t tmpfs none /proc/sys/net/core
+    systemctl link /opt/checkout/config/sessioncast-buffer.service`);
+  const limitAfter = (bytes: number) =>
+    server.run(
+      `cd /proc/sys/net/core; echo ${bytes} > rmem_max; systemctl restart sessioncast-buffer; cat rmem_max`,
+    );
+  assert.equal(await limitAfter(212_992), "4194304");
+  assert.equal(await limitAfter(16_777_216), "16777216");
+});

@@ -1,0 +1,124 @@
+/** `setup`, `config` and `doctor` on booted servers, with the checkout linked as npm would link it. */
+import assert from "node:assert/strict";
+import { readFileSync } from "node:fs";
+import { type TestContext, test } from "node:test";
+import { withoutLongTests } from "../../support/long-tests.ts";
+import { type BootedServer, Rack, withoutServers } from "../../support/servers/booted-server.ts";
+
+const skip = withoutServers();
+const long = { skip: skip || withoutLongTests };
+const settings = "/etc/sessioncast/environment";
+const pidOf = (server: BootedServer) => server.run("systemctl show -p MainPID sessioncast");
+const joinOf = ({ root }: BootedServer) => readFileSync(`${root}/etc/sessioncast/join`, "utf8");
+
+async function serversOf(t: TestContext): Promise<() => Promise<BootedServer>> {
+  const rack = await Rack.open();
+  t.after(() => rack.close());
+  return async () => {
+    const server = await rack.add();
+    await server.run("ln -s /opt/checkout/bin/sessioncast.js /usr/local/bin/sessioncast");
+    return server;
+  };
+}
+
+test("setup can be rehearsed and repeated, and doctor foresees a failing start", {
+  skip,
+}, async (t) => {
+  const server = await (await serversOf(t))();
+  const files = () => server.run("find /etc -printf '%p %C@\\n'");
+  const setup = "umask 077; sessioncast setup --app-user www-data --redis-port 6379 --disk";
+  const empty = await files();
+  const rehearsed = await server.run(`${setup} --dry-run`);
+  assert.equal(await files(), empty);
+  const said = await server.run(setup);
+  assert.match(said, /is ready, and sees no peer yet.*spring\.data\.redis\.url/s);
+  assert.doesNotMatch(rehearsed + said, /[0-9a-f]{64}/);
+  assert.equal(
+    await server.run(
+      "cd /etc/sessioncast; stat -c '%a %U' key join redis-password; id -Gn www-data",
+    ),
+    "600 sessioncast\n600 root\n640 root\nwww-data sessioncast",
+  );
+  const before = [await files(), await pidOf(server)];
+  await server.run("sessioncast setup");
+  assert.deepEqual([await files(), await pidOf(server)], before);
+  await server.run("chown root /etc/sessioncast/key");
+  await assert.rejects(server.run("sessioncast doctor"), /is ready.*would fail.*E_KEY_FILE/s);
+});
+
+test("config names each mistake, and systemd agrees with it", long, async (t) => {
+  const server = await (await serversOf(t))();
+  await server.run(`sessioncast setup; cp ${settings} good; cp /etc/sessioncast/key /tmp/key`);
+  for (const [line, code] of [
+    ["SESSIONCAST_GOSIP_PORT=1", /E_CONFIG_KEY/],
+    ["SESSIONCAST_GOSSIP_PORT=45883 # usual", /E_CONFIG_VALUE/],
+    ["SESSIONCAST_GOSSIP_INTERFACE=eth9", /E_INTERFACE/],
+    ["SESSIONCAST_GOSSIP_KEY_FILE=/tmp/key", /E_PATH/],
+    ["SESSIONCAST_LOCAL_REDIS_PORT=6379", /E_PASSWORD_FILE/],
+  ] as const) {
+    await server.run(`cp good ${settings}; echo '${line}' >> ${settings}`);
+    await assert.rejects(server.run("sessioncast config"), code);
+    await assert.rejects(server.run("systemctl restart sessioncast"), /failed/);
+  }
+  await server.run(`cp good ${settings}; printf ' SESSIONCAST_NODE = "a" b\\r\\n' >> ${settings}`);
+  assert.match(await server.run("sessioncast config"), /^node +ab .*Nothing prevents/ms);
+  assert.match(await server.run("sessioncast setup"), /^ab of cluster/m);
+  assert.match(await server.run("sessioncast config --port 1"), /^node +"" /m);
+});
+
+test("without multicast, setup says what to do, and --peers does it", long, async (t) => {
+  const add = await serversOf(t);
+  const [first, second] = await Promise.all([add(), add()]);
+  for (const server of [first, second]) {
+    await server.run(`nft 'add table ip t; add chain ip t c { type filter hook input priority 0; };
+      add rule ip t c ip daddr 224.0.0.0/4 drop'`);
+  }
+  await first.run("sessioncast setup; sessioncast set cart items=3");
+  second.write("/root/join", joinOf(first));
+  await assert.rejects(
+    second.run("sessioncast setup --join join --timeout 10s"),
+    /--peers.*E_NO_PEER/,
+  );
+  assert.match(await second.run("sessioncast setup --join join --peers app-1,app-2"), /sees app-1/);
+  const third = await add();
+  third.write(
+    "/root/join",
+    Buffer.from(`\uFEFF${joinOf(second).replaceAll("\n", "\r\n")}`, "utf16le"),
+  );
+  assert.match(
+    await third.run("sessioncast setup --join join; sessioncast get cart"),
+    /unicast.*items/s,
+  );
+});
+
+test("a refused setup leaves key, settings and sidecar as they are", long, async (t) => {
+  const add = await serversOf(t);
+  const [first, second] = await Promise.all([add(), add()]);
+  assert.match(await first.run("sessioncast setup --peers app-1,app-2"), /is joining \(/);
+  await second.run(
+    `sessioncast setup; systemd-run node -e 'net.createServer().listen(6379, "127.0.0.1")'`,
+  );
+  await second.until("ss -lnt | grep 6379");
+  second.write("/root/join", joinOf(first));
+  const state = async () => [
+    await second.run(`sha256sum ${settings} /etc/sessioncast/key`),
+    await pidOf(second),
+  ];
+  const before = await state();
+  for (const [options, error] of [
+    ["--join join", /E_KEY_IDENTITY/],
+    ["--join /etc/sessioncast/key", /no join file/],
+    ["--app-user www", /no user www/],
+    ["--interface eth9", /E_INTERFACE/],
+    ["--redis-port 6379", /E_PORT_UNUSABLE/],
+  ] as const) {
+    await assert.rejects(second.run(`sessioncast setup ${options}`), error);
+  }
+  assert.deepEqual(await state(), before);
+  await second.run("mv /etc/sessioncast/key /etc/sessioncast/key.old");
+  assert.match(
+    await second.run("sessioncast setup --join join --redis-port 6380"),
+    /ready, and sees app-1/,
+  );
+  assert.doesNotMatch(await second.run("sessioncast stats"), /sockets_differ/);
+});
