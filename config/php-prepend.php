@@ -12,18 +12,20 @@
 
     // Returns why the sidecar cannot serve this request, or "". phpredis would hide the reason, and
     // wait anew each time that it reconnects.
-    $probe = static function (float $seconds) use ($address, $options): string {
+    $probe = static function (callable $waits) use ($address, $options): string {
         $url = preg_replace(['#^/#', '#^redis://#'], ["unix:///", "tcp://"], $address);
         $port = preg_match('#^unix:|:\d+/?$#', $url) ? "" : ":6379";
-        $socket = stream_socket_client($url . $port, $code, $reason, $seconds);
+        $socket = stream_socket_client($url . $port, $code, $reason, 1);
         if ($socket === false) {
             return $reason ?: "no connection";
         }
-        stream_set_timeout($socket, (int) $seconds, (int) (fmod($seconds, 1) * 1e6));
-        $ask = static function (string ...$words) use ($socket): string {
+        stream_set_timeout($socket, 0, 500000);
+        $ask = static function (string ...$words) use ($socket, $waits): string {
             $parts = array_map(static fn ($word) => "$" . strlen($word) . "\r\n$word\r\n", $words);
             fwrite($socket, "*" . count($words) . "\r\n" . implode($parts));
-            $line = fgets($socket) ?: (stream_get_meta_data($socket)["timed_out"] ? "-no answer" : "-closed");
+            do {
+                $line = fgets($socket) ?: (stream_get_meta_data($socket)["timed_out"] ? "-no answer" : "-closed");
+            } while ($line === "-no answer" && $waits());
             if ($line[0] === "-") {
                 throw new RuntimeException(trim(substr($line, 1)));
             }
@@ -53,19 +55,25 @@
         $user = function_exists("posix_geteuid") ? posix_geteuid() : "";
         $mark = sys_get_temp_dir() . "/sessioncast-silent-$user-" . md5($address);
         // Only a private directory counts, since other users can put anything there.
-        $found = is_writable($mark) ? lstat($mark) : false;
-        $isMarked = $found !== false && ($found["mode"] & 0170777) === 0040700;
-        if ($isMarked && $found["mtime"] === time()) {
+        $hasMark = static function () use ($mark): bool {
+            clearstatcache();
+            return is_writable($mark) && ((lstat($mark)["mode"] ?? 0) & 0170777) === 0040700;
+        };
+        $isMarked = $hasMark();
+        if ($isMarked && filemtime($mark) === time()) {
             return "no answer";
         }
-        $seconds = $isMarked && touch($mark, time()) ? 0.5 : (float) ($options["read_timeout"] ?? 0);
-        $seconds = $seconds > 0 ? $seconds : 7;
-        $end = microtime(true) + $seconds;
-        $reason = $probe($seconds);
+        if ($isMarked) {
+            // With the dot, touch() cannot make a file where the mark has just been removed.
+            touch("$mark/.", time());
+        }
+        $end = microtime(true) + (($options["read_timeout"] ?? 0) > 0 ? (float) $options["read_timeout"] : 7);
+        $waits = static fn (): bool => microtime(true) < $end && !$hasMark();
+        $reason = $probe($waits);
         // systemd closes the connections that wait when a sidecar dies. A later one waits for the next.
-        if ($reason === "closed" && !$isMarked) {
+        if ($reason === "closed" && $waits()) {
             usleep(100000);
-            $reason = $probe(max(0.5, $end - microtime(true)));
+            $reason = $probe($waits);
         }
         if ($reason === "no answer" || $reason === "closed") {
             mkdir($mark, 0700);

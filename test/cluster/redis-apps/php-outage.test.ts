@@ -143,8 +143,11 @@ test("with php-prepend.php, requests do not queue up behind a frozen sidecar", {
     .listen(first.path)
     .unref();
   await once(frozen, "listening");
+  const waiting = patient.visit("/");
+  await once(frozen, "connection");
   await assertRefused(hasty.visit("/"));
-  // Only the other worker's timeout can keep this one from waiting for an hour.
+  // Only the other worker's timeout can keep these from waiting for an hour.
+  await assertRefused(waiting);
   await assertRefused(patient.visit("/"));
   await once(frozen.close(), "close");
   const next = await startRedisServer({ path: first.path, service: waits.service });
