@@ -66,7 +66,8 @@ export const mishaps: Readonly<Record<string, Mishap>> = {
 
 /** It needs listed peers and a disk. */
 export const maintenance: Mishap = async ({ servers: [last, other] }, audience) => {
-  await audience.sudden(() => other.shutDown());
+  await other.shutDown();
+  await audience.browse();
   await audience.planned(() => last.run(restart));
   await recovered(await other.boot());
   await other.run("systemctl is-active sessioncast.socket");
@@ -81,7 +82,8 @@ export const rollingRestart: Mishap = ({ servers }, audience) =>
 
 export const rollingReboot: Mishap = async ({ servers }, audience) => {
   for (const server of servers) {
-    await audience.sudden(() => server.shutDown());
+    await server.shutDown();
+    await audience.browse();
     await recovered(await server.boot());
   }
 };

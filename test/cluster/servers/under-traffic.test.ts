@@ -1,0 +1,143 @@
+/** The built .deb on two booted servers, installed by the manual's command lines, under traffic. */
+import { strict as assert } from "node:assert";
+import { existsSync, mkdirSync, readFileSync } from "node:fs";
+import { join } from "node:path";
+import { type TestContext, test } from "node:test";
+import { portableRuntime } from "../../../src/cli/bundle/node-runtime.ts";
+import { buildRelease } from "../../support/processes/old-release.ts";
+import { type BootedServer, withoutServers } from "../../support/servers/booted-server.ts";
+import { build, built } from "../redis-apps/app-builds.ts";
+import {
+  crash,
+  type Mishap,
+  maintenance,
+  mishaps,
+  restart,
+  rollingReboot,
+  rollingRestart,
+} from "./mishaps.ts";
+import {
+  installApps,
+  installByHand,
+  installRelease,
+  type ServerSite,
+  withLogs,
+  withServers,
+} from "./server-site.ts";
+import { blockOf, express, php, type Stack, spring } from "./stacks.ts";
+import { Traffic } from "./traffic.ts";
+
+const skip = !process.env.TEST_APPS && "TEST_APPS=1 runs whole apps";
+const previousCommit = "d461297b";
+const shared = { packages: join(built, "packages"), previous: join(built, "previous") };
+const manual = "config/manual/deploying.md";
+
+function isPortable(): boolean {
+  try {
+    return Boolean(portableRuntime(process.execPath));
+  } catch {
+    return false;
+  }
+}
+
+/** These tests run only on request, so what is missing fails them. */
+function prepare(stack: Stack): void {
+  assert.equal(withoutServers() || stack.prepare(), undefined);
+  if (existsSync(shared.previous)) return;
+  // A Node with shared libraries cannot be bundled.
+  const node = existsSync("/usr/bin/node") && !isPortable() ? "/usr/bin/node" : process.execPath;
+  const bundle = [process.execPath, "dist/src/cli/bundle/main.js", "--fast", "--format", "deb"];
+  build([...bundle, "--node", node, "--out", shared.packages]);
+  mkdirSync(shared.previous);
+  buildRelease(previousCommit, shared.previous);
+  build(["ln", "-sfn", "/opt/checkout/node_modules", join(shared.previous, "node_modules")]);
+}
+
+/** Runs the manual's block that has this text. The servers have no ssh, and nobody answers apt. */
+function follow(server: BootedServer, text: string, options: string): Promise<string> {
+  const lines = blockOf(manual, text).replace("--redis-socket", options);
+  server.write("/etc/apt/apt.conf.d/yes", 'APT::Get::Assume-Yes "true";');
+  return server.run(`cp /opt/packages/*.deb .; scp() { :; }\n${lines}`);
+}
+
+async function installPackage(site: ServerSite, options: string, ofFirst = ""): Promise<void> {
+  const [first, second] = site.servers;
+  await follow(first, "scp ", `${options} ${ofFirst}`);
+  second.write("/root/join", readFileSync(`${first.root}/etc/sessioncast/join`), 0o600);
+  await follow(second, "--join", options);
+}
+
+function moveTo(program: RegExp, move: (server: BootedServer) => Promise<unknown>): Mishap {
+  return async ({ servers }, audience) => {
+    for (const server of servers) {
+      await audience.planned(() => move(server));
+      const pid = "$(systemctl show --value --property MainPID sessioncast)";
+      assert.match(await server.run(`ps -o args= ${pid}`), program);
+    }
+  };
+}
+
+const packaged = /^\/usr\/lib\/sessioncast\//;
+const releases = {
+  "the upgrade from the last release": moveTo(packaged, (server) =>
+    server.run(
+      "apt install -y /opt/packages/*.deb; /usr/bin/sessioncast setup; rm /usr/local/bin/sessioncast",
+    ),
+  ),
+  "the next package": moveTo(packaged, (server) =>
+    server.run("apt reinstall -y /opt/packages/*.deb"),
+  ),
+  "the rollback": moveTo(/\/usr\/local\/bin\/sessioncast/, (server) =>
+    server.run(`${installRelease("/opt/previous")}; systemctl reenable sessioncast.socket sessioncast
+      ${restart}; apt remove -y sessioncast`),
+  ),
+  "a reboot after the rollback": rollingReboot,
+};
+
+async function goThrough(t: TestContext, site: ServerSite, rows: Readonly<Record<string, Mishap>>) {
+  const traffic = new Traffic();
+  await traffic.start(site);
+  for (const [name, mishap] of Object.entries(rows)) {
+    await t.test(name, (row) =>
+      withLogs(row, site, async () => {
+        await mishap(site, traffic);
+        await traffic.browse();
+        const { faults, figures } = traffic.report();
+        row.diagnostic(figures);
+        assert.deepEqual(faults, []);
+      }),
+    );
+  }
+  await traffic.end();
+}
+
+function siteTest(
+  name: string,
+  stack: Stack,
+  install: (site: ServerSite) => Promise<void>,
+  rows: Readonly<Record<string, Mishap>>,
+): void {
+  test(`${stack.name} ${name}`, { skip }, (t) => {
+    prepare(stack);
+    return withServers(t, shared, async (site) => {
+      await withLogs(t, site, () => install(site).then(() => installApps(site, stack)));
+      await goThrough(t, site, rows);
+    });
+  });
+}
+
+const table = {
+  "two rolling restarts": rollingRestart,
+  ...mishaps,
+  "the sidecar crashes": crash,
+  "a rolling reboot": rollingReboot,
+};
+
+siteTest("with multicast", php, (site) => installPackage(site, php.option), table);
+for (const stack of [php, express, spring]) {
+  const install = (site: ServerSite) =>
+    installPackage(site, `${stack.option} --disk`, "--peers app-1,app-2");
+  const rows = { ...table, "the only running server restarts": maintenance };
+  siteTest("with listed peers and disks", stack, install, rows);
+  siteTest("between releases", stack, (site) => installByHand(site, "/opt/previous"), releases);
+}
