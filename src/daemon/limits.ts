@@ -10,6 +10,8 @@ export const limits = {
   growthPauseMs: 6_000,
   /** For how long a shortage of CPU hides a warning that it may have caused. */
   symptomMsMax: 30_000,
+  /** How long an overflow of the receive buffer is a warning. One alone fires no shipped alert. */
+  overflowWarningMs: 600_000,
   /** The largest cluster that is tested. `doctor` warns of a larger one. */
   clusterNodesMax: 64,
   /** How long the warning of a refused Redis command lasts, and how many commands it lists. */
@@ -43,6 +45,11 @@ export const limits = {
   localStatsPerTurnMax: 1,
   /** How often a log that could not be written is tried again. */
   logRetryMs: 1_000,
+
+  /** In how many steps the watchdog counts its time. */
+  watchdogLooks: 6,
+  /** A turn may compute for that time once more per so many pages, since some visit all records. */
+  watchdogTurnPages: 262_144,
 
   // How the memory of the process is divided.
   /** Memory for code, stacks, and the buffers that have their own bounds. */

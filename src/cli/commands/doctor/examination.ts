@@ -2,7 +2,13 @@ import { codeOf } from "../../../base/error-code.ts";
 import type { LoadedConfiguration } from "../../../configuration/configuration.ts";
 import { describeBacking } from "../../../monitor/backing-figures.ts";
 import { isUp, presentPeers } from "../../../monitor/present-peers.ts";
-import { askReport, type Problem, problemOf, problemOfError } from "../../../monitor/problems.ts";
+import {
+  askReport,
+  type Problem,
+  problemOf,
+  problemOfError,
+  remarksIn,
+} from "../../../monitor/problems.ts";
 import { isHeldWithoutAnswer, isServiceDown } from "../../../monitor/remedies.ts";
 import { type Fields, numberOf, recordOf } from "../../../monitor/report-fields.ts";
 import { count, printable } from "../../output/format.ts";
@@ -10,6 +16,7 @@ import { formatHeading } from "../../output/overview.ts";
 import { isTransient } from "../../output/report-error.ts";
 import { wrap } from "../../output/table.ts";
 import { terminalColumns } from "../../output/terminal.ts";
+import type { NextStart } from "../../service/next-start.ts";
 import { readStats } from "../../sidecar-client.ts";
 import { examinePeers } from "./peer-problems.ts";
 import { proposeRules } from "./rule-proposal.ts";
@@ -24,12 +31,31 @@ export interface Examination {
   readonly remarks: readonly string[];
 }
 
+/** Examines the service's node and its next start. Returns undefined if no service is meant. */
+export async function examineService(
+  check: () => Promise<NextStart | undefined>,
+): Promise<Examination | undefined> {
+  // A user who may not read the settings can still ask the node.
+  const next = await check().catch((error: unknown) => ({
+    loaded: undefined,
+    findings: [],
+    remarks: [`The service's next start was not checked: ${problemOfError(error).text}.`],
+  }));
+  if (next === undefined) return undefined;
+  const found = await examine(async () => undefined, next.loaded?.configuration.local.socket);
+  return {
+    ...found,
+    problems: [...next.findings.map(problemOf), ...found.problems],
+    remarks: [...found.remarks, ...next.remarks],
+  };
+}
+
 /**
  * Asks the running node for its problems. If none is running, checks whether one could start with
  * this configuration.
  */
 export async function examine(
-  load: () => Promise<LoadedConfiguration>,
+  load: () => Promise<LoadedConfiguration | undefined>,
   givenSocket: string | undefined,
 ): Promise<Examination> {
   const problems: Problem[] = [];
@@ -51,7 +77,7 @@ export async function examine(
   if (stats !== undefined) {
     const { node, cluster, state } = stats;
     const ofPeers = await examinePeers(socket || undefined, stats);
-    problems.push(...ofPeers.problems);
+    problems.push(...remarksIn(stats), ...ofPeers.problems);
     const remarks = [...remarksOn(stats), ...ofPeers.remarks, ...unconfirmedRemarks(stats)];
     const harmless = isTrial(stats)
       ? problems.filter(({ code }) => trialWarnings.includes(code))
@@ -59,13 +85,13 @@ export async function examine(
     if (stats.backing !== undefined)
       remarks.push(`Its backing store is ${describeBacking(stats)}.`);
     remarks.push(...(await proposeRules(socket || undefined)));
-    return {
+    return withRemarksApart({
       state: String(state),
       node: String(node),
       cluster: String(cluster),
       problems: problems.filter((problem) => !harmless.includes(problem)),
       remarks: [...remarks, ...harmless.map(({ text }) => `Before you add a server: ${text}`)],
-    };
+    });
   }
   const unchecked = { state: "unknown", problems, remarks: [] };
   if (absence === undefined || loaded === undefined) return unchecked;
@@ -79,7 +105,20 @@ export async function examine(
   problems.push(...findings.map(problemOf));
   const isStartable = !findings.some(({ code }) => code.startsWith("E_"));
   const remarks = isStartable ? ["Nothing prevents a sidecar from starting."] : [];
-  return { state: "unknown", problems, remarks: [...remarks, settingsRemark(own)] };
+  return withRemarksApart({
+    state: "unknown",
+    problems,
+    remarks: [...remarks, settingsRemark(own)],
+  });
+}
+
+function withRemarksApart(found: Examination): Examination {
+  const harmless = found.problems.filter(({ severity }) => severity === "remark");
+  return {
+    ...found,
+    problems: found.problems.filter((problem) => !harmless.includes(problem)),
+    remarks: [...found.remarks, ...harmless.map(({ text, code }) => `Remark: ${text} (${code})`)],
+  };
 }
 
 function settingsRemark(own: readonly string[]): string {
