@@ -91,8 +91,8 @@ export function createParser(commands: GroupedCommand[]) {
     parser.command({ ...command, builder });
   };
   add("Run a node", startCommand);
-  add("Run a node", setupCommand);
   add("Run a node", runCommand);
+  add("Run a node", setupCommand);
   add("Run a node", waitCommand);
   add("Run a node", drainCommand);
   add("Run a node", configCommand);

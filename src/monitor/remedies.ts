@@ -57,7 +57,7 @@ export function remedyOf(error: CodedError): string | undefined {
 }
 
 /** A package installs its units in /usr, and all other ways in /etc. */
-function isInstalled(unit: string): boolean {
+export function isInstalled(unit: string): boolean {
   const directories = ["/etc/systemd/system", "/usr/lib/systemd/system"];
   return directories.some((directory) => existsSync(resolve(directory, unit)));
 }

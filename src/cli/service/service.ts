@@ -3,6 +3,7 @@ import { readFileSync } from "node:fs";
 import { codeOf } from "../../base/error-code.ts";
 import { OperatorError } from "../../base/operator-error.ts";
 import { clientSocketPath } from "../../local/socket/socket-path.ts";
+import { isInstalled } from "../../monitor/remedies.ts";
 import { parseVariables, type Variables } from "./environment-file.ts";
 import { askUnit, hasSystemd, type Unit, valuesIn, wordsOf } from "./systemd.ts";
 
@@ -28,6 +29,11 @@ export function meantService(hasFlags: boolean): Service | undefined {
   if (hasFlags || Object.entries(process.env).some(isOwn) || !hasSystemd()) return undefined;
   if (clientSocketPath() !== serviceSocket) return undefined;
   const service = readService();
+  // Without D-Bus, systemd answers only root.
+  if (service.unit("LoadState").length === 0 && isInstalled("sessioncast.service")) {
+    const fact = "systemctl does not show this user the settings of sessioncast.service";
+    throw new OperatorError("E_CONFIG_FILE", fact, "Run this with sudo");
+  }
   return service.unit("LoadState").includes("loaded") ? service : undefined;
 }
 

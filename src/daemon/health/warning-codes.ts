@@ -70,22 +70,25 @@ const lesser = [
   "clock_wrong",
   "retention_differs",
   "receive_buffer_small",
-  "path_narrow",
   "log_lost",
   "datagrams_dropped_on_purpose",
 ] as const;
 
+/** These never need action. Some of the above are remarks too, as long as they do no harm. */
+const remarks = ["path_narrow"] as const;
+
 /** A warning's name in the log, `stats`, `doctor`, the metrics and the status page. */
-export type WarningCode = (typeof critical)[number] | (typeof lesser)[number];
+export type WarningCode = (typeof critical | typeof lesser | typeof remarks)[number];
 
 export type Severity = "critical" | "warning" | "remark";
 
 /** All codes, the worst first. */
-export const warningCodes: readonly WarningCode[] = [...critical, ...lesser];
+export const warningCodes: readonly WarningCode[] = [...critical, ...lesser, ...remarks];
 const criticalCodes: ReadonlySet<string> = new Set(critical);
 
 /** `code` may also be an upper-case error code, which is critical because no sidecar answers. */
 export function severityOf(code: string): Severity {
+  if (remarks.some((each) => each === code)) return "remark";
   return criticalCodes.has(code) || /^[A-Z]/.test(code) ? "critical" : "warning";
 }
 

@@ -64,6 +64,7 @@ test("config names each mistake, and systemd agrees with it", long, async (t) =>
   assert.match(await server.run("sessioncast config"), /^node +ab .*Nothing prevents/ms);
   assert.match(await server.run("sessioncast setup"), /^ab of cluster/m);
   assert.match(await server.run("sessioncast config --port 1"), /^node +"" /m);
+  await assert.rejects(server.run("setpriv --reuid www-data sessioncast config"), /with sudo/);
 });
 
 test("without multicast, setup says what to do, and --peers does it", long, async (t) => {
@@ -74,19 +75,22 @@ test("without multicast, setup says what to do, and --peers does it", long, asyn
       add rule ip t c ip daddr 224.0.0.0/4 drop'`);
   }
   await first.run("sessioncast setup; sessioncast set cart items=3");
-  second.write("/root/join", joinOf(first));
+  second.write("/srv/join", joinOf(first));
   await assert.rejects(
-    second.run("sessioncast setup --join join --timeout 10s"),
+    second.run("sessioncast setup --join /srv/join --timeout 10s"),
     /--peers.*E_NO_PEER/,
   );
-  assert.match(await second.run("sessioncast setup --join join --peers app-1,app-2"), /sees app-1/);
+  assert.match(
+    await second.run("sessioncast setup --join /srv/join --peers app-1,app-2"),
+    /sees app-1/,
+  );
   const third = await add();
   third.write(
-    "/root/join",
+    "/srv/join",
     Buffer.from(`\uFEFF${joinOf(second).replaceAll("\n", "\r\n")}`, "utf16le"),
   );
   assert.match(
-    await third.run("sessioncast setup --join join; sessioncast get cart"),
+    await third.run("sessioncast setup --join /srv/join; sessioncast get cart"),
     /unicast.*items/s,
   );
 });
@@ -99,14 +103,14 @@ test("a refused setup leaves key, settings and sidecar as they are", long, async
     `sessioncast setup; systemd-run node -e 'net.createServer().listen(6379, "127.0.0.1")'`,
   );
   await second.until("ss -lnt | grep 6379");
-  second.write("/root/join", joinOf(first));
+  second.write("/srv/join", joinOf(first));
   const state = async () => [
     await second.run(`sha256sum ${settings} /etc/sessioncast/key`),
     await pidOf(second),
   ];
   const before = await state();
   for (const [options, error] of [
-    ["--join join", /E_KEY_IDENTITY/],
+    ["--join /srv/join", /E_KEY_IDENTITY/],
     ["--join /etc/sessioncast/key", /no join file/],
     ["--app-user www", /no user www/],
     ["--interface eth9", /E_INTERFACE/],
@@ -117,7 +121,7 @@ test("a refused setup leaves key, settings and sidecar as they are", long, async
   assert.deepEqual(await state(), before);
   await second.run("mv /etc/sessioncast/key /etc/sessioncast/key.old");
   assert.match(
-    await second.run("sessioncast setup --join join --redis-port 6380"),
+    await second.run("sessioncast setup --join /srv/join --redis-port 6380"),
     /ready, and sees app-1/,
   );
   assert.doesNotMatch(await second.run("sessioncast stats"), /sockets_differ/);

@@ -50,7 +50,7 @@ export function planSetup(wishes: Wishes): { steps: Step[]; configuration: Confi
     ...parseVariables(decodeText(bytes)),
     ...service.environment,
   };
-  const before = settingsOf(environment);
+  const before = presentSettings(environment);
   const invitation = wishes.join === undefined ? undefined : readJoinFile(wishes.join);
   const key = planKey(service, before.configuration.gossip.keyFile, invitation);
   const changes = changedSettings(environment, before, wishes, invitation?.settings, key.text);
@@ -74,6 +74,16 @@ export function planSetup(wishes: Wishes): { steps: Step[]; configuration: Confi
     ),
   ];
   return { steps, configuration };
+}
+
+function presentSettings(environment: Variables): LoadedConfiguration {
+  try {
+    return settingsOf(environment);
+  } catch (error) {
+    if (!(error instanceof OperatorError)) throw error;
+    const fact = `in the service's settings (${environmentFile}), ${error.fact}`;
+    throw new OperatorError(error.code, fact, error.remedy);
+  }
 }
 
 function requireServer(): void {

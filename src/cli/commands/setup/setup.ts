@@ -12,7 +12,10 @@ const options = {
   "redis-socket": { type: "boolean", describe: "Serve Redis clients on a Unix socket" },
   "redis-port": stringOption("Serve Redis clients on this loopback port, with a password"),
   disk: { type: "boolean", describe: "Keep sessions on disk, too" },
-  timeout: stringOption("How long to wait for the sidecar and a peer (default: 30s)"),
+  timeout: {
+    ...stringOption("How long to wait for the sidecar and a peer"),
+    default: `${limits.peerWaitMsDefault / 1_000}s`,
+  },
   "dry-run": { type: "boolean", describe: "Print the steps, and change nothing" },
 } as const;
 
@@ -28,10 +31,7 @@ export const setupCommand: Command<typeof options> = {
       .example("$0 setup --app-user www-data --join ~/join", "on each other server")
       .example("$0 setup --disk --dry-run", "see what adding a disk would do"),
   handler: async (argv) => {
-    const timeoutMs =
-      argv.timeout === undefined
-        ? limits.peerWaitMsDefault
-        : readDuration(argv.timeout) || Number.POSITIVE_INFINITY;
+    const timeoutMs = readDuration(argv.timeout) || Number.POSITIVE_INFINITY;
     const { planSetup } = await import("./plan.ts");
     const { applySteps, describeStep } = await import("./steps.ts");
     const { steps, configuration } = planSetup(argv);

@@ -46,8 +46,7 @@ export function applySteps(steps: readonly Step[]): void {
 function check(service: Service): void {
   const [first] = [...ignoredLines(service), ...tryStart(service)];
   if (first === undefined) return;
-  const option = first.code === "E_INTERFACE" ? ", which takes --interface" : "";
-  const remedy = `No setting was changed. Correct that, and repeat this command${option}`;
+  const remedy = "No setting was changed. Correct that, and repeat this command";
   throw new OperatorError(first.code, first.text, remedy);
 }
 
