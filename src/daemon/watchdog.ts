@@ -36,7 +36,7 @@ while :; do
 done
 kill -KILL "$pid"
 echo "sessioncast: killed the frozen sidecar $pid, which slept for $idle s and computed for $busy s" \\
-  "without serving. If it was only busy, raise ${variable} (E_FROZEN)" >&2
+  "without serving. If it was only busy, raise ${variable} (E_FROZEN)" >&3
 `;
 
 /** Starts the watchdog if the environment asks for it. Throws an OperatorError for a bad value. */
@@ -47,7 +47,8 @@ export function startWatchdog(log: Pick<Log, "warn">): void {
   const words = ["sessioncast-watchdog", ...[process.pid, seconds, step].map(String)];
   // As an argument, the script would fill the output of `systemctl status`.
   const child = spawn("bash", ["--norc", "-c", 'eval "$SCRIPT"', ...words], {
-    stdio: ["pipe", "ignore", "inherit"],
+    // Node makes a child's first three descriptors blocking, and so this process's log too.
+    stdio: ["pipe", "ignore", "ignore", process.stderr.fd],
     env: { PATH: process.env.PATH, SCRIPT: script },
   });
   const beat = () => {
@@ -65,7 +66,8 @@ export function startWatchdog(log: Pick<Log, "warn">): void {
   child.unref();
 }
 
-function watchdogSeconds(environment: NodeJS.ProcessEnv): number {
+/** Throws an OperatorError for a bad value. */
+export function watchdogSeconds(environment: NodeJS.ProcessEnv): number {
   const text = environment[variable] || "0";
   if (/^\d{1,6}$/.test(text)) return Number(text);
   throw new OperatorError(

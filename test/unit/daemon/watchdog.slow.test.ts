@@ -1,6 +1,7 @@
 import { strict as assert } from "node:assert";
 import { spawn } from "node:child_process";
 import { once } from "node:events";
+import { constants } from "node:fs";
 import { text } from "node:stream/consumers";
 import { test } from "node:test";
 
@@ -48,4 +49,14 @@ test("a missing bash is logged, and a wrong time is refused", { skip }, async ()
   assert.match(stderr, /watchdog_lost/);
   assert.equal(end, 0);
   assert.match((await guarded("", { SIDECAR_WATCHDOG_SEC: "1m" })).stderr, /no number of seconds/);
+});
+
+test("with a watchdog, a log that nobody reads still cannot block", { skip }, async () => {
+  const { stderr } = await guarded(
+    'console.error(readFileSync("/proc/self/fdinfo/2", "utf8"))',
+    { SIDECAR_WATCHDOG_SEC: "600" },
+    'import { readFileSync } from "node:fs"; process.stderr.on("error", () => {});',
+  );
+  const [, flags = ""] = /flags:\s*(\d+)/.exec(stderr) ?? [];
+  assert.notEqual(Number.parseInt(flags, 8) & constants.O_NONBLOCK, 0);
 });
