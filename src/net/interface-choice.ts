@@ -49,7 +49,7 @@ export function chooseInterface(
     return loopback === undefined ? { name: "lo", address, loopback: true } : chosen(loopback);
   }
   if (setting === "auto") {
-    const external = linksOf(interfaces).flatMap((link) => ownAddress(link, candidates) ?? []);
+    const external = choicesOf(interfaces, family);
     if (external.length === 1 && external[0] !== undefined) return chosen(external[0]);
     throw new OperatorError(
       "E_INTERFACE",
@@ -74,6 +74,7 @@ export function chooseInterface(
  * same interface if only the address has gone, even if new interfaces would make `auto` ambiguous.
  * But it leaves a link-local address for a better one, unless the setting names it: that address is
  * all that an interface has between two others, it never goes, and no router passes it on.
+ * Likewise `auto` leaves the bridge of a container engine for a network, and never moves to one.
  */
 export function followInterface(
   used: ChosenInterface,
@@ -81,12 +82,17 @@ export function followInterface(
   interfaces: Interfaces,
   family: Family,
 ): ChosenInterface {
-  const onSame = candidatesOf(interfaces, family).filter(({ name }) => name === used.name);
+  const own = withoutAdded(interfaces);
+  const networks = choicesOf(own, family);
+  const hasNetwork = networks.length === 1 && networks.every(({ address }) => isRoutable(address));
+  const isOnAdded = used.name in interfaces ? !(used.name in own) : addedLink.test(used.name);
+  const usable = setting === "auto" && (hasNetwork || !isOnAdded) ? own : interfaces;
+  const onSame = candidatesOf(usable, family).filter(({ name }) => name === used.name);
   const same = onSame.find(({ address }) => address === used.address);
   const isStopgap =
     same !== undefined && ["auto", used.name].includes(setting) && isSecondChoice(same, onSame);
   const next = isStopgap ? onSame[0] : (same ?? (setting === "auto" ? onSame[0] : undefined));
-  return next === undefined ? chooseInterface(setting, interfaces, family) : chosen(next);
+  return next === undefined ? chooseInterface(setting, usable, family) : chosen(next);
 }
 
 /**
@@ -111,13 +117,30 @@ export function linkOf(name: string): string {
 
 /** What container engines, hypervisors and keepalived add to a host. No peer is behind these. */
 const addedLink =
-  /^(?:docker|br-[0-9a-f]{12}$|podman|cni|flannel|cali|veth|virbr|vnet|lx[cd]br|incusbr|vrrp)/;
+  /^(?:docker|br-[0-9a-f]{12}$|podman|cni|flannel|cali|veth[0-9a-f]{6}|virbr|lx[cd]br|incusbr|vrrp)/;
+/** Both ends of a guest's link have such names, but only the guest's has a routable address. */
+const guestLink = /^(?:veth|vnet)/;
+
+function withoutAdded(interfaces: Interfaces): Interfaces {
+  const own = Object.entries(interfaces).filter(([name, all = []]) => {
+    const isHostEnd = guestLink.test(name) && !all.some(({ address }) => isRoutable(address));
+    return !addedLink.test(linkOf(name)) && !isHostEnd;
+  });
+  return Object.fromEntries(own);
+}
+
+/** The addresses among which `auto` chooses, one for each interface. */
+function choicesOf(interfaces: Interfaces, family: Family): Candidate[] {
+  const candidates = candidatesOf(interfaces, family);
+  return linksOf(interfaces).flatMap((link) => ownAddress(link, candidates) ?? []);
+}
 
 /** The interfaces among which `auto` chooses. */
 function linksOf(interfaces: Interfaces): string[] {
   const all = [...candidatesOf(interfaces, "IPv4"), ...candidatesOf(interfaces, "IPv6")];
   const links = [...new Set(all.flatMap(({ name, internal }) => (internal ? [] : linkOf(name))))];
-  const own = links.filter((link) => !addedLink.test(link));
+  const names = Object.keys(withoutAdded(interfaces)).map(linkOf);
+  const own = links.filter((link) => names.includes(link));
   return own.length > 0 ? own : links;
 }
 

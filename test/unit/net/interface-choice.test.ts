@@ -158,3 +158,22 @@ test("a running node replaces a link-local address with a better one, unless it 
   for (const setting of ["fe80::1", "fe80::1%eth0"])
     assert.deepEqual(follow(setting, "fd00::5"), used);
 });
+
+test("auto does not strand a node on Docker's bridge when its network is away for a while", () => {
+  const away = { lo, docker0: [v4("172.17.0.1")] };
+  const own = chooseInterface("auto", { ...away, eth0 });
+  assert.throws(() => followInterface(own, "auto", away, "IPv4"), { code: "E_INTERFACE" });
+  const bridge = chooseInterface("auto", away);
+  assert.deepEqual(followInterface(bridge, "auto", { ...away, eth0 }, "IPv4"), own);
+  assert.deepEqual(followInterface(bridge, "auto", away, "IPv4"), bridge);
+  assert.deepEqual(followInterface(bridge, "docker0", { ...away, eth0 }, "IPv4"), bridge);
+});
+
+test("auto takes a guest's own veth0 or vnet0 for a network, but not the host's end of it", () => {
+  for (const name of ["veth0", "vnet0"]) {
+    assert.equal(chooseInterface("auto", { lo, [name]: eth0, eth1: [v6("fe80::2")] }).name, name);
+    assert.match(refusalOf("auto", { lo, [name]: eth0, tun0: eth1 }).fact, /2 of /);
+    const host = { lo, [name]: [v6("fe80::7")], eth0: [v6("fd00::2")] };
+    assert.equal(chooseInterface("auto", host, "IPv6").name, "eth0");
+  }
+});
