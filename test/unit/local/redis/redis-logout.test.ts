@@ -256,3 +256,18 @@ test("a dropped write is reported with its rule and prefix, and with a remedy if
   assert.match(look(), /\(3\)\. If .* add off=shiro:session:\* to local.redisLogoutRules$/);
   assert.equal(look(limits.refusalWarningMs), "");
 });
+
+test("a single dropped write is a warning if it comes over a minute after the logout", async (t) => {
+  const { cluster, sides, one, two } = virtualRedis(t);
+  const key = `shiro:session:${uuid}`;
+  const warnings = new DroppedWriteWarnings();
+  const isRemarkAfter = async (ms: number) => {
+    cluster.advance(ms);
+    await one("SET", key, "again");
+    return warnings.look(sides[0].server.databases.dropped.all, 0)[0]?.isRemark;
+  };
+  await two("SETEX", key, "3600", "ada");
+  await two("DEL", key);
+  assert.equal(await isRemarkAfter(59_000), true);
+  assert.equal(await isRemarkAfter(2_000), false);
+});
