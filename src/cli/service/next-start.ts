@@ -5,7 +5,9 @@ import { fileURLToPath } from "node:url";
 import { type LoadedConfiguration, loadConfiguration } from "../../configuration/configuration.ts";
 import type { ConfigurationKey } from "../../configuration/configuration-schema.ts";
 import { readPortAddress } from "../../configuration/loopback-address.ts";
+import { accessOf } from "../../daemon/local-sockets.ts";
 import type { Finding } from "../../daemon/start-check.ts";
+import { watchdogSeconds } from "../../daemon/watchdog.ts";
 import { problemOfError } from "../../monitor/problems.ts";
 import { ignoredSettings, type Variables } from "./environment-file.ts";
 import { runningEnvironment, type Service } from "./service.ts";
@@ -28,6 +30,7 @@ export interface NextStart {
 }
 
 export function settingsOf(environment: Variables): LoadedConfiguration {
+  watchdogSeconds(environment);
   return loadConfiguration({ environment, flags: {} });
 }
 
@@ -38,7 +41,7 @@ export function checkNextStart(service: Service): NextStart {
   let loaded: LoadedConfiguration | undefined;
   try {
     loaded = settingsOf(service.environment);
-    if (isRoot) failures.push(...tryStart(service));
+    if (isRoot) failures.push(...tryStart(service), ...readOnlySockets(service, loaded));
   } catch (error) {
     failures.push(problemOfError(error));
   }
@@ -61,8 +64,8 @@ export function checkNextStart(service: Service): NextStart {
 export function tryStart(service: Service): Finding[] {
   const { unit, environment, credentials } = service;
   const loaded = settingsOf(environment);
-  const hidden = hiddenFiles(service, loaded);
-  if (hidden.length > 0) return hidden;
+  const ofUnits = [...hiddenFiles(service, loaded), ...wideSockets(service, loaded)];
+  if (ofUnits.length > 0) return ofUnits;
   const [user = unit("LoadState").includes("loaded") ? "root" : "sessioncast"] = unit("User");
   const groups = [...unit("Group"), ...wordsOf(unit, "SupplementaryGroups")];
   const provided = providedSockets(service, loaded);
@@ -78,8 +81,7 @@ export function tryStart(service: Service): Finding[] {
 
 /** Returns the sockets and ports that systemd or the running sidecar will hand to the next one. */
 function providedSockets(service: Service, next: LoadedConfiguration): ConfigurationKey[] {
-  const { socket } = service;
-  const held = socket("ActiveState").includes("active") ? listenersOf(socket) : [];
+  const held = heldSockets(service);
   const running = runningSettings(service, next);
   return next.entries
     .filter(({ key, value }, at) => {
@@ -90,6 +92,49 @@ function providedSockets(service: Service, next: LoadedConfiguration): Configura
       return held.some((each) => readPortAddress(each)?.port === readPortAddress(text)?.port);
     })
     .map(({ key }) => key);
+}
+
+function heldSockets({ socket }: Service): string[] {
+  return socket("ActiveState").includes("active") ? listenersOf(socket) : [];
+}
+
+const socketNames = ["socket", "statsSocket", "redisSocket"] as const;
+
+/** The sidecar refuses a socket from systemd to which more users can write than its settings allow. */
+function wideSockets(
+  service: Service,
+  { configuration: { local } }: LoadedConfiguration,
+): Finding[] {
+  const [mode = "0"] = service.socket("SocketMode");
+  return socketNames
+    .filter((name) => heldSockets(service).includes(local[name]))
+    .filter((name) => Number.parseInt(mode, 8) & 0o022 & ~accessOf(local, name).mode)
+    .map((name) => ({
+      code: "E_SOCKET_MODE",
+      text: `systemd gives ${local[name]} the mode ${mode}, wider than the settings allow. Change SocketMode= in sessioncast.socket`,
+    }));
+}
+
+/** The trial runs outside the unit's sandbox, in which nearly all directories are read-only. */
+function readOnlySockets(service: Service, loaded: LoadedConfiguration): Finding[] {
+  const { unit, socket } = service;
+  const isLoosened = [...unit("ReadWritePaths"), ...unit("BindPaths")].length > 0;
+  if (isLoosened || !unit("ProtectSystem").includes("strict")) return [];
+  const usable = [
+    "/dev/shm/",
+    ...listenersOf(socket),
+    ...wordsOf(unit, "RuntimeDirectory").map((name) => `/run/${name}/`),
+    ...wordsOf(unit, "StateDirectory").map((name) => `/var/lib/${name}/`),
+  ];
+  const provided = providedSockets(service, loaded);
+  return socketNames
+    .filter((name) => !provided.includes(`local.${name}`))
+    .map((name) => loaded.configuration.local[name].replace(/^\/var\/run\//, "/run/"))
+    .filter((path) => path !== "" && !usable.some((each) => path.startsWith(each)))
+    .map((path) => ({
+      code: "E_SOCKET_UNUSABLE",
+      text: `the service cannot make ${path}. Put it in /run/sessioncast, or add a ListenStream= for it to sessioncast.socket`,
+    }));
 }
 
 function runningSettings(service: Service, next: LoadedConfiguration) {

@@ -37,8 +37,16 @@ export function meantService(hasFlags: boolean): Service | undefined {
   return service.unit("LoadState").includes("loaded") ? service : undefined;
 }
 
+/** Throws an OperatorError if it cannot tell all settings. */
 export function readService(): Service {
   const unit = askUnit("sessioncast.service");
+  if (unit("ExecStart").some((line) => / start\s+[^\s;]/.test(line))) {
+    throw new OperatorError(
+      "E_CONFIG_FILE",
+      "ExecStart= of sessioncast.service has options, which this command does not read",
+      "Move them to /etc/sessioncast/environment, and run systemctl daemon-reload",
+    );
+  }
   const files = new Map<string, Buffer>();
   const environment = fromPairs(wordsOf(unit, "Environment"));
   for (const entry of unit("EnvironmentFiles")) {

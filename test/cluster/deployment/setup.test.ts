@@ -126,3 +126,64 @@ test("a refused setup leaves key, settings and sidecar as they are", long, async
   );
   assert.doesNotMatch(await second.run("sessioncast stats"), /sockets_differ/);
 });
+
+test("config foresees what only the units refuse", long, async (t) => {
+  const server = await (await serversOf(t))();
+  await server.run(`sessioncast setup; cp ${settings} good; install -d -o sessioncast /srv/own`);
+  for (const [line, code] of [
+    ["SIDECAR_WATCHDOG_SEC=60s", /E_CONFIG_VALUE/],
+    ["SESSIONCAST_LOCAL_SOCKET_MODE=0600", /E_SOCKET_MODE/],
+    ["SESSIONCAST_LOCAL_REDIS_SOCKET=/srv/own/redis.sock", /E_SOCKET_UNUSABLE/],
+  ] as const) {
+    await server.run(`cp good ${settings}; echo '${line}' >> ${settings}`);
+    await assert.rejects(server.run("sessioncast config"), code);
+  }
+  await server.run("sessioncast setup; sessioncast config");
+});
+
+/** Installs the units as an operator would without `setup`, and starts them after `edits`. */
+async function installedByHand(t: TestContext, edits: string): Promise<BootedServer> {
+  const server = await (await serversOf(t))();
+  await server.run(`useradd --system --user-group sessioncast; mkdir /etc/sessioncast
+    echo SESSIONCAST_GOSSIP_INTERFACE=auto > ${settings}
+    cd /etc/systemd/system; cp /opt/checkout/config/sessioncast.s* .; mkdir sessioncast.service.d
+    ${edits}
+    systemctl enable --now sessioncast`);
+  return server;
+}
+
+test("options in a drop-in's ExecStart= mislead no command", long, async (t) => {
+  const server = await installedByHand(
+    t,
+    `sessioncast keygen; chown sessioncast /etc/sessioncast/key
+    printf '[Service]\\nExecStart=\\nExecStart=sessioncast start --key-file /etc/sessioncast/key' \
+      > sessioncast.service.d/override.conf`,
+  );
+  await assert.rejects(server.run("sessioncast setup"), /has options/);
+  const said = await server.run("sessioncast doctor --json || true");
+  assert.match(said, /"default".*was not checked/s);
+  assert.doesNotMatch(said, /would fail/);
+});
+
+test("setup prints no key that a unit holds", long, async (t) => {
+  const server = await installedByHand(
+    t,
+    String.raw`sessioncast keygen /srv/key; chmod 600 sessioncast.service
+    printf '[Service]\nEnvironment=SESSIONCAST_GOSSIP_KEY_FILE=%%d/key\nSetCredential=key:%s\n' \
+      "$(grep -Eo '^\w+ +\w{64}' /srv/key | sed 's/$/\\n/' | tr -d '\n')" >> sessioncast.service`,
+  );
+  assert(!/[0-9a-f]{64}/.test(await server.run("sessioncast setup")));
+  assert.equal(await server.run("stat -c %a /etc/systemd/system/*.d/00-kept.conf"), "600");
+});
+
+test("setup leaves the key to a service that runs as another user", long, async (t) => {
+  const server = await installedByHand(
+    t,
+    `sessioncast keygen; echo SESSIONCAST_GOSSIP_KEY_FILE=/etc/sessioncast/key >> ${settings}
+    chown www-data /etc/sessioncast/key; install -d -m 750 -g www-data /etc/sessioncast
+    sed -i -E 's/(User|Group)=sessioncast/\\1=www-data/' sessioncast.service sessioncast.socket`,
+  );
+  await server.run("sessioncast setup");
+  await server.run("chown root /etc/sessioncast/key; sessioncast setup");
+  assert.equal(await server.run("stat -c %U /etc/sessioncast/key"), "www-data");
+});

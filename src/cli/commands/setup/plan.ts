@@ -62,7 +62,7 @@ export function planSetup(wishes: Wishes): { steps: Step[]; configuration: Confi
   const secrets = [...key.steps, ...passwordSteps(configuration)];
   const shown = Object.entries(changes).map((pair) => pair.join("="));
   const steps = [
-    ...accountSteps(wishes.appUser),
+    ...accountSteps(service, wishes.appUser),
     ...secrets,
     { check: next },
     ...writeIfChanged({ write: environmentFile, content, shown, ...accessOf(environmentFile) }),
@@ -97,11 +97,12 @@ function requireServer(): void {
 }
 
 function planKey(
-  { credentials }: Service,
+  { credentials, unit }: Service,
   configured: string,
   invitation: Invitation | undefined,
 ): { text: string; steps: Step[] } {
   const path = credentials[configured] ?? (configured || defaultKeyFile);
+  const [user = "sessioncast"] = unit("User");
   const bytes = readIfPresent(path);
   if (bytes === undefined) {
     if (configured !== "" && invitation === undefined) {
@@ -110,7 +111,7 @@ function planKey(
       throw new OperatorError("E_KEY_FILE", fact, remedy);
     }
     const text = invitation?.keyText ?? newKeyFile().text;
-    return { text, steps: [{ write: path, content: text, mode: 0o600, owner: "sessioncast:" }] };
+    return { text, steps: [{ write: path, content: text, mode: 0o600, owner: `${user}:` }] };
   }
   const text = decodeText(bytes);
   const { identity } = parseKeyFile(text, path);
@@ -122,8 +123,8 @@ function planKey(
     );
   }
   // keygen and scp leave a key that only root can read.
-  const isRoots = !(configured in credentials) && statSync(path).uid === 0;
-  return { text, steps: isRoots ? [{ run: ["chown", "sessioncast:", path] }] : [] };
+  const isRoots = user !== "root" && !(configured in credentials) && statSync(path).uid === 0;
+  return { text, steps: isRoots ? [{ run: ["chown", `${user}:`, path] }] : [] };
 }
 
 /** Validates the wishes, and returns the variables that have to change for them. */
@@ -182,13 +183,12 @@ function accessOf(path: string): typeof forGroup {
   return found ? { mode: found.mode & 0o777, owner: `${found.uid}:${found.gid}` } : forGroup;
 }
 
-function accountSteps(appUsers = ""): Step[] {
+function accountSteps({ unit }: Service, appUsers = ""): Step[] {
   const ask = (program: string, ...words: string[]) =>
     spawnSync(program, words, { encoding: "utf8" }).stdout?.trim() ?? "";
   const steps: Step[] = [];
   const run = (line: string, last: string) => steps.push({ run: [...line.split(" "), last] });
-  const [, , groupId] = ask("getent", "group", "sessioncast").split(":");
-  if (groupId === undefined) run("groupadd --system", "sessioncast");
+  if (ask("getent", "group", "sessioncast") === "") run("groupadd --system", "sessioncast");
   if (ask("getent", "passwd", "sessioncast") === "") {
     const noLogin = "--no-create-home --home-dir / --shell /usr/sbin/nologin";
     run(`useradd --system --gid sessioncast ${noLogin}`, "sessioncast");
@@ -202,8 +202,10 @@ function accountSteps(appUsers = ""): Step[] {
     if (!groups.split(" ").includes("sessioncast"))
       run("usermod --append --groups sessioncast", user);
   }
+  const [group = "sessioncast"] = unit("Group");
+  const [, , groupId] = ask("getent", "group", group).split(":");
   const { mode = 0, gid } = statSync(directory, { throwIfNoEntry: false }) ?? {};
   const mayEnter = mode & (String(gid) === groupId ? 0o010 : 0o001);
-  if (!mayEnter) run("install -d -m 750 -g sessioncast", directory);
+  if (!mayEnter) run(`install -d -m 750 -g ${group}`, directory);
   return steps;
 }

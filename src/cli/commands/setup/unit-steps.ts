@@ -122,9 +122,12 @@ function keepEdits(name: string, old: string, shipped: string): Step[] {
   const write = `${unitDirectory}/${name}.d/00-kept.conf`;
   const kept = readIfPresent(write)?.toString() ?? sectionOf(name);
   const known = [...linesOf(shipped), ...linesOf(kept)];
-  const shown = linesOf(old).filter((line) => operatorsLine.test(line) && !known.includes(line));
-  if (shown.length === 0) return [];
-  return [{ write, content: [kept, ...shown, ""].join("\n"), mode: 0o644, shown }];
+  const added = linesOf(old).filter((line) => operatorsLine.test(line) && !known.includes(line));
+  if (added.length === 0) return [];
+  // Such a line holds the key itself, or a password.
+  const shown = added.map((line) => line.replace(/^(SetCredential[^:]*:).*/, "$1..."));
+  const content = [kept, ...added, ""].join("\n");
+  return [{ write, content, mode: /^SetCredential/m.test(content) ? 0o600 : 0o644, shown }];
 }
 
 /** Lets systemd hold each socket of the settings, unless another file already does. */
