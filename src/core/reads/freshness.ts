@@ -143,7 +143,10 @@ export class Freshness {
     const isMerging = !isJoining && this.#parts.separations.isMerging;
     this.#mergingMs = isMerging ? Math.min(this.#mergingMs, nowMs) : Number.POSITIVE_INFINITY;
     // Each of them has the writes of the others as well, unless it was left out, too.
-    const isSource = (peer: Peer, at: number) => at < limits.readSourcesMax || holdsUnsaved(peer);
+    // A joining peer may answer before it has read its disk, so it displaces no other.
+    let joined = 0;
+    const isSource = (peer: Peer, at: number) =>
+      (peer.phase === "joining" ? at : joined++) < limits.readSourcesMax || holdsUnsaved(peer);
     // A peer that is leaving may be the only one left with the write, but displaces no ready one.
     const leaving = standIns.filter(({ phase }) => phase === "leaving");
     this.sources = isUnsure ? undefined : ahead.filter(isSource).concat(leaving);

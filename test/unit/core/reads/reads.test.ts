@@ -1,8 +1,11 @@
 /** Which doubt a node has, whom it asks, and what it reports if they are silent. Time is virtual. */
+
 import { strict as assert } from "node:assert";
 import { test } from "node:test";
 import { roundsOf } from "../../../../src/core/reconcile/rounds.ts";
+import { streamOf } from "../../../../src/core/stream/peer-stream.ts";
 import { Tag } from "../../../../src/protocol/frames.ts";
+import { tombstone } from "../../../../src/session/tombstone.ts";
 import { limits } from "../../../support/limits.ts";
 import { virtualRedis } from "../../../support/redis/virtual-redis.ts";
 import {
@@ -86,6 +89,22 @@ test("peers that leave together do not keep a reader from a ready one that has a
     cluster.advance(15);
     assert.equal(read(reader, "s"), undefined);
   }
+});
+
+test("peers that still read their disks do not keep a reader from a ready one", () => {
+  const { cluster, save, read } = commandCluster({ nodes: limits.readSourcesMax + 2 });
+  const reader = cluster.node(0);
+  const peers = [...reader.replica.peers.up()];
+  const holder = cluster.node(Number(peers.at(-1)?.name.split("-")[1]));
+  save(holder, "s", "1");
+  cluster.advance(1_000);
+  // A merge is not sent, so only the last peer has the logout.
+  const { wallMs } = holder.now;
+  holder.replica.store.apply(tombstone("s", holder.replica.sessions.stamp(wallMs)), wallMs);
+  for (const peer of peers) Object.defineProperty(streamOf(peer).sync, "isAhead", { value: true });
+  for (const peer of peers.slice(0, -1)) Object.assign(peer, { phase: "joining" });
+  reader.replica.resumed(limits.pauseMsMin, reader.now);
+  assert.equal(read(reader, "s"), undefined);
 });
 
 test("a ready node with a silent peer tells a Redis client to try again, and why", async (t) => {
