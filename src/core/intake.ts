@@ -33,7 +33,7 @@ export interface IntakeHooks {
   /** A peer has written to this session, whether or not this node kept the write. */
   written(id: string): void;
   /** The delta has changed the record here, or has left a stub for lack of room. */
-  arrived(session: Arrived, delta: SessionDelta, now: Now): void;
+  arrived(session: Arrived, delta: SessionDelta, now: Now, wasExpired?: boolean): void;
   backing(): IntakeBacking | undefined;
 }
 
@@ -315,7 +315,12 @@ export class Intake {
     // The record may be too large for this node.
     const isHere = !applied.record.isEvicted;
     // A mere renewal brings an expired record back as a whole, and its owner may have logged out.
-    this.#hooks.arrived(applied.record, wasExpired ? wholeDelta(applied.record) : delta, now);
+    this.#hooks.arrived(
+      applied.record,
+      wasExpired ? wholeDelta(applied.record) : delta,
+      now,
+      wasExpired,
+    );
     return isHere ? "changed" : "stub";
   }
 }

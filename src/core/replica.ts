@@ -240,7 +240,7 @@ export class Replica extends ReplicaArguments {
     olderCopies: this.#olderCopies,
     isJoining: () => this.join.phase === "joining",
     written: (id) => this.fetcher.askAnew(id),
-    arrived: (session, delta, now) => this.sessions.arrived(session, delta, now),
+    arrived: (...given) => this.sessions.arrived(...given),
     backing: () => this.backing,
   });
   readonly restoration: Restoration = new Restoration({

@@ -84,6 +84,11 @@ export function releaseStamp(latestTime: number, tag: number): Stamp {
   return { time: latestTime + 1, tag };
 }
 
+/** The stamp of a destroy from `endedMs` that is written only now. It ends `life`, and no later one. */
+export function lateDestroyStamp(life: Stamp, endedMs: number, { time, tag }: Stamp): Stamp {
+  return { time: Math.min(Math.max(life.time + 1, stampTimeOf(endedMs)), time), tag };
+}
+
 /** No node's release of a record is stamped later than this. */
 export function lastReleaseStamp(latestTime: number): Stamp {
   return releaseStamp(latestTime, tagMax);

@@ -83,13 +83,18 @@ export class PendingDestroys {
     this.#ofSessions.delete(id);
   }
 
+  /** The wall-clock time up to which the lives of this id count as destroyed. */
+  endedMs(id: string, now: Now): number | undefined {
+    const atMs = this.#ofSessions.get(id);
+    return atMs === undefined ? undefined : wallThen(atMs, now);
+  }
+
   /** Whether a client here destroyed this session before it arrived with `delta`. */
   include(session: Arrived, delta: SessionDelta, now: Now): boolean {
     const { id, life } = session;
     if (life?.alive !== true) return false;
-    const endedMs = delta.life === undefined ? undefined : this.#ofSessions.get(id);
-    if (endedMs !== undefined && stampWallMs(life.stamp.time) <= wallThen(endedMs, now))
-      return true;
+    const endedMs = delta.life === undefined ? undefined : this.endedMs(id, now);
+    if (endedMs !== undefined && stampWallMs(life.stamp.time) <= endedMs) return true;
     if (this.#ofOwners.size === 0 || !mayChangeOwner(delta)) return false;
     const owner = session.attributes.find(({ name }) => name === ownerName);
     const end = this.#ofOwners.get(owner?.value ?? "");

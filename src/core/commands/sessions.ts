@@ -18,6 +18,7 @@ import { isYielding, tombstone, yielding } from "../../session/tombstone.ts";
 import {
   isInFirstVisit,
   isOfLaterVisit,
+  lateDestroyStamp,
   releaseStamp,
   visitStamp,
 } from "../../session/write-stamps.ts";
@@ -333,10 +334,14 @@ export class Sessions {
    * A delta of a peer was merged. Ends the session if a client here had destroyed it before it
    * came, and revives a key whose deletion has yielded.
    */
-  arrived(session: Arrived, delta: SessionDelta, now: Now): void {
+  arrived(session: Arrived, delta: SessionDelta, now: Now, wasExpired = false): void {
     if (session.life && isYielding(session.life)) this.#revive(session.id, now.wallMs);
     if (!this.#pendingDestroys.include(session, delta, now)) return;
-    const stamp = this.stamp(now.wallMs);
+    let stamp = this.stamp(now.wallMs);
+    // An update of an expired record may belong to a later life, whose create it has overtaken.
+    const endedMs = wasExpired ? this.#pendingDestroys.endedMs(session.id, now) : undefined;
+    if (endedMs !== undefined && session.life)
+      stamp = lateDestroyStamp(session.life.stamp, endedMs, stamp);
     this.write(tombstone(session.id, stamp), now.wallMs, stamp);
     if (!isNote(session.id)) this.#counters.store.endedOnArrival += 1;
   }

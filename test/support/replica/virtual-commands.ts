@@ -26,7 +26,7 @@ export function commandCluster(options: Partial<ClusterOptions> = {}) {
   const write = ({ replica, now }: VirtualNode, id: string, value: string) =>
     replica.sessions.set(id, [{ name: "v", value }], { idleMs: 0, absoluteMs: 0 }, now);
   const held = ({ replica, now }: VirtualNode, id: string) =>
-    replica.sessions.get(id, now)?.attributes[0]?.value;
+    replica.sessions.get(id, now)?.attributes.find(({ value }) => value !== undefined)?.value;
   const replicate = (node: VirtualNode, peers: Ack["peers"] = "all") =>
     run<number>(node, (done) =>
       node.replica.barrier.wait({ peers, timeoutMs: 500 }, node.now.monotonicMs, done),

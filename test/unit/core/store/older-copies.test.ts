@@ -147,6 +147,32 @@ test("a node that has missed the renewals of a shortened session logs nobody out
   assert.equal(nodes[2].replica.sessions.destroyAll("ada", undefined, nodes[2].now).count, 1);
 });
 
+for (const isNewLife of [true, false]) {
+  test(`deleting an expired record ${isNewLife ? "spares its next life" : "ends its renewals"}`, () => {
+    const { cluster, nodes, read } = commandCluster();
+    const [writer, , apart] = nodes;
+    shorten(writer, "s", 8_000);
+    cluster.advance(100);
+    cluster.linked = (from, to) => isNewLife || (from !== 2 && to !== 2);
+    if (!isNewLife) writer.replica.sessions.touch("s", hourMs, writer.now);
+    cluster.advance(20_000);
+    apart.replica.sessions.destroy("s", apart.now);
+    cluster.advance(1_000);
+    cluster.linked = () => false;
+    const values = [{ name: "v", value: "2" }];
+    if (isNewLife)
+      writer.replica.sessions.create("s", values, { idleMs: hourMs, absoluteMs: 0 }, writer.now);
+    writer.wake();
+    cluster.advance(100);
+    // This renewal overtakes the create.
+    cluster.linked = () => true;
+    writer.replica.sessions.touch("s", 2 * hourMs, writer.now);
+    writer.wake();
+    cluster.advance(10_000);
+    for (const node of nodes) assert.equal(read(node, "s"), isNewLife ? "2" : undefined);
+  });
+}
+
 test("a save that races with a shorter lifetime does not remove the mark", () => {
   const { cluster, nodes } = commandCluster();
   const save = ({ replica, now }: VirtualNode, value: string) =>
