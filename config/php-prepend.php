@@ -76,7 +76,9 @@
             $reason = $probe($waits);
         }
         if ($reason === "no answer" || $reason === "closed") {
-            mkdir($mark, 0700);
+            if (!mkdir($mark, 0700) && !$hasMark()) {
+                $reason .= "; each request waits for it, since $mark cannot be made: set sys_temp_dir";
+            }
         } elseif ($isMarked) {
             rmdir($mark);
         }

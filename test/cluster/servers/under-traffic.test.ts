@@ -63,7 +63,11 @@ function follow(server: BootedServer, text: string, options: string): Promise<st
 async function installPackage(site: ServerSite, options: string, ofFirst = ""): Promise<void> {
   const [first, second] = site.servers;
   await follow(first, "scp ", `${options} ${ofFirst}`);
-  second.write("/root/join", readFileSync(`${first.root}/etc/sessioncast/join`), 0o600);
+  second.write(
+    await second.run("echo ~/join"),
+    readFileSync(`${first.root}/etc/sessioncast/join`),
+    0o600,
+  );
   await follow(second, "--join", options);
 }
 
