@@ -48,6 +48,8 @@ export async function openLocalSockets(
     readonly indexBytesMax?: number | undefined;
     readonly inherited?: InheritedSockets | undefined;
     readonly hold?: StartHold;
+    /** Delays the greeting of Node clients, who wait far longer for that than for a reply. */
+    readonly opening?: Promise<void> | undefined;
     readonly log: Log;
   },
 ): Promise<LocalSocketPaths> {
@@ -92,6 +94,7 @@ async function open(
   const apps = await startServer({
     ...forApps,
     service: hold?.around(shared(), localLimits.startHoldNativeMs) ?? shared(),
+    opening: options.opening,
     trackedMax,
     path: local.socket || daemonSocketPath(),
     access: accessOf(local, "socket"),

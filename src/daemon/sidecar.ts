@@ -130,6 +130,7 @@ export async function startSidecar(options: SidecarOptions): Promise<Sidecar> {
     service,
     inherited,
     hold,
+    opening: disk && hold.until(() => [...driver.replica.peers.up()].length > 0),
     log,
   });
   disk?.open();

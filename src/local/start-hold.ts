@@ -1,3 +1,4 @@
+import { setTimeout as delay } from "node:timers/promises";
 import { limits } from "./limits.ts";
 import type { SessionService } from "./service.ts";
 
@@ -39,6 +40,11 @@ export class StartHold {
       this.#waitingIds.clear();
       for (const each of this.#waiting.splice(0)) each();
     }, limits.startRetryMs);
+  }
+
+  /** Resolves when the hold is over, or the condition holds. */
+  async until(condition: () => boolean): Promise<void> {
+    while (this.isOn && !condition()) await delay(limits.startRetryMs, undefined, { ref: false });
   }
 
   /** Returns the service with waits that are repeated if they fail within `patienceMs`. */

@@ -15,6 +15,7 @@ import { octal } from "./socket-file.ts";
 export class InheritedListener {
   readonly #server: Server;
   readonly #path: string;
+  #isClosed = false;
 
   private constructor(server: Server, path: string) {
     this.#server = server;
@@ -22,7 +23,11 @@ export class InheritedListener {
   }
 
   /** Rejects with an OperatorError if more users can connect than the configuration allows. */
-  static async open(options: ListenerOptions, inherited: Socket): Promise<InheritedListener> {
+  static async open(
+    options: ListenerOptions,
+    inherited: Socket,
+    opening?: Promise<void>,
+  ): Promise<InheritedListener> {
     const { path, access, log } = options;
     prepareDirectory(dirname(path), access);
     const file = socketAt(path);
@@ -37,11 +42,15 @@ export class InheritedListener {
       );
     }
     const server = createServer({ allowHalfOpen: true }, options.onConnection);
-    await listenOn(server, inherited);
+    const listener = new InheritedListener(server, path);
+    const listen = () => (listener.#isClosed ? undefined : listenOn(server, inherited));
+    // A late failure is left unhandled, so that it ends the process as an early one does.
+    if (opening === undefined) await listen();
+    else void opening.then(listen);
     server.on("error", ({ code = "unknown" }: NodeJS.ErrnoException) =>
       log("accept_failed", { code }),
     );
-    return new InheritedListener(server, path);
+    return listener;
   }
 
   get fault(): OperatorError | undefined {
@@ -50,6 +59,7 @@ export class InheritedListener {
 
   /** Stops accepting. Resolves when all connections have ended. */
   async close(): Promise<void> {
+    this.#isClosed = true;
     await once(this.#server.close(), "close");
   }
 }

@@ -20,6 +20,8 @@ export interface SocketOptions {
   readonly path: string;
   /** If one of these has the path, it is used in place of a new socket. */
   readonly inherited?: InheritedSockets | undefined;
+  /** Until this resolves, the clients of an inherited socket go on waiting in the kernel. */
+  readonly opening?: Promise<void> | undefined;
   /** The users who may use the socket. Default: the sidecar's user and group. */
   readonly access?: SocketAccess;
   /** Called for connections that the server ends. Fields never hold session ids or values. */
@@ -86,7 +88,7 @@ export abstract class SocketServer<Counters extends SocketCounters> {
     };
     const inherited = this.#options.inherited?.takePath(this.path);
     this.#listener = await (inherited
-      ? InheritedListener.open(options, inherited)
+      ? InheritedListener.open(options, inherited, this.#options.opening)
       : Listener.open(options));
     return this;
   }

@@ -4,7 +4,9 @@ import { readFileSync, rmSync, statSync } from "node:fs";
 import { join } from "node:path";
 import { type TestContext, test } from "node:test";
 import { connect } from "../../../src/client/connect.ts";
+import { limits } from "../../../src/local/limits.ts";
 import { runCommand } from "../../support/processes/command-line.ts";
+import { DiskSite } from "../../support/processes/disk-site.ts";
 import { freeTcpPort } from "../../support/processes/free-port.ts";
 import { type HeldSockets, holdSockets } from "../../support/processes/held-sockets.ts";
 import { writePrivate } from "../../support/processes/key-files.ts";
@@ -119,4 +121,17 @@ test("the socket unit holds the service's socket, for the service's group", () =
   assert.equal(settingOf(socket, "SocketGroup"), settingOf(service, "Group"));
   assert.equal(settingOf(socket, "SocketMode"), "0660");
   assert.equal(settingOf(service, "RuntimeDirectoryPreserve"), "yes");
+});
+
+test("a lone node with a disk lets Node apps wait at the held socket, but not forever", async (t) => {
+  const disks = await DiskSite.open();
+  t.after(() => disks.close());
+  const node = disks.add("a", { SESSIONCAST_GOSSIP_NODES_MIN: "2" });
+  const held = holdSockets([node.socket]);
+  t.after(() => held.close());
+  node.held = held;
+  const beganMs = performance.now();
+  await node.launch();
+  assert.equal((await node.stats()).state, "joining");
+  assert(performance.now() - beganMs >= limits.startHoldMs);
 });
