@@ -126,7 +126,8 @@ export class Donor {
     // A transfer waits with a block that is not full, so it has a packer of its own.
     const packer = this.#parts.codec.packer();
     // A session that is only from the disk may have a logout that is yet to be read.
-    const sinceTime = stampTimeOf((this.#parts.restoringUntilMs() ?? -1) + 1);
+    const untilMs = this.#parts.restoringUntilMs();
+    const sinceTime = untilMs === undefined ? 0 : stampTimeOf(untilMs + 1);
     const source = { store: this.#parts.store, packer, sinceTime, onRecord, onStub };
     return new OutgoingTransfer(want.transfer, want.ranges, source, monotonicMs);
   }
