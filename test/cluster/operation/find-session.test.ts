@@ -106,7 +106,8 @@ test("an encrypted cookie is answered with the forms that work", async () => {
 
 test("doctor names the commands that a peer has refused or dropped", async () => {
   await redis.ask("XADD", "events", "*", "kind", "login");
-  for (const words of [["SET", "ada"], ["DEL"], ["SET", "late"]]) {
+  // One dropped write is only a remark. This user finds no session, and tries again.
+  for (const words of [["SET", "ada"], ["DEL"], ["SET", "late"], ["GET"], ["SET", "again"]]) {
     await redis.ask(...words.toSpliced(1, 0, `sess:${hexOf("late")}`));
   }
   const { code, stdout } = await run("doctor", "--json");
