@@ -131,7 +131,7 @@ export class SessioncastStore extends StoreBase {
     }
     if (baseline.standing === "lost") for (const name of ownNames) attributes.delete(name);
     const [idleMs, lastOwner] = [this.#idleMsOf(session, maxAge), inheritance?.lastOwner];
-    const guestValues = inheritance?.guestValues(key, ctx.session ?? {}, attributes);
+    const guestValues = inheritance?.guestValues(key, attributes);
     await this.engine.save(baseline, {
       attributes,
       idleMs,

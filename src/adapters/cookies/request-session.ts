@@ -231,7 +231,7 @@ export class RequestSession {
     );
     const { set, unset } = baseline.changesTo(attributes);
     const [idleMs, lastOwner] = [this.#idleMs, this.lastOwner];
-    const guestValues = this.#inheritance.guestValues(baseline.id, this.data, attributes);
+    const guestValues = this.#inheritance.guestValues(baseline.id, attributes);
     await engine.save(baseline, { attributes, idleMs, owner, lastOwner, guestValues, isWhole });
     return set.size > 0 || unset.some((name) => !(name in reserved));
   }

@@ -69,15 +69,18 @@ export class Inheritance {
   }
 
   /**
-   * Returns the `guestValuesName` attribute for a save under `id`. A value of the last user becomes
-   * a guest's only by being replaced, since one that was changed in place still has the rest.
+   * Returns the `guestValuesName` attribute for a save under `id`. A key of the last user never
+   * becomes a guest's, since its new value may be made from the old one. Nor does what a request
+   * stores with a new id, which may be the first step of somebody's login.
    */
-  guestValues(id: string, data: object, attributes: Attributes): string | undefined {
+  guestValues(id: string, attributes: Attributes): string | undefined {
     const known = this.#ofGuests;
     if (known === undefined) return undefined;
     const digests = [...attributes].flatMap(([name, attribute]) => {
-      const isAssigned = Object.hasOwn(data, name) && !isWatched(data, name);
-      const isOfGuest = known.has(name) || (isAssigned && !this.#loaded.holds(name, attribute));
+      const isOfGuest =
+        id === this.#loaded.id
+          ? known.has(name) || !this.#loaded.has(name)
+          : known.has(name) && this.#loaded.holds(name, attribute);
       return isOfGuest ? valueDigestOf(name, attribute, id) : [];
     });
     return digests.sort().join(" ");

@@ -123,12 +123,17 @@ for (const framework of [...frameworks, ...webFrameworks].filter((each) => !each
       await visit(path);
     const finish = await hold("/hold/token/of-ada");
     await visit("/remove/user");
-    const ofGuest = ["/put/cart/mug", "/list/seen", "/push/seen/mug"];
-    const stillOfAda = ["/put/role/admin", "/push/orders/mug", "/put/token/overwritten"];
+    const ofGuest = ["/put/wish/mug", "/list/seen", "/push/seen/mug"];
+    const stillOfAda = [
+      "/put/cart/mug",
+      "/put/role/admin",
+      "/push/orders/mug",
+      "/put/token/overwritten",
+    ];
     for (const path of [...ofGuest, ...stillOfAda]) await visit(path);
     await finish();
     for (const path of ["/renew", "/login/bob"]) await visit(path);
-    assert.deepEqual(await show(), { cart: "mug", seen: ["mug"], user: "bob" });
+    assert.deepEqual(await show(), { wish: "mug", seen: ["mug"], user: "bob" });
     for (const path of ["/remove/user", "/login/eve"]) await visit(path);
     assert.deepEqual(await show(), { user: "eve" });
   });

@@ -153,13 +153,22 @@ test("in Next.js the data has no symbol, which React would refuse as a prop", as
   assert.deepEqual([data, Object.getOwnPropertySymbols(data)], [{ user: "ada" }, []]);
 });
 
+test("a guest who extends a list of the last user does not pass it on", async (t) => {
+  const { put, login, read } = await openSite(t);
+  await login({ user: "ada", recent: ["of-ada"] });
+  await put({ user: undefined });
+  await put({ recent: ["of-ada", "/login"], cart: "mug" });
+  await login({ user: "bob" });
+  assert.deepEqual(await read(), { cart: "mug", user: "bob" });
+});
+
 test("a user inherits nothing of another through a guest's login step, or without a new id", async (t) => {
   const { put, login, read } = await openSite(t);
   await login({ user: "ada", isAdmin: true });
   await put({ user: undefined });
   await login({ state: "xyz" });
   await login({ user: "bob", token: "of-bob" });
-  assert.deepEqual(await read(), { state: "xyz", user: "bob", token: "of-bob" });
+  assert.deepEqual(await read(), { user: "bob", token: "of-bob" });
   await put({ user: "eve" });
   assert.deepEqual(await read(), { user: "eve" });
 });

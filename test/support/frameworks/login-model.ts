@@ -117,8 +117,9 @@ class Model {
     const isGuest = !loaded?.values.user;
     if (removesUser.includes(action)) for (const each of [id, loaded]) delete each?.values?.user;
     if (action === "visit" && values) {
+      const isOwn = !("cart" in values) || "cart" in id.ofGuests;
       values.cart = stamp;
-      if (isGuest) id.ofGuests = { ...id.ofGuests, cart: stamp };
+      if (isGuest && isOwn) id.ofGuests = { ...id.ofGuests, cart: stamp };
     } else if (action === "visit" && this.#inGraceOf(id).length === 0) {
       return this.#begin({ cart: stamp });
     } else if (action === "logout" && id) this.#logOut(id);
@@ -127,7 +128,7 @@ class Model {
       if (isDropped) return undefined;
       const kept = this.#keepsValues && (values || !this.#ownsLogin) ? loaded : undefined;
       const next = this.#begin({ ...kept?.values, state: stamp }, kept?.lastUser);
-      if (isGuest) next.ofGuests = { ...kept?.ofGuests, state: stamp };
+      if (isGuest) next.ofGuests = { ...kept?.ofGuests };
       return this.#renew(id, next, action, loaded);
     } else if (logsIn.includes(action)) {
       const { user } = click;
