@@ -1,4 +1,4 @@
-import { compareStamps, type Stamp, zeroStamp } from "./stamp.ts";
+import { type Stamp, zeroStamp } from "./stamp.ts";
 import { isConcurrentFloor } from "./write-stamps.ts";
 
 /**
@@ -172,27 +172,6 @@ function isOwnSince(stamp: Stamp, since: Stamp): boolean {
  */
 export function hasLife({ life }: SessionHead): boolean {
   return life.stamp.time > 0;
-}
-
-/**
- * Whether a state certainly includes the write with this stamp: the write still shows, or
- * everything that it can have written was replaced. False may be a mistake.
- */
-function includesWrite(state: SessionState, write: Stamp): boolean {
-  const { life, floor, expiry } = state;
-  if (compareStamps(floor, write) > 0 && compareStamps(life.stamp, write) > 0) return true;
-  for (const stamp of [life.stamp, floor, expiry.stamp]) {
-    if (compareStamps(stamp, write) === 0) return true;
-  }
-  return state.attributes.some(({ stamp }) => compareStamps(stamp, write) === 0);
-}
-
-/**
- * Whether a client that reads this state sees the write. It does not if an update has overtaken the
- * create.
- */
-export function showsWrite(state: SessionState, write: Stamp): boolean {
-  return hasLife(state) && includesWrite(state, write);
 }
 
 export function findAttribute(state: SessionState, name: string): Attribute | undefined {

@@ -2,7 +2,6 @@ import { backOffMs } from "../../base/back-off.ts";
 import { TokenBucket } from "../../base/token-bucket.ts";
 import { Tag, type TrieRange } from "../../protocol/frames.ts";
 import { limits as protocolLimits } from "../../protocol/limits.ts";
-import { showsWrite } from "../../session/record.ts";
 import { type Stamp, tagOf } from "../../session/stamp.ts";
 import type { Join } from "../lifecycle/join.ts";
 import type { Evidence } from "../membership/evidence.ts";
@@ -18,6 +17,7 @@ import { Census } from "./census.ts";
 import type { Freshness } from "./freshness.ts";
 import { limits } from "./limits.ts";
 import { NegativeCache } from "./negative-cache.ts";
+import { showsWrite } from "./shows-write.ts";
 
 interface Parts extends Uses<"peers" | "outbox" | "prng" | "counters"> {
   readonly store: Store;

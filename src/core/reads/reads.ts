@@ -1,4 +1,3 @@
-import { showsWrite } from "../../session/record.ts";
 import { mayRetry } from "../backing/read-through.ts";
 import type { Loader, Lookup } from "../backing/seam.ts";
 import type { Join } from "../lifecycle/join.ts";
@@ -10,6 +9,7 @@ import type { Doubt, Need, Resolved } from "./doubts.ts";
 import { anyMayKnowMore, type Fetcher } from "./fetcher.ts";
 import type { Freshness } from "./freshness.ts";
 import { ReadRepair } from "./read-repair.ts";
+import { showsWrite } from "./shows-write.ts";
 
 interface Parts extends Uses<"peers" | "counters"> {
   /** The tag in this node's stamps. */

@@ -688,9 +688,9 @@ const promises: readonly PlantedBug[] = [
   },
   {
     name: "a later write is taken for an earlier one",
-    file: "session/record.js",
-    find: "return state.attributes.some(({ stamp }) => compareStamps(stamp, write) === 0);",
-    replace: "return state.attributes.some(({ stamp }) => compareStamps(stamp, write) >= 0);",
+    file: "core/reads/shows-write.js",
+    find: "compareStamps(each.stamp, write) === 0",
+    replace: "compareStamps(each.stamp, write) >= 0",
     why: "a read that asks for a write is answered without it",
   },
   {

@@ -5,6 +5,8 @@ import { test } from "node:test";
 import { roundsOf } from "../../../../src/core/reconcile/rounds.ts";
 import { streamOf } from "../../../../src/core/stream/peer-stream.ts";
 import { Tag } from "../../../../src/protocol/frames.ts";
+import { keepMark } from "../../../../src/session/keep-mark.ts";
+import { emptyState } from "../../../../src/session/record.ts";
 import { tombstone } from "../../../../src/session/tombstone.ts";
 import { limits } from "../../../support/limits.ts";
 import { virtualRedis } from "../../../support/redis/virtual-redis.ts";
@@ -33,6 +35,18 @@ test("each state of a node has its own doubt", () => {
   assert.deepEqual([reads.check("s"), reads.check("new")], ["maybe_elsewhere", undefined]);
   lone.replica.resumed(limits.pauseMsMin, lone.now);
   assert.equal(reads.check("new"), "behind");
+});
+
+test("a keep mark that overtakes the write with its stamp does not stand for that write", () => {
+  const lone = withReadyPeer();
+  const floor = { time: lone.peerTime + 1, tag: 2 };
+  const write = { ...created("s", floor.time, "new"), life: undefined };
+  const mark = keepMark({ ...emptyState("s"), floor }, 60_000);
+  lone.receiveDeltas(1, created("s", lone.peerTime, "old"));
+  lone.receiveDeltas(3, { ...write, floor: undefined, expiry: undefined, attributes: [mark] });
+  assert.equal(lone.replica.reads.check("s", floor), "write_missing");
+  lone.receiveDeltas(2, write);
+  assert.equal(lone.replica.reads.check("s", floor), undefined);
 });
 
 test("a full save asks a peer that may know more, but a create does not", () => {
