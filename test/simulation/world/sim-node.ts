@@ -577,7 +577,7 @@ export class SimNode implements Outbox {
     );
     const sendsCopies = this.#isUnicast || life.replica.counters.paths.copiesGranted > 0;
     if (life.streams?.isProbe(life.replica.counters.consistency.probes) === false) {
-      const isAwaited = life.replica.barrier.confirmFrom !== undefined;
+      const isAwaited = life.replica.barrier.awaitsAll;
       life.streams.sent(frames, nowMs, sendsCopies ? to : "", isAwaited);
     }
     life.pace.sent(frames, bytes.length, fanOut, this.now.monotonicMs);
