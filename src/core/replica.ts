@@ -377,6 +377,8 @@ export class Replica extends ReplicaArguments {
         messages: this.messages,
         stream: this.#outgoing,
         isFresh: () => this.reads.isFresh,
+        awaitsTime: () =>
+          this.#freshness.sources === undefined && this.#agreement.hasJustWoken(this.#now),
       },
       this.options.backingStore,
     );

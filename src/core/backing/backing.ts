@@ -33,6 +33,8 @@ export interface BackingParts extends CacheParts {
   readonly stream: { readonly sequence: number };
   /** Whether this node has all writes that its peers have acknowledged. */
   isFresh(): boolean;
+  /** Whether the host has just woken from a suspension, and its time may be behind that of its peers. */
+  awaitsTime(): boolean;
 }
 
 const nothingSaved = { stored: 0, released: undefined, savedTime: 0 };
@@ -80,7 +82,7 @@ export class Backing implements BackingSeam, BacklogOwner {
   constructor(parts: BackingParts, backingStore: BackingStore) {
     const { backlog } = this;
     this.#parts = parts;
-    this.#requests = new Requests(backingStore, parts.codec);
+    this.#requests = new Requests(backingStore, parts.codec, parts.awaitsTime);
     this.#validity = new Validity(parts.store);
     this.audit = new Audit(parts.store);
     const [requests, validity, audit] = [this.#requests, this.#validity, this.audit];

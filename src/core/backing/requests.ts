@@ -11,28 +11,42 @@ export interface Answer extends Omit<BackingReply, "ticket" | "block"> {
 
 type Answered = (answer: Answer, now: Now) => void;
 
+interface Pending {
+  readonly answered: Answered;
+  /** What the caller gets at `dueMs`: a failure, unless a reply was held back. */
+  readonly answer: Answer;
+  readonly dueMs: number;
+}
+
 const failure: Answer = { records: [], failed: "all" };
 
-/** Matches backing store requests with replies. Each request is answered exactly once. */
+/**
+ * Matches backing store requests with replies. Each request is answered exactly once.
+ *
+ * No answer is passed on while a host that has woken from a suspension waits for its peers' time.
+ * Adopting that time would shift the stamps of loaded records too, past later writes of peers.
+ */
 export class Requests {
   /** Whether the backing store is thought to answer. If not, requests fail at once. */
   isReachable = false;
   readonly #backingStore: BackingStore;
   readonly #codec: DeltaCodec;
-  /** The pending requests by ticket, oldest first. */
-  readonly #open = new Map<number, { answered: Answered; giveUpMs: number }>();
+  readonly #awaitsTime: () => boolean;
+  /** The pending requests by ticket. */
+  readonly #open = new Map<number, Pending>();
   #ticket = 0;
 
-  constructor(backingStore: BackingStore, codec: DeltaCodec) {
+  constructor(backingStore: BackingStore, codec: DeltaCodec, awaitsTime: () => boolean) {
     this.#backingStore = backingStore;
     this.#codec = codec;
+    this.#awaitsTime = awaitsTime;
   }
 
   /** The callback never runs synchronously. */
   send(request: Asked, timeoutMs: number, { monotonicMs }: Now, answered: Answered): void {
     const ticket = ++this.#ticket;
-    const giveUpMs = monotonicMs + (this.isReachable ? timeoutMs : 0);
-    this.#open.set(ticket, { answered, giveUpMs });
+    const dueMs = monotonicMs + (this.isReachable ? timeoutMs : 0);
+    this.#open.set(ticket, { answered, answer: failure, dueMs });
     if (this.isReachable) this.#backingStore.send({ ...request, ticket });
   }
 
@@ -41,21 +55,25 @@ export class Requests {
     if (open === undefined) return;
     this.#open.delete(reply.ticket);
     const records = reply.block.length === 0 ? [] : this.#codec.decode(reply.block);
-    open.answered(records === undefined ? failure : { ...reply, records }, now);
+    const answer = records === undefined ? failure : { ...reply, records };
+    if (this.#awaitsTime())
+      this.#open.set(reply.ticket, { ...open, answer, dueMs: now.monotonicMs });
+    else open.answered(answer, now);
   }
 
   tick(now: Now): void {
-    if (this.#open.size === 0) return;
-    for (const [ticket, { answered, giveUpMs }] of [...this.#open]) {
-      if (now.monotonicMs < giveUpMs && this.isReachable) continue;
+    if (this.#open.size === 0 || this.#awaitsTime()) return;
+    for (const [ticket, { answered, answer, dueMs }] of [...this.#open]) {
+      if (now.monotonicMs < dueMs && this.isReachable) continue;
       this.#open.delete(ticket);
-      answered(failure, now);
+      answered(answer, now);
     }
   }
 
   get dueMs(): number {
     let dueMs = Number.POSITIVE_INFINITY;
-    for (const { giveUpMs } of this.#open.values()) dueMs = Math.min(dueMs, giveUpMs);
+    if (this.#awaitsTime()) return dueMs;
+    for (const open of this.#open.values()) dueMs = Math.min(dueMs, open.dueMs);
     return dueMs;
   }
 }

@@ -43,6 +43,7 @@ export class TimeAgreement {
   #machineIsWrong = false;
   /** The hybrid clock when this host was last suspended. */
   #suspendedTime = 0;
+  #wokeMs = Number.NEGATIVE_INFINITY;
 
   constructor(parts: Parts) {
     this.#parts = parts;
@@ -69,8 +70,15 @@ export class TimeAgreement {
   }
 
   /** Handles a pause of the process. If the host's clock has jumped, the host was suspended. */
-  resumed({ wallMs }: Now): void {
-    if (this.#parts.time.machineSetMs === wallMs) this.#suspendedTime = this.#parts.clock.time;
+  resumed({ wallMs, monotonicMs }: Now): void {
+    if (this.#parts.time.machineSetMs !== wallMs) return;
+    this.#suspendedTime = this.#parts.clock.time;
+    this.#wokeMs = monotonicMs;
+  }
+
+  /** Whether a suspension ended so recently that this node may not have its peers' time yet. */
+  hasJustWoken({ monotonicMs }: Now): boolean {
+    return monotonicMs < this.#wokeMs + protocolLimits.timeStubbornMs;
   }
 
   #compare(peer: Peer, now: Now): void {

@@ -6,7 +6,10 @@ import { LockingSite } from "../../support/redis/locking-site.ts";
 import { MemoryBacking } from "../../support/replica/memory-backing.ts";
 
 const firstSeed = Number(process.env.LOCK_FIRST_SEED ?? 0);
-const seeds = Number(process.env.LOCK_SEEDS ?? 2);
+/** In seed 31 a waking host reads from a backing store before it has the time of its peers. */
+const seeds = process.env.LOCK_SEEDS
+  ? Array.from({ length: Number(process.env.LOCK_SEEDS) }, (_, at) => firstSeed + at)
+  : [0, 1, 31];
 
 type Fault = (site: LockingSite, node: number, ms: number) => Promise<void>;
 
@@ -32,7 +35,7 @@ const faults: Record<string, Fault> = {
 };
 
 const named = Object.entries(faults);
-for (let seed = firstSeed; seed < firstSeed + seeds; seed++) {
+for (const seed of seeds) {
   const [name, fault] = named[seed % named.length] as [string, Fault];
   test(`no two holders of a session lock both save when a node ${name}, seed ${seed}`, async (t) => {
     const prng = new Prng(seed);

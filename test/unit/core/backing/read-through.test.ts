@@ -1,10 +1,12 @@
 /** Loads and saves whose replies arrive in the order that the test chooses. */
+
 import { strict as assert } from "node:assert";
 import { test } from "node:test";
 import type { BackingRequest } from "../../../../src/core/backing/backing-store.ts";
 import { limits } from "../../../support/limits.ts";
 import { LoneReplica } from "../../../support/replica/lone-replica.ts";
 import { MemoryBacking } from "../../../support/replica/memory-backing.ts";
+import { VirtualCluster } from "../../../support/virtual-cluster.ts";
 
 test("a load that the save of a spilled session overtakes does not report it as absent", () => {
   const stored = new MemoryBacking();
@@ -40,4 +42,31 @@ test("a load that the save of a spilled session overtakes does not report it as 
   serve();
   assert.deepEqual(lone.resolved, [true]);
   assert.equal(sessions.get("a", lone.now)?.attributes[0]?.value, "ada");
+});
+
+test("a record that a waking host loads does not replace a later save", () => {
+  const cluster = new VirtualCluster({ seed: 1, nodes: 3, backing: new MemoryBacking() });
+  const [writer, sleeper] = [cluster.node(0), cluster.node(1)];
+  const save = (value: string) => {
+    const lifetime = { idleMs: 0, absoluteMs: 0 };
+    writer.replica.sessions.set("s", [{ name: "cart", value }], lifetime, writer.now);
+    writer.wake();
+  };
+  cluster.startAll();
+  cluster.advance(5_000);
+  cluster.linked = (from, to) => from !== 1 && to !== 1;
+  sleeper.sleep(2_500);
+  cluster.advance(400);
+  save("old");
+  cluster.advance(2_101);
+  cluster.linked = () => true;
+  const outcome = sleeper.resolve("s");
+  cluster.advance(100);
+  save("new");
+  cluster.advance(10_000);
+
+  assert.equal(outcome(), "known");
+  for (const { replica, now } of cluster.nodes) {
+    assert.equal(replica.sessions.get("s", now)?.attributes[0]?.value, "new");
+  }
 });
