@@ -26,11 +26,13 @@ export function ownerIn(session: object, owner: (session: object) => unknown): s
   throw wrongOption("the result of owner()", id, `the id of a user, or nothing: ${remedy}`);
 }
 
-/** Returns the text under which `ownerIn` has stored this id. */
-export function ownerText(id: OwnerId): string {
+/** Returns the texts under which an id may be stored: as JSON has it, or as the app's `String(id)`. */
+export function ownerTexts(id: OwnerId): string[] {
   const stored = storedFormOf(id);
-  const text = String(typeof stored === "object" ? id : stored);
-  if (text !== "[object Object]") return text;
+  const texts = new Set(typeof stored === "object" ? [] : [String(stored)]);
+  if ("toString" in Object(id)) texts.add(String(id));
+  texts.delete("[object Object]");
+  if (texts.size > 0) return [...texts];
   throw wrongOption("the user of destroyAll()", id, "an id as owner() returns it, such as user.id");
 }
 

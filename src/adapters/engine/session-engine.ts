@@ -16,7 +16,7 @@ import { type Attribute, valuesOf } from "./attributes.ts";
 import { Baseline, type Changes, type Owner } from "./baseline.ts";
 import { type CompanionCookie, Consistency, type Visit } from "./consistency.ts";
 import { markName, Namespace, notePrefix, ownCopy } from "./namespace.ts";
-import { type OwnerId, ownerIn, ownerText } from "./owner-id.ts";
+import { type OwnerId, ownerIn, ownerTexts } from "./owner-id.ts";
 import { RecentOutages } from "./recent-outages.ts";
 import { RecentTouches } from "./recent-touches.ts";
 import { sharedClient } from "./shared-client.ts";
@@ -318,11 +318,17 @@ export class SessionEngine {
   /** Destroys all sessions of a user, apart from the one whose id is `except`. */
   async destroyAll(owner: OwnerId, except: string | undefined): Promise<DestroyAllResult> {
     if (this.#settings.owner === undefined) warnOnce(ownerMissingWarning);
-    return await this.client.destroyAll({
-      owner: this.sessions.ownerOf(ownerText(owner)),
-      except: except ? this.sessions.idOf(except) : undefined,
-      ...this.ack,
-    });
+    const options = { except: except ? this.sessions.idOf(except) : undefined, ...this.ack };
+    const results = await Promise.all(
+      ownerTexts(owner).map((text) =>
+        this.client.destroyAll({ ...options, owner: this.sessions.ownerOf(text) }),
+      ),
+    );
+    return results.reduce((first, second) => ({
+      count: first.count + second.count,
+      stamp: second.stamp ?? first.stamp,
+      complete: first.complete && second.complete,
+    }));
   }
 
   async #destroy(id: string): Promise<boolean> {

@@ -63,6 +63,15 @@ for (const framework of [...frameworks, ...webFrameworks]) {
     await store.destroyAll(objectId);
     assert.deepEqual((await jar.visit(`${origin}/show`)).body, {});
   });
+
+  test(`${framework.name}: destroyAll finds an id object that the app has stored by String()`, async (t) => {
+    const id = { toJSON: () => "ZfA=", toString: () => "65f0" };
+    const { origin, store } = await open(t, framework, String(id), { owner });
+    const jar = new CookieJar();
+    await jar.visit(origin);
+    assert.equal((await store.destroyAll(id)).count, 1);
+    assert.deepEqual((await jar.visit(`${origin}/show`)).body, {});
+  });
 }
 
 /** The app has no error handler of its own, so Express answers outside of any `try`. */
