@@ -1,4 +1,5 @@
 import type { Held } from "../../../core/commands/key-commands.ts";
+import { isKeepMark } from "../../../session/keep-mark.ts";
 import type { Attribute } from "../../../session/record.ts";
 import { compareStamps, type Stamp } from "../../../session/stamp.ts";
 import type { KeyService } from "../../service.ts";
@@ -142,6 +143,7 @@ export class IndexedItems implements Index {
     let stampSum = 0;
     for (const attribute of attributes) {
       const { time, tag } = attribute.stamp;
+      if (isKeepMark(attribute)) continue;
       stampSum = (stampSum + (time % stampSumModulus)) % stampSumModulus;
       if (!isItem(this.kind, attribute)) continue;
       const { name, value, score } = this.hasContent

@@ -3,7 +3,9 @@
  * part, and a part lies in one small branch of a tree and the pages above that. So a key of any size
  * can be read part by part, in little memory, and each item is seen once.
  */
+
 import type { Held } from "../../../core/commands/key-commands.ts";
+import { isKeepMark } from "../../../session/keep-mark.ts";
 import type { Attribute } from "../../../session/record.ts";
 import { compareStamps } from "../../../session/stamp.ts";
 import type { KeyService } from "../../service.ts";
@@ -68,6 +70,7 @@ export class PartReader {
     let stampSum = 0;
     this.#missing = undefined;
     for (const attribute of this.#attributesOf(tree, part)) {
+      if (isKeepMark(attribute)) continue;
       stampSum = (stampSum + (attribute.stamp.time % stampSumModulus)) % stampSumModulus;
       if (!isItem(this.#kind, attribute)) continue;
       latest.set(attribute.name, later(attribute, latest.get(attribute.name)));

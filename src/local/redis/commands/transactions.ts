@@ -1,3 +1,4 @@
+import { isKeepMark } from "../../../session/keep-mark.ts";
 import type { IndexNeed } from "../collections/indexes.ts";
 import type { Index } from "../collections/item-lookup.ts";
 import { childrenOf } from "../collections/pages.ts";
@@ -35,7 +36,9 @@ function versionOf(keyspace: Keyspace, key: string, canWait: boolean): string {
     return held.record.place === "tombstones" ? `deleted ${held.record.life.stamp.time}` : "";
   }
   let sum = BigInt(held.expiresAtMs) + BigInt(held.record.floor.time);
-  for (const { stamp } of attributesOf(held)) sum += BigInt(stamp.time) + BigInt(stamp.tag);
+  for (const each of attributesOf(held)) {
+    if (!isKeepMark(each)) sum += BigInt(each.stamp.time) + BigInt(each.stamp.tag);
+  }
   sum += BigInt(indexOf(keyspace, slot, { hasContent: false, mayWait: canWait })?.stampSum ?? 0);
   return String(sum);
 }

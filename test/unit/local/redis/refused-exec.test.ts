@@ -1,4 +1,5 @@
 /** The replies are those of Redis. */
+
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { virtualRedis } from "../../../support/redis/virtual-redis.ts";
@@ -19,5 +20,21 @@ for (const [commands, error, isWatching] of [
     await one("DECR", "stock");
     await one("EXEC");
     assert.equal(await one("GET", "stock"), isWatching ? "0" : "-1");
+  });
+}
+
+for (const fields of [1, 2_000]) {
+  test(`the loss of a node aborts no transaction that watches a hash of size ${fields}`, async (t) => {
+    const { cluster, one } = virtualRedis(t, {}, { nodes: 3 });
+    await one("HSET", "k", ...Array.from({ length: 2 * fields }, (_, at) => `${at}`));
+    await one("EXPIRE", "k", 600);
+    await one("WATCH", "k");
+    cluster.node(2).kill();
+    cluster.advance(12_000);
+    assert(cluster.node(0).replica.store.peek("k")?.keepMs, "the key has got a keep mark");
+    await one("MULTI");
+    await one("HSET", "k", "new", "1");
+    await one("EXEC");
+    assert.equal(await one("HEXISTS", "k", "new"), ":1");
   });
 }
