@@ -377,8 +377,7 @@ export class Replica extends ReplicaArguments {
         messages: this.messages,
         stream: this.#outgoing,
         isFresh: () => this.reads.isFresh,
-        awaitsTime: () =>
-          this.#freshness.sources === undefined && this.#agreement.hasJustWoken(this.#now),
+        awaitsTime: () => this.#agreement.hasJustWoken(this.#now) && this.#freshness.awaitsPeers,
       },
       this.options.backingStore,
     );

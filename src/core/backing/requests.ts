@@ -23,7 +23,7 @@ const failure: Answer = { records: [], failed: "all" };
 /**
  * Matches backing store requests with replies. Each request is answered exactly once.
  *
- * No answer is passed on while a host that has woken from a suspension waits for its peers' time.
+ * No record is passed on while a host that has woken from a suspension waits for its peers' time.
  * Adopting that time would shift the stamps of loaded records too, past later writes of peers.
  */
 export class Requests {
@@ -56,15 +56,15 @@ export class Requests {
     this.#open.delete(reply.ticket);
     const records = reply.block.length === 0 ? [] : this.#codec.decode(reply.block);
     const answer = records === undefined ? failure : { ...reply, records };
-    if (this.#awaitsTime())
+    if (this.#mustHold(answer))
       this.#open.set(reply.ticket, { ...open, answer, dueMs: now.monotonicMs });
     else open.answered(answer, now);
   }
 
   tick(now: Now): void {
-    if (this.#open.size === 0 || this.#awaitsTime()) return;
+    if (this.#open.size === 0) return;
     for (const [ticket, { answered, answer, dueMs }] of [...this.#open]) {
-      if (now.monotonicMs < dueMs && this.isReachable) continue;
+      if (this.#mustHold(answer) || (now.monotonicMs < dueMs && this.isReachable)) continue;
       this.#open.delete(ticket);
       answered(answer, now);
     }
@@ -72,9 +72,14 @@ export class Requests {
 
   get dueMs(): number {
     let dueMs = Number.POSITIVE_INFINITY;
-    if (this.#awaitsTime()) return dueMs;
-    for (const open of this.#open.values()) dueMs = Math.min(dueMs, open.dueMs);
+    for (const open of this.#open.values()) {
+      if (!this.#mustHold(open.answer)) dueMs = Math.min(dueMs, open.dueMs);
+    }
     return dueMs;
+  }
+
+  #mustHold({ records }: Answer): boolean {
+    return records.length > 0 && this.#awaitsTime();
   }
 }
 

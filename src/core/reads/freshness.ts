@@ -95,6 +95,12 @@ export class Freshness {
     return isRecent(this.#behindMs) || isRecent(this.#mergingMs);
   }
 
+  /** Whether reads wait for peers, or some are up and none has answered since the last pause. */
+  get awaitsPeers(): boolean {
+    if (this.sources === undefined) return true;
+    return this.#answeredMs < this.resumedMs && !this.#parts.peers.up().next().done;
+  }
+
   /** Asks the peer whether its writes wait for this node, which also tests reachability. */
   question(peer: Peer, nowMs: number): void {
     if (inquiryOf(peer).nonce === 0) this.#openInquiry(peer, nowMs);

@@ -44,29 +44,48 @@ test("a load that the save of a spilled session overtakes does not report it as 
   assert.equal(sessions.get("a", lone.now)?.attributes[0]?.value, "ada");
 });
 
-test("a record that a waking host loads does not replace a later save", () => {
-  const cluster = new VirtualCluster({ seed: 1, nodes: 3, backing: new MemoryBacking() });
-  const [writer, sleeper] = [cluster.node(0), cluster.node(1)];
-  const save = (value: string) => {
-    const lifetime = { idleMs: 0, absoluteMs: 0 };
-    writer.replica.sessions.set("s", [{ name: "cart", value }], lifetime, writer.now);
-    writer.wake();
-  };
+for (const linkMs of [0, 400]) {
+  test(`a load of a waking host replaces no later save, if it reaches peers after ${linkMs} ms`, () => {
+    const cluster = new VirtualCluster({ seed: 1, nodes: 3, backing: new MemoryBacking() });
+    const [writer, sleeper] = [cluster.node(0), cluster.node(1)];
+    const save = (value: string) => {
+      const lifetime = { idleMs: 0, absoluteMs: 0 };
+      writer.replica.sessions.set("s", [{ name: "cart", value }], lifetime, writer.now);
+      writer.wake();
+    };
+    cluster.startAll();
+    cluster.advance(5_000);
+    cluster.linked = (from, to) => from !== 1 && to !== 1;
+    sleeper.sleep(2_500);
+    cluster.advance(400);
+    save("old");
+    cluster.advance(2_101);
+    const linkedMs = cluster.nowMs + linkMs;
+    cluster.linked = (from, to) => cluster.nowMs >= linkedMs || (from !== 1 && to !== 1);
+    const outcome = sleeper.resolve("s");
+    cluster.advance(100);
+    save("new");
+    cluster.advance(10_000);
+
+    assert.equal(outcome(), "known");
+    for (const { replica, now } of cluster.nodes) {
+      assert.equal(replica.sessions.get("s", now)?.attributes[0]?.value, "new");
+    }
+  });
+}
+
+test("a login on a waking host does not wait if the backing store is down", () => {
+  const backing = new MemoryBacking();
+  const cluster = new VirtualCluster({ seed: 1, nodes: 3, backing });
   cluster.startAll();
   cluster.advance(5_000);
-  cluster.linked = (from, to) => from !== 1 && to !== 1;
-  sleeper.sleep(2_500);
-  cluster.advance(400);
-  save("old");
-  cluster.advance(2_101);
-  cluster.linked = () => true;
-  const outcome = sleeper.resolve("s");
-  cluster.advance(100);
-  save("new");
-  cluster.advance(10_000);
-
-  assert.equal(outcome(), "known");
-  for (const { replica, now } of cluster.nodes) {
-    assert.equal(replica.sessions.get("s", now)?.attributes[0]?.value, "new");
-  }
+  backing.reaches = () => false;
+  cluster.node(1).sleep(2_500);
+  cluster.advance(2_501);
+  const node = cluster.node(1);
+  const doubts: unknown[] = [];
+  node.replica.reads.resolve(["s"], "create", node.now.monotonicMs, (doubt) => doubts.push(doubt));
+  node.wake();
+  cluster.advance(900);
+  assert.deepEqual(doubts, [undefined]);
 });
