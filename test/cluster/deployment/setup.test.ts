@@ -187,3 +187,15 @@ test("setup leaves the key to a service that runs as another user", long, async 
   await server.run("chown root /etc/sessioncast/key; sessioncast setup");
   assert.equal(await server.run("stat -c %U /etc/sessioncast/key"), "www-data");
 });
+
+test("a server that is reset for staging shares no session with production", long, async (t) => {
+  const add = await serversOf(t);
+  const [production, clone] = await Promise.all([add(), add()]);
+  await production.run("sessioncast setup; sessioncast set cart items=3");
+  clone.write("/srv/join", joinOf(production));
+  await clone.run("sessioncast setup --join /srv/join --disk; sessioncast get cart");
+  await clone.run("systemctl stop sessioncast.socket; rm -r /etc/sessioncast /var/lib/sessioncast");
+  assert.match(await clone.run("sessioncast setup --disk"), /is ready, and sees no peer yet/);
+  await assert.rejects(clone.run("sessioncast get cart"), /no session/);
+  assert.match(await production.run("sessioncast get cart"), /items/);
+});
