@@ -58,6 +58,8 @@ export class LogoutWatch {
       for (const [id, model] of life.stores?.all() ?? []) {
         const start = model.cells.get(lifeKey);
         if (start === undefined || !model.alive) continue;
+        // An expired record may stay for its keep mark, but no client sees it.
+        if (life.replica.store.peek(id)?.place === "expired") continue;
         const logout = (this.#logouts.get(id) ?? []).find(
           ({ node, life: then, starts }) => node.life === then && starts.has(nameOf(start)),
         );
