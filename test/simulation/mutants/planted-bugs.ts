@@ -1557,7 +1557,7 @@ const renewals: readonly PlantedBug[] = [
     file: "core/renewals/renewals.js",
     find: "const { expiry, access } = deferred;\n            const attributes",
     replace:
-      "const { access } = deferred, expiry = deferred.expiry && { ...deferred.expiry, stamp: { time: stampTimeOf(wallMs), tag: 1 } };\nconst attributes",
+      "const { access } = deferred, expiry = deferred.expiry && { ...deferred.expiry, stamp: { time: Math.floor(wallMs - Date.UTC(2020, 0)) * 4096, tag: 1 } };\nconst attributes",
     why: "a renewal undoes a later save or a shorter TTL",
     seeds: "consistency",
   },
@@ -1700,7 +1700,8 @@ const logins: readonly PlantedBug[] = [
     find: "this.strip(data, this.#ofGuests)",
     replace: "this.strip(data)",
     why: "the next visitor of a shared computer loses the cart",
-    test: model,
+    test: "conformance/stores/login-races.slow",
+    named: "the next user keeps what a guest has stored",
   },
   {
     name: "the second login of a double click may name another user",
