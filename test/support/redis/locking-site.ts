@@ -5,10 +5,12 @@
  * Like phpredis, a worker does not check its lock before it saves, reconnects silently between two
  * commands, and repeats no command.
  */
+
 import { strict as assert } from "node:assert";
 import type { Socket } from "node:net";
 import type { TestContext } from "node:test";
 import { setImmediate as turn } from "node:timers/promises";
+import { isAwaited } from "../../../src/core/peer-view.ts";
 import { RedisServer } from "../../../src/local/redis/server/redis-server.ts";
 import { FakeSocket } from "../client/fake-socket.ts";
 import { limits } from "../limits.ts";
@@ -30,7 +32,9 @@ interface Host {
 export class LockingSite {
   readonly cluster: VirtualCluster;
   readonly hosts: Host[] = [];
-  readonly acknowledged: [user: number, token: string][] = [];
+  acknowledged: [user: number, token: string][] = [];
+  /** The node of each save that no peer had to confirm, by token. */
+  readonly #savedAlone = new Map<string, number>();
   /** This runs after a node has taken a command, and before it sends anything to its peers. */
   afterCommand = (_node: number, _name: string): void => {};
   readonly #t: TestContext;
@@ -103,7 +107,23 @@ export class LockingSite {
     this.hosts[index] = { server, sockets: [], awayUntilMs: 0 };
   }
 
+  acknowledge(node: number, user: number, token: string): void {
+    this.acknowledged.push([user, token]);
+    if (this.#isAlone(node)) this.#savedAlone.set(token, node);
+  }
+
+  #isAlone(index: number): boolean {
+    const node = this.cluster.node(index);
+    return node.running && ![...node.replica.peers.up()].some(isAwaited);
+  }
+
+  /** As the manual says, a node that dies while all its peers are left out loses what only it has. */
   kill(node: number): void {
+    if (this.#isAlone(node)) {
+      this.acknowledged = this.acknowledged.filter(
+        ([, token]) => this.#savedAlone.get(token) !== node,
+      );
+    }
     this.cluster.node(node).kill();
     this.#disconnect(node);
   }
@@ -220,7 +240,7 @@ export class Worker {
     const content = `${this.#content},${this.token}`;
     const isSaved = (await this.ask("SETEX", sessionOf(this.#user), "1800", content)) === "+OK";
     if (isSaved && this.#site.isProtected(this.#node))
-      this.#site.acknowledged.push([this.#user, this.token]);
+      this.#site.acknowledge(this.#node, this.#user, this.token);
     return isSaved;
   }
 
