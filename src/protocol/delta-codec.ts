@@ -43,7 +43,7 @@ export interface RecordReader {
   readonly idleDeadlineMs: number;
   /** The number of attributes, including removed ones. */
   readonly count: number;
-  /** The latest write among life, floor and the attributes that were read. */
+  /** The latest write among life, floor and the attributes that were read. A keep mark is no write. */
   readonly newestTime: number;
   readonly newestTag: number;
   /** The latest stamp time read so far. Unlike `newestTime`, it includes the expiry. */
@@ -59,6 +59,8 @@ export interface RecordReader {
   open(bytes: Uint8Array, start: number): void;
   /** Reads the next attribute, which must be there. */
   next(): void;
+  /** The time of the current attribute if it is a keep mark, or else 0. */
+  keepMs(): number;
   /** Goes back to the first attribute. */
   rewind(): void;
   id(): string;
@@ -89,10 +91,11 @@ export interface Content {
 export interface MergeTarget extends SessionHead {
   readonly id: string;
   readonly idHash: Hash64;
-  /** Called for each attribute of the result. `valueBytes` is negative for a removed one. */
-  tally(nameBytes: number, valueBytes: number, stamp: Stamp): void;
-  /** Also called for each attribute that may be a keep mark. */
-  tallyMark(name: string): void;
+  /**
+   * Called for each attribute of the result. `valueBytes` is negative for a removed one, and `keepMs`
+   * is 0 unless it is a keep mark.
+   */
+  tally(nameBytes: number, valueBytes: number, stamp: Stamp, keepMs: number): void;
 }
 
 /** Merges deltas into packed records. Its content is the record that was merged last. */

@@ -1,6 +1,7 @@
 import { Buffer, isUtf8 } from "node:buffer";
 import { TextCache } from "../base/text-cache.ts";
 import type { RecordReader } from "../protocol/delta-codec.ts";
+import { keepMsOfName, mayBeKeepMark } from "../session/keep-mark.ts";
 import {
   type Attribute,
   type Expiry,
@@ -161,11 +162,12 @@ export class DeltaReader implements RecordReader {
     if (bytes[stampAt] === 0 && at !== this.#firstAt) this.at = stampAt + 1;
     else {
       this.at = stampAt;
-      this.#contentStamp();
+      this.#stamp();
     }
     this.sizeAt = this.at;
     const size = this.#size();
     this.valueBytes = size - 1;
+    if (this.#isNewest() && this.keepMs() === 0) this.#noteNewest();
     if (size > OutOfLine.bytesMin && this.#outOfLineAt > 0) {
       this.valueAt = this.#outOfLineAt;
       this.#outOfLineAt += size - 1;
@@ -191,6 +193,13 @@ export class DeltaReader implements RecordReader {
 
   name(): string {
     return nameAt(this.bytes, this.nameAt);
+  }
+
+  keepMs(): number {
+    const nameBytes = this.bytes[this.nameAt] as number;
+    // A truncated block is refused only after `next`, so the name may lie beyond its end.
+    const mayBeMark = mayBeKeepMark(nameBytes, this.valueBytes) && this.at <= this.bytes.length;
+    return mayBeMark ? keepMsOfName(this.name()) : 0;
   }
 
   isNamed(name: string): boolean {
@@ -304,13 +313,20 @@ export class DeltaReader implements RecordReader {
     return this.#cachedStamp;
   }
 
-  /** Reads the stamp of a life, floor or attribute, and updates the newest stamp. */
+  /** Reads the stamp of a life or floor, and updates the newest stamp. */
   #contentStamp(): void {
     this.#stamp();
+    if (this.#isNewest()) this.#noteNewest();
+  }
+
+  #isNewest(): boolean {
     const { time, tag } = this.stamp;
-    if (time < this.newestTime || (time === this.newestTime && tag <= this.newestTag)) return;
-    this.newestTime = time;
-    this.newestTag = tag;
+    return time > this.newestTime || (time === this.newestTime && tag > this.newestTag);
+  }
+
+  #noteNewest(): void {
+    this.newestTime = this.stamp.time;
+    this.newestTag = this.stamp.tag;
   }
 
   #stamp(): void {

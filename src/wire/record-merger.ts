@@ -1,6 +1,6 @@
 import type { MergeTarget, RecordMerger } from "../protocol/delta-codec.ts";
 import { type Hash64, hashComponent, xorInto } from "../session/fingerprint.ts";
-import { isKeepMark, mayBeKeepMark } from "../session/keep-mark.ts";
+import { keepMsOf } from "../session/keep-mark.ts";
 import { attributeWins, indexesOf } from "../session/merge.ts";
 import { type Attribute, ownerName, valueBytesOf } from "../session/record.ts";
 import { compareStamps, type Stamp, zeroStamp } from "../session/stamp.ts";
@@ -113,8 +113,7 @@ export class PackedMerger implements RecordMerger {
       if (held.valueBytes >= OutOfLine.bytesMin)
         this.#putOutOfLine(bytes, held.valueAt, held.valueBytes);
       this.#count += 1;
-      record.tally(nameBytes, held.valueBytes, stamp);
-      if (mayBeKeepMark(nameBytes, held.valueBytes)) record.tallyMark(held.name());
+      record.tally(nameBytes, held.valueBytes, stamp, held.keepMs());
     }
   }
 
@@ -145,8 +144,8 @@ export class PackedMerger implements RecordMerger {
     const nameAt = out.position;
     out.text(name);
     const nameBytes = out.position - nameAt - 1;
-    record.tally(nameBytes, size, stamp);
-    if (mayBeKeepMark(nameBytes, size)) record.tallyMark(name);
+    const keepMs = keepMsOf(attribute);
+    record.tally(nameBytes, size, stamp, keepMs);
     this.#writer.stamp(stamp);
     out.varint(size + 1);
     const { bytes, valueAt = 0 } = attribute;
@@ -155,7 +154,7 @@ export class PackedMerger implements RecordMerger {
     else if (size > 0) this.#content.add(source, valueAt, size);
     if (name === ownerName) this.owner = attribute;
     this.#count += 1;
-    this.#hasWinner ||= !isKeepMark(attribute);
+    this.#hasWinner ||= keepMs === 0;
   }
 
   #putOutOfLine(source: Uint8Array | string, start: number, length: number): void {

@@ -206,7 +206,7 @@ const [merger, reader, page] = [
 /** All deltas are merged into one packed record, straight from their block, and as copies. */
 function checkMerge(inPlace: readonly SessionDelta[], copies: readonly SessionDelta[]): void {
   const { state, fingerprint, idHash } = joinOf(copies);
-  const head = { ...emptyState(state.id), idHash, tally() {}, tallyMark() {} };
+  const head = { ...emptyState(state.id), idHash, tally() {} };
   const sum = { high: 0, low: 0 };
   for (const [index, delta] of inPlace.entries()) {
     if (index > 0) reader.open(page, 0);

@@ -45,7 +45,7 @@ function assertSameAsMerge(delta: fc.Arbitrary<SessionDelta>, numRuns: number): 
     };
     const [state, expected] = [emptyState(id), { high: 0, low: 0 }];
     const [head, fingerprint] = [
-      { ...emptyState(id), idHash, tally, tallyMark() {} },
+      { ...emptyState(id), idHash, tally },
       { high: 0, low: 0 },
     ];
     let at = 4_096;
@@ -130,7 +130,7 @@ test("an in-place merge is correct for many attributes that grow and shrink", ()
 });
 
 test("a large value stays where it is, however the small ones around it change", () => {
-  const state = { ...emptyState(id), idHash, tally() {}, tallyMark() {} };
+  const state = { ...emptyState(id), idHash, tally() {} };
   const memory = deltaCodec.memory(70_000);
   const [merger, reader] = [deltaCodec.merger(), deltaCodec.reader()];
   let time = 0;

@@ -1,14 +1,7 @@
 import type { MergeTarget, RecordReader } from "../../protocol/delta-codec.ts";
 import { limits } from "../../protocol/limits.ts";
 import { fingerprintOf, type Hash64 } from "../../session/fingerprint.ts";
-import {
-  isKeepMark,
-  keepMsOf,
-  keepMsOfName,
-  keepPrefix,
-  longestKeepMs,
-  mayBeKeepMark,
-} from "../../session/keep-mark.ts";
+import { isKeepMark, keepMsOf, keepPrefix, longestKeepMs } from "../../session/keep-mark.ts";
 import {
   type Attribute,
   copyOf,
@@ -110,8 +103,7 @@ export class StoredRecord implements SessionState, MergeTarget {
     for (let left = reader.count; left > 0; left--) {
       reader.next();
       const nameBytes = reader.bytes[reader.nameAt] as number;
-      this.tally(nameBytes, reader.valueBytes, reader.stamp);
-      if (mayBeKeepMark(nameBytes, reader.valueBytes)) this.tallyMark(reader.attribute().name);
+      this.tally(nameBytes, reader.valueBytes, reader.stamp, reader.keepMs());
     }
     this.attach(source);
   }
@@ -131,21 +123,19 @@ export class StoredRecord implements SessionState, MergeTarget {
     this.#hasLaterVisit = isOfLaterVisit(this.expiry.stamp, this.life.stamp);
   }
 
-  tally(nameBytes: number, valueBytes: number, stamp: Stamp): void {
+  tally(nameBytes: number, valueBytes: number, stamp: Stamp, keepMs: number): void {
     const { time, tag } = stamp;
     this.#count += 1;
     this.#textBytes += valueBytes > 0 ? nameBytes + valueBytes : nameBytes;
     this.#nameLengths |= 1 << nameBytes;
     this.#hasLaterVisit ||= isOfLaterVisit(stamp, this.life.stamp);
-    if (time < this.#newestTime || (time === this.#newestTime && tag <= this.#newestTag)) return;
-    this.#newestTime = time;
-    this.#newestTag = tag;
-  }
-
-  tallyMark(name: string): void {
-    const keepMs = keepMsOfName(name);
-    if (keepMs > 0) this.#keepMarks += 1;
-    this.#keepMs = Math.max(this.#keepMs, keepMs);
+    if (keepMs > 0) {
+      this.#keepMarks += 1;
+      this.#keepMs = Math.max(this.#keepMs, keepMs);
+    } else if (time > this.#newestTime || (time === this.#newestTime && tag > this.#newestTag)) {
+      this.#newestTime = time;
+      this.#newestTag = tag;
+    }
   }
 
   /** The duration of the longest keep mark, or 0. It is valid as soon as a merge is done. */
@@ -331,11 +321,16 @@ export class StoredRecord implements SessionState, MergeTarget {
     return fingerprintOf({ life, floor, expiry, attributes: this.inPlace() }, this.idHash);
   }
 
-  /** The stamp of the latest write to life, floor or attributes. A touch does not count. */
+  /**
+   * The stamp of the latest write to life, floor or attributes. A touch does not count. Nor does a
+   * keep mark, which may arrive before the write whose stamp it has.
+   */
   get newest(): Stamp {
     if (this.#source !== undefined) return { time: this.#newestTime, tag: this.#newestTag };
     let newest = laterStamp(this.life.stamp, this.floor);
-    for (const { stamp } of this.attributes) newest = laterStamp(newest, stamp);
+    for (const each of this.attributes) {
+      if (!isKeepMark(each)) newest = laterStamp(newest, each.stamp);
+    }
     return newest;
   }
 

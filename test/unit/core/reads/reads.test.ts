@@ -45,8 +45,19 @@ test("a keep mark that overtakes the write with its stamp does not stand for tha
   lone.receiveDeltas(1, created("s", lone.peerTime, "old"));
   lone.receiveDeltas(3, { ...write, floor: undefined, expiry: undefined, attributes: [mark] });
   assert.equal(lone.replica.reads.check("s", floor), "write_missing");
+  const { sessions, store } = lone.replica;
+  /** The stamp for `ifStamp` has one source in a decoded record, and one in a packed record. */
+  const shownTimes = () => {
+    const { record } = store.open("s") ?? assert.fail();
+    for (let left = record.count; left > 0; left--) record.next();
+    return [record.newestTime, sessions.get("s", lone.now)?.stamp.time];
+  };
+  const seen = sessions.get("s", lone.now)?.stamp;
+  assert.deepEqual(shownTimes(), [floor.time - 1, floor.time - 1]);
   lone.receiveDeltas(2, write);
   assert.equal(lone.replica.reads.check("s", floor), undefined);
+  assert.deepEqual(shownTimes(), [floor.time, floor.time]);
+  assert.equal(sessions.patch("s", [], [], lone.now, seen).refusal, "changed");
 });
 
 test("a full save asks a peer that may know more, but a create does not", () => {
