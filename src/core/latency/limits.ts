@@ -20,6 +20,9 @@ export const limits = {
    */
   echoEveryMs: 137,
   echoEveryMsMax: 263,
+  /** How long a node tries to confirm a report at the full rate, and the echo interval after that. */
+  confirmReportMs: 10_000,
+  echoUnconfirmedEveryMs: 937,
   /** The retry delay of an echo request, and how many unanswered ones make a stall. */
   echoRetryMs: 43,
   stallEchoesMin: 4,

@@ -1,4 +1,6 @@
+import { limits as protocolLimits } from "../../protocol/limits.ts";
 import { perPeer } from "../membership/peer.ts";
+import { limits } from "./limits.ts";
 import { Penalty } from "./penalty.ts";
 import { RoundTrips } from "./round-trips.ts";
 
@@ -11,6 +13,24 @@ class PeerLatency {
   isCutOff = false;
   /** Whether most members report the peer as slow. */
   isAgreedSlow = false;
+  /** The first and the last of an unbroken series of reports that call the peer slow. */
+  #firstReportMs = 0;
+  #lastReportMs = Number.NEGATIVE_INFINITY;
+
+  reported(nowMs: number): void {
+    if (nowMs >= this.#lastReportMs + protocolLimits.reportMs) this.#firstReportMs = nowMs;
+    this.#lastReportMs = nowMs;
+  }
+
+  wasLate(nowMs: number): boolean {
+    return nowMs < this.penalty.lateMs + limits.watchMs;
+  }
+
+  /** Whether the peer has been reported for long, although it answers this node in time. */
+  isUnconfirmed(nowMs: number): boolean {
+    const isOld = this.#lastReportMs >= this.#firstReportMs + limits.confirmReportMs;
+    return isOld && !this.isSlow && !this.wasLate(nowMs);
+  }
 
   /** One node sees mild packet loss only by chance, so the majority's view counts too. */
   seemsSlow(nowMs: number): boolean {

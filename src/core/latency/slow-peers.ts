@@ -69,11 +69,7 @@ export class SlowPeers {
 
   receive(peer: Peer, frame: Echo | Report, nowMs: number): void {
     if (frame.tag === Tag.report) {
-      if (this.reports.receive(peer, frame, nowMs)) this.dueMs = nowMs;
-      for (const boot of [...frame.slow, ...frame.cutOff]) {
-        const named = this.#parts.peers.get(boot);
-        if (named !== undefined) this.check(named, nowMs);
-      }
+      this.#receiveReport(peer, frame, nowMs);
     } else if (frame.tag === Tag.echoRequest) {
       this.#parts.outbox.unicast(peer.address, [{ ...frame, tag: Tag.echoReply }]);
     } else {
@@ -118,6 +114,21 @@ export class SlowPeers {
     const heard = measured.flatMap((peer) => (isSilent(peer, nowMs) ? [] : peer.lastHeardMs));
     const heardMs = Math.min(nowMs, ...heard);
     this.#silenceMs = heardMs + protocolLimits.pingAfterMs;
+  }
+
+  #receiveReport(from: Peer, report: Report, nowMs: number): void {
+    const { peers, health } = this.#parts;
+    if (this.reports.receive(from, report, nowMs)) this.dueMs = nowMs;
+    for (const peer of report.cutOff.flatMap((boot) => peers.get(boot) ?? [])) {
+      this.check(peer, nowMs);
+    }
+    for (const peer of report.slow.flatMap((boot) => peers.get(boot) ?? [])) {
+      const latency = latencyOf(peer);
+      latency.reported(nowMs);
+      if (health.isLate(nowMs)) continue;
+      latency.roundTrips.doubtedMs = nowMs;
+      if (!latency.isUnconfirmed(nowMs) || nowMs >= backoffMs(peer)) this.#request(peer, nowMs);
+    }
   }
 
   #isSlowItself(): boolean {
@@ -195,16 +206,28 @@ export class SlowPeers {
       .slice(0, limits.watchedMax);
     const best = ranked.slice(1).findLast((peer) => !latencyOf(peer).roundTrips.isStalled);
     this.#control = watched.length > 0 ? best : undefined;
-    this.#areAllSlow = watched.every((peer) => latencyOf(peer).isSlow);
+    const suspects = watched.filter((peer) => !latencyOf(peer).isUnconfirmed(nowMs));
+    this.#areAllSlow = suspects.every((peer) => latencyOf(peer).isSlow);
     let nextMs = Number.POSITIVE_INFINITY;
     for (const peer of peers) {
       const isOwed = latencyOf(peer).roundTrips.isWaiting || isSilent(peer, nowMs);
       if (!isOwed && peer !== this.#control && !watched.includes(peer)) continue;
-      this.#request(peer, nowMs);
-      nextMs = Math.min(nextMs, this.#nextMs(peer), cutOffMs(peer, nowMs));
+      const isFrequent = peer === this.#control ? suspects.length > 0 : suspects.includes(peer);
+      if (isOwed || isFrequent || nowMs >= backoffMs(peer)) {
+        this.#request(peer, nowMs);
+        nextMs = Math.min(nextMs, this.#nextMs(peer), cutOffMs(peer, nowMs));
+      } else nextMs = Math.min(nextMs, backoffMs(peer));
     }
     return nextMs;
   }
+}
+
+/**
+ * When a peer with an unconfirmed report, or its control, is probed next. A report may last for a
+ * long hold time, or for as long as one link is bad, and must not keep the whole cluster busy.
+ */
+function backoffMs(peer: Peer): number {
+  return latencyOf(peer).roundTrips.askedMs + limits.echoUnconfirmedEveryMs;
 }
 
 function isSilent({ lastHeardMs }: Peer, nowMs: number): boolean {
@@ -222,8 +245,8 @@ function cutOffMs(peer: Peer, nowMs: number): number {
  * peer is probed, so it is watched to get a control; otherwise jitter could confirm the report.
  */
 function isWatched(peer: Peer, isReported: boolean, nowMs: number): boolean {
-  const { isSlow, penalty, roundTrips } = latencyOf(peer);
-  const isLate = nowMs < penalty.lateMs + limits.watchMs;
+  const { isSlow, roundTrips } = latencyOf(peer);
+  const isLate = latencyOf(peer).wasLate(nowMs);
   return isSlow || ((isLate || isReported) && nowMs < roundTrips.doubtedMs + limits.watchMsMax);
 }
 

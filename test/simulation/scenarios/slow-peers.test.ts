@@ -74,6 +74,22 @@ test("a node follows the majority's verdict on a peer, and adds no vote to it", 
   assert.deepEqual(verdicts(cluster), ["", "", "3", "2"]);
 });
 
+test("a report that others cannot confirm costs them few probes, until it comes true", () => {
+  const cluster = new CalmCluster(5);
+  const writer = [cluster.node(1)];
+  const { consistency } = cluster.node(0).life?.replica.counters ?? assert.fail();
+  cluster.network.slow.set(cluster.network.linkOf(3, 1), 40);
+  work(cluster, 20_000, writer);
+  const before = consistency.echoes;
+  work(cluster, 10_000, writer);
+  assert.deepEqual(verdicts(cluster), ["", "3", "", "1", ""]);
+  // The two ends of the link and the control each get one a second.
+  assert.equal(Math.round((consistency.echoes - before) / 10), 3);
+  moveAway(cluster, [3], 20);
+  work(cluster, 2_000, writer);
+  assert.deepEqual(verdicts(cluster), ["3", "3", "3", "", "3"]);
+});
+
 test("a slow peer is awaited again by a node whose only command has written nothing", () => {
   const cluster = new CalmCluster(4);
   const [idle, far] = [cluster.node(0), cluster.node(3)];
