@@ -1,4 +1,5 @@
 import { limits as protocolLimits } from "../../protocol/limits.ts";
+import { isKeepMark } from "../../session/keep-mark.ts";
 import { type Attribute, type SessionDelta, valueBytesOf } from "../../session/record.ts";
 import {
   compareStamps,
@@ -51,7 +52,10 @@ export class Backdating {
     this.#expiry = laterStamp(least, record?.expiry.stamp ?? zeroStamp);
     const { time } = this.#after(zeroStamp);
     if (record === undefined || record.newest.time < time) return;
-    for (const { name, stamp } of record.inPlace("", time)) this.#recent.set(name, stamp);
+    for (const each of record.inPlace("", time)) {
+      // A keep mark may have the stamp of a plain write that is still in flight.
+      if (!isKeepMark(each)) this.#recent.set(each.name, each.stamp);
+    }
   }
 
   /** The stamp of a write that replaces all attributes. */

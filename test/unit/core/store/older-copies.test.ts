@@ -272,3 +272,24 @@ test("neither stubs nor a warning outlast what they stand for", () => {
   const warnings = [0, 2 * hourMs].map((ms) => tombstoneWarnings(replica, now.wallMs + ms).length);
   assert.deepEqual(warnings, [1, 0]);
 });
+
+test("a plain write wins against an APPEND that has seen only its keep mark", async (t) => {
+  const { cluster, serve } = virtualRedis(t, {}, { nodes: 3 });
+  const isCoordinator = ({ replica }: VirtualNode) => replica.leases.coordinator === replica.boot;
+  const [from, to] = cluster.nodes.filter((node) => !isCoordinator(node));
+  const connect = (node?: VirtualNode) => serve(node ?? assert.fail()).connect();
+  const [writer, appender] = [connect(from), connect(to)];
+  const coordinator = connect(cluster.nodes.find(isCoordinator));
+  for (const client of [writer, coordinator, appender]) await client("INCR", "warm");
+  await writer("SET", "k", "old", "EX", 3_600);
+  cluster.advance(50);
+  cluster.linked = (one, other) => one !== from?.index || other !== to?.index;
+  cluster.queue.push(cluster.nowMs + 40, () => {
+    cluster.linked = () => true;
+  });
+  const saved = writer("SET", "k", "plain", "EX", 3_600);
+  cluster.advance(4);
+  await coordinator("EXPIRE", "k", 60);
+  assert.deepEqual([await appender("APPEND", "k", "+"), await saved], [":4", "+OK"]);
+  assert.equal(await appender("GET", "k"), "plain");
+});
