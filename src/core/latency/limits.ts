@@ -20,9 +20,12 @@ export const limits = {
    */
   echoEveryMs: 137,
   echoEveryMsMax: 263,
-  /** How long a node tries to confirm a report at the full rate, and the echo interval after that. */
+  /**
+   * How long a node tries to confirm a report at the full rate, and the echo interval after that. It
+   * must still find loss and short pauses within the 5 s that the manual promises.
+   */
   confirmReportMs: 10_000,
-  echoUnconfirmedEveryMs: 937,
+  echoUnconfirmedEveryMs: 409,
   /** The retry delay of an echo request, and how many unanswered ones make a stall. */
   echoRetryMs: 43,
   stallEchoesMin: 4,

@@ -74,21 +74,25 @@ test("a node follows the majority's verdict on a peer, and adds no vote to it", 
   assert.deepEqual(verdicts(cluster), ["", "", "3", "2"]);
 });
 
-test("a report that others cannot confirm costs them few probes, until it comes true", () => {
-  const cluster = new CalmCluster(5);
-  const writer = [cluster.node(1)];
-  const { consistency } = cluster.node(0).life?.replica.counters ?? assert.fail();
-  cluster.network.slow.set(cluster.network.linkOf(3, 1), 40);
-  work(cluster, 20_000, writer);
-  const before = consistency.echoes;
-  work(cluster, 10_000, writer);
-  assert.deepEqual(verdicts(cluster), ["", "3", "", "1", ""]);
-  // The two ends of the link and the control each get one a second.
-  assert.equal(Math.round((consistency.echoes - before) / 10), 3);
-  moveAway(cluster, [3], 20);
-  work(cluster, 2_000, writer);
-  assert.deepEqual(verdicts(cluster), ["3", "3", "3", "", "3"]);
-});
+for (const offsetMs of [0, 250, 500, 750]) {
+  test(`an unconfirmed report costs few probes, which find pauses at an offset of ${offsetMs} ms`, () => {
+    const cluster = new CalmCluster(5);
+    const writer = [cluster.node(1)];
+    const { consistency } = cluster.node(0).life?.replica.counters ?? assert.fail();
+    cluster.network.slow.set(cluster.network.linkOf(3, 1), 40);
+    work(cluster, 20_000, writer);
+    const before = consistency.echoes;
+    work(cluster, 10_000, writer);
+    assert.deepEqual(verdicts(cluster), ["", "3", "", "1", ""]);
+    // Three peers are probed: the two ends of the link, and the control.
+    const rounds = 10_000 / limits.echoUnconfirmedEveryMs;
+    assert.equal(Math.round((consistency.echoes - before) / rounds), 3);
+    cluster.pass(offsetMs);
+    impair(cluster, cluster.node(3), { kind: "pausing", severity: 0 });
+    work(cluster, 5_000, writer);
+    assert.deepEqual(verdicts(cluster), ["3", "3", "3", "", "3"]);
+  });
+}
 
 test("a slow peer is awaited again by a node whose only command has written nothing", () => {
   const cluster = new CalmCluster(4);
