@@ -1,3 +1,4 @@
+import { deadlinesOf, isBefore } from "../../../src/core/store/expiry/lifetime.ts";
 import type { Life, SimNode } from "../world/sim-node.ts";
 import type { Issued } from "./issued.ts";
 import { type Cell, lifeKey } from "./model.ts";
@@ -15,6 +16,7 @@ interface Logout {
   /** The start of the node: what it was told dies with it, if it dies before it can tell others. */
   readonly life: Life | undefined;
   readonly starts: ReadonlySet<string>;
+  readonly wallMs: number;
 }
 
 /**
@@ -31,7 +33,7 @@ export class LogoutWatch {
   }
 
   /** A client has just been told that the session is ended. */
-  ended(node: SimNode, id: string): void {
+  ended(node: SimNode, id: string, wallMs: number): void {
     // A node without room may get a stub only, which names no id, and end nothing for that.
     if (node.foreign || node.tiny) return;
     const end = node.life?.stores?.known(id)?.cells.get(lifeKey);
@@ -41,7 +43,7 @@ export class LogoutWatch {
     );
     const starts = new Set(ended.map(nameOf));
     const logouts = this.#logouts.get(id) ?? [];
-    this.#logouts.set(id, [...logouts, { node, life: node.life, starts }]);
+    this.#logouts.set(id, [...logouts, { node, life: node.life, starts, wallMs }]);
   }
 
   /** Where a session is started anew under the id of one that was ended, the later stamp wins. */
@@ -58,10 +60,13 @@ export class LogoutWatch {
       for (const [id, model] of life.stores?.all() ?? []) {
         const start = model.cells.get(lifeKey);
         if (start === undefined || !model.alive) continue;
-        // An expired record may stay for its keep mark, but no client sees it.
-        if (life.replica.store.peek(id)?.place === "expired") continue;
+        // A record that had expired before the logout may stay for its keep mark.
+        const record = life.replica.store.peek(id);
+        const hadExpired = (wallMs: number) =>
+          record?.place === "expired" && !isBefore(wallMs, deadlinesOf(record));
         const logout = (this.#logouts.get(id) ?? []).find(
-          ({ node, life: then, starts }) => node.life === then && starts.has(nameOf(start)),
+          ({ node, life: then, starts, wallMs }) =>
+            node.life === then && starts.has(nameOf(start)) && !hadExpired(wallMs),
         );
         const fact = () => `${label} has ${id}, which was ended on ${logout?.node.label}`;
         hold(logout === undefined, "a-logout-counts", fact);

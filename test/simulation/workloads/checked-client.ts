@@ -77,7 +77,7 @@ export class CheckedClient {
   destroy(node: SimNode, id: string): void {
     this.#write(node, id, "as visible", (replica, now) => {
       node.life?.stores?.noteEnd(id);
-      this.#shell.logouts.ended(node, id);
+      this.#shell.logouts.ended(node, id, now.wallMs);
       return replica.sessions.destroy(id, now);
     });
   }

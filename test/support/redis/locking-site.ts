@@ -33,7 +33,7 @@ export class LockingSite {
   readonly cluster: VirtualCluster;
   readonly hosts: Host[] = [];
   acknowledged: [user: number, token: string][] = [];
-  /** The node of each save that no peer had to confirm, by token. */
+  /** The node of each save that no peer has received or has to confirm, by token. */
   readonly #savedAlone = new Map<string, number>();
   /** This runs after a node has taken a command, and before it sends anything to its peers. */
   afterCommand = (_node: number, _name: string): void => {};
@@ -109,7 +109,20 @@ export class LockingSite {
 
   acknowledge(node: number, user: number, token: string): void {
     this.acknowledged.push([user, token]);
-    if (this.#isAlone(node)) this.#savedAlone.set(token, node);
+    if (!this.#isAlone(node)) return;
+    this.#savedAlone.set(token, node);
+    const isShared = () =>
+      this.cluster.live
+        .filter(({ index }) => index !== node)
+        .flatMap(({ replica }) => replica.store.peek(sessionOf(user))?.attributes ?? [])
+        .some(({ value }) =>
+          Buffer.from(value ?? "")
+            .toString()
+            .split(",")
+            .includes(token),
+        );
+    const isSafe = () => !this.#isAlone(node) || isShared();
+    void this.until(isSafe).then(() => this.#savedAlone.delete(token));
   }
 
   #isAlone(index: number): boolean {
