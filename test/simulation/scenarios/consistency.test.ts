@@ -17,3 +17,7 @@ testSeeds(52_000_021, { consistency: true }, 52_000_021);
 testSeeds(55_100_699, { consistency: true }, 55_100_699);
 // Three frozen nodes use up the retry budget, so a fetch cannot question one of them in time.
 testSeeds(56_100_610, { consistency: true }, 56_100_610);
+// A joining node has only an update of a counter when its one peer freezes.
+testSeeds(140_014, { consistency: true }, 140_014);
+// A coordinator that has slept through a crash is woken before its time.
+testSeeds(140_480, { consistency: true }, 140_480);

@@ -143,7 +143,7 @@ export class ConditionalKeys {
         const isLatest = writtenMs >= (key.answered?.writtenMs ?? 0);
         if (reply === "done" && isLatest) this.#noteAnswer(each, sent.node, refusers);
       }
-      this.#checkProgress(sent, reply, reply === "uncertain" ? holds : undefined);
+      this.#checkProgress(sent, keys, reply, reply === "uncertain" ? holds : undefined);
       done();
     });
     if (request === undefined) done();
@@ -186,7 +186,12 @@ export class ConditionalKeys {
     return !(hasMajority && isKept) && reach.cannotGet(node, answered, sentMs);
   }
 
-  #checkProgress(request: Request, reply: Reply, counts?: (peer: SimNode) => boolean): void {
+  #checkProgress(
+    request: Request,
+    keys: readonly Key[],
+    reply: Reply,
+    counts?: (peer: SimNode) => boolean,
+  ): void {
     const { nowMs, faults } = this.#apps;
     const { node, life, sentMs } = request;
     if (node.life !== life || !node.serving || !this.#apps.mustServe(request, counts)) return;
@@ -196,7 +201,16 @@ export class ConditionalKeys {
     const mostMs = isCalm ? promptMsMax : failoverMsMax;
     hold(nowMs <= sinceMs + mostMs, "conditional-commands-go-on", fact);
     const isLate = nowMs >= sentMs + leaseWaitMs;
-    hold(reply === "done" || isLate, "conditional-commands-succeed", fact);
+    const mayRefuse = reply === "refused" && this.#isAloneWithPart(request, keys);
+    hold(reply === "done" || isLate || mayRefuse, "conditional-commands-succeed", fact);
+  }
+
+  /** Whether the node has only a part of a key, and all peers that could have the rest are down. */
+  #isAloneWithPart({ life }: Request, keys: readonly Key[]): boolean {
+    const { peers, store } = life.replica;
+    const states = [...peers.all()].map(({ state }) => state);
+    const isAlone = states.includes("down") && !states.includes("up");
+    return isAlone && keys.some(({ id }) => store.isPartial(id));
   }
 }
 

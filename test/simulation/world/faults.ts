@@ -79,6 +79,7 @@ export class Faults {
     for (const node of this.#shell.nodes) {
       // A wrong clock is no fault that has to end; but somebody may look after it just then.
       if (prng.chance(0.3)) node.setClock((clock) => clock.correct(this.#shell.nowMs));
+      if (node.paused) this.#woke(node, this.#lossMs.get(node) ?? this.#shell.nowMs);
       node.resume();
       node.wake();
       // Somebody must be left, or the run would end with nothing to look at.
@@ -262,13 +263,17 @@ export class Faults {
     const pausedMs = this.#shell.nowMs;
     const wakeMs = pausedMs + Math.max(100, forMs);
     node.inbox.pause(wakeMs);
-    this.#shell.at(wakeMs, () => {
-      for (const [other, lossMs] of this.#lossMs) {
-        const isSilent = other.paused || !other.running;
-        const isUnnoticed = (isSilent ? pausedMs : wakeMs) < lossMs + failoverMsMax;
-        if (other !== node && isUnnoticed) this.lostMs = wakeMs;
-      }
-    });
+    this.#shell.at(wakeMs, () => void (this.#healed || this.#woke(node, pausedMs)));
+  }
+
+  /** A node that has slept through the loss of another begins to time that failover only now. */
+  #woke(node: SimNode, pausedMs: number): void {
+    const { nowMs } = this.#shell;
+    for (const [other, lossMs] of this.#lossMs) {
+      const isSilent = other.paused || !other.running;
+      const isUnnoticed = (isSilent ? pausedMs : nowMs) < lossMs + failoverMsMax;
+      if (other !== node && isUnnoticed) this.lostMs = nowMs;
+    }
   }
 
   /** The node dies, or begins to stand still. */
