@@ -105,6 +105,7 @@ export class Dispatch {
         if (this.#compares()) to.antiEntropy.onLeaves(peer, frame, monotonicMs);
         return;
       case Tag.want:
+        to.barrier.onWant(peer, monotonicMs);
         to.donor.onWant(peer, frame, now);
         return;
       case Tag.offer:

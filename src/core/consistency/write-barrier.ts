@@ -180,6 +180,18 @@ export class WriteBarrier {
     this.#outbox.unicast(peer.address, [this.#commitFor(peer, nonce, nowMs)]);
   }
 
+  /**
+   * Tells a peer that it is left out before it gets records from this node. After a short partition
+   * it could otherwise take a lock, and read a stale session under it, before the next reminder.
+   */
+  onWant(peer: Peer, nowMs: number): void {
+    const { state, inquiredMs } = progressOf(peer);
+    const isPolling = nowMs < inquiredMs + latencyLimits.slowForMs;
+    if (state === "left_out" && this.#hasWaited && peer.isActive && !isPolling) {
+      this.#outbox.unicast(peer.address, [this.#commitFor(peer, 0, nowMs)]);
+    }
+  }
+
   /** Handles CONFIRMED, sent until the peer knows our features. Returns false if not new. */
   onConfirmed(peer: Peer, { first, last }: Confirmed, nowMs: number): boolean {
     const { confirmed } = progressOf(peer);

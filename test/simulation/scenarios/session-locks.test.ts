@@ -6,10 +6,13 @@ import { LockingSite } from "../../support/redis/locking-site.ts";
 import { MemoryBacking } from "../../support/replica/memory-backing.ts";
 
 const firstSeed = Number(process.env.LOCK_FIRST_SEED ?? 0);
-/** In seed 31 a waking host reads from a backing store before it has the time of its peers. */
+/**
+ * In seed 31 a waking host reads from a backing store before it has the time of its peers. In seed
+ * 3089 a node takes a lock just after a short partition.
+ */
 const seeds = process.env.LOCK_SEEDS
   ? Array.from({ length: Number(process.env.LOCK_SEEDS) }, (_, at) => firstSeed + at)
-  : [0, 1, 31];
+  : [0, 1, 31, 3_089];
 
 type Fault = (site: LockingSite, node: number, ms: number) => Promise<void>;
 
