@@ -270,7 +270,7 @@ export class Faults {
   #woke(node: SimNode, pausedMs: number): void {
     const { nowMs } = this.#shell;
     for (const [other, lossMs] of this.#lossMs) {
-      const isSilent = other.paused || !other.running;
+      const isSilent = (other.paused && !this.#healed) || !other.running;
       const isUnnoticed = (isSilent ? pausedMs : nowMs) < lossMs + failoverMsMax;
       if (other !== node && isUnnoticed) this.lostMs = nowMs;
     }
