@@ -19,12 +19,15 @@ import {
 import type { Separations } from "../reconcile/separations.ts";
 import { streamOf } from "../stream/peer-stream.ts";
 import { limits } from "./limits.ts";
+import { ReadQuorum } from "./read-quorum.ts";
 import { chooseSources } from "./read-sources.ts";
 
 interface Parts
-  extends Uses<"boot" | "peers" | "outbox" | "budget" | "counters" | "phase" | "heartbeat"> {
+  extends Uses<
+    "boot" | "nodesMin" | "peers" | "outbox" | "budget" | "counters" | "phase" | "heartbeat"
+  > {
   readonly slowPeers: SlowPeers;
-  readonly evidence: Pick<Evidence, "introducedMs">;
+  readonly evidence: Pick<Evidence, "introducedMs" | "hasMinimum">;
   readonly separations: Pick<Separations, "isMerging">;
   /** Whether commands wait for `sources`. */
   hasReaders(): boolean;
@@ -48,6 +51,7 @@ export class Freshness {
   /** The peers to ask before a command runs, or undefined while they are not known yet. */
   sources: readonly Peer[] | undefined = [];
   dueMs = Number.POSITIVE_INFINITY;
+  readonly quorum: ReadQuorum;
   readonly #parts: Parts;
   #nonce = 0;
   #leftOutMs = Number.NEGATIVE_INFINITY;
@@ -64,6 +68,7 @@ export class Freshness {
 
   constructor(parts: Parts) {
     this.#parts = parts;
+    this.quorum = new ReadQuorum(parts);
   }
 
   resumed(pausedMs: number, nowMs: number): void {
@@ -159,6 +164,8 @@ export class Freshness {
     }
     const substitutes = asksOthers ? this.inReach() : [];
     this.sources = isUnsure ? undefined : chooseSources({ ahead, substitutes, holdsUnsaved });
+    const quorum = this.quorum.update(nowMs);
+    if (quorum.length > 0) this.sources &&= [...new Set([...this.sources, ...quorum])];
     const isBehind = !isJoining && (isUnsure || ahead.some(isReady) || substitutes.some(isReady));
     this.#behindMs = isBehind ? Math.min(this.#behindMs, nowMs) : Number.POSITIVE_INFINITY;
     const isMerging = !isJoining && this.#parts.separations.isMerging;

@@ -104,8 +104,8 @@ export class Reads {
 
   /** The doubts that a fetch removes. */
   #doubtOfRecord(id: string, need: Need): Doubt | undefined {
-    const { store, peers, evidence, join, fetcher, tag } = this.#parts;
-    if (!evidence.hasMinimum) return "below_minimum";
+    const { store, peers, evidence, join, fetcher, freshness, tag } = this.#parts;
+    if (!evidence.hasMinimum || freshness.quorum.isLost) return "below_minimum";
     if (join.isDoubtful) return "restored";
     if (store.needsFetch(id)) return "evicted";
     if (need === "linked" && !store.backing.keepsEvicted && !store.knows(id)) return "evicted";
