@@ -611,7 +611,7 @@ export class Replica extends ReplicaArguments {
   /** The phase that clients and probes see. Below `nodesMin` a node is ready only for its peers. */
   get state(): Phase {
     const { phase } = this;
-    return phase === "ready" && !this.evidence.hasMinimum ? "joining" : phase;
+    return phase === "ready" && !this.reads.hasMinimum ? "joining" : phase;
   }
 
   /** Joining peers lack most bases, and a node that is not ready may not serve whole records. */

@@ -11,7 +11,7 @@ interface Parts extends Uses<"nodesMin" | "peers" | "phase"> {
 /**
  * Makes a node read from `nodesMin` nodes for a while after it was below that minimum. It hears its
  * peers before they tell it what it has missed, and the writer may be the last to return, or dead.
- * Any majority includes a node that has the write.
+ * Any majority includes a node that has the write, unless that node has restarted since.
  */
 export class ReadQuorum {
   readonly #parts: Parts;
@@ -21,27 +21,30 @@ export class ReadQuorum {
     this.#parts = parts;
   }
 
-  /** Whether the node was below the minimum at the last `update`, so that no peers are chosen. */
+  /** Whether too few nodes could be asked at the last `update`, so that reads must be refused. */
   get isLost(): boolean {
     return this.#untilMs === Number.POSITIVE_INFINITY;
   }
 
-  /** Returns the peers that reads must ask now. If too few answer, reads fail. */
+  /** Returns the peers that reads must ask now. The period restarts while too few answer. */
   update(nowMs: number): Peer[] {
     const { evidence, nodesMin, peers, phase } = this.#parts;
     if (!evidence.hasMinimum && phase() !== "joining") this.#untilMs = Number.POSITIVE_INFINITY;
     else if (this.isLost) this.#untilMs = nowMs + limits.cautionMs;
     if (this.isLost || nowMs >= this.#untilMs) return [];
-    return [...peers.up()]
+    const chosen = [...peers.up()]
       .filter((peer) => peer.phase !== "joining")
       .sort((one, other) => rankOf(one) - rankOf(other))
       .slice(0, nodesMin - 1);
+    if (!chosen.some(hasFailedInquiry)) return chosen;
+    this.#untilMs = Number.POSITIVE_INFINITY;
+    return [];
   }
 }
 
 /** The peers that are most likely to answer soon come first. */
 function rankOf(peer: Peer): number {
-  if (peer.suspicion.suspected) return 3;
-  if (hasFailedInquiry(peer)) return 2;
+  if (hasFailedInquiry(peer)) return 3;
+  if (peer.suspicion.suspected) return 2;
   return isSlow(peer) ? 1 : 0;
 }

@@ -80,6 +80,11 @@ export class Reads {
     return this.#parts.freshness.sources?.length === 0 && this.#repair.isIdle;
   }
 
+  /** Whether enough nodes are reachable for `nodesMin`, and answer if reads must ask them. */
+  get hasMinimum(): boolean {
+    return this.#parts.evidence.hasMinimum && !this.#parts.freshness.quorum.isLost;
+  }
+
   /** Whether commands wait because this node may be behind. */
   get hasReaders(): boolean {
     return !this.#repair.isIdle;
@@ -104,8 +109,8 @@ export class Reads {
 
   /** The doubts that a fetch removes. */
   #doubtOfRecord(id: string, need: Need): Doubt | undefined {
-    const { store, peers, evidence, join, fetcher, freshness, tag } = this.#parts;
-    if (!evidence.hasMinimum || freshness.quorum.isLost) return "below_minimum";
+    const { store, peers, join, fetcher, tag } = this.#parts;
+    if (!this.hasMinimum) return "below_minimum";
     if (join.isDoubtful) return "restored";
     if (store.needsFetch(id)) return "evicted";
     if (need === "linked" && !store.backing.keepsEvicted && !store.knows(id)) return "evicted";
@@ -155,8 +160,8 @@ export class Reads {
   }
 
   #verdict(ids: readonly string[], need: Need, doubt: Doubt | undefined): Doubt | undefined {
-    const { loader, store, join, evidence } = this.#parts;
-    if (doubt !== undefined && !evidence.hasMinimum) return "below_minimum";
+    const { loader, store, join } = this.#parts;
+    if (doubt !== undefined && !this.hasMinimum) return "below_minimum";
     if (doubt !== "cache_stale") return doubt;
     const isFreeLock =
       need === "lock" && !ids.some((id) => store.knows(id) && store.peek(id)?.life.alive);

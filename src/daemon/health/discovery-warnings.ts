@@ -15,8 +15,8 @@ export function discoveryWarnings(replica: Replica, nodesMin: number, nowMs: num
 }
 
 /** Says what a node that is not ready waits for, or returns undefined if it waits for no member. */
-export function describeSearch({ evidence, join }: Replica): string | undefined {
-  if (!evidence.hasMinimum) return "fewer nodes than gossip.nodesMin are in reach";
+export function describeSearch({ evidence, join, reads }: Replica): string | undefined {
+  if (!reads.hasMinimum) return "fewer nodes than gossip.nodesMin are in reach";
   if (join.phase !== "joining") return undefined;
   const doubts = evidence.doubts();
   if (doubts !== undefined) return describeDoubts(doubts);
@@ -74,12 +74,13 @@ function unreachableWarnings({ discovery }: Replica): Warning[] {
 }
 
 function minimumWarnings(replica: Replica, nodesMin: number, nowMs: number): Warning[] {
-  const { evidence, discovery, join } = replica;
+  const { evidence, discovery, join, reads } = replica;
   // Every node is alone for the first moments after its start.
-  if (evidence.hasMinimum || (join.phase === "joining" && !join.isStalled(nowMs))) return [];
+  if (reads.hasMinimum || (join.phase === "joining" && !join.isStalled(nowMs))) return [];
+  const silence = evidence.hasMinimum ? ", but too few answer" : "";
   const text =
     `not ready, and apps get errors: ${discovery.reachableNodeCount} of at least ${nodesMin} nodes are ` +
-    "in reach: start the others, check the network, or lower gossip.nodesMin";
+    `in reach${silence}: start the others, check the network, or lower gossip.nodesMin`;
   return [{ code: "nodes_too_few", text }];
 }
 

@@ -1036,7 +1036,7 @@ const discovery: readonly PlantedBug[] = [
   {
     name: "discovery: a node below the minimum answers",
     file: "core/reads/reads.js",
-    find: "if (!evidence.hasMinimum)",
+    find: "if (!this.hasMinimum)",
     replace: "if (false)",
     why: "the smaller side of a partition denies sessions",
     test: "simulation/scenarios/discovery",

@@ -2,6 +2,7 @@
 
 import assert from "node:assert/strict";
 import { test } from "node:test";
+import { discoveryWarnings } from "../../../src/daemon/health/discovery-warnings.ts";
 import { limits } from "../../support/limits.ts";
 import { commandCluster } from "../../support/replica/virtual-commands.ts";
 
@@ -65,4 +66,19 @@ test("reads become local again", () => {
   heal();
   cluster.advance(limits.cautionMs + limits.heartbeatMs);
   assert.equal(returner.replica.reads.check("s"), undefined);
+});
+
+test("a returning node refuses reads for as long as its peers do not hear it", () => {
+  const { cluster, read, returner, heal } = partitioned(3, 1, 3_500);
+  cluster.linked = (from) => from !== 0;
+  const endMs = cluster.nowMs + 3 * limits.cautionMs;
+  while (cluster.nowMs < endMs) {
+    assert.equal(read(returner, "s"), false);
+    cluster.advance(100);
+  }
+  assert.equal(returner.replica.state, "joining");
+  const warnings = discoveryWarnings(returner.replica, 2, cluster.nowMs);
+  assert.match(warnings.find(({ code }) => code === "nodes_too_few")?.text ?? "", /too few answer/);
+  heal();
+  assert.equal(read(returner, "s"), "new");
 });
