@@ -351,5 +351,10 @@ test("below the minimum a node is not ready and answers for no session", () => {
   assert.match(warnings(cut), /nodes_too_few: .* 1 of at least 2 nodes/);
   pods.advance(60_000);
   pods.linked = () => true;
-  assert(pods.advanceUntil(() => cut.replica.reads.check("s0") === undefined, 2_000));
+  assert(pods.advanceUntil(() => cut.replica.state === "ready", 1_900));
+  const outcome = cut.resolve("s0");
+  assert(pods.advanceUntil(() => outcome() === "known", 100));
+  assert(
+    pods.advanceUntil(() => cut.replica.reads.check("s0") === undefined, limits.cautionMs + 2_000),
+  );
 });
