@@ -83,6 +83,13 @@ export class StoredRecord implements SessionState, MergeTarget {
   /** A prefix that no attribute name has, cached from the last failed search. */
   #absentPrefix: string | undefined = undefined;
 
+  // V8 fixes the size of a class's objects at the seventh one (slack tracking). If the first six
+  // have been garbage collected by then, as on a quiet node, it leaves no room for fields. Every
+  // later record would be in dictionary mode, which is slow and six times as large.
+  static {
+    Array.from({ length: 16 }, () => new StoredRecord("", { high: 0, low: 0 }));
+  }
+
   constructor(id: string, idHash: Readonly<Hash64>) {
     this.id = id;
     this.idHash = idHash;
