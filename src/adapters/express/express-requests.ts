@@ -16,6 +16,7 @@ type Method = (...given: unknown[]) => unknown;
 export interface HttpResponse {
   readonly headersSent: boolean;
   readonly writableEnded: boolean;
+  readonly destroyed?: boolean;
   readonly socket: Outlet | null;
   readonly stream?: Outlet;
   statusCode: number;

@@ -99,7 +99,9 @@ export class HeldResponse {
     if (last instanceof Promise) settle(last, this.#dependOn());
     this.#waitForUnconfirmed();
     const done = isDue ? this.#wait() : undefined;
-    if (this.#waits > 0 && (isDraft || !canHoldSocket(response))) this.#draft?.record();
+    // Once the client has left, nothing can be sent too early.
+    const mustWait = this.#waits > 0 && !response.destroyed;
+    if (mustWait && (isDraft || !canHoldSocket(response))) this.#draft?.record();
     HeldResponse.#ending = this;
     try {
       const result =

@@ -27,6 +27,7 @@ import {
   large,
   type Play,
   pieces,
+  type Script,
   type Steps,
   serveScripts,
 } from "../../support/frameworks/generated-handlers.ts";
@@ -56,14 +57,19 @@ function handlers(before: string, answers: string, after: string) {
     .map((parts) => parts.flat());
 }
 
-async function compare(t: TestContext, appOf: AppOf, steps: fc.Arbitrary<string[]>) {
+async function compare(
+  t: TestContext,
+  appOf: AppOf,
+  steps: fc.Arbitrary<string[]>,
+  always: string[][] = [],
+) {
   const client = new Client({ socket: (await serveFake(t)).path, timeoutMs: 60_000 });
   t.after(() => client.close());
   const plain = await serveScripts(t, (play) => appOf(play));
   const ours = await serveScripts(t, (play) => appOf(play, client));
   const method = fc.constantFrom("GET", "GET", "GET", "HEAD");
   // The client of a HEAD request leaves when it has the headers, which would race with the handler.
-  const scripts = fc
+  const scripts: fc.Arbitrary<Script> = fc
     .record({ steps, method, hasSession: fc.boolean() })
     .filter((each) => each.method === "GET" || !each.steps.includes("flush"));
   const isSame = fc.asyncProperty(scripts, async (script) => {
@@ -72,7 +78,10 @@ async function compare(t: TestContext, appOf: AppOf, steps: fc.Arbitrary<string[
     assert.deepEqual(page, expected.page);
     assert.deepEqual(seen, expected.seen);
   });
-  await fc.assert(isSame, tries(80));
+  const examples = always.map((each): [Script] => [
+    { steps: each, method: "GET", hasSession: false },
+  ]);
+  await fc.assert(isSame, { ...tries(80), examples });
 }
 
 function expressSteps(request: Request, response: Response, next: NextFunction): Steps {
@@ -104,6 +113,14 @@ function expressSteps(request: Request, response: Response, next: NextFunction):
 }
 
 const beforeEnd = "save regenerate saveUnawaited logOutUnawaited unset head flush write fill";
+
+const afterClientLeft = ["send", "end"].map((answer) => [
+  "change",
+  "saveUnawaited",
+  "leave",
+  answer,
+  "header",
+]);
 
 function expressHandlers(isRolling: boolean) {
   // Ours does not repeat the cookie of a session that has ended, since it might replace a login's.
@@ -145,7 +162,7 @@ for (const name of ["express-4", "express"]) {
       };
       const how = wrapper ? `the wrapper for "${wrapper}"` : "no wrapper";
       test(`${name} with ${how} and ${compression} compression`, (t) =>
-        compare(t, appOf, expressHandlers(rolling)));
+        compare(t, appOf, expressHandlers(rolling), afterClientLeft));
     }
   }
 }
