@@ -1,4 +1,4 @@
-import { once } from "node:events";
+import { EventEmitter, once } from "node:events";
 import { connect, type Socket } from "node:net";
 import { encodeCommand, type RedisReply, ReplyReader } from "./redis-replies.ts";
 
@@ -6,11 +6,13 @@ import { encodeCommand, type RedisReply, ReplyReader } from "./redis-replies.ts"
 export class RedisClient {
   readonly #socket: Socket;
   readonly #replies = new ReplyReader();
+  readonly #progress = new EventEmitter();
 
   private constructor(socket: Socket) {
     this.#socket = socket;
     socket.on("data", (chunk: Buffer) => this.#replies.feed(chunk));
     socket.on("error", () => {});
+    for (const event of ["data", "close"]) socket.on(event, () => this.#progress.emit("change"));
   }
 
   /** Connects to a Unix socket, or to a port of loopback. */
@@ -43,7 +45,8 @@ export class RedisClient {
     for (;;) {
       const reply = this.#replies.next();
       if (reply !== undefined) return reply;
-      await once(this.#socket, "data");
+      if (this.#socket.destroyed) throw new Error("the connection ended before the reply");
+      await once(this.#progress, "change");
     }
   }
 }
