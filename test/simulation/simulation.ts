@@ -26,6 +26,7 @@ import {
   differInOldestTombstones,
   Heritage,
   hasConverged,
+  markedStubExpiries,
   narrowOf,
   type Standing,
   type Survivors,
@@ -288,13 +289,17 @@ export class Simulation implements World {
     this.#healedMs = healedMs;
     this.#demandEqual(healedMs + convergeMsMax);
     this.statistics.convergedMs = this.nowMs - healedMs;
+    const expiries = markedStubExpiries(this);
     this.advance(Math.max(this.nowMs, healedMs + settleMs / 2) + settleMs);
     this.#demandAllAwaited(healedMs + limits.holdMsMax + settleMs);
     let before = this.#standing();
     this.advance(this.nowMs + idleMs);
     const untilMs = this.nowMs + (idleWindowsMax - 1) * idleMs;
     const refilledMs = untilMs + this.#refillMsMax();
+    const disturbsWindow = (atMs: number) =>
+      atMs <= this.nowMs && atMs + settleMs > this.nowMs - idleMs;
     while (
+      expiries.some(disturbsWindow) ||
       (this.nowMs < untilMs && this.#unrestSince(before)) ||
       (this.nowMs < refilledMs && (this.#refillsSince(before) || this.#mayRefill))
     ) {

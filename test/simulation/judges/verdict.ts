@@ -302,6 +302,22 @@ export function suspectsOf({ life: { replica } }: Running): number {
   return [...replica.peers.all()].filter(({ suspicion }) => suspicion.suspected).length;
 }
 
+/**
+ * The times at which evicted records with a keep mark expire. Each of those causes rounds, like a
+ * write to an evicted record; see EVICTION.md.
+ */
+export function markedStubExpiries({ nodes, nowMs }: Demands): number[] {
+  const all = correctNodes(nodes);
+  const records = all.flatMap(({ life }) => [...life.replica.store.records.all()]);
+  const marked = records.filter(({ keepMs }) => keepMs > 0);
+  return all.flatMap(({ life, now }) =>
+    marked
+      .flatMap(({ idHash }) => life.replica.store.stubs.find(idHash) ?? [])
+      .filter((stub) => !isDead(stub) && stub.endSlot > 0)
+      .map(({ endSlot }) => nowMs + endSlot * limits.expirySlotMs - now.wallMs),
+  );
+}
+
 /** What a node had done at some moment. */
 export interface Standing {
   readonly bytes: number;

@@ -293,3 +293,24 @@ test("a plain write wins against an APPEND that has seen only its keep mark", as
   assert.deepEqual([await appender("APPEND", "k", "+"), await saved], [":4", "+OK"]);
   assert.equal(await appender("GET", "k"), "plain");
 });
+
+test("a node gets an evicted record back when it expires, and then rejects older copies", () => {
+  const each = [{}, {}, { countMax: 2 }];
+  const { cluster, nodes, held } = commandCluster({ each });
+  const [writer, , full] = nodes;
+  shorten(writer, "s", hourMs);
+  const [older] = [...writer.replica.store.records.all()].map(wholeDelta);
+  assert(older);
+  writer.replica.sessions.touch("s", 10_000, writer.now);
+  for (let at = 0; at < 5; at++) shorten(writer, `other-${at}`, hourMs);
+  writer.wake();
+  cluster.advance(5_000);
+  assert(full.replica.store.hasStub("s"));
+  cluster.advance(12_000);
+  const rounds = () => nodes.map(({ replica }) => replica.counters.reconcile.rounds);
+  const settled = rounds();
+  full.replica.store.apply(older, full.now.wallMs);
+  assert.equal(held(full, "s"), undefined);
+  cluster.advance(120_000);
+  assert.deepEqual(rounds(), settled);
+});
