@@ -92,20 +92,23 @@ function load(call: Call, text: string, sha: string): Script | undefined {
 
 function evaluate(call: Call, isBySha: boolean, isReadOnly: boolean): void {
   const { args, reply } = call;
-  const keys = argumentsFrom(call, 3, 3 + (args.integer(2) as number));
-  const values = argumentsFrom(call, 3 + keys.length);
+  const keyCount = args.integer(2) as number;
+  const keys = () => argumentsFrom(call, 3, 3 + keyCount);
+  const values = () => argumentsFrom(call, 3 + keyCount);
   const sha = isBySha ? args.raw(1).toLowerCase() : shaOf(args.raw(1));
-  const known = keys.length === 1 ? knownScripts.get(sha) : undefined;
+  const known = keyCount === 1 ? knownScripts.get(sha) : undefined;
   if (known !== undefined) {
     writeReply(
       reply,
-      runScript(call, isReadOnly, (run) => known(run, keys[0] as string, values)),
+      runScript(call, isReadOnly, (run) => known(run, args.raw(3), values())),
     );
     return;
   }
   const script = call.scripts.get(sha) ?? (isBySha ? undefined : load(call, args.raw(1), sha));
   if (script !== undefined) {
-    const keyArguments = script.keyArguments.flatMap((place) => values[place] ?? []);
+    const keyArguments = script.keyArguments
+      .filter((place) => place >= 0 && 3 + keyCount + place < args.count)
+      .map((place) => args.raw(3 + keyCount + place));
     const run = (runCommand: RunCommand) => runLua(call, script, { keys, values, runCommand });
     const result = runScript(call, isReadOnly || script.isReadOnly, run, keyArguments);
     if (result !== undefined) writeReply(reply, result);

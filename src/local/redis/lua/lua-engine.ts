@@ -1,5 +1,6 @@
 import { createHash } from "node:crypto";
 import { limits } from "../limits.ts";
+import { Arguments } from "../resp/arguments.ts";
 import { scoreText } from "../resp/numbers.ts";
 import { luaType, pushReply, ReplyMaker } from "./conversions.ts";
 import { environment } from "./environment.ts";
@@ -15,8 +16,9 @@ const callSteps = 1_000;
 const sourceByteSteps = 50;
 
 export interface ScriptInput {
-  readonly keys: string[];
-  readonly values: string[];
+  /** These decode KEYS and ARGV, so that no copy stays on the heap while the script runs. */
+  readonly keys: () => string[];
+  readonly values: () => string[];
   readonly runCommand: RunCommand;
 }
 
@@ -68,22 +70,27 @@ export class LuaEngine {
    * Returns the reply of a script, or throws `ScriptEnded`. Without input it only compiles the
    * script, and returns its SHA-1 or an error.
    */
-  run({ source, sha }: Script, input?: ScriptInput): Reply {
+  run(script: Script, input?: ScriptInput): Reply {
     const vm = this.#vm;
     this.#runCommand = input?.runCommand;
     this.#isResp3 = false;
     this.#endMs = processorMs() + limits.scriptMsMax;
-    const seed = BigInt(Math.floor(Math.random() * 2 ** 53));
-    const values: Reply[] = [source, sha, seed, ...(input ? [input.keys, input.values] : [])];
     try {
       return vm.runFresh(() => {
-        for (const value of values) pushReply(vm, this.#state, value, false);
-        if (!this.#call(values.length)) throw new ScriptEnded("scriptFailed");
+        if (!this.#call(this.#pushArguments(script, input))) throw new ScriptEnded("scriptFailed");
         return new ReplyMaker(vm, this.#state, this.#isResp3).pop();
       });
     } finally {
       this.#runCommand = undefined;
     }
+  }
+
+  /** Returns how many values it has pushed. */
+  #pushArguments({ source, sha }: Script, input?: ScriptInput): number {
+    const seed = BigInt(Math.floor(Math.random() * 2 ** 53));
+    const values: Reply[] = [source, sha, seed, ...(input ? [input.keys(), input.values()] : [])];
+    for (const value of values) pushReply(this.#vm, this.#state, value, false);
+    return values.length;
   }
 
   /** Calls the function below `count` arguments on the stack, and returns whether it succeeded. */
@@ -121,6 +128,12 @@ export class LuaEngine {
   #command(state: State): Reply {
     // Steps do not show what a command such as KEYS costs.
     if (processorMs() > this.#endMs) throw new ScriptEnded("scriptTooSlow");
+    const args = this.#readCommand(state);
+    return args instanceof Arguments ? (this.#runCommand?.(args, this.#isResp3) ?? null) : args;
+  }
+
+  /** Copies the words on the stack to a buffer outside the heap, or returns an error. */
+  #readCommand(state: State): Arguments | Reply {
     const { api } = this.#vm;
     const count = api.lua_gettop(state);
     if (count === 0) {
@@ -143,6 +156,6 @@ export class LuaEngine {
       }
       words.push(word);
     }
-    return this.#runCommand?.(words, this.#isResp3) ?? null;
+    return Arguments.of(words);
   }
 }

@@ -8,7 +8,7 @@ import { errorReply, isError, parseReply, type Reply } from "./replies.ts";
 import { ScriptKeys } from "./script-keys.ts";
 
 /** Runs a command for a script, and returns its reply in RESP2 or RESP3. */
-export type RunCommand = (words: readonly string[], isResp3?: boolean) => Reply;
+export type RunCommand = (words: Arguments | readonly string[], isResp3?: boolean) => Reply;
 
 /** Returns why a script may not run this command, in Redis' words. */
 function faultOf(command: Command | undefined, isReadOnly: boolean): string | undefined {
@@ -35,8 +35,7 @@ function commandsFor(call: Call, isReadOnly: boolean, keys: ScriptKeys): RunComm
   // Changes to this view of the client, such as its database, end with the script.
   const client: ClientState = Object.create(call.client);
   return (words, isResp3 = false) => {
-    const name = (words[0] ?? "").toLowerCase();
-    const args = Arguments.of(words);
+    const args = words instanceof Arguments ? words : Arguments.of(words);
     const fault = faultOf(call.runner.find(args), isReadOnly);
     if (fault !== undefined) return errorReply(fault);
     const { position } = reply;
@@ -50,7 +49,9 @@ function commandsFor(call: Call, isReadOnly: boolean, keys: ScriptKeys): RunComm
     }
     const result = parseReply(reply.written().toString("latin1", position));
     reply.truncate(position);
-    return isError(result) ? errorReply(inScriptWords(result.text, name)) : result;
+    return isError(result)
+      ? errorReply(inScriptWords(result.text, args.raw(0).toLowerCase()))
+      : result;
   };
 }
 
