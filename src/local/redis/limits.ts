@@ -41,6 +41,8 @@ export const limits = {
   redisLookUpsMax: 8_192,
   /** A command unpacks at most so many pages at a time. One that only reads keeps no others. */
   redisPagesKeptMax: 512,
+  /** A command reads a longer value of a page from the store each time, instead of caching it. */
+  redisCachedValueBytesMax: 128,
   /** A range is removed in rounds of so many members or bytes. */
   redisRemovalItems: 65_536,
   redisRemovalBytes: 8_388_608,

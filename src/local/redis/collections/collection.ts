@@ -1,9 +1,9 @@
 import type { Held } from "../../../core/commands/key-commands.ts";
 import type { Retention } from "../../../core/store/eviction/retained.ts";
-import { attributeBytes } from "../../../core/store/stored-record.ts";
+import { attributeBytes, type StoredRecord } from "../../../core/store/stored-record.ts";
 import { limits as protocolLimits } from "../../../protocol/limits.ts";
-import { type Attribute, type Value, valueBytesOf } from "../../../session/record.ts";
-import { compareStamps } from "../../../session/stamp.ts";
+import { type Attribute, copyOf, type Value, valueBytesOf } from "../../../session/record.ts";
+import { compareStamps, type Stamp } from "../../../session/stamp.ts";
 import { settledTime } from "../../../session/write-stamps.ts";
 import type { KeyService } from "../../service.ts";
 import type { Refusal } from "../execution/refusals.ts";
@@ -48,6 +48,25 @@ import { SortedItems } from "./sorted-items.ts";
 const lookupsMax = 6;
 const blankBytes = bytesOf("", "");
 
+/** An attribute whose value stays in the store, since a command may touch more than the heap holds. */
+class LazyAttribute implements Attribute {
+  readonly name: string;
+  readonly stamp: Stamp;
+  readonly valueBytes: number;
+  readonly #record: StoredRecord;
+
+  constructor(record: StoredRecord, attribute: Attribute) {
+    this.name = attribute.name;
+    this.stamp = attribute.stamp;
+    this.valueBytes = valueBytesOf(attribute);
+    this.#record = record;
+  }
+
+  get value(): Value | undefined {
+    return this.#record.attribute(this.name)?.value;
+  }
+}
+
 /** One record of a collection, with the command's uncommitted changes. */
 class Page {
   readonly id: string;
@@ -57,9 +76,11 @@ class Page {
   readonly #stored = new Map<string, Attribute | undefined>();
   #load: { count: number; bytes: number } | undefined;
   readonly #unpacked: Set<Page>;
+  readonly #isTop: boolean;
 
   /** The pages of one command share `unpacked`, so that it never has a large key on the heap. */
-  constructor(id: string, held: Held | undefined, unpacked: Set<Page>) {
+  constructor(id: string, held: Held | undefined, unpacked: Set<Page>, isTop = false) {
+    this.#isTop = isTop;
     this.#unpacked = unpacked;
     this.id = id;
     this.held = held;
@@ -72,12 +93,29 @@ class Page {
     if (this.#unpacked.has(this) || stored.has(name)) return stored.get(name);
     if (stored.size === lookupsMax && this.#unpacked.size < limits.redisPagesKeptMax) {
       this.#unpacked.add(this);
-      for (const each of this.held?.record.attributes ?? []) stored.set(each.name, each);
+      for (const each of this.held?.record.inPlace() ?? []) {
+        const attribute = this.#lazy(each) ?? copyOf(each);
+        stored.set(attribute.name, attribute);
+      }
     } else {
       if (stored.size === lookupsMax) stored.clear();
-      stored.set(name, this.held?.record.attribute(name));
+      const attribute = this.held?.record.attribute(name);
+      stored.set(name, attribute && (this.#lazy(attribute) ?? attribute));
     }
     return stored.get(name);
+  }
+
+  /** Returns undefined if the value may be cached. A command has only one top record. */
+  #lazy(attribute: Attribute): Attribute | undefined {
+    if (this.#isTop || valueBytesOf(attribute) <= limits.redisCachedValueBytesMax) return undefined;
+    return this.held && new LazyAttribute(this.held.record, attribute);
+  }
+
+  /** The size of an attribute, or 0 if it is absent. It leaves a lazy value in the store. */
+  bytesOf(name: string): number {
+    if (this.changes.has(name)) return bytesOf(name, this.changes.get(name));
+    const stored = this.stored(name);
+    return stored === undefined || valueBytesOf(stored) < 0 ? 0 : attributeBytes(stored);
   }
 
   get(name: string): Value | undefined {
@@ -86,9 +124,9 @@ class Page {
 
   set(name: string, value: Value | undefined): void {
     if (this.#load !== undefined) {
-      const before = this.get(name);
-      if (before === undefined) this.#load.count += 1;
-      this.#load.bytes += bytesOf(name, value) - bytesOf(name, before);
+      const before = this.bytesOf(name);
+      if (before === 0) this.#load.count += 1;
+      this.#load.bytes += bytesOf(name, value) - before;
     }
     this.changes.set(name, value);
   }
@@ -161,7 +199,7 @@ export class Collection {
     this.#kind = kind;
     this.existed = existed;
     const held = slot.kind === kind ? slot.held : undefined;
-    this.#top = new Page(slot.id, held, this.#unpacked);
+    this.#top = new Page(slot.id, held, this.#unpacked, true);
     this.#chain = held === undefined ? [] : chainOf(this.#keys, held);
     this.#trees = held === undefined ? [] : linksOf(held.record);
     if (kind !== "hash" && !existed) this.#top.set(kindNames[kind], emptyText);
@@ -213,7 +251,7 @@ export class Collection {
     const bytes = bytesOf(name, packed);
     if (bytes > protocolLimits.sessionBytesMax) this.#refusal ??= "tooLarge";
     for (const page of others) page.set(name, undefined);
-    const grownBytes = bytes - bytesOf(name, holder?.get(name));
+    const grownBytes = bytes - (holder?.bytesOf(name) ?? 0);
     const stays = holder !== undefined && (grownBytes <= 0 || this.#fits(holder, grownBytes));
     if (!stays) holder?.set(name, undefined);
     (stays ? holder : this.#pageFor(name, bytes)).set(name, packed);
@@ -298,7 +336,7 @@ export class Collection {
     for (const tree of this.#trees) pages.push(...this.#path(tree, name));
     const stampIn = (page: Page) => page.stored(name)?.stamp ?? { time: 0, tag: 0 };
     return pages
-      .filter((page) => page.get(name) !== undefined)
+      .filter((page) => page.bytesOf(name) > 0)
       .sort((a, b) => compareStamps(stampIn(b), stampIn(a)));
   }
 
