@@ -9,7 +9,7 @@ import { join } from "node:path";
 import { type TestContext, test } from "node:test";
 import { memoryBudget } from "../../src/daemon/memory/memory-budget.ts";
 import { sizing } from "../../src/daemon/memory/sizing.ts";
-import type { Command } from "../../src/local/redis/execution/command.ts";
+import { type Command, isWrite } from "../../src/local/redis/execution/command.ts";
 import { allCommands } from "../../src/local/redis/execution/command-table.ts";
 import { limits } from "../support/limits.ts";
 import { ProcessCluster } from "../support/processes/sidecar-process.ts";
@@ -260,6 +260,46 @@ test("a transaction of many short writes ends", { timeout }, async (t) => {
     await send(`${count} writes`, [["MULTI"], ...writes.slice(0, count), ["EXEC"]]);
   }
 });
+
+/** Node keeps a string of about a mebibyte outside the heap, so these cost more than the largest. */
+const heapValue = "x".repeat(mebi / 2);
+const names = list(Math.ceil(2.2 * heapMebi), idOf);
+
+for (const [reply, words] of [
+  [`:${names.length}`, ["HDEL", "hash", ...names]],
+  [":0", ["HSET", "hash", ...names.flatMap((name) => [name, "1"])]],
+] as const) {
+  test(`${words[0]} works on a hash that is larger than the heap`, { timeout }, async (t) => {
+    const send = await started(t);
+    const item = (at: number) => [idOf(at), heapValue];
+    await build(send, { key: "hash", fill: "HSET", count: names.length, item });
+    assert.equal((await send("the command", [words])).split("\r\n")[0], reply);
+  });
+}
+
+for (const [group, fill, ...rest] of [
+  [/^(?![hlz]|rpush|sadd|srem)/, "SET"],
+  [/^(h|rename|del$)/, "HSET", "1"],
+  [/^(l|rpush|rename|del$)/, "RPUSH"],
+] as const) {
+  test(`a transaction ends on more keys of ${fill} than the heap holds`, { timeout }, async (t) => {
+    const send = await started(t);
+    const fills = names.flatMap((key) => [
+      ["DEL", key, `${key}:new`],
+      [fill, key, ...rest, heapValue],
+    ]);
+    for (const command of keyed.filter(isChosen)) {
+      const { name, arity, keys } = command;
+      if (!isWrite(command) || keys === undefined || !group.test(name)) continue;
+      const writes = names.map((key) => {
+        const keyAt = (at: number) => (at === 0 ? key : `${key}:new`);
+        return wordsOf(command, Math.abs(arity), keyAt, () => "1").words;
+      });
+      await send("filling", fills);
+      await send(name, [["MULTI"], ...writes, ["EXEC"]]);
+    }
+  });
+}
 
 test("every command ends with arguments at each limit", { timeout }, async (t) => {
   const send = await started(t);

@@ -536,7 +536,7 @@ export class Sessions {
     const { record } = applied;
     if (record.dirtySince === undefined) {
       record.queuedTime = stampTimeOf(wallMs);
-      record.written = marked.attributes;
+      this.#store.records.cacheWrite(record, marked.attributes);
     }
     if (this.#condition !== undefined) record.noteBackdated(delta);
     this.#hooks.changed(record, stamp, delta);

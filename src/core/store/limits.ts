@@ -10,6 +10,8 @@ export const limits = {
   retentionFallsAfterMs: 20_000,
   /** How many expired records are swept at a time, since a million sessions may end together. */
   sweptPerTurnMax: 256,
+  /** The writes of a turn are cached for sending until their records add up to this size. */
+  cachedWriteBytesMax: 4_194_304,
   /** `Store.expiredTime` tracks this many records that expired this soon after a write. */
   shortLivesMax: 16_384,
   shortLifeMs: sessionLimits.redisTogetherMs,

@@ -5,6 +5,7 @@ import { type Hash64, type HashKey, hashId } from "../../../session/fingerprint.
 import type { Attribute } from "../../../session/record.ts";
 import { leafCount } from "../digest/digest-trie.ts";
 import { compareHashes } from "../digest/stubs.ts";
+import { limits } from "../limits.ts";
 import type { StoredRecord } from "../stored-record.ts";
 import { Tombstones } from "../tombstones.ts";
 import { PackedSessions } from "./packed-sessions.ts";
@@ -24,6 +25,7 @@ export class Records {
   /** The records that were held in this turn, and the held ones that have left the store in it. */
   readonly #justHeld: (StoredRecord | undefined)[] = [];
   #justHeldCount = 0;
+  #cachedWriteBytes = 0;
   readonly #justGone: StoredRecord[] = [];
   readonly #hashKey: HashKey;
   /** The id hashed last, since one command needs the same hash several times. */
@@ -192,8 +194,15 @@ export class Records {
     this.#justHeld[this.#justHeldCount++] = record;
   }
 
+  /** Saves reading the write back. It is bounded, since one turn may rewrite more than the heap. */
+  cacheWrite(record: StoredRecord, attributes: readonly Attribute[]): void {
+    this.#cachedWriteBytes += record.bytes;
+    if (this.#cachedWriteBytes <= limits.cachedWriteBytesMax) record.written = attributes;
+  }
+
   /** Unsent records drop their cached write, or all their content if they have left the store. */
   endTurn(): void {
+    this.#cachedWriteBytes = 0;
     for (; this.#justHeldCount > 0; this.#justHeldCount--) {
       const at = this.#justHeldCount - 1;
       (this.#justHeld[at] as StoredRecord).written = undefined;
