@@ -140,6 +140,7 @@ export function keyService(
     },
     isStable: (held) => keyCommands.isStable(held, clock.now()),
     mayBackdateEnd: (held) => keyCommands.mayBackdateEnd(held, clock.now()),
+    evictedUnsentBytes: () => store.records.evictedUnsentBytes,
     discard: (held, by) => written(keyCommands.discard(held, by, clock.now())),
     ids: (prefix, after, countMax) => {
       const ids: string[] = [];

@@ -186,6 +186,8 @@ export interface KeyService {
   isStable(held: Held): boolean;
   /** Whether `Ending.isBackdated` is safe for this record. */
   mayBackdateEnd(held: Held): boolean;
+  /** The heap that is taken by records which were evicted in this turn before they were sent. */
+  evictedUnsentBytes(): number;
   discard(held: Held, by: Discard): void;
   /** The first ids with this prefix behind `after`, in order. Some may have just expired. */
   ids(prefix: string, after: string, countMax: number): string[];

@@ -44,13 +44,13 @@ const modes: Record<string, (words: Words, keys: Words, times: number) => Words[
 };
 
 /** Records lie outside the heap, so the store may be larger than that of the container. */
-async function started(t: TestContext): Promise<Send> {
+async function started(t: TestContext, bytesMax = "1GiB"): Promise<Send> {
   const cluster = await ProcessCluster.open();
   const path = join(cluster.directory, "redis.sock");
   const node = cluster.add("one", {
     NODE_OPTIONS: `--max-old-space-size=${heapMebi - 3 * semiSpaceMebi} --max-semi-space-size=${semiSpaceMebi}`,
     SESSIONCAST_LOCAL_REDIS_SOCKET: path,
-    SESSIONCAST_SESSIONS_BYTES_MAX: "1GiB",
+    SESSIONCAST_SESSIONS_BYTES_MAX: bytesMax,
   });
   t.after(() => cluster.close());
   await node.start();
@@ -300,6 +300,16 @@ for (const [group, fill, ...rest] of [
     }
   });
 }
+
+test("scripts that write more than the store and the heap hold end", { timeout }, async (t) => {
+  const send = await started(t, "32MiB");
+  const text = `local value = string.rep('x', ${heapValue.length})
+    for at = 1, 16 do redis.call('set', ARGV[1] .. at, value) end`;
+  const scripts = list(heapMebi / 4, (at) => ["EVAL", text, "0", idOf(at)]);
+  await send("the scripts", [["MULTI"], ...scripts, ["EXEC"]]);
+  const later = ["EVAL", script, "1", "key", "SET", "key", "1"];
+  assert.match(await send("a later script", [later]), /^\+OK/);
+});
 
 test("every command ends with arguments at each limit", { timeout }, async (t) => {
   const send = await started(t);

@@ -18,6 +18,8 @@ import { PackedSessions } from "./packed-sessions.ts";
 export class Records {
   readonly sessions: PackedSessions;
   readonly tombstones: Tombstones;
+  /** The size of the held records that have left the store in this turn. They are on the heap. */
+  evictedUnsentBytes = 0;
   readonly #merger: RecordMerger;
   #held = new Map<string, StoredRecord>();
   /** How many held records each leaf of the digest trie has. */
@@ -145,7 +147,10 @@ export class Records {
   /** Must be called after a record was removed from its table. */
   gone(record: StoredRecord): void {
     this.#changes += 1;
-    if (record.isHeld) this.#justGone.push(record);
+    if (record.isHeld) {
+      this.#justGone.push(record);
+      this.evictedUnsentBytes += record.bytes;
+    }
     this.release(record);
     record.place = "none";
   }
@@ -203,6 +208,7 @@ export class Records {
   /** Unsent records drop their cached write, or all their content if they have left the store. */
   endTurn(): void {
     this.#cachedWriteBytes = 0;
+    this.evictedUnsentBytes = 0;
     for (; this.#justHeldCount > 0; this.#justHeldCount--) {
       const at = this.#justHeldCount - 1;
       (this.#justHeld[at] as StoredRecord).written = undefined;

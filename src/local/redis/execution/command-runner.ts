@@ -203,6 +203,14 @@ export class CommandRunner implements Runner {
       this.#reply.refuse("itemsTooMany");
       return;
     }
+    // Unlike other writes, those of a script are not bounded by the size of a request.
+    if (
+      command.access === "write" &&
+      scripted.keys.evictedUnsentBytes() > scripted.indexes.bytesMax
+    ) {
+      this.#reply.refuse("keysDoNotFit");
+      return;
+    }
     const mayRestart = !keys.hasWritten;
     // A key of another database has a second id once it is gone, which is no further key.
     const isDeclared = (key: string) => keys.declares(idOf(scripted.database, key));
