@@ -296,21 +296,25 @@ export class Simulation implements World {
     this.advance(this.nowMs + idleMs);
     const untilMs = this.nowMs + (idleWindowsMax - 1) * idleMs;
     const refilledMs = untilMs + this.#refillMsMax();
-    const disturbsWindow = (atMs: number) =>
-      atMs <= this.nowMs && atMs + settleMs > this.nowMs - idleMs;
-    while (
-      expiries.some(disturbsWindow) ||
+    const isRestless = () =>
       (this.nowMs < untilMs && this.#unrestSince(before)) ||
-      (this.nowMs < refilledMs && (this.#refillsSince(before) || this.#mayRefill))
-    ) {
+      (this.nowMs < refilledMs && (this.#refillsSince(before) || this.#mayRefill));
+    const nextWindow = () => {
       before = this.#standing();
       this.advance(this.nowMs + idleMs);
-    }
+    };
+    while (isRestless()) nextWindow();
     // Clocks may differ, so one node may have forgotten a session that another will in a moment.
     this.#demandEqual(this.nowMs + settleMs);
     checkContents(this, heritage.survivors);
     this.logouts.check();
     checkMembership(this);
+    const disturbsWindow = (atMs: number) =>
+      atMs <= this.nowMs && atMs + settleMs > this.nowMs - idleMs;
+    if (expiries.some(disturbsWindow)) {
+      while (expiries.some(disturbsWindow) || isRestless()) nextWindow();
+      this.#demandEqual(this.nowMs + settleMs);
+    }
     checkRest(this);
     this.ledger.checkDelays();
     if (this.#restExpected) checkIdleTraffic(this, before, idleMs);
