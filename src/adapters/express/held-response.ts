@@ -202,10 +202,12 @@ export class HeldResponse {
     this.#hasFailed = true;
     this.#saves.abandon();
     const draft = this.#draft?.isRevisable ? this.#draft : undefined;
+    const hasClientLeft = this.#response.destroyed;
     if (draft === undefined) abortResponse(this.#response);
     // A handler that has called `next()` must not find the response unsent, and answer with a 404.
     setImmediate(() => {
       draft?.discard();
+      if (hasClientLeft && this.#response.headersSent) this.#draft?.ignoreHeaders();
       // The error page waits for nothing, since a save that has thrown may never call back.
       this.#release?.();
       this.#release = undefined;

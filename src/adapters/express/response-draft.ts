@@ -88,6 +88,12 @@ export class ResponseDraft {
     Object.assign(this.#response, { statusCode: 200, statusMessage: "" });
   }
 
+  /** Lets an error handler answer a client that has left, although Node has rendered the headers. */
+  ignoreHeaders(): void {
+    const names = ["writeHead", "setHeaders", ...headerMethods.map(([name]) => name)];
+    for (const name of names) this.#override(name, () => this.#response);
+  }
+
   /** Ends the error page, which express-session would ignore as a second response. */
   endInstead(given: unknown[]): unknown {
     const response = this.#response;

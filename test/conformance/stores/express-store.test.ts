@@ -573,6 +573,26 @@ test("without a sidecar requests get an error or no session, never a hang", asyn
   assert.deepEqual(events, ["disconnect", "connect"]);
 });
 
+test("an error handler may answer a failed save after the client has left", async (t) => {
+  const { store } = storeOf(t, { socket: socketPathFor(t) });
+  const sessions = session({ store, secret: "secret", resave: false, saveUninitialized: false });
+  const app = express().use(store.consistent(sessions));
+  const leaving = new AbortController();
+  app.get("/", (request, response) => {
+    Object.assign(request.session, { user: "ada" });
+    response.on("close", () => response.send("done"));
+    leaving.abort();
+  });
+  const handled = new Promise<Response>((resolve) =>
+    app.use((_error: unknown, _request: Request, response: Response, _next: unknown) =>
+      resolve(response),
+    ),
+  );
+  await assert.rejects(fetch(await listen(t, app), { signal: leaving.signal }));
+  const response = await handled;
+  assert.doesNotThrow(() => response.status(503).json({}));
+});
+
 test("disconnect and connect events reach the app, but not express-session", async (t) => {
   const site = await serveSite(t);
   await site.visit("/login");
