@@ -7,6 +7,7 @@ import { strict as assert } from "node:assert";
 import { connect } from "node:net";
 import { join } from "node:path";
 import { type TestContext, test } from "node:test";
+import { setTimeout } from "node:timers/promises";
 import { memoryBudget } from "../../src/daemon/memory/memory-budget.ts";
 import { sizing } from "../../src/daemon/memory/sizing.ts";
 import { type Command, isWrite } from "../../src/local/redis/execution/command.ts";
@@ -261,6 +262,18 @@ test("a transaction of many short writes ends", { timeout }, async (t) => {
   }
 });
 
+const atomicMax = Math.floor(indexBytesMax / limits.redisAtOnceItemBytes);
+
+test("a transaction adds the most members to a set that was never read", { timeout }, async (t) => {
+  const send = await started(t);
+  await send("filling", [["SADD", "set", ...list(limits.redisArgumentsMax - 10, String)]]);
+  // From this age on, the first use of a page is a write too, which tells peers to keep it.
+  await setTimeout(limits.returnToldAfterMs);
+  const members = list(atomicMax - 10, (at) => String(2_000_000 + at));
+  const replies = await send("adding", [["MULTI"], ["SADD", "set", ...members], ["EXEC"]]);
+  assert.equal(replies.split("\r\n")[3], `:${members.length}`);
+});
+
 /** Node keeps a string of about a mebibyte outside the heap, so these cost more than the largest. */
 const heapValue = "x".repeat(mebi / 2);
 const names = list(Math.ceil(2.2 * heapMebi), idOf);
@@ -317,7 +330,6 @@ test("every command ends with arguments at each limit", { timeout }, async (t) =
     // Only a command that may be split, or has many keys, runs differently in the other modes.
     const modeCount = command.list || (command.keys?.[1] ?? 0) < 0 ? undefined : 1;
     for (const [mode, wrap] of Object.entries(modes).slice(0, modeCount)) {
-      const atomicMax = Math.floor(indexBytesMax / limits.redisAtOnceItemBytes);
       const countMax = (mode === "alone" ? limits.redisArgumentsMax : atomicMax) - 10;
       const bytesMax =
         (mode === "in MULTI" ? limits.redisQueueBytesMax : limits.redisCommandBytesMax) - 1_000;

@@ -39,7 +39,7 @@ export const limits = {
   redisResultItemBytes: 32,
   /** Up to so many members are looked up in another set one by one. More need its index. */
   redisLookUpsMax: 8_192,
-  /** A command unpacks at most so many pages at a time. One that only reads keeps no others. */
+  /** A command unpacks at most so many pages at a time. Of further ones it keeps the changes. */
   redisPagesKeptMax: 512,
   /** A command reads a longer value of a page from the store each time, instead of caching it. */
   redisCachedValueBytesMax: 128,

@@ -46,6 +46,7 @@ import { SortedItems } from "./sorted-items.ts";
 
 /** After this many lookups in one record, unpacking all of it is faster. */
 const lookupsMax = 6;
+const trimGrowth = 1.1;
 const blankBytes = bytesOf("", "");
 
 /** An attribute whose value stays in the store, since a command may touch more than the heap holds. */
@@ -73,7 +74,7 @@ class Page {
   readonly held: Held | undefined;
   readonly changes = new Map<string, Value | undefined>();
   /** Caches the attributes that were looked up. */
-  readonly #stored = new Map<string, Attribute | undefined>();
+  #stored: Map<string, Attribute | undefined> | undefined;
   #load: { count: number; bytes: number } | undefined;
   readonly #unpacked: Set<Page>;
   readonly #isTop: boolean;
@@ -87,6 +88,7 @@ class Page {
   }
 
   stored(name: string): Attribute | undefined {
+    this.#stored ??= new Map();
     const stored = this.#stored;
     const deferred = this.held?.access?.find((each) => each.name === name);
     if (deferred !== undefined) return deferred;
@@ -103,6 +105,11 @@ class Page {
       stored.set(name, attribute && (this.#lazy(attribute) ?? attribute));
     }
     return stored.get(name);
+  }
+
+  dropCache(): void {
+    this.#stored = undefined;
+    this.#unpacked.delete(this);
   }
 
   /** Returns undefined if the value may be cached. A command has only one top record. */
@@ -182,7 +189,8 @@ export class Collection {
   /** The index from which its items were last taken. */
   source: Source | undefined;
   #hasAdded = false;
-  #hasRemoved = false;
+  /** The number of pages that the last `#trim` had to keep. */
+  #changedPages = 0;
   #refusal: Refusal | undefined;
 
   constructor(
@@ -207,11 +215,6 @@ export class Collection {
 
   /** `item` is a field or member as a byte string. */
   get(item: string): Value | undefined {
-    const isUnchanged = !this.#hasAdded && !this.#hasRemoved;
-    if (isUnchanged && this.#pages.size > limits.redisPagesKeptMax) {
-      for (const page of this.#pages.values()) this.#unpacked.delete(page);
-      this.#pages.clear();
-    }
     const name = nameOfItem(this.#kind, item);
     const packed = this.#holders(name)[0]?.get(name);
     return packed === undefined ? undefined : unpackItem(this.#kind, name, packed)[1];
@@ -264,7 +267,6 @@ export class Collection {
     const name = nameOfItem(this.#kind, item);
     const holders = this.#holders(name);
     for (const page of holders) page.set(name, undefined);
-    this.#hasRemoved ||= holders.length > 0;
     return holders.length > 0;
   }
 
@@ -279,7 +281,12 @@ export class Collection {
       readSet,
     });
     if (outcome !== undefined) return outcome === "late" ? undefined : outcome;
-    for (const page of this.#pages.values()) if (page.changes.size > 0) this.#write(page);
+    // A write takes about as much heap as its page, so each page is dropped as it is written.
+    this.#unpacked.clear();
+    for (const page of this.#pages.values()) {
+      this.#pages.delete(page.id);
+      if (page.changes.size > 0) this.#write(page);
+    }
     if (!this.#hasAdded) this.#keyspace.mayBeEmpty(this.#slot.key);
     return undefined;
   }
@@ -329,8 +336,20 @@ export class Collection {
     }
   }
 
+  /** Keeps only the changes of a command that uses many pages. The rest can be read again. */
+  #trim(): void {
+    // The interval grows with the changed pages, so that the total work stays linear.
+    if (this.#pages.size <= this.#changedPages * trimGrowth + limits.redisPagesKeptMax) return;
+    for (const page of this.#pages.values()) {
+      page.dropCache();
+      if (page.changes.size === 0) this.#pages.delete(page.id);
+    }
+    this.#changedPages = this.#pages.size;
+  }
+
   /** Returns the pages with this item, latest first. Concurrent adds may have chosen two. */
   #holders(name: string): Page[] {
+    this.#trim();
     const pages = [this.#top];
     for (const id of this.#chain) pages.push(this.#page(id));
     for (const tree of this.#trees) pages.push(...this.#path(tree, name));
