@@ -319,7 +319,9 @@ test("scripts that write more than the store and the heap hold end", { timeout }
   const text = `local value = string.rep('x', ${heapValue.length})
     for at = 1, 16 do redis.call('set', ARGV[1] .. at, value) end`;
   const scripts = list(heapMebi / 4, (at) => ["EVAL", text, "0", idOf(at)]);
-  await send("the scripts", [["MULTI"], ...scripts, ["EXEC"]]);
+  const move = ["EVAL", "redis.call('del', 'from') redis.call('set', 'to', 1)", "2", "from", "to"];
+  await send("the scripts", [["MULTI"], ...scripts, ["SET", "from", "1"], move, ["EXEC"]]);
+  assert.match(await send("the refused move", [["EXISTS", "from"]]), /^:1/);
   const later = ["EVAL", script, "1", "key", "SET", "key", "1"];
   assert.match(await send("a later script", [later]), /^\+OK/);
 });

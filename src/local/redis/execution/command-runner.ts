@@ -204,10 +204,7 @@ export class CommandRunner implements Runner {
       return;
     }
     // Unlike other writes, those of a script are not bounded by the size of a request.
-    if (
-      command.access === "write" &&
-      scripted.keys.evictedUnsentBytes() > scripted.indexes.bytesMax
-    ) {
+    if (isWrite(command) && scripted.keys.evictedUnsentBytes() > scripted.indexes.bytesMax) {
       this.#reply.refuse("keysDoNotFit");
       return;
     }
