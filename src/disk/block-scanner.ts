@@ -1,5 +1,8 @@
-import type { Written } from "../core/time/cluster-time.ts";
+import { initialTimeMs, type Written } from "../core/time/cluster-time.ts";
 import { limits as protocolLimits } from "../protocol/limits.ts";
+import { latestTime } from "../session/record.ts";
+import { stampTimeOf, stampWallMs } from "../session/stamp.ts";
+import { deltaCodec } from "../wire/delta-codec.ts";
 import {
   type BlockHead,
   blockStep,
@@ -125,7 +128,7 @@ export class BlockScanner {
         this.faults.tornBytes = 0;
         if (head.isLast) this.#blocksExpected = head.number + 1;
         this.#start = Math.min(this.#start + bytes, this.#end);
-        return { content, wallMs: head.wallMs, machineMs: head.machineMs };
+        return { content, wallMs: writtenMsOf(head, content), machineMs: head.machineMs };
       }
       this.#skip(blockStep, "damagedBytes");
     }
@@ -138,4 +141,16 @@ export class BlockScanner {
     if (as === "damagedBytes") this.faults.tornBytes += skipped;
     this.#start += skipped;
   }
+}
+
+/**
+ * Release 0.4.0 may date a block beyond the last stamp, and a node that adopted that time could not
+ * write. Such a block is dated by its host's clock, or by its latest write if that is later.
+ */
+function writtenMsOf({ wallMs, machineMs }: Written, content: Uint8Array): number {
+  if (Number.isSafeInteger(stampTimeOf(wallMs))) return wallMs;
+  return (deltaCodec.open(content) ?? []).reduce(
+    (latestMs, delta) => Math.max(latestMs, stampWallMs(latestTime(delta))),
+    initialTimeMs(machineMs),
+  );
 }

@@ -6,7 +6,7 @@ import { isNote, latestTime, type SessionDelta } from "../../session/record.ts";
 import { restampDelta } from "../../session/restamp.ts";
 import type { Sessions } from "../commands/sessions.ts";
 import type { Store } from "../store/store.ts";
-import type { ClusterTime, Written } from "../time/cluster-time.ts";
+import { type ClusterTime, isPlausible, type Written } from "../time/cluster-time.ts";
 
 interface Parts {
   readonly store: Store;
@@ -68,7 +68,9 @@ export class Restoration {
    */
   resumeTime(last: Written, now: Now): void {
     this.#lastMs = last.wallMs;
-    this.#parts.followTime(this.#parts.time.since(last, now) - now.wallMs, now);
+    // The errors of a host's clock add up over restarts, and could lead beyond the last stamp.
+    const resumedMs = this.#parts.time.since(last, now);
+    this.#parts.followTime((isPlausible(resumedMs) ? resumedMs : last.wallMs) - now.wallMs, now);
   }
 
   end(): void {

@@ -36,7 +36,7 @@ export class ClusterTime {
 
   /** Returns the cluster time for these readings of the host's monotonic and wall clocks. */
   at(monotonicMs: number, machineMs: number): Now {
-    this.#offsetMs ??= (isPlausible(machineMs) ? machineMs : earliestMs) - monotonicMs;
+    this.#offsetMs ??= initialTimeMs(machineMs) - monotonicMs;
     const slewMs = Math.max(0, monotonicMs - this.#seenMs) * slewShare;
     const appliedMs = Math.max(-slewMs, Math.min(slewMs, this.#slewLeftMs));
     this.#slewLeftMs -= appliedMs;
@@ -89,6 +89,11 @@ export class ClusterTime {
     if (wallMs === 0) return 0;
     return Math.max(1, wallMs + Math.round(this.#machineAheadMs / 1_000) * 1_000);
   }
+}
+
+/** The cluster time of a node that knows only its host's clock. */
+export function initialTimeMs(machineMs: number): number {
+  return isPlausible(machineMs) ? machineMs : earliestMs;
 }
 
 /** Whether stamps can represent this time, and some years after it. */

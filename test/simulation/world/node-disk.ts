@@ -15,8 +15,8 @@ import { between } from "./chance.ts";
 import type { Life, SimNode } from "./sim-node.ts";
 
 const identity = Buffer.alloc(keyBytes, 1);
-const cluster = clusterIdentity("simulated", identity);
-const ring = new Keyring({ identity, use: Buffer.alloc(keyBytes, 2), open: [] });
+export const cluster = clusterIdentity("simulated", identity);
+export const ring = new Keyring({ identity, use: Buffer.alloc(keyBytes, 2), open: [] });
 /** Reading takes so long at most. */
 const readMsMax = 400;
 
