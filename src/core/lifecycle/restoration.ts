@@ -6,7 +6,7 @@ import { isNote, latestTime, type SessionDelta } from "../../session/record.ts";
 import { restampDelta } from "../../session/restamp.ts";
 import type { Sessions } from "../commands/sessions.ts";
 import type { Store } from "../store/store.ts";
-import { type ClusterTime, isPlausible, type Written } from "../time/cluster-time.ts";
+import { type ClusterTime, isAdoptable, type Written } from "../time/cluster-time.ts";
 
 interface Parts {
   readonly store: Store;
@@ -70,7 +70,7 @@ export class Restoration {
     this.#lastMs = last.wallMs;
     // The errors of a host's clock add up over restarts, and could lead beyond the last stamp.
     const resumedMs = this.#parts.time.since(last, now);
-    this.#parts.followTime((isPlausible(resumedMs) ? resumedMs : last.wallMs) - now.wallMs, now);
+    this.#parts.followTime((isAdoptable(resumedMs) ? resumedMs : last.wallMs) - now.wallMs, now);
   }
 
   end(): void {

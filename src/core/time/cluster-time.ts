@@ -14,6 +14,8 @@ const yearMs = 31_557_600_000;
 /** A host clock outside this range counts as not set: stamps begin in 2020 and end in 2089. */
 const earliestMs = stampEpochMs + 86_400_000;
 const latestMs = stampEpochMs + 60 * yearMs;
+/** The start of 2089, eight months before the last stamp. */
+const adoptedMsMax = stampEpochMs + 69 * yearMs;
 
 /**
  * The cluster's time, as this node follows it. Sessions need durations and an order of writes that
@@ -99,4 +101,9 @@ export function initialTimeMs(machineMs: number): number {
 /** Whether stamps can represent this time, and some years after it. */
 export function isPlausible(wallMs: number): boolean {
   return wallMs >= earliestMs && wallMs <= latestMs && stampTimeOf(wallMs) > 0;
+}
+
+/** Whether a node may adopt this time from a peer or from its disk. */
+export function isAdoptable(wallMs: number): boolean {
+  return wallMs >= earliestMs && wallMs <= adoptedMsMax;
 }

@@ -9,7 +9,7 @@ import { roundsOf } from "../reconcile/rounds.ts";
 import type { Store } from "../store/store.ts";
 import { syncEventsOf } from "../stream/peer-stream.ts";
 import { type ClockGroup, clockGroupsOf, medianOf, type Voter } from "./clock-groups.ts";
-import { type ClusterTime, isPlausible } from "./cluster-time.ts";
+import { type ClusterTime, isAdoptable } from "./cluster-time.ts";
 import { limits } from "./limits.ts";
 
 /** Time steps are multiples of this, so that a clock group's nodes compute equal new stamps. */
@@ -134,7 +134,7 @@ export class TimeAgreement {
     ];
     for (const { clock, heartbeatMs, phase: theirs, count, stubs } of this.#parts.peers.up()) {
       const aheadMs = clock.aheadMs(now);
-      if (aheadMs === undefined || !isPlausible(now.wallMs + aheadMs)) continue;
+      if (aheadMs === undefined || !isAdoptable(now.wallMs + aheadMs)) continue;
       if (now.monotonicMs > heartbeatMs + protocolLimits.freshMs) continue;
       voters.push({ aheadMs, hasJoined: theirs !== "joining", records: count + stubs, clock });
     }

@@ -43,26 +43,31 @@ function nodeAhead() {
     node.wake();
   }
 
-  function expectService() {
+  function expectService(live: readonly string[]) {
     create("after");
     peer.start();
     assert(cluster.advanceUntil(() => cluster.ready && cluster.converged, 20_000));
-    for (const id of ["before", "after"]) assert(peer.replica.sessions.get(id, peer.now), id);
+    const shown = ["before", "after"].filter((id) => peer.replica.sessions.get(id, peer.now));
+    assert.deepEqual(shown, live);
   }
   return { node, restart, expectService };
 }
 
-for (const years of [15, 40]) {
-  test(`a downtime of ${years} years that would lead beyond 2079 is not added`, () => {
-    const { restart, expectService } = nodeAhead();
-    restart(years * yearMs);
-    expectService();
-  });
-}
+test("a downtime that would lead beyond the last stamp is not added", () => {
+  const { restart, expectService } = nodeAhead();
+  restart(40 * yearMs);
+  expectService(["before", "after"]);
+});
+
+test("sessions expire and new peers follow at a time that no host's clock may show", () => {
+  const { restart, expectService } = nodeAhead();
+  restart(15 * yearMs);
+  expectService(["after"]);
+});
 
 test("a file that is dated beyond the last stamp is restored whole", () => {
   const { node, restart, expectService } = nodeAhead();
   node.replica.time.move(40 * yearMs);
   restart(0);
-  expectService();
+  expectService(["before", "after"]);
 });
