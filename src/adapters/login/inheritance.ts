@@ -92,13 +92,13 @@ export class Inheritance {
       this.#ofGuests = undefined;
     }
     if (id !== this.#loaded.id && this.#hasNewValues(attributes)) {
-      // Without a nonce, nothing counts as a guest's until the next logout.
+      // Without a nonce, later requests count nothing as a guest's until the next logout. This one
+      // may still name its user, since Koa saves during `regenerate`.
       this.#former = this.lastOwner;
-      this.#ofGuests = undefined;
     }
     attributes.set(formerOwnerName, this.#former);
     const known = this.#ofGuests;
-    if (known === undefined) return;
+    if (known === undefined || !noncePattern.test(this.#former)) return;
     const digests = [...attributes].flatMap(([name, attribute]) => {
       const isOfGuest = known.has(name) || !this.#loaded.has(name);
       return isOfGuest ? valueDigestOf(name, attribute, id + this.#former) : [];
