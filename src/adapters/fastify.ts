@@ -179,6 +179,7 @@ export class SessioncastStore extends StoreBase {
       if (state !== undefined) state.missed = { id, isReplaced: loaded === "replaced" };
       return null;
     }
+    this.engine.rotations.loaded(id);
     const { baseline, session = { cookie: {} } } = loaded;
     if (state !== undefined) state.baseline = baseline;
     baseline.repeatsCookie = state !== undefined;

@@ -41,7 +41,9 @@ export class Rotations {
   readonly #ack: { readonly ack?: "all" };
   readonly #graceMs: number;
   /** Maps the id of a newly created session to the id that the browser had sent. */
-  readonly #missed = lru<string, string>(limits.sessionsRemembered);
+  readonly #missed = lru<string, { readonly id: string; wasLoaded: boolean }>(
+    limits.sessionsRemembered,
+  );
 
   constructor(client: Client, sessions: Namespace, ack: { readonly ack?: "all" }, graceMs: number) {
     this.#client = client;
@@ -63,19 +65,27 @@ export class Rotations {
    * both.
    */
   missed(id: string, newId: string): void {
-    if (id !== newId) this.#missed.set(newId, id);
+    if (id !== newId) this.#missed.set(newId, { id, wasLoaded: false });
   }
 
-  /** Returns the id, and the ids in whose place this request has created it. */
+  /** Records that a request has loaded this session, so that logins stem from its own id. */
+  loaded(id: string): void {
+    const missed = this.#missed.peek(id);
+    if (missed !== undefined) missed.wasLoaded = true;
+  }
+
+  /** Returns the id, and the ids in whose place this process has created it. */
   withMissedIds(id: string): string[] {
     const ids = new Set([id]);
-    for (const each of ids) ids.add(this.#missed.peek(each) ?? id);
+    for (const each of ids) ids.add(this.#missed.peek(each)?.id ?? id);
     return [...ids];
   }
 
   /** Returns the baseline of the session that replaces a retired one. */
   successorOf(old: Baseline, newId: string): Baseline {
-    const from = old.standing === "stored" ? old.id : (this.#missed.peek(old.id) ?? old.id);
+    // Before Fastify 11.2, a loaded session looks absent once another login has replaced it.
+    const missed = old.standing === "stored" ? undefined : this.#missed.peek(old.id);
+    const from = missed === undefined || missed.wasLoaded ? old.id : missed.id;
     const next = new Baseline(newId, "absent");
     const isAfterSave = old.wasSaved && old.regenerated === undefined;
     const isReturningUser =

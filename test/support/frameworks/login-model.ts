@@ -99,6 +99,8 @@ class Id {
   /** Set when a login replaces it. `guest` has its values if it never had a user. */
   replaced: { atMs: number; by: Id[]; guest: Values | undefined } | undefined;
   twins: Id[] = [];
+  /** The dead id in whose place it began. Only the app on that node knows this. */
+  missed: { id: Id; node: number } | undefined;
 
   constructor(values: Values, lastUser: unknown) {
     this.values = values;
@@ -117,7 +119,7 @@ class Model {
   nowMs = 0;
   readonly #ids: Id[] = [];
   /** The requests in progress that will count as a logout when they end, with their new ids. */
-  readonly #leaving: [sent: Id, own: Id][] = [];
+  readonly #leaving: [sent: Id, own: Id, node: number][] = [];
   readonly #name: string;
   readonly #keepsValues: boolean;
   readonly #ownsLogin: boolean;
@@ -139,7 +141,7 @@ class Model {
 
   /** Returns the id whose cookie the response has to set, if any. */
   request(id: Id | undefined, click: Click, { loaded, isDead } = this.open(id)): Id | undefined {
-    const { action, stamp } = click;
+    const { action, stamp, node } = click;
     const values = id?.values;
     // With a dead id, a save begins a new session, unless the store skips empty ones.
     const savesEmpty = !this.#ownsLogin || this.#name === "React Router";
@@ -152,16 +154,18 @@ class Model {
       values[key] = stamp;
       if (isGuest && isOwn) id.ofGuests &&= { ...id.ofGuests, [key]: stamp };
     } else if (key && this.#inGraceOf(id).length === 0) {
-      return this.#begin({ [key]: stamp });
+      const next = this.#begin({ [key]: stamp });
+      if (id && !this.#ownsLogin) next.missed = { id, node };
+      return next;
     } else if (action === "older-app" && isGuest && id?.lastUser) id.ofGuests = undefined;
-    else if (action === "logout" && id) this.#logOut(id);
+    else if (action === "logout" && id) this.#logOut(id, node);
     else if (action === "start" || action === "leave") {
       const isDropped = this.#ownsLogin && this.#usersOf(this.#inGraceOf(id)).length > 0;
       if (isDropped && !isUnrelated) return undefined;
       const kept = this.#keepsValues && (values || !this.#ownsLogin) ? loaded : undefined;
       const next = this.#begin({ ...kept?.values, state: stamp }, kept?.lastUser);
       if (kept?.lastUser) next.ofGuests = undefined;
-      return this.#renew(id, next, action, isUnrelated);
+      return this.#renew(id, next, click, isUnrelated);
     } else if (logsIn.includes(action)) {
       const { user } = click;
       const kept =
@@ -169,7 +173,7 @@ class Model {
       return this.#renew(
         id,
         this.#begin({ ...kept, user, [stamp]: user, needsCode: true }),
-        action,
+        click,
         isUnrelated,
       );
     } else if (action === "code" && values?.user) {
@@ -186,9 +190,9 @@ class Model {
 
   /** Ends the requests in progress, the last one first. */
   finish(): void {
-    for (const [sent, own] of this.#leaving.splice(0).reverse()) {
+    for (const [sent, own, node] of this.#leaving.splice(0).reverse()) {
       const { values } = own;
-      this.#logOut(sent);
+      this.#logOut(sent, node);
       own.values = values;
     }
   }
@@ -227,11 +231,11 @@ class Model {
   }
 
   /** A new id that counts as a logout ends the other sessions of its login, and never its own. */
-  #renew(id: Id | undefined, next: Id, action: string, isUnrelated: boolean): Id {
+  #renew(id: Id | undefined, next: Id, { action, node }: Click, isUnrelated: boolean): Id {
     if (id === undefined || !savesFirst.includes(action)) return this.#replace(id, next);
     const followsSave =
       this.#name === "koa-session" || (this.#name === "express-session" && action !== "switch");
-    if (followsSave && this.#usersOf([next]).length === 0) this.#leaving.push([id, next]);
+    if (followsSave && this.#usersOf([next]).length === 0) this.#leaving.push([id, next, node]);
     return isUnrelated ? next : this.#replace(id, next);
   }
 
@@ -248,7 +252,8 @@ class Model {
     return next;
   }
 
-  #logOut(id: Id): void {
+  #logOut(id: Id, node: number): void {
+    if (id.missed?.node === node) this.#logOut(id.missed.id, node);
     for (const each of this.#family(id)) {
       Object.assign(each, { values: undefined, replaced: undefined, twins: [] });
     }
@@ -277,12 +282,12 @@ interface Click {
   readonly path: string;
   readonly stamp: string;
   readonly user: string;
+  readonly node: number;
 }
 
 export interface Step extends Click {
   /** A second click with the same cookie, which the other node serves before the first has ended. */
   readonly second: (Click & { readonly loadsEarly: boolean }) | undefined;
-  readonly node: number;
   /** Which earlier cookie it replays, as a fraction of them; undefined: the browser's own. */
   readonly replay: number | undefined;
   readonly isLost: boolean;
@@ -319,18 +324,21 @@ export function* stepsOf(seed: number): Generator<Step> {
     const likelyUser = /guest|older/.test(stage) ? "eve" : "ada";
     stage = pick(following[stage]?.split(" ") ?? []);
     const action = stage === "login" ? pick(["password", ...logsIn]) : stage;
-    const click = (stamp: string, action: string): Click => {
+    const click = (stamp: string, action: string) => {
       const user = `${prng.chance(0.6) ? likelyUser : "bob"}${seed}`;
       return { action, stamp, user, path: `/${action}/${stamp}/${user}` };
     };
     const isDouble = /login|start|leave/.test(stage) && prng.chance(doubleChance);
     const other = prng.chance(0.6) ? action : action === "leave" ? pick(logsIn) : "leave";
+    const first = click(`${seed}-${index}`, action);
+    const second = isDouble
+      ? { ...click(`${seed}-${index}b`, other), loadsEarly: prng.chance(0.6) }
+      : undefined;
+    const node = prng.below(2);
     yield {
-      ...click(`${seed}-${index}`, action),
-      second: isDouble
-        ? { ...click(`${seed}-${index}b`, other), loadsEarly: prng.chance(0.6) }
-        : undefined,
-      node: prng.below(2),
+      ...first,
+      node,
+      second: second && { ...second, node: 1 - node },
       replay: prng.chance(/code|change|forget|guest|older/.test(action) ? 0.1 : 0.35)
         ? Math.sqrt(prng.fraction())
         : undefined,
