@@ -13,6 +13,7 @@ import {
   loginRoutes,
   owner,
   prefix,
+  rareStories,
   seeds,
   type TwoApps,
 } from "../../support/frameworks/login-model.ts";
@@ -33,12 +34,6 @@ const ownStores: Readonly<Record<string, object>> = {
 /** These use `owner` through the same code as another store, so one run is enough. */
 const variants = ["@fastify/session 11.1", "Hono", "React Router"];
 
-/**
- * Rare stories: a double click (75) and a logout (831) in a session that began with a dead cookie,
- * and a login that changes a value before it names a user who keeps a guest's values (760).
- */
-const rareSeeds = [75, 760, 831];
-
 async function check(t: TestContext, stores: FrameworkStore[], apps: Omit<TwoApps, "sites">) {
   const { framework, kind } = apps;
   const sites: Site[] = [];
@@ -48,8 +43,8 @@ async function check(t: TestContext, stores: FrameworkStore[], apps: Omit<TwoApp
   }
   // The control checks only the model, whose part without our rules is small.
   const chosen = kind === "its own store" ? seeds.slice(0, seeds.length / 2) : seeds;
-  for (const seed of new Set([...chosen, ...rareSeeds]))
-    await checkLogins({ ...apps, sites }, seed);
+  for (const seed of chosen) await checkLogins({ ...apps, sites }, seed);
+  for (const steps of rareStories) await checkLogins({ ...apps, sites }, 0, steps);
 }
 
 for (const framework of [...frameworks, ...webFrameworks]) {

@@ -348,6 +348,36 @@ export function* stepsOf(seed: number): Generator<Step> {
   }
 }
 
+function stepOf(action: string, user: string, more: Partial<Step> = {}): Step {
+  const click = { action, stamp: action, user, path: `/${action}/${action}/${user}`, node: 0 };
+  return { ...click, second: undefined, replay: undefined, isLost: false, pauseMs: 0, ...more };
+}
+
+/** Stories that only one seed in hundreds tells. */
+export const rareStories: readonly (readonly Step[])[] = [
+  // A session begins with a dead cookie, and its app serves the second click of the login.
+  [
+    ...["visit", "logout", "visit"].map((action) => stepOf(action, "ada")),
+    stepOf("password", "ada", {
+      node: 1,
+      second: { ...stepOf("password", "ada"), loadsEarly: true },
+    }),
+    stepOf("logout", "ada"),
+  ],
+  // A login changes a value of the last user before it names the next, who was a guest.
+  [
+    ...["password", "code", "forget"].map((action) => stepOf(action, "ada")),
+    ...["next-guest", "password"].map((action) => stepOf(action, "eve")),
+  ],
+  // A logout follows a login whose response was lost.
+  [
+    stepOf("visit", "ada"),
+    stepOf("password", "ada", { isLost: true }),
+    stepOf("visit", "ada", { pauseMs: 5_000 }),
+    stepOf("logout", "ada"),
+  ],
+];
+
 export interface TwoApps {
   readonly framework: Framework;
   readonly kind: StoreKind;
@@ -382,12 +412,13 @@ async function send(sites: readonly Site[], { node, path, second }: Step, cookie
 export async function checkLogins(
   { framework, kind, sites, pass }: TwoApps,
   seed: number,
+  steps: Iterable<Step> = stepsOf(seed),
 ): Promise<void> {
   const model = new Model(framework, kind);
   let browser: { jar: CookieJar; id: Id | undefined } = { jar: new CookieJar(), id: undefined };
   const issued = [browser];
   const story = [`seed ${seed}:`];
-  for (const step of stepsOf(seed)) {
+  for (const step of steps) {
     pass(step.pauseMs);
     model.nowMs += step.pauseMs;
     const sent = issued[Math.floor((step.replay ?? 1) * issued.length)] ?? browser;
