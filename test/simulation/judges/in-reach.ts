@@ -62,7 +62,20 @@ export class InReach {
 
   /** Whether a read that began at `beganMs` may miss the write. */
   mayMiss(reader: SimNode, write: Answered, beganMs: number): boolean {
-    return this.wereCut(write.writer, reader, beganMs) || this.cannotGet(reader, write, beganMs);
+    return (
+      this.wereCut(write.writer, reader, beganMs) ||
+      this.cannotGet(reader, write, beganMs) ||
+      this.#hadCutOffDonor(reader, write, beganMs)
+    );
+  }
+
+  /** Whether the writer has died, and the reader has joined beside a node that may still miss the write. */
+  #hadCutOffDonor(reader: SimNode, { writer, writtenMs }: Answered, beganMs: number): boolean {
+    const joinedMs = readyMsOf(reader.life);
+    const hasDied = writer.life === undefined || writer.life.startedMs > writtenMs;
+    const isCutOff = (donor: SimNode) =>
+      readyMsOf(donor.life) < joinedMs && this.wereCut(writer, donor, beganMs);
+    return hasDied && joinedMs > writtenMs && this.#shell.nodes.some(isCutOff);
   }
 
   /** Whether the reader was away during the write, and nobody who has it could answer. */

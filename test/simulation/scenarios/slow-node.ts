@@ -3,7 +3,7 @@ import { hold } from "../judges/violation.ts";
 import { type Impairment, impairedFromMs } from "../options.ts";
 import type { Simulation } from "../simulation.ts";
 import { exponential, oneOf, prngFor } from "../world/chance.ts";
-import { impair, settlesMsOf } from "../world/impair.ts";
+import { delayMsOf, impair, settlesMsOf } from "../world/impair.ts";
 import { Request } from "../world/request.ts";
 import type { SimNode } from "../world/sim-node.ts";
 
@@ -65,6 +65,13 @@ export class SlowNode {
     return this.#impairment.kind === "deaf" && sentMs < impairedFromMs + 7_000;
   }
 
+  /** The protocol allows 6 s until the leases of a very distant coordinator have ended. */
+  #mayAwaitOldLeases(untilMs: number): boolean {
+    const { kind, isCoordinator } = this.#impairment;
+    const isFar = kind === "distant" && 2 * delayMsOf(this.#impairment) > 400;
+    return isCoordinator && isFar && untilMs < impairedFromMs + 6_000;
+  }
+
   #next(): void {
     const { nowMs, options } = this.#shell;
     if (nowMs >= options.chaosMs) return;
@@ -86,6 +93,7 @@ export class SlowNode {
       hold(reply === "done" || isOverLimit, "healthy-nodes-serve", fact);
       const isLocal = ms === 0 || (this.#mayAskHealthy(sentMs) && ms <= p95(this.#before.lock));
       hold(kind !== "read" || isLocal, "healthy-nodes-read-locally", fact);
+      if (kind === "lock" && this.#mayAwaitOldLeases(shell.nowMs)) return;
       this.#after[kind].push(ms);
     });
     // Some ids are new, and so is each lock.

@@ -28,6 +28,11 @@ function throttledMsOf(fault: Fault): number {
   return scale(fault, 50, 95);
 }
 
+/** The delay of a distant node, one way. */
+export function delayMsOf(fault: Fault): number {
+  return scale(fault, 15, 300);
+}
+
 function lossOf(fault: Fault): number {
   return scale(fault, 0.12, 0.4);
 }
@@ -67,7 +72,7 @@ export function impair(shell: Shell, node: SimNode, fault: Fault): void {
       shell.at(shell.nowMs + from(1_500, 400), () => void (node.running || node.start()));
     });
   } else if (kind === "distant") {
-    for (const link of [...inward, ...outward]) network.slow.set(link, from(15, 300));
+    for (const link of [...inward, ...outward]) network.slow.set(link, delayMsOf(fault));
   } else if (kind === "lossy") {
     for (const link of [...inward, ...outward]) network.lossy.set(link, lossOf(fault));
     // Until the node is found slow, it returns after each loss, and the next may delay a write again.
