@@ -1,6 +1,12 @@
 import assert from "node:assert/strict";
-import { blockStep, headBytes } from "../../src/disk/block-head.ts";
-import { scan, scannerOf, sealerOf } from "../support/replica/disk-blocks.ts";
+import { blockStep, headBytes, readHead } from "../../src/disk/block-head.ts";
+import {
+  diskCluster,
+  diskRing,
+  scan,
+  scannerOf,
+  sealerOf,
+} from "../support/replica/disk-blocks.ts";
 import { type FuzzTarget, sized } from "./target.ts";
 
 const contents = [0, 1, 400, 409, 900].map((length) => Buffer.alloc(length, length + 1));
@@ -10,6 +16,19 @@ function fileOf(salt: number): Buffer {
   const sealer = sealerOf(salt);
   const isLast = (index: number) => index === contents.length - 1;
   return Buffer.concat(contents.map((content, index) => sealer.seal(content, 1, isLast(index))));
+}
+
+/** An empty snapshot under another key or of another cluster is no loss, and is not reported. */
+function emptySnapshotBytes(input: Buffer): number {
+  let bytes = 0;
+  for (let at = 0; at + headBytes <= input.length; at += blockStep) {
+    const head = readHead(input.subarray(at));
+    if (typeof head === "string" || !head.isLast || head.number + head.length > 0) continue;
+    const isOurs =
+      head.key === diskRing.use.fingerprint && head.clusterTag === diskCluster.clusterTag;
+    if (!isOurs) bytes += blockStep;
+  }
+  return bytes;
 }
 
 const file: FuzzTarget = {
@@ -40,7 +59,10 @@ const file: FuzzTarget = {
     const { missingKey, tornBytes, ...lost } = scanner.faults;
     const lostBytes = Object.values(lost).reduce((sum, each) => sum + each, 0);
     // The zeros behind the last block may be missing.
-    assert(bytes + lostBytes >= input.length, "each octet was read, or is reported");
+    assert(
+      bytes + lostBytes >= input.length - emptySnapshotBytes(input),
+      "each octet was read, or is reported",
+    );
     assert(bytes + lostBytes < input.length + blockStep, "and none of them twice");
     const kinds = Object.entries(lost).map(([kind, size]) => sized(kind, size));
     return [...kinds, sized("blocks", blocks.length), `whole ${scanner.isWhole}`];
