@@ -41,8 +41,7 @@ export class Inheritance {
     this.lastOwner = lastOwner;
     if (owner || !baseline.has(formerOwnerName)) return;
     this.#former = String(baseline.attributes.get(formerOwnerName));
-    if (owner === null && noncePattern.test(this.#former))
-      this.#ofGuests = guestNamesIn(baseline, this.#former);
+    if (owner === null) this.#ofGuests = guestNamesIn(baseline, this.#former);
   }
 
   /** Call this before the app gets the data. A copy keeps the assigned values of its `original`. */

@@ -1681,7 +1681,7 @@ const logins: readonly PlantedBug[] = [
   {
     name: "a login trusts a guest's digests after a logout on an older app",
     file: "adapters/login/inheritance.js",
-    find: " && noncePattern.test(this.#former)",
+    find: " || !noncePattern.test(this.#former)",
     replace: "",
     why: "the next user inherits what the last one had as a guest",
     test: "conformance/stores/login-races.slow",
