@@ -1,6 +1,4 @@
 import type { Now } from "../base/now.ts";
-import { Feature } from "../protocol/features.ts";
-import type { Peer } from "./membership/peer.ts";
 import type { PeerTable } from "./membership/peer-table.ts";
 import { roundsOf } from "./reconcile/rounds.ts";
 import type { OlderCopies } from "./store/expiry/older-copies.ts";
@@ -13,7 +11,7 @@ import type { Store } from "./store/store.ts";
  * peer that is up has configured. Heartbeats carry the configured value, not the effective one, or
  * a long retention would keep circulating among the nodes that have heard of it. The retention
  * falls only after the node that asked for it has been away for a while, so that its restart loses
- * no tombstones. To keep digests equal, no expired record is kept while a peer runs 0.4.0.
+ * no tombstones.
  */
 export class Retention {
   readonly #store: Store;
@@ -31,7 +29,6 @@ export class Retention {
   }
 
   check(now: Now): void {
-    this.#checkKeepMarks();
     this.#checkTime(now);
     this.#checkLostPeers(now);
   }
@@ -43,16 +40,6 @@ export class Retention {
       const isLost = state === "left" || (state !== "up" && silentMs > limits.lateTtlLostMs);
       if (wasUp && isLost) this.#olderCopies.peerLost(wallMs - silentMs, wallMs);
     }
-  }
-
-  /** Joining peers are ignored, since they need the expired records to remove their own copies. */
-  #checkKeepMarks(): void {
-    const ignoresMarks = (peer: Peer) =>
-      peer.phase !== "joining" && peer.features !== undefined && !peer.supports(Feature.keepMarks);
-    const keepsExpired = ![...this.#peers.up()].some(ignoresMarks);
-    if (keepsExpired === this.#store.keepsExpired) return;
-    this.#store.keepsExpired = keepsExpired;
-    for (const peer of this.#peers.all()) roundsOf(peer).compareSoon();
   }
 
   #checkTime({ monotonicMs, wallMs }: Now): void {

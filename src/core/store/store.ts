@@ -153,15 +153,6 @@ export class Store {
     if (isLess) this.stubs.endDeadBy(slotOf(wallMs + retentionMs));
   }
 
-  /** Whether records with a keep mark stay after they have expired; see `Retention`. */
-  get keepsExpired(): boolean {
-    return this.#expiryQueue.keepsExpired;
-  }
-
-  set keepsExpired(keepsExpired: boolean) {
-    this.#expiryQueue.keepsExpired = keepsExpired;
-  }
-
   /** The time of the latest logout whose tombstone was dropped for lack of capacity, or 0. */
   get logoutDroppedMs(): number {
     return this.#logoutDroppedMs;

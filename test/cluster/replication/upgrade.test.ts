@@ -31,7 +31,7 @@ import { withoutRedis } from "../../support/redis/redis-process.ts";
 import type { RedisReply } from "../../support/redis/redis-replies.ts";
 import { RedisSite } from "../../support/redis/redis-site.ts";
 
-const previous = { commit: "d461297b", version: "0.4.0+d461297b" };
+const previous = { commit: "15e6bd2f", version: "0.5.0+15e6bd2f" };
 /** Its nodes do not share a cluster with these, but its clients and directories have to work. */
 const oldest = { commit: "7bb69f0" };
 const skip = withoutCommit(previous.commit) || withoutCommit(oldest.commit);

@@ -28,7 +28,7 @@ import { blockOf, express, php, type Stack, spring } from "./stacks.ts";
 import { Traffic } from "./traffic.ts";
 
 const skip = !process.env.TEST_APPS && "TEST_APPS=1 runs whole apps";
-const previousCommit = "d461297b";
+const previousCommit = "15e6bd2f";
 const shared = { packages: join(built, "packages"), previous: join(built, "previous") };
 const manual = "config/manual/deploying.md";
 

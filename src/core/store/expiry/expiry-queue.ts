@@ -17,8 +17,6 @@ export class ExpiryQueue {
   readonly #wheel: ExpiryWheel;
   /** How long tombstones are kept. A change also applies to existing ones. */
   retentionMs: number;
-  /** Whether keep marks count; see `Retention`. */
-  keepsExpired = true;
 
   constructor(records: Records, retentionMs: number) {
     this.#records = records;
@@ -28,7 +26,6 @@ export class ExpiryQueue {
 
   /** See `forgetAtMs` in lifetime.ts. */
   forgetAtMs(state: SessionState): number {
-    if (!this.keepsExpired) return this.dueAtMs(state);
     return forgetAtMs(state, this.retentionMs);
   }
 
@@ -62,7 +59,7 @@ export class ExpiryQueue {
     }
     const isForgotten = (time: number, term: number) =>
       isPast(tombstoneEndMs(time, term, this.retentionMs), wallMs);
-    const isMarkOver = (time: number) => !this.keepsExpired || isPast(stampWallMs(time), wallMs);
+    const isMarkOver = (time: number) => isPast(stampWallMs(time), wallMs);
     const left = sweptPerTurnMax - past.length;
     for (const record of this.#records.tombstones.past(isForgotten, isMarkOver, left)) {
       past.push(this.#records.current(record));

@@ -81,13 +81,13 @@ export class OlderCopies {
   }
 
   /**
-   * Like `markWrite`, for a peer's delta: its writer may run 0.4.0, or not have seen our copy. The
-   * mark is not streamed. Peers that do not add it themselves get it by anti-entropy.
+   * Like `markWrite`, for a peer's delta: its writer may not have seen our copy. The mark is not
+   * streamed. Peers that do not add it themselves get it by anti-entropy.
    */
   markArrival(held: StoredRecord | undefined, delta: SessionDelta, wallMs: number): SessionDelta {
     const next = held && changedHead(held, delta);
     if (held === undefined || next === undefined) return delta;
-    // Marking every lock or persistent key that 0.4.0 writes would keep anti-entropy busy.
+    // A mark on each lock or persistent key whose writer has set none would keep anti-entropy busy.
     if (briefTermOf(held.life) === 1 || deadlineOf(next) === never) return delta;
     const ownMs = this.#isExempt(held, next, stampWallMs(latestTime(delta)))
       ? 0

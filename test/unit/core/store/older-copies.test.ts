@@ -2,7 +2,6 @@ import assert from "node:assert/strict";
 import { type TestContext, test } from "node:test";
 import { tombstoneWarnings } from "../../../../src/daemon/health/store-warnings.ts";
 import { classifier } from "../../../../src/local/eviction-classes.ts";
-import { Feature } from "../../../../src/protocol/features.ts";
 import { wholeDelta } from "../../../../src/session/record.ts";
 import { idOf } from "../../../support/generators/session-id.ts";
 import { virtualRedis } from "../../../support/redis/virtual-redis.ts";
@@ -197,19 +196,6 @@ test("expired records displace no logout, and the loss of one is counted", () =>
     [true, false, true],
   );
   assert.equal(counters.store.tombstonesDropped, 21);
-});
-
-test("no expired record is kept beside a peer that would drop it", () => {
-  const { cluster, nodes } = commandCluster();
-  const old = nodes[0].replica.peers.get(nodes[2].replica.boot) ?? assert.fail();
-  const features = (old.features ?? 0) & ~Feature.keepMarks;
-  Object.defineProperty(old, "features", { get: () => features, set: () => {} });
-  shorten(nodes[0], "s");
-  cluster.advance(10_000);
-  assert.deepEqual(
-    nodes.map(({ replica }) => replica.store.has("s")),
-    [false, true, true],
-  );
 });
 
 test("counters that are repeated out of order after a partition do not lose their TTL", async (t) => {
