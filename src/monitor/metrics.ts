@@ -116,6 +116,13 @@ const gauges: readonly Row[] = [
   ["sessions.bytesMax", "session_bytes_limit", "Memory limit for sessions."],
   ["sessions.stubs", "session_stubs", "Sessions that this node knows of but has evicted."],
   ["sessions.tombstones", "tombstones", "Deleted sessions that this node remembers."],
+  ["sessions.tombstoneBytes", "tombstone_bytes", "Memory used by tombstones and expired records."],
+  ["sessions.keptExpired", "expired_records", "Expired records that are kept as tombstones."],
+  [
+    "sessions.keptExpiredBytes",
+    "expired_record_bytes",
+    "Memory used by expired records, as counted against the limit.",
+  ],
   ["backing.isReachable", "backing_up", "1 if the backing store responds."],
   [
     "backing.shardsDown",

@@ -87,6 +87,7 @@ class Subject {
     const dead = {
       isFull: false,
       logoutBytes: 0,
+      expiredBytes: 0,
       get size() {
         return tombstones.size;
       },

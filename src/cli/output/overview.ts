@@ -66,8 +66,11 @@ function figures(stats: Fields, peers: readonly Fields[]): (readonly [string, st
   const [bytes, bytesMax] = [sessions.bytes, sessions.bytesMax].map(numberOf).map(formatSize);
   const stubs = numberOf(sessions.stubs);
   const elsewhere = stubs === 0 ? "" : `, and ${stubs} evicted from this node`;
+  const expired = numberOf(sessions.keptExpired);
+  const kept = `${expired}, kept in ${formatSize(numberOf(sessions.keptExpiredBytes))}`;
   return [
     ["sessions", `${numberOf(sessions.count)}, in ${bytes} of ${bytesMax}${elsewhere}`],
+    ...(expired === 0 ? [] : [["expired", kept] as const]),
     ...(stats.backing === undefined ? [] : [["backing", describeBacking(stats)] as const]),
     ["memory", formatSize(numberOf(recordOf(stats.memory).residentBytes))],
     ["clients", `${numberOf(recordOf(stats.local).clients)}, commands included`],

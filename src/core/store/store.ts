@@ -125,7 +125,7 @@ export class Store {
       evicted: (record, from) => this.#evicted(record, from),
       isPinned: (record) => this.backing.isPinned(record),
       isRetained: (record) => this.retained.has(record.id),
-      dropTombstone: (put) => this.#dropTombstone(put),
+      dropTombstone: (among, put) => this.#dropTombstone(this.records.oldestTombstone(among), put),
     });
   }
 
@@ -463,7 +463,7 @@ export class Store {
   hasCapacityFor(whole: SessionDelta, wallMs: number): boolean {
     if (this.backing.keepsEvicted) return true;
     if (whole.attributes.some(isKeepMark) && this.#isExpired(this.#recordOf(whole), wallMs)) {
-      return this.#capacity.fits(0);
+      return this.#capacity.fitsExpired(measureBytes(whole));
     }
     if (this.#capacity.fits(whole.life?.alive === false ? 0 : measureBytes(whole))) return true;
     return whole.life?.alive === true && this.#capacity.outranks(this.#recordOf(whole));
@@ -581,8 +581,7 @@ export class Store {
     return this.#capacity.bytes;
   }
 
-  #dropTombstone(put: StoredRecord | undefined): void {
-    const oldest = this.records.oldestTombstone;
+  #dropTombstone(oldest: StoredRecord, put: StoredRecord | undefined): void {
     const record = put?.id === oldest.id ? put : oldest;
     const counter = this.#isMinor(record) ? "minorTombstonesDropped" : "tombstonesDropped";
     if (!this.backing.keepsEvicted) this.#counters.store[counter] += 1;

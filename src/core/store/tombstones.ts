@@ -43,6 +43,15 @@ export class Tombstones {
     return this.#logouts.bytes;
   }
 
+  /** The number of expired records, which are included in `size`. */
+  get expiredSize(): number {
+    return this.#expiredSessions.size + this.#expiredKeys.size;
+  }
+
+  get expiredBytes(): number {
+    return this.#expiredSessions.bytes + this.#expiredKeys.bytes;
+  }
+
   get isFull(): boolean {
     return this.#tables.some((table) => table.isFull);
   }
@@ -66,6 +75,13 @@ export class Tombstones {
     // Dropping by age makes all nodes drop the same ones, whatever the order of arrival.
     const times = this.#minor.map((table) => table.oldestTime);
     return this.#minor[times.indexOf(Math.min(...times))]?.oldest;
+  }
+
+  /** The next to drop among the expired records. Keys keep a small share against sessions. */
+  get oldestExpired(): StoredRecord | undefined {
+    const keys = this.#expiredKeys;
+    if (keys.bytes > this.expiredBytes * limits.probationShare) return keys.oldest;
+    return this.#expiredSessions.oldest;
   }
 
   add(record: StoredRecord, content: Content): void {

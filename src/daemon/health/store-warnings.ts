@@ -43,7 +43,8 @@ export function tombstoneWarnings({ store }: Pick<Replica, "store">, wallMs: num
   const text =
     `this node remembers logouts for only ${minutes(keptMs)} of ${minutes(tombstoneRetentionMs)} minutes, ` +
     "so an older disk or a longer partition may undo some: raise sessions.tombstonesMax, or the " +
-    `node's memory if that is above its ${store.tombstoneCount} tombstones`;
+    `node's memory if that is above its ${store.tombstoneCount} tombstones` +
+    (store.records.tombstones.expiredSize > 0 ? ", or sessions.bytesMax for expired sessions" : "");
   return [{ code: "tombstones_dropped", text }];
 }
 

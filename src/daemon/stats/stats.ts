@@ -160,6 +160,10 @@ function describeSessions(store: Store): Record<string, number> {
     /** The configured limit, or less if memory is short. */
     bytesMax: Math.floor(store.memory.bytesMax),
     tombstones: store.tombstoneCount,
+    tombstoneBytes: store.records.tombstones.bytes,
+    /** The part of the tombstones that are expired records, which still have their values. */
+    keptExpired: store.records.tombstones.expiredSize,
+    keptExpiredBytes: store.records.tombstones.expiredBytes,
     /** The longest retention configured on this node or a peer. */
     tombstoneRetentionMs: store.tombstoneRetentionMs,
     stubs: store.stubs.size,

@@ -38,10 +38,13 @@ export interface EvictionHooks {
   /** Whether the record should outlast even pinned ones; see `Retained`. */
   isRetained(record: StoredRecord): boolean;
   /** Drops the oldest tombstone. If that is `put`, it updates that object for its caller. */
-  dropTombstone(put?: StoredRecord): void;
+  dropTombstone(among: "all" | "expired", put?: StoredRecord): void;
 }
 
-type TombstoneSizes = Pick<Tombstones, "size" | "bytes" | "logoutBytes" | "isFull">;
+type TombstoneSizes = Pick<
+  Tombstones,
+  "size" | "bytes" | "logoutBytes" | "expiredBytes" | "isFull"
+>;
 
 /** Records that no local client asks for are admitted up to this share of the limits... */
 const fullShare = 0.97;
@@ -54,7 +57,8 @@ const refillShare = 0.8;
  *
  * Tombstones have their own limits. Both share the available memory: tombstones have a small
  * reserve, and use what sessions leave. Those of logouts also take memory from caches and one-time
- * visitors, but never from returning users.
+ * visitors, but never from returning users. Expired records still have their values, so they must
+ * also fit into what sessions leave of `bytesMax`, or into a small share of it.
  */
 export class StoreCapacity implements StoreMemory {
   readonly #bounds: CapacityBounds;
@@ -191,6 +195,11 @@ export class StoreCapacity implements StoreMemory {
       : bytes <= this.#bytesLeft() && this.#countLeft() > 0;
   }
 
+  /** Whether an expired record of this charge fits without dropping another. */
+  fitsExpired(bytes: number): boolean {
+    return this.fits(0) && this.#tombstones.expiredBytes + bytes <= this.#expiredBytesMax();
+  }
+
   /** Like `fits`, for several records: each successful call of `takes` reserves capacity. */
   get room(): { takes(bytes: number): boolean } {
     let bytesLeft = this.#bytesLeft();
@@ -229,6 +238,11 @@ export class StoreCapacity implements StoreMemory {
     return this.#memoryMax - Math.min(this.bytes, this.#evictsAt());
   }
 
+  #expiredBytesMax(): number {
+    const { bytesMax } = this.#bounds;
+    return Math.max(bytesMax - this.bytes, bytesMax * limits.tombstoneReserveShare);
+  }
+
   #segmentFor(record: StoredRecord, before: Segment | undefined): Segment {
     const first = this.#segments.firstOf(this.#classify(record));
     return before === first.promoted || record.hasReturned ? first.promoted : first;
@@ -259,19 +273,27 @@ export class StoreCapacity implements StoreMemory {
     this.#segments.add(record.row, bytes, segment);
     // Large sessions have pages of their own, and the number of pages is limited.
     while (this.#packed.isFull) this.#evictOldest(this.#rowShortage(segment, isLoaded), record);
-    while (this.#tombstones.bytes > this.#tombstoneBytesMax()) this.#hooks.dropTombstone();
+    this.#limitExpired();
+    while (this.#tombstones.bytes > this.#tombstoneBytesMax()) this.#hooks.dropTombstone("all");
+  }
+
+  #limitExpired(put?: StoredRecord): void {
+    while (this.#tombstones.expiredBytes > this.#expiredBytesMax()) {
+      this.#hooks.dropTombstone("expired", put);
+    }
   }
 
   /** Drops tombstones and evicts sessions until both are within their current limits. */
   enforceLimits(put?: StoredRecord): void {
     const { tombstonesMax } = this.#bounds;
     const deadBytesMax = this.#tombstoneBytesMax();
+    this.#limitExpired(put);
     while (
       this.tombstones > tombstonesMax ||
       this.#tombstones.bytes > deadBytesMax ||
       this.#tombstones.isFull
     ) {
-      this.#hooks.dropTombstone(put);
+      this.#hooks.dropTombstone("all", put);
     }
     while (this.bytes > this.#evictsAt()) this.#evictOldest(this.#byteShortage(undefined, 0));
   }

@@ -155,8 +155,8 @@ export class Records {
     record.place = "none";
   }
 
-  get oldestTombstone(): StoredRecord {
-    const { oldest } = this.tombstones;
+  oldestTombstone(among: "all" | "expired"): StoredRecord {
+    const oldest = among === "all" ? this.tombstones.oldest : this.tombstones.oldestExpired;
     assert(oldest !== undefined, "a full table has a first entry");
     return this.current(oldest);
   }

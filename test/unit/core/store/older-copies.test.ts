@@ -31,10 +31,10 @@ function site(t: TestContext, key = "key") {
   return { ...redis, store, run, copy };
 }
 
-function shorten(node: VirtualNode, id: string, idleMs = 2_000): void {
+function shorten(node: VirtualNode, id: string, idleMs = 2_000, value = "1"): void {
   const { sessions } = node.replica;
   const values = [
-    { name: "v", value: "1" },
+    { name: "v", value },
     { name: "", value: "ada" },
   ];
   sessions.create(id, values, { idleMs: hourMs, absoluteMs: 0 }, node.now);
@@ -247,6 +247,31 @@ test("expired records evict no live session", () => {
     cluster.advance(100);
   }
   assert.equal(counters.store.evicted, 0);
+});
+
+test("expired records use what sessions leave of bytesMax, and at least a share of it", () => {
+  const bytesMax = 200_000;
+  const { cluster, nodes, write } = commandCluster({ replica: { bytesMax } });
+  const expire = (prefix: string) => {
+    for (let at = 0; at < 100; at++) {
+      shorten(nodes[0], `${prefix}-${at}`, 2_000, "x".repeat(4_000));
+      cluster.advance(2_500);
+    }
+    cluster.advance(10_000);
+  };
+  const demandKept = (least: number, most: number) => {
+    for (const { replica } of nodes) {
+      const keptBytes = replica.store.memory.chargedBytes - replica.store.bytes;
+      assert(keptBytes > least && keptBytes <= most, `${keptBytes} bytes are kept`);
+      assert.equal(replica.counters.store.evicted, 0);
+    }
+    assert(cluster.converged);
+  };
+  expire("first");
+  demandKept(0.9 * bytesMax, bytesMax);
+  for (let at = 0; at < 44; at++) write(nodes[0], `live-${at}`, "x".repeat(4_000));
+  cluster.advance(1_000);
+  demandKept(bytesMax / 32, bytesMax / 16);
 });
 
 test("neither stubs nor a warning outlast what they stand for", () => {
