@@ -77,6 +77,8 @@ export class Counters {
     fetchesThrottled: 0,
     fetchesFailed: 0,
     fetchesServed: 0,
+    /** Sessions and keys that were destroyed after a split that had outlasted the retention. */
+    endedAsTooOld: 0,
   };
   readonly confirmations = {
     asked: 0,

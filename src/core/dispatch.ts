@@ -13,6 +13,7 @@ import {
   type Fragment,
   type Frame,
   type Heartbeat,
+  type HistoryFrame,
   type LeaseFrame,
   type MembershipFrame,
   type Publish,
@@ -38,6 +39,7 @@ import type { BaseMiss, BaseMisses } from "./reconcile/base-misses.ts";
 import type { Donor } from "./reconcile/donor.ts";
 import type { Puller } from "./reconcile/puller.ts";
 import type { Refill } from "./reconcile/refill.ts";
+import type { Reunion } from "./reunion/reunion.ts";
 import type { OutgoingStream } from "./stream/outgoing-stream.ts";
 import { progressOf } from "./stream/peer-progress.ts";
 import { receiverOf, streamOf, syncEventsOf } from "./stream/peer-stream.ts";
@@ -60,6 +62,7 @@ interface FrameHandlers
   readonly refill: Refill;
   readonly fetcher: Fetcher;
   readonly join: Join;
+  readonly reunion: Reunion;
 }
 
 /** Passes each frame of a known peer to the part of the replica that handles it. */
@@ -78,11 +81,12 @@ export class Dispatch {
     // A boot's features never change, so even a replayed datagram reports them correctly.
     if (frame.tag === Tag.chunk && frame.transfer === paddingTransfer)
       peer.announceFeatures(frame.index);
-    else if (peer.trusted) this.#takeTrusted(peer, frame, now);
-    else this.#takeUntrusted(peer, frame);
+    else if (!peer.trusted) this.#takeUntrusted(peer, frame);
+    else if (frame.tag === Tag.history) this.#to.reunion.receive(peer, frame);
+    else this.#takeTrusted(peer, frame, now);
   }
 
-  #takeTrusted(peer: Peer, frame: Frame, now: Now): void {
+  #takeTrusted(peer: Peer, frame: Exclude<Frame, HistoryFrame>, now: Now): void {
     const { monotonicMs } = now;
     const to = this.#to;
     switch (frame.tag) {

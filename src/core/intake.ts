@@ -16,7 +16,8 @@ import type { TransferBlock } from "./reconcile/block-assembler.ts";
 import type { Taken } from "./reconcile/puller.ts";
 import { roundsOf } from "./reconcile/rounds.ts";
 import { readStubs } from "./reconcile/stub-block.ts";
-import { compareHashes } from "./store/digest/stubs.ts";
+import type { Revalidation } from "./reunion/revalidation.ts";
+import { compareHashes, isDead } from "./store/digest/stubs.ts";
 import type { OlderCopies } from "./store/expiry/older-copies.ts";
 import type { Store } from "./store/store.ts";
 import type { StoredRecord } from "./store/stored-record.ts";
@@ -36,6 +37,7 @@ export interface IntakeHooks {
   /** The delta has changed the local record, or left a stub because the store is full. */
   arrived(session: Arrived, delta: SessionDelta, now: Now, wasExpired?: boolean): void;
   backing(): BackingSeam;
+  revalidation(): Pick<Revalidation, "arrived"> | undefined;
 }
 
 /**
@@ -173,12 +175,14 @@ export class Intake {
     };
     const oldTime = stampTimeOf(now.wallMs - protocolLimits.underWayMs);
     const isJoining = this.#hooks.isJoining();
+    const revalidation = this.#hooks.revalidation();
     for (const { kind, bytes } of blocks) {
       if (kind === "stubs") {
         const stubs = readStubs(bytes);
         if (stubs === undefined) return undefined;
         this.#counters.reconcile.stubsReceived += stubs.length;
         for (const stub of stubs) {
+          if (!isDead(stub)) revalidation?.arrived(peer, stub.idHash);
           const outcome = outcomeOf(this.#store.mergeStub(stub, now.wallMs, isJoining));
           if (outcome === "changed") syncEventsOf(peer).tookOld();
           count(outcome);
@@ -191,7 +195,10 @@ export class Intake {
       this.#store.prefetch(deltas);
       this.#store.journal.receive({ bytes, deltas }, (delta) => {
         const outcome = this.#applyWhole(peer, delta, isWanted, now);
-        if (delta.life !== undefined) this.#store.records.settle(delta.id);
+        if (delta.life !== undefined) {
+          this.#store.records.settle(delta.id);
+          revalidation?.arrived(peer, this.#store.records.hashOf(delta.id));
+        }
         if (outcome === "changed" && latestTime(delta) < oldTime) syncEventsOf(peer).tookOld();
         count(outcome);
       });

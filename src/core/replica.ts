@@ -23,6 +23,7 @@ import type { Linger } from "./lifecycle/handover.ts";
 import { Join } from "./lifecycle/join.ts";
 import { limits as lifecycleLimits } from "./lifecycle/limits.ts";
 import { Restoration } from "./lifecycle/restoration.ts";
+import { SoleWrites } from "./lifecycle/sole-writes.ts";
 import { type GossipMode, Group } from "./membership/group.ts";
 import { HeartbeatSchedule } from "./membership/heartbeat-schedule.ts";
 import { limits } from "./membership/limits.ts";
@@ -44,6 +45,7 @@ import { Refill } from "./reconcile/refill.ts";
 import { Separations } from "./reconcile/separations.ts";
 import { Renewals } from "./renewals/renewals.ts";
 import { Stability } from "./renewals/stability.ts";
+import { Reunion } from "./reunion/reunion.ts";
 import { isRoutine } from "./routine.ts";
 import { OlderCopies } from "./store/expiry/older-copies.ts";
 import { latestOf, Store, type StoreOptions } from "./store/store.ts";
@@ -72,6 +74,8 @@ export interface ReplicaOptions extends StoreOptions, MembershipOptions {
   readonly differences?: boolean;
   /** If false, each renewal is sent at once. */
   readonly deferRenewals?: boolean;
+  /** Whether this node's sessions are on its disk, apart from the latest changes. */
+  isOnDisk?(): boolean;
 }
 
 interface TimedPart {
@@ -255,7 +259,11 @@ export class Replica extends ReplicaArguments {
   readonly #intake: Intake = new Intake(this.codec, this.store, this.#clock, this.counters, {
     olderCopies: this.#olderCopies,
     isJoining: () => this.join.phase === "joining",
-    written: (id) => this.fetcher.discardAnswers(id),
+    written: (id) => {
+      this.fetcher.discardAnswers(id);
+      this.#soleWrites.received(this.#now.monotonicMs);
+    },
+    revalidation: () => this.reunion.revalidation,
     arrived: (...given) => this.sessions.arrived(...given),
     backing: () => this.#backing,
   });
@@ -277,6 +285,8 @@ export class Replica extends ReplicaArguments {
     isDispensable: () =>
       [...this.peers.up()].filter(({ phase }) => phase !== "joining").length >= this.#nodesMin,
     isCatchingUp: (nowMs) => this.#freshness.isCatchingUp(nowMs),
+    withholds: (peer, isRead) => this.reunion.withholds(peer, isRead),
+    hiddenTime: (peer) => this.reunion.hiddenTime(peer),
   });
   readonly #puller: Puller = new Puller({
     ...this.#common,
@@ -305,10 +315,28 @@ export class Replica extends ReplicaArguments {
   });
   readonly #baseMisses = new BaseMisses(this.store, this.#puller, this.counters, this.#lost);
   readonly #refill = new Refill(this.store, this.#puller, this.counters);
+  readonly reunion: Reunion = new Reunion({
+    ...this.#common,
+    store: this.store,
+    puller: this.#puller,
+    sessions: this.sessions,
+    restoration: this.restoration,
+    ownRetentionMs: this.ownRetentionMs,
+    backing: () => this.#backing,
+    now: () => this.#now,
+  });
+  readonly #soleWrites = new SoleWrites({
+    ...this.#common,
+    discovery: this.discovery,
+    sessions: this.sessions,
+    stream: this.#outgoing,
+  });
   readonly #departure: Departure = new Departure(
     {
       ...this.#common,
       store: this.store,
+      soleWrites: this.#soleWrites,
+      isOnDisk: () => this.options.isOnDisk?.() === true,
       hasUnsent: () => this.pending || this.messages.pending || this.#backing.isSaving,
     },
     this.options.handoverMs,
@@ -329,6 +357,9 @@ export class Replica extends ReplicaArguments {
     restoration: this.restoration,
     renewals: this.renewals,
     join: this.join,
+    reunion: this.reunion,
+    missed: (ms) => this.leases.missed(ms),
+    paused: (pausedMs, now) => this.#paused(pausedMs, now),
   });
 
   // Writes wait at the barrier, so that reads can stay local.
@@ -347,6 +378,7 @@ export class Replica extends ReplicaArguments {
   readonly #freshness: Freshness = new Freshness({
     ...this.#common,
     hasReaders: () => this.reads.hasReaders,
+    reunion: this.reunion,
     separations: this.separations,
     slowPeers: this.slowPeers,
     evidence: this.evidence,
@@ -378,6 +410,7 @@ export class Replica extends ReplicaArguments {
         stream: this.#outgoing,
         isFresh: () => this.reads.isFresh,
         awaitsTime: () => this.#agreement.hasJustWoken(this.#now) && this.#freshness.awaitsPeers,
+        mayBeTooOld: () => this.reunion.isUnsure,
       },
       this.options.backingStore,
     );
@@ -405,6 +438,7 @@ export class Replica extends ReplicaArguments {
     freshness: this.#freshness,
     fetcher: this.fetcher,
     loader: this.#backing,
+    reunion: this.reunion,
   });
   readonly #dispatch: Dispatch = new Dispatch({
     ...this.#common,
@@ -423,6 +457,7 @@ export class Replica extends ReplicaArguments {
     refill: this.#refill,
     fetcher: this.fetcher,
     join: this.join,
+    reunion: this.reunion,
   });
 
   /** The parts that have timers, in the order of a tick. Deadlines and pauses use the same list. */
@@ -435,6 +470,7 @@ export class Replica extends ReplicaArguments {
     this.#gaps,
     this.#puller,
     this.#baseMisses,
+    this.reunion,
     this.join,
     this.backing ?? {},
     this.slowPeers,
@@ -497,9 +533,14 @@ export class Replica extends ReplicaArguments {
 
   /** Reports a pause of the process of `pauseMsMin` or longer. Call it before any other input. */
   resumed(pausedMs: number, now: Now): void {
+    this.#agreement.resumed(pausedMs, now);
+    this.#paused(pausedMs, now);
+  }
+
+  #paused(pausedMs: number, now: Now): void {
+    this.#now = now;
     this.counters.consistency.pauses += 1;
     this.#routineUntilMs = Number.NEGATIVE_INFINITY;
-    this.#agreement.resumed(now);
     for (const part of this.#parts) part.resumed?.(pausedMs, now.monotonicMs, now);
   }
 
@@ -510,11 +551,12 @@ export class Replica extends ReplicaArguments {
     const wasSteady = isSteady(this.peers.get(datagram.boot));
     const peer = this.membership.hear(datagram, source, via, now.monotonicMs);
     if (peer === undefined) return;
+    this.#agreement.arriving(peer, datagram, now);
     if (peer.trusted) this.#intake.noteClock(peer, datagram.clock, now);
     else peer.clock.noteUnverified(datagram.clock, now.monotonicMs);
     for (const frame of datagram.frames) this.#dispatch.take(peer, frame, now);
     this.#gaps.note(peer);
-    if (peer.trusted) this.#now = this.#agreement.heard(peer, now);
+    if (peer.trusted) this.#now = this.#agreement.heard(peer, datagram, now);
     if (wasSteady && isRoutine(datagram, peer, now.monotonicMs)) return;
     this.#routineUntilMs = Number.NEGATIVE_INFINITY;
   }
@@ -570,6 +612,7 @@ export class Replica extends ReplicaArguments {
     this.#backing.share(this.#outgoing.pending, now);
     const hasSent = this.#outgoing.flush(monotonicMs, this.barrier.confirmFrom);
     if (hasSent) this.#budget.earn();
+    this.#soleWrites.flushed();
     this.store.journal.flush();
     // No extra heartbeat is needed if the barrier or this turn's heartbeat will reveal a loss.
     const isWatched = this.barrier.awaitsAll || (isBeat && !hasWrites);
@@ -584,7 +627,7 @@ export class Replica extends ReplicaArguments {
 
   /** The next deadline for work that `tickWrites` does not do. */
   #upkeepDueMs(): number {
-    let dueMs = Number.POSITIVE_INFINITY;
+    let { dueMs } = this.#agreement;
     for (const part of this.#parts) {
       if (part !== this.barrier) dueMs = Math.min(dueMs, part.dueMs ?? dueMs);
     }

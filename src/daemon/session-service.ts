@@ -132,7 +132,8 @@ export function keyService(
   const mayBeBehind = () => replica.state !== "ready" || keyCommands.mayBeBehind;
   return {
     nowMs: () => keyCommands.machineMs(clock.now()),
-    lookUp: (id, isUse) => written(keyCommands.lookUp(id, isUse, clock.now())),
+    lookUp: (id, isUse, mayBeStale) =>
+      written(keyCommands.lookUp(id, isUse, clock.now(), mayBeStale)),
     edit: (id, held, edit) => written(keyCommands.edit(id, held, edit, clock.now())),
     renew: (held, edit) => {
       const undo = replica.renewals.checkpoint(held.record.id);

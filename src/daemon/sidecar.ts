@@ -84,9 +84,9 @@ export async function startSidecar(options: SidecarOptions): Promise<Sidecar> {
   const boot = newBootId(Date.now());
   const link = backing.url ? new BackingLink(configuration, { boot, node, keys }, log) : undefined;
   const settled = withEviction({ configuration, node, boot, chosen, keys: keys?.material, link });
-  const driver: Driver = new Driver(
-    driverOptions(settled, log, (event) => onEvent(event), onCloned),
-  );
+  const isOnDisk = (): boolean => disk?.isKeeping === true;
+  const hooks = { onEvent: (event: CoreEvent): void => onEvent(event), onCloned, isOnDisk };
+  const driver: Driver = new Driver(driverOptions(settled, log, hooks));
   const disk = makeSessionDisk(configuration, driver, keys, log);
   const survey = new KeySurvey((id) => driver.replica.store.peek(id), local.redisLogoutRules);
   const teller = new StoryTeller(driver, { name: node, boot }, (id) => survey.note(id));
@@ -207,6 +207,8 @@ function eventHandler(
     if (event.event === "ready") link?.judgeOldContent();
     if (event.event === "peer_up" || event.event === "peer_restarted") teller.met(event.peer);
     if (event.event === "time_followed" && event.records > 0) disk?.renew();
+    if (["peer_up", "peer_restarted", "long_split_ended"].includes(event.event))
+      disk?.noteHistory();
     disk?.noteMembers();
     logCoreEvent(log, event, disk?.isKeeping);
   };
@@ -265,10 +267,10 @@ function withEviction(rest: Omit<Settled, "classify" | "evictedKeys">): Settled 
 function driverOptions(
   { configuration, node, boot, chosen, keys, link, classify, evictedKeys }: Settled,
   log: Log,
-  onEvent: DriverOptions["onEvent"],
-  onCloned: () => void,
+  hooks: Pick<DriverOptions, "onEvent" | "onCloned"> & { isOnDisk(): boolean },
 ): DriverOptions {
   const { gossip, sessions } = configuration;
+  const { onEvent, onCloned, isOnDisk } = hooks;
   return {
     boot,
     seed: randomSeed(),
@@ -295,6 +297,7 @@ function driverOptions(
       idleMsDefault: sessions.idleMs,
       absoluteMsDefault: sessions.absoluteMs,
       backingStore: link,
+      isOnDisk,
     },
     uplink: uplinkOptions(gossip, chosen),
     seeds: {

@@ -178,7 +178,8 @@ export interface StoredPage extends Omit<ScanPage, "records"> {
 export interface KeyService {
   /** The time by which keys end, in milliseconds since 1970. */
   nowMs(): number;
-  lookUp(id: string, isUse: boolean): Held | undefined;
+  /** With `mayBeStale`, it also returns a copy that the backing store has yet to confirm. */
+  lookUp(id: string, isUse: boolean, mayBeStale?: boolean): Held | undefined;
   edit(id: string, held: Held | undefined, edit: Edit): Stamp;
   /** Makes the edit only if it can be deferred or changes nothing. The result takes it back. */
   renew(held: Held, edit: Edit): (() => void) | undefined;

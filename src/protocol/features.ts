@@ -22,6 +22,8 @@ export const Feature = {
   briefTombstones: 64,
   /** No frames. Records with a keep mark stay after they have expired. */
   keepMarks: 128,
+  /** The frame `history`. */
+  history: 256,
 } as const;
 
 const ownFeatures: number = Object.values<number>(Feature).reduce((all, bit) => all | bit);

@@ -44,6 +44,7 @@ export const Tag = {
   echoReply: 36,
   report: 37,
   missed: 38,
+  history: 39,
 } as const;
 
 export const protocolVersion = 2;
@@ -483,6 +484,31 @@ export interface Missed {
   readonly boots: readonly BootId[];
 }
 
+/** The last cluster time at which a node shared the state of the boot with this tag. */
+export interface Contact {
+  readonly tag: number;
+  readonly atMs: number;
+}
+
+/** An excerpt of a node's history. The first contact is the node itself. */
+export interface Past {
+  readonly contacts: readonly Contact[];
+  /** The last change in each of the latest periods that had any, oldest first. */
+  readonly usedMs: readonly number[];
+}
+
+/** "This is what my state descends from." Nodes exchange it when they meet. */
+export interface HistoryFrame extends Past {
+  readonly tag: typeof Tag.history;
+  /** Asks the receiver for its own. */
+  readonly isAsking: boolean;
+  /** Whether the sender has a backing store, and so holds only some of the sessions. */
+  readonly isCache: boolean;
+  /** The joined nodes that share the sender's state, and the lowest of their boot ids. */
+  readonly nodes: number;
+  readonly eldest: BootId;
+}
+
 export type LeaseFrame = Claim | Consent | Acquire | Grant | Missed;
 
 /** The frames of the features `consistency` and `latency`. */
@@ -504,6 +530,7 @@ export type MembershipFrame =
 export type Frame =
   | MembershipFrame
   | ConsistencyFrame
+  | HistoryFrame
   | DeltaFrame
   | Fragment
   | Nak

@@ -99,6 +99,10 @@ export const limits = {
   transferBlockBytesMax: 33_554_432,
   creditMissingMax: 256,
 
+  // Histories; see `Reunion`. These fit the smallest datagram.
+  historyContactsMax: 40,
+  historyUsesMax: 8,
+
   // Writes that wait for confirmations of peers.
   /** The longest time that a client may wait for them, and the default. */
   confirmMsMax: 10_000,

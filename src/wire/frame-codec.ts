@@ -17,6 +17,7 @@ import { limits } from "../protocol/limits.ts";
 import type { ByteReader } from "./byte-reader.ts";
 import type { ByteWriter } from "./byte-writer.ts";
 import { isConsistencyFrame, readConsistency, writeConsistency } from "./consistency-codec.ts";
+import { readHistory, writeHistory } from "./history-codec.ts";
 import { readMembership, writeMembership } from "./membership-codec.ts";
 
 /** Writes a frame: a u8 tag, a u16 body length, and the body. PROTOCOL.md has the bodies. */
@@ -108,6 +109,9 @@ function writeBody(writer: ByteWriter, frame: Frame): void {
     case Tag.published:
       writeMessages(writer, frame);
       return;
+    case Tag.history:
+      writeHistory(writer, frame);
+      return;
     default:
       if (isConsistencyFrame(frame)) writeConsistency(writer, frame);
       else writeMembership(writer, frame);
@@ -151,6 +155,8 @@ function readBody(reader: ByteReader, tag: number, length: number): Frame | unde
       return readPublish(reader, length);
     case Tag.published:
       return { tag, boot: reader.hex(12), next: reader.u48() };
+    case Tag.history:
+      return readHistory(reader);
     default:
       return readConsistency(reader, tag) ?? readMembership(reader, tag);
   }

@@ -176,5 +176,6 @@ test("frame tags never change", () => {
     ["echoReply", 36],
     ["report", 37],
     ["missed", 38],
+    ["history", 39],
   ]);
 });

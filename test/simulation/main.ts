@@ -10,6 +10,7 @@
  *     npm run sim -- --runs 1000 --slow any    one node is throttled, deaf, ..., or of the kind named
  *     npm run sim -- --runs 1000 --overload    nodes share too little CPU for a while
  *     npm run sim -- --runs 1000 --lifetimes   lifetimes change while a node is away for long
+ *     npm run sim -- --runs 1000 --absences    nodes are paused, restart in a partition, or outlast the retention
  *     npm run sim -- --figures                 what their writes cost with 3, 8 and 40 nodes
  *
  * `--nodes K` overrides the number of nodes; `--disks` gives each node a disk, and `--wide` jumbo
@@ -24,6 +25,7 @@ import { drawOptions, impairments, type SimulationOptions, type Wishes } from ".
 import { failureOf, type Outcome, runSeed } from "./run.ts";
 import { figures } from "./scenarios/figures.ts";
 import { drawOverload, Overload, type OverloadOptions } from "./scenarios/overload.ts";
+import { type AbsenceOptions, Absences, drawAbsences } from "./workloads/absences.ts";
 import { type DeployOptions, Deploys, drawDeploy } from "./workloads/deploys.ts";
 import { drawLifetimes, type LifetimeOptions, Lifetimes } from "./workloads/lifetimes.ts";
 
@@ -43,6 +45,7 @@ function parse() {
       deploys: { type: "boolean", default: false },
       overload: { type: "boolean", default: false },
       lifetimes: { type: "boolean", default: false },
+      absences: { type: "boolean", default: false },
       figures: { type: "boolean", default: false },
       trace: { type: "boolean", default: false },
       json: { type: "boolean", default: false },
@@ -62,6 +65,7 @@ function parse() {
     deploys: values.deploys,
     overload: values.overload,
     lifetimes: values.lifetimes,
+    absences: values.absences,
     figures: values.figures,
     single: values.seed !== undefined,
     trace: values.trace,
@@ -148,6 +152,12 @@ async function runLifetimes(options: LifetimeOptions): Promise<string> {
   return `  ${JSON.stringify(lifetimes.model.judged)}`;
 }
 
+async function runAbsences(options: AbsenceOptions): Promise<string> {
+  const absences = new Absences(options);
+  await absences.run();
+  return `  ${JSON.stringify(absences.model.judged)}`;
+}
+
 async function main(): Promise<number> {
   const wishes = parse();
   if (wishes.deploys) return await runScripted(wishes, drawDeploy, runDeploy);
@@ -156,6 +166,9 @@ async function main(): Promise<number> {
   }
   if (wishes.lifetimes) {
     return await runScripted(wishes, (seed) => drawLifetimes(seed, wishes.nodes), runLifetimes);
+  }
+  if (wishes.absences) {
+    return await runScripted(wishes, (seed) => drawAbsences(seed, wishes.nodes), runAbsences);
   }
   if (wishes.figures) {
     for (const line of figures(wishes.nodes === undefined ? [3, 8, 40] : [wishes.nodes]))

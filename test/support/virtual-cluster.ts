@@ -39,6 +39,8 @@ export interface ClusterOptions {
   readonly backing?: MemoryBacking;
 }
 
+export type RunningClocks = "neither" | "wall" | "monotonic" | "both";
+
 const startWallMs = 1_800_000_000_000;
 /** Each datagram meets a gate that has seen nobody yet. */
 const unusedPrng = new Prng(1);
@@ -170,9 +172,12 @@ export class VirtualNode implements Outbox {
   /** By how much its machine's clock is ahead of the right time. */
   machineAheadMs = 0;
   arrived = 0;
+  readonly #arrivalsMs = new Map<number, number>();
   /** For how long the host has slept in all, and when it wakes up. */
   #sleptMs = 0;
   #awakeMs = 0;
+  readonly #queued: (() => void)[] = [];
+  #queuedMax = 0;
   #driver: NodeDriver | undefined;
   #starts = 0;
   #moves = 0;
@@ -232,12 +237,35 @@ export class VirtualNode implements Outbox {
 
   /** The host is suspended from now on: its monotonic clock stands still, and nothing arrives. */
   sleep(ms: number): void {
-    this.#sleptMs += ms;
-    this.#awakeMs = this.#cluster.nowMs + ms;
-    this.#cluster.queue.push(this.#awakeMs, () => {
-      if (ms >= limits.pauseMsMin) this.#driver?.replica.resumed(ms, this.now);
+    this.pause(ms, "wall");
+  }
+
+  /** The process stands still, while these clocks go on. Up to `queuedMax` datagrams wait for it. */
+  pause(ms: number, running: RunningClocks, queuedMax = 0): void {
+    const cluster = this.#cluster;
+    if (running === "neither" || running === "wall") this.#sleptMs += ms;
+    if (running === "neither" || running === "monotonic") this.machineAheadMs -= ms;
+    this.#awakeMs = cluster.nowMs + ms;
+    this.#queuedMax = queuedMax;
+    cluster.queue.push(this.#awakeMs, () => {
+      const isShown = running !== "neither" && ms >= limits.pauseMsMin;
+      if (isShown) this.#driver?.replica.resumed(ms, this.now);
       this.wake();
+      for (const deliver of this.#queued.splice(0)) deliver();
     });
+  }
+
+  /** When the latest datagram of that node that the process has read had reached this host. */
+  arrivalMsFrom({ index }: VirtualNode): number {
+    return this.#arrivalsMs.get(index) ?? 0;
+  }
+
+  /** Both clocks of the host jump ahead, while no time passes for the others. */
+  leap(ms: number): void {
+    this.#sleptMs -= ms;
+    this.machineAheadMs += ms;
+    this.replica.resumed(ms, this.now);
+    this.wake();
   }
 
   start(): void {
@@ -326,8 +354,14 @@ export class VirtualNode implements Outbox {
     }
   }
 
-  deliver(bytes: Buffer, from: number, via: Via): void {
-    if (!this.running || this.#cluster.nowMs < this.#awakeMs) return;
+  deliver(bytes: Buffer, from: number, via: Via, arrivalMs = this.#cluster.nowMs): void {
+    if (!this.running) return;
+    if (this.#cluster.nowMs < this.#awakeMs) {
+      const hasRoom = this.#queued.length < this.#queuedMax;
+      if (hasRoom) this.#queued.push(() => this.deliver(bytes, from, via, arrivalMs));
+      return;
+    }
+    this.#arrivalsMs.set(from, arrivalMs);
     this.arrived += 1;
     const gate = new Gate(this.driver.codec, this.replica, unusedPrng);
     if (gate.take(bytes, this.#cluster.node(from).address, via, this.now) === "taken") this.wake();

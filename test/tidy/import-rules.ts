@@ -126,6 +126,7 @@ const coreOrder = [
   "messages",
   "lifecycle",
   "backing",
+  "reunion",
   "reads",
   "leases",
 ];

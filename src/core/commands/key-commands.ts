@@ -94,9 +94,10 @@ export class KeyCommands {
   }
 
   /** `isUse`: whether the lookup updates the LRU order. */
-  lookUp(id: string, isUse: boolean, now: Now): Held | undefined {
+  lookUp(id: string, isUse: boolean, now: Now, mayBeStale = false): Held | undefined {
     const record = isUse ? this.#store.find(id) : this.#store.peek(id);
-    if (record === undefined || this.#store.backing.isStale(record)) return undefined;
+    if (record === undefined || (!mayBeStale && this.#store.backing.isStale(record)))
+      return undefined;
     const isThere = isVisible(record, now.wallMs) && !isErased(record);
     const begun = record.life.stamp;
     if (isUse && isThere && isInFirstVisit(latestOf(record), begun.time)) {

@@ -56,6 +56,8 @@ export class LeaseHolder {
   /** The coordinator that may still count on this node's consent, and until when. */
   #promise: { readonly to: BootId; readonly untilMs: number } | undefined;
   #ticket = 0;
+  /** The times in frames are ahead of the monotonic clock by this much. */
+  #missedMs = 0;
   #partialUntilMs = Number.NEGATIVE_INFINITY;
   /** The members that may lack a recent write. Requests name each one until its time here. */
   readonly #missed = new Map<BootId, number>();
@@ -94,13 +96,13 @@ export class LeaseHolder {
     if (lease.users === 0) this.#drop(lease);
   }
 
-  /** Ends all leases and voids all grants, since the clock of a suspended machine stands still. */
-  forfeit(): void {
+  /** Ages all leases and requests by a time that the monotonic clock has not counted. */
+  missed(ms: number): void {
+    this.#missedMs += ms;
     for (const lease of this.#held.values()) {
-      lease.validUntilMs = Number.NEGATIVE_INFINITY;
-      lease.sharedUntilMs = Number.NEGATIVE_INFINITY;
+      lease.validUntilMs -= ms;
+      lease.sharedUntilMs -= ms;
     }
-    if (this.#wanted.size > 0) this.#term = 0;
   }
 
   follow(coordinator: BootId | undefined): void {
@@ -131,7 +133,8 @@ export class LeaseHolder {
 
   onGrant(from: BootId, { term, isCautious, leases }: Grant, nowMs: number): void {
     if (from !== this.#coordinator || term !== this.#term) return;
-    for (const { ticket, askedMs } of leases) {
+    for (const { ticket, askedMs: sentMs } of leases) {
+      const askedMs = sentMs - this.#missedMs;
       const lease = this.#wanted.get(ticket);
       if (lease === undefined && !this.#held.has(ticket)) this.#giveBack(ticket);
       // A grant with too little time left is renewed by the next request.
@@ -222,7 +225,7 @@ export class LeaseHolder {
     const acquire = {
       tag: Tag.acquire,
       term: this.#term,
-      sentMs: Math.floor(nowMs),
+      sentMs: Math.floor(nowMs + this.#missedMs),
       isPartial,
       wanted: due.splice(0, fitting.length),
       released: this.#released.splice(0, limits.releasesPerFrameMax),

@@ -122,8 +122,13 @@ export class Leases {
 
   resumed(pausedMs: number, nowMs: number): void {
     this.#cautiousReads.resumed(nowMs);
-    if (pausedMs < limits.ownPauseMsMin) return;
-    this.#holder.forfeit();
+    if (pausedMs >= limits.ownPauseMsMin) this.#coordinator.resign();
+  }
+
+  /** Takes a time that the monotonic clock has not counted, as on a suspended machine. */
+  missed(ms: number): void {
+    this.#holder.missed(ms);
+    this.#quorumMs -= ms;
     this.#coordinator.resign();
   }
 
@@ -200,18 +205,19 @@ export class Leases {
 
   /** `held` is undefined on a node without peers. */
   #lend(held: HeldLease | undefined, ids: readonly string[]): KeyLease {
+    const isHeld = (nowMs: number) => held === undefined || nowMs < held.validUntilMs;
     const isValid = (nowMs: number) =>
-      held === undefined || nowMs < Math.min(held.validUntilMs, this.#quorumMs + limits.leaseMs);
+      held === undefined || (isHeld(nowMs) && nowMs < this.#quorumMs + limits.leaseMs);
     const release: KeyLease["release"] = (nowMs, done) => {
       if (held?.isCautious && this.#parts.nodesMin > 1) {
         // A node that has missed a saved write reads it from the backing store.
         for (const id of ids) if (this.#parts.loader.isUnsaved(id)) this.#parts.writeBack(id);
       }
       this.#replicate(nowMs, (peers, isEverywhere, thenMs) => {
-        const isCertain = peers + 1 >= this.#parts.nodesMin && isValid(thenMs);
+        const isCertain = peers + 1 >= this.#parts.nodesMin && isHeld(thenMs);
         if (!isCertain) this.#parts.counters.leases.uncertain += 1;
         const isKnown =
-          (isEverywhere || isValid(thenMs)) && this.#parts.discovery.unmet().length === 0;
+          (isEverywhere || isHeld(thenMs)) && this.#parts.discovery.unmet().length === 0;
         const missed = isEverywhere ? [] : this.#leftOut();
         if (held !== undefined) this.#holder.release(held, isKnown ? missed : "unknown", thenMs);
         done(isCertain, peers);

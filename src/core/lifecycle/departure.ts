@@ -1,12 +1,10 @@
 import { type Phase, Tag } from "../../protocol/frames.ts";
 import type { PeerTable } from "../membership/peer-table.ts";
-import type { Uses } from "../membership/uses.ts";
 import type { Store } from "../store/store.ts";
-import { Handover } from "./handover.ts";
+import { Handover, type HandoverParts } from "./handover.ts";
 import { limits } from "./limits.ts";
 
-interface Parts extends Uses<"boot" | "peers" | "outbox"> {
-  readonly store: Store;
+interface Parts extends HandoverParts {
   hasUnsent(): boolean;
 }
 
@@ -28,7 +26,7 @@ export class Departure {
   #hasLeft = false;
 
   constructor(parts: Parts, handoverMs: number = limits.handoverMsDefault) {
-    this.handover = new Handover(parts.boot, handoverMs, parts.outbox);
+    this.handover = new Handover(parts, handoverMs);
     this.#parts = parts;
   }
 
@@ -65,7 +63,7 @@ export class Departure {
   tick(nowMs: number): void {
     const { peers, store, outbox, hasUnsent } = this.#parts;
     if (this.#hasLeft) return;
-    this.handover.tick(peers, store, nowMs);
+    this.handover.tick(nowMs);
     if (nowMs < this.#begunMs) return;
     const isSending = hasUnsent() && nowMs < this.#begunMs + limits.leaveFlushMsMax;
     if (isSending || !this.handover.isOver) this.#startedMs = nowMs;

@@ -1,13 +1,12 @@
-import type { BootId } from "../../protocol/frames.ts";
 import { limits as protocolLimits } from "../../protocol/limits.ts";
 import type { Peer } from "../membership/peer.ts";
-import type { PeerTable } from "../membership/peer-table.ts";
-import type { Outbox } from "../outbox.ts";
+import type { Uses } from "../membership/uses.ts";
 import { mayKnowLess } from "../peer-view.ts";
 import { limits as reconcileLimits } from "../reconcile/limits.ts";
 import type { Store } from "../store/store.ts";
 import { progressOf } from "../stream/peer-progress.ts";
 import { limits } from "./limits.ts";
+import type { SoleWrites } from "./sole-writes.ts";
 
 /** How a node lingers after a supervisor has told it to stop. */
 export interface Linger {
@@ -18,19 +17,25 @@ export interface Linger {
   hasApps(): boolean;
 }
 
+export interface HandoverParts extends Uses<"boot" | "peers" | "outbox"> {
+  readonly store: Store;
+  readonly soleWrites: Pick<SoleWrites, "awaited">;
+  isOnDisk(): boolean;
+}
+
 /**
  * Decides when a stopping node may leave. Sessions that only it holds would be lost, so it waits
  * for a successor: a ready peer that is staying and has everything that this node has. In a rolling
  * restart all peers may be joining at that moment, with this node as their only source. If all
- * nodes are stopped at once, one of them waits briefly for the first to restart.
+ * nodes are stopped at once, one of them waits briefly for the first to restart. A node with
+ * writes that only it has also waits for members that it cannot reach, unless it has storage.
  *
  * A node may linger before that: its apps get the same signal and have requests to finish, and the
  * pod that replaces it may not have started yet.
  */
 export class Handover {
-  readonly #self: BootId;
+  readonly #parts: HandoverParts;
   readonly #timeoutMs: number;
-  readonly #outbox: Outbox;
   #begunMs = Number.POSITIVE_INFINITY;
   #loggedMs = Number.NEGATIVE_INFINITY;
   #dueMs = Number.POSITIVE_INFINITY;
@@ -41,11 +46,11 @@ export class Handover {
   #seekUntilMs = Number.NEGATIVE_INFINITY;
   #isOver = false;
   #isLast = false;
+  #hasGivenUpWrites = false;
 
-  constructor(self: BootId, timeoutMs: number, outbox: Outbox) {
-    this.#self = self;
+  constructor(parts: HandoverParts, timeoutMs: number) {
+    this.#parts = parts;
     this.#timeoutMs = timeoutMs;
-    this.#outbox = outbox;
   }
 
   get hasBegun(): boolean {
@@ -75,12 +80,14 @@ export class Handover {
     return this.#dueMs;
   }
 
-  tick(peers: PeerTable, store: Store, nowMs: number): void {
+  tick(nowMs: number): void {
+    const { boot, peers, store, outbox } = this.#parts;
     if (nowMs < this.#begunMs) return;
     this.#dueMs = nowMs + limits.handoverLookMs;
     if (this.#servesApps(nowMs)) return;
     const others = [...peers.all()];
-    this.#isLast = !others.some((peer) => isLeaving(peer) && peer.boot < this.#self);
+    this.#isLast = !others.some((peer) => isLeaving(peer) && peer.boot < boot);
+    if (this.#holdsWrites(nowMs)) return;
     const sessions = store.backing.unsavedCount();
     if (sessions === 0 || others.some((peer) => isSuccessor(peer, store, nowMs))) {
       this.#isOver = true;
@@ -92,7 +99,21 @@ export class Handover {
     const mayGiveUp = awaited.length === 0 && !store.backing.keepsEvicted;
     this.#isOver = isLate || (mayGiveUp && nowMs >= this.#seekUntilMs);
     if (!this.#isOver) this.#logWait(awaited, store, nowMs);
-    else if (!wasOver) this.#outbox.notify({ event: "sessions_left_behind", sessions });
+    else if (!wasOver) outbox.notify({ event: "sessions_left_behind", sessions });
+  }
+
+  /** With a backing store, such writes count among the unsaved sessions. */
+  #holdsWrites(nowMs: number): boolean {
+    const { store, soleWrites, outbox, isOnDisk } = this.#parts;
+    if (this.#hasGivenUpWrites || store.backing.keepsEvicted || isOnDisk()) return false;
+    const names = soleWrites.awaited(nowMs)?.map(({ name }) => name);
+    if (names === undefined) return false;
+    const leftMs = this.#begunMs + this.#timeoutMs - nowMs;
+    this.#isOver = false;
+    this.#hasGivenUpWrites = leftMs <= 0;
+    if (this.#hasGivenUpWrites) outbox.notify({ event: "writes_left_behind", for: names });
+    else if (this.#isLogDue(nowMs)) outbox.notify({ event: "holding_writes", for: names, leftMs });
+    return !this.#hasGivenUpWrites;
   }
 
   #servesApps(nowMs: number): boolean {
@@ -101,7 +122,7 @@ export class Handover {
       this.#linger = undefined;
       return false;
     }
-    if (this.#isLogDue(nowMs)) this.#outbox.notify({ event: "waiting_for_apps", leftMs });
+    if (this.#isLogDue(nowMs)) this.#parts.outbox.notify({ event: "waiting_for_apps", leftMs });
     return true;
   }
 
@@ -131,7 +152,11 @@ export class Handover {
     if (!this.#isLogDue(nowMs)) return;
     const to = new Set(awaited.map(({ name, address }) => name || address));
     if (backing.keepsEvicted) to.add("the backing store");
-    this.#outbox.notify({ event: "handing_over", sessions: backing.unsavedCount(), to: [...to] });
+    this.#parts.outbox.notify({
+      event: "handing_over",
+      sessions: backing.unsavedCount(),
+      to: [...to],
+    });
   }
 }
 

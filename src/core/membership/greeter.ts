@@ -83,15 +83,15 @@ export class Greeter {
   /**
    * Handles a unicast datagram. Only a heartbeat shows that the peer knows this node: anything else
    * may be a copy meant for the previous holder of this address. A peer that is down may be back
-   * without knowing that its multicast is lost, so it is greeted soon.
+   * without knowing that its multicast is lost or that it has slept, so it is greeted at once.
    */
   heard(peer: Peer, heartbeat: Heartbeat | undefined, nowMs: number): void {
     const { reachability } = peer;
     if (heartbeat !== undefined) noteAnswer(reachability, heartbeat);
-    if (peer.state !== "down" || peer.replaced || reachability.greetDueMs <= nowMs + limits.greetMs)
-      return;
+    if (peer.state !== "down" || peer.replaced) return;
+    const greetedMs = reachability.greetDueMs - reachability.greetPauseMs;
     reachability.greetPauseMs = limits.greetMs;
-    reachability.greetDueMs = nowMs + limits.greetMs;
+    reachability.greetDueMs = Math.min(greetedMs, nowMs) + limits.greetMs;
   }
 
   get dueMs(): number {

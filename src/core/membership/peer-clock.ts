@@ -36,6 +36,8 @@ export class PeerClock {
   machineAheadMs = 0;
   /** The last time, on this node's clock, at which both were in one clock group, or 0. */
   sharedUntilMs = 0;
+  /** The latest stamp time that this node has accepted from the peer. */
+  acceptedTime = 0;
   /** When the peer was first seen in another clock group, or Infinity if it is in ours. */
   apartSinceMs = Number.POSITIVE_INFINITY;
 
@@ -128,9 +130,20 @@ export class PeerClock {
     return true;
   }
 
-  /** Caps `sharedUntilMs` after this node has changed its time. */
+  /** Notes that the peer's state descends from one that had this node's time at `wallMs`. */
+  sharedAt(wallMs: number): void {
+    this.sharedUntilMs ||= wallMs;
+  }
+
+  /** Assumes that the peer has this node's new time, since only this node's clock has stood still. */
+  wentOn({ monotonicMs, wallMs }: Now): void {
+    this.#offsetMs = Math.max(this.#offsetMs, wallMs - monotonicMs);
+  }
+
+  /** Caps what both have shared after this node has changed its time. */
   partedAt(wallMs: number): void {
     this.sharedUntilMs = Math.min(this.sharedUntilMs, wallMs);
+    this.acceptedTime = 0;
   }
 
   /** Whether the peer is in another clock group, so its stamps and deadlines are not comparable. */

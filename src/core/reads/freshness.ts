@@ -17,6 +17,7 @@ import {
   sharesTime,
 } from "../peer-view.ts";
 import type { Separations } from "../reconcile/separations.ts";
+import type { Reunion } from "../reunion/reunion.ts";
 import { streamOf } from "../stream/peer-stream.ts";
 import { limits } from "./limits.ts";
 import { ReadQuorum } from "./read-quorum.ts";
@@ -29,6 +30,7 @@ interface Parts
   readonly slowPeers: SlowPeers;
   readonly evidence: Pick<Evidence, "introducedMs" | "hasMinimum">;
   readonly separations: Pick<Separations, "isMerging">;
+  readonly reunion: Pick<Reunion, "standingWith">;
   /** Whether commands wait for `sources`. */
   hasReaders(): boolean;
 }
@@ -154,6 +156,7 @@ export class Freshness {
     let asksOthers = newcomers.length > 0;
     let isUnsure = isJoining && nowMs < this.#parts.evidence.introducedMs(limits.meetingMs);
     isUnsure ||= nowMs < this.#absentMs + limits.meetingMs && newcomers.some(owesCommit);
+    isUnsure ||= nowMs < this.#absentMs + protocolLimits.cautionMs && this.#mayBeTooOld();
     for (const peer of this.#parts.peers.all()) {
       const duty = this.#isReachable(peer)
         ? readDutyIfReachable(peer, isJoining)
@@ -170,6 +173,10 @@ export class Freshness {
     this.#behindMs = isBehind ? Math.min(this.#behindMs, nowMs) : Number.POSITIVE_INFINITY;
     const isMerging = !isJoining && this.#parts.separations.isMerging;
     this.#mergingMs = isMerging ? Math.min(this.#mergingMs, nowMs) : Number.POSITIVE_INFINITY;
+  }
+
+  #mayBeTooOld(): boolean {
+    return this.inReach().some((peer) => this.#parts.reunion.standingWith(peer) === "unknown");
   }
 
   /** The part of a tick that confirms writes. */

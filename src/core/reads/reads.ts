@@ -4,6 +4,7 @@ import type { Join } from "../lifecycle/join.ts";
 import type { Evidence } from "../membership/evidence.ts";
 import type { Uses } from "../membership/uses.ts";
 import type { Puller } from "../reconcile/puller.ts";
+import type { Reunion } from "../reunion/reunion.ts";
 import type { Store } from "../store/store.ts";
 import type { Doubt, Need, Resolved } from "./doubts.ts";
 import { anyMayKnowMore, type Fetcher } from "./fetcher.ts";
@@ -21,6 +22,7 @@ interface Parts extends Uses<"peers" | "counters"> {
   readonly freshness: Freshness;
   readonly fetcher: Fetcher;
   readonly loader: Loader;
+  readonly reunion: Pick<Reunion, "revalidation">;
 }
 
 /**
@@ -111,6 +113,7 @@ export class Reads {
   #doubtOfRecord(id: string, need: Need): Doubt | undefined {
     const { store, peers, join, fetcher, tag } = this.#parts;
     if (!this.hasMinimum) return "below_minimum";
+    if (this.#parts.reunion.revalidation?.doubts(id)) return "too_old";
     if (join.isDoubtful) return "restored";
     if (store.needsFetch(id)) return "evicted";
     if (need === "linked" && !store.backing.keepsEvicted && !store.knows(id)) return "evicted";
@@ -153,9 +156,16 @@ export class Reads {
     const doubt = this.#doubtOfRecord(id, need);
     if (doubt === "below_minimum") this.#parts.counters.membership.belowMinimum += 1;
     // The doubt is checked again, since a silent peer may have been replaced meanwhile.
-    const ended = (isKnown: boolean) => done(isKnown ? undefined : this.#doubtOfRecord(id, need));
+    const ended = (isKnown: boolean) => {
+      const left = this.#doubtOfRecord(id, need);
+      if (left === "too_old") this.#fetch(id, need, done);
+      else done(isKnown ? undefined : left);
+    };
+    const compared = (isValid: boolean) => (isValid ? this.#fetch(id, need, done) : done(doubt));
     const write = typeof need === "string" ? undefined : need;
     if (doubt === undefined || doubt === "below_minimum") done(doubt);
+    else if (doubt === "too_old")
+      this.#parts.reunion.revalidation?.hurry(id, this.#nowMs, compared);
     else this.#parts.fetcher.start(id, write, this.#nowMs, ended);
   }
 

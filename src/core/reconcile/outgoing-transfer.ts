@@ -133,6 +133,8 @@ export interface TransferSource {
   readonly packer: DeltaPacker;
   /** Records without a stamp of this time or later are skipped. */
   readonly sinceTime?: number;
+  /** Live records that began up to this stamp time are skipped. */
+  readonly hiddenTime?: number;
   onRecord(record: RecordReader): void;
   onStub(): void;
 }
@@ -172,15 +174,19 @@ function* framedBlocks(
   if (stubs.length > 0) yield framed({ kind: "stubs", bytes: packStubs(stubs) });
 }
 
-function recordsOf({ store, sinceTime }: TransferSource, leaf: number, range: TrieRange) {
-  const all = store.records.inPlace(leaf, range);
-  return sinceTime ? writtenSince(sinceTime, all) : all;
+function recordsOf(source: TransferSource, leaf: number, range: TrieRange) {
+  const all = source.store.records.inPlace(leaf, range);
+  return source.sinceTime || source.hiddenTime ? notSkipped(source, all) : all;
 }
 
-function* writtenSince(time: number, all: Iterable<RecordReader>): Generator<RecordReader> {
+function* notSkipped(
+  { sinceTime = 0, hiddenTime = 0 }: TransferSource,
+  all: Iterable<RecordReader>,
+): Generator<RecordReader> {
   for (const record of all) {
     for (let left = record.count; left > 0; left--) record.next();
-    if (record.latestTime < time) continue;
+    if (record.latestTime < sinceTime || (record.isAlive && record.lifeTime <= hiddenTime))
+      continue;
     record.rewind();
     yield record;
   }

@@ -476,6 +476,18 @@ export class Store {
     return record;
   }
 
+  /** Whether a record is a session or belongs to sessions, unlike a lock or cache key. */
+  isSession(record: StoredRecord): boolean {
+    return this.#capacity.isSession(record);
+  }
+
+  /** Removes a cached session that the backing store has to supply again. */
+  dropCopy(record: StoredRecord): void {
+    this.#hooks.evicted(record.id);
+    this.#observer?.(record.id, "evicted");
+    this.#unlink(record);
+  }
+
   /** The free capacity; see `StoreCapacity.room`. */
   get room(): { takes(bytes: number): boolean } {
     return this.#capacity.room;

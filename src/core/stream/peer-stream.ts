@@ -59,6 +59,11 @@ export function syncEventsOf(peer: Peer): Pick<PeerSync, SyncEvent> {
   return streamOf(peer).sync;
 }
 
+/** After a step of this node's time, earlier refusals say nothing about the peer's stamps. */
+export function acceptStampsOf(peer: Peer): void {
+  streamOf(peer).skewMs = 0;
+}
+
 /** The peer as a receiver of this node's stream. */
 export const receiverOf: (peer: Peer) => Requester = streamOf;
 

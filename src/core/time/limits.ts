@@ -5,4 +5,10 @@ export const limits = {
   timeSlackMs: 20,
   /** After a time step, a join waits this long for peers to learn the new time. */
   timeAnnounceMs: 100,
+  /** A running node sends a datagram at least this often; see `standstillMs`. */
+  runMsPerDatagramMax: 550,
+  /** The share of a jump for which a peer must have run. It may have stalled for the rest. */
+  runShareMin: 0.75,
+  /** A woken node steps when its peers' time has not jumped further for this long. */
+  standstillSettleMs: 50,
 } as const;

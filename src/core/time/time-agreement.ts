@@ -1,21 +1,24 @@
 import type { Now } from "../../base/now.ts";
+import type { Datagram } from "../../protocol/frames.ts";
 import { limits as protocolLimits } from "../../protocol/limits.ts";
 import type { HybridClock } from "../../session/hybrid-clock.ts";
 import { stampTimeOf } from "../../session/stamp.ts";
 import type { HeartbeatSchedule } from "../membership/heartbeat-schedule.ts";
 import type { Peer } from "../membership/peer.ts";
 import type { Uses } from "../membership/uses.ts";
+import { sharesTime } from "../peer-view.ts";
 import { roundsOf } from "../reconcile/rounds.ts";
 import type { Store } from "../store/store.ts";
-import { syncEventsOf } from "../stream/peer-stream.ts";
+import { acceptStampsOf, syncEventsOf } from "../stream/peer-stream.ts";
 import { type ClockGroup, clockGroupsOf, medianOf, type Voter } from "./clock-groups.ts";
 import { type ClusterTime, isAdoptable } from "./cluster-time.ts";
 import { limits } from "./limits.ts";
+import { forgetLead, isStrangerAhead, standstillMs } from "./time-jumps.ts";
 
 /** Time steps are multiples of this, so that a clock group's nodes compute equal new stamps. */
 const strideMs = 125;
 
-interface Parts extends Uses<"peers" | "outbox" | "counters" | "phase"> {
+interface Parts extends Uses<"peers" | "outbox" | "counters" | "phase" | "heartbeat"> {
   readonly time: ClusterTime;
   readonly clock: HybridClock;
   readonly store: Store;
@@ -23,6 +26,26 @@ interface Parts extends Uses<"peers" | "outbox" | "counters" | "phase"> {
   readonly restoration: { readonly isOpen: boolean; readonly untilMs: number };
   readonly renewals: { flush(wallMs: number): void };
   readonly join: { notBefore(atMs: number): void };
+  readonly reunion: { timeMoved(keptMs: number, byMs: number): void };
+  /** This much time has passed that the monotonic clock has not counted. */
+  missed(ms: number): void;
+  /** Reports a pause that only the peers have shown. */
+  paused(pausedMs: number, now: Now): void;
+}
+
+/** The time to step to, and the nodes that have it. */
+interface Destination {
+  readonly aheadMs: number;
+  readonly members: readonly Pick<Voter, "clock">[];
+}
+
+/** A pause in which this node's time stood still, from its first sign until the node has stepped. */
+interface Standstill {
+  readonly noticedMs: number;
+  /** The peer that has shown the longest pause. Queued datagrams reveal it piece by piece. */
+  witness: Peer;
+  ms: number;
+  dueMs: number;
 }
 
 /**
@@ -34,6 +57,8 @@ interface Parts extends Uses<"peers" | "outbox" | "counters" | "phase"> {
  * The side that moves also shifts the stamps that it has issued since they parted. So sessions keep
  * their lifetimes, writes keep their order, and logouts stay in effect. Older stamps, which both
  * sides share, stay as they are, or old copies would win over later writes.
+ *
+ * A node whose peers show that its own time has stood still needs no majority, and steps at once.
  */
 export class TimeAgreement {
   readonly #parts: Parts;
@@ -44,6 +69,9 @@ export class TimeAgreement {
   /** The hybrid clock when this host was last suspended. */
   #suspendedTime = 0;
   #wokeMs = Number.NEGATIVE_INFINITY;
+  /** How much of the time that this node has missed since its last step is reported. */
+  #missedMs = 0;
+  #standstill: Standstill | undefined;
 
   constructor(parts: Parts) {
     this.#parts = parts;
@@ -54,14 +82,39 @@ export class TimeAgreement {
     if (Math.abs(aheadMs) > protocolLimits.timeApartMs) this.#follow({ aheadMs, members: [] }, now);
   }
 
+  get dueMs(): number {
+    return this.#standstill?.dueMs ?? Number.POSITIVE_INFINITY;
+  }
+
+  /** Looks for a pause of this node. Call it before the frames of a datagram are handled. */
+  arriving(peer: Peer, datagram: Datagram, now: Now): void {
+    // That node may have started during a pause of this one. The known peers will tell.
+    if (isStrangerAhead(peer, datagram, now) && this.#parts.phase() === "ready") {
+      this.#parts.paused(protocolLimits.pauseMsMin, now);
+    }
+    const ms = peer.state === "up" ? standstillMs(peer, datagram, now) : 0;
+    const known = this.#standstill;
+    if (ms < (known?.ms ?? 0) + limits.timeSlackMs) return;
+    const { monotonicMs } = now;
+    const dueMs = monotonicMs + limits.standstillSettleMs;
+    this.#standstill = { noticedMs: known?.noticedMs ?? monotonicMs, witness: peer, ms, dueMs };
+    this.#woke(ms, now);
+    if (known !== undefined) return;
+    this.#parts.paused(ms, now);
+    this.#askTime(peer);
+  }
+
   /** Handles a verified peer's datagram. A joining node adopts the time before it merges data. */
-  heard(peer: Peer, now: Now): Now {
+  heard(peer: Peer, { clock }: Datagram, now: Now): Now {
     this.#compare(peer, now);
+    const isAccepted = sharesTime(peer) && !this.#parts.clock.isAhead(clock, now.wallMs);
+    if (isAccepted) peer.clock.acceptedTime = Math.max(peer.clock.acceptedTime, clock);
     return peer.clock.isApart && this.#parts.phase() === "joining" ? this.#adjust(now) : now;
   }
 
-  /** Returns the possibly adjusted time. It needs no timer, as heartbeats cause enough ticks. */
+  /** Returns the possibly adjusted time. */
   tick(now: Now): Now {
+    if (this.#standstill !== undefined) return this.#catchUp(this.#standstill, now);
     if (now.monotonicMs < this.#dueMs) return now;
     this.#dueMs = now.monotonicMs + protocolLimits.heartbeatMs / 2;
     for (const peer of this.#parts.peers.up()) this.#compare(peer, now);
@@ -70,10 +123,11 @@ export class TimeAgreement {
   }
 
   /** Handles a pause of the process. If the host's clock has jumped, the host was suspended. */
-  resumed({ wallMs, monotonicMs }: Now): void {
-    if (this.#parts.time.machineSetMs !== wallMs) return;
+  resumed(pausedMs: number, now: Now): void {
+    if (this.#parts.time.machineSetMs !== now.wallMs) return;
     this.#suspendedTime = this.#parts.clock.time;
-    this.#wokeMs = monotonicMs;
+    this.#missedMs = 0;
+    this.#woke(pausedMs, now);
   }
 
   /** Whether a suspension ended so recently that this node may not have its peers' time yet. */
@@ -81,8 +135,48 @@ export class TimeAgreement {
     return monotonicMs < this.#wokeMs + protocolLimits.timeStubbornMs;
   }
 
+  /** The host's clock and the peers may show the same pause, which must count only once. */
+  #woke(missedMs: number, now: Now): void {
+    if (!this.hasJustWoken(now)) this.#missedMs = 0;
+    if (missedMs > this.#missedMs) this.#parts.missed(missedMs - this.#missedMs);
+    this.#missedMs = Math.max(this.#missedMs, missedMs);
+    this.#wokeMs = now.monotonicMs;
+  }
+
+  #askTime({ address }: Peer): void {
+    this.#parts.outbox.unicast(address, [this.#parts.heartbeat(true)]);
+  }
+
+  /** Steps to the time in the witness's heartbeat, which is more exact than that of its datagrams. */
+  #catchUp(standstill: Standstill, now: Now): Now {
+    const { peers, restoration, paused } = this.#parts;
+    const { witness, noticedMs, ms } = standstill;
+    const { monotonicMs } = now;
+    if (monotonicMs < standstill.dueMs) return now;
+    const aheadMs = witness.clock.aheadMs(now) ?? 0;
+    const isKnown =
+      witness.heartbeatMs >= noticedMs && aheadMs >= ms - protocolLimits.clockDriftMsMax;
+    if (!isKnown && monotonicMs < noticedMs + protocolLimits.downAfterMs) {
+      standstill.dueMs = monotonicMs + limits.standstillSettleMs;
+      this.#askTime(witness);
+      return now;
+    }
+    this.#standstill = undefined;
+    this.#missedMs = 0;
+    for (const peer of peers.all()) forgetLead(peer);
+    const isBehind = aheadMs > protocolLimits.timeApartMs && isAdoptable(now.wallMs + aheadMs);
+    if (!isKnown || !isBehind || restoration.isOpen) return now;
+    // Peers that have not been heard since the pause would otherwise seem to be behind.
+    const members = [...peers.up()].filter(({ clock }) => clock.apartSinceMs >= noticedMs);
+    for (const { clock } of members) clock.wentOn({ monotonicMs, wallMs: now.wallMs + aheadMs });
+    const moved = this.#follow({ aheadMs, members }, now);
+    paused(aheadMs, moved);
+    return moved;
+  }
+
   #compare(peer: Peer, now: Now): void {
     if (!peer.clock.compare(peer.heartbeatMs, now)) return;
+    if (!peer.clock.isApart) forgetLead(peer);
     // Writes of a peer whose clock is too far off are refused, and are never retransmitted.
     if (peer.clock.isApart) syncEventsOf(peer).separated();
     else roundsOf(peer).compareAtOnce();
@@ -116,7 +210,13 @@ export class TimeAgreement {
     const delayMs = this.#followDelayMs(other, isOutvoted);
     if (now.monotonicMs < this.#disagreedSinceMs + delayMs) return now;
     this.#disagreedSinceMs = Number.POSITIVE_INFINITY;
-    return this.#follow(other, now);
+    const hasShared = other.members.some(({ clock }) => clock?.sharedUntilMs);
+    const moved = this.#follow(other, now);
+    // Falling behind nodes with which it once had the same time, this node has probably slept.
+    if (hasShared && other.aheadMs > protocolLimits.clockDriftMsMax) {
+      this.#parts.paused(other.aheadMs, moved);
+    }
+    return moved;
   }
 
   #followDelayMs({ joined }: ClockGroup, isOutvoted: boolean): number {
@@ -157,7 +257,8 @@ export class TimeAgreement {
     return Math.abs(medianMs) < limits.timeSlackMs ? 0 : medianMs;
   }
 
-  #follow(group: Pick<ClockGroup, "aheadMs" | "members">, now: Now): Now {
+  #follow(group: Destination, now: Now): Now {
+    this.#standstill = undefined;
     const byMs = Math.round(group.aheadMs / strideMs) * strideMs;
     const from = now.wallMs;
     // Only stored records are restamped, so deferred renewals are merged first.
@@ -169,9 +270,19 @@ export class TimeAgreement {
     // The last writes before a suspension may be stamped in the millisecond of waking, or ahead of it.
     const isJustBefore =
       byMs > 0 && this.#suspendedTime <= stampTimeOf(keptMs + protocolLimits.clockDriftMsMax);
-    const keptTime = Math.max(isJustBefore ? this.#suspendedTime : 0, stampTimeOf(keptMs));
-    const correction = { keptTime, byMs };
-    const { records, latestTime } = this.#parts.store.restamp(correction, moved.wallMs);
+    // Writes of the group that were queued for this node must not be shifted past its later ones.
+    const accepted = byMs > 0 ? group.members.map(({ clock }) => clock?.acceptedTime ?? 0) : [];
+    const keptTime = Math.max(
+      isJustBefore ? this.#suspendedTime : 0,
+      stampTimeOf(keptMs),
+      ...accepted,
+    );
+    // A node that has only slept has nothing to shift, and saves the walk through its store.
+    const { records, latestTime } =
+      byMs > 0 && this.#parts.clock.time <= keptTime
+        ? { records: 0, latestTime: this.#parts.clock.time }
+        : this.#parts.store.restamp({ keptTime, byMs }, moved.wallMs);
+    this.#parts.reunion.timeMoved(keptMs, byMs);
     this.#parts.clock.setRight(Math.max(latestTime, stampTimeOf(moved.wallMs)));
     const { clock } = this.#parts.counters;
     clock.recoveries += 1;
@@ -180,6 +291,8 @@ export class TimeAgreement {
     this.#parts.heartbeats.dataSent(now.monotonicMs);
     for (const peer of this.#parts.peers.all()) {
       peer.clock.partedAt(keptMs);
+      acceptStampsOf(peer);
+      forgetLead(peer);
       this.#compare(peer, moved);
       roundsOf(peer).compareAtOnce();
     }
@@ -193,7 +306,7 @@ export class TimeAgreement {
    * peers accept anyway. Records from before a restart were shared as well. But no stamp may stay
    * further ahead than peers accept.
    */
-  #keptUntilMs({ members }: Pick<ClockGroup, "members">, byMs: number, wallMs: number): number {
+  #keptUntilMs({ members }: Destination, byMs: number, wallMs: number): number {
     const sharedMs = Math.max(0, ...members.map(({ clock }) => clock?.sharedUntilMs ?? 0));
     const isSmall = Math.abs(byMs) <= protocolLimits.clockDriftMsMax;
     // If this host was suspended since, the groups parted just before it woke, perhaps for a write.

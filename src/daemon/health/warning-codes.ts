@@ -41,6 +41,7 @@ const lesser = [
   "disk_unread",
   "disk_damaged",
   "backing_too_old",
+  "long_split",
   "tombstones_dropped",
   "backing_evicts",
   "plaintext",

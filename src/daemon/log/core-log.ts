@@ -6,6 +6,15 @@ const leftBehindRemedy =
   "no other node has them: start another one and let it get ready before the last stops, " +
   "or set sessions.directory";
 
+const writesRemedy =
+  "saves and logouts made here since these members became unreachable are lost: repeat the " +
+  "logouts, and next time repair the network first, or set sessions.directory";
+
+/** A member that has been silent for an hour is no longer known by name. */
+function membersOf(event: { readonly for: readonly string[] }): string {
+  return event.for.join(" ") || "any member";
+}
+
 /** Logs an event of the core. `isOnDisk` says whether this node keeps its sessions on disk. */
 export function logCoreEvent(log: Log, event: CoreEvent, isOnDisk = false): void {
   switch (event.event) {
@@ -40,6 +49,15 @@ export function logCoreEvent(log: Log, event: CoreEvent, isOnDisk = false): void
     case "sessions_left_behind":
       if (isOnDisk) log.info("sessions_on_disk", { sessions: event.sessions });
       else log.warn(event.event, { sessions: event.sessions, remedy: leftBehindRemedy });
+      return;
+    case "holding_writes":
+      log.warn(event.event, { for: membersOf(event), leftMs: Math.round(event.leftMs) });
+      return;
+    case "writes_left_behind":
+      log.warn(event.event, { for: membersOf(event), remedy: writesRemedy });
+      return;
+    case "long_split_ended":
+      log.warn(event.event, { peer: event.other, apartMs: event.apartMs, ended: event.ended ?? 0 });
       return;
     default:
       unreachable(event);

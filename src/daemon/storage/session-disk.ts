@@ -10,6 +10,7 @@ import { Directory } from "../../disk/directory.ts";
 import { DiskKeeper } from "../../disk/disk-keeper.ts";
 import { DiskLog } from "../../disk/disk-log.ts";
 import { lacksRanges, withoutOutdated } from "../../disk/file-names.ts";
+import { HistoryFile } from "../../disk/history-file.ts";
 import { limits } from "../../disk/limits.ts";
 import { MemberFile } from "../../disk/member-file.ts";
 import { type FileReport, lastBlocks, readFiles } from "../../disk/restore.ts";
@@ -18,6 +19,8 @@ import type { SocketAccess } from "../../local/socket/socket-access.ts";
 import type { SocketPath } from "../../local/socket/socket-file.ts";
 import { holdSocketLock } from "../../local/socket/socket-lock.ts";
 import type { Driver } from "../../net/driver.ts";
+import type { Past } from "../../protocol/frames.ts";
+import { limits as protocolLimits } from "../../protocol/limits.ts";
 import {
   type ClusterIdentity,
   clusterIdentity,
@@ -51,6 +54,7 @@ interface FilesFound {
   readonly opener: BlockOpener;
   /** The block that was written last. */
   readonly last: ScannedBlock | undefined;
+  readonly past: Past | undefined;
 }
 
 /**
@@ -63,6 +67,8 @@ export class SessionDisk {
   readonly #diskLog: DiskLog;
   readonly #keeper: DiskKeeper;
   readonly #members: MemberFile;
+  readonly #history: HistoryFile;
+  #historyDueMs = Number.NEGATIVE_INFINITY;
   #ring: Keyring;
   #lock: SocketPath | undefined;
   #hasRead = false;
@@ -91,6 +97,7 @@ export class SessionDisk {
     this.#keeper = new DiskKeeper(this.#diskLog, this.#directory, () => driver.now());
     const seal = (content: Buffer) => newSealer().seal(content, driver.now().wallMs, true);
     this.#members = new MemberFile(this.#directory, seal);
+    this.#history = new HistoryFile(this.#directory, seal);
   }
 
   /** Starts restoring the files. The node does not become ready until that is done. */
@@ -115,7 +122,25 @@ export class SessionDisk {
   renew(): void {
     if (this.#lock !== undefined) this.#diskLog.renew();
     this.#members.invalidate();
+    this.noteHistory();
     this.noteMembers();
+  }
+
+  /** Call it when the history has changed by more than the passing of time. */
+  noteHistory(): void {
+    this.#historyDueMs = Number.NEGATIVE_INFINITY;
+  }
+
+  /** The file of an earlier run stays until the join has decided on its sessions. */
+  async #writeHistory(): Promise<void> {
+    const { driver } = this.#options;
+    const { reunion, join, ownRetentionMs } = driver.replica;
+    const { monotonicMs } = driver.now();
+    if (this.#lock === undefined || !this.#hasRead || join.phase === "joining") return;
+    if (monotonicMs < this.#historyDueMs) return;
+    const everyMs = ownRetentionMs / protocolLimits.historyUsesMax;
+    this.#historyDueMs = monotonicMs + Math.min(everyMs, limits.diskKeepAliveMs);
+    await this.#history.write(reunion.past);
   }
 
   /** Call it when the members may have changed. */
@@ -151,6 +176,7 @@ export class SessionDisk {
   look(): readonly Warning[] {
     if (this.#lock?.isHeld() === false) this.#reopen();
     this.noteMembers();
+    if (!this.#isClosed) void this.#writeHistory();
     this.#options.driver.replica.keys = this.keys;
     const { path } = this.#options;
     const { reports, outdated } = this.#trouble;
@@ -183,6 +209,8 @@ export class SessionDisk {
     clearTimeout(this.#retry);
     await this.#working;
     await this.#writeMembers();
+    this.noteHistory();
+    await this.#writeHistory();
     await this.#keeper.close();
     const { evidence, join } = this.#options.driver.replica;
     const hasAll = join.phase === "ready" && this.isKeeping && this.#diskLog.pendingBytes === 0;
@@ -222,7 +250,9 @@ export class SessionDisk {
     const opener = new BlockOpener(this.#ring, cluster);
     const { names: survivors, stoppedLastMs } = await this.#members.read(opener);
     driver.replica.evidence.recall(survivors);
+    const past = await this.#history.read(opener);
     this.#members.invalidate();
+    this.noteHistory();
     this.#hasRead = true;
     // The note is good for one start.
     if (stoppedLastMs !== undefined) await this.#writeMembers();
@@ -236,7 +266,7 @@ export class SessionDisk {
     const names = withoutOutdated(found, (name) => isOld(blocks.get(name)));
     const [last] = [...blocks.values()].sort((left, right) => right.wallMs - left.wallMs);
     const outdated = found.map(({ name }) => name).filter((name) => !names.includes(name));
-    const files = { names, outdated, opener, last };
+    const files = { names, outdated, opener, last, past };
     if (isOld(last)) this.#offerOldFiles(files);
     else await this.#read(files, true);
     // A node that has lost a file needs its peers.
@@ -265,14 +295,16 @@ export class SessionDisk {
 
   /** Reads the files. Without `shouldRestore`, it only finds out which files to keep. */
   async #read(
-    { names, outdated, opener, last }: FilesFound,
+    { names, outdated, opener, last, past }: FilesFound,
     shouldRestore: boolean,
   ): Promise<void> {
     const { driver, log } = this.#options;
-    const { restoration, store } = driver.replica;
+    const { restoration, store, reunion } = driver.replica;
     const beganMs = performance.now();
-    if (shouldRestore && restoration.isOpen && last !== undefined)
+    if (shouldRestore && restoration.isOpen && last !== undefined) {
       restoration.resumeTime(last, driver.now());
+      if (past !== undefined) reunion.restore(past, driver.now());
+    }
     const reports = await readFiles(this.#directory, names, opener, ({ content, wallMs }) => {
       if (!shouldRestore) return;
       if (restoration.isOpen) restoration.take(content, wallMs, driver.now());

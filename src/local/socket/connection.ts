@@ -78,6 +78,7 @@ export class Connection {
   #isInputOver = false;
   #isClosed = false;
   #isShuttingDown = false;
+  #mayHaveLostReply = false;
   /** True while requests wait for this connection's next turn. */
   #isYielding = false;
   /** True if the last requests were so costly that the next ones must queue for a turn. */
@@ -102,11 +103,15 @@ export class Connection {
     this.#context = context;
     this.#protocol = speak(this);
     readChunks(socket, (chunk) => this.#receive(chunk));
-    socket.on("end", () => this.#inputEnded());
+    socket.on("end", () => {
+      this.#mayHaveLostReply ||= this.#isBusy();
+      this.#inputEnded();
+    });
     socket.on("drain", () => this.#drained());
     socket.on("timeout", () => this.#timedOut());
     socket.on("error", () => {
       context.counters.connectionsBroken += 1;
+      this.#mayHaveLostReply = true;
     });
     socket.on("close", () => this.#closed());
     if (context.connections.isFull) this.#protocol.refuse("clientsTooMany");
@@ -135,6 +140,11 @@ export class Connection {
   /** Whether the client has closed or half-closed the connection. */
   get isInputOver(): boolean {
     return this.#isInputOver;
+  }
+
+  /** Whether the connection broke, or was closed by either side while a reply was outstanding. */
+  get mayHaveLostReply(): boolean {
+    return this.#mayHaveLostReply;
   }
 
   /** Schedules a turn. Events are not written at once, as one change may concern many clients. */
@@ -253,6 +263,7 @@ export class Connection {
   }
 
   destroy(): void {
+    this.#mayHaveLostReply ||= this.#isBusy();
     this.#socket.destroy();
     this.#end();
   }

@@ -116,10 +116,14 @@ export class AppSite {
     this.isControl = isControl;
   }
 
-  async open(store?: Store, settings: Readonly<Record<string, string>> = {}): Promise<void> {
+  async open(
+    store?: Store,
+    settings: Readonly<Record<string, string>> = {},
+    count = 2,
+  ): Promise<void> {
     await this.gate.open();
     const { cluster, isControl, password, servers } = this;
-    for (const index of [0, 1]) {
+    for (let index = 0; index < count; index++) {
       const shared = isControl ? servers[0] : undefined;
       const home = join(cluster.directory, `server-${index}`);
       const { socket = join(home, "redis.sock"), port = await freeTcpPort() } = shared ?? {};

@@ -61,8 +61,8 @@ const disks: readonly PlantedBug[] = [
   {
     name: "a half-read disk is given to peers",
     file: "core/reconcile/outgoing-transfer.js",
-    find: "sinceTime ? writtenSince(sinceTime, all) : all",
-    replace: "all",
+    find: "record.latestTime < sinceTime",
+    replace: "false",
     why: "a session comes back whose logout is further on in the journal",
     test: "simulation/scenarios/restoration",
   },
@@ -406,8 +406,8 @@ const lifetimes: readonly PlantedBug[] = [
   {
     name: "an eviction is replicated as a destroy",
     file: "core/store/store.js",
-    find: "this.#hooks.evicted(record.id);",
-    replace: `this.#hooks.evicted(record.id);
+    find: "this.retained.evicted(record.id);",
+    replace: `this.retained.evicted(record.id);
         const stamp = { time: record.newest.time + 1, tag: record.newest.tag };
         const life = { stamp, alive: false, absoluteDeadlineMs: 0 };
         const end = { id: record.id, life, floor: stamp, attributes: [], expiry: undefined };

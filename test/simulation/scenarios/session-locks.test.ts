@@ -1,9 +1,13 @@
-/** Parallel PHP requests lose no acknowledged save through faults. `LOCK_SEEDS=N` runs more seeds. */
+/**
+ * Parallel PHP requests lose no acknowledged save through faults, and leave no lock behind.
+ * `LOCK_SEEDS=N` runs more seeds.
+ */
 import { strict as assert } from "node:assert";
 import { test } from "node:test";
 import { Prng } from "../../../src/base/prng.ts";
 import { LockingSite } from "../../support/redis/locking-site.ts";
 import { MemoryBacking } from "../../support/replica/memory-backing.ts";
+import { prngFor, scaled } from "../world/chance.ts";
 
 const firstSeed = Number(process.env.LOCK_FIRST_SEED ?? 0);
 /**
@@ -13,6 +17,7 @@ const firstSeed = Number(process.env.LOCK_FIRST_SEED ?? 0);
 const seeds = process.env.LOCK_SEEDS
   ? Array.from({ length: Number(process.env.LOCK_SEEDS) }, (_, at) => firstSeed + at)
   : [0, 1, 31, 3_089];
+const pauseSeeds = [0, 1, 2, 3];
 
 type Fault = (site: LockingSite, node: number, ms: number) => Promise<void>;
 
@@ -37,10 +42,29 @@ const faults: Record<string, Fault> = {
   "is cut off": (site, node, ms) => site.cutOff(site.hosts.length > 4 ? [node, 0] : [node], ms),
 };
 
+/** A pause of 0.3 to 60 s in which any of the clocks go on, maybe in an outage of the backing store. */
+function pausesOf(seed: number): Fault {
+  const prng = prngFor(seed, "pause");
+  const running = (["both", "neither", "wall", "monotonic"] as const)[seed % 4];
+  return (site, node) => {
+    const { backing } = site.cluster.options;
+    if (backing !== undefined && prng.chance(0.7)) backing.reaches = () => false;
+    const ms = Math.round(scaled(prng, 300, 60_000));
+    // Without a queue and without a clock, a woken node answers like a cut-off one at first.
+    const queuedMax = running === "neither" || prng.chance(0.5) ? 100_000 : 0;
+    return site.freeze(node, ms, running, queuedMax);
+  };
+}
+
 const named = Object.entries(faults);
-for (const seed of seeds) {
-  const [name, fault] = named[seed % named.length] as [string, Fault];
-  test(`no two holders of a session lock both save when a node ${name}, seed ${seed}`, async (t) => {
+const runs = [
+  ...seeds.map((seed) => [seed, ...(named[seed % named.length] as [string, Fault])] as const),
+  ...(process.env.LOCK_SEEDS ? seeds : pauseSeeds).map(
+    (seed) => [seed, "is paused", pausesOf(seed)] as const,
+  ),
+];
+for (const [seed, name, fault] of runs) {
+  test(`a session lock has one holder when a node ${name}, seed ${seed}`, async (t) => {
     const prng = new Prng(seed);
     const pick = <T>(...items: T[]) => items[prng.below(items.length)] as T;
     const nodes = pick(3, 3, 4, 5);
@@ -74,6 +98,8 @@ for (const seed of seeds) {
       await site.pass(1_500);
       isOver = true;
       await Promise.all(tabs);
+      const { backing } = site.cluster.options;
+      if (backing !== undefined) backing.reaches = () => true;
       assert(site.acknowledged.length >= 20, "there are saves to judge");
       await site.judge();
     });

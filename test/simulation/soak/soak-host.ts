@@ -6,6 +6,7 @@ import { BlockOpener, BlockSealer } from "../../../src/disk/block-seal.ts";
 import { DiskLog, type DiskWork } from "../../../src/disk/disk-log.ts";
 import { inReadingOrder } from "../../../src/disk/file-names.ts";
 import { RedisServer } from "../../../src/local/redis/server/redis-server.ts";
+import type { Past } from "../../../src/protocol/frames.ts";
 import { clusterIdentity, Keyring, keyBytes } from "../../../src/wire/keyring.ts";
 import { FakeSocket } from "../../support/client/fake-socket.ts";
 import { encodeCommand, type RedisReply, ReplyReader } from "../../support/redis/redis-replies.ts";
@@ -24,6 +25,7 @@ export class SoakHost {
   #server: RedisServer | undefined;
   #socket = new FakeSocket(true, () => {});
   #log: DiskLog | undefined;
+  #past: Past | undefined;
   #salts = 0;
 
   constructor(cluster: VirtualCluster, node: VirtualNode, hasDisk: boolean) {
@@ -51,6 +53,7 @@ export class SoakHost {
   async stop(how: "kill" | "leave"): Promise<void> {
     this.flushDisk();
     this.#log = undefined;
+    this.#past = this.node.replica.reunion.past;
     this.#socket.destroy();
     await this.#server?.close();
     this.node[how]();
@@ -97,6 +100,7 @@ export class SoakHost {
     this.#log = new DiskLog({ store, flushMs: 0, newSealer, wake: () => {} });
     this.#log.open(this.#listFiles());
     restoration.begin();
+    if (this.#past !== undefined) this.node.replica.reunion.restore(this.#past, this.node.now);
     for (const name of inReadingOrder([...files.keys()])) {
       const scanner = new BlockScanner(new BlockOpener(ring, sealed));
       for (const part of [...(files.get(name) ?? []), undefined]) {

@@ -312,6 +312,7 @@ export class SimNode implements Outbox {
         // The model of the store knows a write only while its command runs. Apps judge renewals.
         deferRenewals: options.apps !== null,
         seeds: options.paths.seeds ? ["all"] : [],
+        isOnDisk: () => this.disk?.isKeeping === true,
         backingStore: this.#world.backing?.bridgeOf(this),
       },
       deltaCodec,
@@ -322,8 +323,7 @@ export class SimNode implements Outbox {
     if (this.tiny && tiny?.isMemory) replica.store.memory.memoryMax = tiny.bytes;
     const watched = options.profile !== "unsealed" && options.apps === null;
     const { label, foreign, tiny: mayEvict, retentionMs: tombstoneRetentionMs } = this;
-    const tag = tagOf(boot);
-    const watch = { label, tag, foreign, tombstoneRetentionMs, mayEvict };
+    const watch = { label, tag: tagOf(boot), foreign, tombstoneRetentionMs, mayEvict };
     const ring = this.#ring;
     const sealed = clusterIdentity(identity.name, secret);
     const codec = new DatagramCodec(boot, ring === undefined ? identity : sealed, ring);

@@ -200,6 +200,15 @@ export const frames: fc.Arbitrary<Frame> = fc.oneof(
   fields({ tag: fc.constantFrom(Tag.echoRequest, Tag.echoReply), sentMs: u48 }),
   fields({ tag: fc.constant(Tag.report), slow: fc.array(bootIds), cutOff: fc.array(bootIds) }),
   fields({
+    tag: fc.constant(Tag.history),
+    isAsking: fc.boolean(),
+    isCache: fc.boolean(),
+    nodes: u16,
+    eldest: bootIds,
+    contacts: fc.array(fields({ tag: u32, atMs: u48 }), { minLength: 1 }),
+    usedMs: fc.array(u48, { maxLength: limits.historyUsesMax }),
+  }),
+  fields({
     tag: fc.constant(Tag.missed),
     boots: fc.array(bootIds, { maxLength: limits.missedMax }),
   }),

@@ -3,7 +3,8 @@
  * save appends a token, so a token is lost if two holders of a lock both save.
  *
  * Like phpredis, a worker does not check its lock before it saves, reconnects silently between two
- * commands, and repeats no command.
+ * commands, and repeats no command but a request for the lock that has timed out. It releases only a
+ * lock that it was told about. So a second judge rejects a lock that nobody holds.
  */
 
 import { strict as assert } from "node:assert";
@@ -15,10 +16,14 @@ import { RedisServer } from "../../../src/local/redis/server/redis-server.ts";
 import { FakeSocket } from "../client/fake-socket.ts";
 import { limits } from "../limits.ts";
 import { virtualService } from "../replica/virtual-service.ts";
-import { type ClusterOptions, VirtualCluster } from "../virtual-cluster.ts";
+import { type ClusterOptions, type RunningClocks, VirtualCluster } from "../virtual-cluster.ts";
 import { encodeCommand, ReplyReader } from "./redis-replies.ts";
 
 const unlockSha = "b70c2384248f88e6b75b9f89241a180f856ad852";
+/** As in the manual's php.ini. */
+const readTimeoutMs = 7_000;
+/** How long a lock may be nobody's on a node that runs. */
+const strandedMsMax = 1_000;
 export const sessionOf = (user: number) => `PHPREDIS_SESSION:${String(user).padStart(26, "a")}`;
 export const lockOf = (user: number) => `${sessionOf(user)}_LOCK`;
 
@@ -27,6 +32,8 @@ interface Host {
   readonly sockets: FakeSocket[];
   /** Commands wait in the kernel until then, as they do while systemd holds the socket. */
   awayUntilMs: number;
+  /** Since when the node runs without a fault. */
+  backMs: number;
 }
 
 export class LockingSite {
@@ -39,7 +46,7 @@ export class LockingSite {
   afterCommand = (_node: number, _name: string): void => {};
   readonly #t: TestContext;
   readonly #waits = new Set<() => void>();
-  #workers = 0;
+  readonly #workers = new Map<string, Worker>();
   #minority = { nodes: [] as readonly number[], untilMs: 0 };
 
   constructor(t: TestContext, options: Partial<ClusterOptions> = {}) {
@@ -70,6 +77,7 @@ export class LockingSite {
       assert(this.cluster.nowMs < endMs, "the story ends");
       this.cluster.advance(1);
       for (const look of this.#waits) look();
+      if (Math.round(this.cluster.nowMs) % 50 === 0) this.#judgeLocks();
     }
     await told;
   }
@@ -88,7 +96,32 @@ export class LockingSite {
   }
 
   worker(node: number, user: number): Worker {
-    return new Worker(this, node, user, `w${this.#workers++}`);
+    const worker = new Worker(this, node, user, `w${this.#workers.size}`);
+    this.#workers.set(worker.token, worker);
+    return worker;
+  }
+
+  #judgeLocks(): void {
+    const { nowMs } = this.cluster;
+    for (const [token, { node, user, leftMs, hasDied }] of this.#workers) {
+      const { backMs, awayUntilMs } = this.host(node);
+      if (hasDied || nowMs <= Math.max(leftMs, backMs, awayUntilMs) + strandedMsMax) continue;
+      const { replica, now } = this.cluster.node(node);
+      const lock = replica.sessions.get(lockOf(user), now);
+      const isHeld = lock?.attributes.some(({ value }) => value?.slice(1) === token);
+      assert(!isHeld, `nobody has held the lock ${token} of node ${node} for a second`);
+    }
+  }
+
+  /** As a real socket does, it reports its end soon after either side has closed it. */
+  connect(node: number): FakeSocket {
+    const { server, sockets } = this.host(node);
+    const socket = new FakeSocket(true, () => {});
+    sockets.push(socket);
+    server.accept(socket as unknown as Socket);
+    const isAwake = () => this.cluster.nowMs >= this.host(node).awayUntilMs;
+    void this.until(() => !socket.writable && isAwake()).then(() => socket.emit("close"));
+    return socket;
   }
 
   host(node: number): Host {
@@ -104,7 +137,7 @@ export class LockingSite {
     // Its timer is real, and would make a seed depend on the speed of the machine.
     server.databases.garbage.stop();
     this.#t.after(() => server.close());
-    this.hosts[index] = { server, sockets: [], awayUntilMs: 0 };
+    this.hosts[index] = { server, sockets: [], awayUntilMs: 0, backMs: this.cluster.nowMs };
   }
 
   acknowledge(node: number, user: number, token: string): void {
@@ -137,6 +170,7 @@ export class LockingSite {
         ([, token]) => this.#savedAlone.get(token) !== node,
       );
     }
+    for (const worker of this.#workers.values()) worker.hasDied ||= worker.node === node;
     this.cluster.node(node).kill();
     this.#disconnect(node);
   }
@@ -151,9 +185,9 @@ export class LockingSite {
     await this.until(() => !this.cluster.node(node).running);
   }
 
-  freeze(node: number, ms: number): Promise<void> {
+  freeze(node: number, ms: number, running: RunningClocks = "wall", queuedMax = 0): Promise<void> {
     this.host(node).awayUntilMs = this.cluster.nowMs + ms;
-    this.cluster.node(node).sleep(ms);
+    this.cluster.node(node).pause(ms, running, queuedMax);
     return this.pass(ms);
   }
 
@@ -196,46 +230,66 @@ export class LockingSite {
 /** One request of a user. */
 export class Worker {
   readonly token: string;
+  readonly node: number;
+  readonly user: number;
+  /** Since when it neither has its lock nor waits to be told, or Infinity while it does. */
+  leftMs = Number.POSITIVE_INFINITY;
+  /** Whether its server has crashed. */
+  hasDied = false;
   readonly #site: LockingSite;
-  readonly #node: number;
-  readonly #user: number;
   #socket: FakeSocket | undefined;
   #content = "";
+  #isLocked = false;
 
   constructor(site: LockingSite, node: number, user: number, token: string) {
     this.#site = site;
-    this.#node = node;
-    this.#user = user;
+    this.node = node;
+    this.user = user;
     this.token = token;
   }
 
-  /** A lost connection gives the error `-closed`. */
+  /** A lost connection gives the error `-closed`, and a silent one `-timeout`. */
   async ask(...command: string[]): Promise<string | null> {
     const site = this.#site;
-    await site.until(() => site.cluster.nowMs >= site.host(this.#node).awayUntilMs);
-    const { server, sockets, awayUntilMs } = site.host(this.#node);
-    if (site.cluster.nowMs < awayUntilMs) return this.ask(...command);
-    if (!this.#socket?.writable) {
-      this.#socket = new FakeSocket(true, () => {});
-      sockets.push(this.#socket);
-      server.accept(this.#socket as unknown as Socket);
+    const endMs = site.cluster.nowMs + readTimeoutMs;
+    const isAwake = () => site.cluster.nowMs >= site.host(this.node).awayUntilMs;
+    let socket: FakeSocket | undefined;
+    const [used, { node }] = [this.#socket, this];
+    // The kernel keeps a command for a node that is away, even if its client has given up.
+    const sent = site.until(isAwake).then(async function send(): Promise<FakeSocket> {
+      if (!isAwake()) return site.until(isAwake).then(send);
+      socket = used?.writable ? used : site.connect(node);
+      socket.emit("data", encodeCommand(command));
+      site.afterCommand(node, command[0] as string);
+      return socket;
+    });
+    const hasEnded = () => socket !== undefined && (socket.taken.length > 0 || socket.destroyed);
+    await site.until(() => hasEnded() || site.cluster.nowMs >= endMs);
+    this.#socket = hasEnded() ? socket : undefined;
+    if (this.#socket === undefined) {
+      void sent.then((abandoned) => site.until(isAwake).then(() => abandoned.emit("end")));
+      return "-timeout";
     }
-    const socket = this.#socket;
-    socket.emit("data", encodeCommand(command));
-    site.afterCommand(this.#node, command[0] as string);
-    await site.until(() => socket.taken.length > 0 || socket.destroyed);
-    if (socket.taken.length === 0) return "-closed";
+    if (this.#socket.taken.length === 0) return "-closed";
     const replies = new ReplyReader();
-    for (const chunk of socket.taken.splice(0)) replies.feed(chunk);
+    for (const chunk of this.#socket.taken.splice(0)) replies.feed(chunk);
     return replies.next() as string | null;
   }
 
   async tryLock(): Promise<boolean> {
-    return (await this.ask("SET", lockOf(this.#user), this.token, "NX", "PX", "30000")) === "+OK";
+    return (await this.#askForLock()) === "+OK";
+  }
+
+  async #askForLock(): Promise<string | null> {
+    this.leftMs = Number.POSITIVE_INFINITY;
+    const reply = await this.ask("SET", lockOf(this.user), this.token, "NX", "PX", "30000");
+    this.#isLocked = reply === "+OK";
+    if (!this.#isLocked) this.leftMs = this.#site.cluster.nowMs;
+    return reply;
   }
 
   async read(): Promise<boolean> {
-    const reply = await this.ask("GET", sessionOf(this.#user));
+    const reply = await this.ask("GET", sessionOf(this.user));
     this.#content = reply ?? "";
     return !reply?.startsWith("-");
   }
@@ -243,7 +297,9 @@ export class Worker {
   /** Polls for the lock for two seconds, and reads the session. */
   async begin(): Promise<boolean> {
     for (let tries = 0; tries < 100; tries++) {
-      if (await this.tryLock()) return this.read();
+      const reply = await this.#askForLock();
+      if (reply === "+OK") return this.read();
+      if (reply === "-closed") return false;
       await this.#site.pass(20);
     }
     return false;
@@ -251,14 +307,16 @@ export class Worker {
 
   async save(): Promise<boolean> {
     const content = `${this.#content},${this.token}`;
-    const isSaved = (await this.ask("SETEX", sessionOf(this.#user), "1800", content)) === "+OK";
-    if (isSaved && this.#site.isProtected(this.#node))
-      this.#site.acknowledge(this.#node, this.#user, this.token);
+    const isSaved = (await this.ask("SETEX", sessionOf(this.user), "1800", content)) === "+OK";
+    if (isSaved && this.#site.isProtected(this.node))
+      this.#site.acknowledge(this.node, this.user, this.token);
     return isSaved;
   }
 
-  unlock(): Promise<string | null> {
-    return this.ask("EVALSHA", unlockSha, "1", lockOf(this.#user), this.token);
+  async unlock(): Promise<string | null> {
+    const reply = await this.ask("EVALSHA", unlockSha, "1", lockOf(this.user), this.token);
+    this.leftMs = this.#site.cluster.nowMs;
+    return reply;
   }
 
   /** Returns whether the request has succeeded. */
@@ -266,10 +324,9 @@ export class Worker {
     let isDone = await this.begin();
     await this.#site.pass(ms);
     if (isDone && saves) isDone = await this.save();
-    else if (isDone) await this.ask("EXPIRE", sessionOf(this.#user), "1800");
-    await this.unlock();
+    else if (isDone) await this.ask("EXPIRE", sessionOf(this.user), "1800");
+    if (this.#isLocked) await this.unlock();
     this.#socket?.destroy();
-    this.#socket?.emit("close");
     return isDone;
   }
 }

@@ -8,6 +8,7 @@ import type { SessionDelta } from "../../../src/session/record.ts";
 import { limits } from "../../support/limits.ts";
 import { hashKey } from "../../support/replica/hash-key.ts";
 import {
+  announceWithoutHistory,
   blockOf,
   created,
   LoneReplica,
@@ -46,7 +47,7 @@ function ended(lone: LoneReplica): boolean | undefined {
 
 /** What a peer that asks for it is told. */
 function answerOf(lone: LoneReplica): number | undefined {
-  lone.outbox.takeSent();
+  announceWithoutHistory(lone);
   lone.receive({ tag: Tag.fetch, nonce: 1, id: "s" });
   return onlyOf(lone.outbox.takeSent()).frames[0]?.tag;
 }

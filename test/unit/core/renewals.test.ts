@@ -243,7 +243,8 @@ test("a graceful stop sends deferred renewals", async (t) => {
 });
 
 test("steady renewals start no digest comparison, and send one datagram per heartbeat", async (t) => {
-  const { cluster, one, two, counters } = await withSessions(t);
+  // A heartbeat that overtakes its renewals shows another digest.
+  const { cluster, one, two, counters } = await withSessions(t, { faults: { jitterMs: 0 } });
   const before = { ...counters.stream, ...counters.reconcile };
   for (let step = 0; step < 100; step++) {
     await one("EXPIRE", "key", 1800);

@@ -126,7 +126,19 @@ function evalCommand(name: string): Command {
       reply.refuse("syntax", "ERR Number of keys can't be greater than number of args");
     } else call.client.readSet.atOnce(() => evaluate(call, isBySha, name.endsWith("_ro")));
   };
-  const command = { name, arity: -3, keyCountAt: 2, run, ...(!isBySha && { prepare: prepareFor }) };
+  const releasedToken: Command["releasedToken"] = (args) => {
+    if (name.endsWith("_ro") || args.count !== 5 || args.integer(2) !== 1) return undefined;
+    const sha = isBySha ? args.raw(1).toLowerCase() : shaOf(args.raw(1));
+    return knownScripts.get(sha) === release ? args.raw(4) : undefined;
+  };
+  const command = {
+    name,
+    arity: -3,
+    keyCountAt: 2,
+    run,
+    releasedToken,
+    ...(!isBySha && { prepare: prepareFor }),
+  };
   return { ...command, access: "none", lease: "forCount", inScripts: "never" };
 }
 
@@ -152,16 +164,19 @@ function script(call: Call): void {
 }
 
 /** Deletes a key if it holds this value: DELEX of Redis, DELIFEQ of Valkey. */
-function deleteIfEqual(valueIndex: number): Command["run"] {
-  return (call) => {
+function deleteIfEqual(valueIndex: number): Pick<Command, "run" | "releasedToken"> {
+  const releasedToken = (args: Arguments) =>
+    valueIndex === 3 && args.word(2) !== "IFEQ" ? undefined : args.raw(valueIndex);
+  const run: Command["run"] = (call) => {
     const { args, reply } = call;
-    if (valueIndex === 3 && args.word(2) !== "IFEQ") return reply.refuse("syntax");
-    const [key, value] = [args.raw(1), args.raw(valueIndex)];
+    const [key, value] = [args.raw(1), releasedToken(args)];
+    if (value === undefined) return reply.refuse("syntax");
     writeReply(
       reply,
       runScript(call, false, (run) => release(run, key, [value])),
     );
   };
+  return { run, releasedToken };
 }
 
 const releasesLock = {
@@ -175,6 +190,6 @@ const subcommands = ["load", "exists", "flush", "kill"];
 export const scriptCommands: readonly Command[] = [
   ...["eval", "evalsha", "eval_ro", "evalsha_ro"].map(evalCommand),
   { name: "script", arity: -2, ...controlsClient, subcommands, run: script },
-  { name: "delifeq", arity: 3, ...releasesLock, run: deleteIfEqual(2) },
-  { name: "delex", arity: 4, ...releasesLock, run: deleteIfEqual(3) },
+  { name: "delifeq", arity: 3, ...releasesLock, ...deleteIfEqual(2) },
+  { name: "delex", arity: 4, ...releasesLock, ...deleteIfEqual(3) },
 ];

@@ -36,9 +36,14 @@ function reading(run: (call: Call, found: Entry | undefined) => void): Run {
 }
 
 function write({ client, keyspace }: Call, slot: Slot, string: StringWrite): Refusal | undefined {
-  if (string.expiresAtMs !== pastMs) return keyspace.setString(slot, string, client.readSet);
-  keyspace.delete(slot.key, client.readSet);
-  return undefined;
+  const { key, id } = slot;
+  if (string.expiresAtMs === pastMs) return void keyspace.delete(key, client.readSet);
+  const refusal = keyspace.setString(slot, string, client.readSet);
+  if (refusal === undefined && string.isNew && keyspace.isSessionLock(key)) {
+    const tag = keyspace.keys.lookUp(id, false, true)?.record.life.stamp.tag ?? 0;
+    client.untoldLocks.taken({ keyspace, key, token: rawOf(string.value), tag });
+  }
+  return refusal;
 }
 
 /**

@@ -39,6 +39,7 @@ import {
 import { piecesOf, runPieces } from "./command-pieces.ts";
 import { findCommand } from "./command-table.ts";
 import { LeaseNeeded } from "./lease-needed.ts";
+import { LockReleases } from "./lock-releases.ts";
 import { RecordLoader } from "./record-loader.ts";
 import type { Refusal } from "./refusals.ts";
 import { covers, type LeasePlan, planLease } from "./shared-lease.ts";
@@ -68,6 +69,7 @@ export class CommandRunner implements Runner {
   readonly #service: SessionService;
   readonly #loader: RecordLoader;
   readonly #leasing: Pick<SessionService, "lease" | "resolve">;
+  readonly #releases: LockReleases;
   readonly #isLocal: boolean;
   readonly #reply: ReplyWriter;
   readonly #databases: Databases;
@@ -96,6 +98,7 @@ export class CommandRunner implements Runner {
     this.#service = service;
     this.#loader = new RecordLoader(service, databases.flushes);
     this.#leasing = { lease: service.lease, resolve: this.#loader.resolve };
+    this.#releases = new LockReleases(databases.reads.rules);
     this.#isLocal = isLocal;
     this.#reply = reply;
     this.#databases = databases;
@@ -239,10 +242,13 @@ export class CommandRunner implements Runner {
     call.startMs ??= performance.now();
     if (!this.#service.keys.isRoomy() || this.#service.keys.isCache)
       retain(call, [flushesId, ...ids]);
+    client.endWait = this.#releases.waits(call);
     const resume = (failure: Failure | undefined, next = proceed): void => {
       client.isBlocked = false;
+      client.endWait?.();
+      client.endWait = undefined;
       if (failure === undefined) next();
-      else this.#refuseAfterWait(call, failure);
+      else if (!this.#releasesLock(call)) this.#refuseAfterWait(call, failure);
       this.#endRetention(client);
     };
     if (reason === "doubt") {
@@ -273,9 +279,19 @@ export class CommandRunner implements Runner {
   #dispatch(call: Call): void {
     if (!fitsOneStep(sizeOf(call), call.keyspace)) this.#refuseAfterWait(call, "itemsTooMany");
     else if (this.#outrunsSending(call)) this.#awaitSending(call);
+    else if (this.#releases.mayGoAhead(call) && this.#hasDoubt(call) && this.#releasesLock(call))
+      return;
     else if (!this.#needsLease(call) && this.#hasDoubt(call)) this.suspend(call, "doubt");
     else this.#start(call);
     this.#endRetention(call.client);
+  }
+
+  #releasesLock(call: Call): boolean {
+    const saves = this.#service.saves();
+    if (!this.#releases.release(call)) return false;
+    this.#noteWrites(call.client, saves);
+    this.#saved(call);
+    return true;
   }
 
   /**

@@ -134,6 +134,8 @@ export interface Command {
   readonly prepare?: (args: Arguments) => void;
   /** Whether a conditional command may start without a lease, as when it would write nothing. */
   readonly skipsLease?: (call: Call) => boolean;
+  /** If the command only deletes its key on the condition that it has a value, returns that value. */
+  readonly releasedToken?: (args: Arguments) => string | undefined;
   /** Whether it needs no stored value, and so may run while the backing store is down. */
   readonly isWholeSave?: (call: Call, isLeased: boolean) => boolean;
   readonly run: (call: Call) => void;

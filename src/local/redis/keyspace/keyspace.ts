@@ -12,7 +12,7 @@ import type { Refusal } from "../execution/refusals.ts";
 import { accessNamesOf } from "../sessions/access-times.ts";
 import type { DroppedWrites } from "../sessions/dropped-writes.ts";
 import { isKeyRing } from "../sessions/list-uses.ts";
-import { isLockLike, isRenewedLock } from "../sessions/lock-keys.ts";
+import { isLock, isLockLike, isRenewedLock } from "../sessions/lock-keys.ts";
 import { isLockField, isPartialSpringSave, type LogoutRules } from "../sessions/logout-rules.ts";
 import type { ReadSet } from "../sessions/read-set.ts";
 import { isIndexName, isProbableSession } from "../sessions/session-signs.ts";
@@ -35,6 +35,7 @@ import {
   lockMark,
   type Slot,
   stringName,
+  valueIn,
 } from "./record-layout.ts";
 import { emptyText, headerBytesOf, rawOf, storedValue } from "./stored-value.ts";
 
@@ -144,6 +145,21 @@ export class Keyspace {
     return this.#parts.rules.isSessionLock(key);
   }
 
+  /**
+   * Ends a session lock if memory has it with this token, and from the node with this tag if one is
+   * given. That is safe even if memory is stale, since the tombstone loses against a later holder.
+   */
+  releaseLock(key: string, token: string, tag?: number): boolean {
+    const id = idOf(this.database, key);
+    const held = this.keys.lookUp(id, false, true);
+    if (!held?.isVisible || !isLock(held.record) || !this.keys.mayBackdateEnd(held)) return false;
+    const { record } = held;
+    const isSame = rawOf(valueIn(record, stringName) ?? emptyText) === token;
+    if (!isSame || (tag !== undefined && tag !== record.life.stamp.tag)) return false;
+    this.#parts.service.destroy(id, { isConfirmed: true, isMinor: true, isBackdated: true });
+    return true;
+  }
+
   exists(slot: Slot): slot is Entry {
     if (slot.kind === undefined || slot.held === undefined) return false;
     return !isCollection(slot.kind) || this.indexes.hasItems(this.keys, slot.held, slot.kind);
@@ -193,10 +209,10 @@ export class Keyspace {
     const attributes: Change[] = isBlank ? [] : [string];
     // A counter leaves the TTL as it is.
     const isSet = !isBlank && write.expiresAtMs !== undefined;
-    const isLock = begins
+    const takesLock = begins
       ? isSet && this.#takesLock(slot, attributes, write.isNew)
       : isRenewedLock(slot, write.value);
-    if (isLock) attributes.push(lockMark);
+    if (takesLock) attributes.push(lockMark);
     const isHeir = begins
       ? !isBlank && readSet.succession.begins(key, this.keys)
       : held?.record.has(returnedMark.name);

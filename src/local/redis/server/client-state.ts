@@ -8,6 +8,7 @@ import type { Keyspace } from "../keyspace/keyspace.ts";
 import type { Subscriber } from "../pubsub/channels.ts";
 import type { Arguments } from "../resp/arguments.ts";
 import type { ReadSet } from "../sessions/read-set.ts";
+import type { UntoldLocks } from "../sessions/untold-locks.ts";
 import type { Logins } from "./logins.ts";
 
 /** A long command; see slices.ts. Each slice yields the bytes that it keeps until the next one. */
@@ -53,12 +54,15 @@ export interface ClientState extends Subscriber {
   /** Their estimated memory, if there are any. */
   watchedBytes: number;
   readonly readSet: ReadSet;
+  readonly untoldLocks: UntoldLocks;
   readonly recentKeys: RecentKeys;
   readonly channels: Set<string>;
   readonly patterns: Set<string>;
   readonly connection: Connection;
   /** Whether a command is suspended. Later commands wait for it. */
   isBlocked: boolean;
+  /** Says that the suspended command no longer waits; see lock-releases.ts. */
+  endWait: (() => void) | undefined;
   readonly input: { readonly upcoming: readonly Arguments[] };
   /** The lease that it holds in this turn for its next commands. */
   sharedLease: SharedLease | undefined;

@@ -14,6 +14,7 @@ import { CommandStream } from "../resp/command-stream.ts";
 import type { ReplyWriter } from "../resp/reply-writer.ts";
 import { ReadSet } from "../sessions/read-set.ts";
 import { mayNameSession } from "../sessions/session-signs.ts";
+import { UntoldLocks } from "../sessions/untold-locks.ts";
 import type { ClientState, Slices, Transaction, Watch } from "./client-state.ts";
 import { isHttp, type Logins } from "./logins.ts";
 
@@ -43,6 +44,7 @@ export class RedisProtocol implements Protocol, ClientState {
   readonly logins: Logins | undefined;
   isAuthenticated: boolean;
   isBlocked = false;
+  endWait: ClientState["endWait"];
   sharedLease: ClientState["sharedLease"];
   retention: ClientState["retention"];
   slices: Slices | undefined;
@@ -56,6 +58,7 @@ export class RedisProtocol implements Protocol, ClientState {
   readonly watched = new Map<string, Watch>();
   watchedBytes = 0;
   readonly readSet: ReadSet;
+  readonly untoldLocks = new UntoldLocks();
   readonly recentKeys = new RecentKeys();
   readonly channels = new Set<string>();
   readonly patterns = new Set<string>();
@@ -128,6 +131,7 @@ export class RedisProtocol implements Protocol, ClientState {
       return 0;
     }
     this.#context.counters.requests += 1;
+    if (!this.untoldLocks.isEmpty && !this.connection.holdsReplies) this.untoldLocks.told();
     this.#context.reply.command = args;
     if (this.isAuthenticated) this.#context.runner.run(args, this);
     else this.#runUnauthenticated(args);
@@ -159,6 +163,8 @@ export class RedisProtocol implements Protocol, ClientState {
   }
 
   release(): void {
+    if (this.connection.mayHaveLostReply) this.untoldLocks.release();
+    this.endWait?.();
     this.retention?.release();
     this.endLoan?.();
     endSubscriptions(this, this.#context.channels);

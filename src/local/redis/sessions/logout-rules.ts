@@ -153,7 +153,12 @@ export class LogoutRules {
 
   /** Whether the key is the lock that a request holds on its session. */
   isSessionLock(key: string): boolean {
-    return lock.test(key) && this.#isLogin(key.replace(lock, ""));
+    return lock.test(key) && this.#isLogin(this.sessionOfLock(key));
+  }
+
+  /** The key of the session whose lock this is. */
+  sessionOfLock(key: string): string {
+    return key.replace(lock, "");
   }
 
   /** Whether the key is a session or a related key of its library, such as an index. */

@@ -397,7 +397,7 @@ test("a peer that repeats its greeting is greeted until it answers", () => {
   assert.equal(greetings(), 0, "after a silence the first is the first");
 });
 
-test("a peer that was down for long is greeted soon after it is heard by unicast", () => {
+test("a peer that was down for long is greeted as soon as it is heard by unicast", () => {
   const lone = withReadyPeer();
   lone.pass(120_000);
   lone.outbox.takeSent();
@@ -412,9 +412,11 @@ test("a peer that was down for long is greeted soon after it is heard by unicast
     lone.outbox.takeSent();
   };
   hear();
-  assert.equal(greetings(limits.greetMs - 1), 0);
+  assert.equal(greetings(1), 1);
   hear();
-  assert.equal(greetings(1), 1, "the later one puts nothing off");
+  assert.equal(greetings(limits.greetMs - 2), 0);
+  hear();
+  assert.equal(greetings(2), 1, "the later one puts nothing off");
   hear();
   assert.equal(greetings(limits.greetMs), 1);
   assert.equal(greetings(2 * limits.greetMs + 1), 1, "and then more and more rarely");

@@ -348,7 +348,9 @@ test("confirmation of a paced write is requested only after it is sent", () => {
 });
 
 test("a leaving node first sends everything in its queue", () => {
-  const lone = new LoneReplica({ rateBytesPerSecondMax: limits.rateBytesPerSecondMin });
+  // The peer confirms nothing, so a node without a disk would go on waiting for it.
+  const isOnDisk = () => true;
+  const lone = new LoneReplica({ rateBytesPerSecondMax: limits.rateBytesPerSecondMin, isOnDisk });
   lone.settle();
   lone.receive(peerHeartbeat());
   const values = [{ name: "a", value: "v".repeat(1_000) }];

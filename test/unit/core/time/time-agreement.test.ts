@@ -229,9 +229,10 @@ test("a host that has just woken up does not report sessions created meanwhile a
   slept.sleep(hour);
   nodes.advance(hour - 1_000);
   create(awake, "new");
-  nodes.advance(1_700);
-  assert.equal(has(slept, "new"), false, "it is not there yet");
-  assert.notEqual(slept.replica.reads.check("new"), undefined, "and has to be asked for");
-  nodes.advance(5_000);
+  nodes.advance(1_000);
+  for (let ms = 0; ms < 5_000 && !has(slept, "new"); ms++) {
+    assert.notEqual(slept.replica.reads.check("new"), undefined, "it has to be asked for");
+    nodes.advance(1);
+  }
   assert(has(slept, "new"));
 });

@@ -1,0 +1,71 @@
+import type { Discovery } from "../membership/discovery.ts";
+import type { Peer } from "../membership/peer.ts";
+import type { Uses } from "../membership/uses.ts";
+import { isCutOff, isLeftOut, mayKnowLess } from "../peer-view.ts";
+import type { OutgoingStream } from "../stream/outgoing-stream.ts";
+import { progressOf } from "../stream/peer-progress.ts";
+import { limits } from "./limits.ts";
+
+interface Parts extends Uses<"peers"> {
+  readonly discovery: Pick<Discovery, "isMember">;
+  readonly sessions: { readonly saves: number };
+  readonly stream: Pick<OutgoingStream, "sequence" | "pending">;
+}
+
+/**
+ * Tells whether this node has changes that no other member has, as when it is cut off. If it stopped
+ * then, the others would later bring back what it has deleted. Its own renewals do not count. Nor
+ * does anything count on a node without members, since no older copy can return to it.
+ */
+export class SoleWrites {
+  readonly #parts: Parts;
+  /** The number of saves that the stream has carried, and the sequence number of the last one. */
+  #saves = 0;
+  #sequence = 0;
+  #receivedMs = Number.NEGATIVE_INFINITY;
+
+  constructor(parts: Parts) {
+    this.#parts = parts;
+  }
+
+  /** Call it after each flush. */
+  flushed(): void {
+    const { sessions, stream } = this.#parts;
+    if (sessions.saves === this.#saves || stream.pending) return;
+    this.#saves = sessions.saves;
+    this.#sequence = stream.sequence;
+  }
+
+  /** A peer's datagram has changed a session. That peer may stop before this node does. */
+  received(nowMs: number): void {
+    this.#receivedMs = nowMs;
+  }
+
+  /** Returns the members to wait for, or undefined if there is no need. */
+  awaited(nowMs: number): Peer[] | undefined {
+    const { peers, discovery } = this.#parts;
+    const members = [...peers.all()].filter(
+      (peer) => peer.phase === "ready" && discovery.isMember(peer),
+    );
+    if (members.some((peer) => this.#hasAll(peer, nowMs))) return undefined;
+    const hasChanges = this.#parts.sessions.saves > 0 || this.#receivedMs > 0;
+    return members.length > 0 || (peers.hasForgottenAll && hasChanges) ? members : undefined;
+  }
+
+  #hasAll(peer: Peer, nowMs: number): boolean {
+    const progress = progressOf(peer);
+    const isSent = this.#parts.sessions.saves === this.#saves;
+    const holdsOwn = isSent && (this.#sequence === 0 || progress.holds(1, this.#sequence));
+    // A peer also confirms the part of the stream that it has given up.
+    if (mayKnowLess(peer) && !holdsOwn) return false;
+    const hasOwn = holdsOwn || (isSent && progress.confirmed >= this.#sequence);
+    return (hasOwn && peer.lastHeardMs >= this.#receivedMs) || isFollowing(peer, nowMs);
+  }
+}
+
+/** Whether the peer hears this node, so that what it lacks is on its way. */
+function isFollowing(peer: Peer, nowMs: number): boolean {
+  const sinceMs = nowMs - limits.successorSilentMs;
+  if (peer.state !== "up" || peer.lastHeardMs < sinceMs || isCutOff(peer)) return false;
+  return !isLeftOut(peer) || progressOf(peer).inquiredMs >= sinceMs;
+}

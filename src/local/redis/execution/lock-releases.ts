@@ -1,0 +1,45 @@
+import type { LogoutRules } from "../sessions/logout-rules.ts";
+import { type Call, isWrite } from "./command.ts";
+
+/**
+ * Releases session locks by token on a node that doubts its memory. Such a release needs neither its
+ * peers nor the backing store, and a refusal would block the user until the lock expires.
+ */
+export class LockReleases {
+  readonly #rules: LogoutRules;
+  /** How many writes wait for each key. A client that has timed out sends its release elsewhere. */
+  readonly #waitingWrites = new Map<string, number>();
+
+  constructor(rules: LogoutRules) {
+    this.#rules = rules;
+  }
+
+  /** Notes that a command begins to wait. The returned function ends that. */
+  waits({ command, keys: [key] }: Call): (() => void) | undefined {
+    if (key === undefined || !isWrite(command)) return undefined;
+    this.#count(key, 1);
+    return () => this.#count(key, -1);
+  }
+
+  #count(key: string, change: number): void {
+    const count = (this.#waitingWrites.get(key) ?? 0) + change;
+    if (count > 0) this.#waitingWrites.set(key, count);
+    else this.#waitingWrites.delete(key);
+  }
+
+  /** Whether the command may be a release, and would overtake no save that the next holder must see. */
+  mayGoAhead({ command, client, keys: [key = ""] }: Call): boolean {
+    if (command.releasedToken === undefined || !this.#rules.isSessionLock(key)) return false;
+    const isSaving = this.#waitingWrites.has(this.#rules.sessionOfLock(key));
+    return !isSaving && !client.connection.holdsReplies;
+  }
+
+  /** Runs the command and replies if it releases a session lock that memory has. */
+  release({ command, args, keys: [key = ""], keyspace, reply }: Call): boolean {
+    const token = command.releasedToken?.(args);
+    if (token === undefined || !keyspace.isSessionLock(key)) return false;
+    if (!keyspace.releaseLock(key, token)) return false;
+    reply.integer(1);
+    return true;
+  }
+}

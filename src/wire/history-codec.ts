@@ -1,0 +1,37 @@
+import { type HistoryFrame, type Past, Tag } from "../protocol/frames.ts";
+import { limits } from "../protocol/limits.ts";
+import type { ByteReader } from "./byte-reader.ts";
+import type { ByteWriter } from "./byte-writer.ts";
+
+/** Writes the body of a history frame. PROTOCOL.md has the layout. */
+export function writeHistory(writer: ByteWriter, frame: HistoryFrame): void {
+  writer.u8(Number(frame.isAsking));
+  writer.u8(Number(frame.isCache));
+  writer.u16(frame.nodes);
+  writer.hex(frame.eldest);
+  writePast(writer, frame);
+}
+
+/** A malformed body sets `reader.failed`. */
+export function readHistory(reader: ByteReader): HistoryFrame {
+  const [isAsking, isCache, nodes] = [reader.flag(), reader.flag(), reader.u16()];
+  const eldest = reader.hex(12);
+  return { tag: Tag.history, isAsking, isCache, nodes, eldest, ...readPast(reader) };
+}
+
+/** Writes the part that a node also keeps on disk. */
+export function writePast(writer: ByteWriter, { contacts, usedMs }: Past): void {
+  writer.u8(contacts.length);
+  for (const { tag, atMs } of contacts) {
+    writer.u32(tag);
+    writer.u48(atMs);
+  }
+  writer.u8(usedMs.length);
+  for (const ms of usedMs) writer.u48(ms);
+}
+
+export function readPast(reader: ByteReader): Past {
+  const readContact = () => ({ tag: reader.u32(), atMs: reader.u48() });
+  const contacts = reader.list(1, limits.historyContactsMax, readContact);
+  return { contacts, usedMs: reader.list(0, limits.historyUsesMax, () => reader.u48()) };
+}

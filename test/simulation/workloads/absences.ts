@@ -1,0 +1,251 @@
+/**
+ * Users log in, save and log out while some nodes are away: paused with any of their clocks stopped,
+ * restarted behind a partition, or gone for longer than the retention. Afterwards every node has to
+ * show what one server would.
+ */
+import { Prng } from "../../../src/base/prng.ts";
+import { classifier } from "../../../src/local/eviction-classes.ts";
+import { limits, useLimits } from "../../support/limits.ts";
+import { MemoryBacking } from "../../support/replica/memory-backing.ts";
+import { VirtualCluster } from "../../support/virtual-cluster.ts";
+import { LifetimeModel } from "../judges/lifetime-model.ts";
+import { hold } from "../judges/violation.ts";
+import { SoakHost } from "../soak/soak-host.ts";
+import { oneOf, prngFor, scaled } from "../world/chance.ts";
+
+const stories = ["pause", "restart in a partition", "long pause", "long split"] as const;
+
+export interface AbsenceOptions {
+  readonly seed: number;
+  readonly nodes: number;
+  readonly story: (typeof stories)[number];
+  readonly storage: "none" | "disks" | "backing";
+  readonly isUnicast: boolean;
+  readonly loss: number;
+}
+
+export function drawAbsences(seed: number, nodes?: number): AbsenceOptions {
+  const prng = prngFor(seed, "absences");
+  return {
+    seed,
+    nodes: nodes ?? oneOf(prng, [2, 2, 3, 3, 3, 4, 5, 8]),
+    story: stories[seed % stories.length] as AbsenceOptions["story"],
+    storage: oneOf(prng, ["none", "none", "disks", "backing"] as const),
+    isUnicast: prng.chance(0.4),
+    loss: oneOf(prng, [0, 0, 0.02]),
+  };
+}
+
+const shortRetentionMs = 40_000;
+const dayMs = 86_400_000;
+
+export class Absences {
+  readonly model = new LifetimeModel();
+  readonly #options: AbsenceOptions;
+  readonly #prng: Prng;
+  readonly #cluster: VirtualCluster;
+  readonly #hosts: readonly SoakHost[];
+  readonly #keys: string[] = [];
+  #values = 0;
+
+  constructor(options: AbsenceOptions) {
+    const { seed, nodes, story, storage, isUnicast, loss } = options;
+    this.#options = options;
+    this.#prng = new Prng(seed);
+    const replica = {
+      classify: classifier({ logoutRules: [], evictLast: [] }),
+      tombstoneRetentionMs: story.startsWith("long") ? shortRetentionMs : dayMs,
+      discoveryMs: 3_000,
+      isOnDisk: () => storage === "disks",
+      ...(isUnicast && { mode: "unicast" as const, seeds: ["all"] }),
+    };
+    const backing = storage === "backing" ? { backing: new MemoryBacking() } : {};
+    const cluster = new VirtualCluster({ seed, nodes, replica, faults: { loss }, ...backing });
+    cluster.resolve = () => cluster.nodes.map(({ address }) => address);
+    this.#cluster = cluster;
+    this.#hosts = cluster.nodes.map((node) => new SoakHost(cluster, node, storage === "disks"));
+  }
+
+  async run(): Promise<void> {
+    // As on a busy site, the writes of a partition cannot be repeated afterwards.
+    useLimits({ repairRingDatagramsMax: 16 });
+    try {
+      for (const host of this.#hosts) this.#start(host);
+      this.#settle();
+      for (let round = 0; round < 2; round++) {
+        await this.#logIn(this.#hosts, 30);
+        this.#cluster.advance(limits.cautionMs);
+        await this.#tell();
+        this.#settle();
+        for (const host of this.#hosts) for (const key of this.#keys) await this.#read(host, key);
+      }
+    } finally {
+      useLimits({});
+      for (const host of this.#hosts) if (host.node.running) await host.stop("kill");
+    }
+  }
+
+  #tell(): Promise<void> {
+    const prng = this.#prng;
+    const { story } = this.#options;
+    if (story === "pause") return this.#pause(scaled(prng, 300, 60_000));
+    if (story === "long pause") return this.#pause(shortRetentionMs + 20_000);
+    return story === "long split" ? this.#splitForLong() : this.#restartInPartition();
+  }
+
+  /** Returns a random part of the hosts, and the rest. */
+  #divide(count: number): [SoakHost[], SoakHost[]] {
+    const rest = [...this.#hosts];
+    const part = Array.from({ length: count }, () => rest.splice(this.#prng.below(rest.length), 1));
+    return [part.flat(), rest];
+  }
+
+  /** Several virtual machines may be paused together, even most of them. */
+  async #pause(ms: number): Promise<void> {
+    const [prng, cluster] = [this.#prng, this.#cluster];
+    const count = prng.chance(0.7) ? 1 : 1 + prng.below(this.#hosts.length - 1);
+    const [paused, awake] = this.#divide(count);
+    const running = oneOf(prng, ["neither", "neither", "wall", "monotonic", "both"] as const);
+    const wakeMs = cluster.nowMs + ms;
+    for (const { node } of paused) node.pause(ms, running, oneOf(prng, [0, 0, 20, 10_000]));
+    const changed: string[] = [];
+    while (changed.length < 15 && cluster.nowMs < wakeMs - 50) {
+      changed.push(await this.#change(oneOf(prng, awake), oneOf(prng, this.#alive())));
+      cluster.advance(Math.min(200, ms / 30));
+    }
+    if (ms > 30_000 && awake.length > 1 && prng.chance(0.5)) await this.#restart(awake.slice(1));
+    cluster.advance(Math.max(0, wakeMs - cluster.nowMs));
+    const host = paused[0] as SoakHost;
+    // If no clock shows the pause, only a datagram of a peer that was awake can.
+    const hasHeard = () => awake.some(({ node }) => host.node.arrivalMsFrom(node) >= wakeMs - 50);
+    if (running === "neither") hold(cluster.advanceUntil(hasHeard, 5_000), "wakes", () => "deaf");
+    for (const key of changed) {
+      await this.#read(host, key);
+      if (this.model.at(key, cluster.nowMs, 10_000)) await this.#change(host, key);
+      cluster.advance(prng.below(200));
+    }
+  }
+
+  async #restartInPartition(): Promise<void> {
+    const [prng, cluster] = [this.#prng, this.#cluster];
+    const [cut] = this.#divide(prng.chance(0.7) ? 1 : this.#hosts.length >> 1);
+    const isOneWay = cut.length === 1 && prng.chance(0.25);
+    this.#cut(cut, isOneWay);
+    cluster.at(cluster.nowMs + scaled(prng, 8_000, 60_000), () => this.#cut([]));
+    cluster.advance(prng.below(3_000));
+    for (let left = 10; left > 0; left--) {
+      await this.#change(oneOf(prng, cut), oneOf(prng, this.#alive()));
+    }
+    for (const host of cut) await host.stop("leave");
+    for (const host of cut) this.#start(host);
+    cluster.advance(60_000);
+  }
+
+  /** The smaller side, or of two equal ones the one that serves far less, has to give way. */
+  async #splitForLong(): Promise<void> {
+    const [prng, cluster] = [this.#prng, this.#cluster];
+    const [small, large] = this.#divide(1 + prng.below(this.#hosts.length >> 1));
+    const old = this.#alive();
+    const [ofSmall, ofLarge] = [old.slice(0, 5), old.slice(5)];
+    this.#cut(small);
+    cluster.advance(2_000);
+    for (let left = 15; left > 0; left--) {
+      await this.#change(oneOf(prng, large), ofLarge.pop() as string);
+      cluster.advance(1_000);
+    }
+    const isBusy = small.length < large.length && prng.chance(0.7);
+    for (let step = 0; step < 12; step++) {
+      await this.#logIn(large, 1);
+      if (isBusy || step === 11) await this.#logIn(small, 1);
+      if (step === 11) for (const key of ofSmall) await this.#change(oneOf(prng, small), key);
+      cluster.advance(5_000);
+    }
+    const hasDisks = this.#options.storage === "disks";
+    if ((large.length > 1 || hasDisks) && prng.chance(0.5)) await this.#restart(large);
+    if ((small.length > 1 || hasDisks) && prng.chance(0.5)) await this.#restart(small);
+    // A reboot may be what mends the network.
+    const rebooted = hasDisks && prng.chance(0.5) ? oneOf(prng, this.#hosts) : undefined;
+    await rebooted?.stop("kill");
+    this.#cut([]);
+    if (rebooted !== undefined) this.#start(rebooted);
+    cluster.advance(25_000);
+  }
+
+  /** With `isOneWay`, the side still hears the others. */
+  #cut(side: readonly SoakHost[], isOneWay = false): void {
+    const has = (index: number) => side.some(({ node }) => node.index === index);
+    this.#cluster.linked = (from, to) => has(from) === has(to) || (isOneWay && has(to));
+  }
+
+  async #restart(hosts: readonly SoakHost[]): Promise<void> {
+    for (const host of hosts.slice(0, 3)) {
+      await host.stop("leave");
+      this.#start(host);
+      const isReady = () => host.node.replica.phase === "ready";
+      hold(this.#cluster.advanceUntil(isReady, 20_000), "joins", () => `${host.node.index}`);
+      this.#cluster.advance(1_000);
+    }
+  }
+
+  #start(host: SoakHost): void {
+    host.start();
+    // Its timer is a real one.
+    host.garbage?.stop();
+  }
+
+  #settle(): void {
+    const cluster = this.#cluster;
+    // Caches of a backing store need not hold the same.
+    const isCache = this.#options.storage === "backing";
+    const isSettled = () => cluster.ready && (isCache || cluster.converged);
+    hold(cluster.advanceUntil(isSettled, 60_000), "converges", () => "digests differ");
+    cluster.advance(limits.cautionMs + (isCache ? limits.backingUnsureMs : 0));
+  }
+
+  #alive(): string[] {
+    return this.#keys.filter((key) => this.model.at(key, this.#cluster.nowMs, 60_000));
+  }
+
+  async #logIn(hosts: readonly SoakHost[], count: number): Promise<void> {
+    for (let left = count; left > 0; left--) {
+      const key = `sess:${String(this.#keys.length).padStart(32, "a")}`;
+      this.#keys.push(key);
+      await this.#change(oneOf(this.#prng, hosts), key, "save");
+    }
+  }
+
+  async #change(
+    host: SoakHost,
+    key: string,
+    kind = oneOf(this.#prng, ["save", "delete", "delete", "shorten"] as const),
+  ): Promise<string> {
+    const sentMs = this.#cluster.nowMs;
+    const value = kind === "save" ? `v${this.#values++}` : this.model.at(key, sentMs)?.value;
+    const ttlMs = kind === "save" ? 30 * dayMs : 3_000;
+    const command = {
+      save: ["SET", key, `${value}`, "PX", `${ttlMs}`],
+      delete: ["DEL", key],
+      shorten: ["PEXPIRE", key, `${ttlMs}`],
+    }[kind];
+    const [reply] = await host.send([command]);
+    const what = `${command.join(" ")} on ${host.node.index}`;
+    // As the manual says, a cut-off node that knows of a missed write refuses until its peers are down.
+    const isCutOff = this.#hosts.some(
+      ({ node }) => !this.#cluster.linked(host.node.index, node.index),
+    );
+    if (isCutOff && String(reply).includes("may have missed writes")) return key;
+    hold(!String(reply).startsWith("-"), "is-answered", () => `${what}: ${reply}`);
+    // The times of nodes may differ by this much without a step.
+    const slackMs = limits.clockDriftMsMax;
+    const end = { fromMs: sentMs + ttlMs - slackMs, toMs: this.#cluster.nowMs + ttlMs + slackMs };
+    const isOver = kind === "delete" || value === undefined;
+    this.model.wrote(key, what, sentMs, isOver ? null : { ...end, value });
+    return key;
+  }
+
+  async #read(host: SoakHost, key: string): Promise<void> {
+    const sentMs = this.#cluster.nowMs;
+    const [value] = await host.send([["GET", key]]);
+    this.model.read(key, value as string | null, host.node.index, sentMs, this.#cluster.nowMs);
+  }
+}
