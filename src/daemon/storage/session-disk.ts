@@ -303,7 +303,9 @@ export class SessionDisk {
     const beganMs = performance.now();
     if (shouldRestore && restoration.isOpen && last !== undefined) {
       restoration.resumeTime(last, driver.now());
-      if (past !== undefined) reunion.restore(past, driver.now());
+      // After a rollback, an earlier release has written the sessions but not their history.
+      const sinceMs = last.wallMs - driver.replica.ownRetentionMs / 2;
+      if (past?.contacts.some(({ atMs }) => atMs >= sinceMs)) reunion.restore(past, driver.now());
     }
     const reports = await readFiles(this.#directory, names, opener, ({ content, wallMs }) => {
       if (!shouldRestore) return;

@@ -7,7 +7,11 @@ import { Prng } from "../../../src/base/prng.ts";
 import { withoutLongTests } from "../../support/long-tests.ts";
 import { runCommand } from "../../support/processes/command-line.ts";
 import { DiskSite } from "../../support/processes/disk-site.ts";
-import { eventually } from "../../support/processes/sidecar-process.ts";
+import {
+  eventually,
+  ProcessCluster,
+  type SidecarProcess,
+} from "../../support/processes/sidecar-process.ts";
 import { PowerCuts } from "../../support/replica/power-cuts.ts";
 
 test("a lone node that is killed has its sessions again, and no destroyed ones", async () => {
@@ -100,6 +104,48 @@ test("files older than the tombstone retention are used only if there are no pee
     assert.equal(await (await (await old.start()).client()).count(), 1);
   } finally {
     await site.close();
+  }
+});
+
+test("the recent files of a node that has long been cut off undo no logout", async () => {
+  const site = await DiskSite.open();
+  const elsewhere = await ProcessCluster.open();
+  try {
+    const short = {
+      SESSIONCAST_SESSIONS_TOMBSTONE_RETENTION_MS: "6s",
+      SESSIONCAST_GOSSIP_DISCOVERY_MS: "1s",
+    };
+    const nodes = ["app-1", "app-2", "app-3"].map((name) => site.add(name, short));
+    await Promise.all(nodes.map((node) => node.start()));
+    const [away, stays, other] = nodes as [SidecarProcess, SidecarProcess, SidecarProcess];
+    const client = await stays.client();
+    for (const id of ["kept", "ended"]) await client.create(id, {});
+    await site.cluster.converged(2);
+    await away.kill();
+    const cutOff = site.add("app-1", { ...short, SESSIONCAST_GOSSIP_PORT: `${elsewhere.port}` });
+    const cutOffClient = await (await cutOff.start()).client();
+    await (await other.client()).destroy("ended");
+    await other.kill();
+    await other.start();
+    const isForgotten = async () => {
+      await client.set("new here", { at: Date.now() });
+      await cutOffClient.set("new there", { at: Date.now() });
+      return (await stays.stats()).sessions.tombstones === 0;
+    };
+    await eventually(isForgotten, "nobody remembers the logout");
+    await cutOff.kill();
+    await away.start();
+    // On a very slow machine the files are too old by now, and are not read at all.
+    if (!away.log.includes("disk_too_old")) {
+      await eventually(() => / long_split /.test(stays.log), "the side that prevails warns");
+      await eventually(async () => (await client.get("new there")) !== undefined, "it merges");
+    }
+    for (const reader of [client, await away.client()]) {
+      assert.equal(await reader.get("ended"), undefined);
+      assert.notEqual(await reader.get("kept"), undefined);
+    }
+  } finally {
+    await Promise.all([site.close(), elsewhere.close()]);
   }
 });
 

@@ -1713,12 +1713,73 @@ const logins: readonly PlantedBug[] = [
   },
 ];
 
+const away = "simulation/scenarios/absences";
+const absences: readonly PlantedBug[] = [
+  {
+    name: "a standstill goes unnoticed",
+    file: "core/time/time-jumps.js",
+    find: "return hasSharedTime && hasRun &&",
+    replace: "return false &&",
+    why: "a paused virtual machine accepts sessions that were logged out",
+    test: away,
+  },
+  {
+    name: "any jump of a peer's time counts as a standstill",
+    file: "core/time/time-jumps.js",
+    find: "lead.runMs >= jumpMs * limits.runShareMin",
+    replace: "true",
+    why: "one wrong clock moves the time of all nodes, and their sessions expire",
+    test: away,
+  },
+  {
+    name: "no absence is too long",
+    file: "core/reunion/reunion.js",
+    find: "return apartMs > Math.max(",
+    replace: "return false && Math.max(",
+    why: "a node that returns after the retention undoes logouts",
+    test: away,
+  },
+  {
+    name: "both of two equal sides yield",
+    file: "core/reunion/sides.js",
+    find: "own.eldest < other.eldest",
+    replace: "false",
+    why: "neither side shows its old sessions to the other, and they never merge",
+    test: away,
+  },
+  {
+    name: "nodes that never met count as long apart",
+    file: "core/reunion/history.js",
+    find: "Math.max(0, ...shared) || undefined",
+    replace: "Math.max(wallMs - 30_000, ...shared)",
+    why: "new servers that started without the old ones end their sessions",
+    test: away,
+  },
+  {
+    name: "a stopping node always takes its writes for the only copies",
+    file: "core/lifecycle/sole-writes.js",
+    find: "if (members.some((peer) => this.#hasAll(peer, nowMs)))",
+    replace: "if (false)",
+    why: "each node that cannot reach its peers takes minutes to stop",
+    test: away,
+  },
+  {
+    name: "a disconnect releases every lock of the client",
+    file: "local/redis/server/redis-protocol.js",
+    find: "if (this.connection.mayHaveLostReply)",
+    replace: "if (true)",
+    why: "phpredis reconnects and saves, while another request holds the lock",
+    test: "unit/local/redis/session-lock-releases",
+  },
+];
+
 export const plantedBugs: readonly PlantedBug[] = [
   ...disks,
   ...sockets,
   ...dataModel,
   ...clocks,
   ...lifetimes,
+  ...absences,
   ...stream,
   ...differences,
   ...clusterState,

@@ -1,8 +1,170 @@
-import { test } from "node:test";
+/** Nodes that sleep, stop while they are cut off, or stay away for longer than the retention. */
+import assert from "node:assert/strict";
+import { type TestContext, test } from "node:test";
+import type { ReplicaOptions } from "../../../src/core/replica.ts";
+import { idOf } from "../../support/generators/session-id.ts";
+import { limits, useLimits } from "../../support/limits.ts";
+import { type Ask, virtualRedis } from "../../support/redis/virtual-redis.ts";
+import type { VirtualNode } from "../../support/virtual-cluster.ts";
 import { Absences, drawAbsences } from "../workloads/absences.ts";
 
 for (let seed = 1; seed <= 16; seed++) {
   const options = drawAbsences(seed);
   test(`a ${options.story} undoes no logout and loses no save, seed ${seed}`, () =>
     new Absences(options).run());
+}
+
+const retentionMs = 20_000;
+const keyOf = (user: number) => `sess:${idOf(user)}`;
+const logIn = (ask: Ask, user: number) => ask("SET", keyOf(user), "ada", "EX", 86_400);
+const eventsOf = ({ events }: VirtualNode, name: string) =>
+  events.filter(({ event }) => event === name);
+
+/** Users 0 to 3 are logged in. A split cannot be repaired from the stream afterwards. */
+async function site(t: TestContext, nodes: number, replica: Partial<ReplicaOptions> = {}) {
+  useLimits({ repairRingDatagramsMax: 8 });
+  t.after(() => useLimits({}));
+  const options = { nodes, replica: { tombstoneRetentionMs: retentionMs, ...replica } };
+  const { cluster, serve } = virtualRedis(t, {}, options);
+  const connect = (index: number) => serve(cluster.node(index)).connect();
+  const asks = cluster.nodes.map(({ index }) => connect(index)) as [Ask, Ask, Ask, ...Ask[]];
+  for (let user = 0; user < 4; user++) await logIn(asks[0], user);
+  cluster.advance(limits.cautionMs);
+  let users = 100;
+  return {
+    cluster,
+    asks,
+    connect,
+    cut(...side: number[]): void {
+      cluster.linked = (from, to) => side.includes(from) === side.includes(to);
+    },
+    /** New users log in on each of these nodes, for twice the retention. */
+    async serveForLong(...serving: Ask[]): Promise<void> {
+      for (let left = 20; left > 0; left--) {
+        for (const ask of serving) await logIn(ask, users++);
+        cluster.advance(retentionMs / 10);
+      }
+    },
+    /** Returns which of the first users are logged in once the nodes have merged. */
+    async merged(): Promise<number[]> {
+      cluster.linked = () => true;
+      cluster.advance(25_000);
+      assert(cluster.ready && cluster.converged);
+      const ask = connect(0);
+      const left: number[] = [];
+      for (let user = 0; user < 4; user++) if (await ask("GET", keyOf(user))) left.push(user);
+      return left;
+    },
+  };
+}
+
+for (const nodes of [2, 3]) {
+  test(`a peer whose clocks leap ahead makes none of ${nodes} nodes doubt itself`, async (t) => {
+    const { cluster, merged } = await site(t, nodes);
+    const node = cluster.node(0);
+    const { pauses } = node.replica.counters.consistency;
+    cluster.node(1).leap(60_000);
+    cluster.advance(1_000);
+    assert.equal(node.replica.counters.consistency.pauses, pauses);
+    assert.deepEqual(eventsOf(node, "time_followed"), []);
+    assert.deepEqual(await merged(), [0, 1, 2, 3]);
+  });
+}
+
+test("a woken node asks the peers that it knows if it first hears a new one", async (t) => {
+  const { cluster, asks } = await site(t, 3);
+  const sleeper = cluster.node(0);
+  sleeper.pause(10_000, "neither");
+  await asks[1]("DEL", keyOf(0));
+  cluster.node(2).start();
+  cluster.linked = (from, to) => from !== 1 || to !== 0;
+  const wokeMs = cluster.nowMs + 9_000;
+  assert(cluster.advanceUntil(() => sleeper.arrivalMsFrom(cluster.node(2)) > wokeMs, 20_000));
+  cluster.linked = () => true;
+  assert.equal(await asks[0]("GET", keyOf(0)), null);
+});
+
+test("of two equal sides exactly one ends its old sessions, and all new ones stay", async (t) => {
+  const { cluster, asks, cut, serveForLong, merged } = await site(t, 2);
+  cut(0);
+  cluster.advance(2_000);
+  await asks[0]("DEL", keyOf(0));
+  await asks[1]("DEL", keyOf(1));
+  await serveForLong(asks[0], asks[1]);
+  assert.equal((await merged()).length, 3);
+  const ended = cluster.nodes.map(({ replica }) => replica.counters.reconcile.endedAsTooOld);
+  assert.deepEqual(ended.sort(), [0, 1]);
+  assert.equal(await asks[0]("DBSIZE"), ":43");
+});
+
+test("one node that served prevails over two that served nobody", async (t) => {
+  const { cluster, asks, cut, serveForLong, merged } = await site(t, 3);
+  cut(2);
+  cluster.advance(2_000);
+  await asks[2]("DEL", keyOf(0));
+  await serveForLong(asks[2]);
+  assert.deepEqual(await merged(), [1, 2, 3]);
+});
+
+test("queued writes do not make a node that slept seem to have served", async (t) => {
+  const { cluster, asks, merged } = await site(t, 2);
+  cluster.node(0).pause(3 * retentionMs, "wall", 4);
+  for (let user = 10; user < 20; user++) {
+    await logIn(asks[1], user);
+    cluster.advance(150);
+  }
+  await asks[1]("DEL", keyOf(0));
+  cluster.advance(3 * retentionMs);
+  assert.deepEqual(await merged(), [1, 2, 3]);
+});
+
+test("a larger cluster that never shared these sessions does not end them", async (t) => {
+  const { cluster, connect, cut, serveForLong, merged } = await site(t, 2, { discoveryMs: 1_000 });
+  const strangers = [cluster.add(), cluster.add(), cluster.add()];
+  cut(0, 1);
+  for (const node of strangers) node.start();
+  cluster.advance(5_000);
+  await serveForLong(connect(2));
+  assert.deepEqual(await merged(), [0, 1, 2, 3]);
+});
+
+/** Returns how long the node takes to stop, or Infinity if that is over a minute. */
+function stopMs({ cluster }: Awaited<ReturnType<typeof site>>, index: number): number {
+  const [node, beganMs] = [cluster.node(index), cluster.nowMs];
+  node.leave();
+  return cluster.advanceUntil(() => !node.running, 60_000) ? cluster.nowMs - beganMs : Infinity;
+}
+
+test("a cut-off node whose only news is the last logout stops when it has passed that on", async (t) => {
+  const own = await site(t, 3, { tombstoneRetentionMs: 86_400_000 });
+  own.cut(2);
+  for (let user = 0; user < 4; user++) await own.asks[2]("DEL", keyOf(user));
+  assert.equal(stopMs(own, 2), Infinity);
+  const [waiting] = eventsOf(own.cluster.node(2), "holding_writes");
+  assert.deepEqual(waiting && "for" in waiting && [...waiting.for].sort(), ["node-0", "node-1"]);
+  assert.deepEqual(await own.merged(), []);
+  assert(!own.cluster.node(2).running);
+});
+
+test("that wait ends after handoverMs, and the node says what is lost", async (t) => {
+  const own = await site(t, 3, { handoverMs: 20_000 });
+  own.cut(2);
+  await own.asks[2]("DEL", keyOf(0));
+  const tookMs = stopMs(own, 2);
+  assert(tookMs >= 20_000 && tookMs < 22_000, `${tookMs} ms`);
+  assert.equal(eventsOf(own.cluster.node(2), "writes_left_behind").length, 1);
+});
+
+for (const [name, isOnDisk, command] of [
+  ["has only read and renewed", false, ["EXPIRE", keyOf(0), 90_000]],
+  ["has its logout on disk", true, ["DEL", keyOf(0)]],
+] as const) {
+  test(`a cut-off node that ${name} does not wait for the network`, async (t) => {
+    const own = await site(t, 3, { isOnDisk: () => isOnDisk });
+    own.cut(2);
+    own.cluster.advance(15_000);
+    await own.asks[2](...command);
+    assert(stopMs(own, 2) < 2_000);
+    assert.deepEqual(eventsOf(own.cluster.node(2), "holding_writes"), []);
+  });
 }

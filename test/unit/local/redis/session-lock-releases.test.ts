@@ -1,0 +1,79 @@
+/** No session lock outlives its request because a node has stalled or doubts its memory. */
+import assert from "node:assert/strict";
+import type { Socket } from "node:net";
+import { type TestContext, test } from "node:test";
+import { setImmediate as turn } from "node:timers/promises";
+import { FakeSocket } from "../../../support/client/fake-socket.ts";
+import { idOf } from "../../../support/generators/session-id.ts";
+import { encodeCommand } from "../../../support/redis/redis-replies.ts";
+import { virtualRedis } from "../../../support/redis/virtual-redis.ts";
+import { MemoryBacking } from "../../../support/replica/memory-backing.ts";
+
+const session = `PHPREDIS_SESSION:${idOf(1)}`;
+const lock = `${session}_LOCK`;
+const take = ["SET", lock, "token", "NX", "PX", "30000"];
+
+/** The second node has written a lock, and its peer has yet to confirm that. */
+async function whileLocking(t: TestContext) {
+  const site = virtualRedis(t, {}, { faults: { delayMs: 2 } });
+  const { node, server } = site.sides[1];
+  const socket = new FakeSocket(true, () => {});
+  server.accept(socket as unknown as Socket);
+  const pass = async (ms: number, isOver = () => false) => {
+    for (let left = ms; left > 0 && !isOver(); left--) {
+      await turn();
+      site.cluster.advance(1);
+    }
+  };
+  socket.emit("data", encodeCommand(take));
+  await pass(1_000, () => node.replica.store.has(lock));
+  const reply = () => Buffer.concat(socket.taken).toString();
+  assert.equal(reply(), "");
+  return { ...site, node, socket, pass, reply };
+}
+
+test("a stall of 1.2 s does not fail the command that takes a lock", async (t) => {
+  const { node, pass, reply, one } = await whileLocking(t);
+  node.pause(1_200, "both", 1_000);
+  await pass(1_500);
+  assert.equal(reply(), "+OK\r\n");
+  assert.equal(await one("GET", lock), "token");
+});
+
+test("a lock whose outcome is unknown after a longer stall is released", async (t) => {
+  const { node, socket, pass, reply, one } = await whileLocking(t);
+  node.pause(4_000, "both", 1_000);
+  await pass(5_000, () => !socket.writable);
+  assert.equal(reply(), "");
+  socket.emit("close");
+  await pass(500);
+  assert.equal(await one("GET", lock), null);
+});
+
+for (const [when, ms, left] of [
+  ["before the reply is released", 0, null],
+  ["after the reply stays", 100, "token"],
+] as const) {
+  test(`the lock of a client that disconnects ${when}`, async (t) => {
+    const { socket, pass, one } = await whileLocking(t);
+    await pass(ms);
+    socket.emit("end");
+    await pass(100);
+    socket.emit("close");
+    await pass(100);
+    assert.equal(await one("GET", lock), left);
+  });
+}
+
+test("a lock is released by its token, and only by that, while the backing store is down", async (t) => {
+  const backing = new MemoryBacking();
+  const { cluster, sides, two } = virtualRedis(t, {}, { backing });
+  assert.equal(await two(...take), "+OK");
+  cluster.advance(1_000);
+  backing.reaches = () => false;
+  cluster.advance(1_000);
+  sides[1].node.replica.backing?.invalidate();
+  assert.notEqual(await two("DELIFEQ", lock, "other"), ":1");
+  assert.equal(await two("DELIFEQ", lock, "token"), ":1");
+  for (const { node } of sides) assert.equal(node.replica.sessions.get(lock, node.now), undefined);
+});
