@@ -284,7 +284,7 @@ export class Replica extends ReplicaArguments {
     restoringUntilMs: () => (this.restoration.isOpen ? this.restoration.lastWrittenMs : undefined),
     isDispensable: () =>
       [...this.peers.up()].filter(({ phase }) => phase !== "joining").length >= this.#nodesMin,
-    isCatchingUp: (nowMs) => this.#freshness.isCatchingUp(nowMs),
+    isCatchingUp: (asker, nowMs) => this.#freshness.isCatchingUp(asker, nowMs),
     withholds: (peer, isRead) => this.reunion.withholds(peer, isRead),
     hiddenTime: (peer) => this.reunion.hiddenTime(peer),
   });
@@ -324,12 +324,14 @@ export class Replica extends ReplicaArguments {
     ownRetentionMs: this.ownRetentionMs,
     backing: () => this.#backing,
     now: () => this.#now,
+    stoodStill: (witness) => this.#agreement.stoodStill(witness, this.#now),
   });
   readonly #soleWrites = new SoleWrites({
     ...this.#common,
     discovery: this.discovery,
     sessions: this.sessions,
     stream: this.#outgoing,
+    ownRetentionMs: this.ownRetentionMs,
   });
   readonly #departure: Departure = new Departure(
     {
@@ -483,6 +485,7 @@ export class Replica extends ReplicaArguments {
     this.#antiEntropy,
     this.#heartbeats,
     { tick: (nowMs) => this.#beat(nowMs) },
+    this.#soleWrites,
     this.#departure,
   ];
 
@@ -535,6 +538,8 @@ export class Replica extends ReplicaArguments {
   resumed(pausedMs: number, now: Now): void {
     this.#agreement.resumed(pausedMs, now);
     this.#paused(pausedMs, now);
+    // If the clocks have only leapt, datagrams before the heartbeat would pass for time spent running.
+    this.#beat(now.monotonicMs);
   }
 
   #paused(pausedMs: number, now: Now): void {
@@ -612,7 +617,7 @@ export class Replica extends ReplicaArguments {
     this.#backing.share(this.#outgoing.pending, now);
     const hasSent = this.#outgoing.flush(monotonicMs, this.barrier.confirmFrom);
     if (hasSent) this.#budget.earn();
-    this.#soleWrites.flushed();
+    this.#soleWrites.flushed(monotonicMs);
     this.store.journal.flush();
     // No extra heartbeat is needed if the barrier or this turn's heartbeat will reveal a loss.
     const isWatched = this.barrier.awaitsAll || (isBeat && !hasWrites);

@@ -488,13 +488,21 @@ export interface Missed {
 export interface Contact {
   readonly tag: number;
   readonly atMs: number;
+  /** Whether that boot then fell silent, and so may still be running elsewhere. */
+  readonly isLost: boolean;
+}
+
+/** The changes of sessions and keys in one period: the time of the last, and their number. */
+export interface Use {
+  readonly atMs: number;
+  readonly changes: number;
 }
 
 /** An excerpt of a node's history. The first contact is the node itself. */
 export interface Past {
   readonly contacts: readonly Contact[];
-  /** The last change in each of the latest periods that had any, oldest first. */
-  readonly usedMs: readonly number[];
+  /** The latest periods that had changes, oldest first. */
+  readonly uses: readonly Use[];
 }
 
 /** "This is what my state descends from." Nodes exchange it when they meet. */
@@ -504,6 +512,8 @@ export interface HistoryFrame extends Past {
   readonly isAsking: boolean;
   /** Whether the sender has a backing store, and so holds only some of the sessions. */
   readonly isCache: boolean;
+  /** The length of the sender's own pause in the last `cautionMs`, or 0. */
+  readonly pausedMs: number;
   /** The joined nodes that share the sender's state, and the lowest of their boot ids. */
   readonly nodes: number;
   readonly eldest: BootId;

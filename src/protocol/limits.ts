@@ -100,7 +100,7 @@ export const limits = {
   creditMissingMax: 256,
 
   // Histories; see `Reunion`. These fit the smallest datagram.
-  historyContactsMax: 40,
+  historyContactsMax: 32,
   historyUsesMax: 8,
 
   // Writes that wait for confirmations of peers.

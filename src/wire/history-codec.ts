@@ -7,6 +7,7 @@ import type { ByteWriter } from "./byte-writer.ts";
 export function writeHistory(writer: ByteWriter, frame: HistoryFrame): void {
   writer.u8(Number(frame.isAsking));
   writer.u8(Number(frame.isCache));
+  writer.u48(frame.pausedMs);
   writer.u16(frame.nodes);
   writer.hex(frame.eldest);
   writePast(writer, frame);
@@ -14,24 +15,29 @@ export function writeHistory(writer: ByteWriter, frame: HistoryFrame): void {
 
 /** A malformed body sets `reader.failed`. */
 export function readHistory(reader: ByteReader): HistoryFrame {
-  const [isAsking, isCache, nodes] = [reader.flag(), reader.flag(), reader.u16()];
-  const eldest = reader.hex(12);
-  return { tag: Tag.history, isAsking, isCache, nodes, eldest, ...readPast(reader) };
+  const [isAsking, isCache, pausedMs] = [reader.flag(), reader.flag(), reader.u48()];
+  const [nodes, eldest] = [reader.u16(), reader.hex(12)];
+  return { tag: Tag.history, isAsking, isCache, pausedMs, nodes, eldest, ...readPast(reader) };
 }
 
 /** Writes the part that a node also keeps on disk. */
-export function writePast(writer: ByteWriter, { contacts, usedMs }: Past): void {
+export function writePast(writer: ByteWriter, { contacts, uses }: Past): void {
   writer.u8(contacts.length);
-  for (const { tag, atMs } of contacts) {
+  for (const { tag, atMs, isLost } of contacts) {
     writer.u32(tag);
     writer.u48(atMs);
+    writer.u8(Number(isLost));
   }
-  writer.u8(usedMs.length);
-  for (const ms of usedMs) writer.u48(ms);
+  writer.u8(uses.length);
+  for (const { atMs, changes } of uses) {
+    writer.u48(atMs);
+    writer.u32(changes);
+  }
 }
 
 export function readPast(reader: ByteReader): Past {
-  const readContact = () => ({ tag: reader.u32(), atMs: reader.u48() });
+  const readContact = () => ({ tag: reader.u32(), atMs: reader.u48(), isLost: reader.flag() });
+  const readUse = () => ({ atMs: reader.u48(), changes: reader.u32() });
   const contacts = reader.list(1, limits.historyContactsMax, readContact);
-  return { contacts, usedMs: reader.list(0, limits.historyUsesMax, () => reader.u48()) };
+  return { contacts, uses: reader.list(0, limits.historyUsesMax, readUse) };
 }

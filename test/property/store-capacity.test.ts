@@ -88,6 +88,7 @@ class Subject {
       isFull: false,
       logoutBytes: 0,
       expiredBytes: 0,
+      expiredSessionBytes: 0,
       get size() {
         return tombstones.size;
       },

@@ -10,6 +10,7 @@ interface Parts extends Uses<"peers"> {
   readonly discovery: Pick<Discovery, "isMember">;
   readonly sessions: { readonly saves: number };
   readonly stream: Pick<OutgoingStream, "sequence" | "pending">;
+  readonly ownRetentionMs: number;
 }
 
 /**
@@ -22,18 +23,30 @@ export class SoleWrites {
   /** The number of saves that the stream has carried, and the sequence number of the last one. */
   #saves = 0;
   #sequence = 0;
+  #savedMs = Number.NEGATIVE_INFINITY;
   #receivedMs = Number.NEGATIVE_INFINITY;
+  /** When the last member fell silent, if no peer has been up since. It outlasts the peer table. */
+  #aloneSinceMs: number | undefined;
 
   constructor(parts: Parts) {
     this.#parts = parts;
   }
 
   /** Call it after each flush. */
-  flushed(): void {
+  flushed(nowMs: number): void {
     const { sessions, stream } = this.#parts;
     if (sessions.saves === this.#saves || stream.pending) return;
     this.#saves = sessions.saves;
     this.#sequence = stream.sequence;
+    this.#savedMs = nowMs;
+  }
+
+  tick(): void {
+    const { peers } = this.#parts;
+    if (peers.isEmpty) return;
+    const members = peers.up().next().done ? this.#members() : [];
+    const heardMs = Math.max(...members.map(({ lastHeardMs }) => lastHeardMs));
+    this.#aloneSinceMs = members.length > 0 ? heardMs : undefined;
   }
 
   /** A peer's datagram has changed a session. That peer may stop before this node does. */
@@ -43,13 +56,17 @@ export class SoleWrites {
 
   /** Returns the members to wait for, or undefined if there is no need. */
   awaited(nowMs: number): Peer[] | undefined {
-    const { peers, discovery } = this.#parts;
-    const members = [...peers.all()].filter(
-      (peer) => peer.phase === "ready" && discovery.isMember(peer),
-    );
+    const members = this.#members();
     if (members.some((peer) => this.#hasAll(peer, nowMs))) return undefined;
-    const hasChanges = this.#parts.sessions.saves > 0 || this.#receivedMs > 0;
-    return members.length > 0 || (peers.hasForgottenAll && hasChanges) ? members : undefined;
+    if (members.length > 0) return members;
+    const sinceMs = this.#aloneSinceMs ?? Number.POSITIVE_INFINITY;
+    const hasChanges = Math.max(this.#savedMs, this.#receivedMs) > sinceMs;
+    return hasChanges && nowMs < sinceMs + this.#parts.ownRetentionMs ? [] : undefined;
+  }
+
+  #members(): Peer[] {
+    const { peers, discovery } = this.#parts;
+    return [...peers.all()].filter((peer) => peer.phase === "ready" && discovery.isMember(peer));
   }
 
   #hasAll(peer: Peer, nowMs: number): boolean {

@@ -45,8 +45,6 @@ export class PeerTable {
   readonly #peers = new Map<BootId, PeerEntry>();
   /** When the throttle last dropped a datagram of an unknown boot. */
   throttledAtMs = Number.NEGATIVE_INFINITY;
-  /** Whether this node has been without peers since it forgot one that had fallen silent. */
-  hasForgottenAll = false;
   #dueMs = Number.POSITIVE_INFINITY;
 
   constructor(
@@ -187,8 +185,6 @@ export class PeerTable {
       // Times are compared as sums throughout, since differences would round.
       if (nowMs >= peer.lastHeardMs + forgetMsOf(peer)) {
         this.#peers.delete(peer.boot);
-        const wasSilent = peer.state === "down" && peer.phase === "ready" && !peer.replaced;
-        this.hasForgottenAll ||= wasSilent && this.up().next().done === true;
         continue;
       }
       if (nowMs >= peer.proveDueMs) this.#sendChallenge(peer, nowMs);
@@ -265,7 +261,6 @@ export class PeerTable {
     peer.state = "up";
     peer.address = peer.source;
     peer.wasUp = true;
-    this.hasForgottenAll = false;
     peer.heartbeatCounter = peer.replay.taken;
     peer.lingers = false;
     peer.proveDueMs = Number.POSITIVE_INFINITY;

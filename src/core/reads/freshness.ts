@@ -96,10 +96,14 @@ export class Freshness {
    * Whether a joining node must not take this one's state for complete. That ends after a while, or
    * a node that stays behind would keep others from ever getting ready.
    */
-  isCatchingUp(nowMs: number): boolean {
+  isCatchingUp(asker: Peer, nowMs: number): boolean {
     const isRecent = (sinceMs: number) =>
       sinceMs <= nowMs && nowMs < sinceMs + protocolLimits.cautionMs;
-    return isRecent(this.#behindMs) || isRecent(this.#mergingMs);
+    // A node may acknowledge writes while it joins, before it has met this one.
+    const isMissed = (peer: Peer) =>
+      peer !== asker && isRecent(peer.listRequest.upSinceMs) && hasMissedWritesOf(peer);
+    const hasMissed = [...this.#parts.peers.up()].some(isMissed);
+    return hasMissed || isRecent(this.#behindMs) || isRecent(this.#mergingMs);
   }
 
   /** Whether reads wait for peers, or some are up and none has answered since the last pause. */
@@ -275,6 +279,11 @@ export class Freshness {
 
 function takesPart(peer: Peer): boolean {
   return peer.isActive && sharesTime(peer);
+}
+
+function hasMissedWritesOf(peer: Peer): boolean {
+  const { hasGap, isSynchronous } = streamOf(peer).sync;
+  return hasGap && isSynchronous;
 }
 
 function isReady({ phase }: Peer): boolean {

@@ -22,7 +22,7 @@ interface Parts extends Uses<"outbox" | "counters"> {
   /** Whether the ready peers make up `nodesMin` without this node. */
   isDispensable(): boolean;
   /** Whether this node lacks acknowledged writes, which a joining peer would then miss too. */
-  isCatchingUp(nowMs: number): boolean;
+  isCatchingUp(asker: Peer, nowMs: number): boolean;
   /** Whether this node may be too old for the peer, which then has to repeat its request. */
   withholds(peer: Peer, isRead: boolean): boolean;
   /** If not 0, this node's sessions up to this stamp time are too old for the peer; see `Reunion`. */
@@ -113,8 +113,8 @@ export class Donor {
     return this.#parts.restoringUntilMs() !== undefined && !(isRead && this.#parts.isDispensable());
   }
 
-  #wouldMislead({ phase }: Peer, nowMs: number): boolean {
-    return phase === "joining" && this.#parts.isCatchingUp(nowMs);
+  #wouldMislead(peer: Peer, nowMs: number): boolean {
+    return peer.phase === "joining" && this.#parts.isCatchingUp(peer, nowMs);
   }
 
   #open(peer: Peer, want: Want, { monotonicMs, wallMs }: Now): OutgoingTransfer {

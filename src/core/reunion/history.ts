@@ -1,4 +1,4 @@
-import type { Contact, Past } from "../../protocol/frames.ts";
+import type { Contact, Past, Use } from "../../protocol/frames.ts";
 import { limits as protocolLimits } from "../../protocol/limits.ts";
 import { limits } from "./limits.ts";
 
@@ -10,45 +10,52 @@ import { limits } from "./limits.ts";
  */
 export class History {
   readonly #tag: number;
-  /** The time of the last contact, by the tag of the boot. */
-  readonly #contacts = new Map<number, number>();
-  /** The last change in each of the latest periods that had any, oldest first. */
-  #usedMs: readonly number[] = [];
+  readonly #contacts = new Map<number, Contact>();
+  #uses: readonly Use[] = [];
 
   constructor(tag: number) {
     this.#tag = tag;
   }
 
-  met(tag: number, atMs: number): void {
-    if (tag === this.#tag || atMs <= (this.#contacts.get(tag) ?? 0)) return;
-    this.#contacts.set(tag, Math.floor(atMs));
+  met(tag: number, atMs: number, isLost = false): void {
+    if (tag === this.#tag || Math.floor(atMs) <= (this.#contacts.get(tag)?.atMs ?? 0)) return;
+    this.#contacts.set(tag, { tag, atMs: Math.floor(atMs), isLost });
     if (this.#contacts.size <= limits.contactsMax) return;
-    this.#contacts.delete((this.#latestFirst().at(-1) as Contact).tag);
+    const all = this.#latestFirst();
+    this.#contacts.delete((all.findLast(({ isLost }) => !isLost) ?? (all.at(-1) as Contact)).tag);
   }
 
-  /** Notes a change. The periods are so long that the remembered ones cover `spanMs`. */
-  used(wallMs: number, spanMs: number): void {
+  /** Notes that the boot has fallen silent since the last contact. */
+  lost(tag: number): void {
+    const known = this.#contacts.get(tag);
+    if (known?.isLost === false) this.#contacts.set(tag, { ...known, isLost: true });
+  }
+
+  /** Notes changes. The periods are so long that the remembered ones cover `spanMs`. */
+  used(count: number, wallMs: number, spanMs: number): void {
     const periodOf = (ms: number) => Math.floor((ms * protocolLimits.historyUsesMax) / spanMs);
-    const earlier = this.#usedMs.filter((ms) => periodOf(ms) < periodOf(wallMs));
-    this.#usedMs = [...earlier, Math.floor(wallMs)].slice(-protocolLimits.historyUsesMax);
+    const earlier = this.#uses.filter(({ atMs }) => periodOf(atMs) < periodOf(wallMs));
+    const changes = Math.min(count + (this.#uses[earlier.length]?.changes ?? 0), limits.changesMax);
+    const use = { atMs: Math.floor(wallMs), changes };
+    this.#uses = [...earlier, use].slice(-protocolLimits.historyUsesMax);
   }
 
-  get usedMs(): readonly number[] {
-    return this.#usedMs;
+  get uses(): readonly Use[] {
+    return this.#uses;
   }
 
   /** The last time at which both had contact with the same boot, or undefined if they never had. */
   partedMs({ contacts }: Past, wallMs: number): number | undefined {
     const shared = contacts.map(({ tag, atMs }) =>
-      Math.min(atMs, tag === this.#tag ? wallMs : (this.#contacts.get(tag) ?? 0)),
+      Math.min(atMs, tag === this.#tag ? wallMs : (this.#contacts.get(tag)?.atMs ?? 0)),
     );
     return Math.max(0, ...shared) || undefined;
   }
 
   /** Adds the history of a node whose state this one shares. */
-  merge({ contacts, usedMs }: Past, wallMs: number): void {
-    for (const { tag, atMs } of contacts) this.met(tag, Math.min(atMs, wallMs));
-    if (usedMs.length > this.#usedMs.length) this.#usedMs = usedMs;
+  merge({ contacts, uses }: Past, wallMs: number): void {
+    for (const { tag, atMs, isLost } of contacts) this.met(tag, Math.min(atMs, wallMs), isLost);
+    if (uses.length > this.#uses.length) this.#uses = uses;
   }
 
   clear(): void {
@@ -57,35 +64,40 @@ export class History {
   }
 
   forgetUses(): void {
-    this.#usedMs = [];
+    this.#uses = [];
   }
 
   /** Applies a step of the cluster time. */
   shift(shifted: (ms: number) => number): void {
-    for (const [tag, atMs] of this.#contacts) this.#contacts.set(tag, shifted(atMs));
-    this.#usedMs = this.#usedMs.map(shifted);
+    for (const [tag, contact] of this.#contacts) {
+      this.#contacts.set(tag, { ...contact, atMs: shifted(contact.atMs) });
+    }
+    this.#uses = this.#uses.map((use) => ({ ...use, atMs: shifted(use.atMs) }));
   }
 
   /**
-   * Returns as much as fits a frame: this boot, the receiver's, the latest contacts, and those that
-   * were followed by the longest gap for their age. The last contact before a split is one of those.
+   * Returns as much as fits a frame: this boot, the receiver's, the latest contacts, the latest lost
+   * ones, and those that were followed by the longest gap for their age. The last contact before a
+   * split is one of those.
    */
   excerpt(wallMs: number, receiverTag?: number): Past {
     const all = this.#latestFirst();
-    const rankOf = ({ tag, atMs }: Contact, place: number): number => {
-      if (tag === receiverTag || place < limits.latestContactsTold) return 2;
+    const lost = all.filter(({ isLost }) => isLost).slice(0, limits.lostContactsTold);
+    const rankOf = (contact: Contact, place: number): number => {
+      const { tag, atMs } = contact;
+      if (tag === receiverTag || place < limits.latestContactsTold || lost.includes(contact))
+        return 2;
       return ((all[place - 1] as Contact).atMs - atMs) / Math.max(1, wallMs - atMs);
     };
     const chosen = all
       .map((contact, place) => ({ contact, rank: rankOf(contact, place) }))
       .sort((one, other) => other.rank - one.rank)
       .slice(0, protocolLimits.historyContactsMax - 1);
-    const own = { tag: this.#tag, atMs: Math.floor(wallMs) };
-    return { contacts: [own, ...chosen.map(({ contact }) => contact)], usedMs: this.#usedMs };
+    const own = { tag: this.#tag, atMs: Math.floor(wallMs), isLost: false };
+    return { contacts: [own, ...chosen.map(({ contact }) => contact)], uses: this.#uses };
   }
 
   #latestFirst(): Contact[] {
-    const contacts = Array.from(this.#contacts, ([tag, atMs]) => ({ tag, atMs }));
-    return contacts.sort((one, other) => other.atMs - one.atMs);
+    return [...this.#contacts.values()].sort((one, other) => other.atMs - one.atMs);
   }
 }

@@ -1,14 +1,23 @@
 export const limits = {
   /** How many boots a history remembers. */
   contactsMax: 1_024,
-  /** A frame has this many of the latest contacts. The rest are spread over the past. */
-  latestContactsTold: 18,
+  /** A frame has this many of the latest contacts and of the lost ones. The rest are spread over the past. */
+  latestContactsTold: 8,
+  lostContactsTold: 16,
+  /** The most changes that a history counts in one period. */
+  changesMax: 0xffff_ffff,
+  /** A peer that has been up for this long counts as merged, even if the digests never match. */
+  mergedAfterMs: 60_000,
+  /** The last changes of two sides that are at most this far apart are the same change. */
+  sameChangeMs: 200,
+  /** A cache that has slept for too long keeps its copies if all peers show this soon that they have too. */
+  wokenCacheMs: 200,
   /** The first and the longest interval at which a peer is asked for its history. */
   historyRetryMs: 25,
   historyRetryMsMax: 500,
   /** A write may have reached the other side this long after the last heartbeat from there. */
   partingSlackMs: 1_000,
-  /** A side that was in use this many times as long as the other prevails, whatever its size. */
+  /** A side that was in use this many times as long or as much as the other prevails. */
   useFactor: 4,
   /** Nodes act on a verdict once it has held for this long. Either may not have met its own side yet. */
   verdictFirmMs: 500,

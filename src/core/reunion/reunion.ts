@@ -8,13 +8,13 @@ import type { BackingSeam } from "../backing/seam.ts";
 import { type Peer, perPeer } from "../membership/peer.ts";
 import type { Uses } from "../membership/uses.ts";
 import type { LongSplit } from "../outbox.ts";
-import { sharesTime } from "../peer-view.ts";
+import { mayKnowLess, mayKnowMore, sharesTime } from "../peer-view.ts";
 import { ageOf } from "../reconcile/donor-selection.ts";
 import { roundsOf } from "../reconcile/rounds.ts";
 import { History } from "./history.ts";
 import { limits } from "./limits.ts";
 import { Revalidation, type RevalidationParts } from "./revalidation.ts";
-import { prevails, type Side, usesOf } from "./sides.ts";
+import { prevails, type Side, usesOf, wereBothIdle } from "./sides.ts";
 
 /**
  * How this node stands with a peer. `unknown`: it has yet to get the peer's history. `prevails` and
@@ -34,16 +34,23 @@ interface Meeting {
   /** The last time at which both are known to have shared their state, or 0. */
   togetherMs: number;
   verdict: Verdict | undefined;
+  /** The peer's history, which this node adopts once it has the peer's state. */
+  inheritance: Past | undefined;
   askDueMs: number;
   tries: number;
 }
 
-const meetingOf = perPeer(
-  (): Meeting => ({ togetherMs: 0, verdict: undefined, askDueMs: 0, tries: 0 }),
-);
+function newMeeting(togetherMs: number): Meeting {
+  return { togetherMs, verdict: undefined, inheritance: undefined, askDueMs: 0, tries: 0 };
+}
+
+const meetingOf = perPeer(() => newMeeting(0));
+
+/** The pause that the peer has reported of itself, and when that arrived. */
+const lastPauseOf = perPeer(() => ({ ms: 0, toldMs: Number.NEGATIVE_INFINITY }));
 
 function resetMeeting(peer: Peer, togetherMs: number): void {
-  Object.assign(meetingOf(peer), { togetherMs, verdict: undefined, askDueMs: 0, tries: 0 });
+  Object.assign(meetingOf(peer), newMeeting(togetherMs));
   ageOf(peer).isTooOld = false;
 }
 
@@ -54,6 +61,8 @@ interface Parts
   readonly restoration: { readonly isOpen: boolean; readonly deltas: number };
   backing(): Pick<BackingSeam, "keepsEvicted" | "dropCopies">;
   now(): Now;
+  /** The peer shows that this node's time has stood still. */
+  stoodStill(witness: Peer): void;
 }
 
 /**
@@ -72,7 +81,10 @@ export class Reunion {
   readonly #history: History;
   #revalidation: Revalidation | undefined;
   #changes = 0;
+  #ownPause = { ms: 0, endedMs: Number.NEGATIVE_INFINITY };
   #countsUsesFromMs = Number.NEGATIVE_INFINITY;
+  /** When a cache that has slept for too long drops its copies, and up to which stamp time. */
+  #drop: { readonly dueMs: number; readonly oldTime: number } | undefined;
 
   constructor(parts: Parts) {
     this.#parts = parts;
@@ -84,11 +96,16 @@ export class Reunion {
     return this.#history.excerpt(this.#parts.now().wallMs);
   }
 
-  /** Takes the history that belongs to the sessions on disk. */
-  restore(past: Past, { wallMs }: Now): void {
+  /** Replaces the history by that of the disk or of the prevailing side, and meets all peers anew. */
+  adopt(past: Past, { wallMs }: Now): void {
     this.#history.clear();
     this.#history.merge(past, wallMs);
     this.#meetAgain();
+  }
+
+  /** A node whose disk has lost sessions must not prevail, or its peers would end them too. */
+  resign(): void {
+    this.#history.forgetUses();
   }
 
   standingWith(peer: Peer): Standing {
@@ -100,7 +117,8 @@ export class Reunion {
 
   /** Whether a peer that is up may yet show this node's sessions to be too old. */
   get isUnsure(): boolean {
-    return [...this.#parts.peers.up()].some((peer) => this.standingWith(peer) === "unknown");
+    const isUnknown = (peer: Peer) => this.standingWith(peer) === "unknown";
+    return this.#drop !== undefined || [...this.#parts.peers.up()].some(isUnknown);
   }
 
   /** The running revalidation, as long as a peer of the prevailing side is up. */
@@ -129,23 +147,67 @@ export class Reunion {
   }
 
   receive(peer: Peer, told: HistoryFrame): void {
-    const { wallMs } = this.#parts.now();
+    const { wallMs, monotonicMs } = this.#parts.now();
     const partedMs = this.#history.partedMs(told, wallMs);
+    Object.assign(lastPauseOf(peer), { ms: told.pausedMs, toldMs: monotonicMs });
     if (told.isAsking) this.#tell(peer, false);
-    if (!sharesTime(peer)) peer.clock.sharedAt(partedMs ?? 0);
-    else if (partedMs !== undefined && this.#isTooLong(wallMs - partedMs, peer))
+    // After a pause, the frame may come before the heartbeat that shows the peer's time.
+    const isAhead = (told.contacts[0]?.atMs ?? 0) > wallMs + protocolLimits.clockDriftMsMax;
+    const isLong = partedMs !== undefined && this.#isTooLong(wallMs - partedMs, peer);
+    if (isAhead || !sharesTime(peer)) this.#meetApart(peer, partedMs ?? 0, isAhead);
+    else if (isLong && !wereBothIdle(this.#side(), told, partedMs))
       this.#judge(peer, told, partedMs);
     // Through another node of this side, the peer may have met this one's history early.
-    else if (this.standingWith(peer) !== "yields") this.#unite(peer, told);
+    else if (this.standingWith(peer) !== "yields")
+      this.#unite(peer, told, isLong ? undefined : partedMs);
+  }
+
+  /** The length of the peer's own recent pause. If it has not told that since `sinceMs`, it is asked. */
+  pauseOf(peer: Peer, sinceMs: number): number | undefined {
+    if (!peer.supports(Feature.history)) return 0;
+    const { ms, toldMs } = lastPauseOf(peer);
+    if (toldMs >= sinceMs) return ms;
+    this.#tell(peer, true);
+    return undefined;
+  }
+
+  #recentPauseMs(): number {
+    const { ms, endedMs } = this.#ownPause;
+    return this.#parts.now().monotonicMs < endedMs + protocolLimits.cautionMs ? ms : 0;
+  }
+
+  /** No node can start from this one's state and get ready unnoticed, unless this one has slept. */
+  #meetApart(peer: Peer, partedMs: number, isAhead: boolean): void {
+    const isStranger = peer.clock.sharedUntilMs === 0 && peer.phase === "ready";
+    const isSudden = this.#parts.now().wallMs < partedMs + protocolLimits.downAfterMs;
+    peer.clock.sharedAt(partedMs);
+    if (isStranger && isSudden && isAhead) this.#parts.stoodStill(peer);
   }
 
   resumed(pausedMs: number, nowMs: number, { wallMs }: Now): void {
-    if (!this.#isTooLong(pausedMs)) return;
-    // A cache would write its old copies back, even before it has met a peer.
-    this.#parts.backing().dropCopies(stampTimeOf(wallMs));
+    if (pausedMs > this.#recentPauseMs())
+      this.#ownPause = { ms: Math.floor(pausedMs), endedMs: nowMs };
     // Queued datagrams and requests must not make it seem that this node has served meanwhile.
-    this.#history.forgetUses();
-    this.#countsUsesFromMs = nowMs + protocolLimits.cautionMs;
+    const quietMs = Math.min(pausedMs, protocolLimits.cautionMs);
+    this.#countsUsesFromMs = Math.max(this.#countsUsesFromMs, nowMs + quietMs);
+    if (!this.#isTooLong(pausedMs) || !this.#parts.backing().keepsEvicted) return;
+    this.#drop = { dueMs: nowMs + limits.wokenCacheMs, oldTime: stampTimeOf(wallMs) };
+    this.#meetAgain();
+  }
+
+  /**
+   * A cache would write its old copies back, even if it meets no peer. It keeps them only if all
+   * nodes have slept, since the backing store may have lost its own.
+   */
+  #dropUnlessAllSlept(nowMs: number): void {
+    if (this.#drop === undefined) return;
+    const { dueMs, oldTime } = this.#drop;
+    const peers = [...this.#parts.peers.all()].filter(({ state }) => state !== "left");
+    const haveSlept =
+      peers.length > 0 && peers.every((peer) => this.standingWith(peer) === "together");
+    if (haveSlept || nowMs >= dueMs) this.#drop = undefined;
+    else this.dueMs = Math.min(this.dueMs, dueMs);
+    if (!haveSlept && nowMs >= dueMs) this.#parts.backing().dropCopies(oldTime);
   }
 
   /** Shifts the times after `keptMs` as the stamps are shifted in a step of the cluster time. */
@@ -162,19 +224,20 @@ export class Reunion {
     this.dueMs = Number.POSITIVE_INFINITY;
     let isUnited = true;
     for (const peer of this.#parts.peers.all()) {
-      if (this.standingWith(peer) === "together") this.#noteContact(peer);
+      if (this.standingWith(peer) === "together") this.#noteContact(peer, now);
       else if (peer.isActive) {
         isUnited = false;
         this.#ask(peer, nowMs);
       }
     }
     // The writes of the other side must not count as a use of this one.
-    const changes = this.#parts.sessions.saves + this.#parts.counters.stream.deltasApplied;
+    const changes = this.#parts.sessions.saves + this.#parts.counters.stream.deltasReceived;
     if (isUnited && changes !== this.#changes) {
       if (nowMs >= this.#countsUsesFromMs)
-        this.#history.used(now.wallMs, this.#parts.ownRetentionMs);
+        this.#history.used(changes - this.#changes, now.wallMs, this.#parts.ownRetentionMs);
       this.#changes = changes;
     }
+    this.#dropUnlessAllSlept(nowMs);
     if (this.#revalidation !== undefined) this.#revalidate(this.#revalidation, now);
   }
 
@@ -185,12 +248,28 @@ export class Reunion {
     return apartMs > Math.max(retentionMs - protocolLimits.underWayMs, protocolLimits.cautionMs);
   }
 
-  /** A joining peer has not got this node's state yet, so it passes no history on. */
-  #noteContact(peer: Peer): void {
+  /**
+   * A contact counts only once both have merged, or a brief one would make the other side's logins
+   * look old. A joining peer has not got this node's state yet, so it passes no history on.
+   */
+  #noteContact(peer: Peer, { wallMs }: Now): void {
     if (!peer.wasUp || !peer.hasAnnounced) return;
     const meeting = meetingOf(peer);
-    meeting.togetherMs = Math.max(meeting.togetherMs, peer.clock.sharedUntilMs);
-    if (peer.phase !== "joining") this.#history.met(peer.tag, meeting.togetherMs);
+    const { sharedUntilMs } = peer.clock;
+    if (this.#hasMerged(peer)) {
+      meeting.togetherMs = Math.max(meeting.togetherMs, sharedUntilMs);
+      if (meeting.inheritance !== undefined) this.#history.merge(meeting.inheritance, wallMs);
+      meeting.inheritance = undefined;
+      if (peer.phase !== "joining") this.#history.met(peer.tag, meeting.togetherMs);
+    }
+    const isSilent = peer.state === "down" || (peer.state === "up" && peer.suspicion.suspected);
+    if (isSilent && !peer.replaced) this.#history.lost(peer.tag);
+  }
+
+  #hasMerged(peer: Peer): boolean {
+    const longMs = Math.min(limits.mergedAfterMs, this.#parts.ownRetentionMs / 4);
+    const isInSync = !mayKnowMore(peer) && !mayKnowLess(peer);
+    return isInSync || peer.heartbeatMs >= peer.listRequest.upSinceMs + longMs;
   }
 
   #ask(peer: Peer, nowMs: number): void {
@@ -207,7 +286,14 @@ export class Reunion {
   #tell(peer: Peer, isAsking: boolean): void {
     const past = this.#history.excerpt(this.#parts.now().wallMs, peer.tag);
     const isCache = this.#parts.backing().keepsEvicted;
-    const frame = { tag: Tag.history, isAsking, isCache, ...this.#side(), ...past };
+    const frame = {
+      tag: Tag.history,
+      isAsking,
+      isCache,
+      pausedMs: this.#recentPauseMs(),
+      ...this.#side(),
+      ...past,
+    };
     this.#parts.outbox.unicast(peer.address, [announcement(), frame]);
   }
 
@@ -220,7 +306,7 @@ export class Reunion {
     const counts = phase() !== "joining" || restoration.deltas > 0;
     const boots = [...mates.map((peer) => peer.boot), ...(counts ? [boot] : [])];
     const nodes = new Set(mates.map(({ name }) => name)).size + Number(counts);
-    return { nodes, eldest: boots.sort()[0] ?? boot, usedMs: this.#history.usedMs };
+    return { nodes, eldest: boots.sort()[0] ?? boot, uses: this.#history.uses };
   }
 
   #judge(peer: Peer, told: HistoryFrame, partedMs: number): void {
@@ -239,16 +325,28 @@ export class Reunion {
     if (backing().keepsEvicted || told.isCache) {
       backing().dropCopies(oldTime);
       this.#conclude(peer, meeting.verdict, 0);
-    } else this.#revalidation ??= new Revalidation(this.#parts, oldTime);
+      return;
+    }
+    const forgottenTime = stampTimeOf(now().wallMs - this.#parts.ownRetentionMs);
+    this.#revalidation ??= new Revalidation(this.#parts, oldTime, Math.max(oldTime, forgottenTime));
   }
 
-  #unite(peer: Peer, told: HistoryFrame): void {
-    const { wallMs } = this.#parts.now();
-    const { verdict } = meetingOf(peer);
-    resetMeeting(peer, wallMs);
+  /** `partedMs` is undefined if no logout can be at stake: they never met, or both were idle. */
+  #unite(peer: Peer, told: HistoryFrame, partedMs: number | undefined): void {
+    const { phase, restoration, now } = this.#parts;
+    const { wallMs } = now();
+    const meeting = meetingOf(peer);
+    const { verdict } = meeting;
+    resetMeeting(peer, Math.max(meeting.togetherMs, partedMs ?? wallMs));
     // The first contact is the sender itself.
-    const contacts = told.contacts.slice(peer.phase === "joining" ? 1 : 0);
-    this.#history.merge({ contacts, usedMs: told.usedMs }, wallMs);
+    const past = {
+      contacts: told.contacts.slice(peer.phase === "joining" ? 1 : 0),
+      uses: told.uses,
+    };
+    // A node without a state of its own belongs to the peer's side at once.
+    const isNew = phase() === "joining" && restoration.deltas === 0 && !restoration.isOpen;
+    if (isNew || partedMs === undefined) this.#history.merge(past, wallMs);
+    else meeting.inheritance = past;
     if (verdict === undefined) return;
     roundsOf(peer).doubt();
     this.#report(peer, verdict, verdict.told, undefined);
@@ -295,18 +393,18 @@ export class Reunion {
     this.#report(peer, verdict, this.#history, ended);
     this.#parts.counters.reconcile.endedAsTooOld += ended;
     for (const each of this.#prevailing()) roundsOf(each).doubt();
-    this.restore(verdict.told, this.#parts.now());
+    this.adopt(verdict.told, this.#parts.now());
   }
 
   #report(
     { name }: Peer,
     { partedMs }: Verdict,
-    yielding: Pick<Side, "usedMs">,
+    yielding: Pick<Side, "uses">,
     ended: number | undefined,
   ): void {
     const { wallMs, monotonicMs: atMs } = this.#parts.now();
     const apartMs = Math.round(wallMs - partedMs);
-    const wasUsed = usesOf(yielding, partedMs) > 0;
+    const wasUsed = usesOf(yielding, partedMs).length > 0;
     this.lastSplit = { atMs, apartMs, other: name, ended, wasUsed };
     this.#parts.outbox.notify({ event: "long_split_ended", other: name, apartMs, ended });
   }

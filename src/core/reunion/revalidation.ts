@@ -7,6 +7,7 @@ import type { Sessions } from "../commands/sessions.ts";
 import type { Peer } from "../membership/peer.ts";
 import type { Puller } from "../reconcile/puller.ts";
 import { leafCount, leafLevel } from "../store/digest/digest-trie.ts";
+import { isVisible } from "../store/expiry/lifetime.ts";
 import type { Store } from "../store/store.ts";
 import type { StoredRecord } from "../store/stored-record.ts";
 import { limits } from "./limits.ts";
@@ -42,6 +43,8 @@ export class Revalidation {
   ended = 0;
   /** Sessions that began up to this stamp time are old. */
   readonly oldTime: number;
+  /** A session that was renewed after this may merely have expired there. A later logout is remembered. */
+  readonly #idleTime: number;
   /** The peer that the finished leaves were compared with. */
   peer: Peer | undefined;
   readonly #parts: RevalidationParts;
@@ -54,9 +57,10 @@ export class Revalidation {
   #retryMs = Number.NEGATIVE_INFINITY;
   #now: Now = { monotonicMs: 0, wallMs: 0 };
 
-  constructor(parts: RevalidationParts, oldTime: number) {
+  constructor(parts: RevalidationParts, oldTime: number, idleTime: number) {
     this.#parts = parts;
     this.oldTime = oldTime;
+    this.#idleTime = idleTime;
   }
 
   get isOver(): boolean {
@@ -114,8 +118,11 @@ export class Revalidation {
     }
   }
 
-  #isDoubtful({ leaf, row, life }: StoredRecord): boolean {
-    return this.#isDone[leaf] === 0 && row > 0 && life.alive && life.stamp.time <= this.oldTime;
+  #isDoubtful(record: StoredRecord): boolean {
+    const { leaf, row, life, expiry } = record;
+    const isOld = life.stamp.time <= this.oldTime && expiry.stamp.time <= this.#idleTime;
+    // What has expired during a long sleep needs no tombstone, even if the sweep has yet to reach it.
+    return this.#isDone[leaf] === 0 && row > 0 && isOld && isVisible(record, this.#now.wallMs);
   }
 
   *#openLeaves(): Generator<number> {

@@ -52,6 +52,10 @@ export class Tombstones {
     return this.#expiredSessions.bytes + this.#expiredKeys.bytes;
   }
 
+  get expiredSessionBytes(): number {
+    return this.#expiredSessions.bytes;
+  }
+
   get isFull(): boolean {
     return this.#tables.some((table) => table.isFull);
   }

@@ -26,7 +26,11 @@ interface Parts extends Uses<"peers" | "outbox" | "counters" | "phase" | "heartb
   readonly restoration: { readonly isOpen: boolean; readonly untilMs: number };
   readonly renewals: { flush(wallMs: number): void };
   readonly join: { notBefore(atMs: number): void };
-  readonly reunion: { timeMoved(keptMs: number, byMs: number): void };
+  readonly reunion: {
+    timeMoved(keptMs: number, byMs: number): void;
+    /** Returns the length of the peer's own recent pause. Asks for it if not told since `sinceMs`. */
+    pauseOf(peer: Peer, sinceMs: number): number | undefined;
+  };
   /** This much time has passed that the monotonic clock has not counted. */
   missed(ms: number): void;
   /** Reports a pause that only the peers have shown. */
@@ -92,7 +96,16 @@ export class TimeAgreement {
     if (isStrangerAhead(peer, datagram, now) && this.#parts.phase() === "ready") {
       this.#parts.paused(protocolLimits.pauseMsMin, now);
     }
-    const ms = peer.state === "up" ? standstillMs(peer, datagram, now) : 0;
+    if (peer.state === "up") this.#noteStandstill(peer, standstillMs(peer, datagram, now), now);
+  }
+
+  /** Takes a pause for which there is other evidence than a jump of the peer's time. */
+  stoodStill(witness: Peer, now: Now): void {
+    if (this.#parts.phase() !== "ready") return;
+    this.#noteStandstill(witness, witness.clock.aheadMs(now) ?? 0, now);
+  }
+
+  #noteStandstill(peer: Peer, ms: number, now: Now): void {
     const known = this.#standstill;
     if (ms < (known?.ms ?? 0) + limits.timeSlackMs) return;
     const { monotonicMs } = now;
@@ -102,6 +115,7 @@ export class TimeAgreement {
     if (known !== undefined) return;
     this.#parts.paused(ms, now);
     this.#askTime(peer);
+    this.#parts.reunion.pauseOf(peer, monotonicMs);
   }
 
   /** Handles a verified peer's datagram. A joining node adopts the time before it merges data. */
@@ -154,8 +168,12 @@ export class TimeAgreement {
     const { monotonicMs } = now;
     if (monotonicMs < standstill.dueMs) return now;
     const aheadMs = witness.clock.aheadMs(now) ?? 0;
-    const isKnown =
+    const ownPauseMs = this.#parts.reunion.pauseOf(witness, noticedMs);
+    const hasTime =
       witness.heartbeatMs >= noticedMs && aheadMs >= ms - protocolLimits.clockDriftMsMax;
+    const isKnown = hasTime && ownPauseMs !== undefined;
+    // A witness whose clocks have leapt takes that for a pause of its own. The majority then decides.
+    const isDisputed = (ownPauseMs ?? 0) >= ms / 2;
     if (!isKnown && monotonicMs < noticedMs + protocolLimits.downAfterMs) {
       standstill.dueMs = monotonicMs + limits.standstillSettleMs;
       this.#askTime(witness);
@@ -165,9 +183,11 @@ export class TimeAgreement {
     this.#missedMs = 0;
     for (const peer of peers.all()) forgetLead(peer);
     const isBehind = aheadMs > protocolLimits.timeApartMs && isAdoptable(now.wallMs + aheadMs);
-    if (!isKnown || !isBehind || restoration.isOpen) return now;
+    if (!isKnown || !isBehind || isDisputed || restoration.isOpen) return now;
     // Peers that have not been heard since the pause would otherwise seem to be behind.
-    const members = [...peers.up()].filter(({ clock }) => clock.apartSinceMs >= noticedMs);
+    const members = [...peers.up()].filter(
+      (peer) => peer === witness || peer.clock.apartSinceMs >= noticedMs,
+    );
     for (const { clock } of members) clock.wentOn({ monotonicMs, wallMs: now.wallMs + aheadMs });
     const moved = this.#follow({ aheadMs, members }, now);
     paused(aheadMs, moved);
@@ -271,7 +291,12 @@ export class TimeAgreement {
     const isJustBefore =
       byMs > 0 && this.#suspendedTime <= stampTimeOf(keptMs + protocolLimits.clockDriftMsMax);
     // Writes of the group that were queued for this node must not be shifted past its later ones.
-    const accepted = byMs > 0 ? group.members.map(({ clock }) => clock?.acceptedTime ?? 0) : [];
+    // Their writers may have restarted since.
+    const writers = [
+      ...group.members,
+      ...[...this.#parts.peers.all()].filter(({ replaced }) => replaced),
+    ];
+    const accepted = byMs > 0 ? writers.map(({ clock }) => clock?.acceptedTime ?? 0) : [];
     const keptTime = Math.max(
       isJustBefore ? this.#suspendedTime : 0,
       stampTimeOf(keptMs),

@@ -121,8 +121,11 @@ function isDamaged({ name, faults, isWhole }: FileReport): boolean {
   return name.endsWith(".snapshot") && !isWhole;
 }
 
+export function isIntact(report: FileReport): boolean {
+  return report.code === undefined && !isDamaged(report);
+}
+
 /** Whether a new snapshot should replace the file, because it is damaged or uses another key. */
 export function needsRewriting(report: FileReport, { fingerprint }: Key): boolean {
-  const isWhole = report.code === undefined && !isDamaged(report);
-  return !isWhole || [...report.keys].some((key) => key !== fingerprint);
+  return !isIntact(report) || [...report.keys].some((key) => key !== fingerprint);
 }

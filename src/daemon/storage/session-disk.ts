@@ -30,6 +30,7 @@ import {
 import {
   type DiskTrouble,
   diskWarnings,
+  isIntact,
   isUnread,
   needsRewriting,
 } from "../health/disk-warnings.ts";
@@ -305,7 +306,7 @@ export class SessionDisk {
       restoration.resumeTime(last, driver.now());
       // After a rollback, an earlier release has written the sessions but not their history.
       const sinceMs = last.wallMs - driver.replica.ownRetentionMs / 2;
-      if (past?.contacts.some(({ atMs }) => atMs >= sinceMs)) reunion.restore(past, driver.now());
+      if (past?.contacts.some(({ atMs }) => atMs >= sinceMs)) reunion.adopt(past, driver.now());
     }
     const reports = await readFiles(this.#directory, names, opener, ({ content, wallMs }) => {
       if (!shouldRestore) return;
@@ -317,6 +318,7 @@ export class SessionDisk {
       log.info("disk_read", { files: names.length, sessions: store.live.size, ms });
     this.#report(reports, outdated);
     const isSound = !reports.some((report) => needsRewriting(report, this.#ring.use));
+    if (this.#trouble.isPartial || !reports.every(isIntact)) reunion.resign();
     const isWhole = !this.#isLate && !this.#trouble.isPartial;
     if (this.#lock !== undefined) this.#diskLog.begin(shouldRestore && isSound && isWhole);
   }

@@ -36,6 +36,8 @@ export interface Protocol {
   readonly isSubscribed?: boolean;
   /** Asks the client to disconnect, if the protocol supports that. It is called once. */
   dismiss?(): void;
+  /** Whether `release` would undo a request, if its reply may be lost. */
+  readonly undoesLostReply?: boolean;
   /** Called when the connection has closed. */
   release(): void;
 }
@@ -105,13 +107,15 @@ export class Connection {
     readChunks(socket, (chunk) => this.#receive(chunk));
     socket.on("end", () => {
       this.#mayHaveLostReply ||= this.#isBusy();
+      this.#withholdUndone();
       this.#inputEnded();
     });
     socket.on("drain", () => this.#drained());
     socket.on("timeout", () => this.#timedOut());
-    socket.on("error", () => {
+    socket.on("error", ({ syscall }: NodeJS.ErrnoException) => {
       context.counters.connectionsBroken += 1;
-      this.#mayHaveLostReply = true;
+      // A pool may reset an idle connection, whose replies it has long read.
+      this.#mayHaveLostReply ||= syscall === "write" || this.#isBusy();
     });
     socket.on("close", () => this.#closed());
     if (context.connections.isFull) this.#protocol.refuse("clientsTooMany");
@@ -142,7 +146,7 @@ export class Connection {
     return this.#isInputOver;
   }
 
-  /** Whether the connection broke, or was closed by either side while a reply was outstanding. */
+  /** Whether the connection broke or was closed by either side while a reply was outstanding. */
   get mayHaveLostReply(): boolean {
     return this.#mayHaveLostReply;
   }
@@ -287,6 +291,11 @@ export class Connection {
     return isAnswering || this.#held.length + this.#unsentBytes() + this.#protocol.input.unread > 0;
   }
 
+  /** A client that has only half-closed would still read the reply to a request that is undone. */
+  #withholdUndone(): void {
+    if (this.#mayHaveLostReply && this.#protocol.undoesLostReply) this.#socket.destroy();
+  }
+
   #canBuffer(): boolean {
     return this.#unsentBytes() <= this.#context.unsentBytesMax;
   }
@@ -407,6 +416,7 @@ export class Connection {
   #send(): void {
     const { output } = this.#context;
     if (output.position === 0) return;
+    this.#withholdUndone();
     if (this.#gates.isClosed) this.#gates.add(output.written());
     if (this.#socket.writable && !this.#gates.isClosed) output.sendTo(this.#socket);
     else output.clear();

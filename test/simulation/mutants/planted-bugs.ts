@@ -1104,7 +1104,7 @@ const oneStore: readonly PlantedBug[] = [
   {
     name: "one store: a node that is behind is a donor",
     file: "core/reconcile/donor.js",
-    find: 'phase === "joining" && this.#parts.isCatchingUp(nowMs)',
+    find: 'peer.phase === "joining" && this.#parts.isCatchingUp(peer, nowMs)',
     replace: "false",
     why: "the node that joins from it misses answered writes",
     test: "simulation/scenarios/one-store",
@@ -1728,7 +1728,15 @@ const absences: readonly PlantedBug[] = [
     file: "core/time/time-jumps.js",
     find: "lead.runMs >= jumpMs * limits.runShareMin",
     replace: "true",
-    why: "one wrong clock moves the time of all nodes, and their sessions expire",
+    why: "one wrong clock makes all nodes doubt their memory",
+    test: away,
+  },
+  {
+    name: "a witness that has leapt is followed",
+    file: "core/time/time-agreement.js",
+    find: "(ownPauseMs ?? 0) >= ms / 2",
+    replace: "false",
+    why: "one wrong clock moves the time of all nodes, and their sessions expire early",
     test: away,
   },
   {

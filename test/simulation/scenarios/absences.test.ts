@@ -5,7 +5,8 @@ import type { ReplicaOptions } from "../../../src/core/replica.ts";
 import { idOf } from "../../support/generators/session-id.ts";
 import { limits, useLimits } from "../../support/limits.ts";
 import { type Ask, virtualRedis } from "../../support/redis/virtual-redis.ts";
-import type { VirtualNode } from "../../support/virtual-cluster.ts";
+import { MemoryBacking } from "../../support/replica/memory-backing.ts";
+import type { ClusterOptions, VirtualNode } from "../../support/virtual-cluster.ts";
 import { Absences, drawAbsences } from "../workloads/absences.ts";
 
 for (let seed = 1; seed <= 16; seed++) {
@@ -21,10 +22,15 @@ const eventsOf = ({ events }: VirtualNode, name: string) =>
   events.filter(({ event }) => event === name);
 
 /** Users 0 to 3 are logged in. A split cannot be repaired from the stream afterwards. */
-async function site(t: TestContext, nodes: number, replica: Partial<ReplicaOptions> = {}) {
-  useLimits({ repairRingDatagramsMax: 8 });
+async function site(
+  t: TestContext,
+  nodes: number,
+  replica: Partial<ReplicaOptions> = {},
+  more: Partial<ClusterOptions> = {},
+) {
+  useLimits({ repairRingDatagramsMax: 8, peerForgetMs: 100_000 });
   t.after(() => useLimits({}));
-  const options = { nodes, replica: { tombstoneRetentionMs: retentionMs, ...replica } };
+  const options = { ...more, nodes, replica: { tombstoneRetentionMs: retentionMs, ...replica } };
   const { cluster, serve } = virtualRedis(t, {}, options);
   const connect = (index: number) => serve(cluster.node(index)).connect();
   const asks = cluster.nodes.map(({ index }) => connect(index)) as [Ask, Ask, Ask, ...Ask[]];
@@ -71,6 +77,34 @@ for (const nodes of [2, 3]) {
   });
 }
 
+test("none of 16 nodes follows a short leap whose first heartbeat is lost", async (t) => {
+  const { cluster, cut } = await site(t, 16);
+  const leaper = cluster.node(1);
+  cut(1);
+  leaper.leap(10_000);
+  cut();
+  cluster.advance(5_000);
+  const stepped = cluster.nodes.filter((node) => eventsOf(node, "time_followed").length > 0);
+  assert.deepEqual(
+    stepped.map(({ index }) => index),
+    [1],
+  );
+});
+
+test("two nodes that slept adopt the time of one that has replaced the node that ran", async (t) => {
+  const { cluster, asks, connect, serveForLong, merged } = await site(t, 3);
+  for (const index of [0, 1]) cluster.node(index).pause(3 * retentionMs, "neither");
+  cluster.advance(11_000);
+  await asks[2]("DEL", keyOf(0));
+  const heir = cluster.add();
+  heir.start();
+  cluster.advance(8_000);
+  cluster.node(2).kill();
+  await serveForLong(connect(3));
+  assert.deepEqual(await merged(), [1, 2, 3]);
+  assert.deepEqual(eventsOf(heir, "time_followed"), []);
+});
+
 test("a woken node asks the peers that it knows if it first hears a new one", async (t) => {
   const { cluster, asks } = await site(t, 3);
   const sleeper = cluster.node(0);
@@ -104,6 +138,79 @@ test("one node that served prevails over two that served nobody", async (t) => {
   await asks[2]("DEL", keyOf(0));
   await serveForLong(asks[2]);
   assert.deepEqual(await merged(), [1, 2, 3]);
+});
+
+for (const busy of [0, 1]) {
+  test(`of two equal sides the far busier one prevails, here node ${busy}`, async (t) => {
+    const { cluster, asks, cut, serveForLong, merged } = await site(t, 2);
+    const [active, drained] = [asks[busy] as Ask, asks[1 - busy] as Ask];
+    cut(0);
+    cluster.advance(2_000);
+    await active("DEL", keyOf(0));
+    await serveForLong(drained, ...Array<Ask>(6).fill(active));
+    assert.deepEqual(await merged(), [1, 2, 3]);
+  });
+}
+
+test("a session in use on the side that yields stays, although it has expired on the other", async (t) => {
+  const { cluster, asks, cut, serveForLong, merged } = await site(t, 3);
+  await asks[0]("EXPIRE", keyOf(0), 15);
+  cut(2);
+  const renewing: Ask = () => asks[2]("EXPIRE", keyOf(0), 60);
+  cluster.advance(2_000);
+  await serveForLong(asks[0], renewing);
+  assert.equal(await asks[0]("GET", keyOf(0)), null);
+  assert.deepEqual(await merged(), [0, 1, 2, 3]);
+});
+
+test("a contact that is too brief for a merge does not make the logins before it old", async (t) => {
+  const { cluster, asks, cut, serveForLong, merged } = await site(t, 3);
+  cut(2);
+  cluster.advance(11_000);
+  await logIn(asks[2], 50);
+  for (let user = 60; user < 70; user++) await logIn(asks[2], user);
+  cut();
+  while (!cluster.node(0).knows(cluster.node(2))) cluster.advance(0.1);
+  cluster.advance(1.5);
+  cut(2);
+  await serveForLong(asks[0]);
+  assert.equal(await asks[0]("GET", keyOf(50)), null, "they have not merged");
+  await merged();
+  assert.equal(await asks[0]("GET", keyOf(50)), "ada");
+});
+
+test("a node is recognized after the others have restarted a hundred times", async (t) => {
+  const { cluster, asks, connect, cut, merged } = await site(t, 3);
+  cut(2);
+  cluster.advance(2_000);
+  await asks[0]("DEL", keyOf(0));
+  for (let start = 0; start < 100; start++) {
+    cluster.node(start % 2).start();
+    cluster.advance(4_000);
+    await logIn(connect(start % 2), 100 + start);
+  }
+  assert.deepEqual(await merged(), [1, 2, 3]);
+});
+
+test("no side yields after all nodes have slept together", async (t) => {
+  const { cluster, merged } = await site(t, 3);
+  for (const node of cluster.nodes) node.pause(2 * retentionMs, "both");
+  cluster.advance(2 * retentionMs);
+  assert.deepEqual(await merged(), [0, 1, 2, 3]);
+  assert.deepEqual(
+    cluster.nodes.flatMap((node) => eventsOf(node, "long_split_ended")),
+    [],
+  );
+});
+
+test("caches that have all slept refill a backing store that has lost its content", async (t) => {
+  const backing = new MemoryBacking();
+  const { cluster, merged } = await site(t, 3, {}, { backing });
+  for (const node of cluster.nodes) node.pause(2 * retentionMs, "wall");
+  backing.records.clear();
+  backing.id += 1;
+  cluster.advance(2 * retentionMs);
+  assert.deepEqual(await merged(), [0, 1, 2, 3]);
 });
 
 test("queued writes do not make a node that slept seem to have served", async (t) => {
@@ -166,5 +273,20 @@ for (const [name, isOnDisk, command] of [
     await own.asks[2](...command);
     assert(stopMs(own, 2) < 2_000);
     assert.deepEqual(eventsOf(own.cluster.node(2), "holding_writes"), []);
+  });
+}
+
+for (const [what, hasLogout, aloneMs, waits] of [
+  ["waits with a logout", true, 150_000, true],
+  ["does not wait without a change", false, 150_000, false],
+  ["does not wait beyond the retention", true, 250_000, false],
+] as const) {
+  test(`a node that has forgotten its silent peer ${what}`, async (t) => {
+    const own = await site(t, 2, { tombstoneRetentionMs: 240_000 });
+    own.cut(1);
+    own.cluster.advance(aloneMs);
+    assert(own.cluster.node(1).replica.peers.isEmpty);
+    if (hasLogout) await own.asks[1]("DEL", keyOf(0));
+    assert.equal(stopMs(own, 1) === Infinity, waits);
   });
 }

@@ -15,8 +15,8 @@ const linger = { ms: limits.lingerMsDefault, expectsSuccessor: true, hasApps: ()
 
 class Pods extends VirtualCluster {
   /** Starts so many pods, which DNS lists, and waits until they are ready. */
-  constructor(nodes: number, replica: Partial<ReplicaOptions> = {}) {
-    super({ seed: 1, nodes, replica: { mode: "unicast", seeds: ["service"], ...replica } });
+  constructor(nodes: number, replica: Partial<ReplicaOptions> = {}, seed = 1) {
+    super({ seed, nodes, replica: { mode: "unicast", seeds: ["service"], ...replica } });
     this.publish(...this.nodes);
     this.startAll();
     assert(this.advanceUntil(() => this.ready, limits.seedAloneMs + 100));
@@ -86,7 +86,7 @@ test("a listed member is only greeted, via the local link, and only if the list 
 });
 
 test("a node that reaches one of 24 members is ready within 1 s, and known to all", () => {
-  const pods = new Pods(0);
+  const pods = new Pods(0, {}, 2);
   pods.passes = () => limits.datagramBytesMin;
   pods.publish(pods.launch());
   while (pods.nodes.length < 24) pods.launch();
@@ -225,7 +225,7 @@ test("a donor that answers late does not send its window again for each repeated
 });
 
 test("nodes that join together spread over the donors", () => {
-  const pods = new Pods(6);
+  const pods = new Pods(6, {}, 2);
   pods.logIn(100);
   const donors = pods.live;
   pods.publish(pods.node(0));

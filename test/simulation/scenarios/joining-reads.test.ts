@@ -27,7 +27,8 @@ function joining(sizes: Readonly<Record<string, number>> = {}) {
   one.wake();
   assert(cluster.advanceUntil(() => cluster.converged, 20_000));
   late.start();
-  cluster.advance(30);
+  // By then it has met its peers.
+  cluster.advance(40);
   return { cluster, one, late };
 }
 

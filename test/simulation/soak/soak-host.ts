@@ -100,7 +100,7 @@ export class SoakHost {
     this.#log = new DiskLog({ store, flushMs: 0, newSealer, wake: () => {} });
     this.#log.open(this.#listFiles());
     restoration.begin();
-    if (this.#past !== undefined) this.node.replica.reunion.restore(this.#past, this.node.now);
+    if (this.#past !== undefined) this.node.replica.reunion.adopt(this.#past, this.node.now);
     for (const name of inReadingOrder([...files.keys()])) {
       const scanner = new BlockScanner(new BlockOpener(ring, sealed));
       for (const part of [...(files.get(name) ?? []), undefined]) {

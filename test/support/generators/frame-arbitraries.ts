@@ -203,10 +203,11 @@ export const frames: fc.Arbitrary<Frame> = fc.oneof(
     tag: fc.constant(Tag.history),
     isAsking: fc.boolean(),
     isCache: fc.boolean(),
+    pausedMs: u48,
     nodes: u16,
     eldest: bootIds,
-    contacts: fc.array(fields({ tag: u32, atMs: u48 }), { minLength: 1 }),
-    usedMs: fc.array(u48, { maxLength: limits.historyUsesMax }),
+    contacts: fc.array(fields({ tag: u32, atMs: u48, isLost: fc.boolean() }), { minLength: 1 }),
+    uses: fc.array(fields({ atMs: u48, changes: u32 }), { maxLength: limits.historyUsesMax }),
   }),
   fields({
     tag: fc.constant(Tag.missed),

@@ -43,7 +43,7 @@ export interface EvictionHooks {
 
 type TombstoneSizes = Pick<
   Tombstones,
-  "size" | "bytes" | "logoutBytes" | "expiredBytes" | "isFull"
+  "size" | "bytes" | "logoutBytes" | "expiredBytes" | "expiredSessionBytes" | "isFull"
 >;
 
 /** Records that no local client asks for are admitted up to this share of the limits... */
@@ -58,7 +58,8 @@ const refillShare = 0.8;
  * Tombstones have their own limits. Both share the available memory: tombstones have a small
  * reserve, and use what sessions leave. Those of logouts also take memory from caches and one-time
  * visitors, but never from returning users. Expired records still have their values, so they must
- * also fit into what sessions leave of `bytesMax`, or into a small share of it.
+ * also fit into what sessions leave of `bytesMax`, or into a small share of it. Expired sessions
+ * stand for logouts, and take that from the same records.
  */
 export class StoreCapacity implements StoreMemory {
   readonly #bounds: CapacityBounds;
@@ -118,14 +119,19 @@ export class StoreCapacity implements StoreMemory {
   }
 
   /**
-   * The charge at which eviction begins. Tombstones of logouts lower it, but never displace
+   * The charge at which eviction begins. Logouts and expired sessions lower it, but never displace
    * returning users or locks. `addedBytes` is the charge of a user or lock about to be added.
    */
   #evictsAt(addedBytes = 0): number {
     const forUsers = (this.#segments.evictedLastBytes + addedBytes) / (1 - limits.probationShare);
     const least = Math.max(this.#memoryMax * (1 - limits.logoutShareMax), Math.ceil(forUsers));
     const most = this.#memoryMax * (1 - limits.tombstoneReserveShare);
-    return Math.min(this.bytesMax, Math.max(least, most - this.#tombstones.logoutBytes));
+    const { logoutBytes, expiredSessionBytes } = this.#tombstones;
+    const besideLogouts = Math.min(this.bytesMax, Math.max(least, most - logoutBytes));
+    const { bytesMax } = this.#bounds;
+    if (expiredSessionBytes <= bytesMax * limits.tombstoneReserveShare) return besideLogouts;
+    const taken = Math.min(expiredSessionBytes, bytesMax * limits.logoutShareMax);
+    return Math.min(besideLogouts, Math.max(bytesMax - taken, Math.ceil(forUsers)));
   }
 
   /**
@@ -240,7 +246,10 @@ export class StoreCapacity implements StoreMemory {
 
   #expiredBytesMax(): number {
     const { bytesMax } = this.#bounds;
-    return Math.max(bytesMax - this.bytes, bytesMax * limits.tombstoneReserveShare);
+    return Math.max(
+      bytesMax - Math.min(this.bytes, this.#evictsAt()),
+      bytesMax * limits.tombstoneReserveShare,
+    );
   }
 
   #segmentFor(record: StoredRecord, before: Segment | undefined): Segment {

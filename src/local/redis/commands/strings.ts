@@ -41,7 +41,7 @@ function write({ client, keyspace }: Call, slot: Slot, string: StringWrite): Ref
   const refusal = keyspace.setString(slot, string, client.readSet);
   if (refusal === undefined && string.isNew && keyspace.isSessionLock(key)) {
     const tag = keyspace.keys.lookUp(id, false, true)?.record.life.stamp.tag ?? 0;
-    client.untoldLocks.taken({ keyspace, key, token: rawOf(string.value), tag });
+    client.untoldLock = { keyspace, key, token: rawOf(string.value), tag };
   }
   return refusal;
 }

@@ -279,11 +279,17 @@ export class CommandRunner implements Runner {
   #dispatch(call: Call): void {
     if (!fitsOneStep(sizeOf(call), call.keyspace)) this.#refuseAfterWait(call, "itemsTooMany");
     else if (this.#outrunsSending(call)) this.#awaitSending(call);
-    else if (this.#releases.mayGoAhead(call) && this.#hasDoubt(call) && this.#releasesLock(call))
-      return;
-    else if (!this.#needsLease(call) && this.#hasDoubt(call)) this.suspend(call, "doubt");
-    else this.#start(call);
+    else if (!this.#releasesDespiteDoubt(call)) this.#startOrAsk(call);
     this.#endRetention(call.client);
+  }
+
+  #startOrAsk(call: Call): void {
+    if (!this.#needsLease(call) && this.#hasDoubt(call)) this.suspend(call, "doubt");
+    else this.#start(call);
+  }
+
+  #releasesDespiteDoubt(call: Call): boolean {
+    return this.#releases.mayGoAhead(call) && this.#hasDoubt(call) && this.#releasesLock(call);
   }
 
   #releasesLock(call: Call): boolean {

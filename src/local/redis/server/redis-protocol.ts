@@ -14,7 +14,6 @@ import { CommandStream } from "../resp/command-stream.ts";
 import type { ReplyWriter } from "../resp/reply-writer.ts";
 import { ReadSet } from "../sessions/read-set.ts";
 import { mayNameSession } from "../sessions/session-signs.ts";
-import { UntoldLocks } from "../sessions/untold-locks.ts";
 import type { ClientState, Slices, Transaction, Watch } from "./client-state.ts";
 import { isHttp, type Logins } from "./logins.ts";
 
@@ -58,7 +57,7 @@ export class RedisProtocol implements Protocol, ClientState {
   readonly watched = new Map<string, Watch>();
   watchedBytes = 0;
   readonly readSet: ReadSet;
-  readonly untoldLocks = new UntoldLocks();
+  untoldLock: ClientState["untoldLock"];
   readonly recentKeys = new RecentKeys();
   readonly channels = new Set<string>();
   readonly patterns = new Set<string>();
@@ -131,7 +130,7 @@ export class RedisProtocol implements Protocol, ClientState {
       return 0;
     }
     this.#context.counters.requests += 1;
-    if (!this.untoldLocks.isEmpty && !this.connection.holdsReplies) this.untoldLocks.told();
+    if (this.untoldLock !== undefined && !this.connection.holdsReplies) this.untoldLock = undefined;
     this.#context.reply.command = args;
     if (this.isAuthenticated) this.#context.runner.run(args, this);
     else this.#runUnauthenticated(args);
@@ -162,8 +161,14 @@ export class RedisProtocol implements Protocol, ClientState {
     return this.recentKeys.isMidRequest(kinds, drain, firstUseMs);
   }
 
+  get undoesLostReply(): boolean {
+    return this.untoldLock !== undefined;
+  }
+
   release(): void {
-    if (this.connection.mayHaveLostReply) this.untoldLocks.release();
+    const lock = this.untoldLock;
+    if (this.connection.mayHaveLostReply)
+      lock?.keyspace.releaseLock(lock.key, lock.token, lock.tag);
     this.endWait?.();
     this.retention?.release();
     this.endLoan?.();

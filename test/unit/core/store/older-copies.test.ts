@@ -1,5 +1,6 @@
 import assert from "node:assert/strict";
 import { type TestContext, test } from "node:test";
+import type { Classifier } from "../../../../src/core/store/eviction/eviction-class.ts";
 import { tombstoneWarnings } from "../../../../src/daemon/health/store-warnings.ts";
 import { classifier } from "../../../../src/local/eviction-classes.ts";
 import { wholeDelta } from "../../../../src/session/record.ts";
@@ -249,9 +250,22 @@ test("expired records evict no live session", () => {
   assert.equal(counters.store.evicted, 0);
 });
 
-test("expired records use what sessions leave of bytesMax, and at least a share of it", () => {
+test("expired sessions take their room from a cache that fills bytesMax", () => {
   const bytesMax = 200_000;
-  const { cluster, nodes, write } = commandCluster({ replica: { bytesMax } });
+  const classify: Classifier = ({ id }) => (id.startsWith("page") ? 0 : "session");
+  const { cluster, nodes, write } = commandCluster({ replica: { bytesMax, classify } });
+  for (let at = 0; at < 15; at++) shorten(nodes[0], `user-${at}`, 2_000, "x".repeat(4_000));
+  cluster.advance(10_000);
+  for (let at = 0; at < 100; at++) write(nodes[0], `page-${at}`, "x".repeat(4_000));
+  const { store, counters } = nodes[0].replica;
+  assert.equal(counters.store.tombstonesDropped, 0);
+  assert(store.memory.chargedBytes > 0.9 * bytesMax && store.memory.chargedBytes <= bytesMax);
+});
+
+test("expired keys use what sessions leave of bytesMax, and at least a share of it", () => {
+  const bytesMax = 200_000;
+  const classify: Classifier = ({ id }) => (id.startsWith("live") ? "session" : 0);
+  const { cluster, nodes, write } = commandCluster({ replica: { bytesMax, classify } });
   const expire = (prefix: string) => {
     for (let at = 0; at < 100; at++) {
       shorten(nodes[0], `${prefix}-${at}`, 2_000, "x".repeat(4_000));

@@ -55,15 +55,25 @@ for (const [when, ms, left] of [
   ["after the reply stays", 100, "token"],
 ] as const) {
   test(`the lock of a client that disconnects ${when}`, async (t) => {
-    const { socket, pass, one } = await whileLocking(t);
+    const { socket, pass, one, reply } = await whileLocking(t);
     await pass(ms);
     socket.emit("end");
     await pass(100);
+    assert.equal(reply(), left === null ? "" : "+OK\r\n", "a half-closed client still reads");
     socket.emit("close");
     await pass(100);
     assert.equal(await one("GET", lock), left);
   });
 }
+
+test("a lock stays if the connection is reset after its reply", async (t) => {
+  const { socket, pass, one } = await whileLocking(t);
+  await pass(100);
+  socket.emit("error", Object.assign(new Error("reset"), { code: "ECONNRESET", syscall: "read" }));
+  socket.emit("close");
+  await pass(100);
+  assert.equal(await one("GET", lock), "token");
+});
 
 test("a lock is released by its token, and only by that, while the backing store is down", async (t) => {
   const backing = new MemoryBacking();
