@@ -538,8 +538,6 @@ export class Replica extends ReplicaArguments {
   resumed(pausedMs: number, now: Now): void {
     this.#agreement.resumed(pausedMs, now);
     this.#paused(pausedMs, now);
-    // If the clocks have only leapt, datagrams before the heartbeat would pass for time spent running.
-    this.#beat(now.monotonicMs);
   }
 
   #paused(pausedMs: number, now: Now): void {

@@ -13,8 +13,10 @@ import { ageOf } from "../reconcile/donor-selection.ts";
 import { roundsOf } from "../reconcile/rounds.ts";
 import { History } from "./history.ts";
 import { limits } from "./limits.ts";
+import { OwnPause, reportedPauseOf } from "./pause-reports.ts";
 import { Revalidation, type RevalidationParts } from "./revalidation.ts";
 import { prevails, type Side, usesOf, wereBothIdle } from "./sides.ts";
+import { WokenCache } from "./woken-cache.ts";
 
 /**
  * How this node stands with a peer. `unknown`: it has yet to get the peer's history. `prevails` and
@@ -45,9 +47,6 @@ function newMeeting(togetherMs: number): Meeting {
 }
 
 const meetingOf = perPeer(() => newMeeting(0));
-
-/** The pause that the peer has reported of itself, and when that arrived. */
-const lastPauseOf = perPeer(() => ({ ms: 0, toldMs: Number.NEGATIVE_INFINITY }));
 
 function resetMeeting(peer: Peer, togetherMs: number): void {
   Object.assign(meetingOf(peer), newMeeting(togetherMs));
@@ -81,10 +80,12 @@ export class Reunion {
   readonly #history: History;
   #revalidation: Revalidation | undefined;
   #changes = 0;
-  #ownPause = { ms: 0, endedMs: Number.NEGATIVE_INFINITY };
   #countsUsesFromMs = Number.NEGATIVE_INFINITY;
-  /** When a cache that has slept for too long drops its copies, and up to which stamp time. */
-  #drop: { readonly dueMs: number; readonly oldTime: number } | undefined;
+  readonly #ownPause = new OwnPause();
+  readonly #wokenCache = new WokenCache(
+    () => this.#isWithAll(),
+    (oldTime) => this.#parts.backing().dropCopies(oldTime),
+  );
 
   constructor(parts: Parts) {
     this.#parts = parts;
@@ -118,7 +119,7 @@ export class Reunion {
   /** Whether a peer that is up may yet show this node's sessions to be too old. */
   get isUnsure(): boolean {
     const isUnknown = (peer: Peer) => this.standingWith(peer) === "unknown";
-    return this.#drop !== undefined || [...this.#parts.peers.up()].some(isUnknown);
+    return this.#wokenCache.isUndecided || [...this.#parts.peers.up()].some(isUnknown);
   }
 
   /** The running revalidation, as long as a peer of the prevailing side is up. */
@@ -149,7 +150,7 @@ export class Reunion {
   receive(peer: Peer, told: HistoryFrame): void {
     const { wallMs, monotonicMs } = this.#parts.now();
     const partedMs = this.#history.partedMs(told, wallMs);
-    Object.assign(lastPauseOf(peer), { ms: told.pausedMs, toldMs: monotonicMs });
+    Object.assign(reportedPauseOf(peer), { ms: told.pausedMs, toldMs: monotonicMs });
     if (told.isAsking) this.#tell(peer, false);
     // After a pause, the frame may come before the heartbeat that shows the peer's time.
     const isAhead = (told.contacts[0]?.atMs ?? 0) > wallMs + protocolLimits.clockDriftMsMax;
@@ -165,15 +166,10 @@ export class Reunion {
   /** The length of the peer's own recent pause. If it has not told that since `sinceMs`, it is asked. */
   pauseOf(peer: Peer, sinceMs: number): number | undefined {
     if (!peer.supports(Feature.history)) return 0;
-    const { ms, toldMs } = lastPauseOf(peer);
+    const { ms, toldMs } = reportedPauseOf(peer);
     if (toldMs >= sinceMs) return ms;
     this.#tell(peer, true);
     return undefined;
-  }
-
-  #recentPauseMs(): number {
-    const { ms, endedMs } = this.#ownPause;
-    return this.#parts.now().monotonicMs < endedMs + protocolLimits.cautionMs ? ms : 0;
   }
 
   /** No node can start from this one's state and get ready unnoticed, unless this one has slept. */
@@ -184,30 +180,19 @@ export class Reunion {
     if (isStranger && isSudden && isAhead) this.#parts.stoodStill(peer);
   }
 
-  resumed(pausedMs: number, nowMs: number, { wallMs }: Now): void {
-    if (pausedMs > this.#recentPauseMs())
-      this.#ownPause = { ms: Math.floor(pausedMs), endedMs: nowMs };
+  resumed(pausedMs: number, nowMs: number, now: Now): void {
+    this.#ownPause.resumed(pausedMs, nowMs);
     // Queued datagrams and requests must not make it seem that this node has served meanwhile.
     const quietMs = Math.min(pausedMs, protocolLimits.cautionMs);
     this.#countsUsesFromMs = Math.max(this.#countsUsesFromMs, nowMs + quietMs);
     if (!this.#isTooLong(pausedMs) || !this.#parts.backing().keepsEvicted) return;
-    this.#drop = { dueMs: nowMs + limits.wokenCacheMs, oldTime: stampTimeOf(wallMs) };
+    this.#wokenCache.woke(now);
     this.#meetAgain();
   }
 
-  /**
-   * A cache would write its old copies back, even if it meets no peer. It keeps them only if all
-   * nodes have slept, since the backing store may have lost its own.
-   */
-  #dropUnlessAllSlept(nowMs: number): void {
-    if (this.#drop === undefined) return;
-    const { dueMs, oldTime } = this.#drop;
+  #isWithAll(): boolean {
     const peers = [...this.#parts.peers.all()].filter(({ state }) => state !== "left");
-    const haveSlept =
-      peers.length > 0 && peers.every((peer) => this.standingWith(peer) === "together");
-    if (haveSlept || nowMs >= dueMs) this.#drop = undefined;
-    else this.dueMs = Math.min(this.dueMs, dueMs);
-    if (!haveSlept && nowMs >= dueMs) this.#parts.backing().dropCopies(oldTime);
+    return peers.length > 0 && peers.every((peer) => this.standingWith(peer) === "together");
   }
 
   /** Shifts the times after `keptMs` as the stamps are shifted in a step of the cluster time. */
@@ -237,7 +222,8 @@ export class Reunion {
         this.#history.used(changes - this.#changes, now.wallMs, this.#parts.ownRetentionMs);
       this.#changes = changes;
     }
-    this.#dropUnlessAllSlept(nowMs);
+    this.#wokenCache.tick(nowMs);
+    this.dueMs = Math.min(this.dueMs, this.#wokenCache.dueMs);
     if (this.#revalidation !== undefined) this.#revalidate(this.#revalidation, now);
   }
 
@@ -284,16 +270,11 @@ export class Reunion {
   }
 
   #tell(peer: Peer, isAsking: boolean): void {
-    const past = this.#history.excerpt(this.#parts.now().wallMs, peer.tag);
+    const { wallMs, monotonicMs } = this.#parts.now();
+    const past = this.#history.excerpt(wallMs, peer.tag);
+    const pausedMs = this.#ownPause.recentMs(monotonicMs);
     const isCache = this.#parts.backing().keepsEvicted;
-    const frame = {
-      tag: Tag.history,
-      isAsking,
-      isCache,
-      pausedMs: this.#recentPauseMs(),
-      ...this.#side(),
-      ...past,
-    };
+    const frame = { tag: Tag.history, isAsking, isCache, pausedMs, ...this.#side(), ...past };
     this.#parts.outbox.unicast(peer.address, [announcement(), frame]);
   }
 

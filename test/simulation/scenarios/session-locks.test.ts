@@ -17,7 +17,11 @@ const firstSeed = Number(process.env.LOCK_FIRST_SEED ?? 0);
 const seeds = process.env.LOCK_SEEDS
   ? Array.from({ length: Number(process.env.LOCK_SEEDS) }, (_, at) => firstSeed + at)
   : [0, 1, 31, 3_089];
-const pauseSeeds = [0, 1, 2, 3];
+/**
+ * In seed 110 a request asks for its lock again after a timeout, with the same token. In seed 178 an
+ * abandoned save waits through a pause that outlasts its lock.
+ */
+const pauseSeeds = [0, 1, 3, 110, 178];
 
 type Fault = (site: LockingSite, node: number, ms: number) => Promise<void>;
 

@@ -12,6 +12,7 @@ import type { Socket } from "node:net";
 import type { TestContext } from "node:test";
 import { setImmediate as turn } from "node:timers/promises";
 import { isAwaited } from "../../../src/core/peer-view.ts";
+import { limits as localLimits } from "../../../src/local/limits.ts";
 import { RedisServer } from "../../../src/local/redis/server/redis-server.ts";
 import { FakeSocket } from "../client/fake-socket.ts";
 import { limits } from "../limits.ts";
@@ -314,8 +315,16 @@ export class Worker {
   }
 
   async unlock(): Promise<string | null> {
-    const reply = await this.ask("EVALSHA", unlockSha, "1", lockOf(this.user), this.token);
-    this.leftMs = this.#site.cluster.nowMs;
+    const site = this.#site;
+    const ask = () => this.ask("EVALSHA", unlockSha, "1", lockOf(this.user), this.token);
+    let reply = await ask();
+    // A real node repeats a refused command just after its start. The timers of `StartHold` are real.
+    const isHeld = () => site.cluster.nowMs < site.host(this.node).backMs + localLimits.startHoldMs;
+    while (reply?.startsWith("-") && reply !== "-closed" && isHeld()) {
+      await site.pass(localLimits.startRetryMs);
+      reply = await ask();
+    }
+    this.leftMs = site.cluster.nowMs;
     return reply;
   }
 

@@ -38,10 +38,13 @@ function reading(run: (call: Call, found: Entry | undefined) => void): Run {
 function write({ client, keyspace }: Call, slot: Slot, string: StringWrite): Refusal | undefined {
   const { key, id } = slot;
   if (string.expiresAtMs === pastMs) return void keyspace.delete(key, client.readSet);
+  // A save that its client has given up on may have waited through a stall, while others went on.
+  const lock = client.connection.isInputOver ? client.takenLock : undefined;
+  if (lock !== undefined && keyspace.hasLostLock(key, lock.key, lock.token)) return "lockLost";
   const refusal = keyspace.setString(slot, string, client.readSet);
   if (refusal === undefined && string.isNew && keyspace.isSessionLock(key)) {
     const tag = keyspace.keys.lookUp(id, false, true)?.record.life.stamp.tag ?? 0;
-    client.untoldLock = { keyspace, key, token: rawOf(string.value), tag };
+    client.takenLock = { keyspace, key, token: rawOf(string.value), tag, isTold: false };
   }
   return refusal;
 }

@@ -64,6 +64,7 @@ export const refusals = {
   backingUnavailable: "TRYAGAIN nothing was done: the backing store has not answered",
   backlogFull: "OOM nothing was written: too many changes wait for the backing store",
   leaseMissing: "TRYAGAIN nothing was done: the coordinator or too many nodes are out of reach",
+  lockLost: "ERR nothing was written: the client has left, and its session lock has ended",
   databaseInvalid: "ERR DB index is out of range",
   notSupported: "ERR not supported by sessioncast",
   subscriberOnly: "ERR only subscriptions, PING, QUIT and RESET are allowed in this context",

@@ -160,6 +160,13 @@ export class Keyspace {
     return true;
   }
 
+  /** Whether the key is the session of this lock, and the lock no longer has the token. */
+  hasLostLock(key: string, lockKey: string, token: string): boolean {
+    if (key === lockKey || key !== this.#parts.rules.sessionOfLock(lockKey)) return false;
+    const held = this.keys.lookUp(idOf(this.database, lockKey), false, true);
+    return !held?.isVisible || rawOf(valueIn(held.record, stringName) ?? emptyText) !== token;
+  }
+
   exists(slot: Slot): slot is Entry {
     if (slot.kind === undefined || slot.held === undefined) return false;
     return !isCollection(slot.kind) || this.indexes.hasItems(this.keys, slot.held, slot.kind);

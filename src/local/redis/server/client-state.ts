@@ -8,7 +8,7 @@ import type { Keyspace } from "../keyspace/keyspace.ts";
 import type { Subscriber } from "../pubsub/channels.ts";
 import type { Arguments } from "../resp/arguments.ts";
 import type { ReadSet } from "../sessions/read-set.ts";
-import type { UntoldLock } from "../sessions/untold-lock.ts";
+import type { TakenLock } from "../sessions/taken-lock.ts";
 import type { Logins } from "./logins.ts";
 
 /** A long command; see slices.ts. Each slice yields the bytes that it keeps until the next one. */
@@ -54,7 +54,7 @@ export interface ClientState extends Subscriber {
   /** Their estimated memory, if there are any. */
   watchedBytes: number;
   readonly readSet: ReadSet;
-  untoldLock: UntoldLock | undefined;
+  takenLock: TakenLock | undefined;
   readonly recentKeys: RecentKeys;
   readonly channels: Set<string>;
   readonly patterns: Set<string>;

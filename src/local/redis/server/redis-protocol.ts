@@ -57,7 +57,7 @@ export class RedisProtocol implements Protocol, ClientState {
   readonly watched = new Map<string, Watch>();
   watchedBytes = 0;
   readonly readSet: ReadSet;
-  untoldLock: ClientState["untoldLock"];
+  takenLock: ClientState["takenLock"];
   readonly recentKeys = new RecentKeys();
   readonly channels = new Set<string>();
   readonly patterns = new Set<string>();
@@ -130,7 +130,7 @@ export class RedisProtocol implements Protocol, ClientState {
       return 0;
     }
     this.#context.counters.requests += 1;
-    if (this.untoldLock !== undefined && !this.connection.holdsReplies) this.untoldLock = undefined;
+    if (this.takenLock?.isTold === false) this.takenLock.isTold = !this.connection.holdsReplies;
     this.#context.reply.command = args;
     if (this.isAuthenticated) this.#context.runner.run(args, this);
     else this.#runUnauthenticated(args);
@@ -162,11 +162,13 @@ export class RedisProtocol implements Protocol, ClientState {
   }
 
   get undoesLostReply(): boolean {
-    return this.untoldLock !== undefined;
+    return this.takenLock?.isTold === false;
   }
 
   release(): void {
-    const lock = this.untoldLock;
+    // This may run twice, and by then a retry of the client may hold the lock with the same token.
+    const lock = this.undoesLostReply ? this.takenLock : undefined;
+    if (lock !== undefined) this.takenLock = undefined;
     if (this.connection.mayHaveLostReply)
       lock?.keyspace.releaseLock(lock.key, lock.token, lock.tag);
     this.endWait?.();
