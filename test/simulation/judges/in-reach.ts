@@ -55,7 +55,7 @@ export class InReach {
 
   /** Whether a ready peer could answer a node's questions all the time from `atMs` on. */
   answers(peer: SimNode, node: SimNode, atMs: number): boolean {
-    const isSteady = peer.serving && peer.inbox.troubledMs < atMs - meetMs;
+    const isSteady = peer.serving && !peer.foreign && peer.inbox.troubledMs < atMs - meetMs;
     const isKnownReady = readyMsOf(peer.life) < atMs - 2 * limits.heartbeatMs;
     return isSteady && isKnownReady && !this.wereCut(peer, node, atMs);
   }
