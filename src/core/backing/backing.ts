@@ -321,10 +321,14 @@ export class Backing implements BackingSeam, BacklogOwner {
     this.#writes.add(id, true);
   }
 
-  invalidate(): void {
+  invalidate(by?: PeerBacklog): void {
     this.#parts.counters.backing.invalidations += 1;
-    this.#validity.invalidate(this.#now.monotonicMs);
+    this.#validity.invalidate(this.#now.monotonicMs, by);
     this.audit.begin("stale");
+  }
+
+  settle(by: PeerBacklog, wasRight: boolean): void {
+    this.#validity.settle(by, wasRight);
   }
 
   /** The backing store may have forgotten their logout, and would take them back. */
@@ -349,7 +353,11 @@ export class Backing implements BackingSeam, BacklogOwner {
   /** During a long pause, another node may have started, written and stopped. */
   resumed(pausedMs: number, _nowMs: number, now: Now): void {
     this.#now = now;
-    if (pausedMs >= limits.backingAwayMs) this.invalidate();
+    if (pausedMs >= limits.backingAwayMs) {
+      const witnesses = [...this.#parts.peers.up()].filter(({ isBacked }) => isBacked);
+      for (const peer of witnesses) this.#of(peer).invalidateUntilNotice();
+      if (witnesses.length === 0) this.invalidate();
+    }
     if (pausedMs >= protocolLimits.ownPauseMsMin) this.peerLost(pausedMs >= limits.backingAwayMs);
   }
 

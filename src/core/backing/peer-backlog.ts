@@ -13,7 +13,9 @@ export interface BacklogOwner {
   /** Makes this node save the record in the peer's place. */
   takeOver(id: string): void;
   /** Marks all records stale: a missed write may now exist only in the backing store. */
-  invalidate(): void;
+  invalidate(by?: PeerBacklog): void;
+  /** Makes the invalidation by this backlog final, or revokes it. */
+  settle(by: PeerBacklog, wasRight: boolean): void;
   /** `isMissed`: this node lacks writes of the lost peer, which others may have yet to save. */
   peerLost(isMissed: boolean): void;
 }
@@ -48,6 +50,7 @@ export class PeerBacklog {
   #gapTime = 0;
   #isGapChecked = true;
   #isReachable = false;
+  #awaitsNotice = false;
   /** Whether the peer has saved anything that the join may not have brought. */
   #hasSavedSinceJoin = false;
   /** The state of the peer's stream at the last check. */
@@ -79,6 +82,21 @@ export class PeerBacklog {
     streamOf(this.#peer).sync.holdsUnsaved();
   }
 
+  /**
+   * Marks all records stale, unless the peer's next notice shows that it has saved nothing meanwhile.
+   * It then still holds all that this node has missed. Otherwise a stall during an outage of the
+   * backing store would lock all users out until that is back.
+   */
+  invalidateUntilNotice(): void {
+    this.#awaitsNotice = true;
+    this.#node.invalidate(this);
+  }
+
+  #settle(hasSaved: boolean): void {
+    if (this.#awaitsNotice) this.#node.settle(this, hasSaved);
+    this.#awaitsNotice = false;
+  }
+
   written(id: string, nowMs: number): void {
     if (this.#pinned.size === 0) this.#advancedMs = nowMs;
     const { size } = this.#pinned;
@@ -105,6 +123,11 @@ export class PeerBacklog {
     const mayHaveEvicted = hasSaved || (gap !== undefined && unpinnedUpTo >= gap.first);
     // Stale records cannot be served without the backing store, so older saves are then ignored.
     if (mayHaveEvicted && (isSameStore || this.#hasSavedSinceJoin)) this.#node.invalidate();
+    const wasIdle =
+      this.notice !== undefined && !isNews && released === (this.notice.released ?? 0);
+    // A revocation needs the gap, which opens when the peer is reachable, to catch later saves.
+    if (!isSameStore || !wasIdle) this.#settle(true);
+    else if (this.#isReachable) this.#settle(false);
     this.notice = notice;
     this.#isGapChecked = true;
     for (const [id, sequence] of this.#pinned) {
@@ -145,9 +168,9 @@ export class PeerBacklog {
   /** Call this when the peer is removed from the peer table. */
   close(): void {
     this.#takeOver();
-    if (!this.#isReachable) return;
+    if (this.#isReachable) this.#leave();
     this.#isReachable = false;
-    this.#leave();
+    this.#settle(true);
   }
 
   get dueMs(): number {
@@ -169,7 +192,7 @@ export class PeerBacklog {
   #leave(): void {
     const { sync, incoming } = streamOf(this.#peer);
     const isMissed = this.hasGap || sync.mayHaveLeftWrites(this.#contiguous < incoming.highest);
-    if (isMissed) this.#node.invalidate();
+    if (isMissed) this.invalidateUntilNotice();
     if (isMissed || this.#peer.state !== "left") this.#node.peerLost(isMissed);
     this.#closeGap();
   }

@@ -26,6 +26,9 @@ export class Validity {
   /** Records validated up to `#staleMs` are stale, and those up to `#dueMs` are only usable. */
   #staleMs = 0;
   #dueMs = 0;
+  /** `#staleMs` is the latest of these: the last final invalidation, and those that may be revoked. */
+  #finalMs = 0;
+  readonly #revocableMs = new Map<object, number>();
   /** This node has missed the writes before its start. */
   startedMs = 0;
   /** For each leaf of the trie, the latest stamp time among the records removed from it. */
@@ -58,10 +61,19 @@ export class Validity {
     return this.#ofOthers.size;
   }
 
-  /** Marks all records stale, because a write to an unknown record was lost. */
-  invalidate(nowMs: number): void {
+  /** Marks all records stale, because a write to an unknown record was lost. `by` may revoke that. */
+  invalidate(nowMs: number, by?: object): void {
     this.#staleMs = this.mark(nowMs).atMs;
+    if (by === undefined) this.#finalMs = this.#staleMs;
+    else this.#revocableMs.set(by, this.#staleMs);
     this.expire(this.#staleMs);
+  }
+
+  /** Ends a revocable invalidation. If it was right, it becomes final. */
+  settle(by: object, wasRight: boolean): void {
+    if (wasRight) this.#finalMs = Math.max(this.#finalMs, this.#revocableMs.get(by) ?? 0);
+    this.#revocableMs.delete(by);
+    this.#staleMs = Math.max(this.#finalMs, ...this.#revocableMs.values());
   }
 
   /** Requires records that were validated up to this time to be validated again. */

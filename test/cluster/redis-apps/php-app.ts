@@ -29,7 +29,9 @@ export async function startPhp(
   root = `${sources}/php`,
 ): Promise<number> {
   const fpmPort = await freeTcpPort();
-  const ini = site.write(server, "php.ini", phpIni(site, server, snippet));
+  // As in production. A page that displays a fatal error would have the status 200.
+  const settings = `display_errors = Off\n${phpIni(site, server, snippet)}`;
+  const ini = site.write(server, "php.ini", settings);
   const pool = `[global]\nerror_log = ${server.home}/fpm.log\n[shop]\nlisten = 127.0.0.1:${fpmPort}
     pm = static\npm.max_children = 6\nclear_env = no\n`;
   const pools = site.write(server, "fpm.conf", pool);

@@ -39,8 +39,7 @@ class User {
     const response = await fetch(`http://127.0.0.1:${port}/?${query}`, { headers });
     const text = await response.text();
     this.#cookie = response.headers.getSetCookie().at(-1)?.split(";")[0] ?? this.#cookie;
-    // Without a php.ini of its own, PHP shows an error in a page with the status 200.
-    if (!response.ok || text.includes("Fatal error")) return;
+    if (!response.ok) return;
     assert(text.includes(`${this.#name} `), `${this.#name} is logged out: ${text}`);
     this.longestMs = Math.max(this.longestMs, performance.now() - this.servedMs);
     this.servedMs = performance.now();
@@ -89,6 +88,11 @@ for (const [way, backing] of [
       await areServed();
       if (backing === "dead") await engine.close();
       if (backing === "frozen") process.kill(engine.pid, "SIGSTOP");
+      // As the manual says, nodes refuse sessions if the outage begins only during the stall.
+      for (const node of backing === "none" ? [] : nodes) {
+        const isBehind = async () => ((await node.stats()).backing?.lagMs ?? 0) > 2_000;
+        await eventually(isBehind, "the outage has lasted for a while");
+      }
       const prng = new Prng(seed);
       for (let round = 0; round < stalls; round++) {
         const coordinator = (await nodes[0]?.stats())?.leases?.coordinator;

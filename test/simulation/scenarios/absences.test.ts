@@ -235,6 +235,28 @@ test("a larger cluster that never shared these sessions does not end them", asyn
   assert.deepEqual(await merged(), [0, 1, 2, 3]);
 });
 
+test("after stalls in an outage of the backing store, all nodes serve the active users", async (t) => {
+  const backing = new MemoryBacking();
+  const { cluster, asks } = await site(t, 3, { tombstoneRetentionMs: 86_400_000 }, { backing });
+  backing.reaches = () => false;
+  for (const ask of asks) await ask("SET", keyOf(0), "before", "EX", 86_400);
+  cluster.advance(1_000);
+  for (const [index, ms] of [
+    [2, 4_000],
+    [2, 4_000],
+    [1, 12_000],
+    [0, 4_000],
+  ] as const) {
+    cluster.node(index).pause(ms, "both", 1_000);
+    await (asks[(index + 1) % 3] as Ask)("SET", keyOf(0), `${index} ${ms}`, "EX", 86_400);
+    cluster.advance(ms + 2_000);
+    for (const ask of asks) {
+      assert.equal(await ask("GET", keyOf(0)), `${index} ${ms}`);
+      assert.equal(await ask("GET", keyOf(1)), "ada");
+    }
+  }
+});
+
 /** Returns how long the node takes to stop, or Infinity if that is over a minute. */
 function stopMs({ cluster }: Awaited<ReturnType<typeof site>>, index: number): number {
   const [node, beganMs] = [cluster.node(index), cluster.nowMs];
