@@ -172,7 +172,7 @@ export class TimeAgreement {
     const hasTime =
       witness.heartbeatMs >= noticedMs && aheadMs >= ms - protocolLimits.clockDriftMsMax;
     const isKnown = hasTime && ownPauseMs !== undefined;
-    // A witness whose clocks have leapt takes that for a pause of its own. The majority then decides.
+    // A witness whose clocks have leapt takes that for a pause of its own.
     const isDisputed = (ownPauseMs ?? 0) >= ms / 2;
     if (!isKnown && monotonicMs < noticedMs + protocolLimits.downAfterMs) {
       standstill.dueMs = monotonicMs + limits.standstillSettleMs;
@@ -180,10 +180,15 @@ export class TimeAgreement {
       return now;
     }
     this.#standstill = undefined;
+    // Another peer may still show the pause. This one may have slept too, and have stepped already.
+    if (isDisputed) {
+      forgetLead(witness);
+      return now;
+    }
     this.#missedMs = 0;
     for (const peer of peers.all()) forgetLead(peer);
     const isBehind = aheadMs > protocolLimits.timeApartMs && isAdoptable(now.wallMs + aheadMs);
-    if (!isKnown || !isBehind || isDisputed || restoration.isOpen) return now;
+    if (!isKnown || !isBehind || restoration.isOpen) return now;
     // Peers that have not been heard since the pause would otherwise seem to be behind.
     const members = [...peers.up()].filter(
       (peer) => peer === witness || peer.clock.apartSinceMs >= noticedMs,

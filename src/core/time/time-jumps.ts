@@ -37,9 +37,9 @@ export function standstillMs(peer: Peer, { clock, counter }: Datagram, { wallMs 
   }
   const sent = Math.max(0, counter - lead.counter);
   lead.counter += sent;
-  if (leadMs <= lead.highestMs) return 0;
-  lead.runMs += Math.min(leadMs - lead.highestMs, sent * limits.runMsPerDatagramMax);
-  lead.highestMs = leadMs;
+  const grownMs = Math.max(0, leadMs - lead.highestMs);
+  lead.runMs += Math.min(grownMs, sent * limits.runMsPerDatagramMax);
+  lead.highestMs += grownMs;
   const jumpMs = leadMs - lead.usualMs;
   const hasSharedTime = lead.usualMs <= protocolLimits.clockDriftMsMax;
   const hasRun = lead.runMs >= jumpMs * limits.runShareMin;

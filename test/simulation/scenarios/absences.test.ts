@@ -9,7 +9,8 @@ import { MemoryBacking } from "../../support/replica/memory-backing.ts";
 import type { ClusterOptions, VirtualNode } from "../../support/virtual-cluster.ts";
 import { Absences, drawAbsences } from "../workloads/absences.ts";
 
-for (let seed = 1; seed <= 16; seed++) {
+// In seed 2256 seven of eight nodes sleep, and some first hear one of those that has stepped.
+for (const seed of [...Array.from({ length: 16 }, (_, at) => at + 1), 2_256]) {
   const options = drawAbsences(seed);
   test(`a ${options.story} undoes no logout and loses no save, seed ${seed}`, () =>
     new Absences(options).run());
