@@ -58,7 +58,7 @@ test("files are private to the sidecar's user, and contain no plaintext", async 
   await site.written(node);
   const directory = site.directoryOf("app-1");
   assert.equal(statSync(directory).mode & 0o777, 0o700);
-  const files = readdirSync(directory).filter((name) => name !== "lock");
+  const files = site.filesOf("app-1");
   assert(files.length > 0);
   for (const name of files) {
     assert.equal(statSync(join(directory, name)).mode & 0o777, 0o600);
@@ -137,7 +137,7 @@ test("files of another cluster are left alone, and reported", async (context) =>
   const node = await site.add("app-1").start();
   await killedWith(site, node, 3);
   const directory = site.directoryOf("app-1");
-  const before = readdirSync(directory).filter((name) => name !== "lock");
+  const before = site.filesOf("app-1");
   const settings = { SESSIONCAST_SESSIONS_DIRECTORY: directory, SESSIONCAST_CLUSTER: "other" };
   const other = await site.add("app-2", settings).start();
   await warnsOf(other, /cannot read the sessions in .*belong to another cluster/);
@@ -154,7 +154,7 @@ test("a directory that was copied to another host is taken over there", async (c
   await filled(node, 3);
   await site.written(node);
   await node.kill();
-  const files = readdirSync(site.directoryOf("app-1")).filter((name) => name !== "lock");
+  const files = site.filesOf("app-1");
   for (const name of files) {
     cpSync(join(site.directoryOf("app-1"), name), join(site.directoryOf("app-2"), name));
   }
@@ -226,7 +226,7 @@ test("an unreadable file is left alone, and reported", async (context) => {
   const node = await site.add("app-1").start();
   await killedWith(site, node, 5);
   const directory = site.directoryOf("app-1");
-  const [name = ""] = readdirSync(directory).filter((each) => each !== "lock");
+  const [name = ""] = site.filesOf("app-1");
   const [file, aside] = [join(directory, name), join(site.cluster.directory, "aside")];
   renameSync(file, aside);
   mkdirSync(file);

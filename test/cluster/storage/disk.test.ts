@@ -1,6 +1,6 @@
 /** Sessions that survive on disk, with real sidecars that are killed. */
 import assert from "node:assert/strict";
-import { readdirSync, readFileSync, writeFileSync } from "node:fs";
+import { readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { test } from "node:test";
 import { Prng } from "../../../src/base/prng.ts";
@@ -175,7 +175,7 @@ test("outdated files beside newer ones are kept, and reported", async () => {
       /older than .*--even-old/.test((await node.stats()).warnings.join());
     await eventually(isNamed, "the files are named");
     await site.written(node);
-    const files = readdirSync(site.directoryOf("app")).filter((name) => name !== "lock");
+    const files = site.filesOf("app");
     const pieces = files.map((name) => readFileSync(join(site.directoryOf("app"), name)));
     const file = join(site.cluster.directory, "all");
     writeFileSync(file, Buffer.concat(pieces));

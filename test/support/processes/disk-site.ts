@@ -1,5 +1,5 @@
 import { execFileSync } from "node:child_process";
-import { mkdirSync, mkdtempSync, rmdirSync } from "node:fs";
+import { mkdirSync, mkdtempSync, readdirSync, rmdirSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { KeyFiles } from "./key-files.ts";
@@ -32,6 +32,11 @@ export class DiskSite {
 
   directoryOf(node: string): string {
     return join(this.cluster.directory, `${node}-sessions`);
+  }
+
+  /** The names of a node's finished files. One that is being written is renamed at any moment. */
+  filesOf(node: string): string[] {
+    return readdirSync(this.directoryOf(node)).filter((name) => !/^lock$|\.part$/.test(name));
   }
 
   add(node: string, environment: Record<string, string> = {}): SidecarProcess {
