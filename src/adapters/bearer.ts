@@ -1,4 +1,4 @@
-import { type Client, type Session, SessioncastError } from "../client/connect.ts";
+import type { Client, Session } from "../client/connect.ts";
 import { checkNames, textOption, wrongOption } from "../client/option-values.ts";
 import { settle } from "./engine/callback.ts";
 
@@ -108,7 +108,7 @@ class Gate {
     if (!/^bearer(?: |$)/i.test(authorization)) return { status: 401, challenge: this.#challenge };
     const [, token] = /^bearer +([\w.~+/-]+=*) *$/i.exec(authorization) ?? [];
     if (token === undefined) return this.#refusal(400, "invalid_request");
-    const session = await this.#verify(token);
+    const session = await this.#client.verify(token);
     if (session === undefined) return this.#refusal(401, "invalid_token");
     holder.token = session;
     return undefined;
@@ -116,16 +116,5 @@ class Gate {
 
   #refusal(status: Refusal["status"], error: string): Refusal {
     return { status, challenge: `${this.#challenge}, error="${error}"` };
-  }
-
-  async #verify(token: string): Promise<Session | undefined> {
-    try {
-      return await this.#client.verify(token);
-    } catch (error) {
-      const isOutage =
-        error instanceof SessioncastError && /_(?:UNAVAILABLE|TIMEOUT|CLOSED)$/.test(error.code);
-      // The frameworks take the status of their error response from `statusCode`.
-      throw isOutage ? Object.assign(error, { statusCode: 503 }) : error;
-    }
   }
 }

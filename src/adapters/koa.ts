@@ -5,10 +5,9 @@ import { Baseline } from "./engine/baseline.ts";
 import type { Visit } from "./engine/consistency.ts";
 import { StoreBase } from "./engine/store-base.ts";
 import type { StoreOptions } from "./engine/store-options.ts";
-import { beforeHeaders } from "./express/express-requests.ts";
 import { sendAfter } from "./express/socket-hold.ts";
 import { formerOwnerName, guestValuesName, Inheritance, lastOwnerOf } from "./login/inheritance.ts";
-import { cookiesWithout } from "./login/outdated-cookie.ts";
+import { dropCookie } from "./login/outdated-cookie.ts";
 
 export type SessioncastStoreOptions = StoreOptions;
 
@@ -192,11 +191,12 @@ export class SessioncastStore extends StoreBase {
   #guardCookie(ctx: CallOptions["ctx"], state: RequestState): void {
     if (state.isGuarded || typeof ctx?.res?.writeHead !== "function") return;
     state.isGuarded = true;
-    beforeHeaders(ctx.res, () => {
-      for (const { id, isOutdated } of state.baselines.values()) {
-        if (isOutdated) ctx.res.setHeader("set-cookie", cookiesWithout(ctx.res, id));
-      }
-    });
+    const [{ res }, { writeHead }] = [ctx, ctx.res];
+    res.writeHead = (...given: unknown[]) => {
+      for (const { id, isOutdated } of state.baselines.values())
+        if (isOutdated) dropCookie(res, id);
+      return writeHead.apply(res, given);
+    };
   }
 
   /** Only the end of the response shows whether the app has regenerated the session to log out. */

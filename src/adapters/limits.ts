@@ -1,6 +1,8 @@
 export const limits = {
   /** After this time a held stream sends when a save is confirmed, even if a later one is not. */
   streamHoldMs: 1_000,
+  /** How many writes of a stream in a second look for changes, which serializes the session. */
+  streamChecksPerSecondMax: 16,
   /** The default of `loginGraceMs`. After a lost response, the next login has to wait this long. */
   loginGraceMsDefault: 4_000,
   /** For this long, a logout with a replaced id also destroys its successors. */

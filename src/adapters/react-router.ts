@@ -54,10 +54,7 @@ export interface Session<Data = AnyData, Flash = Data> {
 
 /**
  * A `SessionStorage` for React Router. Its functions can be destructured.
- *
- * With `onUnavailable: "no-session"`, it emits:
- * - `unavailable` when a request continues without its session;
- * - `dropped` when a request continues although its changes could not be saved.
+ * It emits `unavailable` and `dropped`, as `StoreBase` does.
  *
  * It is not built on `createSessionStorage`, which reuses the id of an ended session and does not
  * say which request a save belongs to.

@@ -60,10 +60,7 @@ type Opening = Promise<CookieSession | undefined>;
 
 /**
  * A session store for frameworks without a store interface, such as Next.js and SvelteKit.
- *
- * With `onUnavailable: "no-session"`, it emits:
- * - `unavailable` when a request continues without its session;
- * - `dropped` when a request continues although its changes could not be saved.
+ * It emits `unavailable` and `dropped`, as `StoreBase` does.
  */
 export class SessioncastStore<Data extends object = Record<string, unknown>> extends EventEmitter {
   readonly #sessions: RequestSessions;

@@ -21,15 +21,20 @@ import { ErrorCode } from "../local/protocol/messages.ts";
 export type SessioncastErrorCode = ErrorCode | "SESSIONCAST_TIMEOUT" | "SESSIONCAST_CLOSED";
 
 const codesOfSidecar: readonly string[] = Object.values(ErrorCode);
+const outageCodes = [ErrorCode.unavailable, "SESSIONCAST_TIMEOUT", "SESSIONCAST_CLOSED"];
 
 /** The error that client methods reject with. Messages never contain session ids or values. */
 export class SessioncastError extends Error {
   override name = "SessioncastError";
   readonly code: SessioncastErrorCode;
+  /** 503 if another server may succeed. Web frameworks answer with one of these two fields. */
+  declare readonly status?: number;
+  declare readonly statusCode?: number;
 
   constructor(code: SessioncastErrorCode, message: string, options?: { cause?: unknown }) {
     super(message, options);
     this.code = code;
+    if (outageCodes.includes(code)) Object.assign(this, { status: 503, statusCode: 503 });
   }
 
   /** Bundlers make several copies of this class, and the copies may share one client. */

@@ -21,6 +21,9 @@ export const ownerName = "";
  */
 export const notePrefix = "sessioncast.replaced:";
 
+/** The stores mark each save with an attribute of this prefix, which stands for the session's user. */
+export const ownerMarkPrefix = "sessioncast.savedBy:";
+
 export function isNote(id: string): boolean {
   return id.startsWith(notePrefix);
 }

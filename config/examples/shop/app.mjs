@@ -4,7 +4,6 @@ import express from "express";
 import session from "express-session";
 import passport from "passport";
 import LocalStrategy from "passport-local";
-import { isUnavailable } from "sessioncast";
 import { SessioncastStore } from "sessioncast/express";
 import { products, renderPage } from "./page.mjs";
 
@@ -75,11 +74,6 @@ app.post("/logout-others", async (request, response) => {
   if (!request.user) return response.sendStatus(401);
   const { complete } = await store.destroyAll(request.user, { except: request.sessionID });
   response.redirect(303, complete ? "/?notice=alone" : "/?notice=incomplete");
-});
-
-app.use((error, _request, response, next) => {
-  if (isUnavailable(error) && !response.headersSent) response.status(503).send(error.message);
-  else next(error);
 });
 
 const listener = app.listen(PORT, "127.0.0.1", (error) => {

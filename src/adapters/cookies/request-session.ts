@@ -4,7 +4,7 @@ import { assign } from "../../base/assign.ts";
 import type { Session } from "../../client/connect.ts";
 import { type Attribute, attributesOf, Json, withAttributes } from "../engine/attributes.ts";
 import { Baseline, type Owner } from "../engine/baseline.ts";
-import { endName, endOf, isOver } from "../engine/fixed-end.ts";
+import { endName, endOf } from "../engine/fixed-end.ts";
 import { markName } from "../engine/namespace.ts";
 import type { OwnerId } from "../engine/owner-id.ts";
 import { touchWindowMs } from "../engine/recent-touches.ts";
@@ -30,7 +30,7 @@ type OwnerOf<Values> = { of(data: Values): OwnerId | null | undefined }["of"];
 
 export interface RequestSessionOptions<Values = AnyData>
   extends SharedOptions,
-    Pick<StoreOptions, "idleMs" | "onUnavailable" | "loginGraceMs"> {
+    Pick<StoreOptions, "idleMs" | "onUnavailable" | "merge" | "loginGraceMs"> {
   /**
    * Returns the id of a session's user, or nothing for a guest. It lets `destroyAll` find a user's
    * sessions, and makes a login as another user discard the previous user's data.
@@ -81,7 +81,7 @@ export class RequestSessions {
   readonly idleMsMax: number;
 
   constructor(place: string, options: RequestSessionOptions<never>, events: EventEmitter) {
-    const names = ["idleMs", "onUnavailable", "owner", "loginGraceMs", "cookie"];
+    const names = ["idleMs", "onUnavailable", "owner", "merge", "loginGraceMs", "cookie"];
     this.engine = sharedEngine(place, options as StoreOptions, names, events);
     this.idleMsMax = options.idleMs === undefined ? durationMsMax : this.engine.idleMs;
   }
@@ -99,7 +99,7 @@ export class RequestSessions {
       if (loaded === "lost")
         return new RequestSession(this, { named, baseline: new Baseline(id, "lost") });
       if (loaded === "replaced") found = { named, baseline: new Baseline(id, "replaced") };
-      if (typeof loaded === "string" || isOver(loaded)) continue;
+      if (typeof loaded === "string") continue;
       const { session: data, attributes } = withAttributes(loaded.attributes, reserved);
       const lifetime = lifetimeOf(loaded, id);
       const idleMs = this.idleMsOf(lifetime);
@@ -252,6 +252,16 @@ export class RequestSession {
       this.#named = this.#named.filter((id) => id !== old.id);
       this.#baseline = old.under(newId);
       this.#inheritance.lastOwner = lastOwnerOf(moved, undefined) ?? this.lastOwner;
+      if (!isGuest(moved)) return;
+      // A login is saved whole, so it must hold what the guest's parallel requests have saved.
+      const { session: values } = withAttributes(moved.attributes, reserved);
+      const inherited = this.#inheritance.strip(this.data);
+      for (const [name, value] of Object.entries(values)) {
+        const isOwn = old.has(name)
+          ? !Object.hasOwn(inherited, name)
+          : Object.hasOwn(this.data, name);
+        if (!isOwn) assign(this.data, name, value);
+      }
       return;
     }
     const wasGuest = old.standing === "stored" && this.lastOwner === undefined;

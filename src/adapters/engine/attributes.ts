@@ -1,5 +1,6 @@
 import { invalid } from "../../client/errors.ts";
 import { markName } from "./namespace.ts";
+import { ownerMarkPrefix } from "./owner-marks.ts";
 
 /**
  * The value of an attribute at one moment. A primitive is immutable and kept as it is. Any other
@@ -73,7 +74,7 @@ export function withAttributes(
   const session: Record<string, unknown> = {};
   const attributes = new Map<string, Attribute>();
   for (const name of Object.keys(stored)) {
-    if (name in own || name === markName) continue;
+    if (name in own || name === markName || name.startsWith(ownerMarkPrefix)) continue;
     let value = stored[name];
     let attribute: Attribute | undefined;
     try {

@@ -46,6 +46,10 @@ export class Baseline {
   idleMs: number | undefined;
   /** Settles when all saves that this request has started are finished. */
   saving: Promise<unknown> | undefined;
+  /** The last save that express-session has asked for, unless it has succeeded. */
+  lastSave: Promise<void> | "failed" | undefined;
+  /** Resolves when the touch that is under way has set `hasEnded`. */
+  touching: Promise<void> | undefined;
   /** Set if this request has created the session to replace another one. */
   regenerated: Regeneration | undefined;
   /** Whether this request has created the session. */
@@ -59,6 +63,8 @@ export class Baseline {
   repeatsCookie = false;
   /** Whether a save has found that the session no longer exists. */
   hasEnded = false;
+  /** The owner marks that the session is known to have. */
+  ownerMarks: readonly string[] = [];
   #owner: Owner;
   readonly #attributes: Map<string, Attribute>;
 
@@ -105,7 +111,8 @@ export class Baseline {
       idleMs: this.idleMs,
       owner: this.#owner ?? undefined,
     };
-    return Object.assign(new Baseline(id, this.standing, known), { isNew: this.isNew });
+    const { isNew, ownerMarks } = this;
+    return Object.assign(new Baseline(id, this.standing, known), { isNew, ownerMarks });
   }
 
   has(name: string): boolean {

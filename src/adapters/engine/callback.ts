@@ -1,5 +1,21 @@
+import { promisify } from "node:util";
+
 export type Callback = (error?: unknown) => void;
 export type ResultCallback<T> = (error: unknown, result?: T) => void;
+/** A promise if there was no callback. */
+// biome-ignore lint/suspicious/noExplicitAny: a subclass that returns nothing must compile too
+export type Answer = any;
+
+/** Runs `work` with the callback. Without one it returns a promise, which nobody has to await. */
+export function answer<T>(
+  callback: ResultCallback<T> | undefined,
+  work: (done: ResultCallback<T>) => void,
+): Promise<T | undefined> | undefined {
+  if (typeof callback === "function") return void work(callback);
+  const promise = promisify(work)();
+  promise.catch(() => {});
+  return promise;
+}
 
 /**
  * Passes a promise's result to a callback, exactly once. The call happens outside the promise
@@ -22,10 +38,10 @@ export function settle<T>(work: Promise<T>, callback: ResultCallback<T> | undefi
  * which express-session ends a response into one write.
  */
 export function settleDone(
-  begin: () => Promise<void> | undefined,
+  begin: () => Promise<unknown> | undefined,
   callback: Callback | undefined,
 ): void {
-  let work: Promise<void> | undefined;
+  let work: Promise<unknown> | undefined;
   try {
     work = begin();
   } catch (error) {

@@ -1,4 +1,5 @@
 import type { Session } from "../../client/connect.ts";
+import { isMixed } from "./owner-marks.ts";
 
 /**
  * The attribute that holds the time at which a session expires even if it is in use, in
@@ -13,6 +14,7 @@ export function endOf({ attributes }: Session): number | undefined {
   return typeof endMs === "number" ? endMs : undefined;
 }
 
+/** Whether no request may get a session that the sidecar still holds. */
 export function isOver(session: Session): boolean {
-  return (endOf(session) ?? Number.POSITIVE_INFINITY) <= Date.now();
+  return isMixed(session) || (endOf(session) ?? Number.POSITIVE_INFINITY) <= Date.now();
 }

@@ -97,7 +97,7 @@ export class KeyValues {
   /** A key that is not a valid id, or that looks like a digest, is stored under its digest. */
   #idOf(key: string): string {
     if (typeof key !== "string") throw wrongOption("the key", key, "a string");
-    const fits = Buffer.byteLength(this.#engine.sessions.idOf(key)) <= idBytesMax;
+    const fits = Buffer.byteLength(this.#engine.sessions.prefix + key) <= idBytesMax;
     if (fits && key !== "" && key.isWellFormed() && !key.startsWith(digestMark)) return key;
     return digestMark + createHash("sha256").update(key, "utf16le").digest("base64url");
   }

@@ -4,6 +4,7 @@ import {
   type Session,
   SessioncastError,
 } from "../../client/connect.ts";
+import { invalid } from "../../client/errors.ts";
 
 /**
  * The attribute that holds the prefix of the store that owns a session. The id alone is ambiguous:
@@ -35,7 +36,8 @@ export class Namespace {
   }
 
   idOf(id: string): string {
-    return this.prefix + id;
+    if ((typeof id === "string" && id !== "") || typeof id === "number") return this.prefix + id;
+    throw invalid(`a session id must be a string that is not empty: this is of type ${typeof id}`);
   }
 
   /** Prefixes a user id, since two apps on one cluster may each have a user 1. */

@@ -12,11 +12,13 @@ import {
 import { warnOnce } from "../../client/option-values.ts";
 import { formerOwnerName, guestValuesName, type Inheritance } from "../login/inheritance.ts";
 import { ignoreOutage, type ReplacedId, Rotations } from "../login/rotations.ts";
-import { type Attribute, valuesOf } from "./attributes.ts";
+import { type Attribute, type Attributes, valuesOf } from "./attributes.ts";
 import { Baseline, type Changes, type Owner } from "./baseline.ts";
 import { type CompanionCookie, Consistency, type Visit } from "./consistency.ts";
+import { isOver } from "./fixed-end.ts";
 import { markName, Namespace, notePrefix, ownCopy } from "./namespace.ts";
 import { type OwnerId, ownerIn, ownerTexts } from "./owner-id.ts";
+import { isMixed, ownerMarkOf, ownerMarksIn } from "./owner-marks.ts";
 import { RecentOutages } from "./recent-outages.ts";
 import { RecentTouches } from "./recent-touches.ts";
 import { sharedClient } from "./shared-client.ts";
@@ -43,12 +45,7 @@ const ownerMissingWarning =
   "destroyAll() ends no session of this store, because the store has no owner option: set it to a " +
   "function that returns the user of a session, such as (session) => session.userId";
 
-/**
- * Loads, saves and destroys sessions for the stores of all frameworks. It emits:
- * - `behind` if a browser's earlier write did not arrive in time, so it got this node's version;
- * - `unavailable` if a request continues although its session could not be loaded;
- * - `dropped` if a request continues although its session could not be saved.
- */
+/** Loads, saves and destroys sessions for the stores of all frameworks. `StoreBase` lists its events. */
 export class SessionEngine {
   readonly client: Client;
   readonly consistency: Consistency | undefined;
@@ -118,8 +115,9 @@ export class SessionEngine {
     return this.client.peek(this.sessions.idOf(id), ownCopy);
   }
 
-  load(id: string, visit: Visit | undefined): Promise<Loaded> {
-    return this.#load(id, () => this.#read(this.sessions.idOf(id), visit));
+  async load(id: string, visit: Visit | undefined): Promise<Loaded> {
+    const loaded = await this.#load(id, () => this.#read(this.sessions.idOf(id), visit));
+    return typeof loaded === "object" && isOver(loaded) ? "none" : loaded;
   }
 
   /** Loads the session that a cookie names. `replaced` means a login just replaced its id. */
@@ -164,7 +162,9 @@ export class SessionEngine {
     for (const name of [formerOwnerName, guestValuesName]) {
       if (typeof stored[name] === "string") attributes.set(name, stored[name]);
     }
-    return new Baseline(id, "stored", { attributes, idleMs, owner });
+    const baseline = new Baseline(id, "stored", { attributes, idleMs, owner });
+    baseline.ownerMarks = ownerMarksIn(loaded);
+    return baseline;
   }
 
   /** Returns the prefixed result of the `owner` option, or undefined if that option is not set. */
@@ -192,9 +192,11 @@ export class SessionEngine {
     const write = (): Promise<unknown> => {
       if (idleMs <= 0) return this.#destroy(id);
       if (baseline.standing !== "stored") return this.#saveNew(baseline, wanted);
-      return wanted.isWhole
-        ? this.#overwrite(baseline, wanted)
-        : this.#saveChanges(baseline, wanted);
+      const changes = baseline.changesTo(attributes, owner);
+      const isMerged = this.#settings.merge && changes.owner === undefined;
+      return wanted.isWhole || (!isMerged && hasValues(changes))
+        ? this.#overwrite(baseline, wanted, changes)
+        : this.#saveChanges(baseline, wanted, changes);
     };
     const saved = this.#write(
       id,
@@ -208,13 +210,9 @@ export class SessionEngine {
   }
 
   /** Stores a whole session without loading it. Returns false if it was destroyed, and stays so. */
-  async replace(id: string, { attributes, idleMs, owner }: Wanted): Promise<boolean> {
-    if (this.sessions.mark !== undefined) attributes.set(markName, this.sessions.mark);
-    const options = { idleMs, owner: owner ?? undefined, ...this.ack };
-    const write = () => this.client.set(this.sessions.idOf(id), valuesOf(attributes), options);
-    const { applied } = await this.#turns.take(id, false, write);
-    if (applied) this.touches.sent(id, idleMs);
-    return applied;
+  replace(id: string, wanted: Wanted): Promise<boolean> {
+    if (this.sessions.mark !== undefined) wanted.attributes.set(markName, this.sessions.mark);
+    return this.#turns.take(id, false, () => this.#replace(id, wanted));
   }
 
   /**
@@ -249,9 +247,12 @@ export class SessionEngine {
   }
 
   /** Destroys a session that the framework will replace, and starts its id's grace period. */
-  async retire({ id, standing }: Baseline): Promise<void> {
+  async retire(
+    { id, standing }: Baseline,
+    destroy: () => Promise<unknown> = () => this.destroy(id),
+  ): Promise<void> {
     if (standing === "stored") await this.#write(id, () => this.rotations.begin(id));
-    await this.destroy(id);
+    await destroy();
   }
 
   /** Starts the grace period of an id whose session the framework has already destroyed. */
@@ -273,8 +274,14 @@ export class SessionEngine {
     const { id } = baseline;
     if (baseline.isUnsaved || (idleMs > 0 && this.touches.skip(id, idleMs))) return undefined;
     const write = (): Promise<unknown> =>
-      idleMs <= 0 ? this.#destroy(id) : this.#touch(id, idleMs);
+      idleMs <= 0 ? this.#destroy(id) : this.#touch(baseline, idleMs);
     return this.#write(id, () => this.#turns.take(id, false, write), "dropped");
+  }
+
+  /** Finds out whether a session has ended since it was loaded. */
+  async checkEnded(baseline: Baseline): Promise<void> {
+    if (baseline.touching !== undefined) return baseline.touching;
+    baseline.hasEnded = !(await this.client.get(this.sessions.idOf(baseline.id)));
   }
 
   /** Destroys a session, and the one that the browser had named. Returns whether it was live. */
@@ -333,9 +340,7 @@ export class SessionEngine {
 
   async #destroy(id: string): Promise<boolean> {
     this.touches.forget(id);
-    const result = await this.client.destroy(this.sessions.idOf(id), this.ack);
-    this.#noteWrite(id, result);
-    return result.applied;
+    return this.#noteWrite(id, await this.client.destroy(this.sessions.idOf(id), this.ack));
   }
 
   /** Returns the companion cookie that the response must set, if any. */
@@ -366,81 +371,70 @@ export class SessionEngine {
   }
 
   /** Stores a session that was not loaded, with all its attributes. */
-  async #saveNew(baseline: Baseline, { attributes, idleMs, owner }: Wanted): Promise<void> {
-    const { id } = baseline;
-    const changes: Changes = { set: attributes, unset: [], owner };
+  async #saveNew(baseline: Baseline, wanted: Wanted): Promise<void> {
+    const { id, regenerated } = baseline;
+    const { attributes, idleMs, owner } = wanted;
     baseline.standing = "stored";
     baseline.isNew = true;
-    baseline.idleMs = idleMs;
-    baseline.sent(changes);
-    try {
-      this.#noteWrite(
-        id,
-        await this.#create(this.sessions.idOf(id), valuesOf(attributes), idleMs, owner),
-      );
-      this.touches.sent(id, idleMs);
-    } catch (error) {
+    const changes = { set: attributes, unset: [], owner };
+    await this.#send(baseline, wanted, changes, () => this.#create(id, wanted)).catch((error) => {
       baseline.standing = "absent";
-      baseline.failed(changes);
       throw error;
-    }
-    const { regenerated } = baseline;
+    });
     if (regenerated === undefined) return;
     await this.rotations.succeed(regenerated.from, id, idleMs, regenerated.isReturningUser);
   }
 
-  async #overwrite(baseline: Baseline, { attributes, idleMs, owner }: Wanted): Promise<void> {
+  #overwrite(baseline: Baseline, wanted: Wanted, changes: Changes): Promise<void> {
     const { id } = baseline;
-    const options = { idleMs, owner: owner ?? undefined, ...this.ack };
-    const result = await this.client.set(this.sessions.idOf(id), valuesOf(attributes), options);
-    baseline.sent(baseline.changesTo(attributes, owner));
-    baseline.idleMs = idleMs;
-    baseline.hasEnded = !result.applied;
-    this.#noteWrite(id, result);
-    this.touches.sent(id, idleMs);
+    return this.#send(baseline, wanted, changes, async () => {
+      if (!(await this.#replace(id, wanted))) return false;
+      if (changes.owner === undefined || baseline.isNew) return true;
+      // Until a node has the new user, it accepts saves of the previous one. Now all have it.
+      const stored = await this.client.get(this.sessions.idOf(id)).catch(ignoreOutage);
+      if (stored === undefined || !isMixed(stored)) return true;
+      return this.#replace(id, { ...wanted, attributes: baseline.attributes });
+    });
   }
 
-  /** Creates a session. An id that the app chose may already exist, and is then overwritten. */
-  async #create(
-    id: string,
-    values: object,
-    idleMs: number,
-    owner: Owner | undefined,
-  ): Promise<WriteResult> {
-    const options = { idleMs, owner: owner ?? undefined, ...this.ack };
-    try {
-      return await this.client.create(id, values, options);
-    } catch (error) {
-      if (codeOf(error) !== "SESSIONCAST_CONFLICT") throw error;
-    }
-    const replaced = await this.client.set(id, values, options);
-    // It was destroyed in between, so the id is free.
-    if (!replaced.applied) return this.#create(id, values, idleMs, owner);
-    return owner === null ? this.client.patch(id, { owner, ...this.ack }) : replaced;
-  }
-
-  async #saveChanges(baseline: Baseline, { attributes, idleMs, owner }: Wanted): Promise<void> {
-    const { id, idleMs: idleMsBefore } = baseline;
-    const changes = baseline.changesTo(attributes, owner);
-    const { set, unset } = changes;
-    if (set.size === 0 && unset.length === 0 && changes.owner === undefined) {
-      const isAlive = await this.#touch(id, idleMs);
-      if (!baseline.repeatsCookie) return;
-      baseline.hasEnded = !(isAlive ?? (await this.client.get(this.sessions.idOf(id))));
+  async #saveChanges(baseline: Baseline, wanted: Wanted, changes: Changes): Promise<void> {
+    const [{ id, ownerMarks }, { idleMs, owner }] = [baseline, wanted];
+    if (changes.set.size === 0 && changes.unset.length === 0 && changes.owner === undefined) {
+      await Promise.all([
+        this.#touch(baseline, idleMs),
+        baseline.repeatsCookie && this.checkEnded(baseline),
+      ]);
       return;
     }
+    const storedId = this.sessions.idOf(id);
+    const set = this.#valuesOf(changes.set, owner);
+    const unset = [
+      ...changes.unset,
+      ...ownerMarks.filter((name) => owner !== undefined && !(name in set)),
+    ];
+    const isAsLong = idleMs === baseline.idleMs;
+    await this.#send(baseline, wanted, changes, async () => {
+      const patch = this.client.patch(storedId, { ...changes, set, unset, ...this.ack });
+      // A patch renews the idle timeout, but only a touch can change its length.
+      const touch = isAsLong ? undefined : this.client.touch(storedId, { idleMs, ...this.ack });
+      // A conflict means that the session has another user now, whose whole save wins.
+      const [result] = await Promise.all([patch.catch(ignoreConflict), touch]);
+      return result === undefined || this.#noteWrite(id, result, idleMs);
+    });
+  }
+
+  /** Keeps a baseline true while `write` runs, which returns whether the session lives. */
+  async #send(
+    baseline: Baseline,
+    { idleMs }: Wanted,
+    changes: Changes,
+    write: () => Promise<boolean>,
+  ): Promise<void> {
+    const idleMsBefore = baseline.idleMs;
     baseline.sent(changes);
     baseline.idleMs = idleMs;
     try {
-      const storedId = this.sessions.idOf(id);
-      const patch = this.client.patch(storedId, { ...changes, set: valuesOf(set), ...this.ack });
-      // A patch renews the idle timeout, but only a touch can change its length.
-      const isAsLong = idleMs === idleMsBefore;
-      const touch = isAsLong ? undefined : this.client.touch(storedId, { idleMs, ...this.ack });
-      const [result] = await Promise.all([patch, touch]);
-      baseline.hasEnded = !result.applied;
-      this.#noteWrite(id, result);
-      this.touches.sent(id, idleMs);
+      baseline.hasEnded = !(await write());
     } catch (error) {
       baseline.failed(changes);
       baseline.idleMs = idleMsBefore;
@@ -448,20 +442,59 @@ export class SessionEngine {
     }
   }
 
-  /** Returns whether the session lives, or undefined if the sidecar was not asked. */
-  async #touch(id: string, idleMs: number): Promise<boolean | undefined> {
-    if (this.touches.skip(id, idleMs)) return undefined;
+  /** Creates a session. An id that the app chose may already exist, and is then overwritten. */
+  async #create(id: string, wanted: Wanted): Promise<boolean> {
+    const { attributes, idleMs, owner } = wanted;
+    const options = { idleMs, owner: owner ?? undefined, ...this.ack };
+    const values = this.#valuesOf(attributes, owner);
+    const result = await this.client
+      .create(this.sessions.idOf(id), values, options)
+      .catch(ignoreConflict);
+    if (result !== undefined) return this.#noteWrite(id, result, idleMs);
+    // If it was destroyed in between, the id is free.
+    return (await this.#replace(id, wanted)) || this.#create(id, wanted);
+  }
+
+  async #replace(id: string, { attributes, idleMs, owner }: Wanted): Promise<boolean> {
+    const storedId = this.sessions.idOf(id);
+    const options = { idleMs, owner: owner ?? undefined, ...this.ack };
+    const [, result] = await Promise.all([
+      // A `set` that names no owner keeps the stored one.
+      owner === null && this.client.patch(storedId, { owner }),
+      this.client.set(storedId, this.#valuesOf(attributes, owner), options),
+    ]);
+    return this.#noteWrite(id, result, idleMs);
+  }
+
+  #valuesOf(attributes: Attributes, owner: Owner | undefined): Record<string, unknown> {
+    const values = valuesOf(attributes);
+    if (this.#settings.owner && owner !== undefined) values[ownerMarkOf(owner)] = true;
+    return values;
+  }
+
+  async #touch(baseline: Baseline, idleMs: number): Promise<void> {
+    const { id } = baseline;
+    if (this.touches.skip(id, idleMs)) return;
     this.touches.sent(id, idleMs);
     try {
-      return (await this.client.touch(this.sessions.idOf(id), { idleMs })).applied;
+      const touch = this.client.touch(this.sessions.idOf(id), { idleMs });
+      baseline.touching = touch.then(({ applied }) => {
+        baseline.hasEnded = !applied;
+      });
+      await baseline.touching;
     } catch (error) {
       this.touches.forget(id);
       throw error;
+    } finally {
+      baseline.touching = undefined;
     }
   }
 
-  #noteWrite(id: string, { stamp }: WriteResult): void {
+  /** Returns whether the write was applied. */
+  #noteWrite(id: string, { applied, stamp }: WriteResult, idleMs?: number): boolean {
     this.consistency?.noteWrite(this.sessions.idOf(id), stamp);
+    if (applied && idleMs !== undefined) this.touches.sent(id, idleMs);
+    return applied;
   }
 
   /** Registers a write for `unconfirmed`. The result never rejects, as the caller gets errors. */
@@ -487,4 +520,13 @@ export class SessionEngine {
       this.#events.emit(dropped, error);
     }
   }
+}
+
+/** Whether the app has changed a value. A request that only renews a session must not overwrite it. */
+function hasValues({ set, unset }: Changes): boolean {
+  return [...set.keys(), ...unset].some((name) => !/^(?:cookie$|sessioncast\.)/.test(name));
+}
+
+function ignoreConflict(error: unknown): undefined {
+  if (codeOf(error) !== "SESSIONCAST_CONFLICT") throw error;
 }

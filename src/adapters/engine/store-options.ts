@@ -36,6 +36,8 @@ export interface StoreOptions extends ClientOptions, ConsistencyOptions {
    */
   // biome-ignore lint/suspicious/noExplicitAny: what a session looks like only the app knows
   readonly owner?: ((session: any) => OwnerId | null | undefined) | undefined;
+  /** With false, a save replaces the whole session as in a plain store, instead of the changed keys. */
+  readonly merge?: boolean | undefined;
   /**
    * For this long after a login, a request with the previous id cannot set a cookie, so that it does
    * not replace the login's. Defaults to 4 seconds, and may be up to 30. 0 turns it off.
@@ -53,6 +55,7 @@ export interface StoreSettings {
   readonly continuesInOutage: boolean;
   readonly consistency: "all" | "local" | "session";
   readonly owner: StoreOptions["owner"];
+  readonly merge: boolean;
   readonly loginGraceMs: number;
 }
 
@@ -65,6 +68,7 @@ const ofStore: Readonly<Record<Exclude<keyof StoreOptions, keyof ClientOptions>,
   idleMs: true,
   onUnavailable: true,
   owner: true,
+  merge: true,
   loginGraceMs: true,
   consistency: true,
   consistencySecret: true,
@@ -75,7 +79,7 @@ export const storeOptionNames = [...clientOptionNames, ...Object.keys(ofStore)];
 
 export function readStoreOptions(options: StoreOptions): StoreSettings {
   checkNames(place, options, storeOptionNames);
-  const { client, owner, prefix, idleMs, onUnavailable, consistency } = options;
+  const { client, owner, prefix, idleMs, onUnavailable, consistency, merge = true } = options;
   const graceMs = options.loginGraceMs ?? limits.loginGraceMsDefault;
   // This accepts a client from another copy of this package, but not one of another database.
   if (client && typeof client.patch !== "function") {
@@ -84,6 +88,7 @@ export function readStoreOptions(options: StoreOptions): StoreSettings {
   if (owner && typeof owner !== "function") {
     throw wrongOption("owner", owner, "a function, such as (session) => session.userId");
   }
+  if (typeof merge !== "boolean") throw wrongOption("merge", merge, "true or false");
   const clientOptions = Object.entries(options).filter(
     ([name, value]) => clientOptionNames.includes(name) && value !== undefined,
   );
@@ -101,6 +106,7 @@ export function readStoreOptions(options: StoreOptions): StoreSettings {
       choiceOption("onUnavailable", onUnavailable, ["error", "no-session"]) !== "error",
     consistency: choiceOption("consistency", consistency, ["all", "local", "session"]),
     owner,
+    merge,
     loginGraceMs: durationOption("loginGraceMs", graceMs, { min: 0, max: limits.replacedIdMs }),
   };
 }

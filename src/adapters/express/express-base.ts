@@ -32,7 +32,7 @@ interface ExpressSession {
  * Loads express-session, which the app must install. It is resolved from this package first, and
  * then from the working directory, which differs when this package is linked into the app.
  */
-export function loadExpressSession(): ExpressSession {
+function loadExpressSession(): ExpressSession {
   const found = requireFromHere();
   if (isExpressSession(found)) return found;
   const loaded = requireFromApp();
@@ -62,3 +62,5 @@ function requireFromApp(): unknown {
 function isExpressSession(loaded: unknown): loaded is ExpressSession {
   return typeof loaded === "function" && "Store" in loaded && typeof loaded.Store === "function";
 }
+
+export const { Store, Cookie, Session } = loadExpressSession();

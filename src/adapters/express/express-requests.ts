@@ -27,6 +27,7 @@ export interface HttpResponse {
   flushHeaders: Method;
   cork(): void;
   once(event: "socket", listener: (socket: Outlet) => void): unknown;
+  once(event: "finish", listener: () => void): unknown;
   off(event: "socket", listener: (socket: Outlet) => void): unknown;
   destroy(): unknown;
   getHeader(name: string): unknown;
@@ -50,17 +51,6 @@ export type Middleware = (
   response: HttpResponse,
   next: (error?: unknown) => void,
 ) => unknown;
-
-/** Calls `act` once, just before the headers are written, while it can still add some. */
-export function beforeHeaders(response: HttpResponse, act: () => void): void {
-  const { writeHead } = response;
-  let isDone = false;
-  response.writeHead = (...given) => {
-    if (!isDone) act();
-    isDone = true;
-    return writeHead.apply(response, given);
-  };
-}
 
 /**
  * Runs `act`, and wraps the callback of each `session.save` in it. Unlike the store's own `set`, this

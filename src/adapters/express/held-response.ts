@@ -1,31 +1,13 @@
 import { type Callback, settle } from "../engine/callback.ts";
 import { limits } from "../limits.ts";
-import type { HttpResponse } from "./express-requests.ts";
+import type { ExpressExchange } from "./express-exchange.ts";
+import { type HttpResponse, interceptSave } from "./express-requests.ts";
 import type { ResponseDraft } from "./response-draft.ts";
 import { abortResponse, canHoldSocket, holdSocket } from "./socket-hold.ts";
 
-/** What a response needs to know of its request's session. */
-export interface Saves {
-  /** Whether the next bytes must wait for a save. A draft also waits to get its cookies right. */
-  isDue(moment: "write" | "end" | "draft"): boolean;
-  save(callback: Callback): void;
-  /** The session's last save, if that is pending or has failed. */
-  last(): Promise<void> | "failed" | undefined;
-  /** Runs `end`, and wraps the callback of the save that express-session begins in it. */
-  intercept(end: () => unknown, wrap: (callback?: Callback) => Callback): unknown;
-  /** Resolves when the pending writes have finished. Returns undefined if there are none. */
-  unconfirmed(): Promise<unknown> | undefined;
-  /** Corrects the cookies of a draft after its save. */
-  revise(): void;
-  /** Keeps the error response from saving again. */
-  abandon(): void;
-  /** Passes an error to the app's error handler. */
-  report(error: unknown): void;
-}
-
 /**
  * Holds back every byte of a response while a save of its session is unconfirmed, and withdraws it
- * if the save fails. express-session sends all but the last byte before it saves, and a browser
+ * if the save fails. express-session sends all but the last byte before it exchange, and a browser
  * follows a redirect as soon as it has the headers.
  *
  * Each call of the app reaches express-session at once, and only the output waits. Create this after
@@ -36,11 +18,13 @@ export class HeldResponse {
   static #ending: HeldResponse | undefined;
 
   readonly #response: HttpResponse;
-  readonly #saves: Saves;
+  readonly #exchange: ExpressExchange;
+  readonly #report: Callback;
   readonly #draft: ResponseDraft | undefined;
   #waits = 0;
   #release: (() => void) | undefined;
   #heldSinceMs = 0;
+  #checks = { count: 0, sinceMs: 0 };
   #isEnded = false;
   #hasSaved = false;
   /** Whether the end needs a save that express-session has not begun. */
@@ -49,9 +33,12 @@ export class HeldResponse {
   #isErrorPage = false;
   #hasFailed = false;
 
-  constructor(response: HttpResponse, saves: Saves, draft?: ResponseDraft) {
+  /** `report` passes an error to the app's error handler. */
+  constructor(exchange: ExpressExchange, report: Callback, draft?: ResponseDraft) {
+    const { response } = exchange;
+    this.#report = report;
     this.#response = response;
-    this.#saves = saves;
+    this.#exchange = exchange;
     this.#draft = draft;
     for (const name of ["write", "flushHeaders"] as const) {
       const method = response[name];
@@ -83,31 +70,40 @@ export class HeldResponse {
   }
 
   #beforeWrite(): void {
-    if (this.#saves.isDue("write")) this.#save();
+    const nowMs = performance.now();
+    if (nowMs - this.#checks.sinceMs >= 1_000) this.#checks = { count: 0, sinceMs: nowMs };
+    const mayCheck = this.#checks.count++ < limits.streamChecksPerSecondMax;
+    if (mayCheck && this.#exchange.isDue("write")) this.#save();
     this.#waitForUnconfirmed();
   }
 
   #end(end: () => unknown): unknown {
-    const [response, saves, outer] = [this.#response, this.#saves, HeldResponse.#ending];
+    const [response, exchange, outer] = [this.#response, this.#exchange, HeldResponse.#ending];
     const isDraft = this.#draft !== undefined && !response.headersSent;
-    const isDue = saves.isDue(isDraft ? "draft" : "end");
-    const last = saves.last();
+    exchange.conclude();
+    const isDue = exchange.isDue(isDraft ? "draft" : "end");
+    const last = exchange.lastSave;
     this.#isEnded = true;
     this.#isErrorPage = last === "failed" && response.statusCode >= 400;
     // express-session overlooks a change that undoes an early save, or whose save has failed.
     this.#owesSave = isDue && (this.#draft !== undefined || this.#hasSaved);
-    if (last instanceof Promise) settle(last, this.#dependOn());
+    if (last instanceof Promise) {
+      // The app's own callback runs first, since it may go on with a `regenerate`.
+      const saved = this.#dependOn();
+      settle(last, (error) => process.nextTick(saved, error));
+    }
     this.#waitForUnconfirmed();
-    const done = isDue ? this.#wait() : undefined;
+    const done = isDue ? this.wait() : undefined;
     // Once the client has left, nothing can be sent too early.
     const mustWait = this.#waits > 0 && !response.destroyed;
     if (mustWait && (isDraft || !canHoldSocket(response))) this.#draft?.record();
+    if (isDraft && !response.destroyed) this.#draft.onHeaders = () => this.#checkCookie();
     HeldResponse.#ending = this;
     try {
       const result =
         this.#waits === 0
           ? end()
-          : saves.intercept(end, (callback) => {
+          : interceptSave(exchange.request.session, end, (callback) => {
               this.#owesSave = false;
               return this.#dependOn(callback);
             });
@@ -124,10 +120,17 @@ export class HeldResponse {
     }
   }
 
+  #checkCookie(): void {
+    const checked = this.#exchange.checkCookie();
+    if (checked === undefined) return;
+    this.#draft?.record();
+    settle(checked, this.wait());
+  }
+
   #save(callback?: Callback): void {
     this.#hasSaved = true;
     this.#owesSave = false;
-    this.#saves.save(this.#dependOn(callback));
+    this.#exchange.save(this.#dependOn(callback));
   }
 
   /** Wraps the callback of a save, whose failure withdraws the response. */
@@ -139,7 +142,7 @@ export class HeldResponse {
   }
 
   #waitFor(callback?: Callback): Callback {
-    const done = this.#wait();
+    const done = this.wait();
     return (error) => {
       try {
         callback?.(error);
@@ -151,9 +154,9 @@ export class HeldResponse {
   }
 
   #waitForUnconfirmed(): void {
-    const writes = this.#saves.unconfirmed();
+    const writes = this.#exchange.unconfirmed();
     if (writes === undefined) return;
-    const done = this.#wait();
+    const done = this.wait();
     settle(writes, () => {
       done();
       if (this.#waits > 0 && !this.#isEnded) setImmediate(() => this.#flushIfStarved());
@@ -161,7 +164,7 @@ export class HeldResponse {
   }
 
   /** Holds the response at least until the returned function is called. */
-  #wait(): () => void {
+  wait(): () => void {
     this.#waits += 1;
     if (this.#release === undefined) this.#hold();
     return () => {
@@ -190,7 +193,7 @@ export class HeldResponse {
 
   #send(draft: ResponseDraft): void {
     try {
-      draft.send(this.#saves.revise);
+      draft.send();
     } catch (error) {
       draft.record();
       this.#fail(error);
@@ -200,7 +203,7 @@ export class HeldResponse {
   #fail(error: unknown): void {
     if (this.#hasFailed) return;
     this.#hasFailed = true;
-    this.#saves.abandon();
+    this.#exchange.abandon();
     const draft = this.#draft?.isRevisable ? this.#draft : undefined;
     const hasClientLeft = this.#response.destroyed;
     if (draft === undefined) abortResponse(this.#response);
@@ -211,7 +214,7 @@ export class HeldResponse {
       // The error page waits for nothing, since a save that has thrown may never call back.
       this.#release?.();
       this.#release = undefined;
-      this.#saves.report(error);
+      this.#report(error);
     });
   }
 }

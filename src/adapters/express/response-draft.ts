@@ -37,8 +37,13 @@ type Methods = Pick<HttpResponse, "writeHead" | "write" | "flushHeaders" | "end"
  * Create it before express-session runs, so that it sees what express-session writes.
  */
 export class ResponseDraft {
+  /** Runs when express-session has set its cookie, unless bytes have been sent by then. */
+  onHeaders: (() => void) | undefined;
   readonly #response: HttpResponse;
   readonly #real: Methods;
+  /** Corrects the cookies. It runs once, at the last moment at which the headers can change. */
+  #revise: (() => void) | undefined;
+  #isCompressed = false;
   #state: "passing" | "recording" | "discarded" = "passing";
   #hadHeaders = false;
   #calls: [keyof Methods, unknown[]][] = [];
@@ -46,9 +51,10 @@ export class ResponseDraft {
   /** The properties of the response that are overridden while it is recorded. */
   #overridden: [string, PropertyDescriptor | undefined][] = [];
 
-  constructor(response: HttpResponse) {
+  constructor(response: HttpResponse, revise: () => void) {
     const { writeHead, write, flushHeaders, end } = response;
     this.#response = response;
+    this.#revise = revise;
     this.#real = { writeHead, write, flushHeaders, end };
     for (const name of ["writeHead", "write", "flushHeaders", "end"] as const) {
       response[name] = (...given) => this.#call(name, given);
@@ -73,11 +79,11 @@ export class ResponseDraft {
     this.#hadHeaders = this.#response.headersSent;
   }
 
-  /** Sends what was recorded, after `revise` has seen the headers. This throws what Node throws. */
-  send(revise: () => void): void {
+  /** Sends what was recorded. This throws what Node throws. */
+  send(): void {
     const calls = this.#stop("passing");
     Object.assign(this.#response, this.#status);
-    if (!this.#hadHeaders) revise();
+    this.#reviseOnce();
     for (const [name, given] of calls) this.#real[name].apply(this.#response, given);
   }
 
@@ -86,6 +92,10 @@ export class ResponseDraft {
     this.#stop("discarded");
     for (const name of pageHeaders) this.#response.removeHeader(name);
     Object.assign(this.#response, { statusCode: 200, statusMessage: "" });
+    this.#reviseOnce();
+    // An earlier middleware would compress the error page, whose headers do not say so.
+    const { write, end } = Object.getPrototypeOf(this.#response) as Methods;
+    if (this.#isCompressed) Object.assign(this.#real, { write, end });
   }
 
   /** Lets an error handler answer a client that has left, although Node has rendered the headers. */
@@ -103,9 +113,16 @@ export class ResponseDraft {
   #call(name: keyof Methods, given: unknown[]): unknown {
     const response = this.#response;
     if (this.isDiscarded && name === "end") return response;
-    if (!this.isRecording) return this.#real[name].apply(response, given);
-    if (name === "writeHead") this.#freezeHeaders();
-    else if (!response.headersSent) {
+    const { onHeaders } = this;
+    this.onHeaders = undefined;
+    if (name === "writeHead") onHeaders?.();
+    if (!this.isRecording) {
+      if (name === "writeHead") this.#reviseOnce();
+      return this.#real[name].apply(response, given);
+    }
+    if (name === "writeHead") return this.#recordHeaders(given);
+    if (!response.headersSent) {
+      if (name === "end") this.#showLength(given);
       // The listeners for headers must run now. Node makes its own call, with the Content-Length.
       response.writeHead(response.statusCode);
       if (String(this.#calls.at(-1)?.[1]) === String(response.statusCode)) this.#calls.pop();
@@ -117,12 +134,49 @@ export class ResponseDraft {
     return name === "write" ? false : response;
   }
 
-  #freezeHeaders(): void {
+  #reviseOnce(): void {
+    if (!this.#response.headersSent) this.#revise?.();
+    this.#revise = undefined;
+  }
+
+  /** Middleware for compression decides by the length, which it would learn from this `end`. */
+  #showLength([chunk]: unknown[]): void {
+    const getHeader = this.#response.getHeader.bind(this.#response);
+    const length =
+      typeof chunk === "string" || ArrayBuffer.isView(chunk)
+        ? Buffer.byteLength(chunk as string)
+        : 0;
+    this.#override(
+      "getHeader",
+      (name: string) => getHeader(name) ?? (/^content-length$/i.test(name) ? length : undefined),
+    );
+  }
+
+  /**
+   * The listeners of earlier middleware must run now, or a deadline would fire after the answer.
+   * Node's `writeHead` renders nothing meanwhile. That of HTTP/2 and Bun cannot be stopped.
+   */
+  #runListeners(given: unknown[]): unknown[] {
+    const response = this.#response;
+    const { writeHead, _storeHeader } = Object.getPrototypeOf(response);
+    if (this.#real.writeHead === writeHead || !_storeHeader || process.versions.bun) return given;
+    const encoding = response.getHeader("Content-Encoding");
+    this.#override("_storeHeader", () => {});
+    this.#override("_hasBody", Reflect.get(response, "_hasBody"));
+    this.#real.writeHead.apply(response, given);
+    this.#real.writeHead = writeHead;
+    this.#isCompressed = response.getHeader("Content-Encoding") !== encoding;
+    return [response.statusCode];
+  }
+
+  #recordHeaders(given: unknown[]): HttpResponse {
     if (this.#response.headersSent) throwHeadersSent("write");
+    this.#calls.push(["writeHead", this.#runListeners(given)]);
     const { statusCode, statusMessage } = this.#response;
     this.#status = { statusCode, statusMessage };
     this.#override("headersSent", true);
     for (const [name, verb] of headerMethods) this.#override(name, () => throwHeadersSent(verb));
+    return this.#response;
   }
 
   #override(name: string, value: unknown): void {

@@ -16,7 +16,7 @@ export function holdSocket(response: HttpResponse, isComplete: () => boolean): (
     if (typeof socket.cork !== "function") return;
     hold = holds.get(socket) ?? new SocketHold(socket);
     holds.set(socket, hold);
-    hold.begin(isComplete);
+    hold.begin({ response, isComplete, sinceMs: performance.now() });
   };
   const socket = outletOf(response);
   // The response to a pipelined request gets its socket when those before it have finished.
@@ -63,11 +63,17 @@ function outletOf({ stream, socket }: HttpResponse): Outlet | null | undefined {
   return typeof stream?.cork === "function" ? stream : socket;
 }
 
+interface Holder {
+  readonly response: HttpResponse;
+  readonly isComplete: () => boolean;
+  readonly sinceMs: number;
+}
+
 class SocketHold {
   readonly destroy: Outlet["destroy"];
   readonly #socket: Outlet;
   #count = 0;
-  #isComplete: (() => boolean) | undefined;
+  #holder: Holder | undefined;
   #closings: (() => unknown)[] = [];
 
   constructor(socket: Outlet) {
@@ -79,13 +85,13 @@ class SocketHold {
     };
     // Express closes the connection if a handler throws after its answer, which must still arrive.
     socket.destroy = (...given) =>
-      given[0] ? this.destroy(...given) : this.#closeAfterHold(() => this.destroy(...given));
+      given[0] ? this.destroy(...given) : this.#closeAfterHold(this.#destroyer());
     // Node 20 never closes a socket that is uncorked after its end.
     socket.end = (...given) => this.#closeAfterHold(() => end.apply(socket, given));
   }
 
-  begin(isComplete: () => boolean): void {
-    this.#isComplete = isComplete;
+  begin(holder: Holder): void {
+    this.#holder = holder;
     this.#count += 1;
     this.#socket.cork();
   }
@@ -93,15 +99,26 @@ class SocketHold {
   release(): void {
     this.#count -= 1;
     if (this.#count > 0) return;
-    this.#isComplete = undefined;
+    this.#holder = undefined;
     for (let corks = this.#socket.writableCorked; corks > 0; corks--) this.#socket.uncork();
     for (const close of this.#closings.splice(0)) close();
+  }
+
+  /** A complete response gets back the time that it has lost, since a shutdown takes it for sent. */
+  #destroyer(): () => unknown {
+    const [holder, destroy] = [this.#holder, () => this.destroy()];
+    if (!holder?.isComplete()) return destroy;
+    const lostMs = performance.now() - holder.sinceMs;
+    return () => {
+      holder.response.once("finish", destroy);
+      setTimeout(destroy, lostMs).unref();
+    };
   }
 
   #closeAfterHold(close: () => unknown): unknown {
     if (this.#count === 0) return close();
     // A response that was cut off must not be completed afterwards.
-    if (!this.#isComplete?.()) this.#socket.write = () => false;
+    if (!this.#holder?.isComplete()) this.#socket.write = () => false;
     this.#closings.push(close);
     return this.#socket;
   }

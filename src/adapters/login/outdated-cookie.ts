@@ -1,8 +1,7 @@
 /** Frameworks resend the id that a request came with, even if a login has replaced it since. */
+import type { HttpResponse } from "../express/express-requests.ts";
 
-interface HeaderHolder {
-  getHeader(name: string): unknown;
-}
+type HeaderHolder = Pick<HttpResponse, "getHeader">;
 
 function linesOf(response: HeaderHolder): string[] {
   return [response.getHeader("set-cookie") ?? []].flat().map(String);
@@ -16,10 +15,12 @@ export function hasCookieWith(response: HeaderHolder, id: string): boolean {
   return linesOf(response).some((line) => names(line, id));
 }
 
-/** Returns the `Set-Cookie` lines of a response without the cookie that has this id, and its signature. */
-export function cookiesWithout(response: HeaderHolder, id: string): string[] {
-  const outdated = linesOf(response).filter((line) => names(line, id));
-  return cookiesExcept(response, outdated.map(nameOf));
+/** Removes the cookie that has this id from a response, and its signature. */
+export function dropCookie(response: HttpResponse, id: string): void {
+  const outdated = linesOf(response)
+    .filter((line) => names(line, id))
+    .map(nameOf);
+  if (outdated.length > 0) response.setHeader("Set-Cookie", cookiesExcept(response, outdated));
 }
 
 /** Returns the `Set-Cookie` lines of a response without the cookies of these names. */

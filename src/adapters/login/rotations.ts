@@ -233,13 +233,18 @@ function ignoreFullOrTaken(error: unknown): undefined {
 
 /** Whether a session holds nothing but its cookie and empty values, such as `passport: {}`. */
 function isBlank(values: object): boolean {
-  return Object.entries(values).every(
-    ([name, value]) =>
-      name === "cookie" ||
-      (typeof value === "object" ? Object.keys(value ?? {}).length === 0 : !value),
-  );
+  return Object.entries(values).every(([name, value]) => {
+    try {
+      // Only JSON shows the text of an ObjectId.
+      return (
+        name === "cookie" || /^(?:undefined|null|false|""|\{\}|\[\])$/.test(JSON.stringify(value))
+      );
+    } catch {
+      return false;
+    }
+  });
 }
 
-export function ignoreOutage(error: unknown): void {
+export function ignoreOutage(error: unknown): undefined {
   if (!isUnavailable(error)) throw error;
 }

@@ -43,7 +43,13 @@ export interface PackedView {
 }
 
 /** `changed`: another write came first. */
-export type Refusal = "exists" | "changed" | "too_large" | "too_many_attributes" | "bad_id";
+export type Refusal =
+  | "exists"
+  | "changed"
+  | "other_owner"
+  | "too_large"
+  | "too_many_attributes"
+  | "bad_id";
 
 export interface WriteOutcome {
   /** Whether the session existed (create, set: is now stored). */

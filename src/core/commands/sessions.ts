@@ -62,6 +62,7 @@ import type {
 } from "./commands.ts";
 import { Backdating, revivalOf } from "./conditional-writes.ts";
 import { limits } from "./limits.ts";
+import { isOfOtherOwner } from "./owner-marks.ts";
 import { type Arrived, PendingDestroys } from "./pending-destroys.ts";
 import { isKept, refusalOf, sizeAfter, sizeOf } from "./session-size.ts";
 import { shedRemovals } from "./shed-removals.ts";
@@ -254,6 +255,7 @@ export class Sessions {
     if (ifStamp !== undefined && compareStamps(ifStamp, record.newest) !== 0) {
       return refused("changed");
     }
+    if (isOfOtherOwner(record, set, unset)) return refused("other_owner");
     const present = this.stamp(wallMs);
     const early = this.backdating(id, present, wallMs);
     const stamp = early?.ofPatch(record.newest) ?? present;

@@ -11,6 +11,7 @@ import type { SessionService } from "../service.ts";
 export const reasonOf: Readonly<Record<Refusal, RefusalReason>> = {
   exists: "sessionExists",
   changed: "sessionChanged",
+  other_owner: "ownerChanged",
   too_large: "sessionTooLarge",
   too_many_attributes: "attributesTooMany",
   bad_id: "idInvalid",

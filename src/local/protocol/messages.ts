@@ -137,6 +137,7 @@ export const refusals = {
   replyTooLarge: [ErrorCode.tooLarge, "the reply exceeds the size limit of a frame"],
   sessionExists: [ErrorCode.conflict, "a session with this id already exists"],
   sessionChanged: [ErrorCode.conflict, "another write came first: the stamp is not the latest"],
+  ownerChanged: [ErrorCode.conflict, "the session has another user than the one that saves it"],
   acksTooMany: [
     ErrorCode.unavailable,
     "the write is stored, but too many writes are waiting for confirmation by peers",

@@ -131,7 +131,7 @@ test("while a sidecar is away its requests fail, and nobody is logged out", asyn
   await nodes[1].kill("SIGKILL");
   for (const { name, one, two, jar } of shops) {
     for (const path of ["/show", "/put/cart/lamp", "/logout"]) {
-      const failed = { status: 500, body: { code: "SESSIONCAST_UNAVAILABLE" }, cookies: [] };
+      const failed = { status: 503, body: { code: "SESSIONCAST_UNAVAILABLE" }, cookies: [] };
       assert.deepEqual(await jar.visit(two.origin + path), failed, `${name} ${path}`);
     }
     await visit(one, "/put/cart/book", jar);

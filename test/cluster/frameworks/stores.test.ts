@@ -175,7 +175,7 @@ class Load {
       const { status, body } = await jar.visit(node.site.origin + path);
       const { user, code } = body as { user?: string; code?: string };
       if (status === 200 && user === "ada") this.served += 1;
-      else if (status === 500 && code === "SESSIONCAST_UNAVAILABLE") this.failed += 1;
+      else if (status === 503 && code === "SESSIONCAST_UNAVAILABLE") this.failed += 1;
       else this.surprises.push({ path, status, body });
     }
   }

@@ -246,13 +246,16 @@ test("devices are listed without their ids, logged out, and limited", async () =
 });
 
 test("each framework answers 503 without a sidecar", async (t) => {
-  const { onExpress, onFastify, onKoa, onHono, as503 } = await load("outages.js");
+  const { onHono, as503 } = await load("outages.js");
   const absent = sharedClient({ socket: join(directory, "none") });
   t.after(() => absent.close());
   const ask = () => absent.get("id").then(() => new Response());
-  const [hono, quick] = [onHono(new Hono().get("/", ask)), onFastify(fastify()).get("/", ask)];
-  const koa = onKoa(Object.assign(new Koa(), { silent: true })).use(ask);
-  const origins = [await listen(t, onExpress(express().use(ask))), await listen(t, koa.callback())];
+  const [hono, quick] = [onHono(new Hono().get("/", ask)), fastify().get("/", ask)];
+  const koa = Object.assign(new Koa(), { silent: true }).use(ask);
+  const origins = [
+    await listen(t, express().set("env", "test").use(ask)),
+    await listen(t, koa.callback()),
+  ];
   const { queryRoute } = createStaticHandler([{ path: "/", loader: () => ask().catch(as503) }]);
   const responses = await Promise.all([
     ...origins.map((origin) => fetch(origin)),

@@ -58,8 +58,7 @@ export const express: Stack = {
   prepare: () => build(["nginx", "-v"]),
   async install(server) {
     const app = blockOf("README.md", "app.listen").replace("app.get(", "app.all(");
-    const outages = blockOf("config/manual/node-recipes.md", "// outages.js");
-    server.write("/srv/app.mjs", `${app}${outages}onExpress(app);`);
+    server.write("/srv/app.mjs", app);
     await server.run(`mkdir /srv/node_modules; cd /srv/node_modules
       ln -s /opt/checkout sessioncast; ln -s /opt/checkout/node_modules/express* .`);
     const service = "Environment=SESSION_SECRET=test\nExecStart=node /srv/app.mjs";

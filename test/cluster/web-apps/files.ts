@@ -71,9 +71,8 @@ export const files: Readonly<Record<string, string>> = {
       `${app}
       import { createServer } from "node:http";
       import { SessioncastStore } from "sessioncast/web";
-      import { withStatus } from "./outages.js";
       async function visit(event) {
-        const session = await new SessioncastStore().open(event).catch(withStatus);
+        const session = await new SessioncastStore().open(event);
         await session.login({ visits: (session.data.visits ?? 0) + 1 });
         return session.data.visits;
       }

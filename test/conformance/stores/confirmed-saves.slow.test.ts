@@ -252,7 +252,7 @@ test("a stream whose saves always overlap still sends, and sees its client leave
   );
   app.use(({ session }, response) => {
     let count = 0;
-    sendEvent = () => Object.assign(session, { count: count++ }) && response.write("event");
+    sendEvent = () => [Object.assign(session, { count: count++ }).save(), response.write("event")];
     response.on("close", () => {
       isClosed = true;
     });

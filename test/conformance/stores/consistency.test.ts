@@ -174,7 +174,7 @@ test("express-session: a save that fails is an error before anything is written"
   await shop.sidecarLeaves();
   site.gate.release();
   const { status, body } = await held;
-  assert.deepEqual({ status, body }, { status: 500, body: { code: "SESSIONCAST_UNAVAILABLE" } });
+  assert.deepEqual({ status, body }, { status: 503, body: { code: "SESSIONCAST_UNAVAILABLE" } });
   assert.equal(site.errors.length, 1);
 });
 

@@ -156,7 +156,7 @@ for (const framework of [...frameworks, ...webFrameworks]) {
     });
     for (const path of ["/login/bob", "/logout", "/put/cart/book"]) {
       const { status } = await jar.copy().visit(site.origin + path);
-      if (framework.name !== "express-session") assert.equal(status, 500, path);
+      if (framework.name !== "express-session") assert.equal(status, 503, path);
       assert.equal(waits.splice(0).length, 1, path);
     }
     for (const each of undo) each();
@@ -211,7 +211,7 @@ for (const framework of [...frameworks, ...webFrameworks]) {
     await shop.sidecarLeaves();
     await gone;
     const { status, body, cookies } = await jar.visit(`${site.origin}/show`);
-    assert.deepEqual({ status, body }, { status: 500, body: { code: "SESSIONCAST_UNAVAILABLE" } });
+    assert.deepEqual({ status, body }, { status: 503, body: { code: "SESSIONCAST_UNAVAILABLE" } });
     assert.deepEqual(cookies, []);
     assert.equal(site.errors.length, 1);
     await shop.sidecarReturns();
@@ -233,7 +233,7 @@ for (const framework of [...frameworks, ...webFrameworks]) {
     assert.deepEqual(events.splice(0), ["unavailable", "unavailable", "dropped"]);
     // That somebody was logged out is never only said.
     const logout = await jar.copy().visit(`${site.origin}/logout`);
-    assert.equal(logout.status, 500);
+    assert.equal(logout.status, 503);
     assert.deepEqual(
       site.errors.splice(0).map(({ code }) => code),
       ["SESSIONCAST_UNAVAILABLE"],

@@ -6,6 +6,7 @@ import { maxAge } from "../../support/frameworks/framework-shop.ts";
 import {
   type FrameworkStore,
   frameworks,
+  onExpress,
   type Site,
 } from "../../support/frameworks/framework-sites.ts";
 import {
@@ -17,6 +18,7 @@ import {
   seeds,
   type TwoApps,
 } from "../../support/frameworks/login-model.ts";
+import { AuditingStore, HashingStore } from "../../support/frameworks/subclasses.ts";
 import { webFrameworks } from "../../support/frameworks/web-sites.ts";
 import { virtualSidecars } from "../../support/replica/virtual-service.ts";
 
@@ -68,5 +70,18 @@ for (const framework of [...frameworks, ...webFrameworks]) {
   test(`${framework.name}: without our rules, the model describes its own store`, async (t) => {
     const store = Object.assign(own as FrameworkStore, { consistent: (plain: unknown) => plain });
     await check(t, [store, store], { framework, kind: "its own store", pass() {} });
+  });
+}
+
+// The store cannot link ids that a subclass renames, which leaves the rules of a plain store.
+for (const [Store, kind] of [
+  [AuditingStore, "without owner"],
+  [HashingStore, "its own store"],
+] as const) {
+  test(`express-session with ${Store.name}: the model of logins holds`, async (t) => {
+    const { sockets, pass } = await virtualSidecars(t);
+    const stores = sockets.map((socket) => new Store({ socket, timeoutMs: 60_000 }));
+    t.after(() => Promise.all(stores.map((store) => store.close())));
+    await check(t, stores, { framework: onExpress, kind, pass });
   });
 }

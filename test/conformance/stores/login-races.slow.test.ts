@@ -128,12 +128,7 @@ for (const framework of [...frameworks, ...webFrameworks].filter((each) => !each
     const finish = await hold("/hold/token/of-ada");
     await visit("/remove/user");
     const ofGuest = ["/put/wish/mug", "/list/seen", "/push/seen/mug"];
-    const stillOfAda = [
-      "/put/cart/mug",
-      "/put/role/admin",
-      "/push/orders/mug",
-      "/put/token/overwritten",
-    ];
+    const stillOfAda = ["/put/cart/mug", "/put/role/admin", "/push/orders/mug"];
     for (const path of [...ofGuest, ...stillOfAda]) await visit(path);
     await finish();
     for (const path of ["/renew", "/login/bob"]) await visit(path);

@@ -24,6 +24,7 @@ import { SessioncastStore as KoaStore } from "../../../src/adapters/koa.ts";
 import { Client } from "../../../src/client/connect.ts";
 import { serveFake } from "../../support/client/local-server.ts";
 import {
+  headerListener,
   large,
   type Play,
   pieces,
@@ -31,6 +32,7 @@ import {
   type Steps,
   serveScripts,
 } from "../../support/frameworks/generated-handlers.ts";
+import { HashingStore } from "../../support/frameworks/subclasses.ts";
 import { fc, tries } from "../../support/generators/seeded-fast-check.ts";
 
 const require = createRequire(import.meta.url);
@@ -38,6 +40,7 @@ const secret = "a secret of at least thirty-two characters";
 const file = fileURLToPath(import.meta.url);
 const change = (session: object | null | undefined) =>
   void Object.assign(session ?? {}, { value: randomUUID() });
+const owner = ({ user }: { user?: string }) => user;
 const called = (begin: (done: () => void) => unknown) => new Promise<void>(begin);
 
 /** Without a client, the app has the plain store. */
@@ -89,6 +92,8 @@ function expressSteps(request: Request, response: Response, next: NextFunction):
     change: () => change(request.session),
     save: () => request.session && called((done) => request.session.save(done)),
     regenerate: () => request.session && called((done) => request.session.regenerate(done)),
+    reload: () => request.session && called((done) => request.session.reload(done)),
+    logIn: () => void Object.assign(request.session ?? {}, { user: randomUUID() }),
     saveUnawaited: () => request.session?.save(),
     logOutUnawaited: () => request.session?.destroy(() => {}),
     unset: () => Reflect.deleteProperty(request, "session"),
@@ -112,7 +117,16 @@ function expressSteps(request: Request, response: Response, next: NextFunction):
   };
 }
 
-const beforeEnd = "save regenerate saveUnawaited logOutUnawaited unset head flush write fill";
+const beforeEnd =
+  "save regenerate reload logIn saveUnawaited logOutUnawaited unset head flush write fill";
+
+/** The response ends while a save or logout is pending, without express-session's own save. */
+const unawaited = ["saveUnawaited", "logOutUnawaited"].map((step) => [
+  "change",
+  "header",
+  step,
+  "endWithText",
+]);
 
 const afterClientLeft = ["send", "end"].map((answer) => [
   "change",
@@ -136,8 +150,9 @@ for (const name of ["express-4", "express"]) {
   for (const wrapper of [undefined, "all", "session"] as const) {
     for (const compression of ["no", "earlier", "later"]) {
       const appOf: AppOf = (play, client) => {
-        const store =
-          client && new ExpressStore({ client, consistency: wrapper, consistencySecret: secret });
+        const Store = compression === "later" ? HashingStore : ExpressStore;
+        const options = { consistency: wrapper, consistencySecret: secret, owner };
+        const store = client && new Store({ client, ...options });
         const sessions = expressSession({
           store: store ?? new expressSession.MemoryStore(),
           secret,
@@ -148,7 +163,8 @@ for (const name of ["express-4", "express"]) {
         });
         const app: Express = require(name)().set("env", "test");
         if (compression === "earlier") app.use(require("compression")());
-        app.use(store && wrapper ? store.consistent(sessions) : sessions);
+        app.use(headerListener("earlier"));
+        app.use(store && wrapper ? store.consistent(sessions) : sessions, headerListener("later"));
         if (compression === "later") app.use(require("compression")());
         app.use((request, response, next) => {
           play(response, expressSteps(request, response, next)).catch((error) => {
@@ -162,7 +178,7 @@ for (const name of ["express-4", "express"]) {
       };
       const how = wrapper ? `the wrapper for "${wrapper}"` : "no wrapper";
       test(`${name} with ${how} and ${compression} compression`, (t) =>
-        compare(t, appOf, expressHandlers(rolling), afterClientLeft));
+        compare(t, appOf, expressHandlers(rolling), [...afterClientLeft, ...unawaited]));
     }
   }
 }

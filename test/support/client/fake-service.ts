@@ -26,6 +26,8 @@ interface FakeSession {
   stamp: Stamp;
 }
 
+import { isOfOtherOwner } from "../../../src/core/commands/owner-marks.ts";
+
 const idleMsDefault = 1_800_000;
 const refused = { applied: false, stamp: undefined } as const;
 const nothingWritten: WriteOutcome = { ...refused, refusal: undefined };
@@ -155,6 +157,12 @@ export class FakeService implements SessionService {
     if (ifStamp !== undefined && compareStamps(ifStamp, session.stamp) !== 0) {
       return { ...refused, refusal: "changed" };
     }
+    const held = [...session.attributes].map(([name, value]) => ({
+      name,
+      value,
+      stamp: session.stamp,
+    }));
+    if (isOfOtherOwner(held, set, unset)) return { ...refused, refusal: "other_owner" };
     this.tell(id, "changed");
     for (const { name, value } of set) session.attributes.set(name, value);
     for (const name of unset) session.attributes.delete(name);

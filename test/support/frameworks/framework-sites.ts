@@ -24,6 +24,8 @@ export interface SessionAccess {
   destroy(): Promise<unknown>;
   /** What the manual says to pass as `except`. */
   id(): string | undefined;
+  /** Only Express and Fastify can read the session again. */
+  reload?(): Promise<unknown>;
   /** Only the web stores give a new id and values in one call. */
   login?(values: Record<string, unknown>): Promise<unknown>;
 }
@@ -133,6 +135,8 @@ export async function listen(t: TestContext, listener: RequestListener): Promise
   return `http://127.0.0.1:${(server.address() as AddressInfo).port}`;
 }
 
+export const statusOf = (error: unknown): number => Object(error).status ?? 500;
+
 function called(work: (done: (error?: unknown) => void) => void): Promise<void> {
   return new Promise((resolve, reject) => {
     work((error) => (error ? reject(error) : resolve()));
@@ -146,6 +150,7 @@ function expressAccess(request: Request): SessionAccess {
     save: () => called((done) => session().save(done)),
     regenerate: () => called((done) => session().regenerate(done)),
     destroy: () => called((done) => session().destroy(done)),
+    reload: () => called((done) => session().reload(done)),
     id: () => request.sessionID,
   };
 }
@@ -170,12 +175,12 @@ export async function serveExpress(
   });
   app.use((error: { code?: string }, _request: Request, response: Response, _next: unknown) => {
     errors.push(error);
-    if (!response.headersSent) response.status(500).json({ code: error.code });
+    if (!response.headersSent) response.status(statusOf(error)).json({ code: error.code });
   });
   return { origin: await listen(t, app), gate, errors };
 }
 
-const onExpress: Framework = {
+export const onExpress: Framework = {
   name: "express-session",
   cookieName: "connect.sid",
   startsEmpty: true,
@@ -195,6 +200,7 @@ function fastifyAccess(request: { session: unknown }): SessionAccess {
     save: () => Promise.resolve(session().save()),
     regenerate: () => Promise.resolve(session().regenerate(undefined as never)),
     destroy: () => session().destroy(),
+    reload: () => Promise.resolve(session().reload(undefined as never)),
     id: () => session().sessionId,
   };
 }
@@ -225,7 +231,7 @@ const fastifyWith = (name: string, plugin: typeof fastifySession, isWrapped = tr
     });
     app.setErrorHandler((error: { code?: string }, _request, reply) => {
       errors.push(error);
-      return reply.status(500).send({ code: error.code });
+      return reply.status(statusOf(error)).send({ code: error.code });
     });
     app.get("/*", (request) => routes(request.url, fastifyAccess(request), gate));
     app.post("/*", (request) => routes(request.url, fastifyAccess(request), gate));
@@ -275,7 +281,7 @@ const onKoa: Framework = {
         await next();
       } catch (error) {
         errors.push(error as { code?: string });
-        ctx.status = 500;
+        ctx.status = statusOf(error);
         ctx.body = { code: (error as { code?: string }).code };
       }
     });

@@ -2,12 +2,15 @@
 import { createHash } from "node:crypto";
 import { once } from "node:events";
 import { get, type IncomingMessage, type RequestListener, type ServerResponse } from "node:http";
+import { createRequire } from "node:module";
 import { Readable } from "node:stream";
 import { buffer } from "node:stream/consumers";
 import type { TestContext } from "node:test";
 import { setImmediate } from "node:timers/promises";
 import { gunzipSync } from "node:zlib";
 import { listen } from "./framework-sites.ts";
+
+const onHeaders = createRequire(import.meta.resolve("express-session"))("on-headers");
 
 /** The steps of one framework. The next step waits only for one that returns a promise. */
 export type Steps = Record<string, () => unknown>;
@@ -22,6 +25,21 @@ export interface Script {
 /** It is larger than the high-water mark of any version of Node. */
 export const large = "x".repeat(100_000);
 export const pieces = () => Readable.from([...Array(30).fill("y".repeat(5_000)), large, "z"]);
+
+const listened = new WeakMap<object, string[]>();
+
+/** Middleware that acts when the headers are written, as those for deadlines and timing do. */
+export function headerListener(name: string) {
+  return (_request: unknown, response: ServerResponse, next: () => void) => {
+    const calls = listened.get(response) ?? [];
+    listened.set(response, calls);
+    onHeaders(response, () => {
+      calls.push(name);
+      response.setHeader(`X-${name}`, response.statusCode);
+    });
+    next();
+  };
+}
 
 async function pageOf(response: IncomingMessage) {
   const { date: _date, "set-cookie": lines = [], ...headers } = response.headers;
@@ -64,6 +82,7 @@ export async function serveScripts(
         const writableEnded = "flush" in response ? undefined : response.writableEnded;
         seen.push(
           `${name}: sent ${headersSent}, ended ${writableEnded}, full ${result === "full"}`,
+          `listeners ${listened.get(response)}`,
         );
       }
     }

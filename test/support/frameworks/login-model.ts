@@ -34,6 +34,8 @@ export type StoreKind = "its own store" | "with owner" | "without owner";
 const removesUser = ["forget", "leave", "switch"];
 const savesFirst = ["saved-password", "leave", "switch"];
 const logsIn = ["password", "saved-password", "switch"];
+/** The two steps of a login that keeps the id. */
+const inPlace = ["swap", "check"];
 /** The last user mostly leaves a cart, so the next guest needs another key to add one. */
 const keysOfVisits: Readonly<Record<string, string>> = { visit: "cart", "next-guest": "wish" };
 
@@ -51,6 +53,8 @@ export async function returnOnOlderApp({ client }: FrameworkStore, id: string): 
 export function loginRoutes(framework: Framework, store: FrameworkStore, kind: StoreKind): Routes {
   return async (path, session, gate) => {
     const [, action = "", stamp = "", user, hold] = path.split("/");
+    const isStored = Object.keys(shown(session.data())).length > 0;
+    if (isStored && /[37]b?$/.test(stamp)) await session.reload?.();
     if (hold === "loaded") await gate.pass();
     const known = session.data().user;
     const renew = async (values: Values, keeps: boolean) => {
@@ -83,6 +87,9 @@ export function loginRoutes(framework: Framework, store: FrameworkStore, kind: S
       await renew({}, true);
       if (kind === "with owner") await store.destroyAll(String(known), { except: session.id() });
     }
+    if (action === "swap" && isStored) Object.assign(session.data(), { user, needsCode: true });
+    if (action === "check" && known) session.data().needsCode = false;
+    if (inPlace.includes(action) && isStored) await session.save();
     if (action === "logout") await session.destroy();
     if (hold === "done") await gate.pass();
     return action === "logout" ? {} : shown(session.data());
@@ -158,7 +165,17 @@ class Model {
       if (id && !this.#ownsLogin) next.missed = { id, node };
       return next;
     } else if (action === "older-app" && isGuest && id?.lastUser) id.ofGuests = undefined;
-    else if (action === "logout" && id) this.#logOut(id, node);
+    else if (action === "swap" && id && loaded && Object.keys(loaded.values).length > 0) {
+      const { user } = click;
+      const kept = this.#keepsValues ? this.#kept(user, loaded) : loaded.values;
+      Object.assign(id, {
+        values: { ...kept, user, needsCode: true },
+        lastUser: user,
+        ofGuests: {},
+      });
+    } else if (action === "check" && values && !isGuest && loaded?.values.needsCode !== false) {
+      if (!this.#knowsUsers || values.user === loaded?.values.user) values.needsCode = false;
+    } else if (action === "logout" && id) this.#logOut(id, node);
     else if (action === "start" || action === "leave") {
       const isDropped = this.#ownsLogin && this.#usersOf(this.#inGraceOf(id)).length > 0;
       if (isDropped && !isUnrelated) return undefined;
@@ -296,15 +313,17 @@ export interface Step extends Click {
 
 /** The steps that may follow each one. Uniform choices would rarely complete a login. */
 const following: Readonly<Record<string, string>> = {
-  visit: "login login login start",
+  visit: "login login login start swap",
   start: "login login logout",
-  login: "code code change login login forget leave leave logout visit",
+  login: "code code change login login forget leave leave logout visit swap swap",
   code: "login change logout leave start forget visit",
   change: "login start logout visit",
   forget: "login start visit next-guest next-guest",
   leave: "login next-guest next-guest",
-  "next-guest": "login login start older-app older-app",
+  "next-guest": "login login start older-app older-app swap",
   "older-app": "login login login next-guest",
+  swap: "swap check code forget logout",
+  check: "swap swap login",
   logout: "visit visit login",
 };
 const stepsPerSeed = 12;
@@ -328,8 +347,9 @@ export function* stepsOf(seed: number): Generator<Step> {
       const user = `${prng.chance(0.6) ? likelyUser : "bob"}${seed}`;
       return { action, stamp, user, path: `/${action}/${stamp}/${user}` };
     };
-    const isDouble = /login|start|leave/.test(stage) && prng.chance(doubleChance);
-    const other = prng.chance(0.6) ? action : action === "leave" ? pick(logsIn) : "leave";
+    const isDouble = /login|start|leave|swap/.test(stage) && prng.chance(doubleChance);
+    const rival = prng.chance(0.6) ? action : action === "leave" ? pick(logsIn) : "leave";
+    const other = action === "swap" ? "check" : rival;
     const first = click(`${seed}-${index}`, action);
     const second = isDouble
       ? { ...click(`${seed}-${index}b`, other), loadsEarly: prng.chance(0.6) }
@@ -368,6 +388,11 @@ export const rareStories: readonly (readonly Step[])[] = [
   [
     ...["password", "code", "forget"].map((action) => stepOf(action, "ada")),
     ...["next-guest", "password"].map((action) => stepOf(action, "eve")),
+  ],
+  // The second step of one user's login ends after the first step of the next one's.
+  [
+    stepOf("password", "ada"),
+    stepOf("swap", "bob", { second: { ...stepOf("check", "ada"), loadsEarly: true } }),
   ],
   // A logout follows a login whose response was lost.
   [
@@ -418,7 +443,10 @@ export async function checkLogins(
   let browser: { jar: CookieJar; id: Id | undefined } = { jar: new CookieJar(), id: undefined };
   const issued = [browser];
   const story = [`seed ${seed}:`];
-  for (const step of steps) {
+  for (const given of steps) {
+    // Which of two whole saves wins depends on how often the framework saves.
+    const isOpen = kind === "its own store" && given.second?.action === "check";
+    const step = isOpen ? { ...given, second: undefined } : given;
     pass(step.pauseMs);
     model.nowMs += step.pauseMs;
     const sent = issued[Math.floor((step.replay ?? 1) * issued.length)] ?? browser;
@@ -430,7 +458,8 @@ export async function checkLogins(
       const [click, opened] = at > 0 && second ? [second, early] : [step];
       if (at > 0) story.push(`  meanwhile${opened ? ", loaded before" : ""}: ${click.path}`);
       // This plugin requires its stores to refuse the second of two regenerations.
-      const isRefused = framework === onFastify && opened?.loaded !== undefined;
+      const isRefused =
+        framework === onFastify && opened?.loaded !== undefined && click.action !== "check";
       assert.equal(status, isRefused ? 500 : 200, story.join("\n"));
       const id = isRefused ? undefined : model.request(sent.id, click, opened);
       const [before, after] = [sent.jar, jar].map((each) => each.value(framework.cookieName));

@@ -14,6 +14,7 @@ import {
   listen,
   type SessionAccess,
   type Site,
+  statusOf,
 } from "./framework-sites.ts";
 
 type Errors = Site["errors"];
@@ -51,7 +52,7 @@ export async function servePages(
 
 function errorPage(error: unknown, errors: Errors): Response {
   errors.push(error as Errors[number]);
-  return Response.json({ code: (error as Errors[number]).code }, { status: 500 });
+  return Response.json({ code: (error as Errors[number]).code }, { status: statusOf(error) });
 }
 
 function accessOf(session: WebSession): SessionAccess {

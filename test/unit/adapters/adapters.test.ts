@@ -10,8 +10,12 @@ import { attributesOf, valuesOf, withAttributes } from "../../../src/adapters/en
 import { Baseline } from "../../../src/adapters/engine/baseline.ts";
 import { Consistency } from "../../../src/adapters/engine/consistency.ts";
 import { notePrefix } from "../../../src/adapters/engine/namespace.ts";
+import { ownerMarkPrefix } from "../../../src/adapters/engine/owner-marks.ts";
 import { limits } from "../../../src/protocol/limits.ts";
-import { notePrefix as hiddenPrefix } from "../../../src/session/record.ts";
+import {
+  ownerMarkPrefix as checkedPrefix,
+  notePrefix as hiddenPrefix,
+} from "../../../src/session/record.ts";
 
 const nowMs = 1_800_000_000_000;
 const stamp = "186264--2083389439-4000000000";
@@ -237,4 +241,8 @@ test("consistency needs a secret and a valid cookie name", () => {
 
 test("the sidecar hides the notes under the prefix that the stores use", () => {
   assert.equal(notePrefix, hiddenPrefix);
+});
+
+test("the sidecar checks the owner marks that the stores send", () => {
+  assert.equal(ownerMarkPrefix, checkedPrefix);
 });

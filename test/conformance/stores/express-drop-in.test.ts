@@ -1,0 +1,260 @@
+/** An app that moves from another store keeps its subclasses, promises, deadlines and streams. */
+import assert from "node:assert/strict";
+import { once } from "node:events";
+import { get, type IncomingMessage, type Server } from "node:http";
+import { createRequire } from "node:module";
+import { buffer } from "node:stream/consumers";
+import { type TestContext, test } from "node:test";
+import { setImmediate as soon } from "node:timers/promises";
+import { promisify } from "node:util";
+import express, { type Express, type RequestHandler } from "express";
+import session, { type SessionOptions } from "express-session";
+import { SessioncastStore } from "../../../src/adapters/express.ts";
+import { limits } from "../../../src/adapters/limits.ts";
+import { serveFake, socketPathFor } from "../../support/client/local-server.ts";
+import { CookieJar } from "../../support/frameworks/cookie-jar.ts";
+import { Gate, listen } from "../../support/frameworks/framework-sites.ts";
+import { HashingStore } from "../../support/frameworks/subclasses.ts";
+import { eventually } from "../../support/processes/sidecar-process.ts";
+
+const require = createRequire(import.meta.url);
+const timeoutMs = 60_000;
+const settings = { secret: "of the test", resave: false, saveUninitialized: false };
+const valuesOf = (request: { session: object }) => request.session as Record<string, unknown>;
+
+interface AppOptions {
+  readonly Store?: typeof SessioncastStore;
+  readonly options?: Partial<SessionOptions>;
+  readonly earlier?: RequestHandler;
+}
+
+async function open(
+  t: TestContext,
+  { Store = SessioncastStore, options, earlier }: AppOptions = {},
+) {
+  const { path, service } = await serveFake(t);
+  const store = new Store({ socket: path, timeoutMs });
+  t.after(() => store.close());
+  const sessions = store.consistent(session({ ...settings, ...options, store }));
+  const app: Express = express().set("env", "test");
+  if (earlier) app.use(earlier);
+  app
+    .use(sessions)
+    .get("/user", (request, response) => void response.json(valuesOf(request).user ?? null));
+  app.get("/login", (request, response) => {
+    request.session.regenerate(() => {
+      valuesOf(request).user = "ada";
+      response.json({});
+    });
+  });
+  const [origin, jar] = [await listen(t, app), new CookieJar()];
+  const visit = async (target: string, browser = jar) =>
+    (await browser.visit(origin + target)).body;
+  return { app, store, service, sessions, origin, jar, visit };
+}
+
+test("without a callback, the methods return promises", async (t) => {
+  const { store } = await open(t);
+  const ada = { cookie: {}, user: "ada" };
+  for (const id of ["a", "b"]) await store.set(id, ada);
+  await store.touch("a", ada);
+  assert.deepEqual([await store.get("a"), await store.get("c")], [ada, null]);
+  assert.equal((await store.load("a")).user, "ada");
+  await store.destroy("a");
+  assert.deepEqual([await store.all(), await store.length()], [[{ ...ada, id: "b" }], 1]);
+  await store.clear();
+  assert.equal(await store.length(), 0);
+});
+
+test("a promise rejects in an outage, and one that nobody awaits does not end the app", async (t) => {
+  const store = new SessioncastStore({ socket: socketPathFor(t), timeoutMs: 50 });
+  t.after(() => store.close());
+  store.destroy("unawaited");
+  for (const call of [
+    store.get("a"),
+    store.set("b", { user: 1 }),
+    store.destroy("c"),
+    store.length(),
+  ]) {
+    await assert.rejects(call, { code: "SESSIONCAST_UNAVAILABLE" });
+  }
+});
+
+test("an argument that is no id is an error, also with a prefix and a near cache", async (t) => {
+  const store = new SessioncastStore({
+    socket: (await serveFake(t)).path,
+    timeoutMs,
+    prefix: "shop",
+    nearCache: { maxCount: 9, maxBytes: "1MB" },
+  });
+  t.after(() => store.close());
+  for (const id of [undefined, null, "", {}, ["a"]] as unknown as string[]) {
+    const calls = [store.get(id), store.set(id, { a: 1 }), store.touch(id, {}), store.destroy(id)];
+    for (const call of calls) await assert.rejects(call, { code: "SESSIONCAST_INVALID" });
+    assert.equal(
+      await new Promise((done) => store.get(id, (error) => done(Object(error).code))),
+      "SESSIONCAST_INVALID",
+    );
+  }
+  assert.equal(await store.length(), 0);
+});
+
+test("an app without an error handler answers 503 while its sidecar is away", async (t) => {
+  const store = new SessioncastStore({ socket: socketPathFor(t), timeoutMs: 50 });
+  t.after(() => store.close());
+  const app = express()
+    .set("env", "test")
+    .use(store.consistent(session({ ...settings, store })));
+  app.use(
+    (request, response) => void response.send(String(Object.assign(request.session, { a: 1 }))),
+  );
+  assert.equal((await fetch(await listen(t, app))).status, 503);
+});
+
+test("regenerate ends the old id through the destroy of a subclass", async (t) => {
+  const { visit, jar, store } = await open(t, { Store: HashingStore });
+  await visit("/login");
+  const old = jar.copy();
+  await visit("/login");
+  assert.deepEqual(
+    [await visit("/user"), await visit("/user", old), await store.length()],
+    ["ada", null, 1],
+  );
+});
+
+for (const savesFirst of [true, false]) {
+  test(`a new id ${savesFirst ? "after a save" : "at once"} that the app does not await leaves the browser free`, async (t) => {
+    const { app, visit } = await open(t);
+    app.get("/logout", (request, response) => {
+      const renew = () => request.session.regenerate(() => {});
+      delete valuesOf(request).user;
+      if (savesFirst) request.session.save(renew);
+      else renew();
+      response.json({});
+    });
+    app.get(
+      "/form",
+      (request, response) => void response.json(Object.assign(request.session, { user: "guest" })),
+    );
+    for (const path of ["/login", "/logout", "/form"]) await visit(path);
+    assert.equal(await visit("/user"), "guest");
+  });
+}
+
+for (const [user, shown] of [
+  [0, 0],
+  [Object.create({ toJSON: () => "65f0" }), "65f0"],
+]) {
+  test(`the user ${shown} stays logged in after a double click`, async (t) => {
+    const { app, visit, jar } = await open(t);
+    const gate = new Gate();
+    app.get("/as", async (request, response) => {
+      await promisify(request.session.regenerate).call(request.session);
+      valuesOf(request).user = user;
+      await promisify(request.session.save).call(request.session);
+      if ("slow" in request.query) await gate.pass();
+      response.json({});
+    });
+    await visit("/login");
+    const [first, arrival] = [visit("/as?slow", jar.copy()), gate.arrival()];
+    await arrival;
+    await visit("/as");
+    gate.release();
+    await first;
+    assert.equal(await visit("/user"), shown);
+  });
+}
+
+test("a response without a cookie, as to a WebSocket, leaves the next one's guarded", async (t) => {
+  const { app, visit, jar, sessions, origin } = await open(t, { options: { rolling: true } });
+  const gate = new Gate();
+  app.get("/slow", async (_request, response) => void response.json((await gate.pass()) ?? {}));
+  await visit("/login");
+  const cookie = `connect.sid=${jar.value("connect.sid")}`;
+  const upgrade = { getHeader() {}, setHeader() {}, writeHead() {} };
+  await new Promise((done) =>
+    sessions({ url: "/", headers: { cookie } } as never, upgrade as never, done),
+  );
+  upgrade.writeHead();
+  const [slow, arrival] = [fetch(`${origin}/slow`, { headers: { cookie } }), gate.arrival()];
+  await arrival;
+  await visit("/login");
+  gate.release();
+  assert.deepEqual((await slow).headers.getSetCookie(), []);
+});
+
+test("a stream serializes its session a bounded number of times, and saves its last change", async (t) => {
+  const { app, visit, origin, jar } = await open(t);
+  t.mock.method(performance, "now", () => 5_000);
+  let serialized = 0;
+  app.get("/rows", async (request, response) => {
+    valuesOf(request).probe = { toJSON: () => void serialized++ };
+    for (let row = 0; row < 1_000; row++) {
+      valuesOf(request).user = row;
+      response.write("row");
+      await soon();
+    }
+    response.end();
+  });
+  await visit("/login");
+  await (
+    await fetch(`${origin}/rows`, {
+      headers: { cookie: `connect.sid=${jar.value("connect.sid")}` },
+    })
+  ).text();
+  assert(serialized < 3 * limits.streamChecksPerSecondMax, String(serialized));
+  assert.equal(await visit("/user"), 999);
+});
+
+test("reloads and new ids add no hooks to an open response", async (t) => {
+  const { app, visit } = await open(t);
+  app.get("/events", async (request, response) => {
+    const hooks = () => [response.writeHead, response.write, response.end];
+    const before = hooks();
+    await promisify(request.session.reload).call(request.session);
+    await promisify(request.session.regenerate).call(request.session);
+    response.json(hooks().every((hook, at) => hook === before[at]));
+  });
+  await visit("/login");
+  assert.equal(await visit("/events"), true);
+});
+
+test("the error page for a failed save is readable behind compression", async (t) => {
+  const { app, origin } = await open(t, { earlier: require("compression")() });
+  app.get("/:status", (request, response) => {
+    valuesOf(request).large = "x".repeat(1_100_000);
+    response.status(Number(request.params.status)).send("y".repeat(5_000));
+  });
+  for (const status of [200, 204]) {
+    const response = await fetch(`${origin}/${status}`, { headers: { "accept-encoding": "gzip" } });
+    assert.match(`${response.status} ${await response.text()}`, /^500 .*SessioncastError/s);
+  }
+});
+
+test("a graceful shutdown does not cut a body that has waited for a logout", async (t) => {
+  const { app, service, origin, visit, jar } = await open(t);
+  await visit("/login");
+  const waiting: { server?: Server; confirm?: () => void } = {};
+  t.mock.method(service, "replicate", (_ack: unknown, done: (peers: number) => void) => {
+    waiting.confirm = () => done(2);
+    return true;
+  });
+  let nowMs = 0;
+  t.mock.method(performance, "now", () => nowMs);
+  const body = Buffer.alloc(32e6);
+  app.get("/export", (request, response) => {
+    waiting.server = Reflect.get(request.socket, "server");
+    request.session.destroy(() => {});
+    response.end(body);
+  });
+  const request = get(`${origin}/export`, {
+    headers: { cookie: `connect.sid=${jar.value("connect.sid")}` },
+  });
+  await eventually(() => waiting.confirm !== undefined, "the logout waits");
+  nowMs += 600_000;
+  const closed = once(waiting.server?.close() as Server, "close");
+  waiting.confirm?.();
+  const [response] = (await once(request, "response")) as [IncomingMessage];
+  assert.equal((await buffer(response)).length, body.length);
+  await closed;
+});

@@ -1,0 +1,159 @@
+/** A login may keep the id. The saves of the previous user must never end up in the next one's session. */
+import assert from "node:assert/strict";
+import { type TestContext, test } from "node:test";
+import type { StoreOptions } from "../../../src/adapters/engine/store-options.ts";
+import { CookieJar } from "../../support/frameworks/cookie-jar.ts";
+import {
+  type Framework,
+  frameworks,
+  type Routes,
+  type Site,
+  shown,
+} from "../../support/frameworks/framework-sites.ts";
+import { webFrameworks } from "../../support/frameworks/web-sites.ts";
+import { virtualSidecars } from "../../support/replica/virtual-service.ts";
+
+const owner = ({ user }: { user?: string }) => user;
+const bobWithoutCode = { user: "bob", hasCode: false };
+
+const routes: Routes = async (path, session, gate) => {
+  const [, action = "", value] = path.split("/");
+  if (path.endsWith("/slowly")) await gate.pass();
+  if (action === "password") Object.assign(session.data(), { user: value, hasCode: false });
+  if (action === "code") session.data().hasCode = true;
+  if (action === "put") session.data()[String(value)] = 1;
+  if (action === "forget") delete session.data().user;
+  return shown(session.data());
+};
+
+async function open(t: TestContext, framework: Framework, options: StoreOptions = { owner }) {
+  const { sockets, cluster, pass } = await virtualSidecars(t);
+  const stores = sockets.map((socket) =>
+    framework.openStore({ socket, timeoutMs: 60_000, ...options }),
+  );
+  t.after(() => Promise.all(stores.map((store) => store.close())));
+  const [a, b] = (await Promise.all(
+    stores.map((store) => framework.serve(t, store, { routes })),
+  )) as [Site, Site];
+  const jar = new CookieJar();
+  const visit = async (site: Site, path: string) => {
+    const { status, body } = await jar.visit(site.origin + path);
+    assert.equal(status, 200, path);
+    return body;
+  };
+  /** Begins a request that has loaded its session. Returns a function that lets it save. */
+  const begin = async (site: Site, path: string) => {
+    const [arrival, response] = [site.gate.arrival(), visit(site, `${path}/slowly`)];
+    await arrival;
+    return () => {
+      site.gate.release();
+      return response;
+    };
+  };
+  const show = () =>
+    Promise.all(
+      [a, b].map(({ origin }) =>
+        jar
+          .copy()
+          .visit(`${origin}/show`)
+          .then(({ body }) => body),
+      ),
+    );
+  return { a, b, visit, begin, show, cluster, pass, stores };
+}
+
+for (const framework of [...frameworks, ...webFrameworks]) {
+  const { name } = framework;
+  for (const first of ["/password/ada", "/put/guest"]) {
+    test(`${name}: a second factor after ${first} does not pass to the next user, in either order`, async (t) => {
+      const { a, b, visit, begin, show } = await open(t, framework);
+      const kept = first === "/put/guest" ? { guest: 1 } : {};
+      await visit(a, first);
+      for (const other of [a, b]) {
+        const endCode = await begin(a, "/code");
+        await visit(other, "/password/bob");
+        await endCode();
+        const [seen, elsewhere] = await show();
+        assert.deepEqual(elsewhere, seen);
+        assert.deepEqual({ ...kept, ...Object(seen) }, { ...kept, ...bobWithoutCode });
+        await visit(a, "/password/ada");
+        const endLogin = await begin(a, "/password/bob");
+        await visit(other, "/code");
+        await endLogin();
+        for (const each of await show()) assert.equal(Object(each).hasCode, false);
+        await visit(a, "/password/ada");
+      }
+    });
+  }
+
+  test(`${name}: a slow request does not bring back a user whom the app has removed`, async (t) => {
+    const { a, b, visit, begin, show, stores } = await open(t, framework);
+    await visit(a, "/password/ada");
+    const endCode = await begin(a, "/code");
+    await visit(b, "/forget");
+    await endCode();
+    assert.deepEqual(await show(), [{ hasCode: false }, { hasCode: false }]);
+    assert.deepEqual((await stores[0]?.client.list({ owner: "ada" }))?.sessions, []);
+  });
+
+  test(`${name}: saves of two users on both sides of a partition end the session`, async (t) => {
+    const { a, b, visit, show, cluster, pass } = await open(t, framework, {
+      owner,
+      consistency: "local",
+    });
+    await visit(a, "/password/ada");
+    pass(100);
+    cluster.linked = () => false;
+    await visit(b, "/password/bob");
+    pass(100);
+    await visit(a, "/code");
+    cluster.linked = () => true;
+    pass(10_000);
+    assert.deepEqual(await show(), [{}, {}]);
+  });
+
+  test(`${name}: a login wins against a save that another node has accepted before it knew`, async (t) => {
+    const { a, b, visit, show, cluster, pass, stores } = await open(t, framework);
+    await visit(a, "/password/ada");
+    const [ofA, ofB] = stores.map((store) => store.client);
+    assert(ofA && ofB);
+    const [{ id = "" } = {}] = (await ofA.list({ owner: "ada" })).sessions;
+    const marks = Object.entries((await ofA.get(id))?.attributes ?? {}).filter(([key]) =>
+      key.includes("savedBy"),
+    );
+    const set = ofB.set.bind(ofB);
+    t.mock.method(ofB, "set").mock.mockImplementationOnce(async (_id, values, options) => {
+      cluster.linked = () => false;
+      const result = await set(id, values, { ...options, ack: "local" });
+      pass(5);
+      await ofA.patch(id, { set: { ...Object.fromEntries(marks), hasCode: true } });
+      cluster.linked = () => true;
+      pass(10_000);
+      return result;
+    });
+    await visit(b, "/password/bob");
+    assert.deepEqual(await show(), [bobWithoutCode, bobWithoutCode]);
+  });
+
+  test(`${name}: the saves of one user are merged, also after a change of the user`, async (t) => {
+    const { a, b, visit, begin, show } = await open(t, framework);
+    for (const user of ["ada", "bob"]) await visit(a, `/password/${user}`);
+    const end = await begin(a, "/put/one");
+    await visit(b, "/put/two");
+    await end();
+    assert.deepEqual((await show())[1], { ...bobWithoutCode, one: 1, two: 1 });
+  });
+
+  test(`${name}: with merge: false the last save wins whole, and a read overwrites nothing`, async (t) => {
+    const { a, b, visit, begin, show } = await open(t, framework, { merge: false });
+    await visit(a, "/password/ada");
+    const endCode = await begin(a, "/code");
+    await visit(b, "/password/bob");
+    await endCode();
+    assert.deepEqual((await show())[1], { user: "ada", hasCode: true });
+    const endRead = await begin(a, "/show");
+    await visit(b, "/password/bob");
+    await endRead();
+    assert.deepEqual(await show(), [bobWithoutCode, bobWithoutCode]);
+  });
+}
