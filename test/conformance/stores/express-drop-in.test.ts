@@ -156,12 +156,13 @@ for (const [user, shown] of [
       response.json({});
     });
     await visit("/login");
-    const [first, arrival] = [visit("/as?slow", jar.copy()), gate.arrival()];
+    const other = jar.copy();
+    const [first, arrival] = [visit("/as?slow", other), gate.arrival()];
     await arrival;
     await visit("/as");
     gate.release();
     await first;
-    assert.equal(await visit("/user"), shown);
+    assert.deepEqual([await visit("/user"), await visit("/user", other)], [shown, shown]);
   });
 }
 
@@ -226,7 +227,9 @@ test("the error page for a failed save is readable behind compression", async (t
     response.status(Number(request.params.status)).send("y".repeat(5_000));
   });
   for (const status of [200, 204]) {
-    const response = await fetch(`${origin}/${status}`, { headers: { "accept-encoding": "gzip" } });
+    const response = await fetch(`${origin}/${status}`, {
+      headers: { "accept-encoding": "gzip", connection: "close" },
+    });
     assert.match(`${response.status} ${await response.text()}`, /^500 .*SessioncastError/s);
   }
 });
