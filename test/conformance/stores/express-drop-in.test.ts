@@ -230,7 +230,10 @@ test("the error page for a failed save is readable behind compression", async (t
     const response = await fetch(`${origin}/${status}`, {
       headers: { "accept-encoding": "gzip", connection: "close" },
     });
-    assert.match(`${response.status} ${await response.text()}`, /^500 .*SessioncastError/s);
+    assert.match(
+      `${response.status} ${await response.text().catch(String)}`,
+      /^500 .*SessioncastError/s,
+    );
   }
 });
 
