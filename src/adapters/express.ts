@@ -217,17 +217,14 @@ export class SessioncastStore extends Store {
     const { sessionID: id = "", session } = request;
     const baseline = this.#baselineOf(id, session ?? {});
     const release = this.#held.get(request)?.wait();
-    const retire = async () => {
-      // A subclass may store the session under another id, or do more when it ends.
-      await this.#engine.retire(baseline, () => {
-        this.#retiring.push(id);
-        return promisify((done: Callback) => void this.destroy(id, done))().finally(() =>
-          removeOne(this.#retiring, id),
-        );
-      });
-      // The browser cannot get the new id any more, so it is logged out and needs a new cookie.
-      if (this.#exchanges.get(request)?.response.headersSent) await this.#engine.endRelatives(id);
+    // A subclass may store the session under another id, or do more when it ends.
+    const destroy = () => {
+      this.#retiring.push(id);
+      const destroyed = promisify((done: Callback) => void this.destroy(id, done))();
+      return destroyed.finally(() => removeOne(this.#retiring, id));
     };
+    const retire = () =>
+      this.#engine.retire(baseline, this.#exchanges.get(request)?.response, destroy);
     return answer(callback, (done) =>
       settleDone(retire, (error) => {
         release?.();

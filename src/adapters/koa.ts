@@ -140,7 +140,7 @@ export class SessioncastStore extends StoreBase {
     const baseline = this.#baselineOf(state, key);
     // `regenerate` keeps the session object, whereas a logout has set it to null.
     if (ctx?.session) {
-      await this.engine.retire(baseline);
+      await this.engine.retire(baseline, ctx.res);
       state.retired = baseline;
     } else await this.engine.logOut(key);
     // What this request stores under the same key from now on is a new session.

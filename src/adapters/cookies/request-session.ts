@@ -254,13 +254,12 @@ export class RequestSession {
       this.#inheritance.lastOwner = lastOwnerOf(moved, undefined) ?? this.lastOwner;
       if (!isGuest(moved)) return;
       // A login is saved whole, so it must hold what the guest's parallel requests have saved.
-      const { session: values } = withAttributes(moved.attributes, reserved);
-      const inherited = this.#inheritance.strip(this.data);
-      for (const [name, value] of Object.entries(values)) {
-        const isOwn = old.has(name)
-          ? !Object.hasOwn(inherited, name)
-          : Object.hasOwn(this.data, name);
-        if (!isOwn) assign(this.data, name, value);
+      const { session: values, attributes } = withAttributes(moved.attributes, reserved);
+      const { set, unset } = old.changesTo(attributes);
+      for (const name of [...set.keys(), ...unset]) {
+        if (name in reserved || !this.#inheritance.isAsLoaded(this.data, name)) continue;
+        if (set.has(name)) assign(this.data, name, values[name]);
+        else delete this.data[name];
       }
       return;
     }

@@ -85,10 +85,6 @@ export class Baseline {
     this.#attributes = known.attributes ?? new Map();
   }
 
-  get owner(): Owner {
-    return this.#owner;
-  }
-
   /** Whether the response must not carry this id, which could overwrite the cookie of a login. */
   get isOutdated(): boolean {
     return this.standing === "replaced" || this.hasEnded;

@@ -36,7 +36,9 @@ export class Namespace {
   }
 
   idOf(id: string): string {
-    if ((typeof id === "string" && id !== "") || typeof id === "number") return this.prefix + id;
+    // Apps also pass numbers, and objects such as an ObjectId.
+    const isId = ["string", "number", "bigint"].includes(typeof id) || "toJSON" in Object(id);
+    if (isId && id !== "") return this.prefix + id;
     throw invalid(`a session id must be a string that is not empty: this is of type ${typeof id}`);
   }
 

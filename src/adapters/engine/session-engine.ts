@@ -56,6 +56,7 @@ export class SessionEngine {
   readonly rotations: Rotations;
   readonly touches = new RecentTouches();
   outages = new RecentOutages();
+  readonly #ackAll: SessionEngine["ack"];
   readonly #settings: StoreSettings;
   readonly #events: EventEmitter;
   readonly #turns = new Turns();
@@ -76,7 +77,8 @@ export class SessionEngine {
       client ?? (connection === "own" ? new Client(clientOptions) : sharedClient(clientOptions));
     // A client of 0.1.0, from another copy of this package, would refuse the option.
     const canWait = "increment" in this.client;
-    this.ack = settings.consistency === "all" && canWait ? { ack: "all" } : {};
+    this.#ackAll = canWait ? { ack: "all" } : {};
+    this.ack = settings.consistency === "all" ? this.#ackAll : {};
     this.sessions = new Namespace(this.client, settings.prefix);
     this.rotations = new Rotations(this.client, this.sessions, this.ack, settings.loginGraceMs);
     this.idleMs = settings.idleMs;
@@ -193,9 +195,9 @@ export class SessionEngine {
       if (idleMs <= 0) return this.#destroy(id);
       if (baseline.standing !== "stored") return this.#saveNew(baseline, wanted);
       const changes = baseline.changesTo(attributes, owner);
-      const isMerged = this.#settings.merge && changes.owner === undefined;
-      return wanted.isWhole || (!isMerged && hasValues(changes))
-        ? this.#overwrite(baseline, wanted, changes)
+      const isNewOwner = wanted.isWhole || this.#isNewOwner(baseline, owner);
+      return isNewOwner || (!this.#settings.merge && hasValues(changes))
+        ? this.#overwrite(baseline, wanted, changes, isNewOwner)
         : this.#saveChanges(baseline, wanted, changes);
     };
     const saved = this.#write(
@@ -246,13 +248,20 @@ export class SessionEngine {
     return moved;
   }
 
-  /** Destroys a session that the framework will replace, and starts its id's grace period. */
+  /**
+   * Destroys a session that the framework will replace, and starts its id's grace period. If the
+   * response has begun by then, the browser cannot get the new id, and must be free to start anew.
+   */
   async retire(
     { id, standing }: Baseline,
+    response?: { readonly headersSent: boolean },
     destroy: () => Promise<unknown> = () => this.destroy(id),
   ): Promise<void> {
-    if (standing === "stored") await this.#write(id, () => this.rotations.begin(id));
+    let isOwnGrace = false;
+    const begin = async () => (isOwnGrace = await this.rotations.begin(id));
+    if (standing === "stored") await this.#write(id, begin);
     await destroy();
+    if (isOwnGrace && response?.headersSent) await this.rotations.cancel(id);
   }
 
   /** Starts the grace period of an id whose session the framework has already destroyed. */
@@ -385,13 +394,36 @@ export class SessionEngine {
     await this.rotations.succeed(regenerated.from, id, idleMs, regenerated.isReturningUser);
   }
 
-  #overwrite(baseline: Baseline, wanted: Wanted, changes: Changes): Promise<void> {
-    const { id } = baseline;
+  /** The stored owner may be missing or outdated, as when the app has only just set the option. */
+  #isNewOwner(baseline: Baseline, owner: Owner | undefined): boolean {
+    if (owner === undefined) return false;
+    if (baseline.isOwnedBy(owner) && baseline.ownerMarks[0] === ownerMarkOf(owner)) return false;
+    try {
+      return owner !== this.ownerOf(valuesOf(baseline.attributes));
+    } catch {
+      return true;
+    }
+  }
+
+  #overwrite(
+    baseline: Baseline,
+    wanted: Wanted,
+    changes: Changes,
+    isNewOwner: boolean,
+  ): Promise<void> {
+    const [{ id }, storedId] = [baseline, this.sessions.idOf(baseline.id)];
     return this.#send(baseline, wanted, changes, async () => {
-      if (!(await this.#replace(id, wanted))) return false;
-      if (changes.owner === undefined || baseline.isNew) return true;
+      const [{ applied: wasLive }, isLive] = await Promise.all([
+        this.client.touch(storedId),
+        this.#replace(id, wanted, isNewOwner ? this.#ackAll : this.ack),
+      ]);
+      // Unlike a patch, a whole save would start an expired session again.
+      if (isLive && !wasLive) await this.#destroy(id);
+      if (!isLive || !wasLive) return false;
+      if (changes.owner === null) await this.#disown(id);
+      if (!isNewOwner || baseline.isNew) return true;
       // Until a node has the new user, it accepts saves of the previous one. Now all have it.
-      const stored = await this.client.get(this.sessions.idOf(id)).catch(ignoreOutage);
+      const stored = await this.client.get(storedId).catch(ignoreOutage);
       if (stored === undefined || !isMixed(stored)) return true;
       return this.#replace(id, { ...wanted, attributes: baseline.attributes });
     });
@@ -426,18 +458,19 @@ export class SessionEngine {
   /** Keeps a baseline true while `write` runs, which returns whether the session lives. */
   async #send(
     baseline: Baseline,
-    { idleMs }: Wanted,
+    { idleMs, owner }: Wanted,
     changes: Changes,
     write: () => Promise<boolean>,
   ): Promise<void> {
-    const idleMsBefore = baseline.idleMs;
+    const before = { idleMs: baseline.idleMs, ownerMarks: baseline.ownerMarks };
+    if (owner !== undefined) baseline.ownerMarks = [ownerMarkOf(owner)];
     baseline.sent(changes);
     baseline.idleMs = idleMs;
     try {
       baseline.hasEnded = !(await write());
     } catch (error) {
       baseline.failed(changes);
-      baseline.idleMs = idleMsBefore;
+      Object.assign(baseline, before);
       throw error;
     }
   }
@@ -452,18 +485,31 @@ export class SessionEngine {
       .catch(ignoreConflict);
     if (result !== undefined) return this.#noteWrite(id, result, idleMs);
     // If it was destroyed in between, the id is free.
-    return (await this.#replace(id, wanted)) || this.#create(id, wanted);
+    if (!(await this.#replace(id, wanted))) return this.#create(id, wanted);
+    if (owner === null) await this.#disown(id);
+    return true;
   }
 
-  async #replace(id: string, { attributes, idleMs, owner }: Wanted): Promise<boolean> {
-    const storedId = this.sessions.idOf(id);
-    const options = { idleMs, owner: owner ?? undefined, ...this.ack };
-    const [, result] = await Promise.all([
-      // A `set` that names no owner keeps the stored one.
-      owner === null && this.client.patch(storedId, { owner }),
-      this.client.set(storedId, this.#valuesOf(attributes, owner), options),
-    ]);
-    return this.#noteWrite(id, result, idleMs);
+  async #replace(
+    id: string,
+    { attributes, idleMs, owner }: Wanted,
+    ack = this.ack,
+  ): Promise<boolean> {
+    const [values, options] = [
+      this.#valuesOf(attributes, owner),
+      { idleMs, owner: owner ?? undefined, ...ack },
+    ];
+    return this.#noteWrite(
+      id,
+      await this.client.set(this.sessions.idOf(id), values, options),
+      idleMs,
+    );
+  }
+
+  /** A `set` keeps the stored owner. The guest's mark spares that of a user who has come since. */
+  #disown(id: string): Promise<unknown> {
+    const changes = { owner: null, set: this.#valuesOf(new Map(), null), ...this.ack };
+    return this.client.patch(this.sessions.idOf(id), changes).catch(ignoreConflict);
   }
 
   #valuesOf(attributes: Attributes, owner: Owner | undefined): Record<string, unknown> {

@@ -33,34 +33,22 @@ interface ExpressSession {
  * then from the working directory, which differs when this package is linked into the app.
  */
 function loadExpressSession(): ExpressSession {
-  const found = requireFromHere();
-  if (isExpressSession(found)) return found;
-  const loaded = requireFromApp();
-  if (isExpressSession(loaded)) return loaded;
-  throw new Error("sessioncast/express needs express-session: npm install express-session", {
-    cause: found,
-  });
-}
-
-/** Bundlers follow a plain `require`, and tolerate a missing package if it is in a `try`. */
-function requireFromHere(): unknown {
   try {
-    return require("express-session");
+    // Bundlers follow a plain `require`, and tolerate a missing package if it is in a `try`.
+    return checked(require("express-session"));
   } catch (cause) {
-    return cause;
+    try {
+      return checked(createRequire(join(process.cwd(), "package.json"))("express-session"));
+    } catch {
+      const message = "sessioncast/express needs express-session: npm install express-session";
+      throw new Error(message, { cause });
+    }
   }
 }
 
-function requireFromApp(): unknown {
-  try {
-    return createRequire(join(process.cwd(), "package.json"))("express-session");
-  } catch {
-    return undefined;
-  }
-}
-
-function isExpressSession(loaded: unknown): loaded is ExpressSession {
-  return typeof loaded === "function" && "Store" in loaded && typeof loaded.Store === "function";
+function checked(loaded: ExpressSession): ExpressSession {
+  if (typeof loaded.Store !== "function") throw new TypeError("express-session has no Store");
+  return loaded;
 }
 
 export const { Store, Cookie, Session } = loadExpressSession();

@@ -38,6 +38,8 @@ export class ExpressExchange {
   attach(baseline: Baseline | undefined): void {
     const { request, response } = this;
     if (!response.headersSent) this.#baseline = baseline;
+    // A save before the end cannot know yet whether the response will repeat the cookie.
+    if (baseline?.standing === "stored") baseline.repeatsCookie = !response.headersSent;
     if (this.#first !== undefined) return;
     this.#first = { id: baseline?.id ?? request.sessionID, cookie: request.session?.cookie };
     const { writeHead, end } = response;
@@ -61,7 +63,9 @@ export class ExpressExchange {
   /** Only the end of the response shows whether the app has regenerated the session to log out. */
   conclude(): void {
     const [{ session }, baseline] = [this.request, this.#current()];
-    if (session && baseline) this.#parts.engine.conclude(baseline, session)?.catch(() => {});
+    if (!session || baseline === undefined) return;
+    baseline.repeatsCookie = false;
+    this.#parts.engine.conclude(baseline, session)?.catch(() => {});
   }
 
   /** Whether the next bytes must wait for a save. A draft also waits to get its cookies right. */

@@ -31,6 +31,7 @@ export interface HttpResponse {
   off(event: "socket", listener: (socket: Outlet) => void): unknown;
   destroy(): unknown;
   getHeader(name: string): unknown;
+  getHeaders(): Record<string, unknown>;
   setHeader(name: string, value: string[]): unknown;
   appendHeader(name: string, value: string): unknown;
   removeHeader(name: string): unknown;

@@ -24,7 +24,8 @@ export class HeldResponse {
   #waits = 0;
   #release: (() => void) | undefined;
   #heldSinceMs = 0;
-  #checks = { count: 0, sinceMs: 0 };
+  /** The writes since the present second began. */
+  #writes = 0;
   #isEnded = false;
   #hasSaved = false;
   /** Whether the end needs a save that express-session has not begun. */
@@ -70,11 +71,17 @@ export class HeldResponse {
   }
 
   #beforeWrite(): void {
-    const nowMs = performance.now();
-    if (nowMs - this.#checks.sinceMs >= 1_000) this.#checks = { count: 0, sinceMs: nowMs };
-    const mayCheck = this.#checks.count++ < limits.streamChecksPerSecondMax;
-    if (mayCheck && this.#exchange.isDue("write")) this.#save();
+    if (this.#writes++ === 0) setTimeout(() => this.#endSecond(), 1_000).unref();
+    if (this.#writes <= limits.streamChecksPerSecondMax && this.#exchange.isDue("write"))
+      this.#save();
     this.#waitForUnconfirmed();
+  }
+
+  /** A stream may fall silent after a write that has not looked for changes. */
+  #endSecond(): void {
+    const hasSkipped = this.#writes > limits.streamChecksPerSecondMax;
+    this.#writes = 0;
+    if (hasSkipped && !this.#isEnded) this.#beforeWrite();
   }
 
   #end(end: () => unknown): unknown {

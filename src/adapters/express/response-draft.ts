@@ -43,7 +43,8 @@ export class ResponseDraft {
   readonly #real: Methods;
   /** Corrects the cookies. It runs once, at the last moment at which the headers can change. */
   #revise: (() => void) | undefined;
-  #isCompressed = false;
+  /** The headers as they were before the listeners of earlier middleware ran, if they have. */
+  #ownHeaders: Record<string, unknown> | undefined;
   #state: "passing" | "recording" | "discarded" = "passing";
   #hadHeaders = false;
   #calls: [keyof Methods, unknown[]][] = [];
@@ -90,12 +91,16 @@ export class ResponseDraft {
   /** Resets the response for an error page. A stale Content-Length would make the browser hang. */
   discard(): void {
     this.#stop("discarded");
-    for (const name of pageHeaders) this.#response.removeHeader(name);
+    const [response, own] = [this.#response, this.#ownHeaders];
+    // An earlier middleware would compress the error page, whose headers do not say so.
+    if (own && own["content-encoding"] !== response.getHeader("Content-Encoding")) {
+      const { write, end } = Object.getPrototypeOf(response) as Methods;
+      Object.assign(this.#real, { write, end });
+    }
+    const added = own ? Object.keys(response.getHeaders()).filter((name) => !(name in own)) : [];
+    for (const name of [...pageHeaders, ...added]) response.removeHeader(name);
     Object.assign(this.#response, { statusCode: 200, statusMessage: "" });
     this.#reviseOnce();
-    // An earlier middleware would compress the error page, whose headers do not say so.
-    const { write, end } = Object.getPrototypeOf(this.#response) as Methods;
-    if (this.#isCompressed) Object.assign(this.#real, { write, end });
   }
 
   /** Lets an error handler answer a client that has left, although Node has rendered the headers. */
@@ -160,12 +165,11 @@ export class ResponseDraft {
     const response = this.#response;
     const { writeHead, _storeHeader } = Object.getPrototypeOf(response);
     if (this.#real.writeHead === writeHead || !_storeHeader || process.versions.bun) return given;
-    const encoding = response.getHeader("Content-Encoding");
+    this.#ownHeaders = response.getHeaders();
     this.#override("_storeHeader", () => {});
     this.#override("_hasBody", Reflect.get(response, "_hasBody"));
     this.#real.writeHead.apply(response, given);
     this.#real.writeHead = writeHead;
-    this.#isCompressed = response.getHeader("Content-Encoding") !== encoding;
     return [response.statusCode];
   }
 

@@ -57,13 +57,18 @@ export class Inheritance {
     Object.defineProperty(data, inspectKey, { value: plainCopy, configurable: true });
   }
 
-  /** Removes the values that this request has neither assigned nor changed, and returns them. */
+  /** Whether this request has neither assigned, changed nor removed a value. */
+  isAsLoaded(data: object, name: string): boolean {
+    if (!isWatched(data, name)) return !Object.hasOwn(data, name) && !this.#loaded.has(name);
+    const attribute = attributeOf(name, Reflect.get(data, name));
+    return attribute !== undefined && this.#loaded.holds(name, attribute);
+  }
+
+  /** Removes the values that are as loaded, and returns them. */
   strip(data: object, except?: ReadonlySet<string>): Record<string, unknown> {
-    const inherited = Object.entries(data).filter(([name, value]) => {
-      if (!isWatched(data, name) || except?.has(name)) return false;
-      const attribute = attributeOf(name, value);
-      return attribute !== undefined && this.#loaded.holds(name, attribute);
-    });
+    const inherited = Object.entries(data).filter(
+      ([name]) => !except?.has(name) && this.isAsLoaded(data, name),
+    );
     for (const [name] of inherited) Reflect.deleteProperty(data, name);
     return Object.fromEntries(inherited);
   }

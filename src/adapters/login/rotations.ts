@@ -52,11 +52,18 @@ export class Rotations {
     this.#graceMs = graceMs;
   }
 
-  /** Starts an id's grace period. Call it before the destroy, whose confirmation covers it. */
-  async begin(id: string, guestValues: readonly string[] = []): Promise<void> {
+  /** Starts an id's grace period, or returns false if it has begun. The destroy's confirmation covers it. */
+  async begin(id: string, guestValues: readonly string[] = []): Promise<boolean> {
     const [noteId, twinsId] = recordsOf(this.#sessions.idOf(id));
     const note = { ...(await this.#client.get(twinsId))?.attributes, guestValues };
-    await this.#client.create(noteId, note, noteLifetime).catch(ignoreFullOrTaken);
+    return Boolean(await this.#client.create(noteId, note, noteLifetime).catch(ignoreFullOrTaken));
+  }
+
+  /** Ends an id's grace period, and no session. */
+  async cancel(id: string): Promise<void> {
+    await this.#client
+      .destroy(recordsOf(this.#sessions.idOf(id))[0], this.#ack)
+      .catch(ignoreOutage);
   }
 
   /**

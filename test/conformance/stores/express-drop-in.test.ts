@@ -5,7 +5,6 @@ import { get, type IncomingMessage, type Server } from "node:http";
 import { createRequire } from "node:module";
 import { buffer } from "node:stream/consumers";
 import { type TestContext, test } from "node:test";
-import { setImmediate as soon } from "node:timers/promises";
 import { promisify } from "node:util";
 import express, { type Express, type RequestHandler } from "express";
 import session, { type SessionOptions } from "express-session";
@@ -14,6 +13,7 @@ import { limits } from "../../../src/adapters/limits.ts";
 import { serveFake, socketPathFor } from "../../support/client/local-server.ts";
 import { CookieJar } from "../../support/frameworks/cookie-jar.ts";
 import { Gate, listen } from "../../support/frameworks/framework-sites.ts";
+import { headerListener } from "../../support/frameworks/generated-handlers.ts";
 import { HashingStore } from "../../support/frameworks/subclasses.ts";
 import { eventually } from "../../support/processes/sidecar-process.ts";
 
@@ -26,14 +26,15 @@ interface AppOptions {
   readonly Store?: typeof SessioncastStore;
   readonly options?: Partial<SessionOptions>;
   readonly earlier?: RequestHandler;
+  readonly socket?: string;
 }
 
 async function open(
   t: TestContext,
-  { Store = SessioncastStore, options, earlier }: AppOptions = {},
+  { Store = SessioncastStore, options, earlier, socket }: AppOptions = {},
 ) {
   const { path, service } = await serveFake(t);
-  const store = new Store({ socket: path, timeoutMs });
+  const store = new Store({ socket: socket ?? path, timeoutMs });
   t.after(() => store.close());
   const sessions = store.consistent(session({ ...settings, ...options, store }));
   const app: Express = express().set("env", "test");
@@ -50,7 +51,7 @@ async function open(
   const [origin, jar] = [await listen(t, app), new CookieJar()];
   const visit = async (target: string, browser = jar) =>
     (await browser.visit(origin + target)).body;
-  return { app, store, service, sessions, origin, jar, visit };
+  return { app, store, service, sessions, origin, jar, visit, socket: path };
 }
 
 test("without a callback, the methods return promises", async (t) => {
@@ -186,14 +187,12 @@ test("a response without a cookie, as to a WebSocket, leaves the next one's guar
 
 test("a stream serializes its session a bounded number of times, and saves its last change", async (t) => {
   const { app, visit, origin, jar } = await open(t);
-  t.mock.method(performance, "now", () => 5_000);
   let serialized = 0;
-  app.get("/rows", async (request, response) => {
+  app.get("/rows", (request, response) => {
     valuesOf(request).probe = { toJSON: () => void serialized++ };
     for (let row = 0; row < 1_000; row++) {
       valuesOf(request).user = row;
       response.write("row");
-      await soon();
     }
     response.end();
   });
@@ -205,6 +204,60 @@ test("a stream serializes its session a bounded number of times, and saves its l
   ).text();
   assert(serialized < 3 * limits.streamChecksPerSecondMax, String(serialized));
   assert.equal(await visit("/user"), 999);
+});
+
+test("a stream that falls silent after a burst still saves its change", async (t) => {
+  const { app, visit, origin, jar } = await open(t);
+  app.get("/events", (request, response) => {
+    for (let row = 0; row <= limits.streamChecksPerSecondMax; row++) response.write("event");
+    valuesOf(request).user = "bob";
+    response.write("event");
+  });
+  await visit("/login");
+  await fetch(`${origin}/events`, {
+    headers: { cookie: `connect.sid=${jar.value("connect.sid")}` },
+  });
+  await eventually(async () => (await visit("/user")) === "bob", "the change is saved");
+});
+
+test("a slow request that saves nothing new and streams does not repeat an ended cookie", async (t) => {
+  const { app, visit, jar, socket } = await open(t, { options: { rolling: true } });
+  const gate = new Gate();
+  app.get("/slow", async (request, response) => {
+    await gate.pass();
+    request.session.save(() => response.writeHead(200).end("{}"));
+  });
+  await visit("/login");
+  const [slow, arrival] = [visit("/slow"), gate.arrival()];
+  await arrival;
+  // Another process, whose touches this one does not know of.
+  await (await open(t, { socket })).visit("/login", jar);
+  gate.release();
+  await slow;
+  assert.equal(await visit("/user"), "ada");
+});
+
+test("a login that has run into its deadline does not end the retry's session", async (t) => {
+  const { app, visit } = await open(t);
+  const late = new Promise<() => Promise<unknown>>((resolve) => {
+    app.get("/late", (request, response) => {
+      response.json({});
+      resolve(promisify(request.session.regenerate).bind(request.session));
+    });
+  });
+  for (const path of ["/login", "/late", "/login"]) await visit(path);
+  await (await late)();
+  assert.equal(await visit("/user"), "ada");
+});
+
+test("an error page has no header that a listener has made for the withdrawn page", async (t) => {
+  const { app, origin } = await open(t, { earlier: headerListener("earlier") });
+  app.get("/", (request, response) => {
+    valuesOf(request).large = "x".repeat(1_100_000);
+    response.send("page");
+  });
+  const { status, headers } = await fetch(origin);
+  assert.deepEqual([status, headers.get("X-earlier")], [500, null]);
 });
 
 test("reloads and new ids add no hooks to an open response", async (t) => {

@@ -22,6 +22,14 @@ const routes: Routes = async (path, session, gate) => {
   if (action === "password") Object.assign(session.data(), { user: value, hasCode: false });
   if (action === "code") session.data().hasCode = true;
   if (action === "put") session.data()[String(value)] = 1;
+  if (action === "fail")
+    Object.assign(session.data(), { user: undefined, large: "x".repeat(1_100_000) });
+  if (action === "steps") {
+    Object.assign(session.data(), { user: value, hasCode: false });
+    await session.save();
+    await gate.pass();
+    session.data().hasCode = true;
+  }
   if (action === "forget") delete session.data().user;
   return shown(session.data());
 };
@@ -59,7 +67,7 @@ async function open(t: TestContext, framework: Framework, options: StoreOptions 
           .then(({ body }) => body),
       ),
     );
-  return { a, b, visit, begin, show, cluster, pass, stores };
+  return { a, b, visit, begin, show, cluster, pass, stores, jar };
 }
 
 for (const framework of [...frameworks, ...webFrameworks]) {
@@ -104,6 +112,7 @@ for (const framework of [...frameworks, ...webFrameworks]) {
     await visit(a, "/password/ada");
     pass(100);
     cluster.linked = () => false;
+    pass(30_000);
     await visit(b, "/password/bob");
     pass(100);
     await visit(a, "/code");
@@ -144,6 +153,65 @@ for (const framework of [...frameworks, ...webFrameworks]) {
     assert.deepEqual((await show())[1], { ...bobWithoutCode, one: 1, two: 1 });
   });
 
+  test(`${name}: a session from before the owner option is merged, and its logout holds`, async (t) => {
+    const { a, b, visit, begin, show, stores } = await open(t, framework);
+    const client = stores[0]?.client;
+    assert(client);
+    const forgetOwner = async () => {
+      const [{ id = "" } = {}] = (await client.list({ owner: "ada" })).sessions;
+      const unset = Object.keys((await client.get(id))?.attributes ?? {}).filter((key) =>
+        key.includes("savedBy"),
+      );
+      await client.patch(id, { owner: null, unset, ack: "all" });
+    };
+    await visit(a, "/password/ada");
+    await forgetOwner();
+    const endPut = await begin(a, "/put/one");
+    await visit(b, "/put/two");
+    await endPut();
+    assert.deepEqual((await show())[0], { user: "ada", hasCode: false, one: 1, two: 1 });
+    for (const [slow, quick] of [
+      ["/code", "/forget"],
+      ["/forget", "/code"],
+    ] as const) {
+      await visit(a, "/password/ada");
+      await forgetOwner();
+      const end = await begin(a, slow);
+      await visit(b, quick);
+      await end();
+      assert.equal(Object((await show())[0]).user, undefined, slow);
+    }
+  });
+
+  test(`${name}: a login's later save does not pass to the user whom it had replaced`, async (t) => {
+    const { a, b, visit, show } = await open(t, framework);
+    await visit(a, "/password/ada");
+    const [arrival, steps] = [a.gate.arrival(), visit(a, "/steps/bob")];
+    await arrival;
+    await visit(b, "/password/ada");
+    a.gate.release();
+    await steps;
+    assert.deepEqual((await show())[0], { user: "ada", hasCode: false });
+  });
+
+  test(`${name}: destroyAll finds a session whose logout has failed`, async (t) => {
+    const { a, visit, stores, jar } = await open(t, framework);
+    await visit(a, "/password/ada");
+    assert.equal((await jar.copy().visit(`${a.origin}/fail`)).status, 500);
+    assert.equal((await stores[0]?.destroyAll("ada"))?.count, 1);
+  });
+
+  test(`${name}: a whole save does not start an expired session again`, async (t) => {
+    const { a, visit, begin, pass, stores } = await open(t, framework, { merge: false });
+    await visit(a, "/password/ada");
+    const [client, end] = [stores[0]?.client, await begin(a, "/code")];
+    for (const { id } of (await client?.list())?.sessions ?? [])
+      await client?.touch(id, { idleMs: 10, ack: "all" });
+    pass(20);
+    await end();
+    assert.equal(await client?.count(), 0);
+  });
+
   test(`${name}: with merge: false the last save wins whole, and a read overwrites nothing`, async (t) => {
     const { a, b, visit, begin, show } = await open(t, framework, { merge: false });
     await visit(a, "/password/ada");
@@ -157,3 +225,24 @@ for (const framework of [...frameworks, ...webFrameworks]) {
     assert.deepEqual(await show(), [bobWithoutCode, bobWithoutCode]);
   });
 }
+
+test("Koa: a new id that the app does not await leaves the browser free", async (t) => {
+  const framework = frameworks.find(({ name }) => name === "koa-session") as Framework;
+  const store = framework.openStore({
+    socket: (await virtualSidecars(t)).sockets[0],
+    timeoutMs: 60_000,
+  });
+  t.after(() => store.close());
+  let renewed: Promise<unknown> | undefined;
+  const { origin } = await framework.serve(t, store, {
+    async routes(path, session, gate) {
+      if (path === "/renew") renewed = session.regenerate().catch(() => {});
+      return routes(path, session, gate);
+    },
+  });
+  const jar = new CookieJar();
+  for (const path of ["/password/ada", "/renew"]) await jar.visit(origin + path);
+  await renewed;
+  await jar.visit(`${origin}/put/token`);
+  assert.deepEqual((await jar.visit(`${origin}/show`)).body, { token: 1 });
+});

@@ -116,6 +116,17 @@ test("a login keeps data that another server saves during the id rotation", asyn
   assert.deepEqual(await read(), { cart: "book", coupon: "ten", user: "ada" });
 });
 
+test("a login leaves the app its references to the guest's objects", async (t) => {
+  const { store, browser, put, read } = await openSite(t);
+  await put({ cart: ["book"] });
+  const session = await store.open(browser);
+  const cart = session.data.cart as string[];
+  await session.login({ user: "ada" });
+  cart.push("lamp");
+  await session.save();
+  assert.deepEqual(await read(), { cart: ["book", "lamp"], user: "ada" });
+});
+
 test("a logout on another server ends a second login step in progress", async (t) => {
   for (const method of ["patch", "destroy"] as const) {
     await t.test(method, async (t) => {

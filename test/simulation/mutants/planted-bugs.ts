@@ -1641,8 +1641,8 @@ const logins: readonly PlantedBug[] = [
   {
     name: "a login removes an assigned value that the last user had too",
     file: "adapters/login/inheritance.js",
-    find: "!isWatched(data, name) ||",
-    replace: "",
+    find: "if (!isWatched(data, name))",
+    replace: "if (false)",
     why: "the next user skips the second factor",
     test: model,
   },
@@ -1714,8 +1714,8 @@ const logins: readonly PlantedBug[] = [
   {
     name: "a change of the user is merged",
     file: "adapters/engine/session-engine.js",
-    find: " && changes.owner === undefined;",
-    replace: ";",
+    find: "wanted.isWhole || this.#isNewOwner(baseline, owner)",
+    replace: "wanted.isWhole === true",
     why: "a second factor that was passed meanwhile counts for the next user",
     test: "conformance/stores/owner-changes.slow",
   },
@@ -1738,8 +1738,8 @@ const logins: readonly PlantedBug[] = [
   {
     name: "an error page passes through the compression of the withdrawn page",
     file: "adapters/express/response-draft.js",
-    find: "if (this.#isCompressed)",
-    replace: "if (false)",
+    find: "Object.assign(this.#real, { write, end });",
+    replace: "",
     why: "the browser cannot read the error page",
     test: "conformance/stores/express-drop-in",
   },
