@@ -38,7 +38,9 @@ export async function checkFit(
   try {
     const servers = await redis.primaries(0);
     const missing = await Promise.all(
-      servers.flatMap((each) => [each.info("commandstats"), each.info("clients")]),
+      servers.flatMap((each) =>
+        ["commandstats", "clients", "stats"].map((part) => each.info(part)),
+      ),
     ).then(
       (reports) => (reports.join().includes("cmdstat_") ? missingCommands(reports) : "it has none"),
       reasonOf,

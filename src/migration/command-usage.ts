@@ -33,16 +33,17 @@ export interface MissingCommand {
   readonly calls: number;
 }
 
-/** `reports` has each server's `commandstats` and `clients`. The most frequent command comes first. */
+/** `reports` has each server's `commandstats`, `clients` and `stats`. The most frequent command comes first. */
 export function missingCommands(reports: readonly string[]): MissingCommand[] {
   const calls = new Map<string, number>();
   for (const [, name = "", count] of reports.join("\n").matchAll(/^cmdstat_(\S+?):calls=(\d+)/gm)) {
     if (Number(count) > 0 && isMissing(name))
       calls.set(name, (calls.get(name) ?? 0) + Number(count));
   }
-  // Redis 6 does not count subcommands, and a client may have been tracking since before a reset.
+  // The sidecar accepts tracking with OPTIN. Only what Redis tracks shows that a client does cache.
+  const isCaching = reports.some((each) => /^tracking_total_(?:keys|prefixes):[1-9]/m.test(each));
   for (const [, count] of reports.join("\n").matchAll(/^tracking_clients:([1-9]\d*)/gm)) {
-    if (!calls.has("client|tracking")) calls.set("client|tracking", Number(count));
+    if (isCaching) calls.set("client|tracking", Number(count));
   }
   return Array.from(calls, ([name, count]) => ({
     name: name.toUpperCase().replace("|", " "),

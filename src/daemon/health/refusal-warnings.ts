@@ -10,6 +10,7 @@ const remedies: Readonly<Record<Cause, string>> = {
   unsupported:
     "as sessioncast does not support them, and an app may miss the error: keep that part of the " +
     "app, such as its queues, on Redis",
+  caching: `since ${refusals.clientCaching.replace("ERR ", "")}`,
   options:
     "for options or arguments that sessioncast does not know: fix the call, or keep that part " +
     "of the app on Redis",

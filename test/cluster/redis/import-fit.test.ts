@@ -132,7 +132,7 @@ test("the check knows which subcommands of Redis the sidecar has", { skip }, asy
   const refusedButPassed: string[] = [];
   for (const name of names.filter((each) => /^(?:client|object|pubsub|script)\|/.test(each))) {
     const reply = await ours.ask(...name.split("|"), name === "script|load" ? "return 1" : "a");
-    const isRefused = /unknown subcommand/.test(String(reply));
+    const isRefused = /unknown subcommand/.test(String(reply)) || name === "client|caching";
     assert(isRefused || !isMissing(name), `${name} works`);
     if (isRefused && !isMissing(name)) refusedButPassed.push(name);
   }
@@ -141,7 +141,11 @@ test("the check knows which subcommands of Redis the sidecar has", { skip }, asy
     refusedButPassed.filter((name) => !ofOperators.test(name)),
     [],
   );
-  for (const line of ["CLIENT TRACKING ON OPTIN", "CONFIG RESETSTAT"]) {
+  await each(redis, "CLIENT TRACKING ON OPTIN");
+  await each(redis, "GET uncached");
+  assert.doesNotMatch((await check(url)).stdout, /caches in clients/);
+  await each(redis, "CLIENT CACHING YES");
+  for (const line of ["GET cached", "CONFIG RESETSTAT"]) {
     await each(redis, line);
     const { code, stdout } = await check(url);
     assert.match(`${code} ${stdout}`, /^1 .*CLIENT TRACKING +1 +caches in clients/s, line);

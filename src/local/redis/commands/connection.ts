@@ -96,7 +96,24 @@ function ping(call: Call): void {
   else reply.status("PONG");
 }
 
-function clientCommand({ args, client, reply }: Call): void {
+/** With OPTIN a client caches nothing until a read asks for it, so no invalidation is owed. */
+const tracking: Run = ({ args, client, reply }) => {
+  const options = Array.from({ length: args.count - 2 }, (_, at) => args.word(at + 2));
+  const mode = options.filter((option) => option !== "NOLOOP").join(" ");
+  if (mode === "OFF") client.caching = "off";
+  else if (mode === "ON OPTIN") client.caching = "optIn";
+  else return reply.refuse("clientCaching");
+  reply.ok();
+};
+
+/** rueidis ignores this error and caches the next reply anyway, so the runner refuses that too. */
+function caching({ client, isQueued, reply }: Call): void {
+  if (client.caching === "optIn" && !isQueued) client.caching = "asked";
+  reply.refuse("clientCaching");
+}
+
+function clientCommand(call: Call): void {
+  const { args, client, reply } = call;
   const word = args.word(1);
   if (word === "SETNAME" && args.count === 3) {
     client.name = args.raw(2);
@@ -110,6 +127,8 @@ function clientCommand({ args, client, reply }: Call): void {
       `id=${client.id} name=${client.name} db=${client.database} resp=${client.isResp3 ? 3 : 2}\n`,
     );
   } else if (word === "SETINFO" || word === "NO-EVICT" || word === "NO-TOUCH") reply.ok();
+  else if (word === "TRACKING") tracking(call);
+  else if (word === "CACHING") caching(call);
   else {
     const text = `ERR unknown subcommand '${args.raw(1).slice(0, 128)}'. Try CLIENT HELP.`;
     reply.refuse("unknownSubcommand", text);
@@ -181,6 +200,7 @@ const reset: Run = ({ channels, client, reply }) => {
   client.watched.clear();
   client.database = 0;
   client.name = "";
+  client.caching = "off";
   client.isAuthenticated = client.logins === undefined;
   client.isResp3 = false;
   reply.isResp3 = false;
@@ -199,7 +219,17 @@ export const connectionCommands: readonly Command[] = [
     name: "client",
     arity: -2,
     ...controlsClient,
-    subcommands: ["setname", "getname", "id", "info", "list", "setinfo", "no-evict", "no-touch"],
+    subcommands: [
+      "setname",
+      "getname",
+      "id",
+      "info",
+      "list",
+      "setinfo",
+      "no-evict",
+      "no-touch",
+      "tracking",
+    ],
     run: clientCommand,
   },
   { name: "config", arity: -2, ...controlsClient, subcommands: ["get", "set"], run: config },

@@ -129,6 +129,7 @@ export class CommandRunner implements Runner {
       this.#reply.refuse("subscriberOnly");
       return;
     }
+    if (client.caching === "asked" && this.#refusesCached(command, client)) return;
     command.prepare?.(args);
     if (transaction !== undefined && command.isNotQueued !== true) {
       this.#queue(transaction, command, args, client);
@@ -152,6 +153,18 @@ export class CommandRunner implements Runner {
       const list = () => this.suspend(call, (finish) => runStored(call, backing, finish));
       this.suspend(call, "doubt", list, [flushesId]);
     }
+  }
+
+  /** Refuses what a client would cache, since nothing would tell it of a logout. */
+  #refusesCached({ name, isNotQueued }: Command, client: ClientState): boolean {
+    const { transaction } = client;
+    const isLast =
+      transaction === undefined ? name !== "multi" : name === "exec" || name === "discard";
+    if (isLast) client.caching = "optIn";
+    if (isNotQueued === true) return false;
+    if (transaction !== undefined) transaction.isBroken = true;
+    this.#reply.refuse("clientCaching");
+    return true;
   }
 
   /** No peer can answer a command about all keys, so at the start it waits until the node is ready. */

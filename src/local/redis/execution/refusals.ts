@@ -67,6 +67,9 @@ export const refusals = {
   lockLost: "ERR nothing was written: the client has left, and its session lock has ended",
   databaseInvalid: "ERR DB index is out of range",
   notSupported: "ERR not supported by sessioncast",
+  clientCaching:
+    "ERR sessioncast does not support client-side caching; turn it off in the client " +
+    "(DisableCache in rueidis and valkey-go, clientSideCache in node-redis, cache_config in redis-py)",
   subscriberOnly: "ERR only subscriptions, PING, QUIT and RESET are allowed in this context",
   nestedMulti: "ERR MULTI calls can not be nested",
   watchInMulti: "ERR WATCH inside MULTI is not allowed",

@@ -3,7 +3,15 @@ import type { Refusal } from "../execution/refusals.ts";
 import type { Arguments } from "../resp/arguments.ts";
 
 /** Why a command that may work with Redis was refused here. Each cause has its own remedy. */
-export type Cause = "unsupported" | "options" | "limit" | "evicted" | "lua" | "script" | "password";
+export type Cause =
+  | "unsupported"
+  | "caching"
+  | "options"
+  | "limit"
+  | "evicted"
+  | "lua"
+  | "script"
+  | "password";
 
 /** Redis gives these errors, too. */
 type Ordinary =
@@ -27,6 +35,7 @@ const causes: Partial<Record<Refusal, Cause>> = {
   unknownSubcommand: "unsupported",
   notSupported: "unsupported",
   listIsQueue: "unsupported",
+  clientCaching: "caching",
   syntax: "options",
   wrongArguments: "options",
   keyInvalid: "limit",

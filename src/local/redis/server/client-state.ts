@@ -44,6 +44,8 @@ export interface ClientState extends Subscriber {
   name: string;
   database: number;
   isResp3: boolean;
+  /** `asked` means that the client would cache the reply to its next command or transaction. */
+  caching: "off" | "optIn" | "asked";
   transaction: Transaction | undefined;
   /** The keys and items that its transaction or script writes. They keep heap until the turn ends. */
   stepItems: number;

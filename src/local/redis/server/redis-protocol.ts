@@ -51,6 +51,7 @@ export class RedisProtocol implements Protocol, ClientState {
   name = "";
   database = 0;
   isResp3 = false;
+  caching: ClientState["caching"] = "off";
   transaction: Transaction | undefined;
   stepItems = 0;
   writes: ClientState["writes"];

@@ -42,13 +42,15 @@ test("the warning lists only refused commands, with their counts and a remedy", 
   assert.deepEqual(
     texts.map((text) => text.split("They are ")[1]),
     [
-      "XADD (1), CLIENT TRACKING (1), JSON.* (1), other commands (1), RPOP (2)",
+      "XADD (1), JSON.* (1), other commands (1), RPOP (2)",
+      "CLIENT TRACKING (1)",
       "SET (1)",
       "APPEND (1)",
       "commands before AUTH (1), AUTH (2)",
     ],
   );
   assert.match(texts[0] ?? "", /keep that part of the app.* on Redis/);
+  assert.match(texts[1] ?? "", /turn it off in the client .*DisableCache/);
   assert.doesNotMatch(texts.join(), /secret/i);
 });
 
