@@ -32,8 +32,12 @@ export const limits = {
   /** A node that starts more often than this within the given time is failing. */
   startsMax: 4,
   startsWithinMs: 600_000,
-  /** How many expired sessions a node remembers for `sessioncast why`, at 40 bytes each. */
+  /** How many expired sessions a node remembers for `sessioncast why`, at 48 bytes each. */
   expiredSessionsMax: 131_072,
+  /** The stamp of a flush may be this far ahead of the clock by which its keys are then freed. */
+  flushLeadMsMax: 1_000,
+  /** `doctor` remarks on a flush that has ended sessions for this long. */
+  flushRemarkMs: 86_400_000,
   /** How many boots a node remembers by name, to report which node wrote a session. */
   writersKnownMax: 1_024,
   /** How many sessions are scanned per turn to find the new id of a moved session. */

@@ -88,13 +88,13 @@ export async function startSidecar(options: SidecarOptions): Promise<Sidecar> {
   const hooks = { onEvent: (event: CoreEvent): void => onEvent(event), onCloned, isOnDisk };
   const driver: Driver = new Driver(driverOptions(settled, log, hooks));
   const disk = makeSessionDisk(configuration, driver, keys, log);
-  const survey = new KeySurvey((id) => driver.replica.store.peek(id), local.redisLogoutRules);
-  const teller = new StoryTeller(driver, { name: node, boot }, (id) => survey.note(id));
+  const sockets: LocalSockets = { apps: undefined, stats: undefined, redis: undefined };
+  const survey = makeSurvey(driver, sockets, local.redisLogoutRules);
+  const teller = new StoryTeller(driver, { name: node, boot }, survey);
   const onEvent = eventHandler({ teller, disk, link }, log);
   const budget = boundMemory(driver.replica.store.memory, sessions, link !== undefined);
   if (budget.hasHeadroom) keepHeapHeadroom();
   const about = { version: readVersion(), node, cluster };
-  const sockets: LocalSockets = { apps: undefined, stats: undefined, redis: undefined };
   const sources: StatsSources = {
     ...about,
     startedMs: driver.now().monotonicMs,
@@ -119,8 +119,8 @@ export async function startSidecar(options: SidecarOptions): Promise<Sidecar> {
     reloadKeys,
     ...new StateJobs(driver, cluster, keys),
     preload: new Preload(driver, node, sessions.tombstonesMax).ask,
-    peerWarnings: watchApps(warnings, driver, node, sockets),
-    survey: () => surveyReport(survey, driver),
+    peerWarnings: watchApps(warnings, driver, node, sockets, survey),
+    survey: () => surveyReport(survey, teller, driver),
     logRemoval: (removal) => logRemoval(log, removal),
   });
   const hold = new StartHold(service.knowsAll);
@@ -189,10 +189,19 @@ function watchHealth(
   return setInterval(look, limits.warningsEveryMs).unref();
 }
 
-function surveyReport(survey: KeySurvey, driver: Driver): Record<string, unknown> {
+function makeSurvey(driver: Driver, sockets: LocalSockets, rules: readonly string[]): KeySurvey {
+  const peek = (id: string) => driver.replica.store.peek(id);
+  return new KeySurvey({ peek, uses: () => sockets.redis?.databases.uses }, rules);
+}
+
+function surveyReport(
+  survey: KeySurvey,
+  { lastFlush: flush }: StoryTeller,
+  driver: Driver,
+): Record<string, unknown> {
   const { store, backing } = driver.replica;
   const lacksOwners = !store.live.hasSeenOwner && (store.live.size > 0 || backing !== undefined);
-  return { ...survey.findings(driver.now().monotonicMs), lacksOwners };
+  return { ...survey.findings(driver.now().monotonicMs), lacksOwners, ...(flush && { flush }) };
 }
 
 function logRemoval(log: Log, { isOfOwner, count, complete }: Removal): void {

@@ -19,6 +19,8 @@ export const limits = {
   surveySampleMax: 256,
   /** The size of each of its tables. */
   surveyPrefixesMax: 64,
+  /** It remembers so many kinds of keys that no proposed rule may cover. */
+  surveyUnfitMax: 256,
   /** It proposes a rule once so many keys of one form have behaved like sessions. */
   surveyKeysMin: 3,
   /** It reports a kind of session for this long after it has last seen one. */

@@ -12,6 +12,8 @@ export interface Candidate {
   readonly prefix: string;
   /** Whether the text names it, and does not merely resemble it. */
   readonly isCertain: boolean;
+  /** Whether only its prefix is a guess. The text then names it, unless it also leads to another. */
+  readonly isLikely?: boolean;
 }
 
 export interface Candidates {
@@ -19,24 +21,27 @@ export interface Candidates {
   readonly named: readonly Candidate[];
   /** Those under the prefixes that the sidecar has seen. Only a logout rule makes one certain. */
   readonly seen: readonly Candidate[];
+  /** Returns the candidate for a record that ends with one of the random ids. */
+  endingOf(id: string): Candidate | undefined;
 }
 
 /** `survey` is the sidecar's report; see local/key-survey.ts. */
 export function candidatesOf(ids: readonly CookieId[], survey: Fields = {}): Candidates {
   const rules = new LogoutRules(textsOf(survey.logoutRules));
+  const under = (prefix: string, { id: own, isCertain }: CookieId): Candidate => {
+    const id = prefix + own;
+    const key = parseId(id)?.key ?? id;
+    const isLikely = isCertain && !rules.isOff(key);
+    return { id, prefix, isCertain: isLikely && rules.isProtected(key), isLikely };
+  };
   const seen = ids
     .filter(({ id }) => randomIdAt(id) >= 0)
-    .flatMap((each) =>
-      textsOf(survey.prefixes).map((prefix) => {
-        const id = prefix + each.id;
-        return {
-          id,
-          prefix,
-          isCertain: each.isCertain && rules.isProtected(parseId(id)?.key ?? id),
-        };
-      }),
-    );
-  return { named: namedCandidatesOf(ids, rules), seen };
+    .flatMap((each) => textsOf(survey.prefixes).map((prefix) => under(prefix, each)));
+  const endingOf = (id: string) => {
+    const ending = ids.find((each) => each.isCertain && id.endsWith(each.id));
+    return ending && under(id.slice(0, -ending.id.length), ending);
+  };
+  return { named: namedCandidatesOf(ids, rules), seen, endingOf };
 }
 
 function namedCandidatesOf(ids: readonly CookieId[], rules: LogoutRules): Candidate[] {

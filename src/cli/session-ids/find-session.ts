@@ -13,7 +13,7 @@ import { printable } from "../output/format.ts";
 import { shortId } from "../output/short-id.ts";
 import { resolveId } from "../sidecar-client.ts";
 import { type Candidate, type Candidates, candidatesOf } from "./candidates.ts";
-import { type CookieId, idsOfCookie } from "./cookie-ids.ts";
+import { idsOfCookie } from "./cookie-ids.ts";
 
 /** The arguments of the command. */
 export interface Sought {
@@ -32,33 +32,41 @@ interface Match extends Candidate {
   readonly story: Fields;
 }
 
+interface Sources extends Candidates {
+  /** Lists the further candidates, if the stories so far leave a need for that. It may take seconds. */
+  listed(matches: readonly Match[]): Promise<Candidate[]>;
+}
+
 /** A sidecar asks its peers about at most this many ids at a time; see `censusesMax`. */
 const parallelAsksMax = 16;
 const idBytesMax = 255;
 const pageMax = 1_000;
 const namedMax = 5;
 const ended = "It has ended, and sessioncast why tells when";
-const opaque = libraries.filter(({ hidesId }) => hidesId).map(({ name }) => name);
+const opaque = new Set(
+  libraries.filter(({ hidesId }) => hidesId).map(({ name }) => name.replace(/ \d+$/, "")),
+);
 const forms =
   "Give the id, a short id from sessioncast list, or the cookie. An id includes the prefix of its " +
-  `store or Redis key, so pass your own with --prefix. The cookies of ${opaque.join(", ")} do ` +
+  `store or Redis key, so pass your own with --prefix. The cookies of ${[...opaque].join(", ")} do ` +
   "not show the id";
 
 /** Returns the session to show or end. Unless there is exactly one, the text is taken as an id. */
 export async function findSession(client: Client, sought: Sought): Promise<Found> {
   const literal = await literalOf(client, sought);
   if (await mayExist(client, literal)) return { id: literal };
-  const { named, seen } = await candidatesFor(sought);
-  const candidates = [...named, ...seen.filter(({ isCertain }) => isCertain)];
-  const mayLive = await Promise.all(candidates.map(({ id }) => mayExist(client, id)));
+  const candidates = await candidatesFor(client, sought);
+  const guessed = [...candidates.named, ...candidates.seen];
+  const mayLive = await Promise.all(guessed.map(({ id }) => mayExist(client, id)));
   // Each story wakes every peer. If nothing is live, a few are enough to choose the advice.
-  const matches = mayLive.includes(true)
-    ? await search(sought, literal)
-    : await ask(sought, [exactly(literal), ...candidates].slice(0, parallelAsksMax));
+  let matches = mayLive.includes(true)
+    ? undefined
+    : await ask(sought, [exactly(literal), ...guessed].slice(0, parallelAsksMax));
+  if (matches === undefined || (await candidates.listed(matches)).length > 0)
+    matches = await search(sought, literal, async () => candidates);
   const live = matches.filter(isLive);
-  // A session that has ended is a rival too, or its cookie would lead to whatever else has its id.
-  const [meant, rival] = matches.filter((match) => match.isCertain && isKnown(match));
-  if (meant !== undefined && rival === undefined && isLive(meant)) return { id: meant.id };
+  const meant = meantOf(matches);
+  if (meant !== undefined && isLive(meant)) return { id: meant.id };
   const advice = live.length > 0 ? choiceOf(live) : matches.some(isKnown) ? undefined : forms;
   if (fits(literal)) return { id: literal, advice };
   throw new OperatorError("E_SESSION_ID", "this cookie names no single session", advice ?? ended);
@@ -69,20 +77,33 @@ export async function findStory(
   client: Client,
   sought: Sought,
 ): Promise<Found & { story: Fields }> {
-  const matches = await search(sought, await literalOf(client, sought), client);
+  const matches = await search(sought, await literalOf(client, sought), () =>
+    candidatesFor(client, sought),
+  );
   const known = matches.filter(isKnown);
   const live = known.filter(isLive);
   const certain = known.filter(({ isCertain }) => isCertain);
-  const best = certain.find(isLive) ?? certain[0] ?? live[0] ?? known[0] ?? matches[0];
+  const best =
+    certain.find(isLive) ?? certain[0] ?? meantOf(matches) ?? live[0] ?? known[0] ?? matches[0];
   if (best === undefined)
     throw new OperatorError("E_SESSION_ID", "this is too long for an id", forms);
   if (known.length === 0) return { ...best, advice: forms };
-  const isClear = live.every((each) => each === best && each.isCertain);
+  const isClear = live.every(
+    (each) => each === best && (each.isCertain || each === meantOf(matches)),
+  );
   // Spring's indexed repository keeps the hash of an ended session, so the marker tells the truth.
   const marker = best.id.replace(springKeys.session, (start) => `${start}expires:`);
   const markers = marker === best.id || best.prefix === "" ? [] : [{ ...best, id: marker }];
   const told = (await ask(sought, markers)).find(isKnown) ?? best;
   return { ...told, advice: isClear ? undefined : choiceOf(live) };
+}
+
+/** A session that has ended is a rival too, or its cookie would lead to whatever else has its id. */
+function meantOf(matches: readonly Match[]): Match | undefined {
+  const known = matches.filter(isKnown);
+  const certain = known.filter(({ isCertain }) => isCertain);
+  const [meant, rival] = certain.length > 0 ? certain : known.filter(({ isLikely }) => isLikely);
+  return rival === undefined ? meant : undefined;
 }
 
 /** If the node cannot answer for this id, the command reports that, or works without an answer. */
@@ -99,56 +120,56 @@ async function literalOf(client: Client, { id, prefix = "" }: Sought): Promise<s
   return expanded === id ? prefix + id : expanded;
 }
 
-/**
- * Returns the stories of all candidates, the likeliest first. With `lister` it may read through all
- * ids, which takes seconds. Only `why` does that, since scripts call the others for ids that are gone.
- */
-async function search(sought: Sought, literal: string, lister?: Client): Promise<Match[]> {
+/** Returns the stories of all candidates, the likeliest first. */
+async function search(
+  sought: Sought,
+  literal: string,
+  sources: () => Promise<Sources>,
+): Promise<Match[]> {
   const exact = await ask(sought, [exactly(literal)]);
   if (exact.some(isKnown)) return exact;
-  const { named, seen } = await candidatesFor(sought);
+  const { named, seen, listed } = await sources();
   const matches = await ask(sought, named);
   if (sought.prefix !== undefined) {
     // This lets a prefix choose database 0, which has no name in an id.
     const ofFirst = matches.filter((match) => match.prefix === sought.prefix);
     return ofFirst.some(isKnown) ? ofFirst : matches;
   }
-  const isFound = () => matches.some((match) => match.isCertain && isKnown(match));
   const isNew = ({ id }: Candidate) => !matches.some((match) => match.id === id);
-  if (!isFound()) matches.push(...(await ask(sought, seen.filter(isNew))));
-  // With a backing store, a listing would read all of it.
-  const mayList = lister !== undefined && matches[0]?.story.stored === undefined;
-  if (!mayList || isFound()) return matches;
-  const listed = await listEndingWith(lister, idsOfCookie(sought.id, undefined));
-  return [...matches, ...(await ask(sought, listed.filter(isNew)))];
+  if (!isFound(matches)) matches.push(...(await ask(sought, seen.filter(isNew))));
+  return [...matches, ...(await ask(sought, (await listed(matches)).filter(isNew)))];
+}
+
+function isFound(matches: readonly Match[]): boolean {
+  return matches.some((match) => match.isCertain && isKnown(match));
 }
 
 function exactly(id: string): Candidate {
   return { id, prefix: "", isCertain: true };
 }
 
-async function candidatesFor({ id, prefix, socket }: Sought): Promise<Candidates> {
-  const survey = prefix === undefined ? await askSurvey(socket) : undefined;
-  return candidatesOf(idsOfCookie(id, prefix), survey);
+async function candidatesFor(client: Client, { id, prefix, socket }: Sought): Promise<Sources> {
+  const ids = idsOfCookie(id, prefix);
+  const candidates = candidatesOf(ids, prefix === undefined ? await askSurvey(socket) : undefined);
+  const mayList = prefix === undefined && ids.some(({ isCertain }) => isCertain);
+  let listing: Promise<Candidate[]> | undefined;
+  const listed = async (matches: readonly Match[]) => {
+    // With a backing store, a listing would read all of it.
+    if (!mayList || isFound(matches) || matches[0]?.story.stored !== undefined) return [];
+    listing ??= listEndingWith(client, candidates);
+    return listing;
+  };
+  return { ...candidates, listed };
 }
 
-/**
- * Finds live ids under prefixes that an app has chosen. Such a key may be anything that belongs to the
- * session, so none is certain, and the operator is told the prefix that `get` and `destroy` need.
- */
-async function listEndingWith(client: Client, ids: readonly CookieId[]): Promise<Candidate[]> {
-  const endings = ids.filter(({ isCertain }) => isCertain).map(({ id }) => id);
-  if (endings.length === 0) return [];
+/** Finds live ids under prefixes that an app has chosen, and that the sidecar has not seen lately. */
+async function listEndingWith(client: Client, { endingOf }: Candidates): Promise<Candidate[]> {
   const found: Candidate[] = [];
   let cursor: string | undefined;
   do {
     // A node that is joining refuses to list, and the stories are then all that there is.
     const page = await client.list({ limit: pageMax, cursor }).catch(() => undefined);
-    for (const { id } of page?.sessions ?? []) {
-      const ending = endings.find((each) => id.endsWith(each));
-      if (ending === undefined) continue;
-      found.push({ id, prefix: id.slice(0, -ending.length), isCertain: false });
-    }
+    found.push(...(page?.sessions ?? []).flatMap(({ id }) => endingOf(id) ?? []));
     cursor = page?.cursor;
   } while (cursor !== undefined);
   return found;

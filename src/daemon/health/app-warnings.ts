@@ -1,10 +1,11 @@
 /**
  * Warns of the Redis commands that were refused or dropped. A load balancer sends the one request
  * with such a command to any server, so `doctor` asks all of them. Nothing is sent until it does, and
- * only the node concerned logs and alerts.
+ * only the node concerned logs and alerts. The answer also has what speaks against a proposed rule.
  */
 import { parseJson } from "../../base/parse-json.ts";
 import { Topic } from "../../core/messages/questions.ts";
+import type { KeySurvey } from "../../local/key-survey.ts";
 import type { SessionService } from "../../local/service.ts";
 import type { Driver } from "../../net/driver.ts";
 import type { LocalSockets } from "../local-sockets.ts";
@@ -18,8 +19,9 @@ export function watchApps(
   driver: Driver,
   node: string,
   sockets: LocalSockets,
+  survey: KeySurvey,
 ): SessionService["peerWarnings"] {
-  const [refusals, drops] = [new RefusalWarnings(), new DroppedWriteWarnings()];
+  const [refusals, drops] = [new RefusalWarnings(), new DroppedWriteWarnings(survey.rules)];
   const look: Condition = (nowMs) => [
     ...refusals.look(sockets.redis?.refused.all ?? [], nowMs),
     ...drops.look(sockets.redis?.databases.dropped.all ?? [], nowMs),
@@ -27,8 +29,10 @@ export function watchApps(
   warnings.watch(look);
   const { questions } = driver.replica.messages;
   questions.answerWith(Topic.warnings, () => {
-    const present = look(driver.now().monotonicMs).map(({ about, ...told }) => told);
-    return Buffer.from(JSON.stringify({ node, warnings: present }));
+    const { monotonicMs } = driver.now();
+    const present = look(monotonicMs).map(({ about, ...told }) => told);
+    const doubted = survey.findings(monotonicMs).forms.filter(({ doubt }) => doubt !== undefined);
+    return Buffer.from(JSON.stringify({ node, warnings: present, doubted }));
   });
   return (done) => {
     questions.ask(Topic.warnings, new Uint8Array(0), driver.now().monotonicMs, (answers) =>

@@ -1,4 +1,5 @@
 import type { DroppedWrite } from "../../local/redis/sessions/dropped-writes.ts";
+import { type LogoutRules, settingOf } from "../../local/redis/sessions/logout-rules.ts";
 import { limits } from "../limits.ts";
 import { RecentCounts } from "./recent-counts.ts";
 import type { Warning } from "./warnings.ts";
@@ -8,6 +9,11 @@ type Dropped = Readonly<DroppedWrite>;
 /** Remarks on writes that a logout rule has dropped, and warns if they look like new logins. */
 export class DroppedWriteWarnings {
   readonly #recent = new RecentCounts<{ readonly count: number }>();
+  readonly #rules: LogoutRules;
+
+  constructor(rules: LogoutRules) {
+    this.#rules = rules;
+  }
 
   look(all: readonly Dropped[], nowMs: number): Warning[] {
     const isRecent = (counted: { readonly count: number }) =>
@@ -18,10 +24,11 @@ export class DroppedWriteWarnings {
     const shown = (isRemark ? recent : blocking).reverse().slice(0, limits.refusedShownMax);
     if (shown.length === 0) return [];
     const list = shown.map(({ rule, keys, count }) => `rule ${rule} on ${keys} (${count})`);
+    const entries = this.#rules.entriesFreeing(blocking.map(({ logins }) => logins.key));
     const remedy = isRemark
       ? ""
       : ". If your app writes such a key again at a login, as it seems to, users cannot log in: " +
-        `add off=${shown[0]?.keys} to local.redisLogoutRules`;
+        `set ${settingOf(entries)} on every node in place of its rules, and restart them one by one`;
     const text =
       "writes to deleted sessions were answered with OK and dropped, so that a slow request " +
       `does not undo a logout: ${list.join(", ")}${remedy}`;

@@ -10,14 +10,16 @@ export interface Expired {
   /** The time of its last use that this node knows of, or 0 if unknown. */
   readonly usedMs: number;
   readonly created: Stamp;
+  /** The tag of the node whose flush ended it at `endedMs`. */
+  readonly flushTag?: number;
 }
 
-/** Each row holds a hash of the id, the two times of `Expired`, and the two fields of the stamp. */
-const columns = 5;
+/** Each row holds a hash of the id, the two times of `Expired`, its stamp, and its flush's tag or -1. */
+const columns = 6;
 
 /**
  * Remembers recently expired sessions in a ring buffer. Unlike destroyed and evicted sessions, they
- * leave no tombstone or stub. Each takes 40 bytes, which the system commits only when first
+ * leave no tombstone or stub. Each takes 48 bytes, which the system commits only when first
  * written.
  */
 export class ExpiredSessions {
@@ -35,9 +37,11 @@ export class ExpiredSessions {
   }
 
   /** A session on disk or in the backing store may be found long after it has expired. */
-  note(state: SessionState, foundMs: number): void {
+  note(state: SessionState, foundMs: number, flush?: Stamp): void {
     const { id, life, expiry } = state;
-    const endedMs = Math.min(visibleUntilMs(deadlinesOf(state)) || foundMs, foundMs);
+    const endedMs = flush
+      ? stampWallMs(flush.time)
+      : Math.min(visibleUntilMs(deadlinesOf(state)) || foundMs, foundMs);
     if (this.#noted === 0) this.#table = new Float64Array(columns * this.#max);
     const { time, tag } = life.stamp;
     const usedMs = isFixed(expiry)
@@ -45,7 +49,7 @@ export class ExpiredSessions {
       : Math.max(0, expiry.idleDeadlineMs - expiry.idleMs);
     const at = columns * (this.#noted % this.#max);
     this.#forgottenMs = Math.max(this.#forgottenMs, this.#table[at + 1] ?? 0);
-    this.#table.set([keyOf(id), endedMs, usedMs, time, tag], at);
+    this.#table.set([keyOf(id), endedMs, usedMs, time, tag, flush?.tag ?? -1], at);
     this.#noted += 1;
   }
 
@@ -55,8 +59,10 @@ export class ExpiredSessions {
     for (let back = 1; back <= this.size; back++) {
       const at = columns * ((this.#noted - back) % this.#max);
       if (this.#table[at] !== key) continue;
-      const [endedMs = 0, usedMs = 0, time = 0, tag = 0] = this.#table.subarray(at + 1);
-      return { endedMs, usedMs, created: { time, tag } };
+      const [endedMs = 0, usedMs = 0, time = 0, tag = 0, flushTag = -1] = this.#table.subarray(
+        at + 1,
+      );
+      return { endedMs, usedMs, created: { time, tag }, ...(flushTag >= 0 && { flushTag }) };
     }
     return undefined;
   }

@@ -11,6 +11,8 @@ import {
   isVisible,
   visibleUntilMs,
 } from "../../core/store/expiry/lifetime.ts";
+import type { KeySurvey } from "../../local/key-survey.ts";
+import { flushesId } from "../../local/redis/keyspace/key-ids.ts";
 import type { Driver } from "../../net/driver.ts";
 import { limits as protocolLimits } from "../../protocol/limits.ts";
 import type { SessionState } from "../../session/record.ts";
@@ -19,6 +21,7 @@ import { isRenamedEnd } from "../../session/tombstone.ts";
 import { mayBeOfWriter } from "../../session/write-stamps.ts";
 import { limits } from "../limits.ts";
 import { ExpiredSessions } from "./expired-sessions.ts";
+import { FlushedKeys } from "./flushed-keys.ts";
 
 /** When something happened, and on which node. The node may be unknown after this one restarts. */
 export interface Mark {
@@ -39,6 +42,8 @@ export interface SessionStory {
   readonly movedTo?: string | undefined;
   /** A Redis client has moved it to another key, which its tombstone does not name. */
   readonly isRenamed?: true;
+  /** A Redis client has destroyed it with FLUSHDB or FLUSHALL. */
+  readonly isFlushed?: true;
   /** Whether the backing store holds it, if there is a backing store. */
   readonly stored?: "held" | "absent" | "silent";
   /** The nodes' names, grouped by what they hold of it. `silent` includes unreachable nodes. */
@@ -57,6 +62,7 @@ type Life = Omit<SessionStory, "nodes" | "node" | "sinceMs">;
  */
 export class StoryTeller {
   readonly expired = new ExpiredSessions();
+  readonly #flushed = new FlushedKeys();
   readonly #driver: Driver;
   readonly #node: string;
   readonly #startedMs: number;
@@ -68,7 +74,7 @@ export class StoryTeller {
   constructor(
     driver: Driver,
     self: Pick<PeerName, "name" | "boot">,
-    onChange: (id: string) => void,
+    survey: Pick<KeySurvey, "note" | "isSession">,
   ) {
     this.#driver = driver;
     this.#node = self.name;
@@ -76,8 +82,13 @@ export class StoryTeller {
     this.met(self);
     const { store } = driver.replica;
     store.observe((id, change, state, end) => {
-      if (change === "expired" && state) this.expired.note(state, driver.now().wallMs);
-      onChange(id);
+      if (id === flushesId) this.#flushed.changed(state);
+      if (change === "expired" && state) {
+        const flush = this.#flushed.flushOf(state);
+        this.expired.note(state, driver.now().wallMs, flush);
+        if (flush !== undefined && survey.isSession(id)) this.#flushed.countSession(flush);
+      }
+      survey.note(id);
       this.#observer?.(id, change, state, end);
     });
   }
@@ -90,14 +101,25 @@ export class StoryTeller {
     this.#writers.set(tagOf(boot), name);
   }
 
+  /** The last flush that has ended sessions, if it is recent. */
+  get lastFlush(): (Mark & { readonly sessions: number }) | undefined {
+    const { last } = this.#flushed;
+    const flush = last && { ...this.#markOf(last.stamp), sessions: last.sessions };
+    return flush && flush.atMs > this.#driver.now().wallMs - limits.flushRemarkMs
+      ? flush
+      : undefined;
+  }
+
   async tell(id: string): Promise<SessionStory> {
     const { store } = this.#driver.replica;
     const here = store.has(id) ? "held" : store.hasStub(id) ? "evicted" : "absent";
     const nodes = await this.#askAll(id, here);
     const stored = await this.#askBacking(id);
+    // The record of flushes may have been loaded without a change.
+    this.#flushed.changed(store.peek(flushesId));
     const life = this.#lifeOf(id) ?? { state: nodes.held.length > 0 ? "alive" : "unknown" };
-    const { ended, state } = life;
-    const movedTo = state === "destroyed" && ended ? await this.#successorOf(id) : undefined;
+    const { state, isFlushed } = life;
+    const movedTo = state === "destroyed" && !isFlushed ? await this.#successorOf(id) : undefined;
     const sinceMs = Math.max(this.#startedMs, this.expired.sinceMs);
     return { ...life, movedTo, ...(stored && { stored }), nodes, node: this.#node, sinceMs };
   }
@@ -116,7 +138,8 @@ export class StoryTeller {
     ]);
     if (typeof found === "string") return found === "none" ? "absent" : "silent";
     const { wallMs } = driver.now();
-    if (found.life.alive && !isVisible(found, wallMs)) this.expired.note(found, wallMs);
+    const isNoted = this.expired.find(id)?.created.time === found.life.stamp.time;
+    if (found.life.alive && !isVisible(found, wallMs) && !isNoted) this.expired.note(found, wallMs);
     return "held";
   }
 
@@ -152,7 +175,9 @@ export class StoryTeller {
     if (record === undefined || record.life.stamp.time === 0) {
       const expired = this.expired.find(id);
       if (expired === undefined) return undefined;
-      const { endedMs, usedMs, created } = expired;
+      const { endedMs, usedMs, created, flushTag } = expired;
+      if (flushTag !== undefined)
+        return this.#flushedLife(created, { atMs: endedMs, by: this.#writers.peek(flushTag) });
       const ended = { atMs: endedMs, by: undefined };
       return {
         state: "expired",
@@ -166,6 +191,8 @@ export class StoryTeller {
       const ended = this.#markOf(life.stamp);
       return { state: "destroyed", ended, ...(isRenamedEnd(life) && { isRenamed: true }) };
     }
+    const flush = this.#flushed.flushOf(record);
+    if (flush !== undefined) return this.#flushedLife(life.stamp, this.#markOf(flush));
     const isOver = !isVisible(record, this.#driver.now().wallMs);
     const written = this.#markOfWrite(newest);
     const usedMs = Math.max(expiry.idleDeadlineMs, ownDeadlineMs) - expiry.idleMs;
@@ -177,6 +204,10 @@ export class StoryTeller {
       ...(isOver && { ended: { atMs: visibleUntilMs(deadlinesOf(record)), by: undefined } }),
       endsMs: expiresAtMs(deadlinesOf(record), ownDeadlineMs),
     };
+  }
+
+  #flushedLife(created: Stamp, ended: Mark): Life {
+    return { state: "destroyed", isFlushed: true, created: this.#markOf(created), ended };
   }
 
   #markOf({ time, tag }: Stamp): Mark {

@@ -139,11 +139,19 @@ export const limits = {
   redisReadSetMax: 64,
   /** All connections together remember this many missing sessions. */
   redisMissesMax: 16_384,
+  /** For `doctor`, a node keeps so many keys of each use between two surveys; see `KeyUses`. */
+  redisKeyUsesMax: 256,
+  /** It also remembers so many deleted keys that its clients have looked for. */
+  redisMissedDeletionsMax: 4_096,
+  /** A connection remembers so many of its reads and writes. Each takes one bit of a small integer. */
+  redisLastUsesMax: 16,
   /** A longer key is not taken for that of a known session library. */
   redisLibraryKeyCharsMax: 1_024,
   /** A random id has at least this many characters, and changes of character class. */
   redisRandomIdCharsMin: 20,
   redisRandomIdMixesMin: 3,
+  /** An id that ends its key and has only letters and digits may be this short, as Gitea's is. */
+  redisPlainIdCharsMin: 16,
   /** A shorter id is not taken for a session's, but from this length on reports hide it too. */
   redisShortIdCharsMin: 8,
   /** The longest key without a prefix that a report names by one `?` for each character. */

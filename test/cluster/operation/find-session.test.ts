@@ -42,16 +42,28 @@ test("why, get and destroy take a cookie, and why tells of its end", async () =>
   assert.equal((await told(cookie)).story.state, "destroyed");
 });
 
-test("why names an app's own prefix, which get and destroy ask for without a listing", async (t) => {
+test("destroy finds what why finds under an app's own prefix", async () => {
   const django = await store(`shop:1:django.contrib.sessions.cache${hexOf("django")}`, 2);
-  assert.equal((await told(`sessionid=${hexOf("django")}`)).id, django);
+  const short = hexOf("short").slice(0, 16);
+  // A prefix without a separator is taken for a part of the id, so only a listing finds this key.
+  const listed = await store(`login${hexOf("listed")}`);
+  for (const [cookie, id] of [
+    [`sessionid=${hexOf("django")}`, django],
+    [`i_like_gitea=${short}`, await store(`gitea:${short}`, 3)],
+    [hexOf("listed"), listed],
+  ] as const) {
+    const { id: toldId, advice } = await told(cookie);
+    assert.deepEqual([toldId, advice], [id, undefined]);
+    assert.equal((await run("destroy", cookie)).stdout, `destroyed ${shortId(id)}\n`);
+  }
+});
+
+test("under two prefixes of an app, destroy asks which one is meant", async () => {
   const id = hexOf("cart");
-  const cart = await store(`cart:${id}`, 3);
-  assert.match((await told(id)).advice ?? "", /--prefix 'sessioncast\.db3:cart:'/);
-  const list = t.mock.method(client, "list");
-  const refused = await meant(id);
-  assert.deepEqual([refused.id, list.mock.callCount()], [id, 0]);
-  assert.match(refused.advice ?? "", /pass your own with --prefix/);
+  const [cart] = [await store(`cart:${id}`, 3), await store(`login:${id}`)];
+  for (const find of [meant, told])
+    assert.match((await find(id)).advice ?? "", /--prefix 'sessioncast\.db3:cart:'/);
+  assert.equal((await meant(id)).id, id);
   assert.equal((await meant(id, "sessioncast.db3:cart:")).id, cart);
   assert.equal((await meant(id, "cart:")).id, cart);
 });
@@ -61,8 +73,8 @@ test("for an id that is gone, the sidecar is not asked for a story in each datab
   const get = t.mock.method(client, "get");
   await meant(hexOf("gone"));
   assert(get.mock.callCount() > 100);
-  const [stories, surveys] = [16, 1];
-  assert.equal(request.mock.callCount() - get.mock.callCount(), stories + surveys);
+  const [stories, surveys, pages] = [16, 1, 1];
+  assert.equal(request.mock.callCount() - get.mock.callCount(), stories + surveys + pages);
 });
 
 test("destroy gets no session that the text only resembles", async () => {

@@ -54,9 +54,9 @@ test("a logout rule is a remark while it does its job, and a warning once it blo
     `SET ${key} 2`,
   ]);
   assert.deepEqual(await after(...late), ["remark", "remark", "remark"]);
-  assert.doesNotMatch(node.log, /warn writes_dropped|off=/);
+  assert.doesNotMatch(node.log, /warn writes_dropped|LOGOUT_RULES/);
   assert.deepEqual(await after("GET login:a", "SET login:a 3"), ["problem", "problem", "warning"]);
-  await eventually(() => /warn writes_dropped.*off=login:\*/.test(node.log), "the log warns");
+  await eventually(() => /warn writes_dropped.*LOGOUT_RULES=''/.test(node.log), "the log warns");
 });
 
 const skip = process.platform !== "linux" && "only on Linux does the kernel count a socket's drops";

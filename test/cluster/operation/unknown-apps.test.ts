@@ -37,7 +37,7 @@ test("doctor proposes a line that keeps the configured rules, and makes the logo
   const before = await site(t, "off=ada's:$x:*,pool=shop:*");
   await eventually(async () => {
     for (const key of keys) await before.redis.ask("SETEX", key, "1800", `ada ${Date.now()}`);
-    return (await before.run("doctor")).stdout.includes("login_tokens:*");
+    return (await before.run("doctor")).stdout.includes("login_tokens:<32");
   }, "doctor names the sessions");
   const { code, stdout } = await before.run("doctor");
   assert.equal(code, 0);
@@ -45,8 +45,60 @@ test("doctor proposes a line that keeps the configured rules, and makes the logo
   assert.equal(await afterLateSave(before), "late");
   const line = stdout.split("\n").find((each) => each.startsWith(variable));
   const pasted = execFileSync("sh", ["-c", `${line}; printf %s "$${variable}"`]).toString();
-  assert.equal(pasted, `off=ada's:$x:*,pool=shop:*,never=login_tokens:${"?".repeat(32)}`);
+  assert.equal(pasted, `off=ada's:$x:*,pool=shop:*,pool=login_tokens:${"?".repeat(32)}`);
   assert.equal(await afterLateSave(await site(t, pasted)), null);
+});
+
+test("doctor prints no line for keys that an app on another node counts", async (t) => {
+  const { cluster, redis } = await site(t);
+  const { socket } = await cluster.add("two").start();
+  const said = async () => (await runCommand(["doctor", "--socket", socket])).stdout;
+  await eventually(async () => {
+    for (const seed of [1, 2, 3])
+      await redis.ask("SETEX", `token:${hex(seed)}`, "1800", `ada ${Date.now()}`);
+    return (await said()).includes(variable);
+  }, "doctor proposes a rule");
+  await redis.ask("INCR", `token:${hex("counter")}`);
+  await eventually(async () => /unsure.*counters/s.test(await said()), "doctor is unsure");
+  assert(!(await said()).includes(variable));
+});
+
+test("why and doctor name a flush on every node, and only for what it has ended", async (t) => {
+  const { cluster, one, redis, run } = await site(t);
+  const two = await cluster.add("two").start();
+  const says = async (socket: string, ...words: string[]) =>
+    (await runCommand([...words, "--socket", socket])).stdout;
+  const key = (seed: unknown) => `PHPREDIS_SESSION:${hex(seed)}`;
+  await (await one.client()).create("native", { user: "ada" });
+  await redis.ask("SETEX", key("elsewhere"), "7200", "ada");
+  await redis.ask("SELECT", "1");
+  await redis.ask("SETEX", "page", "7200", "text");
+  await redis.ask("FLUSHDB");
+  assert.match((await run("why", "sessioncast.db1:page")).stdout, /was flushed/);
+  assert.doesNotMatch((await run("doctor")).stdout, /FLUSHDB/);
+  assert.match((await run("why", hex("elsewhere"))).stdout, /is active/);
+
+  await redis.ask("PSETEX", key("idle"), "1", "ada");
+  await eventually(
+    async () => /expired/.test((await run("why", hex("idle"))).stdout),
+    "it expires",
+  );
+  await redis.ask("SETEX", key(1), "7200", "ada");
+  await redis.ask("FLUSHALL");
+  await redis.ask("SETEX", key("later"), "7200", "ada");
+  for (const { socket } of [one, two]) {
+    const remark = /on one sent FLUSHDB or FLUSHALL, which ended \d sessions/;
+    await eventually(
+      async () => remark.test((await says(socket, "doctor")).replace(/\s+/g, " ")),
+      "doctor remarks",
+    );
+    assert.match(await says(socket, "why", hex(1)), /was flushed .* on one: .*FLUSHDB/);
+    const { state, isFlushed } = JSON.parse(await says(socket, "why", hex(1), "--json"));
+    assert.deepEqual([state, isFlushed], ["destroyed", true]);
+    for (const id of ["native", hex("later")])
+      assert.match(await says(socket, "why", id), /is active/);
+  }
+  assert.match((await run("why", hex("idle"))).stdout, /expired/);
 });
 
 test("get, destroy and why try the configured patterns", async (t) => {
@@ -73,7 +125,7 @@ test("a node that has joined after a logout finds it by the configured pattern",
   assert.match((await runCommand(["why", hex(1), "--socket", socket])).stdout, /was destroyed/);
 });
 
-test("without a rule, why tells of an end, and destroy does not guess", async (t) => {
+test("without a rule, why tells of an end, and destroy spares a key that is set to off", async (t) => {
   const { redis, run } = await site(t, "off=a:*");
   await redis.ask("SETEX", `a:${punctuated}`, "1800", "ada");
   assert.equal((await run("destroy", punctuated)).code, 1);

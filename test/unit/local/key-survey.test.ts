@@ -19,7 +19,10 @@ async function surveyed(t: TestContext, keys: string[], requests: readonly strin
   const logoutRules = ["off=off:*", "never=ruled:*"];
   const { cluster, sides } = virtualRedis(t, { logoutRules });
   const { store } = sides[1].node.replica;
-  const survey = new KeySurvey((id) => store.peek(id), logoutRules);
+  const survey = new KeySurvey(
+    { peek: (id) => store.peek(id), uses: () => undefined },
+    logoutRules,
+  );
   store.observe((id) => survey.note(id));
   for (const request of requests) {
     const commands = request.split("; ").map((text) => text.split(" "));
@@ -41,16 +44,15 @@ for (const [prefix, requests, head] of [
   ["session:", saved, "session:"],
   ["shop:sessions:", saved, "shop:sessions:"],
   ["visitor:", hashed, "visitor:"],
-  ["", ended, ""],
   ["login:42:", saved, "login:*:"],
   ["login:ada@example.com:", saved, "login:*"],
   ["app:k3Jd8sLq0Zx7:token:", saved, "app:*:token:"],
 ] as const) {
   test(`a rule is proposed for ${prefix}<id>`, async (t) => {
     const survey = await surveyed(t, keysOf(prefix), requests);
-    assert.deepEqual(survey.findings(0).unruled, [head + anyId]);
-    const { unruled, hasRedisSessions } = survey.findings(limits.surveyMemoryMs + 1);
-    assert.deepEqual([unruled, hasRedisSessions], [[], false]);
+    assert.deepEqual(survey.findings(0).forms, [{ pattern: head + anyId }]);
+    const { forms, hasRedisSessions } = survey.findings(limits.surveyMemoryMs + 1);
+    assert.deepEqual([forms, hasRedisSessions], [[], false]);
   });
 }
 
@@ -74,9 +76,23 @@ for (const [what, prefixes, requests] of [
 ] as const) {
   test(`no rule is proposed for ${what}`, async (t) => {
     const survey = await surveyed(t, prefixes.flatMap(keysOf), requests);
-    assert.deepEqual(survey.findings(0).unruled, []);
+    assert.deepEqual(survey.findings(0).forms, []);
   });
 }
+
+test("without a prefix, a pattern has the exact length, and hex digits if the ids do", async (t) => {
+  const keys = [...keysOf(""), ...[1, 2, 3].map((seed) => `X${hex(seed)}`)];
+  const { forms } = (await surveyed(t, keys, ended)).findings(0);
+  assert.deepEqual(forms.map(({ pattern }) => pattern).sort(), [
+    "?".repeat(33),
+    "[0-9a-f]".repeat(32),
+  ]);
+});
+
+test("a pattern with neither a prefix nor an exact length is doubtful", async (t) => {
+  const { forms } = (await surveyed(t, keysOf("42:token:"), ended)).findings(0);
+  assert.deepEqual(forms, [{ pattern: `*:token:${anyId}`, doubt: "vague" }]);
+});
 
 test("ids that begin like a word make no pattern of their own", async (t) => {
   const ids = [1, 2, 3].flatMap((seed) => [`ab-${punctuated(seed).slice(3)}`, punctuated(seed)]);
@@ -85,7 +101,7 @@ test("ids that begin like a word make no pattern of their own", async (t) => {
     ids.map((id) => `authelia-session:${id}`),
     ended,
   );
-  assert.deepEqual(survey.findings(0).unruled, [`authelia-session:${anyId}`]);
+  assert.deepEqual(survey.findings(0).forms, [{ pattern: `authelia-session:${anyId}` }]);
 });
 
 test("ids with punctuation are random, and an escaped URL is not", () => {
@@ -96,7 +112,7 @@ test("ids with punctuation are random, and an escaped URL is not", () => {
 
 test("a flood of prefixes costs bounded work, and displaces no prefix of sessions", (t) => {
   const peek = t.mock.fn(() => undefined);
-  const survey = new KeySurvey(peek, ["never=*:sess:*"]);
+  const survey = new KeySurvey({ peek, uses: () => undefined }, ["never=*:sess:*"]);
   survey.note(`shop:sess:${hex(0)}`);
   survey.look(0);
   for (let at = 0; at < 10 * limits.surveySampleMax; at++) survey.note(`page:${at}:${hex(at)}`);

@@ -79,6 +79,8 @@ const examples: Readonly<Record<string, Example>> = {
     index: "shop:index:org.springframework.session.Find:ada",
   },
   Laravel: { key: `laravel_database_${mixed(40)}`, rule: "connection" },
+  "Laravel 13": { key: `my-shop-database-my-shop-session-${mixed(40)}`, rule: "connection" },
+  Moodle: { key: `session_${php}`, rule: "connection", cookie: `MoodleSession=${php}` },
   Magento: { key: `sess_${php}`, rule: "connection", cookie: `PHPSESSID=${php}` },
   starsessions: { key: `starsessions.${hex}`, rule: "pool", cookie: `session=${hex}` },
   mod_auth_openidc: { key: `s:${mixed(42)}A`, rule: "never", index: `d:${mixed(42)}A` },
@@ -98,14 +100,27 @@ test("each library has one example", () => {
   assert.deepEqual(libraries.map(({ name }) => name).sort(), Object.keys(examples).sort());
 });
 
-test("no pattern has flags or capturing groups, which joining them would break", () => {
+test("no pattern has flags or unnamed capturing groups, which joining them would break", () => {
   for (const { name, key, logins, namespace, indexes } of libraries) {
     for (const pattern of [key?.prefix, key && RegExp(key.id), logins, namespace, indexes]) {
       if (!(pattern instanceof RegExp)) continue;
       assert.equal(pattern.flags, "", name);
-      assert.equal(RegExp(`${pattern.source}|`).exec("")?.length, 1, name);
+      const match = RegExp(`${pattern.source}|`).exec("");
+      assert.equal(match?.length, 1 + Object.keys(match?.groups ?? {}).length, name);
     }
   }
+});
+
+test("keys that only resemble those of Laravel 13 and Moodle get no rule", () => {
+  for (const key of [
+    `shop-database-shop-cache-cart-session-${mixed(40)}`,
+    `shop-database-cart-session-${mixed(40)}`,
+    `session_${hex}`,
+    "session_01hq3k5v7m9b2c4d6e8f0g1h2j",
+    `session_${php}.lock`,
+    `cart_session_${php}`,
+  ])
+    assert.equal(rules.ruleOf(key), "off", key);
 });
 
 for (const library of libraries) {

@@ -1,4 +1,5 @@
 import { codeOf } from "../../../base/error-code.ts";
+import { askSurvey } from "../../../client/operator-reports.ts";
 import type { LoadedConfiguration } from "../../../configuration/configuration.ts";
 import { describeBacking } from "../../../monitor/backing-figures.ts";
 import { isUp, presentPeers } from "../../../monitor/present-peers.ts";
@@ -18,6 +19,7 @@ import { wrap } from "../../output/table.ts";
 import { terminalColumns } from "../../output/terminal.ts";
 import type { NextStart } from "../../service/next-start.ts";
 import { readStats } from "../../sidecar-client.ts";
+import { flushRemarks } from "./flush-remark.ts";
 import { examinePeers } from "./peer-problems.ts";
 import { proposeRules } from "./rule-proposal.ts";
 
@@ -84,7 +86,12 @@ export async function examine(
       : [];
     if (stats.backing !== undefined)
       remarks.push(`Its backing store is ${describeBacking(stats)}.`);
-    remarks.push(...(await proposeRules(socket || undefined)));
+    // The stats socket refuses the request.
+    const survey = (await askSurvey(socket || undefined).catch(() => undefined)) ?? {};
+    remarks.push(...flushRemarks(survey));
+    // A proposal keeps all configured rules, and so would contradict the line that removes one.
+    if (!problems.some(({ code, severity }) => code === "writes_dropped" && severity !== "remark"))
+      remarks.push(...proposeRules(survey, ofPeers.doubted));
     return withRemarksApart({
       state: String(state),
       node: String(node),

@@ -7,7 +7,7 @@ import { type Fields, listOf, recordOf } from "../../../monitor/report-fields.ts
 export async function examinePeers(
   socket: string | undefined,
   stats: Fields,
-): Promise<{ problems: Problem[]; remarks: string[] }> {
+): Promise<{ problems: Problem[]; remarks: string[]; doubted: Fields[] }> {
   const up = presentPeers(stats).filter(isUp);
   // A sidecar of 0.3.0 and the stats socket refuse the request, which leaves all peers unasked.
   const report = up.length === 0 ? {} : await askPeerWarnings(socket).catch(() => ({}));
@@ -16,7 +16,11 @@ export async function examinePeers(
   const names = silent.map(({ node }) => node).join(", ");
   const remark = `It could not learn which Redis commands were refused on ${names}: run doctor there too.`;
   const hasRedis = recordOf(stats.local).redis !== undefined;
-  return { problems: problemsOf(answers), remarks: hasRedis && silent.length > 0 ? [remark] : [] };
+  return {
+    problems: problemsOf(answers),
+    remarks: hasRedis && silent.length > 0 ? [remark] : [],
+    doubted: answers.flatMap(({ doubted }) => listOf(doubted).map(recordOf)),
+  };
 }
 
 /** All servers run the same app, so warnings that differ only in their counts are shown once. */

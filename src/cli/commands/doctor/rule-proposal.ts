@@ -1,20 +1,57 @@
-import { askSurvey } from "../../../client/operator-reports.ts";
-import { textsOf } from "../../../monitor/report-fields.ts";
+import { limits } from "../../../configuration/limits.ts";
+import { settingOf } from "../../../local/redis/sessions/logout-rules.ts";
+import type { Doubt } from "../../../local/redis/sessions/session-forms.ts";
+import { type Fields, listOf, recordOf, textsOf } from "../../../monitor/report-fields.ts";
 
-/** Proposes logout rules. That is a remark and no problem, since only the operator knows the keys. */
-export async function proposeRules(socket: string | undefined): Promise<string[]> {
-  // The stats socket refuses the request.
-  const survey = await askSurvey(socket).catch(() => undefined);
-  const unruled = textsOf(survey?.unruled);
-  if (unruled.length === 0) return [];
-  const names = unruled.map((each) => each.replace(/(?<=[^?])\*?\?+\*?$/, "*")).join(", ");
+const reasons: Readonly<Record<string, string>> = {
+  ruled: "cover keys that have a rule already",
+  counted: "cover counters, sets or lists",
+  locked: "cover locks",
+  rewritten: "cover keys that were written again after their deletion, perhaps on purpose",
+  vague: "have neither a prefix nor an exact length",
+} satisfies Record<Doubt, string>;
+
+/**
+ * Proposes logout rules. That is a remark and no problem, since only the operator knows the keys. The
+ * rule is always `pool`: it accepts the write of any app that has looked for the key first, and no
+ * traffic proves that a library will never reuse an id. `doubted` has the forms that peers object to.
+ */
+export function proposeRules(survey: Fields, doubted: readonly Fields[]): string[] {
+  const forms = listOf(survey.forms)
+    .map(recordOf)
+    .map(({ pattern, doubt }) => ({
+      pattern: String(pattern),
+      doubt: doubt ?? doubted.find((each) => each.pattern === pattern)?.doubt,
+    }));
+  const unsure = forms
+    .filter(({ doubt }) => doubt !== undefined)
+    .map(
+      ({ pattern, doubt }) =>
+        `${lackOfRule([pattern])} It is unsure which rule is safe, and proposes none: the pattern ` +
+        `would ${reasons[String(doubt)] ?? "cover other keys"}. See "Sessions without a logout rule" in the manual.`,
+    );
   // The variable replaces the whole setting, and the first match wins.
-  const rules = [...textsOf(survey?.logoutRules), ...unruled.map((each) => `never=${each}`)];
+  const configured = textsOf(survey.logoutRules);
+  const safe = forms
+    .flatMap(({ pattern, doubt }) => (doubt === undefined ? pattern : []))
+    .slice(0, limits.redisLogoutRulesMax - configured.length);
+  if (safe.length === 0) return unsure;
   return [
-    `Keys like ${names} behave like sessions but have no logout rule, so a slow request can undo a ` +
-      "logout. If each login gets a new key, set this on every node, and restart them one by one:",
-    `SESSIONCAST_LOCAL_REDIS_LOGOUT_RULES='${rules.join(",").replaceAll("'", `'"'"'`)}'`,
-    "If the app keeps the id after a logout, write connection (PHP) or pool instead of never. If the " +
-      "keys are named after users, or are no sessions, write off.",
+    ...unsure,
+    `${lackOfRule(safe)} Set this on every node, and restart them one by one:`,
+    settingOf([...configured, ...safe.map((pattern) => `pool=${pattern}`)]),
+    'The rule "pool" stops a slow request unless the old cookie is used again meanwhile. Write ' +
+      '"never" instead only if the library takes a new id when it finds no session: with any other, ' +
+      'such as PHP or Laravel, it would lock users out. If the keys are no sessions, write "off".',
   ];
+}
+
+function lackOfRule(patterns: readonly string[]): string {
+  const names = patterns.map((pattern) =>
+    pattern.replace(
+      /(?:\?|\[0-9a-f\])+$/,
+      (id) => `<${id.replace(/\[.*?\]/g, "?").length} characters>`,
+    ),
+  );
+  return `Keys like ${names.join(", ")} behave like sessions but have no logout rule, so a slow request can undo a logout.`;
 }

@@ -63,6 +63,8 @@ function headingOf(story: Fields, shown: ShownStory): string {
     case "expired":
       return atMs === undefined ? `${id} has expired just now` : `${id} expired ${when}`;
     case "destroyed": {
+      if (story.isFlushed === true)
+        return `${id} was flushed ${when} on ${where}: a Redis client sent FLUSHDB or FLUSHALL, as when an app clears its cache`;
       const moved = `${id} got a new id ${when} on ${where}, as at a login`;
       if (typeof movedTo === "string") return `${moved}: ${shownId(movedTo, isFull)}`;
       if (story.isRenamed === true) return moved;

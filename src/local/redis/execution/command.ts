@@ -3,7 +3,7 @@ import { Collection } from "../collections/collection.ts";
 import type { Databases } from "../keyspace/databases.ts";
 import { keyOfBytes } from "../keyspace/key-ids.ts";
 import type { Keyspace } from "../keyspace/keyspace.ts";
-import type { CollectionKind, Entry, Kind } from "../keyspace/record-layout.ts";
+import type { CollectionKind, Entry, Kind, Slot } from "../keyspace/record-layout.ts";
 import type { ScanCursors } from "../keyspace/scan-cursors.ts";
 import { limits } from "../limits.ts";
 import type { ScriptCache } from "../lua/script-cache.ts";
@@ -259,15 +259,18 @@ export function argumentsFrom({ args }: Call, first: number, end: number = args.
  * shows any. Reads have to come here, since logout rules judge a write by what its client was told.
  */
 export function findFor(call: Call, key: string, kind?: Kind): Entry | undefined {
-  const found = call.keyspace.find(key);
-  noteRead(call, key, found, kind);
+  const slot = call.keyspace.locate(key);
+  const found = call.keyspace.exists(slot) ? slot : undefined;
+  noteRead(call, slot, found !== undefined, kind);
   return found;
 }
 
-function noteRead({ client }: Call, key: string, found: Entry | undefined, kind?: Kind): void {
-  const record = found?.held.record;
-  if (record === undefined) client.readSet.missed(key);
-  else if (found?.kind !== kind) client.readSet.found(key, record);
+function noteRead({ client, databases }: Call, slot: Slot, exists: boolean, kind?: Kind): void {
+  const { key } = slot;
+  const record = slot.held?.record;
+  if (record?.place === "tombstones") databases.uses.missed(key);
+  if (record === undefined || !exists) client.readSet.missed(key);
+  else if (slot.kind !== kind) client.readSet.found(key, record);
   else client.readSet.read(key, record.life.stamp.time, record.floor.time);
 }
 
@@ -290,7 +293,7 @@ function on(kind: CollectionKind, isRead: boolean, run: RunOn): Run {
     const exists = keyspace.exists(slot);
     if (exists && slot.kind !== kind) return reply.refuse("wrongType");
     const isOfSession = isRead && !(args.count === 3 && isLockField(slot.key, args.raw(2)));
-    if (isOfSession) noteRead(call, slot.key, exists ? slot : undefined, kind);
+    if (isOfSession) noteRead(call, slot, exists, kind);
     run(call, new Collection(keyspace, slot, kind, exists, mayWait(call)));
   };
 }

@@ -8,6 +8,7 @@ import { limits } from "../limits.ts";
 import type { Channels } from "../pubsub/channels.ts";
 import { KeyEvents } from "../pubsub/key-events.ts";
 import { DroppedWrites } from "../sessions/dropped-writes.ts";
+import { KeyUses } from "../sessions/key-uses.ts";
 import { LogoutRules } from "../sessions/logout-rules.ts";
 import type { SharedReads } from "../sessions/read-set.ts";
 import { Flushes } from "./flushes.ts";
@@ -36,6 +37,7 @@ export class Databases {
   readonly garbage: GarbageCollector;
   readonly indexes: Indexes;
   readonly dropped: DroppedWrites;
+  readonly uses = new KeyUses();
   readonly #options: DatabaseOptions;
   readonly flushes: Flushes;
   readonly #keyspaces: readonly Keyspace[];
@@ -51,7 +53,8 @@ export class Databases {
     const garbage = new GarbageCollector(service, flushes, indexes);
     const rules = new LogoutRules(options.logoutRules);
     const dropped = new DroppedWrites(counters);
-    const parts = { service, flushes, garbage, indexes, rules, dropped, isLocal, isShared };
+    const { uses } = this;
+    const parts = { service, flushes, garbage, indexes, rules, dropped, uses, isLocal, isShared };
     this.dropped = dropped;
     this.#options = options;
     this.flushes = flushes;

@@ -1,6 +1,8 @@
+import type { StoredRecord } from "../../../core/store/stored-record.ts";
 import type { SessionState } from "../../../session/record.ts";
 import type { KeyService } from "../../service.ts";
-import { databaseCount, flushesId } from "./key-ids.ts";
+import { databaseCount, flushesId, isPlain, parseId } from "./key-ids.ts";
+import { isMarked, kindOf, stringName, valueIn } from "./record-layout.ts";
 import { emptyText } from "./stored-value.ts";
 
 /**
@@ -40,4 +42,19 @@ export class Flushes {
   refresh(): void {
     this.changed(this.#keys.lookUp(flushesId, true)?.record);
   }
+}
+
+/**
+ * Returns the stamp time of the last flush that concerns a record, or 0. A hash without a mark may be
+ * a session of the native socket, which no flush ends.
+ */
+export function flushTimeOf(
+  record: StoredRecord,
+  timeOf: (database: number) => number | undefined,
+): number {
+  const database = isMarked(record) ? 0 : parseId(record.id)?.database;
+  if (database !== undefined) return timeOf(database) ?? 0;
+  const isKey = /set/.test(kindOf(record)) || valueIn(record, stringName) !== undefined;
+  if (!isKey || !isPlain(record.id)) return 0;
+  return Math.min(...Array.from({ length: databaseCount }, (_, at) => timeOf(at) ?? 0));
 }

@@ -5,9 +5,9 @@ import type { KeyService, SessionService } from "../../service.ts";
 import type { Indexes } from "../collections/indexes.ts";
 import { chainOf, linksOf, ownerIdName, pagesPrefixOf } from "../collections/pages.ts";
 import { limits } from "../limits.ts";
-import type { Flushes } from "./flushes.ts";
-import { databaseCount, flushesId, isPlain, pagePrefix, parseId, treePrefix } from "./key-ids.ts";
-import { isCollection, isMarked, kindOf, stringName, valueIn } from "./record-layout.ts";
+import { type Flushes, flushTimeOf } from "./flushes.ts";
+import { flushesId, pagePrefix, treePrefix } from "./key-ids.ts";
+import { isCollection, kindOf, valueIn } from "./record-layout.ts";
 import { rawOf } from "./stored-value.ts";
 
 const stepMax = limits.redisCollectedPerStepMax;
@@ -113,7 +113,8 @@ export class GarbageCollector {
   }
 
   #isFlushed(held: Held): boolean {
-    return held.isVisible && held.record.life.stamp.time < this.#flushTimeOf(held);
+    const timeOf = (database: number) => this.#flushes.timeOf(database);
+    return held.isVisible && held.record.life.stamp.time < flushTimeOf(held.record, timeOf);
   }
 
   #collectFlushed(): boolean {
@@ -125,15 +126,6 @@ export class GarbageCollector {
     }
     this.#flushCursor = ids.length < stepMax ? undefined : ids.at(-1);
     return this.#flushCursor !== undefined;
-  }
-
-  /** A hash without a mark may be a session of the native socket, and is never removed. */
-  #flushTimeOf({ record }: Held): number {
-    const database = isMarked(record) ? 0 : parseId(record.id)?.database;
-    if (database !== undefined) return this.#flushes.timeOf(database) ?? 0;
-    const isKey = /set/.test(kindOf(record)) || valueIn(record, stringName) !== undefined;
-    if (!isKey || !isPlain(record.id)) return 0;
-    return Math.min(...Array.from({ length: databaseCount }, (_, at) => this.#flushes.timeOf(at)));
   }
 
   #collectEmptied(dueMs: number): boolean {

@@ -9,8 +9,10 @@ import type { KeyService, SessionService } from "../../service.ts";
 import type { Indexes } from "../collections/indexes.ts";
 import { chainOf, linksOf, ownerIdName, ownerIdValue } from "../collections/pages.ts";
 import type { Refusal } from "../execution/refusals.ts";
+import { limits as redisLimits } from "../limits.ts";
 import { accessNamesOf } from "../sessions/access-times.ts";
 import type { DroppedWrites } from "../sessions/dropped-writes.ts";
+import type { KeyUses } from "../sessions/key-uses.ts";
 import { isKeyRing } from "../sessions/list-uses.ts";
 import { isLock, isLockLike, isRenewedLock } from "../sessions/lock-keys.ts";
 import { isLockField, isPartialSpringSave, type LogoutRules } from "../sessions/logout-rules.ts";
@@ -47,6 +49,7 @@ export interface KeyspaceParts {
   readonly indexes: Indexes;
   readonly rules: LogoutRules;
   readonly dropped: DroppedWrites;
+  readonly uses: KeyUses;
   /** Whether writes do not wait for peers. */
   readonly isLocal: boolean;
   /** Whether all numbers name one database. */
@@ -204,12 +207,14 @@ export class Keyspace {
     if (refusal !== undefined) return refusal;
     const begins = !this.exists(slot);
     // PHP stores an empty session when it has found none, which may just be on its way from a peer.
-    // Without an attribute it removes nothing, and a tombstone stays.
+    // Without an attribute it removes nothing, and a tombstone stays. Not so under `pool`: Gitea reads
+    // its empty session back, and cannot log in without it.
     const isBlank =
       write.value === emptyText &&
       !write.isNew &&
       readSet.hasMissed(key) &&
-      !readSet.isReplacing(key);
+      !readSet.isReplacing(key) &&
+      !(isTombstone(held) && this.#parts.rules.ruleOf(key) === "pool");
     if (isBlank && (!begins || isTombstone(held))) return undefined;
     if (!write.isNew && this.#isLate(slot, readSet)) return undefined;
     if (slot.kind !== "string") this.#destroyChain(slot);
@@ -220,6 +225,7 @@ export class Keyspace {
       ? isSet && this.#takesLock(slot, attributes, write.isNew)
       : isRenewedLock(slot, write.value);
     if (takesLock) attributes.push(lockMark);
+    if (write.isNew && write.expiresAtMs === undefined) this.#parts.uses.note(key, "counted");
     const isHeir = begins
       ? !isBlank && readSet.succession.begins(key, this.keys)
       : held?.record.has(returnedMark.name);
@@ -331,6 +337,7 @@ export class Keyspace {
     const slot = this.locate(key);
     const existed = this.exists(slot);
     readSet.deleted(key);
+    if (existed && isLock(slot.held.record)) this.#parts.uses.note(key, "locked");
     if (existed && !isRenamed) this.#bequeath(slot, readSet);
     // A record that a flush hides may be a session of the native socket, and must stay.
     if (slot.kind !== undefined || !slot.held?.isVisible) this.#destroy(slot, isRenamed);
@@ -412,7 +419,7 @@ export class Keyspace {
 
   /** Whether a write comes from a request that began before a logout; see logout-rules.ts. */
   #isLate({ id, key, held, kind }: Slot, readSet: ReadSet, fields?: readonly Change[]): boolean {
-    const { service, rules, dropped } = this.#parts;
+    const { service, rules, dropped, uses } = this.#parts;
     if (readSet.isReplacing(key)) return false;
     let logoutTime = isTombstone(held) ? held.record.life.stamp.time : undefined;
     if (held === undefined) logoutTime = service.keys.droppedTombstoneTime(id);
@@ -428,6 +435,11 @@ export class Keyspace {
       if (!readSet.isStale(key)) sinceLogoutMs = service.keys.nowMs() - stampWallMs(logoutTime);
     }
     if (isLate) dropped.note(rules.matchOf(key), key, sinceLogoutMs);
+    else if (isTombstone(held)) {
+      const sinceMs = service.keys.nowMs() - stampWallMs(held.record.life.stamp.time);
+      const isRecent = sinceMs <= redisLimits.redisSlowRequestMsMax;
+      uses.revived(key, isRecent && readSet.lastUses.isUnsaved(key));
+    }
     return isLate;
   }
 

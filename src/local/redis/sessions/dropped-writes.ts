@@ -4,8 +4,8 @@ import type { RuleMatch } from "./logout-rules.ts";
 
 export interface DroppedWrite extends RuleMatch {
   count: number;
-  /** Those that look like a new login, and not like a slow request. */
-  readonly logins: { count: number };
+  /** Those that look like a new login, and not like a slow request. The last one's key is secret. */
+  readonly logins: { count: number; key: string };
 }
 
 /** Counts the writes that logout rules have dropped, because their clients were told OK. */
@@ -37,13 +37,14 @@ export class DroppedWrites {
       rule,
       keys,
       count: 0,
-      logins: { count: 0 },
+      logins: { count: 0, key: "" },
     };
     dropped.count += 1;
     this.#all.set(`${rule}=${keys}`, dropped);
     if (sinceLogoutMs === undefined) return;
     if (sinceLogoutMs > limits.redisSlowRequestMsMax || this.#wasMissed.peek(key)) {
       dropped.logins.count += 1;
+      dropped.logins.key = key;
     }
     if (key.length <= limits.redisLibraryKeyCharsMax) this.#wasMissed.set(key, false);
   }

@@ -5,6 +5,7 @@ import { limits } from "../limits.ts";
 export const importNotePrefix = "sessioncast:moved:";
 
 const longRuns = new RegExp(`[\\w+/=!#$%^*~-]{${limits.redisRandomIdCharsMin},}`, "g");
+const plainEnd = new RegExp(`(?<![A-Za-z\\d])[A-Za-z\\d]{${limits.redisPlainIdCharsMin},}$`);
 /** This matches where letters meet digits, a change of case inside a word, or a sign that no word follows. */
 const mixes =
   /[A-Za-z](?=\d)|\d(?=[A-Za-z])|[a-z](?=[A-Z](?![a-z]{2}))|[!$^*](?![A-Za-z][a-z]{2})/g;
@@ -22,7 +23,8 @@ export function randomIdAt(key: string): number {
     if (!isMixed(run.includes("%") ? run.replace(escapes, "%") : run)) continue;
     return index + (leadingWords.exec(run)?.[0].length ?? 0);
   }
-  return -1;
+  const end = plainEnd.exec(key);
+  return end !== null && isMixed(end[0]) ? end.index : -1;
 }
 
 function isMixed(text: string): boolean {

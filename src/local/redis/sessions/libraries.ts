@@ -2,8 +2,8 @@
  * The table of session libraries. Logout rules, eviction, `import --check` and the commands that take
  * a cookie know a library only from its row.
  *
- * The patterns are joined into a few expressions, so they must have no flags and
- * no capturing groups, and one that starts with `^` is tried only at the start of a key.
+ * The patterns are joined into a few expressions, so they must have no flags, their capturing
+ * groups need names of their own, and one that starts with `^` is tried only at the start of a key.
  */
 
 /**
@@ -57,6 +57,8 @@ const uuid = /[\dA-Fa-f]{8}(?:-[\dA-Fa-f]{4}){3}-[\dA-Fa-f]{12}/.source;
 /** Some libraries let the app make ids. Fewer than 32 hex digits are a user's id, as in MongoDB. */
 const randomId = `${uuid}|[\\da-f]{32,}|(?![\\da-f]*$)${noWords}[\\w+/=.-]{20,}`;
 const phpId = /[A-Za-z\d,-]{22,}/.source;
+/** Laravel keeps its sessions in its cache, where an SHA-1 is not a session's id. */
+const laravelId = `(?![\\dA-Fa-f]*$)${noWords}[A-Za-z\\d]{40}`;
 const sha256Base64 = `${noWords}[\\w-]{42}[AEIMQUYcgkosw048]`;
 
 export const betterAuthPrefix = "better-auth:";
@@ -154,12 +156,26 @@ export const libraries: readonly SessionLibrary[] = [
   {
     name: "Laravel",
     key: {
-      // Laravel keeps its sessions in its cache, where an SHA-1 is not a session's id.
       prefix: /[_-](?:cache[_-]?:?|database[_-])/,
-      id: `(?![\\dA-Fa-f]*$)${noWords}[A-Za-z\\d]{40}`,
+      id: laravelId,
       rule: "connection",
     },
     hidesId: true,
+  },
+  {
+    name: "Laravel 13",
+    // Its optional prefix for sessions repeats the app's name. A cache key may end in `-session-` too.
+    key: {
+      prefix: /^(?<app>[a-z\d-]+)[_-]database[_-]\k<app>-session-/,
+      id: laravelId,
+      rule: "connection",
+    },
+    hidesId: true,
+  },
+  {
+    name: "Moodle",
+    // Only PHP's ids of 26 characters count. After this prefix, 32 hex digits or a ULID may name a user.
+    key: { prefix: "session_", id: "(?!\\d+$|01[^ilou]*$)[\\da-v]{26}", rule: "connection" },
   },
   {
     name: "Magento",

@@ -48,6 +48,11 @@ const firstRule = new RegExp(
     .join("|")})`,
 );
 
+/** The rule of each group of `firstRule`, from the first on. A row's own groups follow that of the row. */
+const ruleOfGroup = ruled.flatMap(({ source, rule }) =>
+  Array.from(new RegExp(`${source}|`).exec("") ?? [], () => rule),
+);
+
 /** The source matches the prefix of the library's session keys, if a valid id follows it. */
 function formOf({ key }: SessionLibrary): { source: string; rule: LogoutRule } | undefined {
   if (key === undefined) return undefined;
@@ -80,13 +85,18 @@ function defaultMatchOf(key: string): RuleMatch | undefined {
   for (let at = 1; at < groups.length; at++) {
     const prefix = groups[at];
     if (prefix === undefined) continue;
-    return lock.test(key) ? undefined : { rule: ruled[at - 1]?.rule ?? "off", keys: `${prefix}*` };
+    return lock.test(key) ? undefined : { rule: ruleOfGroup[at - 1] ?? "off", keys: `${prefix}*` };
   }
   return undefined;
 }
 
 function isReusing(rule: LogoutRule | undefined): boolean {
   return rule === "connection" || rule === "request" || rule === "pool";
+}
+
+/** Returns the line that sets these rules, in a shell or in a file of systemd. It replaces all others. */
+export function settingOf(entries: readonly string[]): string {
+  return `SESSIONCAST_LOCAL_REDIS_LOGOUT_RULES='${entries.join(",").replaceAll("'", `'"'"'`)}'`;
 }
 
 export class LogoutRules {
@@ -118,6 +128,30 @@ export class LogoutRules {
     return match ?? { rule: "spring", keys: `${springKeys.session.exec(key)?.[0] ?? ""}*` };
   }
 
+  /**
+   * Returns the entries under which these keys can be written again. An entry that is to blame goes,
+   * since `off` behind it would change nothing, and in its place it would hide the default rules.
+   */
+  entriesFreeing(keys: readonly string[]): string[] {
+    const kept = this.#configured.filter(
+      ({ rule, glob }) => rule === "off" || !keys.some((key) => glob.matches(key)),
+    );
+    const entries = kept.map(({ rule, keys }) => `${rule}=${keys}`);
+    for (const key of keys) {
+      const rest = new LogoutRules(entries);
+      const after = rest.ruleOf(key);
+      if (after === "off" || (isReusing(after) && !isReusing(this.ruleOf(key)))) continue;
+      // The prefix is a client's text, which may have wildcards and the setting's separators.
+      entries.push(
+        `off=${rest
+          .matchOf(key)
+          .keys.slice(0, -1)
+          .replace(/[^\w:.{}-]/g, "?")}*`,
+      );
+    }
+    return entries;
+  }
+
   /** Whether the key holds a session whose library reuses the id after a logout. */
   isReused(key: string): boolean {
     return this.reuseOf(key) !== undefined;
@@ -142,6 +176,10 @@ export class LogoutRules {
   /** Whether the operator has configured the key as not being a session. */
   isOff(key: string): boolean {
     return this.#configuredFor(key)?.rule === "off";
+  }
+
+  isConfigured(key: string): boolean {
+    return this.#configuredFor(key) !== undefined;
   }
 
   #isLogin(key: string): boolean {

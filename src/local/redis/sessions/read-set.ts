@@ -2,6 +2,7 @@ import { type Lru, lru } from "../../../base/lru.ts";
 import type { SessionState } from "../../../session/record.ts";
 import { limits } from "../limits.ts";
 import type { DroppedWrites } from "./dropped-writes.ts";
+import { LastUses } from "./key-uses.ts";
 import type { LogoutRule } from "./libraries.ts";
 import type { LogoutRules } from "./logout-rules.ts";
 import { Succession } from "./succession.ts";
@@ -27,6 +28,7 @@ export interface SharedReads {
  */
 export class ReadSet {
   readonly succession = new Succession();
+  readonly lastUses = new LastUses();
   /** Most clients need none, and PHP connects for each request. */
   #own: Lru<string, Version | "missing"> | undefined;
   readonly #shared: SharedReads;
@@ -64,6 +66,7 @@ export class ReadSet {
 
   deleted(key: string): void {
     this.#deletedAtOnce?.add(key);
+    this.lastUses.note(key, false);
     const rule = this.#shared.rules.reuseOf(key);
     if (rule !== undefined && rule !== "pool") this.#note(key, "missing");
   }
@@ -71,6 +74,7 @@ export class ReadSet {
   /** Records that the client has read the content of a key, which it may save again. */
   read(key: string, lifeTime: number, floorTime: number): void {
     this.succession.found(key);
+    this.lastUses.note(key, true);
     const rule = this.#shared.rules.reuseOf(key);
     if (rule === undefined || (rule === "request" && this.hasRead(key))) return;
     this.#knows(key, rule, { lifeTime, floorTime });
@@ -85,6 +89,7 @@ export class ReadSet {
 
   /** Records that the client has saved a whole session, and so knows it up to that write. */
   wrote(key: string, time: number): void {
+    this.lastUses.note(key, false);
     const rule = this.#shared.rules.reuseOf(key);
     if (rule !== undefined) this.#knows(key, rule, { lifeTime: time, floorTime: time });
   }
@@ -92,6 +97,7 @@ export class ReadSet {
   /** Records a write of items to this life of a key. A client that never reads holds no old content. */
   wroteItems(key: string, lifeTime: number): void {
     const { misses } = this.#shared;
+    this.lastUses.note(key, false);
     if (this.#own?.has(key)) this.#note(key, { lifeTime, floorTime: 0 });
     if (misses.size > 0) misses.delete(key);
   }

@@ -9,10 +9,17 @@ import { type Attribute, isFixed, valueBytesOf } from "../../../session/record.t
 import { stampWallMs } from "../../../session/stamp.ts";
 import { isAfterVisit } from "../../../session/write-stamps.ts";
 import { reservedPrefix } from "../keyspace/key-ids.ts";
-import { databaseMark, isSet, keyName, memberPrefix } from "../keyspace/record-layout.ts";
+import {
+  databaseMark,
+  isSet,
+  keyName,
+  kindNames,
+  memberPrefix,
+} from "../keyspace/record-layout.ts";
 import { rawOf } from "../keyspace/stored-value.ts";
 import { limits } from "../limits.ts";
 import { importNotePrefix, randomIdAt } from "./key-patterns.ts";
+import type { KeyUse } from "./key-uses.ts";
 import { isLock } from "./lock-keys.ts";
 import type { LogoutRules } from "./logout-rules.ts";
 
@@ -41,6 +48,18 @@ export function isProbableSession(key: string, record: StoredRecord, rules: Logo
   if (!isRenewed && !record.has(returnedMark.name)) return false;
   if (isLock(record) || isSet(record)) return false;
   return mayNameSession(key) && !isCounter(record) && !rules.isOff(key);
+}
+
+/**
+ * Returns the use that a live key's record shows. A new session may be created with NX, or hold only a
+ * user's id, so it takes a short TTL or a later write to tell a lock or a counter.
+ */
+export function useOf(record: StoredRecord): KeyUse | undefined {
+  const { life, expiry, newest } = record;
+  if (isSet(record) || record.has(kindNames.list)) return "counted";
+  const ttlMs = expiry.idleDeadlineMs - stampWallMs(expiry.stamp.time);
+  if (isLock(record) && ttlMs < limits.redisSessionTtlMsMin) return "locked";
+  return isAfterVisit(newest, life.stamp) && isCounter(record) ? "counted" : undefined;
 }
 
 /** A rate limiter changes its numbers at each renewal. A session that holds only a user's id does not. */

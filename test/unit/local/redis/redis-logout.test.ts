@@ -243,7 +243,7 @@ test("a transaction or script that deletes a session may write it again", async 
 test("a dropped write is reported with its rule and prefix, and with a remedy if it blocks a login", async (t) => {
   const key = `shiro:session:${uuid}`;
   const { server, quick, slow } = await loggedIn(t, key);
-  const warnings = new DroppedWriteWarnings();
+  const warnings = new DroppedWriteWarnings(new LogoutRules());
   const look = (nowMs = 0) => warnings.look(server.databases.dropped.all, nowMs)[0]?.text ?? "";
   await quick.ask("DEL", key);
   assert.equal(look(), "");
@@ -253,14 +253,14 @@ test("a dropped write is reported with its rule and prefix, and with a remedy if
   assert.match(look(), /\(2\)$/);
   assert.equal(await quick.ask("GET", key), null);
   await quick.ask("SET", key, "a new login");
-  assert.match(look(), /\(3\)\. If .* add off=shiro:session:\* to local.redisLogoutRules$/);
+  assert.match(look(), /\(3\)\. If .* set \w+_LOGOUT_RULES='off=shiro:session:\*' on every/);
   assert.equal(look(limits.refusalWarningMs), "");
 });
 
 test("a single dropped write is a warning if it comes over a minute after the logout", async (t) => {
   const { cluster, sides, one, two } = virtualRedis(t);
   const key = `shiro:session:${uuid}`;
-  const warnings = new DroppedWriteWarnings();
+  const warnings = new DroppedWriteWarnings(new LogoutRules());
   const isRemarkAfter = async (ms: number) => {
     cluster.advance(ms);
     await one("SET", key, "again");

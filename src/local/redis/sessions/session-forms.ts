@@ -1,0 +1,114 @@
+/**
+ * Groups probable sessions by the form of their keys, and judges whether a rule for a form is safe. An
+ * operator pastes the pattern, so it is as narrow as the keys allow, and any other use of a key that it
+ * covers makes it doubtful.
+ */
+import { lru } from "../../../base/lru.ts";
+import { limits } from "../../limits.ts";
+import { Glob } from "../keyspace/glob.ts";
+import { limits as redisLimits } from "../limits.ts";
+import { patternOf, patternOfHead, prefixOf } from "./key-patterns.ts";
+import type { KeyUse } from "./key-uses.ts";
+
+/** A `ruled` key has a default rule. A `vague` pattern has neither a literal prefix nor one length. */
+export type Doubt = KeyUse | "ruled" | "vague";
+
+export interface FoundForm {
+  /** It reveals no id. */
+  readonly pattern: string;
+  /** Why a rule for it might do harm. */
+  readonly doubt?: Doubt;
+}
+
+interface Form {
+  readonly head: string;
+  readonly glob: Glob;
+  /** Some keys, by the start of their ids. Keys that begin with one hash of a whole site count once. */
+  readonly keys: Map<string, string>;
+  /** A cache may be renewed too, so it takes a telling name, or a deletion that may be a logout. */
+  isLikely: boolean;
+  seenMs: number;
+  unfit: Unfit | undefined;
+}
+
+interface Unfit {
+  readonly key: string;
+  readonly doubt: Doubt;
+  readonly seenMs: number;
+}
+
+const sessionNames = /(?:sess(?:ion)?|sid|token|login|auth|ticket)s?(?:[_-]?id)?[^a-z]*$/i;
+const limiterNames = /(?<![a-z])(?:rl|rate|attempts?)(?![a-z])/i;
+
+export class SessionForms {
+  readonly #forms = lru<string, Form>(limits.surveyPrefixesMax);
+  /** This has one key of each kind, for the forms that appear later. */
+  readonly #unfit = lru<string, Unfit>(limits.surveyUnfitMax);
+
+  /** Records a probable session whose id begins at `at`. */
+  renewed(key: string, at: number, nowMs: number): void {
+    const { head, pattern } = formOf(key, at);
+    if (head === "*" || limiterNames.test(head)) return;
+    const form = this.#forms.peek(pattern) ?? this.#begin(head, pattern);
+    const start = key.slice(at, at + redisLimits.redisRandomIdCharsMin);
+    if (form.keys.size < limits.surveyKeysMin) form.keys.set(start, key);
+    form.seenMs = nowMs;
+    this.#forms.set(pattern, form);
+  }
+
+  deleted(key: string, at: number): void {
+    const form = this.#forms.peek(formOf(key, at).pattern);
+    if (form !== undefined) form.isLikely = true;
+  }
+
+  /** Records a key that no rule may cover. */
+  exclude(key: string, doubt: Doubt, seenMs: number): void {
+    const unfit = { key, doubt, seenMs };
+    this.#unfit.set(`${key.length} ${patternOf(key)}`, unfit);
+    for (const form of this.#forms.values()) if (form.glob.matches(key)) form.unfit = unfit;
+  }
+
+  has(key: string): boolean {
+    return [...this.#forms.values()].some((form) => isSessions(form) && form.glob.matches(key));
+  }
+
+  found(sinceMs: number): FoundForm[] {
+    const found: FoundForm[] = [];
+    const safe: Glob[] = [];
+    // An id that happens to begin like a word makes a longer head, which the shorter one covers.
+    const all = [...this.#forms].reverse().sort(([, a], [, b]) => a.head.length - b.head.length);
+    for (const [pattern, form] of all) {
+      const covers = (glob: Glob) => [...form.keys.values()].every((key) => glob.matches(key));
+      if (!isSessions(form) || form.seenMs < sinceMs || safe.some(covers)) continue;
+      const doubt = doubtOf(form, sinceMs);
+      found.push(doubt === undefined ? { pattern } : { pattern, doubt });
+      if (doubt === undefined) safe.push(form.glob);
+    }
+    return found;
+  }
+
+  #begin(head: string, pattern: string): Form {
+    const glob = new Glob(pattern);
+    const unfit = this.#unfit.find(({ key }) => glob.matches(key));
+    return { head, glob, keys: new Map(), isLikely: sessionNames.test(head), seenMs: 0, unfit };
+  }
+}
+
+/**
+ * A `*` for the id would also cover locks, and keys such as `login:failures:ada`. Without a prefix, any
+ * word may have the id's length, so hex digits are spelled out.
+ */
+function formOf(key: string, at: number): { head: string; pattern: string } {
+  const head = at === 0 ? "" : (patternOfHead(key.slice(0, at)) ?? `${prefixOf(key)}*`);
+  const character = at === 0 && /^[\da-f]+$/.test(key) ? "[0-9a-f]" : "?";
+  return { head, pattern: head + character.repeat(key.length - at) };
+}
+
+function isSessions({ isLikely, keys }: Form): boolean {
+  return isLikely && keys.size >= limits.surveyKeysMin;
+}
+
+function doubtOf({ head, glob, unfit }: Form, sinceMs: number): Doubt | undefined {
+  if (head.includes("*") && !/[A-Za-z]/.test(glob.prefix)) return "vague";
+  return unfit !== undefined && unfit.seenMs >= sinceMs ? unfit.doubt : undefined;
+}
