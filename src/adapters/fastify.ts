@@ -4,7 +4,7 @@ import { CookieSessions } from "./cookies/cookie-sessions.ts";
 import { Baseline } from "./engine/baseline.ts";
 import { type Callback, type ResultCallback, settle, settleDone } from "./engine/callback.ts";
 import type { Visit } from "./engine/consistency.ts";
-import { StoreBase } from "./engine/store-base.ts";
+import { ClosableStore } from "./engine/store-base.ts";
 import type { StoreOptions } from "./engine/store-options.ts";
 import type { HttpResponse } from "./express/express-requests.ts";
 import { sendAfter } from "./express/socket-hold.ts";
@@ -98,7 +98,7 @@ const sessionLike = {
  * top-level keys that it changed. With `rolling`, a request without changes only renews the TTL.
  * `StoreBase` lists its events.
  */
-export class SessioncastStore extends StoreBase {
+export class SessioncastStore extends ClosableStore {
   readonly #sessions = new CookieSessions(this.engine, sessionLike);
   readonly #baselines = new WeakMap<object, Baseline>();
   readonly #states = new WeakMap<object, RequestState>();

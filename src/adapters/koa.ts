@@ -3,7 +3,7 @@ import { asDuration } from "./cookies/cookie-session.ts";
 import { attributesOf, withAttributes } from "./engine/attributes.ts";
 import { Baseline } from "./engine/baseline.ts";
 import type { Visit } from "./engine/consistency.ts";
-import { StoreBase } from "./engine/store-base.ts";
+import { ClosableStore } from "./engine/store-base.ts";
 import type { StoreOptions } from "./engine/store-options.ts";
 import { sendAfter } from "./express/socket-hold.ts";
 import { formerOwnerName, guestValuesName, Inheritance, lastOwnerOf } from "./login/inheritance.ts";
@@ -68,7 +68,7 @@ const sessionLike = {
  * top-level keys that it changed. With `rolling`, a request without changes only renews the TTL.
  * `StoreBase` lists its events.
  */
-export class SessioncastStore extends StoreBase {
+export class SessioncastStore extends ClosableStore {
   readonly #states = new WeakMap<object, RequestState>();
 
   /** Returns the session, or undefined if there is none. `S` is the app's session type. */

@@ -1,18 +1,17 @@
-import { EventEmitter } from "node:events";
 import { isDeepStrictEqual } from "node:util";
 import { assign } from "../base/assign.ts";
-import type { Client, DestroyAllResult } from "../client/connect.ts";
 import { invalid } from "../client/errors.ts";
 import { wrongOption } from "../client/option-values.ts";
 import {
   type AnyData,
+  engineOf,
   isSessionId,
   type RequestSession,
   type RequestSessionOptions,
   RequestSessions,
 } from "./cookies/request-session.ts";
 import { cookiesIn } from "./engine/consistency.ts";
-import type { OwnerId } from "./engine/owner-id.ts";
+import { StoreBase } from "./engine/store-base.ts";
 import { limits } from "./limits.ts";
 
 /** The parts of a cookie from React Router's `createCookie` that are used. */
@@ -54,33 +53,22 @@ export interface Session<Data = AnyData, Flash = Data> {
 
 /**
  * A `SessionStorage` for React Router. Its functions can be destructured.
- * It emits `unavailable` and `dropped`, as `StoreBase` does.
  *
  * It is not built on `createSessionStorage`, which reuses the id of an ended session and does not
  * say which request a save belongs to.
  */
-export class SessioncastStorage<Data = AnyData, Flash = Data> extends EventEmitter {
+export class SessioncastStorage<Data = AnyData, Flash = Data> extends StoreBase {
   readonly #sessions: RequestSessions;
   readonly #cookie: Cookie;
   readonly #opened = new WeakMap<object, RequestSession>();
 
   constructor(options: SessioncastStorageOptions<NoInfer<Data>>) {
-    super();
-    this.#sessions = new RequestSessions("new SessioncastStorage()", options, this);
+    super(engineOf("new SessioncastStorage()", options));
+    this.#sessions = new RequestSessions(this.engine, options);
     this.#cookie = options.cookie;
     if (typeof options.cookie?.serialize !== "function") {
       throw wrongOption("cookie", options.cookie, "a cookie from React Router's createCookie()");
     }
-  }
-
-  /** The client through which this store talks to the sidecar. */
-  get client(): Client {
-    return this.#sessions.engine.client;
-  }
-
-  /** The `prefix` option: the client and the command line see it before each session id. */
-  get prefix(): string {
-    return this.#sessions.engine.sessions.prefix;
   }
 
   /** Returns the session that the `Cookie` header names, or an empty one if there is none. */
@@ -121,7 +109,7 @@ export class SessioncastStorage<Data = AnyData, Flash = Data> extends EventEmitt
     const { id } = opened;
     if (id === undefined) return "";
     // A read of a new session would make a crawler count as a returning user.
-    const hasEnded = !opened.isNew && (await this.#sessions.engine.load(id, undefined)) === "none";
+    const hasEnded = !opened.isNew && (await this.engine.load(id, undefined)) === "none";
     return hasEnded ? "" : this.#cookie.serialize(id, options);
   };
 
@@ -141,11 +129,7 @@ export class SessioncastStorage<Data = AnyData, Flash = Data> extends EventEmitt
     follow(session as Session, opened);
   };
 
-  /** Ends a user's sessions on all nodes, apart from the id `except`. Needs the `owner` option. */
-  readonly destroyAll = (
-    owner: OwnerId,
-    { except }: { readonly except?: string | undefined } = {},
-  ): Promise<DestroyAllResult> => this.#sessions.engine.destroyAll(owner, except);
+  override readonly destroyAll: StoreBase["destroyAll"] = StoreBase.prototype.destroyAll.bind(this);
 
   /** A session from `createSession`, or from before a hot reload, has not been opened by this storage. */
   async #openedOf(session: Session<Data, Flash>): Promise<RequestSession> {

@@ -1,9 +1,8 @@
-import { EventEmitter } from "node:events";
-import type { Client, DestroyAllResult } from "../client/connect.ts";
 import { invalid } from "../client/errors.ts";
 import type { Duration } from "../client/option-values.ts";
 import {
   type AnyData,
+  engineOf,
   type LifetimeChoice,
   type RequestSession,
   type RequestSessionOptions,
@@ -17,7 +16,7 @@ import {
   type ResponseHeaders,
   type SessionSource,
 } from "./cookies/web-exchange.ts";
-import type { OwnerId } from "./engine/owner-id.ts";
+import { StoreBase } from "./engine/store-base.ts";
 import { removeSymbols } from "./login/inheritance.ts";
 
 export type { CookieOptions } from "./cookies/web-cookie.ts";
@@ -58,30 +57,17 @@ export interface WebSession<Data extends object = Record<string, unknown>> {
 
 type Opening = Promise<CookieSession | undefined>;
 
-/**
- * A session store for frameworks without a store interface, such as Next.js and SvelteKit.
- * It emits `unavailable` and `dropped`, as `StoreBase` does.
- */
-export class SessioncastStore<Data extends object = Record<string, unknown>> extends EventEmitter {
+/** A session store for frameworks without a store interface, such as Next.js and SvelteKit. */
+export class SessioncastStore<Data extends object = Record<string, unknown>> extends StoreBase {
   readonly #sessions: RequestSessions;
   readonly #cookie: SessionCookie;
   /** The session of each response, so that a middleware and a handler share it. */
   readonly #opened = new WeakMap<object, { request: unknown; session: Opening }>();
 
   constructor(options: SessioncastStoreOptions<NoInfer<Data>> = {}) {
-    super();
-    this.#sessions = new RequestSessions("new SessioncastStore()", options, this);
+    super(engineOf("new SessioncastStore()", options));
+    this.#sessions = new RequestSessions(this.engine, options);
     this.#cookie = new SessionCookie(options.cookie, this.#sessions.idleMsMax);
-  }
-
-  /** The client through which this store talks to the sidecar. */
-  get client(): Client {
-    return this.#sessions.engine.client;
-  }
-
-  /** The `prefix` option: the client and the command line see it before each session id. */
-  get prefix(): string {
-    return this.#sessions.engine.sessions.prefix;
   }
 
   /**
@@ -108,14 +94,6 @@ export class SessioncastStore<Data extends object = Record<string, unknown>> ext
     if (known?.isCurrent(session)) return known;
     if (exchange.isNextAction) removeSymbols(session.data);
     return new CookieSession(session, this.#sessions, this.#cookie, exchange);
-  }
-
-  /** Ends a user's sessions on all nodes, apart from the id `except`. Needs the `owner` option. */
-  destroyAll(
-    owner: OwnerId,
-    { except }: { readonly except?: string | undefined } = {},
-  ): Promise<DestroyAllResult> {
-    return this.#sessions.engine.destroyAll(owner, except);
   }
 }
 

@@ -70,6 +70,12 @@ const reserved: object = Object.assign(Object.create(null), {
 });
 const nothing = new Baseline("", "absent");
 
+/** `place` names the store in messages. */
+export function engineOf(place: string, options: RequestSessionOptions<never>) {
+  const names = ["idleMs", "onUnavailable", "owner", "merge", "loginGraceMs", "cookie"];
+  return (events: EventEmitter) => sharedEngine(place, options as StoreOptions, names, events);
+}
+
 /**
  * Manages sessions for frameworks that let the store choose ids. It never reuses an id or accepts
  * one that a browser made up, so a login after a logout gets a new session, and a late save is
@@ -80,9 +86,8 @@ export class RequestSessions {
   /** The `idleMs` option, if the app has set it. */
   readonly idleMsMax: number;
 
-  constructor(place: string, options: RequestSessionOptions<never>, events: EventEmitter) {
-    const names = ["idleMs", "onUnavailable", "owner", "merge", "loginGraceMs", "cookie"];
-    this.engine = sharedEngine(place, options as StoreOptions, names, events);
+  constructor(engine: SessionEngine, options: RequestSessionOptions<never>) {
+    this.engine = engine;
     this.idleMsMax = options.idleMs === undefined ? durationMsMax : this.engine.idleMs;
   }
 

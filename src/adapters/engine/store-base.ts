@@ -5,10 +5,11 @@ import { SessionEngine } from "./session-engine.ts";
 import type { StoreOptions } from "./store-options.ts";
 
 /**
- * What the stores for Fastify and Koa share. That for Express must extend express-session's class.
+ * What the stores share, apart from that for Express, which must extend express-session's class.
  *
  * A store emits:
- * - `disconnect` and `connect` when the connection to the sidecar is lost and restored;
+ * - `disconnect` and `connect` when the connection to the sidecar is lost and restored, unless all
+ *   stores of the process share that connection;
  * - `unavailable` when a request continues without its session;
  * - `dropped` when a request continues although its changes could not be saved;
  * - `behind` when, with `consistency: "session"`, an earlier write did not arrive in time.
@@ -16,9 +17,9 @@ import type { StoreOptions } from "./store-options.ts";
 export abstract class StoreBase extends EventEmitter {
   readonly #engine: SessionEngine;
 
-  constructor(options: StoreOptions = {}) {
+  constructor(engineOf: (events: EventEmitter) => SessionEngine) {
     super();
-    this.#engine = new SessionEngine(options, this);
+    this.#engine = engineOf(this);
   }
 
   /** This is a getter so that printing or serializing a store does not show the engine. */
@@ -43,9 +44,16 @@ export abstract class StoreBase extends EventEmitter {
   ): Promise<DestroyAllResult> {
     return this.#engine.destroyAll(owner, except);
   }
+}
+
+/** A store with a connection of its own, as for Fastify and Koa. */
+export abstract class ClosableStore extends StoreBase {
+  constructor(options: StoreOptions = {}) {
+    super((events) => new SessionEngine(options, events));
+  }
 
   /** Detaches the store from its client, and closes the client if the store created it. */
   close(): Promise<void> {
-    return this.#engine.close();
+    return this.engine.close();
   }
 }

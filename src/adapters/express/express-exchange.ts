@@ -22,7 +22,7 @@ export class ExpressExchange {
   readonly visit: Visit | undefined;
   readonly #parts: StoreParts;
   /** That of the session which the response is about. The app may replace it after the end. */
-  #baseline: Baseline | undefined;
+  baseline: Baseline | undefined;
   /** The id and cookie that the request began with, since `destroy` removes its session. */
   #first: { readonly id: string | undefined; readonly cookie: object | undefined } | undefined;
   #isChanged = false;
@@ -37,7 +37,7 @@ export class ExpressExchange {
   /** Call this whenever the request gets a session. Only the first call hooks into the response. */
   attach(baseline: Baseline | undefined): void {
     const { request, response } = this;
-    if (!response.headersSent) this.#baseline = baseline;
+    if (!response.headersSent) this.baseline = baseline;
     // A save before the end cannot know yet whether the response will repeat the cookie.
     if (baseline?.standing === "stored") baseline.repeatsCookie = !response.headersSent;
     if (this.#first !== undefined) return;
@@ -45,7 +45,7 @@ export class ExpressExchange {
     const { writeHead, end } = response;
     // Without an id, express-session sets no cookie, which could overwrite that of a login.
     response.writeHead = (...given) => {
-      const id = this.#baseline?.isOutdated ? this.#baseline.id : undefined;
+      const id = this.baseline?.isOutdated ? this.baseline.id : undefined;
       if (id === undefined || id !== request.sessionID) return writeHead.apply(response, given);
       delete request.sessionID;
       try {
@@ -71,7 +71,7 @@ export class ExpressExchange {
   /** Whether the next bytes must wait for a save. A draft also waits to get its cookies right. */
   isDue(moment: "write" | "end" | "draft"): boolean {
     const [{ session }, baseline] = [this.request, this.#current()];
-    this.#baseline = baseline;
+    this.baseline = baseline;
     if (moment !== "draft" && this.#parts.engine.ack.ack === undefined) return false;
     // express-session destroys a session that the app has unset, and saves one that it has made.
     if (!session || baseline === undefined) return moment !== "write";
@@ -83,13 +83,8 @@ export class ExpressExchange {
 
   save(callback: Callback): void {
     const { session, sessionID: id = "" } = this.request;
-    if (this.#baseline && session) this.#parts.store.set(id, session, callback);
+    if (this.baseline && session) this.#parts.store.set(id, session, callback);
     else callback();
-  }
-
-  /** The session's last save, if that is pending or has failed. */
-  get lastSave(): Baseline["lastSave"] {
-    return this.#baseline?.lastSave;
   }
 
   /** Resolves when the pending writes have finished. Returns undefined if there are none. */
@@ -99,7 +94,7 @@ export class ExpressExchange {
 
   /** Finds out whether the session has ended, if the headers repeat its cookie and no save will tell. */
   checkCookie(): Promise<unknown> | undefined {
-    const baseline = this.#baseline;
+    const baseline = this.baseline;
     if (this.#isChanged || baseline?.standing !== "stored" || baseline.isNew) return undefined;
     if (!hasCookieWith(this.response, baseline.id)) return undefined;
     return this.#parts.engine.checkEnded(baseline);
@@ -108,18 +103,13 @@ export class ExpressExchange {
   /** Removes the cookie of an ended session, and adds the companion cookie with the same scope. */
   reviseCookies(): void {
     const { request, response, visit } = this;
-    if (this.#baseline?.isOutdated) dropCookie(response, this.#baseline.id);
+    if (this.baseline?.isOutdated) dropCookie(response, this.baseline.id);
     const companion = visit && this.#parts.engine.companionCookie(visit, request.sessionID);
     if (companion === undefined) return;
     const { data } = Object(request.session?.cookie ?? this.#first?.cookie);
     const expires = companion.value === "" ? new Date(0) : null;
     const cookie = new Cookie({ ...data, httpOnly: true, expires, originalMaxAge: null });
     response.appendHeader("Set-Cookie", cookie.serialize(companion.name, companion.value));
-  }
-
-  /** Keeps the error response from saving again. */
-  abandon(): void {
-    if (this.#baseline !== undefined) this.#baseline.standing = "lost";
   }
 
   #current(): Baseline | undefined {

@@ -89,7 +89,7 @@ export class HeldResponse {
     const isDraft = this.#draft !== undefined && !response.headersSent;
     exchange.conclude();
     const isDue = exchange.isDue(isDraft ? "draft" : "end");
-    const last = exchange.lastSave;
+    const last = exchange.baseline?.lastSave;
     this.#isEnded = true;
     this.#isErrorPage = last === "failed" && response.statusCode >= 400;
     // express-session overlooks a change that undoes an early save, or whose save has failed.
@@ -210,7 +210,8 @@ export class HeldResponse {
   #fail(error: unknown): void {
     if (this.#hasFailed) return;
     this.#hasFailed = true;
-    this.#exchange.abandon();
+    // The error response must not save again.
+    if (this.#exchange.baseline) this.#exchange.baseline.standing = "lost";
     const draft = this.#draft?.isRevisable ? this.#draft : undefined;
     const hasClientLeft = this.#response.destroyed;
     if (draft === undefined) abortResponse(this.#response);
