@@ -22,6 +22,8 @@ export type SessioncastErrorCode = ErrorCode | "SESSIONCAST_TIMEOUT" | "SESSIONC
 
 const codesOfSidecar: readonly string[] = Object.values(ErrorCode);
 const outageCodes = [ErrorCode.unavailable, "SESSIONCAST_TIMEOUT", "SESSIONCAST_CLOSED"];
+/** The fields of the package http-errors. NestJS takes the status only if it finds all three. */
+const httpError = { status: 503, statusCode: 503, expose: false };
 
 /** The error that client methods reject with. Messages never contain session ids or values. */
 export class SessioncastError extends Error {
@@ -34,7 +36,7 @@ export class SessioncastError extends Error {
   constructor(code: SessioncastErrorCode, message: string, options?: { cause?: unknown }) {
     super(message, options);
     this.code = code;
-    if (outageCodes.includes(code)) Object.assign(this, { status: 503, statusCode: 503 });
+    if (outageCodes.includes(code)) Object.assign(this, httpError);
   }
 
   /** Bundlers make several copies of this class, and the copies may share one client. */
