@@ -24,6 +24,8 @@ export interface KeyFindings {
   readonly logoutRules: readonly string[];
   /** What recent ids have before their random part. That may be secret, so it is not in `stats`. */
   readonly prefixes: readonly string[];
+  /** Those of `prefixes` under which a key has behaved like a session. */
+  readonly sessionPrefixes: readonly string[];
   /** Keys that behave like sessions and have no rule. */
   readonly forms: readonly FoundForm[];
   /** Guesses do not count, because this decides the exit code of `logout`. */
@@ -36,14 +38,17 @@ export interface SurveySources {
   uses(): KeyUses | undefined;
 }
 
+/** Whether a key with the prefix has behaved like a session. A library has other keys too. */
+type HasSessions = boolean;
+
 export class KeySurvey {
   readonly rules: LogoutRules;
   readonly #sources: SurveySources;
   readonly #logoutRules: readonly string[];
   readonly #changed = new Ring<string>(limits.surveySampleMax);
   /** Sessions have their own table, so that the many prefixes of a cache cannot displace theirs. */
-  readonly #sessionPrefixes = lru<string, true>(limits.surveyPrefixesMax);
-  readonly #otherPrefixes = lru<string, true>(limits.surveyPrefixesMax);
+  readonly #sessionPrefixes = lru<string, HasSessions>(limits.surveyPrefixesMax);
+  readonly #otherPrefixes = lru<string, HasSessions>(limits.surveyPrefixesMax);
   readonly #forms = new SessionForms();
   /** When a Redis session of a known library or a configured rule was last seen. */
   #knownSeenMs = Number.NEGATIVE_INFINITY;
@@ -69,6 +74,7 @@ export class KeySurvey {
     return {
       logoutRules: this.#logoutRules,
       prefixes: [...new Set([...this.#sessionPrefixes.rkeys(), ...this.#otherPrefixes.rkeys()])],
+      sessionPrefixes: [...this.#sessionPrefixes].flatMap(([prefix, has]) => (has ? prefix : [])),
       forms: this.#forms.found(sinceMs),
       hasRedisSessions: this.#knownSeenMs >= sinceMs,
     };
@@ -94,7 +100,8 @@ export class KeySurvey {
     if (at < 0) return;
     const isProbable = isLiveKey && isProbableSession(key, record, this.rules);
     const prefixes = isKnown || isProbable ? this.#sessionPrefixes : this.#otherPrefixes;
-    prefixes.set(id.slice(0, at - key.length), true);
+    const prefix = id.slice(0, at - key.length);
+    prefixes.set(prefix, isProbable || prefixes.peek(prefix) === true);
     if (isProbable && doubt === undefined && this.#needsRule(key, at))
       this.#forms.renewed(key, at, nowMs);
     else if (record?.place === "tombstones") this.#forms.deleted(key, at);

@@ -12,7 +12,7 @@ export interface Candidate {
   readonly prefix: string;
   /** Whether the text names it, and does not merely resemble it. */
   readonly isCertain: boolean;
-  /** Whether only its prefix is a guess. The text then names it, unless it also leads to another. */
+  /** Whether its prefix has sessions, but no rule. The text then names it, unless it leads to another. */
   readonly isLikely?: boolean;
 }
 
@@ -28,10 +28,13 @@ export interface Candidates {
 /** `survey` is the sidecar's report; see local/key-survey.ts. */
 export function candidatesOf(ids: readonly CookieId[], survey: Fields = {}): Candidates {
   const rules = new LogoutRules(textsOf(survey.logoutRules));
+  const sessionPrefixes = textsOf(survey.sessionPrefixes);
   const under = (prefix: string, { id: own, isCertain }: CookieId): Candidate => {
     const id = prefix + own;
     const key = parseId(id)?.key ?? id;
-    const isLikely = isCertain && !rules.isOff(key);
+    // Under any other prefix the id may name a lock, a user's data, or the revocation of a token.
+    const isSession = rules.isSession(key) || sessionPrefixes.includes(prefix);
+    const isLikely = isCertain && isSession && !rules.isOff(key);
     return { id, prefix, isCertain: isLikely && rules.isProtected(key), isLikely };
   };
   const seen = ids

@@ -41,6 +41,8 @@ interface Sources extends Candidates {
 const parallelAsksMax = 16;
 const idBytesMax = 255;
 const pageMax = 1_000;
+/** Scripts pass `get` and `destroy` many ids that are gone, so these read only so many pages for one. */
+const pagesPerIdMax = 10;
 const namedMax = 5;
 const ended = "It has ended, and sessioncast why tells when";
 const opaque = new Set(
@@ -55,7 +57,7 @@ const forms =
 export async function findSession(client: Client, sought: Sought): Promise<Found> {
   const literal = await literalOf(client, sought);
   if (await mayExist(client, literal)) return { id: literal };
-  const candidates = await candidatesFor(client, sought);
+  const candidates = await candidatesFor(client, sought, pagesPerIdMax);
   const guessed = [...candidates.named, ...candidates.seen];
   const mayLive = await Promise.all(guessed.map(({ id }) => mayExist(client, id)));
   // Each story wakes every peer. If nothing is live, a few are enough to choose the advice.
@@ -148,22 +150,33 @@ function exactly(id: string): Candidate {
   return { id, prefix: "", isCertain: true };
 }
 
-async function candidatesFor(client: Client, { id, prefix, socket }: Sought): Promise<Sources> {
+/** `pagesMax` does not apply to a cookie that is more than its id. */
+async function candidatesFor(
+  client: Client,
+  { id, prefix, socket }: Sought,
+  pagesMax = Number.POSITIVE_INFINITY,
+): Promise<Sources> {
   const ids = idsOfCookie(id, prefix);
   const candidates = candidatesOf(ids, prefix === undefined ? await askSurvey(socket) : undefined);
   const mayList = prefix === undefined && ids.some(({ isCertain }) => isCertain);
+  const isCookie = ids.some((each) => each.isCertain && each.id !== id);
   let listing: Promise<Candidate[]> | undefined;
   const listed = async (matches: readonly Match[]) => {
     // With a backing store, a listing would read all of it.
     if (!mayList || isFound(matches) || matches[0]?.story.stored !== undefined) return [];
-    listing ??= listEndingWith(client, candidates);
+    listing ??= listEndingWith(client, candidates, isCookie ? Number.POSITIVE_INFINITY : pagesMax);
     return listing;
   };
   return { ...candidates, listed };
 }
 
 /** Finds live ids under prefixes that an app has chosen, and that the sidecar has not seen lately. */
-async function listEndingWith(client: Client, { endingOf }: Candidates): Promise<Candidate[]> {
+async function listEndingWith(
+  client: Client,
+  { endingOf }: Candidates,
+  pagesMax: number,
+): Promise<Candidate[]> {
+  let pagesLeft = pagesMax;
   const found: Candidate[] = [];
   let cursor: string | undefined;
   do {
@@ -171,7 +184,7 @@ async function listEndingWith(client: Client, { endingOf }: Candidates): Promise
     const page = await client.list({ limit: pageMax, cursor }).catch(() => undefined);
     found.push(...(page?.sessions ?? []).flatMap(({ id }) => endingOf(id) ?? []));
     cursor = page?.cursor;
-  } while (cursor !== undefined);
+  } while (cursor !== undefined && --pagesLeft > 0);
   return found;
 }
 

@@ -6,6 +6,8 @@ import { after, test } from "node:test";
 import { shortId } from "../../../src/cli/output/short-id.ts";
 import { findSession, findStory } from "../../../src/cli/session-ids/find-session.ts";
 import { Connection } from "../../../src/client/connection.ts";
+import { askSurvey } from "../../../src/client/operator-reports.ts";
+import { textsOf } from "../../../src/monitor/report-fields.ts";
 import { runCommand } from "../../support/processes/command-line.ts";
 import { eventually, ProcessCluster } from "../../support/processes/sidecar-process.ts";
 import { RedisClient } from "../../support/redis/redis-client.ts";
@@ -33,6 +35,15 @@ const store = async (key: string, database = 0) => {
   return id;
 };
 
+/** Renews a key until the other node takes the keys with its prefix for sessions. */
+const use = (key: string, database = 0) =>
+  eventually(async () => {
+    await redis.ask("SELECT", String(database));
+    await redis.ask("SETEX", key, "1800", `ada ${Date.now()}`);
+    const { sessionPrefixes } = (await askSurvey(socket)) ?? {};
+    return textsOf(sessionPrefixes).some((each) => each.endsWith(key.replace(/\w+$/, "")));
+  }, key);
+
 test("why, get and destroy take a cookie, and why tells of its end", async () => {
   const id = await store(`sess:${hexOf("express")}`, 15);
   const cookie = `connect.sid=s%3A${hexOf("express")}.${signature}`;
@@ -45,12 +56,10 @@ test("why, get and destroy take a cookie, and why tells of its end", async () =>
 test("destroy finds what why finds under an app's own prefix", async () => {
   const django = await store(`shop:1:django.contrib.sessions.cache${hexOf("django")}`, 2);
   const short = hexOf("short").slice(0, 16);
-  // A prefix without a separator is taken for a part of the id, so only a listing finds this key.
-  const listed = await store(`login${hexOf("listed")}`);
+  await use(`gitea:${hexOf("other").slice(0, 16)}`, 3);
   for (const [cookie, id] of [
     [`sessionid=${hexOf("django")}`, django],
     [`i_like_gitea=${short}`, await store(`gitea:${short}`, 3)],
-    [hexOf("listed"), listed],
   ] as const) {
     const { id: toldId, advice } = await told(cookie);
     assert.deepEqual([toldId, advice], [id, undefined]);
@@ -58,8 +67,40 @@ test("destroy finds what why finds under an app's own prefix", async () => {
   }
 });
 
+test("destroy only names a key whose prefix has had no sessions", async () => {
+  // A prefix without a separator is taken for a part of the id, so only a listing finds the last key.
+  for (const prefix of ["revoked:", "user:", "blacklist:token:", "login"]) {
+    const text = hexOf(prefix);
+    const id = await store(prefix + text);
+    const { code, stderr } = await run("destroy", text);
+    assert.equal(code, 1);
+    assert(stderr.includes(`${shortId(id)} (--prefix '${prefix}')`), stderr);
+    assert(await client.get(id));
+  }
+});
+
+test("for a bare id, destroy reads only the first pages of ids, and why reads all", async (t) => {
+  const pages = 100;
+  const list = t.mock.method(client, "list", async ({ cursor = "" }: { cursor?: string }) => ({
+    sessions: [],
+    ...(cursor.length + 1 < pages && { cursor: `${cursor}.` }),
+  }));
+  for (const [find, text, count] of [
+    [meant, hexOf("gone"), 10],
+    [meant, `sess:${hexOf("gone")}`, 10],
+    [meant, `sid=${hexOf("gone")}`, pages],
+    [told, hexOf("gone"), pages],
+  ] as const) {
+    list.mock.resetCalls();
+    await find(text);
+    assert.equal(list.mock.callCount(), count, text);
+  }
+});
+
 test("under two prefixes of an app, destroy asks which one is meant", async () => {
   const id = hexOf("cart");
+  await use(`cart:${hexOf("other")}`, 3);
+  await use(`login:${hexOf("other")}`);
   const [cart] = [await store(`cart:${id}`, 3), await store(`login:${id}`)];
   for (const find of [meant, told])
     assert.match((await find(id)).advice ?? "", /--prefix 'sessioncast\.db3:cart:'/);
