@@ -117,6 +117,7 @@ test("keys that only resemble those of Laravel 13 and Moodle get no rule", () =>
     `shop-database-cart-session-${mixed(40)}`,
     `session_${hex}`,
     "session_01hq3k5v7m9b2c4d6e8f0g1h2j",
+    "session_christopherandersonsmith12",
     `session_${php}.lock`,
     `cart_session_${php}`,
   ])

@@ -133,11 +133,14 @@ test("indexes of sessions outlast a cache, known by their names or their members
   const { run, one, flood, lost } = site(t);
   const many = Array.from({ length: 600 }, (_, at) => `sess:${hex(at)}`);
   await run(["SADD", "user:1:sessions", hex(1)], ["ZADD", "user_sessions:1", 1, hex(1)]);
+  const ofShortId = `user_sessions:${hex(1).slice(0, 16)}`;
+  await run(["HSET", ofShortId, hex(1), "phone"]);
   await run(["HSET", `user:${hex(1)}:sessions`, hex(2), "phone"], ["SADD", "devices:1", ...many]);
   const others = ["tags", `sessions:${hex(1)}`, "talks:sessions"] as const;
   await run(["SADD", others[0], phpId(1)], ["HSET", others[1], "f", "v"], ["SET", others[2], "v"]);
   await flood((id) => `page:${id}`);
   assert.deepEqual(lost(["user:1:sessions", "user_sessions:1", `user:${hex(1)}:sessions`]), []);
+  assert.deepEqual(lost([ofShortId]), []);
   assert.equal(await one("SCARD", "devices:1"), ":600");
   assert.deepEqual(lost([...others]), others);
 });

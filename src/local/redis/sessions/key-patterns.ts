@@ -19,12 +19,19 @@ const plainText = /^[\w:.{}-]{1,64}$/;
 
 /** Returns the offset of the first part of the key that looks random or hashed, or -1. */
 export function randomIdAt(key: string): number {
+  const at = longIdAt(key);
+  if (at >= 0) return at;
+  const end = plainEnd.exec(key);
+  return end !== null && isMixed(end[0]) ? end.index : -1;
+}
+
+/** Like `randomIdAt`, but a short id at the end of the key does not count. */
+export function longIdAt(key: string): number {
   for (const { 0: run, index } of key.matchAll(longRuns)) {
     if (!isMixed(run.includes("%") ? run.replace(escapes, "%") : run)) continue;
     return index + (leadingWords.exec(run)?.[0].length ?? 0);
   }
-  const end = plainEnd.exec(key);
-  return end !== null && isMixed(end[0]) ? end.index : -1;
+  return -1;
 }
 
 function isMixed(text: string): boolean {

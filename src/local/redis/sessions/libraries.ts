@@ -175,7 +175,7 @@ export const libraries: readonly SessionLibrary[] = [
   {
     name: "Moodle",
     // Only PHP's ids of 26 characters count. After this prefix, 32 hex digits or a ULID may name a user.
-    key: { prefix: "session_", id: "(?!\\d+$|01[^ilou]*$)[\\da-v]{26}", rule: "connection" },
+    key: { prefix: "session_", id: `(?!01[^ilou]*$)${noWords}[\\da-v]{26}`, rule: "connection" },
   },
   {
     name: "Magento",

@@ -18,7 +18,7 @@ import {
 } from "../keyspace/record-layout.ts";
 import { rawOf } from "../keyspace/stored-value.ts";
 import { limits } from "../limits.ts";
-import { importNotePrefix, randomIdAt } from "./key-patterns.ts";
+import { importNotePrefix, longIdAt, randomIdAt } from "./key-patterns.ts";
 import type { KeyUse } from "./key-uses.ts";
 import { isLock } from "./lock-keys.ts";
 import type { LogoutRules } from "./logout-rules.ts";
@@ -87,9 +87,12 @@ export function isProbableList(key: string, record: StoredRecord, rules: LogoutR
   return (!isFixed(record.expiry) || isIndexName(key, true)) && !rules.isOff(key);
 }
 
-/** A hash such as `sessions:<id>` is not an index but a session, which any crawler can create. */
+/**
+ * A hash such as `sessions:<id>` is not an index but a session, which any crawler can create. A short id
+ * may well be a user's.
+ */
 export function isIndexName(key: string, isOfSet: boolean): boolean {
-  return indexNames.test(key) && (isOfSet || /sessions$/i.test(key) || randomIdAt(key) < 0);
+  return indexNames.test(key) && (isOfSet || /sessions$/i.test(key) || longIdAt(key) < 0);
 }
 
 /** Returns "" if the record has no members. An index lists only sessions, so one member is enough. */
