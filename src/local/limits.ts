@@ -19,6 +19,8 @@ export const limits = {
   surveySampleMax: 256,
   /** The size of each of its tables. */
   surveyPrefixesMax: 64,
+  /** It tells apart so many lengths of the keys with one prefix. */
+  surveyLengthsMax: 8,
   /** It remembers so many kinds of keys that no proposed rule may cover. */
   surveyUnfitMax: 256,
   /** It proposes a rule once so many keys of one form have behaved like sessions. */

@@ -48,7 +48,7 @@ async function run(t: TestContext, traffic: Traffic, logoutRules: readonly strin
     }
   }
   const [own, peer] = surveys.map((survey) => survey.findings(0));
-  const said = proposeRules({ ...own }, peer?.forms.map((form) => ({ ...form })) ?? []).join("\n");
+  const said = proposeRules({ ...own }, [{ doubted: peer?.forms }]).join("\n");
   const drops = new DroppedWriteWarnings(new LogoutRules(logoutRules));
   return { replies, said, warning: drops.look(sides[0].server.databases.dropped.all, 0)[0] };
 }
@@ -107,6 +107,7 @@ for (const [app, keyOf, afterLogout, rest = []] of apps) {
       before.said,
       /"never" instead only if the library takes a new id when it finds no session/,
     );
+    assert.match(before.said, /named after users.*write "off"/);
     const after = await run(t, [...ordinary, ...slow], rules);
     assert.deepEqual(after.replies.slice(0, -4), before.replies.slice(0, -4));
     assert.deepEqual(
@@ -160,6 +161,17 @@ for (const [what, reason, unfit, sessions = [token, logout] as const] of doubts)
   });
 }
 
+test("doctor prints no line while a peer has not said what it has seen", () => {
+  const said = proposeRules({ forms: [{ pattern: "token:??" }] }, [{ doubted: [] }, {}]).join();
+  assert.match(said, /It is unsure.*earlier release/);
+  assert.equal(rulesIn(said), undefined);
+});
+
+test("doctor gives each doubt once", () => {
+  const forms = ["*:a:?", "*:a:??"].map((pattern) => ({ pattern, doubt: "vague" }));
+  assert.equal(proposeRules({ forms }, []).length, 1);
+});
+
 test("keys that begin with one hash for the whole site are no sessions", async (t) => {
   const { said } = await run(t, [[(user) => `${site}/setupmanager::${user}`, logout]]);
   assert.equal(said, "");
@@ -185,6 +197,7 @@ for (const [rules, keyOf, login, expected] of [
   [["never=token:*", "never=t*"], token, oldCookie, []],
   [["pool=token:*"], token, blindLogin, []],
   [[`never=${"?".repeat(40)}*`], php, oldCookie, []],
+  [["request=PHPREDIS_SESSION:*"], php, "a GET; a SETEX 3600 again; a GET", []],
   [["never=sess:*"], (user: string) => `sess:${hex32(user)}`, oldCookie, ["off=sess:*"]],
   [
     ["pool=shop:*"],

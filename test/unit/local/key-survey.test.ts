@@ -104,6 +104,15 @@ test("ids that begin like a word make no pattern of their own", async (t) => {
   assert.deepEqual(survey.findings(0).forms, [{ pattern: `authelia-session:${anyId}` }]);
 });
 
+test("a cache with keys of many lengths does not displace the form of sessions", async (t) => {
+  const pages = Array.from(
+    { length: 2 * limits.surveyPrefixesMax },
+    (_, at) => `page:${hex(at)}:/${"x".repeat(at)}`,
+  );
+  const survey = await surveyed(t, [...keysOf("token:"), ...pages], saved);
+  assert.deepEqual(survey.findings(0).forms, [{ pattern: `token:${anyId}` }]);
+});
+
 test("ids with punctuation are random, and an escaped URL is not", () => {
   for (let seed = 0; seed < 1_000; seed++)
     assert(randomIdAt(punctuated(seed)) >= 0, punctuated(seed));

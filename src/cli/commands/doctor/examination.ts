@@ -91,7 +91,7 @@ export async function examine(
     remarks.push(...flushRemarks(survey));
     // A proposal keeps all configured rules, and so would contradict the line that removes one.
     if (!problems.some(({ code, severity }) => code === "writes_dropped" && severity !== "remark"))
-      remarks.push(...proposeRules(survey, ofPeers.doubted));
+      remarks.push(...proposeRules(survey, ofPeers.answers));
     return withRemarksApart({
       state: String(state),
       node: String(node),

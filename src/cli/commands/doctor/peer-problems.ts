@@ -3,11 +3,11 @@ import { isUp, presentPeers } from "../../../monitor/present-peers.ts";
 import { type Problem, problemOf } from "../../../monitor/problems.ts";
 import { type Fields, listOf, recordOf } from "../../../monitor/report-fields.ts";
 
-/** Asks what the peers have refused or dropped, and names those that did not say. */
+/** Asks what the peers have refused or dropped, and names those that did not say. Their answer is empty. */
 export async function examinePeers(
   socket: string | undefined,
   stats: Fields,
-): Promise<{ problems: Problem[]; remarks: string[]; doubted: Fields[] }> {
+): Promise<{ problems: Problem[]; remarks: string[]; answers: Fields[] }> {
   const up = presentPeers(stats).filter(isUp);
   // A sidecar of 0.3.0 and the stats socket refuse the request, which leaves all peers unasked.
   const report = up.length === 0 ? {} : await askPeerWarnings(socket).catch(() => ({}));
@@ -19,7 +19,7 @@ export async function examinePeers(
   return {
     problems: problemsOf(answers),
     remarks: hasRedis && silent.length > 0 ? [remark] : [],
-    doubted: answers.flatMap(({ doubted }) => listOf(doubted).map(recordOf)),
+    answers: [...answers, ...silent.map(({ node }) => ({ node }))],
   };
 }
 

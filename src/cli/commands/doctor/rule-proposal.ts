@@ -14,22 +14,29 @@ const reasons: Readonly<Record<string, string>> = {
 /**
  * Proposes logout rules. That is a remark and no problem, since only the operator knows the keys. The
  * rule is always `pool`: it accepts the write of any app that has looked for the key first, and no
- * traffic proves that a library will never reuse an id. `doubted` has the forms that peers object to.
+ * traffic proves that a library will never reuse an id. Each peer's answer lists the forms that it objects to.
  */
-export function proposeRules(survey: Fields, doubted: readonly Fields[]): string[] {
+export function proposeRules(survey: Fields, answers: readonly Fields[]): string[] {
+  const doubted = answers.flatMap((each) => listOf(each.doubted).map(recordOf));
+  const unheard = answers.some((each) => each.doubted === undefined) ? "unheard" : undefined;
   const forms = listOf(survey.forms)
     .map(recordOf)
     .map(({ pattern, doubt }) => ({
       pattern: String(pattern),
-      doubt: doubt ?? doubted.find((each) => each.pattern === pattern)?.doubt,
+      doubt: doubt ?? doubted.find((each) => each.pattern === pattern)?.doubt ?? unheard,
     }));
-  const unsure = forms
-    .filter(({ doubt }) => doubt !== undefined)
-    .map(
-      ({ pattern, doubt }) =>
-        `${lackOfRule([pattern])} It is unsure which rule is safe, and proposes none: the pattern ` +
-        `would ${reasons[String(doubt)] ?? "cover other keys"}. See "Sessions without a logout rule" in the manual.`,
+  const doubts = new Set(forms.flatMap(({ doubt }) => doubt ?? []));
+  const unsure = [...doubts].map((doubt) => {
+    const patterns = forms.flatMap((each) => (each.doubt === doubt ? each.pattern : []));
+    const reason =
+      doubt === unheard
+        ? "a peer did not say how its clients use them, since it is slow or of an earlier release"
+        : `the pattern would ${reasons[String(doubt)] ?? "cover other keys"}`;
+    return (
+      `${lackOfRule(patterns)} It is unsure which rule is safe, and proposes none: ${reason}. ` +
+      'See "Sessions without a logout rule" in the manual.'
     );
+  });
   // The variable replaces the whole setting, and the first match wins.
   const configured = textsOf(survey.logoutRules);
   const safe = forms
@@ -42,7 +49,8 @@ export function proposeRules(survey: Fields, doubted: readonly Fields[]): string
     settingOf([...configured, ...safe.map((pattern) => `pool=${pattern}`)]),
     'The rule "pool" stops a slow request unless the old cookie is used again meanwhile. Write ' +
       '"never" instead only if the library takes a new id when it finds no session: with any other, ' +
-      'such as PHP or Laravel, it would lock users out. If the keys are no sessions, write "off".',
+      "such as PHP or Laravel, it would lock users out. If the keys are named after users or " +
+      'are no sessions, write "off": even "pool" drops a login that writes its key without reading it.',
   ];
 }
 

@@ -140,7 +140,9 @@ export class LogoutRules {
     for (const key of keys) {
       const rest = new LogoutRules(entries);
       const after = rest.ruleOf(key);
-      if (after === "off" || (isReusing(after) && !isReusing(this.ruleOf(key)))) continue;
+      // These two drop only a write that follows no read, so one in place of the other frees nothing.
+      const isLenient = (rule: LogoutRule) => rule === "connection" || rule === "pool";
+      if (after === "off" || (isLenient(after) && !isLenient(this.ruleOf(key)))) continue;
       // The prefix is a client's text, which may have wildcards and the setting's separators.
       entries.push(
         `off=${rest

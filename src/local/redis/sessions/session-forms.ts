@@ -3,7 +3,7 @@
  * operator pastes the pattern, so it is as narrow as the keys allow, and any other use of a key that it
  * covers makes it doubtful.
  */
-import { lru } from "../../../base/lru.ts";
+import { type Lru, lru } from "../../../base/lru.ts";
 import { limits } from "../../limits.ts";
 import { Glob } from "../keyspace/glob.ts";
 import { limits as redisLimits } from "../limits.ts";
@@ -22,6 +22,7 @@ export interface FoundForm {
 
 interface Form {
   readonly head: string;
+  readonly pattern: string;
   readonly glob: Glob;
   /** Some keys, by the start of their ids. Keys that begin with one hash of a whole site count once. */
   readonly keys: Map<string, string>;
@@ -41,7 +42,8 @@ const sessionNames = /(?:sess(?:ion)?|sid|token|login|auth|ticket)s?(?:[_-]?id)?
 const limiterNames = /(?<![a-z])(?:rl|rate|attempts?)(?![a-z])/i;
 
 export class SessionForms {
-  readonly #forms = lru<string, Form>(limits.surveyPrefixesMax);
+  /** Each head has its own table of patterns, so that keys of many lengths displace no other head. */
+  readonly #heads = lru<string, Lru<string, Form>>(limits.surveyPrefixesMax);
   /** This has one key of each kind, for the forms that appear later. */
   readonly #unfit = lru<string, Unfit>(limits.surveyUnfitMax);
 
@@ -49,15 +51,17 @@ export class SessionForms {
   renewed(key: string, at: number, nowMs: number): void {
     const { head, pattern } = formOf(key, at);
     if (head === "*" || limiterNames.test(head)) return;
-    const form = this.#forms.peek(pattern) ?? this.#begin(head, pattern);
+    const forms = this.#heads.peek(head) ?? lru<string, Form>(limits.surveyLengthsMax);
+    const form = forms.peek(pattern) ?? this.#begin(head, pattern);
     const start = key.slice(at, at + redisLimits.redisRandomIdCharsMin);
     if (form.keys.size < limits.surveyKeysMin) form.keys.set(start, key);
     form.seenMs = nowMs;
-    this.#forms.set(pattern, form);
+    this.#heads.set(head, forms.set(pattern, form));
   }
 
   deleted(key: string, at: number): void {
-    const form = this.#forms.peek(formOf(key, at).pattern);
+    const { head, pattern } = formOf(key, at);
+    const form = this.#heads.peek(head)?.peek(pattern);
     if (form !== undefined) form.isLikely = true;
   }
 
@@ -65,19 +69,21 @@ export class SessionForms {
   exclude(key: string, doubt: Doubt, seenMs: number): void {
     const unfit = { key, doubt, seenMs };
     this.#unfit.set(`${key.length} ${patternOf(key)}`, unfit);
-    for (const form of this.#forms.values()) if (form.glob.matches(key)) form.unfit = unfit;
+    for (const form of this.#forms()) if (form.glob.matches(key)) form.unfit = unfit;
   }
 
   has(key: string): boolean {
-    return [...this.#forms.values()].some((form) => isSessions(form) && form.glob.matches(key));
+    for (const form of this.#forms()) if (isSessions(form) && form.glob.matches(key)) return true;
+    return false;
   }
 
   found(sinceMs: number): FoundForm[] {
     const found: FoundForm[] = [];
     const safe: Glob[] = [];
     // An id that happens to begin like a word makes a longer head, which the shorter one covers.
-    const all = [...this.#forms].reverse().sort(([, a], [, b]) => a.head.length - b.head.length);
-    for (const [pattern, form] of all) {
+    const all = [...this.#forms()].reverse().sort((a, b) => a.head.length - b.head.length);
+    for (const form of all) {
+      const { pattern } = form;
       const covers = (glob: Glob) => [...form.keys.values()].every((key) => glob.matches(key));
       if (!isSessions(form) || form.seenMs < sinceMs || safe.some(covers)) continue;
       const doubt = doubtOf(form, sinceMs);
@@ -87,10 +93,15 @@ export class SessionForms {
     return found;
   }
 
+  *#forms(): Iterable<Form> {
+    for (const forms of this.#heads.values()) yield* forms.values();
+  }
+
   #begin(head: string, pattern: string): Form {
     const glob = new Glob(pattern);
     const unfit = this.#unfit.find(({ key }) => glob.matches(key));
-    return { head, glob, keys: new Map(), isLikely: sessionNames.test(head), seenMs: 0, unfit };
+    const isLikely = sessionNames.test(head);
+    return { head, pattern, glob, keys: new Map(), isLikely, seenMs: 0, unfit };
   }
 }
 
