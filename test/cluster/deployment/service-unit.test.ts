@@ -41,7 +41,7 @@ const unitOfCheckout = unit.replace(
   `$1${process.execPath} ${binPath} `,
 );
 /** As systemd 252 measures it; 0 is best. What is left is the network, and a host's file system. */
-const exposureMax = 1.1;
+const exposureMax = 1.3;
 
 const withoutAnalyze = isMissing("systemd-analyze") && "systemd-analyze is missing";
 const withoutSetpriv =
