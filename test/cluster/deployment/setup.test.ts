@@ -26,7 +26,7 @@ test("setup can be rehearsed and repeated, and doctor foresees a failing start",
 }, async (t) => {
   const server = await (await serversOf(t))();
   const files = () => server.run("find /etc -printf '%p %C@\\n'");
-  const setup = "umask 077; sessioncast setup --app-user www-data --redis-port 6379 --disk";
+  const setup = "umask 077; sessioncast setup --app-user www-data --redis-port 6379";
   const empty = await files();
   const rehearsed = await server.run(`${setup} --dry-run`);
   assert.equal(await files(), empty);
@@ -42,6 +42,8 @@ test("setup can be rehearsed and repeated, and doctor foresees a failing start",
   const before = [await files(), await pidOf(server)];
   await server.run("sessioncast setup");
   assert.deepEqual([await files(), await pidOf(server)], before);
+  await server.run("sessioncast set cart items=3; systemctl restart sessioncast");
+  assert.match(await server.run("sessioncast get cart"), /items/, "a new server has a disk");
   await server.run("chown root /etc/sessioncast/key");
   await assert.rejects(server.run("sessioncast doctor"), /is ready.*would fail.*E_KEY_FILE/s);
 });
@@ -151,6 +153,20 @@ async function installedByHand(t: TestContext, edits: string): Promise<BootedSer
     systemctl enable --now sessioncast`);
   return server;
 }
+
+test("a server without a disk keeps that, and is told of it once", long, async (t) => {
+  const [existing, declining] = await Promise.all([
+    installedByHand(t, `rm ${settings}`),
+    serversOf(t).then((add) => add()),
+  ]);
+  assert.match(await existing.run("sessioncast setup"), /setup --disk/);
+  assert.doesNotMatch(await declining.run("sessioncast setup --no-disk"), /setup --disk/);
+  for (const server of [existing, declining]) {
+    assert.doesNotMatch(await server.run("sessioncast setup"), /setup --disk/);
+    await server.run("test ! -e /var/lib/sessioncast");
+    await server.run("sessioncast setup --disk; test -d /var/lib/sessioncast");
+  }
+});
 
 test("options in a drop-in's ExecStart= mislead no command", long, async (t) => {
   const server = await installedByHand(

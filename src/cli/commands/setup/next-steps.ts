@@ -25,7 +25,7 @@ function forServers({ gossip, local, sessions }: Configuration, wishes: Wishes):
     wishes.appUser && `--app-user ${shellWord(wishes.appUser)}`,
     local.redisSocket && "--redis-socket",
     local.redisPort && `--redis-port ${shellWord(local.redisPort)}`,
-    sessions.directory && "--disk",
+    sessions.directory === "" && "--no-disk",
     "--join ~/join",
   ];
   return [

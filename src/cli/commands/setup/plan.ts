@@ -20,6 +20,7 @@ import { parseVariables, type Variables, withVariables } from "../../service/env
 import { settingsOf } from "../../service/next-start.ts";
 import { readIfPresent, readService, type Service, serviceSocket } from "../../service/service.ts";
 import { hasSystemd } from "../../service/systemd.ts";
+import { diskOfferSteps } from "./disk-offer.ts";
 import { type Invitation, joinFile, joinText, readJoinFile } from "./join-file.ts";
 import { type Step, writeIfChanged } from "./steps.ts";
 import { diskDirectory, unitSteps } from "./unit-steps.ts";
@@ -41,7 +42,14 @@ const environmentFile = `${directory}/environment`;
 const passwordFile = `${directory}/redis-password`;
 const forGroup = { mode: 0o640, owner: "root:sessioncast" };
 
-export function planSetup(wishes: Wishes): { steps: Step[]; configuration: Configuration } {
+export interface Plan {
+  readonly steps: readonly Step[];
+  readonly configuration: Configuration;
+  /** Whether the operator is to be told that the server could have a disk. */
+  readonly offersDisk: boolean;
+}
+
+export function planSetup(asked: Wishes): Plan {
   requireServer();
   const service = readService();
   const bytes = readIfPresent(environmentFile) ?? Buffer.alloc(0);
@@ -51,6 +59,7 @@ export function planSetup(wishes: Wishes): { steps: Step[]; configuration: Confi
     ...service.environment,
   };
   const before = presentSettings(environment);
+  const wishes = isNewServer(service, before) ? withDefaults(asked, before) : asked;
   const invitation = wishes.join === undefined ? undefined : readJoinFile(wishes.join);
   const key = planKey(service, before.configuration.gossip.keyFile, invitation);
   const changes = changedSettings(environment, before, wishes, invitation?.settings, key.text);
@@ -61,6 +70,7 @@ export function planSetup(wishes: Wishes): { steps: Step[]; configuration: Confi
   const { configuration } = after;
   const secrets = [...key.steps, ...passwordSteps(configuration)];
   const shown = Object.entries(changes).map((pair) => pair.join("="));
+  const ofOffer = configuration.sessions.directory === "" ? diskOfferSteps() : [];
   const steps = [
     ...accountSteps(service, wishes.appUser),
     ...secrets,
@@ -72,8 +82,21 @@ export function planSetup(wishes: Wishes): { steps: Step[]; configuration: Confi
       configuration,
       secrets.some((step) => "write" in step),
     ),
+    ...ofOffer,
   ];
-  return { steps, configuration };
+  return { steps, configuration, offersDisk: ofOffer.length > 0 && wishes.disk === undefined };
+}
+
+/** A server without a key exists all the same if its service runs on loopback. */
+function isNewServer({ unit }: Service, { configuration }: LoadedConfiguration): boolean {
+  const isInUse = unit("UnitFileState").includes("enabled") || Number(unit("MainPID")) > 0;
+  return configuration.gossip.keyFile === "" && !isInUse;
+}
+
+/** Options and prepared settings come before these defaults. */
+function withDefaults(asked: Wishes, { origins }: LoadedConfiguration): Wishes {
+  const isOpen = origins["sessions.directory"] === "default";
+  return { ...asked, disk: asked.disk ?? (isOpen ? true : undefined) };
 }
 
 function presentSettings(environment: Variables): LoadedConfiguration {

@@ -11,7 +11,7 @@ const options = {
   "app-user": stringOption("Comma-separated users that may open the sockets"),
   "redis-socket": { type: "boolean", describe: "Serve Redis clients on a Unix socket" },
   "redis-port": stringOption("Serve Redis clients on this loopback port, with a password"),
-  disk: { type: "boolean", describe: "Keep sessions on disk, too" },
+  disk: { type: "boolean", describe: "Keep sessions on disk, too (default on a new server)" },
   timeout: {
     ...stringOption("How long to wait for the sidecar and a peer"),
     default: `${limits.peerWaitMsDefault / 1_000}s`,
@@ -29,16 +29,18 @@ export const setupCommand: Command<typeof options> = {
       .conflicts("join", "cluster")
       .example("$0 setup --app-user www-data", "on the first server")
       .example("$0 setup --app-user www-data --join ~/join", "on each other server")
+      .example("$0 setup --no-disk", "keep sessions in memory only")
       .example("$0 setup --disk --dry-run", "see what adding a disk would do"),
   handler: async (argv) => {
     const timeoutMs = readDuration(argv.timeout) || Number.POSITIVE_INFINITY;
     const { planSetup } = await import("./plan.ts");
     const { applySteps, describeStep } = await import("./steps.ts");
-    const { steps, configuration } = planSetup(argv);
+    const { steps, configuration, offersDisk } = planSetup(argv);
     if (argv.dryRun) {
       return print([...steps.map(describeStep), "Nothing was changed (--dry-run)."].join("\n"));
     }
     applySteps(steps);
+    if (offersDisk) print(`\n${(await import("./disk-offer.ts")).diskOffer}`);
     const { awaitNode } = await import("./await-node.ts");
     const { nextSteps } = await import("./next-steps.ts");
     print(`\n${await awaitNode(configuration, argv.join !== undefined, timeoutMs)}`);
