@@ -81,7 +81,10 @@ function directoriesChangedBy(path: string): string[] {
  * symbolic link, its target is replaced. Throws OperatorError: as `readKeyFile`, and
  * E_KEY_CHANGED (another file has taken its place since it was read).
  */
-export function editKeyFile(path: string, edit: (text: string, file: string) => Edited): Edited {
+export function editKeyFile<T extends Pick<Edited, "text">>(
+  path: string,
+  edit: (text: string, file: string) => T,
+): T {
   const secret = readSecret(path, mayEdit);
   const edited = edit(secret.text, path);
   if (edited.text === secret.text) return edited;

@@ -35,6 +35,7 @@ export const keygenCommand: Command<typeof options, { file?: string }> = {
     } else {
       await change(file, argv);
     }
+    (await import("./setup/renew-join.ts")).followKeyChange();
   },
 };
 

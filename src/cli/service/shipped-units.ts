@@ -20,7 +20,7 @@ export const isPackaged = programRoot === join(packaged.bundle, "lib/sessioncast
 export function shippedUnits(command: string): { name: string; text: string }[] {
   const folder = join(programRoot, "config");
   return readdirSync(folder)
-    .filter((name) => /^sessioncast.*\.(?:service|socket|timer)$/.test(name))
+    .filter((name) => /^sessioncast.*\.(?:service|socket|path)$/.test(name))
     .map((name) => {
       const text = readFileSync(join(folder, name), "utf8");
       return {

@@ -129,6 +129,82 @@ test("a refused setup leaves key, settings and sidecar as they are", long, async
   assert.doesNotMatch(await second.run("sessioncast stats"), /sockets_differ/);
 });
 
+const keysIn = (server: BootedServer, file: string) =>
+  server.run(`grep -E '^(use|open) ' /etc/sessioncast/${file}`);
+
+/** Takes the three steps of a rotation on this server alone. */
+async function rotate(server: BootedServer): Promise<void> {
+  const [old] = /\b[0-9a-f]{8}\b/.exec(await server.run("sessioncast keys")) ?? [];
+  const [fresh] = /\b[0-9a-f]{8}\b/.exec(await server.run("sessioncast keygen --add")) ?? [];
+  await server.run(`sessioncast keygen --use ${fresh}; sessioncast keygen --retire ${old}`);
+}
+
+test("the join file follows the key file, however that is changed", long, async (t) => {
+  const server = await (await serversOf(t))();
+  await server.run("sessioncast setup; cp -p /etc/sessioncast/key first");
+  const followed = 'cd /etc/sessioncast; [ "$(grep -v SESSIONCAST_ join)" = "$(cat key)" ]';
+  await server.run("systemctl stop sessioncast-join.path");
+  await rotate(server);
+  await server.run(followed);
+  await server.run(`cat first > /etc/sessioncast/key; sessioncast keys reload; ${followed}`);
+  await server.shutDown();
+  await (await server.boot()).until("systemctl is-active sessioncast");
+  for (const change of ["cat next > $key", "cp -p first next; mv next $key"]) {
+    await server.run(`key=/etc/sessioncast/key; cp first next; echo open ${"1".repeat(64)} >> next
+      ${change}`);
+    await server.until(followed);
+    await server.until("systemctl show -p SubState sessioncast-join.path | grep waiting");
+  }
+  assert.equal(await server.run("stat -c '%a %U' /etc/sessioncast/join"), "600 root");
+});
+
+test("--join updates the keys of a server, and an outdated copy does not", long, async (t) => {
+  const add = await serversOf(t);
+  const [first, second] = await Promise.all([add(), add()]);
+  await first.run("sessioncast setup");
+  second.write("/srv/old", joinOf(first));
+  await second.run("sessioncast setup --join /srv/old");
+  await rotate(first);
+  await first.run("sessioncast keys reload; sessioncast set cart items=3");
+  await second.until("sessioncast peers | grep down");
+  await second.run("sessioncast set apart items=4");
+  second.write("/srv/new", joinOf(first));
+  const pid = await pidOf(second);
+  assert.match(await second.run("sessioncast setup --join /srv/new"), /sees app-1/);
+  assert.equal(await pidOf(second), pid);
+  await second.until("sessioncast get cart");
+  await first.until("sessioncast get apart");
+  const keys = await keysIn(first, "key");
+  assert.match(await second.run("sessioncast setup --join /srv/old"), /keeps its keys/);
+  await first.shutDown();
+  await assert.rejects(second.run("sessioncast setup --join /srv/old --timeout 1s"), /keeps its/);
+  assert.deepEqual([await keysIn(second, "key"), await keysIn(second, "join")], [keys, keys]);
+  await second.run("systemctl restart sessioncast; sessioncast get apart");
+});
+
+test(
+  "a new server takes over what the first chose, unless it is told otherwise",
+  long,
+  async (t) => {
+    const add = await serversOf(t);
+    const [first, second, third] = await Promise.all([add(), add(), add()]);
+    await first.run(`useradd shop
+    sessioncast setup --app-user www-data,shop --redis-socket --redis-port 6380 --no-disk
+    sessioncast setup`);
+    const choicesOf = (server: BootedServer) =>
+      server.run(`grep -E 'REDIS_(SOCKET|PORT)|DIRECTORY' ${settings}; id -Gn www-data`);
+    for (const server of [second, third]) server.write("/srv/join", joinOf(first));
+    assert.match(await second.run("sessioncast setup --join /srv/join"), /has no user shop/);
+    assert.equal(await choicesOf(second), await choicesOf(first));
+    const own = "SESSIONCAST_SESSIONS_DIRECTORY=/var/lib/sessioncast\nwww-data";
+    const others = "--no-redis-socket --redis-port '' --app-user '' --disk";
+    for (const options of [others, ""]) {
+      await third.run(`sessioncast setup --join /srv/join ${options}`);
+      assert.equal(await choicesOf(third), own);
+    }
+  },
+);
+
 test("config foresees what only the units refuse", long, async (t) => {
   const server = await (await serversOf(t))();
   await server.run(`sessioncast setup; cp ${settings} good; install -d -o sessioncast /srv/own`);

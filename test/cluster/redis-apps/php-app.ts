@@ -18,7 +18,7 @@ export const preparePhp = () => build([fpm(), "-v"], ["nginx", "-v"]);
 export function phpIni(site: AppSite, server: Server, ...more: readonly number[]): string {
   const blocks = site.snippets(server, "PHP");
   const text = [...new Set([0, ...more])].map((index) => blocks[index]).join("");
-  return text.replace("/etc/php/php-prepend.php", resolve("config/php-prepend.php"));
+  return text.replace("/usr/share/sessioncast/php-prepend.php", resolve("config/php-prepend.php"));
 }
 
 /** `snippet`: which of the settings in the manual it has. Returns the port of its nginx. */

@@ -31,10 +31,11 @@ export const php: Stack = {
       http { access_log off; server { listen 3000; location / { include fastcgi_params;
         fastcgi_param SCRIPT_FILENAME /srv/index.php; fastcgi_pass unix:/run/php/${fpm}.sock; } } }`,
     );
-    const order = blockOf("config/manual/redis-clients.md", "Before=nginx.service");
+    const order = readFileSync("config/php-fpm-order.conf");
     server.write(`/etc/systemd/system/${fpm}.service.d/override.conf`, order);
-    return server.run(`cd /opt/checkout/config; cp php-prepend.php /etc/php/
-      cp examples/php/php.ini ${phpIni}; cp examples/php/index.php /srv/
+    // The server may have no package.
+    return server.run(`cd /opt/checkout/config; cp examples/php/index.php /srv/
+      sed "s,/usr/share/sessioncast,$PWD," examples/php/php.ini > ${phpIni}
       systemctl enable --now nginx ${fpm}`);
   },
 };

@@ -137,7 +137,7 @@ const table = {
   "a rolling reboot": rollingReboot,
 };
 
-siteTest("with multicast", php, (site) => installPackage(site, php.option), table);
+siteTest("with multicast", php, (site) => installPackage(site, php.option, "--no-disk"), table);
 for (const stack of [php, express, spring]) {
   const install = (site: ServerSite) =>
     installPackage(site, `${stack.option} --disk`, "--peers app-1,app-2");

@@ -83,7 +83,7 @@ test("with the manual's settings, PHP serves users in memory during an outage", 
   const node = await site.add({ SESSIONCAST_LOCAL_REDIS_SOCKET: socket }).start();
   await site.reaches(node);
   const ini = readFileSync("config/examples/php/php.ini", "utf8")
-    .replace("/etc/php/", `${process.cwd()}/config/`)
+    .replace("/usr/share/sessioncast/", `${process.cwd()}/config/`)
     .replace("read_timeout=7", "read_timeout=60");
   writeFileSync(join(directory, "php.ini"), ini.replace("/run/sessioncast/redis.sock", socket));
   const page = '<?php if (session_start()) echo ++$_SESSION["n"]; else http_response_code(503);';

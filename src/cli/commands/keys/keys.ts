@@ -17,12 +17,13 @@ export const keysCommand: Command<typeof options, { action?: string }> = {
   builder: (yargs) =>
     yargs
       .positional("action", {
-        choices: ["reload"],
-        describe: "Make the sidecar reload its key file, as SIGHUP does",
+        choices: ["reload", "renew-join"],
+        describe: "Reload the key file, as SIGHUP does; or copy it into the join file",
       })
       .example("$0 keys", "show key fingerprints by node, and the next step")
       .example("$0 keys reload", "after editing the file; an invalid file is ignored"),
   handler: async ({ action, json, socket }) => {
+    if (action === "renew-join") return renewJoin(json);
     await withClient(socket, (client) => (action === undefined ? show : reload)(client, json));
   },
 };
@@ -55,4 +56,15 @@ async function reload(client: Client, json: boolean): Promise<void> {
   const keys = await client.reloadKeys();
   if (json) printJson(keys);
   else print(`uses ${keys.uses}, opens ${keys.opens.join(" ") || "no other"}`);
+  (await import("../setup/renew-join.ts")).followKeyChange();
+}
+
+async function renewJoin(json: boolean): Promise<void> {
+  const { renewJoinFile } = await import("../setup/renew-join.ts");
+  if (!renewJoinFile()) {
+    const fact = "the join file or the service's key file is missing, or this user is not root";
+    throw new OperatorError("E_SETUP", fact, "Run sessioncast setup as root");
+  }
+  if (json) printJson({ isCurrent: true });
+  else print("the join file has the service's keys");
 }

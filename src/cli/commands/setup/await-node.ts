@@ -35,7 +35,8 @@ export async function awaitNode(
   if (needsPeer && peers.length === 0) {
     const fact = `the service runs at ${recordOf(stats.datagrams).address}, but sees no peer ${waited}`;
     const reasons = problems.map(({ text }) => text);
-    throw new OperatorError("E_NO_PEER", [fact, ...reasons].join("; "), remedyOfSilence(gossip));
+    const remedy = `${remedyOfSilence(gossip)}. If keys have changed since you copied the join file, copy it again`;
+    throw new OperatorError("E_NO_PEER", [fact, ...reasons].join("; "), remedy);
   }
   const state = stats.waitsFor ? `${stats.state} (${stats.waitsFor})` : stats.state;
   const sees = peers.join(", ") || "no peer yet";

@@ -1,4 +1,7 @@
-/** The one file that a new server needs: a key file, followed by the settings that nodes share. */
+/**
+ * The one file that a new server needs: a key file, followed by lines `SESSIONCAST_NAME=value`.
+ * Every release ignores the names that it does not know. Release 0.5.0 knows only those of `shared`.
+ */
 import { closeSync, openSync } from "node:fs";
 import { codeOf } from "../../../base/error-code.ts";
 import { OperatorError } from "../../../base/operator-error.ts";
@@ -26,29 +29,73 @@ const shared: readonly ConfigurationKey[] = [
   "gossip.ttl",
 ];
 
+/** The options of `setup` that a new server takes over, unless it is given its own. */
+export interface Choices {
+  readonly appUser?: string | undefined;
+  readonly redisSocket?: boolean | undefined;
+  readonly redisPort?: string | undefined;
+  readonly disk?: boolean | undefined;
+}
+
 export interface Invitation {
   readonly keyText: string;
+  /** The fingerprints of the cluster's former keys, oldest first. They expose an outdated copy. */
+  readonly retired: readonly string[];
   readonly settings: ConfigurationFlags;
+  readonly choices: Choices;
 }
 
-export function joinText(keyText: string, { entries }: LoadedConfiguration): string {
-  const lines = entries
-    .filter(({ key }) => shared.includes(key))
-    .map(({ key, value }) => `${environmentName(key)}=${value}\n`);
-  return `${keyText.trimEnd()}\n\n${lines.join("")}`;
+export function sharedSettings({ entries }: LoadedConfiguration): ConfigurationFlags {
+  const pairs = entries.filter(({ key }) => shared.includes(key));
+  return Object.fromEntries(pairs.map(({ key, value }) => [key, String(value)]));
 }
 
-export function readJoinFile(typed: string): Invitation {
-  if (/[0-9a-f]{64}/i.test(typed)) throw unusable("--join takes a file, and not a key");
-  const path = requirePath(typed, "the join file");
-  const text = read(path)?.replaceAll("\r\n", "\n") ?? "";
+export function joinText({ keyText, retired, settings, choices }: Invitation): string {
+  const optional = Object.entries({
+    SESSIONCAST_SETUP_APP_USER: choices.appUser,
+    SESSIONCAST_SETUP_REDIS_SOCKET: choices.redisSocket && "yes",
+    SESSIONCAST_SETUP_REDIS_PORT: choices.redisPort,
+    SESSIONCAST_SETUP_DISK: choices.disk === false && "no",
+    SESSIONCAST_SETUP_RETIRED_KEYS: retired.join(),
+  }).filter(([, value]) => value);
+  const pairs = [...shared.map((key) => [environmentName(key), settings[key]]), ...optional];
+  return `${keyText.trimEnd()}\n\n${pairs.map(([name, value]) => `${name}=${value}\n`).join("")}`;
+}
+
+export function parseJoinFile(content: string, path: string): Invitation {
+  const text = content.replaceAll("\r\n", "\n");
   const variables = parseVariables(text);
   const missing = shared.map(environmentName).find((name) => !(name in variables));
   if (missing !== undefined) throw unusable(`${path} is no join file, as it lacks ${missing}`);
   const keyText = `${text.replace(/^[ \t]*SESSIONCAST_.*/gm, "").trimEnd()}\n`;
   parseKeyFile(keyText, path);
-  const settings = Object.fromEntries(shared.map((key) => [key, variables[environmentName(key)]]));
-  return { keyText, settings };
+  return {
+    keyText,
+    retired: variables.SESSIONCAST_SETUP_RETIRED_KEYS?.match(/\b[0-9a-f]{8}\b/g) ?? [],
+    settings: Object.fromEntries(shared.map((key) => [key, variables[environmentName(key)]])),
+    choices: {
+      appUser: variables.SESSIONCAST_SETUP_APP_USER,
+      redisSocket: variables.SESSIONCAST_SETUP_REDIS_SOCKET === "yes" || undefined,
+      redisPort: variables.SESSIONCAST_SETUP_REDIS_PORT,
+      disk: variables.SESSIONCAST_SETUP_DISK === "no" ? false : undefined,
+    },
+  };
+}
+
+export function readJoinFile(typed: string): Invitation {
+  if (/[0-9a-f]{64}/i.test(typed)) throw unusable("--join takes a file, and not a key");
+  const path = requirePath(typed, "the join file");
+  return parseJoinFile(read(path) ?? "", path);
+}
+
+/** Returns this server's own join file. One that is damaged counts as none, and `setup` replaces it. */
+export function ownJoinFile(): Invitation | undefined {
+  try {
+    return readJoinFile(joinFile);
+  } catch (error) {
+    if (error instanceof OperatorError) return undefined;
+    throw error;
+  }
 }
 
 function read(path: string): string | undefined {

@@ -1,77 +1,107 @@
 /** What `setup` leaves to the operator: the other servers, the firewall and the app. */
-import { readFileSync } from "node:fs";
-import { join } from "node:path";
+import { lstatSync, readFileSync, realpathSync } from "node:fs";
+import { join, resolve } from "node:path";
 import { shellWord } from "../../../base/shell-word.ts";
 import type { Configuration } from "../../../configuration/configuration.ts";
+import { requirePath } from "../../../files/typed-path.ts";
 import { isPackaged, packaged, programRoot } from "../../service/shipped-units.ts";
 import { joinFile } from "./join-file.ts";
-import type { Wishes } from "./plan.ts";
+import { installedPhp, phpCommands } from "./php-block.ts";
+import type { Plan, Wishes } from "./plan.ts";
 import { redisAddress } from "./unit-steps.ts";
 
 const config = isPackaged ? packaged.config : join(programRoot, "config");
 
-export function nextSteps(configuration: Configuration, wishes: Wishes): string {
-  const access = wishes.appUser
-    ? `Restart the app once, so that ${wishes.appUser} has the group sessioncast.`
-    : "The app's user must be in the group sessioncast; --app-user adds it.";
-  const paragraphs = [forServers(configuration, wishes), [access], ...forApps(configuration.local)];
-  return paragraphs.map((lines) => `\n${lines.join("\n  ")}`).join("\n");
+/** The lines for one stack. They are not indented, so that they can be pasted anywhere. */
+interface Block {
+  readonly heading: string;
+  readonly lines: readonly string[];
+  readonly isShell?: boolean;
+  readonly guide: string;
 }
 
-function forServers({ gossip, local, sessions }: Configuration, wishes: Wishes): string[] {
-  if (wishes.join !== undefined)
-    return [`Delete your copy ${wishes.join}, since it holds the key.`];
-  const options = [
-    wishes.appUser && `--app-user ${shellWord(wishes.appUser)}`,
-    local.redisSocket && "--redis-socket",
-    local.redisPort && `--redis-port ${shellWord(local.redisPort)}`,
-    sessions.directory === "" && "--no-disk",
-    "--join ~/join",
+export function nextSteps({ configuration, choices }: Plan, wishes: Wishes): string {
+  const access = choices.appUser
+    ? `The group sessioncast has ${choices.appUser}. An app gets it when it is restarted.`
+    : "The app's user must be in the group sessioncast; --app-user adds it.";
+  const { heading, lines, isShell, guide } = forApp(configuration.local, wishes);
+  const copy = copyOf(wishes);
+  const removal = copy === undefined ? [] : [`rm -f ${shellWord(copy)}`];
+  const paragraphs = [
+    wishes.join === undefined && forServers(configuration),
+    copy &&
+      `Delete your copy ${copy}, since it holds the key${isShell ? "; the block below does" : ""}.`,
+    access,
+    heading,
+    // As one command, a block stops at a failure, and apt cannot take the later lines for its input.
+    isShell ? [...removal, ...lines].join(" &&\n") : lines.join("\n"),
+    `Failover and other frameworks: ${config}/manual/${guide}`,
   ];
+  return `\n${paragraphs.filter(Boolean).join("\n\n")}`;
+}
+
+/** A pipe leaves no copy, and the server's own join file is none. */
+function copyOf({ join: typed }: Wishes): string | undefined {
+  if (typed === undefined) return undefined;
+  const path = resolve(requirePath(typed, "the join file"));
+  const isFile = lstatSync(path, { throwIfNoEntry: false })?.isFile();
+  return isFile && realpathSync(path) !== realpathSync(joinFile) ? path : undefined;
+}
+
+function forServers({ gossip }: Configuration): string {
   return [
     `To add a server, let UDP port ${gossip.port} pass, copy this private file, and run setup there:`,
     `scp -p ${joinFile} SERVER:`,
-    `sessioncast setup ${options.filter(Boolean).join(" ")}`,
-  ];
+    "sessioncast setup --join ~/join",
+  ].join("\n  ");
 }
 
-function forApps(local: Configuration["local"]): string[][] {
+/** The way to the sidecar chooses the stack. With both ways, the one that was just asked for does. */
+function forApp(local: Configuration["local"], wishes: Wishes): Block {
+  const hasPort = local.redisPort !== "";
+  const isPortMeant = wishes.redisPort !== undefined && wishes.redisSocket !== true;
+  if (local.redisSocket !== "" && !(hasPort && isPortMeant)) return forPhp(local.redisSocket);
+  return hasPort ? forSpring(local) : forExpress;
+}
+
+function forPhp(socket: string): Block {
+  const address = `Redis clients connect to unix://${socket}.`;
+  const all = installedPhp();
+  const guide = "redis-clients.md";
+  if (all.length === 0) {
+    const heading = `${address} For PHP on Debian or Ubuntu, install php-fpm and repeat this command.`;
+    return { heading, lines: [], guide };
+  }
+  const heading = `${address} For PHP, paste this as root:`;
+  return { heading, lines: phpCommands(all, config, socket), isShell: true, guide };
+}
+
+function forSpring(local: Configuration["local"]): Block {
   const address = redisAddress(local);
-  const paragraphs: string[][] = [];
-  if (local.redisSocket !== "") {
-    paragraphs.push(
-      [
-        `Redis clients connect to unix://${local.redisSocket}. For PHP, run:`,
-        `install -D -m 644 ${config}/php-prepend.php /etc/php/php-prepend.php`,
-      ],
-      [
-        "Then add to php.ini:",
-        ...exampleLines("php/php.ini", /^\w.*/gm).map((line) =>
-          line.replace("/run/sessioncast/redis.sock", local.redisSocket),
-        ),
-      ],
-    );
-  }
-  if (address !== "") {
-    paragraphs.push([
-      `Redis clients connect to ${address}, with the REDIS_PASSWORD in ${local.redisPasswordFile}. For Spring Boot:`,
-      ...exampleLines("spring-boot/src/main/resources/application.properties", /^spring\..*/gm).map(
-        (line) => line.replace("127.0.0.1:6379", address),
-      ),
-    ]);
-  }
-  const forNode = [
-    "Node apps find the sidecar by themselves; others need --redis-socket or --redis-port. For Express:",
+  const example = join(config, "examples/spring-boot/src/main/resources/application.properties");
+  // The lines come from the example, because that is what the tests run.
+  const properties = readFileSync(example, "utf8").match(/^spring\..*/gm) ?? [];
+  return {
+    heading: `Redis clients connect to ${address}, with the password in ${local.redisPasswordFile}. For Spring Boot, paste this into application.properties:`,
+    lines: [
+      "# The app needs the dependency spring-boot-starter-session-data-redis. Its unit passes the password",
+      `# with LoadCredential=REDIS_PASSWORD:${local.redisPasswordFile} and, after the jar's name,`,
+      `# --spring.config.import=configtree:\${CREDENTIALS_DIRECTORY}/`,
+      ...properties.map((line) => line.replace("127.0.0.1:6379", address)),
+    ],
+    guide: "redis-clients.md",
+  };
+}
+
+const forExpress: Block = {
+  heading:
+    "Node apps find the sidecar by themselves; others need --redis-socket or --redis-port. For Express, paste this:",
+  lines: [
+    'import session from "express-session";',
     'import { SessioncastStore } from "sessioncast/express";',
     "const store = new SessioncastStore();",
+    "const secret = process.env.SESSION_SECRET; // the same on all servers",
     "app.use(store.consistent(session({ store, secret, resave: false, saveUninitialized: false })));",
-  ];
-  const guide = paragraphs.length > 0 ? "redis-clients.md" : "node-frameworks.md";
-  const more = [`Failover and other frameworks: ${config}/manual/${guide}`];
-  return [...(paragraphs.length > 0 ? paragraphs : [forNode]), more];
-}
-
-/** The lines come from the examples, because those are what the tests run. */
-function exampleLines(path: string, pattern: RegExp): string[] {
-  return readFileSync(join(config, "examples", path), "utf8").match(pattern) ?? [];
-}
+  ],
+  guide: "node-frameworks.md",
+};

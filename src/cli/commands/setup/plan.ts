@@ -2,9 +2,8 @@
  * Compares the server with what the operator asks for, and returns the steps between the two.
  * Settings and units change only after the check, so a mistake leaves a running service as it is.
  */
-import { spawnSync } from "node:child_process";
 import { createHmac, randomBytes } from "node:crypto";
-import { existsSync, statSync } from "node:fs";
+import { existsSync } from "node:fs";
 import { OperatorError } from "../../../base/operator-error.ts";
 import {
   type Configuration,
@@ -14,42 +13,55 @@ import {
 import { environmentName } from "../../../configuration/configuration-sources.ts";
 import { decodeText } from "../../../files/text-file.ts";
 import { defaultKeyFile } from "../../../keys/key-file.ts";
-import { newKeyFile } from "../../../keys/key-file-edit.ts";
 import { parseKeyFile } from "../../../keys/key-file-text.ts";
 import { parseVariables, type Variables, withVariables } from "../../service/environment-file.ts";
 import { settingsOf } from "../../service/next-start.ts";
 import { readIfPresent, readService, type Service, serviceSocket } from "../../service/service.ts";
 import { hasSystemd } from "../../service/systemd.ts";
-import { diskOfferSteps } from "./disk-offer.ts";
-import { type Invitation, joinFile, joinText, readJoinFile } from "./join-file.ts";
-import { type Step, writeIfChanged } from "./steps.ts";
+import {
+  accountSteps,
+  settingsDirectory as directory,
+  groupMembers,
+  hasUser,
+  usersIn,
+} from "./account-steps.ts";
+import { diskOffer, diskOfferSteps } from "./disk-offer.ts";
+import {
+  type Choices,
+  type Invitation,
+  joinFile,
+  joinText,
+  ownJoinFile,
+  readJoinFile,
+  sharedSettings,
+} from "./join-file.ts";
+import { isSameCluster, retiredKeys } from "./key-history.ts";
+import { planKey } from "./key-plan.ts";
+import { accessOf, type Step, writeIfChanged } from "./steps.ts";
 import { diskDirectory, unitSteps } from "./unit-steps.ts";
 
 /** The options of `setup`. One that is left out keeps what the server has. */
-export interface Wishes {
+export interface Wishes extends Choices {
   readonly join?: string | undefined;
   readonly peers?: string | undefined;
   readonly interface?: string | undefined;
   readonly cluster?: string | undefined;
-  readonly appUser?: string | undefined;
-  readonly redisSocket?: boolean | undefined;
-  readonly redisPort?: string | undefined;
-  readonly disk?: boolean | undefined;
 }
-
-const directory = "/etc/sessioncast";
-const environmentFile = `${directory}/environment`;
-const passwordFile = `${directory}/redis-password`;
-const forGroup = { mode: 0o640, owner: "root:sessioncast" };
 
 export interface Plan {
   readonly steps: readonly Step[];
   readonly configuration: Configuration;
-  /** Whether the operator is to be told that the server could have a disk. */
-  readonly offersDisk: boolean;
+  /** What a server that joins this one will take over. */
+  readonly choices: Choices;
+  /** What the operator is told once the steps are done. */
+  readonly remarks: readonly string[];
 }
 
-export function planSetup(asked: Wishes): Plan {
+const environmentFile = `${directory}/environment`;
+const passwordFile = `${directory}/redis-password`;
+const forGroup = { mode: 0o640, owner: "root:sessioncast" };
+
+export async function planSetup(asked: Wishes): Promise<Plan> {
   requireServer();
   const service = readService();
   const bytes = readIfPresent(environmentFile) ?? Buffer.alloc(0);
@@ -59,9 +71,11 @@ export function planSetup(asked: Wishes): Plan {
     ...service.environment,
   };
   const before = presentSettings(environment);
-  const wishes = isNewServer(service, before) ? withDefaults(asked, before) : asked;
-  const invitation = wishes.join === undefined ? undefined : readJoinFile(wishes.join);
-  const key = planKey(service, before.configuration.gossip.keyFile, invitation);
+  const invitation = asked.join === undefined ? undefined : readJoinFile(asked.join);
+  const { wishes, remarks } = isNewServer(service, before)
+    ? withDefaults(asked, invitation?.choices ?? {}, before)
+    : { wishes: asked, remarks: [] };
+  const key = await planKey(service, before.configuration, invitation);
   const changes = changedSettings(environment, before, wishes, invitation?.settings, key.text);
   const content = withVariables(bytes, changes);
   const files = new Map([[environmentFile, content]]);
@@ -70,21 +84,26 @@ export function planSetup(asked: Wishes): Plan {
   const { configuration } = after;
   const secrets = [...key.steps, ...passwordSteps(configuration)];
   const shown = Object.entries(changes).map((pair) => pair.join("="));
+  const own = invitationOf(key.text, after, wishes, invitation);
   const ofOffer = configuration.sessions.directory === "" ? diskOfferSteps() : [];
+  const access = accessOf(environmentFile) ?? forGroup;
   const steps = [
-    ...accountSteps(service, wishes.appUser),
+    ...accountSteps(service, usersIn(wishes.appUser)),
     ...secrets,
     { check: next },
-    ...writeIfChanged({ write: environmentFile, content, shown, ...accessOf(environmentFile) }),
-    ...writeIfChanged({ write: joinFile, content: joinText(key.text, after), mode: 0o600 }),
-    ...unitSteps(
-      next,
-      configuration,
-      secrets.some((step) => "write" in step),
-    ),
+    ...writeIfChanged({ write: environmentFile, content, shown, ...access }),
+    // The join file comes first, so that the watch on the key file finds nothing to do.
+    ...writeIfChanged({ write: joinFile, content: joinText(own), mode: 0o600 }),
+    ...(key.update ? [key.update] : []),
+    ...unitSteps(next, configuration, {
+      hasNewSecret: secrets.some((step) => "write" in step),
+      hasNewKeys: key.update !== undefined,
+    }),
     ...ofOffer,
   ];
-  return { steps, configuration, offersDisk: ofOffer.length > 0 && wishes.disk === undefined };
+  if (key.remark) remarks.push(key.remark);
+  if (ofOffer.length > 0 && wishes.disk === undefined) remarks.push(diskOffer);
+  return { steps, configuration, choices: own.choices, remarks };
 }
 
 /** A server without a key exists all the same if its service runs on loopback. */
@@ -93,10 +112,48 @@ function isNewServer({ unit }: Service, { configuration }: LoadedConfiguration):
   return configuration.gossip.keyFile === "" && !isInUse;
 }
 
-/** Options and prepared settings come before these defaults. */
-function withDefaults(asked: Wishes, { origins }: LoadedConfiguration): Wishes {
-  const isOpen = origins["sessions.directory"] === "default";
-  return { ...asked, disk: asked.disk ?? (isOpen ? true : undefined) };
+/** Options and prepared settings come before the choices of the inviting server. */
+function withDefaults(
+  asked: Wishes,
+  { appUser, redisSocket, redisPort, disk = true }: Choices,
+  { origins }: LoadedConfiguration,
+): { wishes: Wishes; remarks: string[] } {
+  const unlessSet = <T>(key: keyof typeof origins, value: T) =>
+    origins[key] === "default" ? value : undefined;
+  const users = asked.appUser === undefined ? usersIn(appUser) : [];
+  const absent = users.filter((user) => !hasUser(user));
+  const wishes = {
+    ...asked,
+    appUser: asked.appUser ?? users.filter((user) => !absent.includes(user)).join(),
+    redisSocket: asked.redisSocket ?? unlessSet("local.redisSocket", redisSocket),
+    redisPort: asked.redisPort ?? unlessSet("local.redisPort", redisPort),
+    disk: asked.disk ?? unlessSet("sessions.directory", disk),
+  };
+  const remark = (user: string) =>
+    `This server has no user ${user}. If the app runs as that, install it and run: sessioncast setup --app-user ${user}`;
+  return { wishes, remarks: absent.map(remark) };
+}
+
+/** Returns the content of this server's own join file. */
+function invitationOf(
+  keyText: string,
+  settings: LoadedConfiguration,
+  wishes: Wishes,
+  received: Invitation | undefined,
+): Invitation {
+  const { local, sessions } = settings.configuration;
+  const earlier = ownJoinFile();
+  const hadDeclined = earlier?.choices.disk === false && isSameCluster(earlier.keyText, keyText);
+  const choices = {
+    appUser: [...new Set([...groupMembers(), ...usersIn(wishes.appUser)])].join(),
+    redisSocket: local.redisSocket !== "",
+    redisPort: local.redisPort,
+    // A server that merely has no disk keeps no other from getting one.
+    disk: sessions.directory !== "" || !(wishes.disk === false || hadDeclined),
+  };
+  // Only its list is taken from a received file, since keys that were declined may yet come.
+  const retired = retiredKeys(keyText, [{ keyText, retired: received?.retired ?? [] }, earlier]);
+  return { keyText, retired, settings: sharedSettings(settings), choices };
 }
 
 function presentSettings(environment: Variables): LoadedConfiguration {
@@ -117,37 +174,6 @@ function requireServer(): void {
   if (process.getuid?.() === 0) return;
   const fact = `setup needs root, to read and write ${directory} and the units`;
   throw new OperatorError("E_SETUP", fact, "Run it with sudo");
-}
-
-function planKey(
-  { credentials, unit }: Service,
-  configured: string,
-  invitation: Invitation | undefined,
-): { text: string; steps: Step[] } {
-  const path = credentials[configured] ?? (configured || defaultKeyFile);
-  const [user = "sessioncast"] = unit("User");
-  const bytes = readIfPresent(path);
-  if (bytes === undefined) {
-    if (configured !== "" && invitation === undefined) {
-      const fact = `the service's key ${path} is missing, and a new one would leave its cluster`;
-      const remedy = "Use --join, or make the key of a new cluster with sessioncast keygen";
-      throw new OperatorError("E_KEY_FILE", fact, remedy);
-    }
-    const text = invitation?.keyText ?? newKeyFile().text;
-    return { text, steps: [{ write: path, content: text, mode: 0o600, owner: `${user}:` }] };
-  }
-  const text = decodeText(bytes);
-  const { identity } = parseKeyFile(text, path);
-  if (invitation && !parseKeyFile(invitation.keyText, path).identity.equals(identity)) {
-    throw new OperatorError(
-      "E_KEY_IDENTITY",
-      `${path} is the key of another cluster than that of the join file, and setup replaces no key`,
-      `To give up this server's cluster and its sessions, run mv ${path} ${path}.old, and repeat this command`,
-    );
-  }
-  // keygen and scp leave a key that only root can read.
-  const isRoots = user !== "root" && !(configured in credentials) && statSync(path).uid === 0;
-  return { text, steps: isRoots ? [{ run: ["chown", `${user}:`, path] }] : [] };
 }
 
 /** Validates the wishes, and returns the variables that have to change for them. */
@@ -199,36 +225,4 @@ function clusterNameOf(keyText: string): string {
 function passwordSteps({ local }: Configuration): Step[] {
   if (local.redisPasswordFile !== passwordFile || existsSync(passwordFile)) return [];
   return [{ write: passwordFile, content: `${randomBytes(32).toString("hex")}\n`, ...forGroup }];
-}
-
-function accessOf(path: string): typeof forGroup {
-  const found = statSync(path, { throwIfNoEntry: false });
-  return found ? { mode: found.mode & 0o777, owner: `${found.uid}:${found.gid}` } : forGroup;
-}
-
-function accountSteps({ unit }: Service, appUsers = ""): Step[] {
-  const ask = (program: string, ...words: string[]) =>
-    spawnSync(program, words, { encoding: "utf8" }).stdout?.trim() ?? "";
-  const steps: Step[] = [];
-  const run = (line: string, last: string) => steps.push({ run: [...line.split(" "), last] });
-  if (ask("getent", "group", "sessioncast") === "") run("groupadd --system", "sessioncast");
-  if (ask("getent", "passwd", "sessioncast") === "") {
-    const noLogin = "--no-create-home --home-dir / --shell /usr/sbin/nologin";
-    run(`useradd --system --gid sessioncast ${noLogin}`, "sessioncast");
-  }
-  for (const user of appUsers.match(/[^\s,]+/g) ?? []) {
-    const groups = ask("id", "-Gn", "--", user);
-    if (groups === "") {
-      const remedy = "Install the app first, or name the user that it runs as";
-      throw new OperatorError("E_SETUP", `this server has no user ${user} (--app-user)`, remedy);
-    }
-    if (!groups.split(" ").includes("sessioncast"))
-      run("usermod --append --groups sessioncast", user);
-  }
-  const [group = "sessioncast"] = unit("Group");
-  const [, , groupId] = ask("getent", "group", group).split(":");
-  const { mode = 0, gid } = statSync(directory, { throwIfNoEntry: false }) ?? {};
-  const mayEnter = mode & (String(gid) === groupId ? 0o010 : 0o001);
-  if (!mayEnter) run(`install -d -m 750 -g ${group}`, directory);
-  return steps;
 }

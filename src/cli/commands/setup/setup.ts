@@ -28,22 +28,22 @@ export const setupCommand: Command<typeof options> = {
     yargs
       .conflicts("join", "cluster")
       .example("$0 setup --app-user www-data", "on the first server")
-      .example("$0 setup --app-user www-data --join ~/join", "on each other server")
+      .example("$0 setup --join ~/join", "on each other server")
       .example("$0 setup --no-disk", "keep sessions in memory only")
       .example("$0 setup --disk --dry-run", "see what adding a disk would do"),
   handler: async (argv) => {
     const timeoutMs = readDuration(argv.timeout) || Number.POSITIVE_INFINITY;
     const { planSetup } = await import("./plan.ts");
     const { applySteps, describeStep } = await import("./steps.ts");
-    const { steps, configuration, offersDisk } = planSetup(argv);
-    if (argv.dryRun) {
-      return print([...steps.map(describeStep), "Nothing was changed (--dry-run)."].join("\n"));
-    }
-    applySteps(steps);
-    if (offersDisk) print(`\n${(await import("./disk-offer.ts")).diskOffer}`);
+    const plan = await planSetup(argv);
+    const { steps, configuration, remarks } = plan;
+    if (!argv.dryRun) applySteps(steps);
+    else print([...steps.map(describeStep), "Nothing was changed (--dry-run)."].join("\n"));
+    for (const remark of remarks) print(`\n${remark}`);
+    if (argv.dryRun) return;
     const { awaitNode } = await import("./await-node.ts");
     const { nextSteps } = await import("./next-steps.ts");
     print(`\n${await awaitNode(configuration, argv.join !== undefined, timeoutMs)}`);
-    print(nextSteps(configuration, argv));
+    print(nextSteps(plan, argv));
   },
 };

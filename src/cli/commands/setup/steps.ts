@@ -1,6 +1,14 @@
 /** The kinds of step in a plan, and the only code of `setup` that changes the server. */
 import { spawnSync } from "node:child_process";
-import { existsSync, mkdirSync, realpathSync, renameSync, rmSync, writeFileSync } from "node:fs";
+import {
+  existsSync,
+  mkdirSync,
+  realpathSync,
+  renameSync,
+  rmSync,
+  statSync,
+  writeFileSync,
+} from "node:fs";
 import { dirname } from "node:path";
 import { codeOf } from "../../../base/error-code.ts";
 import { OperatorError } from "../../../base/operator-error.ts";
@@ -28,6 +36,12 @@ export function writeIfChanged(step: Write): Step[] {
   return readIfPresent(step.write)?.equals(Buffer.from(step.content)) ? [] : [step];
 }
 
+/** Returns the mode and owner that a file has, if it exists. */
+export function accessOf(path: string): { mode: number; owner: string } | undefined {
+  const found = statSync(path, { throwIfNoEntry: false });
+  return found && { mode: found.mode & 0o777, owner: `${found.uid}:${found.gid}` };
+}
+
 export function describeStep(step: Step): string {
   if ("check" in step) return "check that the service can start with these settings";
   if ("run" in step) return `run   ${step.run.map(shellWord).join(" ")}`;
@@ -37,10 +51,14 @@ export function describeStep(step: Step): string {
 export function applySteps(steps: readonly Step[]): void {
   for (const step of steps) {
     print(describeStep(step));
-    if ("check" in step) check(step.check);
-    else if ("run" in step) run(step.run);
-    else write(step);
+    applyStep(step);
   }
+}
+
+export function applyStep(step: Step): void {
+  if ("check" in step) check(step.check);
+  else if ("run" in step) run(step.run);
+  else write(step);
 }
 
 function check(service: Service): void {

@@ -5,6 +5,7 @@ import { OperatorError } from "../../../base/operator-error.ts";
 import type { Configuration } from "../../../configuration/configuration.ts";
 import { readPortAddress } from "../../../configuration/loopback-address.ts";
 import { readVersion } from "../../../daemon/version.ts";
+import { defaultKeyFile } from "../../../keys/key-file.ts";
 import type { Variables } from "../../service/environment-file.ts";
 import { isHiddenFromService } from "../../service/next-start.ts";
 import {
@@ -15,6 +16,7 @@ import {
 } from "../../service/service.ts";
 import { isPackaged, packaged, programRoot, shippedUnits } from "../../service/shipped-units.ts";
 import { listenersOf, valuesIn, wordsOf } from "../../service/systemd.ts";
+import { keyPathOf } from "./key-plan.ts";
 import { type Step, writeIfChanged } from "./steps.ts";
 
 export const diskDirectory = "/var/lib/sessioncast";
@@ -26,9 +28,10 @@ const operatorsLine =
 
 export function unitSteps(
   next: Service,
-  { local, sessions }: Configuration,
-  hasNewSecret: boolean,
+  configuration: Configuration,
+  { hasNewSecret, hasNewKeys }: { hasNewSecret: boolean; hasNewKeys: boolean },
 ): Step[] {
+  const { local, sessions, gossip } = configuration;
   const { unit, socket } = next;
   if ([...unit("LoadState"), ...socket("LoadState")].includes("masked")) {
     const remedy = "Run systemctl unmask sessioncast.service sessioncast.socket";
@@ -43,6 +46,10 @@ export function unitSteps(
     const lines = ["StateDirectory=sessioncast", "StateDirectoryMode=0700"];
     files.push(...dropIn("sessioncast.service", lines));
   }
+  const keyPath = keyPathOf(next, configuration);
+  if (keyPath !== defaultKeyFile && !keyPath.startsWith("/run/credentials/")) {
+    files.push(...dropIn("sessioncast-join.path", [`PathChanged=${keyPath}`]));
+  }
   const isEdited = files.length > 0 || unit("NeedDaemonReload").includes("yes");
   const steps = [...files];
   const systemctl = (words: string) => steps.push({ run: ["systemctl", ...words.split(" ")] });
@@ -51,11 +58,16 @@ export function unitSteps(
     systemctl("reenable sessioncast.socket sessioncast.service sessioncast-buffer.service");
   }
   const running = runningEnvironment(next);
+  // A reload has the files on disk sealed anew, which a start without the old key could not read.
+  // systemctl reload would wait until the node is ready.
+  if (hasNewKeys && running) systemctl("kill --kill-who=main --signal=HUP sessioncast.service");
+  const needsRestart =
+    isEdited || hasNewSecret || (hasNewKeys && gossip.keyFile in next.credentials);
   const movesSockets = ofSockets.length > 0 && socket("ActiveState").includes("active");
   if (movesSockets) systemctl("stop sessioncast.socket sessioncast.service");
   // A first node is not ready while it waits for listed peers, which are yet to be set up.
   if (running === undefined || movesSockets) systemctl("start --no-block sessioncast.service");
-  else if (isEdited || hasNewSecret || fingerprint(running) !== fingerprint(next.environment)) {
+  else if (needsRestart || fingerprint(running) !== fingerprint(next.environment)) {
     systemctl("restart sessioncast.service");
   }
   return steps;
@@ -160,4 +172,5 @@ function dropIn(name: string, shown: readonly string[]): Step[] {
 }
 
 const dropInPath = (name: string) => `${unitDirectory}/${name}.d/10-setup.conf`;
-const sectionOf = (name: string) => (extname(name) === ".socket" ? "[Socket]" : "[Service]");
+const sectionOf = (name: string) =>
+  ({ ".socket": "[Socket]", ".path": "[Path]" })[extname(name)] ?? "[Service]";

@@ -1,0 +1,93 @@
+/** The commands that make the PHP of Debian or Ubuntu use the sidecar. `setup` only prints them. */
+import { existsSync, readdirSync, readFileSync } from "node:fs";
+import { basename, join } from "node:path";
+import { shellWord } from "../../../base/shell-word.ts";
+
+/** One version of PHP in one kind of server. */
+export interface Php {
+  readonly version: string;
+  /** The directory with its php.ini and conf.d. */
+  readonly directory: string;
+  readonly unit: string;
+  /** The `auto_prepend_file` that the operator has set, or "". */
+  readonly prepended: string;
+}
+
+const linkName = "90-sessioncast.ini";
+const localName = "91-sessioncast-paths.ini";
+
+export function installedPhp(): Php[] {
+  const versions = namesIn("/etc/php").filter((name) => /^\d+\.\d+$/.test(name));
+  return versions.flatMap((version) => {
+    const servers = [
+      ["fpm", `/usr/sbin/php-fpm${version}`, `php${version}-fpm`],
+      ["apache2", `/etc/apache2/mods-enabled/php${version}.load`, "apache2"],
+    ] as const;
+    return servers
+      .filter(([, sign]) => existsSync(sign))
+      .map(([kind, , unit]) => {
+        const directory = join("/etc/php", version, kind);
+        return { version, directory, unit, prepended: prependedIn(directory) };
+      });
+  });
+}
+
+function namesIn(directory: string): string[] {
+  return existsSync(directory) ? readdirSync(directory).sort() : [];
+}
+
+function prependedIn(directory: string): string {
+  const added = namesIn(join(directory, "conf.d"))
+    .filter((name) => name.endsWith(".ini") && name !== linkName && name !== localName)
+    .map((name) => join(directory, "conf.d", name));
+  const files = [join(directory, "php.ini"), ...added].filter((path) => existsSync(path));
+  const text = files.map((path) => readFileSync(path, "utf8")).join("\n");
+  const lines = text.matchAll(/^[ \t]*auto_prepend_file[ \t]*=[ \t]*["']?([^"';\r\n]*)/gm);
+  const path = [...lines].at(-1)?.[1]?.trim() ?? "";
+  return /^(?:none|off|php-prepend\.php)$/i.test(basename(path)) ? "" : path;
+}
+
+/** The shipped files are linked and not copied, so that an upgrade updates them. */
+export function phpCommands(all: readonly Php[], config: string, socket: string): string[] {
+  const modules = new Set(all.map(({ version }) => `php${version}-redis`));
+  const units = new Set(all.map(({ unit }) => unit));
+  return [
+    `apt-get install -y php-redis ${[...modules].join(" ")}`,
+    ...all.flatMap((php) => [
+      ...settingCommands(php, config, socket),
+      ...orderCommands(php, config),
+    ]),
+    "systemctl daemon-reload",
+    `systemctl restart ${[...units].join(" ")}`,
+  ];
+}
+
+function settingCommands({ directory, prepended }: Php, config: string, socket: string): string[] {
+  const shipped = join(config, "examples/php/php.ini");
+  const ours = join(config, "php-prepend.php");
+  // PHP takes only one such file, and the operator's must keep running.
+  const both = join(directory, "sessioncast-prepend.php");
+  const requires = ["<?php", ...[ours, prepended].map((path) => `require "${path}";`)];
+  const [savePath = ""] = /^session\.save_path.*/m.exec(readFileSync(shipped, "utf8")) ?? [];
+  const ownPath = savePath.replace("/run/sessioncast/redis.sock", () => socket);
+  // The script is always named, because the settings of release 0.5.0 expect a copy of it.
+  const paths = [`auto_prepend_file = ${prepended === "" ? ours : both}`];
+  if (ownPath !== savePath) paths.push(ownPath);
+  return [
+    ...(prepended === "" ? [] : [writeCommand(requires, both)]),
+    `ln -sf ${shellWord(shipped)} ${directory}/conf.d/${linkName}`,
+    writeCommand(paths, `${directory}/conf.d/${localName}`),
+  ];
+}
+
+/** The workers must be able to read the file, whatever the operator's umask. */
+function writeCommand(lines: readonly string[], path: string): string {
+  return `(umask 022; printf '%s\\n' ${lines.map(shellWord).join(" ")} > ${path})`;
+}
+
+function orderCommands({ unit }: Php, config: string): string[] {
+  if (unit === "apache2") return [];
+  const dropIns = `/etc/systemd/system/${unit}.service.d`;
+  const shipped = shellWord(join(config, "php-fpm-order.conf"));
+  return [`mkdir -p ${dropIns}`, `ln -sf ${shipped} ${dropIns}/sessioncast.conf`];
+}

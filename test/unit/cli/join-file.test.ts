@@ -1,0 +1,66 @@
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import { joinText, parseJoinFile } from "../../../src/cli/commands/setup/join-file.ts";
+import { isOutdated, retiredKeys } from "../../../src/cli/commands/setup/key-history.ts";
+import { addKey, newKeyFile, retireKey, useKey } from "../../../src/keys/key-file-edit.ts";
+
+const first = newKeyFile();
+
+/** Returns the key file after each of the three steps. */
+function rotation(text: string, old: string) {
+  const { text: added, fingerprint } = addKey(text, "key");
+  const used = useKey(added, "key", fingerprint).text;
+  return { texts: [added, used, retireKey(used, "key", old).text], fingerprint };
+}
+
+const second = rotation(first.text, first.fingerprint);
+const third = rotation(second.texts[2] ?? "", second.fingerprint);
+const stages = [first.text, ...second.texts, ...third.texts];
+
+const ofRelease5 = `${first.text}
+SESSIONCAST_CLUSTER=site-35a119
+SESSIONCAST_GOSSIP_MODE=unicast
+SESSIONCAST_GOSSIP_PEERS=app-1,app-2
+SESSIONCAST_GOSSIP_GROUP=239.255.83.67
+SESSIONCAST_GOSSIP_PORT=45883
+SESSIONCAST_GOSSIP_TTL=1
+`;
+
+test("a join file of release 0.5.0 is read, chooses nothing, and is written as it was", () => {
+  const invitation = parseJoinFile(ofRelease5, "join");
+  assert.equal(invitation.keyText, first.text);
+  assert.equal(invitation.settings["gossip.peers"], "app-1,app-2");
+  assert.deepEqual(new Set(Object.values(invitation.choices)), new Set([undefined]));
+  assert.equal(joinText(invitation), ofRelease5);
+});
+
+test("choices and retired keys add only lines that release 0.5.0 skips", () => {
+  const choices = { appUser: "www-data,shop", redisSocket: true, redisPort: "6380", disk: false };
+  const invitation = { ...parseJoinFile(ofRelease5, "join"), choices, retired: ["1a2b3c4d"] };
+  const text = joinText(invitation);
+  assert.deepEqual(parseJoinFile(text, "join"), invitation);
+  assert.equal(text.replace(/^SESSIONCAST_SETUP_.*\n/gm, ""), ofRelease5);
+});
+
+test("a server takes the keys of every later stage of two rotations, and of no earlier one", () => {
+  let own = { keyText: first.text, retired: [] as string[] };
+  for (const [reached, keyText] of stages.entries()) {
+    own = { keyText, retired: retiredKeys(keyText, [own]) };
+    const verdicts = stages.map((offered) => isOutdated(offered, own, []));
+    assert.deepEqual(
+      verdicts,
+      stages.map((_, at) => at < reached),
+      `stage ${reached}`,
+    );
+  }
+  assert.deepEqual(own.retired, [first.fingerprint, second.fingerprint]);
+  assert.deepEqual(retiredKeys(newKeyFile().text, [own]), [], "another cluster has no such past");
+});
+
+test("a server that remembers no rotation takes no keys that would cut it off from a peer", () => {
+  const own = { keyText: second.texts[2] ?? "", retired: [] };
+  const peer = { node: "app-2", state: "up", uses: second.fingerprint, opens: [] };
+  assert.equal(isOutdated(first.text, own, [peer]), true);
+  assert.equal(isOutdated(third.texts[0] ?? "", own, [peer]), false);
+  assert.equal(isOutdated(third.texts[1] ?? "", own, [peer]), true);
+});
