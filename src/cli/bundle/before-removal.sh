@@ -3,15 +3,51 @@
 # and /var/lib/sessioncast stay, because a lost key cannot be had again.
 set -e
 
-# dpkg says "remove", and rpm says how many versions remain. All else is an upgrade.
-case $1 in remove | 0) ;; *) exit 0 ;; esac
-command -v systemctl >/dev/null || exit 0
+bundle=/usr/lib/sessioncast
+state=/var/lib/sessioncast-install
 
-units=
+limited() { timeout --foreground --kill-after=5 "$@"; }
+is_booted() { [ -d /run/systemd/system ]; }
+
+command -v systemctl >/dev/null || exit 0
+# dpkg says "remove", and rpm says how many versions remain. All else is an upgrade.
+case $1 in
+  remove | 0) ;;
+  # An older release lacks this unit, and a newer one starts it again.
+  upgrade) if is_booted; then limited 20 systemctl stop sessioncast-join.path || true; fi; exit 0 ;;
+  *) exit 0 ;;
+esac
+
+units='' enabled='' active=''
 for path in /usr/lib/systemd/system/sessioncast*; do
+  unit=${path##*/}
   # A unit in /etc belongs to an installation by hand, which goes on running.
-  if [ -f "$path" ] && [ ! -e "/etc/systemd/system/${path##*/}" ]; then units="$units ${path##*/}"; fi
+  if [ ! -f "$path" ] || [ -e "/etc/systemd/system/$unit" ]; then continue; fi
+  units="$units $unit"
+  if [ "$(systemctl is-enabled "$unit")" = enabled ]; then enabled="$enabled $unit"; fi
+  if is_booted; then
+    case $(systemctl is-active "$unit") in active | activating) active="$active $unit" ;; esac
+  fi
 done
 [ -n "$units" ] || exit 0
+
+case $active in *sessioncast.service*)
+  hook=$bundle/lib/sessioncast/dist/src/cli/bundle/package-hook.js
+  if ! limited 20 env -i PATH="$PATH" "$bundle/lib/node" "$hook" stop; then
+    echo "sessioncast: the package was not removed. To give its sessions up, first run: systemctl stop sessioncast.socket sessioncast" >&2
+    exit 1
+  fi
+  ;;
+esac
+
+# A reinstallation brings these units back.
+mkdir -p "$state"
+echo "$enabled" >"$state/enabled"
+echo "$active" >"$state/active"
+# shellcheck disable=SC2086
 systemctl --quiet --no-reload disable $units
-if [ -d /run/systemd/system ]; then systemctl stop $units; fi
+# The limit exceeds the unit's own, which an operator may have raised.
+# shellcheck disable=SC2086
+if is_booted && ! limited 160 systemctl stop $units; then
+  echo "sessioncast: the service has not stopped yet. To see why, run: journalctl --unit sessioncast" >&2
+fi

@@ -1,7 +1,7 @@
 import { existsSync, readdirSync, readFileSync, statSync } from "node:fs";
-import { dirname, join } from "node:path";
+import { dirname, join, relative } from "node:path";
 import { OperatorError } from "../../base/operator-error.ts";
-import { programRoot as checkout, shippedUnits } from "../service/shipped-units.ts";
+import { programRoot as checkout, packaged, shippedUnits } from "../service/shipped-units.ts";
 import type { Entry } from "./tar.ts";
 
 interface Manifest {
@@ -23,15 +23,35 @@ export function manifestOf(folder: string): Manifest {
   return JSON.parse(read(join(folder, "package.json")).toString()) as Manifest;
 }
 
-/** Returns all files of a bundle whose unit expects it at `prefix`. */
-export function contentsOf(node: string, nodeLicense: Buffer, prefix: string): Entry[] {
-  const { files = [], dependencies = {} } = manifestOf(".");
-  const packages = installedPackages([...Object.keys(dependencies), ...optionalPeers]);
+function bundledPackages(): string[] {
+  const { dependencies = {} } = manifestOf(".");
+  return installedPackages([...Object.keys(dependencies), ...optionalPeers]);
+}
+
+/** Throws unless the compiler is installed, and each package of the bundle with its licence. */
+export function requirePackages(): void {
+  locate("typescript", ".");
+  for (const folder of bundledPackages()) licenseOfPackage(folder);
+}
+
+/**
+ * Returns all files of a bundle whose unit expects it at `prefix`. Without Node's licence, the
+ * bundle only links to `node`.
+ */
+export function contentsOf(node: string, nodeLicense: Buffer | undefined, prefix: string): Entry[] {
+  const { files = [] } = manifestOf(".");
+  const packages = bundledPackages();
+  const ofNode = nodeLicense
+    ? [
+        { path: "lib/node", content: readFileSync(node), isExecutable: true },
+        { path: "licenses/node.txt", content: nodeLicense },
+      ]
+    : [{ path: "lib/node", linkTo: relative(join(packaged.bundle, "lib"), node) }];
   // The launcher is the bundle's only program, so none of these files is executable.
   const copied = [...alwaysPublished, ...files, ...packages].flatMap(filesIn);
   return [
     { path: "bin/sessioncast", content: read("src/cli/bundle/launcher.sh"), isExecutable: true },
-    { path: "lib/node", content: readFileSync(node), isExecutable: true },
+    ...ofNode,
     ...copied.map((path) => ({ path: join(packageFolder, path), content: read(path) })),
     ...shippedUnits(join(prefix, "bin/sessioncast")).map(({ name, text }) => ({
       path: name,
@@ -39,17 +59,19 @@ export function contentsOf(node: string, nodeLicense: Buffer, prefix: string): E
     })),
     { path: "manual", linkTo: `${packageFolder}/config/manual` },
     { path: "licenses/sessioncast.txt", content: read("LICENSE") },
-    { path: "licenses/node.txt", content: nodeLicense },
     { path: "licenses/lua.txt", content: read("src/cli/bundle/lua-license.txt") },
     ...new Map(packages.map(licenseOfPackage).map((entry) => [entry.path, entry])).values(),
   ];
 }
 
-/** Nested packages are skipped, because each one that is needed is listed by itself. */
+/**
+ * Nested packages are skipped, because each one that is needed is listed by itself. So are hidden
+ * files, which only configure tools.
+ */
 function filesIn(path: string): string[] {
   if (!statSync(join(checkout, path)).isDirectory()) return [path];
   return readdirSync(join(checkout, path))
-    .filter((name) => name !== "node_modules")
+    .filter((name) => name !== "node_modules" && !name.startsWith("."))
     .flatMap((name) => filesIn(join(path, name)));
 }
 

@@ -1,20 +1,22 @@
 /** `npm run bundle`: writes one archive or package that runs on a server without Node, npm or a network. */
-import { createWriteStream, mkdirSync, renameSync, rmSync } from "node:fs";
+import { spawnSync } from "node:child_process";
+import { mkdtempSync, renameSync, rmSync, writeFileSync } from "node:fs";
 import { join, resolve } from "node:path";
-import { pipeline } from "node:stream/promises";
 import { parseArgs } from "node:util";
-import { createGzip } from "node:zlib";
 import { OperatorError } from "../../base/operator-error.ts";
 import { print, printError } from "../output/output.ts";
 import { checkPlatform } from "../process/platform.ts";
+import { programRoot } from "../service/shipped-units.ts";
 import { contentsOf, manifestOf } from "./contents.ts";
-import { licenseOf, portableRuntime } from "./node-runtime.ts";
-import { writePackage } from "./system-package.ts";
-import { type Entry, tarOf } from "./tar.ts";
+import { writeDeb } from "./deb.ts";
+import { checkNeeds } from "./needs.ts";
+import { writeRpm } from "./rpm.ts";
+import { filesOf, type PackageOptions } from "./system-package.ts";
+import { type Entry, gzippedTarOf } from "./tar.ts";
 
 const help = `usage: npm run bundle -- [options]
 
-  --format FORMAT      tar, deb or rpm (default: tar); deb and rpm need nfpm
+  --format FORMAT      tar, deb or rpm (default: tar); rpm needs rpmbuild
   --revision NUMBER    tells apart the packages of one release (default: 1)
   --node FILE          the Node binary to include (default: the one that runs this command)
   --node-license FILE  Node's LICENSE file (default: the one installed with that binary)
@@ -32,6 +34,7 @@ async function main(): Promise<void> {
       prefix: { type: "string" },
       out: { type: "string" },
       fast: { type: "boolean" },
+      build: { type: "boolean" },
       help: { type: "boolean" },
     },
   });
@@ -53,35 +56,49 @@ async function main(): Promise<void> {
   if (format !== "tar" && values.prefix !== undefined) {
     throw new OperatorError("E_BUNDLE", `a .${format} installs in /usr`, "Leave out --prefix");
   }
-  const runtime = portableRuntime(node);
-  const contents = contentsOf(runtime.path, licenseOf(runtime, values["node-license"]), prefix);
-  const { version } = manifestOf(".");
-  mkdirSync(out, { recursive: true });
-  if (format !== "tar") {
-    const isFast = values.fast === true;
-    return print(writePackage(contents, out, { format, version, revision, runtime, isFast }));
+  const included = checkNeeds({ format, node, nodeLicense: values["node-license"], out });
+  if (values.build) return buildAndRepeat();
+  const { runtime } = included;
+  const contents = contentsOf(runtime.path, included.license, prefix);
+  const options = {
+    version: manifestOf(".").version,
+    revision,
+    runtime,
+    level: values.fast ? 1 : 6,
+  };
+  const write = { tar: writeArchive, deb: writeDeb, rpm: writeRpm }[format];
+  // The file appears in `out` only when it is complete.
+  const stage = mkdtempSync(resolve(out, ".sessioncast-"));
+  try {
+    const name = write(format === "tar" ? contents : filesOf(contents), stage, options);
+    renameSync(join(stage, name), resolve(out, name));
+    print(resolve(out, name));
+  } finally {
+    rmSync(stage, { recursive: true, force: true });
   }
-  const name = `sessioncast-${version}-${runtime.platform}-${runtime.arch}`;
-  const entries = contents.map((entry) => ({ ...entry, path: join(name, entry.path) }));
-  const archive = resolve(out, `${name}.tar.gz`);
-  await write(archive, entries, values.fast ? 1 : 6);
-  print(archive);
-  if (runtime.needsLibatomic) {
+  if (format === "tar" && runtime.needsLibatomic) {
     const remedy = "Install libatomic1 (Debian, Ubuntu) or libatomic (Red Hat) on each server";
     printError(`sessioncast: Node ${runtime.version} does not start without libatomic. ${remedy}`);
   }
 }
 
-/** The archive gets its name only when it is complete. */
-async function write(archive: string, entries: readonly Entry[], level: number): Promise<void> {
-  const partial = `${archive}.partial`;
-  try {
-    const gzip = createGzip({ level, chunkSize: 2 ** 20 });
-    await pipeline(tarOf(entries), gzip, createWriteStream(partial));
-    renameSync(partial, archive);
-  } finally {
-    rmSync(partial, { force: true });
-  }
+/** `npm run bundle` adds --build. A new process goes on, because the build may change this program. */
+function buildAndRepeat(): void {
+  const built = spawnSync("npm", ["run", "build"], { cwd: programRoot, stdio: "inherit" });
+  if (built.status !== 0) throw new Error("npm run build has failed");
+  const words = process.argv.slice(1).filter((word) => word !== "--build");
+  process.exitCode = spawnSync(process.execPath, words, { stdio: "inherit" }).status ?? 1;
+}
+
+function writeArchive(
+  contents: readonly Entry[],
+  directory: string,
+  { version, runtime, level }: PackageOptions,
+): string {
+  const name = `sessioncast-${version}-${runtime.platform}-${runtime.arch}`;
+  const entries = contents.map((entry) => ({ ...entry, path: join(name, entry.path) }));
+  writeFileSync(join(directory, `${name}.tar.gz`), gzippedTarOf(entries, level));
+  return `${name}.tar.gz`;
 }
 
 await main().catch((error: Error) => {

@@ -14,6 +14,8 @@ export interface NodeRuntime {
   readonly build: Readonly<Record<string, unknown>>;
   /** Official builds of Node 25 and later load this library, which small images of Linux lack. */
   readonly needsLibatomic: boolean;
+  /** Whether this is Debian's own Node, on which a .deb depends because it cannot include it. */
+  readonly isOfSystem?: boolean;
 }
 
 const probe = `JSON.stringify({ path: process.execPath, version: process.versions.node,
@@ -34,11 +36,18 @@ const licensePaths = [
 
 /** Describes a Node binary. Throws if a copy of it would not run sessioncast on another host. */
 export function portableRuntime(binary: string): NodeRuntime {
+  return runtimeFor(binary, false);
+}
+
+/** Like `portableRuntime`, but for a .deb the Node of Debian's package will do. */
+export function runtimeFor(binary: string, isForDeb: boolean): NodeRuntime {
   const runtime = ask(binary);
   const tooOld = whyNodeIsTooOld(runtime.version);
   if (tooOld !== undefined) throw new OperatorError("E_BUNDLE", tooOld, useOfficialBuild);
   const libraries = sharedLibraries(runtime);
   if (libraries.length === 0) return runtime;
+  const owner = () => spawnSync("dpkg-query", ["--search", runtime.path], { encoding: "utf8" });
+  if (isForDeb && owner().stdout?.startsWith("nodejs:")) return { ...runtime, isOfSystem: true };
   const fact = `${runtime.path} needs shared libraries that a server may lack: ${libraries.join(", ")}`;
   throw new OperatorError("E_BUNDLE", fact, useOfficialBuild);
 }

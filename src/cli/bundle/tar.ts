@@ -3,6 +3,7 @@
  * the owner, and without one a server's root would unpack files that belong to some other user.
  */
 import { posix } from "node:path";
+import { gzipSync } from "node:zlib";
 
 export type Entry =
   | { readonly path: string; readonly content: Buffer; readonly isExecutable?: boolean }
@@ -13,8 +14,12 @@ const nameBytesMax = 100;
 const prefixBytesMax = 155;
 const typeFlags = { file: "0", link: "2", directory: "5" } as const;
 
+export function gzippedTarOf(entries: readonly Entry[], level: number): Buffer {
+  return gzipSync(Buffer.concat([...tarOf(entries)]), { level });
+}
+
 /** Yields the archive. Directories get entries too, so that their modes do not depend on a umask. */
-export function* tarOf(entries: readonly Entry[]): Generator<Buffer> {
+function* tarOf(entries: readonly Entry[]): Generator<Buffer> {
   const written = new Set(["."]);
   function* directory(path: string): Generator<Buffer> {
     if (written.has(path)) return;

@@ -39,10 +39,10 @@ export async function drain(socket: string | undefined, timeoutMs: number): Prom
   const reason = await waitWhile(async () => {
     const stats = await readStats(socket);
     const { unstored } = recordOf(stats.backing);
-    const sessions = numberOf(unstored ?? recordOf(stats.sessions).count);
+    const sessions = unstoredSessions(stats);
     const none = unstored === undefined ? "it has no sessions" : "the backing store has all";
-    const successor = presentPeers(stats).find(({ hasAll }) => hasAll === true);
-    if (sessions > 0 && successor === undefined) return whyNot(stats, sessions);
+    const successor = holderOfAll(stats);
+    if (soleSessions(stats) > 0) return whyNot(stats, sessions);
     proof =
       successor === undefined
         ? `${stats.node} may stop: ${none}`
@@ -57,6 +57,19 @@ export async function drain(socket: string | undefined, timeoutMs: number): Prom
       ? "Wait for another node with sessioncast drain"
       : `Waited for ${formatDuration(timeoutMs)}. Start another node, or see sessioncast doctor`,
   );
+}
+
+function unstoredSessions(stats: Fields): number {
+  return numberOf(recordOf(stats.backing).unstored ?? recordOf(stats.sessions).count);
+}
+
+export function holderOfAll(stats: Fields): Fields | undefined {
+  return presentPeers(stats).find(({ hasAll }) => hasAll === true);
+}
+
+/** Returns how many sessions may be on no other node, and in no backing store. */
+export function soleSessions(stats: Fields): number {
+  return holderOfAll(stats) === undefined ? unstoredSessions(stats) : 0;
 }
 
 function whyNot(stats: Fields, sessions: number): string {

@@ -185,3 +185,12 @@ test("a Node that cannot be bundled is refused with a remedy, and no archive is 
   await assert.rejects(bundle("--out", out, "--prefix", "/opt/a b"), /absolute path/);
   assert.deepEqual(readdirSync(out).sort(), ["LICENSE", "bin"]);
 });
+
+test("all that is missing is named before anything is compiled", async () => {
+  const { scripts } = JSON.parse(text(inCheckout("package.json")));
+  const [, ...words] = scripts.bundle.split(" ");
+  const options = ["--format", "rpm", "--node", "missing", "--out", "/dev/null/out"];
+  const failed = execute(process.execPath, [...words, ...options], { env: { PATH: "" } });
+  const stderr = /not a Node binary.*\n.*apt install rpm.*\n.*--out\n$/;
+  await assert.rejects(failed, { code: 1, stdout: "", stderr });
+});

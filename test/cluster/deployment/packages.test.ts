@@ -3,13 +3,14 @@ import assert from "node:assert/strict";
 import { execFile, spawnSync } from "node:child_process";
 import { existsSync, mkdtempSync, readdirSync, readFileSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
-import { basename, join } from "node:path";
+import { basename, dirname, join } from "node:path";
 import { after, type TestContext, test } from "node:test";
 import { promisify } from "node:util";
 import { portableRuntime } from "../../../src/cli/bundle/node-runtime.ts";
 import { readVersion } from "../../../src/daemon/version.ts";
 import { withoutLongTests } from "../../support/long-tests.ts";
 import { Rack, withoutServers } from "../../support/servers/booted-server.ts";
+import { fpm, php, phpIni } from "../servers/stacks.ts";
 
 const out = mkdtempSync(join(tmpdir(), "sessioncast-packages-"));
 after(() => rmSync(out, { recursive: true, force: true }));
@@ -28,11 +29,18 @@ const without = (name: string) =>
 const skip =
   (process.getuid?.() !== 0 && "packages need root") ||
   (node === undefined && "this Node needs shared libraries") ||
-  without("nfpm") ||
-  without("rpm");
+  without("rpmbuild");
 const long = { skip: skip || withoutLongTests || withoutServers() };
 
-async function make(format: string, revision = "1"): Promise<string> {
+const made = new Map<string, Promise<string>>();
+
+function make(format: string, revision = "1"): Promise<string> {
+  const name = made.get(format + revision) ?? bundle(format, revision);
+  made.set(format + revision, name);
+  return name;
+}
+
+async function bundle(format: string, revision: string): Promise<string> {
   const words = [
     "--fast",
     "--out",
@@ -79,8 +87,19 @@ test("the .rpm installs into an empty root, runs from there, and leaves it again
   assert(!existsSync(join(root, "usr/lib/sessioncast")));
 });
 
+test("lintian finds no error in the .deb but those of Node's own binary", long, async () => {
+  const deb = join(out, await make("deb"));
+  const report = await run("lintian", "--fail-on", "none", deb);
+  assert.deepEqual(report.match(/^E: (?!.*\/lib\/node\]$).*/gm), null);
+  const depends = await run("dpkg-deb", "--field", deb, "Depends");
+  assert.match(
+    depends,
+    /^libc6 \(>= 2\.\d+\), libgcc-s1 \(>= [\d.]+\), libstdc\+\+6 \(>= [\d.]+\)/,
+  );
+});
+
 for (const [format, install, remove] of [
-  ["deb", "dpkg --install", "dpkg --purge"],
+  ["deb", "dpkg --install", "dpkg --remove"],
   ["rpm", "rpm --upgrade --oldpackage --nodeps", "rpm --erase"],
 ] as const) {
   test(
@@ -94,7 +113,7 @@ for (const [format, install, remove] of [
       await put(older);
       assert.equal(await server.run("ss -Hlntu; find /etc/systemd -name 'sessioncast*'"), "");
       await server.run(
-        "sessioncast setup --disk; sessioncast set cart items=3; sha256sum /etc/sessioncast/* > sums",
+        "sessioncast setup; sessioncast set cart items=3; sha256sum /etc/sessioncast/* > sums",
       );
       assert.equal(await server.run("ss -Hlnt"), "");
       await server.run("systemctl enable --now sessioncast-exporter");
@@ -113,16 +132,62 @@ for (const [format, install, remove] of [
       await server.run("echo SESSIONCAST_UNKNOWN=1 >> /etc/sessioncast/environment");
       assert.match(await put(newer), /E_CONFIG_KEY.*not restarted/s);
       assert.equal(await runOf("service"), service);
+      const units = "systemctl list-unit-files 'sessioncast*'; systemctl list-sockets; ss -Hlnt";
+      const before = await server.run(units);
       await server.run(`sed -i /UNKNOWN/d /etc/sessioncast/environment; ${remove} sessioncast`);
       assert.equal(
         await server.run("ss -Hlntu; find /etc/systemd -type l -name 'sessioncast*'"),
         "",
       );
       await put(newer);
-      await server.run(`sessioncast setup; ${isKept}`);
+      await server.until("ss -Hlnt | grep 9464");
+      assert.equal(await server.run(units), before);
+      await server.run(isKept);
     },
   );
+
+  test(`the .${format} leaves the only copy, and a wait, to the operator`, long, async (t) => {
+    const [server, older, newer] = await Promise.all([boot(t), make(format), make(format, "2")]);
+    const put = (name: string) => server.run(`${install} /opt/made/${name}`);
+    await put(older);
+    // Release 0.5.0 has made no offer.
+    await server.run(`sessioncast setup --no-disk; sessioncast set cart items=3
+      rm -r /var/lib/sessioncast-install`);
+    assert.match(await put(newer), /setup --disk.*only copy of 1 session.*not restarted/s);
+    assert.doesNotMatch(await put(older), /setup --disk/);
+    await assert.rejects(server.run(`${remove} sessioncast`), /only copy.*not removed/s);
+    await server.run(`sessioncast get cart; sessioncast destroy cart
+      systemctl is-enabled sessioncast; systemctl is-active sessioncast-join.path
+      echo SESSIONCAST_GOSSIP_NODES_MIN=2 >> /etc/sessioncast/environment`);
+    assert.match(await put(newer), /nodesMin.*not restarted/s);
+    await server.run(`systemctl disable sessioncast.socket; ${remove} sessioncast`);
+    assert.match(await put(newer), /not ready after 60 s/);
+    assert.match(await put(older), /is joining.*not restarted/s);
+    const enabled = "systemctl is-enabled sessioncast sessioncast.socket";
+    assert.equal(await server.run(enabled), "enabled\ndisabled");
+  });
 }
+
+test("the block that setup prints makes PHP use the sidecar", long, async (t) => {
+  const [server, deb] = await Promise.all([boot(t), make("deb")]);
+  await php.install(server);
+  server.write("/srv/own.php", '<?php echo "own ";');
+  await server.run(`rm -r ${phpIni} /etc/systemd/system/${fpm}.service.d
+    echo 'auto_prepend_file = "/srv/own.php"' >> ${dirname(phpIni)}/../php.ini
+    echo SESSIONCAST_LOCAL_REDIS_SOCKET=/run/sessioncast/php.sock | install -D /dev/stdin /etc/sessioncast/environment
+    dpkg --install /opt/made/${deb}`);
+  const blockIn = (said: string) => said.split("\n\n").find((each) => each.includes("php-redis"));
+  const block = blockIn(await server.run("sessioncast setup --app-user www-data --redis-socket"));
+  // The server has no network, and has the extension already.
+  await server.run(`umask 077; alias apt-get=true\n${block}`);
+  const page = `node -e 'fetch("http://127.0.0.1:3000").then(async (r) => console.log(r.status, await r.text()))'`;
+  assert.equal(await server.run(page), "200 own visit 1");
+  assert.match(await server.run("sessioncast list --full"), /PHPREDIS_SESSION/);
+  assert.match(await server.run(`systemctl show -p After ${fpm}`), /sessioncast\.service/);
+  assert.equal(blockIn(await server.run("sessioncast setup")), block);
+  await server.run("systemctl stop sessioncast.socket");
+  assert.match(await server.run(page), /^503/);
+});
 
 test(
   "a server moves from hand-edited units to an archive, and on to the package",
