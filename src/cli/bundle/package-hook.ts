@@ -2,7 +2,7 @@
  * The scripts of the packages run this for what needs the service's settings or its stats.
  * With `stop` and `restart`, it says why and exits with 1 if that should be left to the operator.
  */
-import { isUp, presentPeers } from "../../monitor/present-peers.ts";
+import { presentPeers } from "../../monitor/present-peers.ts";
 import { recordOf } from "../../monitor/report-fields.ts";
 import { diskOffer, diskOfferSteps } from "../commands/setup/disk-offer.ts";
 import { followKeyChange } from "../commands/setup/renew-join.ts";
@@ -38,8 +38,8 @@ async function findRisk(service: Service, isRestart: boolean): Promise<string | 
     risk = isRestart
       ? riskOfRestart(stats, settingsOf(service.environment).configuration)
       : lossAtStop(stats, String(recordOf(stats.disk).directory));
-    // Only a peer that is up can change the answer soon.
-    return presentPeers(stats).some(isUp) ? risk : undefined;
+    // A peer may be in its own upgrade. Without any, the answer will not change.
+    return presentPeers(stats).length > 0 ? risk : undefined;
   }, limits.successorWaitMs);
   return risk;
 }

@@ -1,6 +1,6 @@
 /** The commands that make the PHP of Debian or Ubuntu use the sidecar. `setup` only prints them. */
 import { existsSync, readdirSync, readFileSync } from "node:fs";
-import { basename, join } from "node:path";
+import { join } from "node:path";
 import { shellWord } from "../../../base/shell-word.ts";
 
 /** One version of PHP in one kind of server. */
@@ -14,7 +14,10 @@ export interface Php {
 }
 
 const linkName = "90-sessioncast.ini";
-const localName = "91-sessioncast-paths.ini";
+/** PHP reads this one last, so that no `auto_prepend_file` turns the script off unnoticed. */
+const localName = "zzz-sessioncast-paths.ini";
+/** Release 0.5.0 had the script copied here. */
+const copiedScript = "/etc/php/php-prepend.php";
 
 export function installedPhp(): Php[] {
   const versions = namesIn("/etc/php").filter((name) => /^\d+\.\d+$/.test(name));
@@ -44,7 +47,7 @@ function prependedIn(directory: string): string {
   const text = files.map((path) => readFileSync(path, "utf8")).join("\n");
   const lines = text.matchAll(/^[ \t]*auto_prepend_file[ \t]*=[ \t]*["']?([^"';\r\n]*)/gm);
   const path = [...lines].at(-1)?.[1]?.trim() ?? "";
-  return /^(?:none|off|php-prepend\.php)$/i.test(basename(path)) ? "" : path;
+  return /^(?:none|off)$/i.test(path) || path === copiedScript ? "" : path;
 }
 
 /** The shipped files are linked and not copied, so that an upgrade updates them. */
@@ -67,14 +70,16 @@ function settingCommands({ directory, prepended }: Php, config: string, socket: 
   const ours = join(config, "php-prepend.php");
   // PHP takes only one such file, and the operator's must keep running.
   const both = join(directory, "sessioncast-prepend.php");
-  const requires = ["<?php", ...[ours, prepended].map((path) => `require "${path}";`)];
+  const hasOwn = prepended !== "" && prepended !== ours;
+  const requires = ["<?php", `require "${ours}";`, 'require get_cfg_var("sessioncast.next_file");'];
   const [savePath = ""] = /^session\.save_path.*/m.exec(readFileSync(shipped, "utf8")) ?? [];
   const ownPath = savePath.replace("/run/sessioncast/redis.sock", () => socket);
   // The script is always named, because the settings of release 0.5.0 expect a copy of it.
-  const paths = [`auto_prepend_file = ${prepended === "" ? ours : both}`];
+  const paths = [`auto_prepend_file = ${hasOwn ? both : ours}`];
+  if (hasOwn) paths.push(`sessioncast.next_file = "${prepended}"`);
   if (ownPath !== savePath) paths.push(ownPath);
   return [
-    ...(prepended === "" ? [] : [writeCommand(requires, both)]),
+    ...(hasOwn ? [writeCommand(requires, both)] : []),
     `ln -sf ${shellWord(shipped)} ${directory}/conf.d/${linkName}`,
     writeCommand(paths, `${directory}/conf.d/${localName}`),
   ];
