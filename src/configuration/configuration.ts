@@ -44,6 +44,8 @@ export interface LoadedConfiguration {
   readonly entries: readonly ConfigurationEntry[];
   /** Where the service manager has put credentials, if it has. */
   readonly credentialsDirectory: string | undefined;
+  /** Where the service's unit lets the node remember its network. */
+  readonly cacheDirectory: string | undefined;
 }
 
 /**
@@ -62,6 +64,7 @@ export function loadConfiguration(sources: ConfigurationSources): LoadedConfigur
     origins: origins as Record<ConfigurationKey, Origin>,
     entries,
     credentialsDirectory: sources.environment.CREDENTIALS_DIRECTORY || undefined,
+    cacheDirectory: sources.environment.SIDECAR_CACHE_DIRECTORY || undefined,
   };
 }
 

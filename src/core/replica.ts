@@ -149,6 +149,7 @@ export class Replica extends ReplicaArguments {
   );
   readonly peers = this.membership.peers;
   readonly discovery = this.membership.discovery;
+  readonly roster = this.membership.roster;
   readonly evidence = this.membership.evidence;
   /** The shared dependencies, from which each part selects with `Uses`. */
   readonly #common = {

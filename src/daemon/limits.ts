@@ -119,6 +119,8 @@ export const limits = {
   preloadPassesMax: 4,
   /** A change that waits for the disk this much longer than `sessions.flushMs` causes a warning. */
   diskLateMs: 5_000,
+  /** A node whose disk hangs starts after this time, without remembering its network. */
+  networkReadMsMax: 5_000,
   /** The longest that a sidecar waits for its bridge's first status before it joins. */
   bridgeStartMsMax: 5_000,
   bridgeBytes: 134_217_728,

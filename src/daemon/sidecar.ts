@@ -11,6 +11,7 @@ import { KeySurvey } from "../local/key-survey.ts";
 import type { Removal } from "../local/protocol/requests.ts";
 import type { InheritedSockets } from "../local/socket/inherited-sockets.ts";
 import { StartHold } from "../local/start-hold.ts";
+import { isIpv6 } from "../net/address.ts";
 import { Driver, type DriverOptions } from "../net/driver.ts";
 import type { ChosenInterface } from "../net/interface-choice.ts";
 import { systemLookup } from "../net/seed-resolver.ts";
@@ -34,6 +35,7 @@ import type { Log } from "./log/log.ts";
 import { keepHeapHeadroom } from "./memory/heap-headroom.ts";
 import { boundMemory, memoryBudget, processMemory } from "./memory/memory-budget.ts";
 import { guardNetwork } from "./network-guard.ts";
+import { NetworkMemory } from "./network-memory.ts";
 import { NodeKeys, reloadNodeKeys } from "./node-keys.ts";
 import { sessionService } from "./session-service.ts";
 import { watchEventLoop } from "./stats/event-loop-delay.ts";
@@ -43,7 +45,7 @@ import { BackingLink } from "./storage/backing-link.ts";
 import { Preload } from "./storage/preload.ts";
 import { makeSessionDisk } from "./storage/session-disk.ts";
 import { StateJobs } from "./storage/state-jobs.ts";
-import { chooseUplink, familyOf, uplinkOptions } from "./uplink.ts";
+import { chooseUplink, uplinkOptions } from "./uplink.ts";
 import { readVersion } from "./version.ts";
 
 export interface Sidecar extends LocalSocketPaths {
@@ -62,6 +64,7 @@ export interface Sidecar extends LocalSocketPaths {
 export interface SidecarOptions {
   readonly configuration: Configuration;
   readonly credentialsDirectory: string | undefined;
+  readonly cacheDirectory?: string | undefined;
   readonly log: Log;
   /** Additional health checks for the surrounding process. */
   readonly conditions?: readonly Condition[];
@@ -76,8 +79,9 @@ export async function startSidecar(options: SidecarOptions): Promise<Sidecar> {
   const { configuration, credentialsDirectory, log, inherited } = options;
   const node = resolveNodeName(configuration.node, hostname());
   const { gossip, cluster, local, sessions, backing } = configuration;
-  const chosen = chooseUplink(gossip);
   const keys = gossip.keyFile ? new NodeKeys(gossip.keyFile, credentialsDirectory) : undefined;
+  const memory = await NetworkMemory.read(configuration, options.cacheDirectory, keys);
+  const chosen = chooseUplink(gossip, memory);
   const warnings = new Warnings(log);
   const ofNetwork = guardNetwork(gossip, chosen);
   const { failed, onCloned } = failureByClone();
@@ -86,12 +90,12 @@ export async function startSidecar(options: SidecarOptions): Promise<Sidecar> {
   const settled = withEviction({ configuration, node, boot, chosen, keys: keys?.material, link });
   const isOnDisk = (): boolean => disk?.isKeeping === true;
   const hooks = { onEvent: (event: CoreEvent): void => onEvent(event), onCloned, isOnDisk };
-  const driver: Driver = new Driver(driverOptions(settled, log, hooks));
+  const driver: Driver = new Driver(driverOptions(settled, memory, log, hooks));
   const disk = makeSessionDisk(configuration, driver, keys, log);
   const sockets: LocalSockets = { apps: undefined, stats: undefined, redis: undefined };
   const survey = makeSurvey(driver, sockets, local.redisLogoutRules);
   const teller = new StoryTeller(driver, { name: node, boot }, survey);
-  const onEvent = eventHandler({ teller, disk, link }, log);
+  const onEvent = eventHandler({ teller, disk, link }, memory, log);
   const budget = boundMemory(driver.replica.store.memory, sessions, link !== undefined);
   if (budget.hasHeadroom) keepHeapHeadroom();
   const about = { version: readVersion(), node, cluster };
@@ -107,12 +111,7 @@ export async function startSidecar(options: SidecarOptions): Promise<Sidecar> {
     disk,
     link,
   };
-  const reloadKeys = () =>
-    reloadNodeKeys(keys, log, (material) => {
-      driver.rekey(new Keyring(material));
-      disk?.rekey(material);
-      link?.reload();
-    });
+  const reloadKeys = () => reloadNodeKeys(keys, log, (next) => rekey(sources, memory, next));
   const service = sessionService(driver, teller, {
     hello: () => ({ ...about, state: driver.replica.state }),
     stats: () => collectStats(sources),
@@ -143,16 +142,25 @@ export async function startSidecar(options: SidecarOptions): Promise<Sidecar> {
     throw error;
   });
   hold.endIn();
+  memory.start({ node, port: gossip.port, driver, holdsLock: () => disk?.holdsLock === true });
   warnings.watch(() => [...budget.warnings, ...ofNetwork, ...faultWarnings(configuration)]);
-  const looking = watchHealth(sources, settled, options, survey);
+  const looking = watchHealth(sources, settled, options, [survey, memory]);
   log.info("started", { node, cluster, socket: paths.socketPath, interface: chosen.address });
-  const close = once((lingers) => stop(sources, options, looking, lingers));
+  const close = once((lingers) => stop(sources, options, memory, looking, lingers));
   return { ...paths, node, failed, reloadKeys, close };
+}
+
+function rekey({ driver, disk, link }: StatsSources, memory: NetworkMemory, keys: KeyMaterial) {
+  driver.rekey(new Keyring(keys));
+  disk?.rekey(keys);
+  memory.rekey();
+  link?.reload();
 }
 
 async function stop(
   { driver, sockets, link, disk }: StatsSources,
   { configuration, log, inherited }: SidecarOptions,
+  memory: NetworkMemory,
   looking: NodeJS.Timeout,
   lingers: boolean | undefined,
 ): Promise<void> {
@@ -166,15 +174,16 @@ async function stop(
   await closeLocalSockets(sockets);
   await driver.close();
   link?.close();
+  await memory.close();
   await disk?.close();
 }
 
-/** Checks for warnings and surveys the keys now and at intervals, and returns the timer. */
+/** Checks for warnings and lets the `watchers` look, now and at intervals, and returns the timer. */
 function watchHealth(
   { warnings, sockets, disk, driver }: StatsSources,
   settled: Settled,
   { inherited, conditions = [] }: SidecarOptions,
-  survey: KeySurvey,
+  watchers: readonly { look(nowMs: number): void }[],
 ): NodeJS.Timeout {
   watchSockets(warnings, sockets, inherited);
   warnings.watch(() => disk?.look() ?? []);
@@ -183,7 +192,7 @@ function watchHealth(
   const look = () => {
     const { monotonicMs } = driver.now();
     warnings.look(monotonicMs);
-    survey.look(monotonicMs);
+    for (const watcher of watchers) watcher.look(monotonicMs);
   };
   look();
   return setInterval(look, limits.warningsEveryMs).unref();
@@ -210,15 +219,20 @@ function logRemoval(log: Log, { isOfOwner, count, complete }: Removal): void {
 
 function eventHandler(
   { teller, disk, link }: Pick<StatsSources, "disk" | "link"> & { teller: StoryTeller },
+  memory: NetworkMemory,
   log: Log,
 ) {
   return (event: CoreEvent): void => {
     if (event.event === "ready") link?.judgeOldContent();
-    if (event.event === "peer_up" || event.event === "peer_restarted") teller.met(event.peer);
+    if (event.event === "peer_up" || event.event === "peer_restarted") {
+      teller.met(event.peer);
+      memory.met();
+    }
     if (event.event === "time_followed" && event.records > 0) disk?.renew();
     if (["peer_up", "peer_restarted", "long_split_ended"].includes(event.event))
       disk?.noteHistory();
     disk?.noteMembers();
+    void memory.save();
     logCoreEvent(log, event, disk?.isKeeping);
   };
 }
@@ -275,6 +289,7 @@ function withEviction(rest: Omit<Settled, "classify" | "evictedKeys">): Settled 
 
 function driverOptions(
   { configuration, node, boot, chosen, keys, link, classify, evictedKeys }: Settled,
+  memory: NetworkMemory,
   log: Log,
   hooks: Pick<DriverOptions, "onEvent" | "onCloned"> & { isOnDisk(): boolean },
 ): DriverOptions {
@@ -308,10 +323,10 @@ function driverOptions(
       backingStore: link,
       isOnDisk,
     },
-    uplink: uplinkOptions(gossip, chosen),
+    uplink: uplinkOptions(gossip, chosen, memory),
     seeds: {
       portDefault: gossip.port,
-      family: familyOf(gossip),
+      family: isIpv6(chosen.address) ? "IPv6" : "IPv4",
       lookup: systemLookup,
       onFailure: (peer, reason) => log.warn("peer_not_resolved", { peer, reason }),
     },

@@ -17,6 +17,7 @@ import { openTransport } from "../net/udp-transport.ts";
 import type { Warning } from "./health/warnings.ts";
 import { accessOf, redisPortOf } from "./local-sockets.ts";
 import { guardNetwork } from "./network-guard.ts";
+import { NetworkMemory } from "./network-memory.ts";
 import { NodeKeys } from "./node-keys.ts";
 import { checkBacking } from "./storage/backing-link.ts";
 import { guardDisk } from "./storage/session-disk.ts";
@@ -36,17 +37,23 @@ export interface Finding {
  * `provided` names the sockets and ports not to try, because the sidecar will take them over.
  */
 export async function checkStart(
-  { configuration, credentialsDirectory }: LoadedConfiguration,
+  { configuration, credentialsDirectory, cacheDirectory }: LoadedConfiguration,
   provided: readonly ConfigurationKey[] = [],
 ): Promise<Finding[]> {
   const { node, gossip, local, sessions } = configuration;
   const findings: Finding[] = [];
+  let keys: NodeKeys | undefined;
   const steps: (() => unknown)[] = [
     () => resolveNodeName(node, hostname()),
-    () => gossip.keyFile && new NodeKeys(gossip.keyFile, credentialsDirectory),
+    () => {
+      if (gossip.keyFile) keys = new NodeKeys(gossip.keyFile, credentialsDirectory);
+    },
     () => guardDisk(sessions, gossip),
     () => configuration.backing.url && checkBacking(configuration),
-    async () => findings.push(...(await checkNetwork(gossip, provided.includes("gossip.port")))),
+    async () => {
+      const memory = await NetworkMemory.read(configuration, cacheDirectory, keys);
+      findings.push(...(await checkNetwork(gossip, memory, provided.includes("gossip.port"))));
+    },
     () =>
       provided.includes("local.socket") ||
       checkSocket(local.socket || daemonSocketPath(), accessOf(local, "socket")),
@@ -71,12 +78,13 @@ export async function checkStart(
 
 async function checkNetwork(
   gossip: Configuration["gossip"],
+  memory: NetworkMemory,
   isProvided: boolean,
 ): Promise<Warning[]> {
-  const chosen = chooseUplink(gossip);
+  const chosen = chooseUplink(gossip, memory);
   const ofNetwork = guardNetwork(gossip, chosen);
   if (isProvided) return ofNetwork;
-  const transport = await openTransport(uplinkOptions(gossip, chosen), () => {});
+  const transport = await openTransport(uplinkOptions(gossip, chosen, memory), () => {});
   const sockets = { transport, networkTrouble: undefined };
   const warnings = [...ofNetwork, ...uplinkWarnings(gossip, sockets)];
   await transport.close();

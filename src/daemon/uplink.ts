@@ -12,22 +12,29 @@ import {
   type Interfaces,
   isIpv6Only,
   isLoopback,
+  type Preference,
+  preferring,
 } from "../net/interface-choice.ts";
 import type { Warning } from "./health/warnings.ts";
 import { guardNetwork } from "./network-guard.ts";
 
 type Gossip = Configuration["gossip"];
+type Memory = { readonly preference: Preference | undefined };
 type Sockets = Pick<Driver, "transport" | "networkTrouble">;
 
 /** Returns the configured interface, or throws an OperatorError if it does not exist. */
-export function chooseUplink(gossip: Gossip): ChosenInterface {
-  const interfaces = networkInterfaces();
+export function chooseUplink(gossip: Gossip, { preference }: Memory): ChosenInterface {
+  const interfaces = offered(gossip, preference, networkInterfaces());
   const family = familyOf(gossip, interfaces);
   try {
     return chooseInterface(gossip.interface, interfaces, family);
   } catch (error) {
     throw family === "IPv4" && isIpv6Only(gossip.interface, interfaces) ? lacksIpv4(gossip) : error;
   }
+}
+
+function offered(gossip: Gossip, preference: Memory["preference"], all: Interfaces): Interfaces {
+  return gossip.interface === "auto" ? preferring(preference, all) : all;
 }
 
 function lacksIpv4(gossip: Gossip): OperatorError {
@@ -43,7 +50,11 @@ function lacksIpv4(gossip: Gossip): OperatorError {
 }
 
 /** Returns the driver's network options, starting on the chosen interface. */
-export function uplinkOptions(gossip: Gossip, chosen: ChosenInterface): DriverOptions["uplink"] {
+export function uplinkOptions(
+  gossip: Gossip,
+  chosen: ChosenInterface,
+  memory: Memory,
+): DriverOptions["uplink"] {
   return {
     mode: gossip.mode,
     group: gossip.group,
@@ -53,7 +64,8 @@ export function uplinkOptions(gossip: Gossip, chosen: ChosenInterface): DriverOp
     receiveBufferBytes: gossip.receiveBufferBytes,
     faultDropRate: gossip.faultDropRate,
     interfaces: networkInterfaces,
-    follow: (used, interfaces) => {
+    follow: (used, all) => {
+      const interfaces = offered(gossip, memory.preference, all);
       // A node that loses its address for a while must stay in the family of its peers.
       const family = isIpv6(chosen.address) ? "IPv6" : "IPv4";
       const next = followInterface(used, gossip.interface, interfaces, family);
@@ -71,7 +83,7 @@ export function uplinkOptions(gossip: Gossip, chosen: ChosenInterface): DriverOp
  */
 export function familyOf(
   gossip: Pick<Gossip, "mode" | "group" | "interface" | "peers">,
-  interfaces: Interfaces = networkInterfaces(),
+  interfaces: Interfaces,
 ): Family {
   if (gossip.mode !== "unicast") return isIpv6(gossip.group) ? "IPv6" : "IPv4";
   if (isIpv6(gossip.interface)) return "IPv6";

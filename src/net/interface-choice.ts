@@ -28,6 +28,32 @@ export type Family = "IPv4" | "IPv6";
 
 export type Interfaces = NodeJS.Dict<NetworkInterfaceInfo[]>;
 
+/** The interface that a node has used before, and an address that shows in which family. */
+export interface Preference {
+  readonly link: string;
+  readonly host: string;
+}
+
+/** Hides the other networks from `auto`, as long as the preferred one exists. */
+export function preferring(preference: Preference | undefined, interfaces: Interfaces): Interfaces {
+  if (preference === undefined || !isNetwork(preference, interfaces)) return interfaces;
+  const all = Object.entries(interfaces);
+  return Object.fromEntries(all.filter(([name]) => linkOf(name) === preference.link));
+}
+
+/** Whether `auto` could choose this interface. */
+export function isNetwork({ link, host }: Preference, interfaces: Interfaces): boolean {
+  const choices = choicesOf(interfaces, isIpv6(host) ? "IPv6" : "IPv4");
+  return choices.some(({ name }) => linkOf(name) === link);
+}
+
+/** The interface that has this address. */
+export function linkAt(host: string, interfaces: Interfaces): string | undefined {
+  const candidates = candidatesOf(interfaces, isIpv6(host) ? "IPv6" : "IPv4");
+  const found = candidates.find(({ address }) => address === host);
+  return found && linkOf(found.name);
+}
+
 /**
  * Chooses the interface. Multicast always leaves through one. The kernel would take the one with
  * the default route, which on a host with several networks is often wrong, and nobody notices. The
@@ -115,7 +141,10 @@ export function linkOf(name: string): string {
   return name.split(":")[0] ?? name;
 }
 
-/** What container engines, hypervisors and keepalived add to a host. No peer is behind these. */
+/**
+ * What container engines, hypervisors and keepalived add to a host. No peer is behind these. A
+ * preference cannot replace this list, since a node has none at its first start or without a directory.
+ */
 const addedLink =
   /^(?:docker|br-[0-9a-f]{12}$|podman|cni|flannel|cali|veth[0-9a-f]{6}|virbr|lx[cd]br|incusbr|vrrp)/;
 /** Both ends of a guest's link have such names, but only the guest's has a routable address. */

@@ -30,7 +30,7 @@ export function runSidecar(
 /** Runs a sidecar until `stopped` resolves with the reason for stopping. */
 export async function serveUntil(
   stopped: Promise<string>,
-  { configuration, credentialsDirectory }: LoadedConfiguration,
+  { configuration, credentialsDirectory, cacheDirectory }: LoadedConfiguration,
   onStart: (sidecar: Sidecar) => void,
   inherited?: InheritedSockets,
 ): Promise<void> {
@@ -45,6 +45,7 @@ export async function serveUntil(
   const starting = startSidecar({
     configuration,
     credentialsDirectory,
+    cacheDirectory,
     log,
     inherited,
     conditions: [() => output.warnings],

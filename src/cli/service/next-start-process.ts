@@ -16,7 +16,9 @@ async function findErrors(trial: Trial): Promise<Finding[]> {
   });
   const check = () =>
     checkStart(loadConfiguration({ environment, flags: Object.fromEntries(sources) }), provided);
-  const isOfCredential = ({ text }: Finding) => sources.some(([, path]) => text.includes(path));
+  // The remembered interface is sealed with the key.
+  const isOfCredential = ({ code, text }: Finding) =>
+    sources.some(([, path]) => text.includes(path) || code === "E_INTERFACE");
   // systemd reads a credential as root, and gives the service a private copy.
   const asRoot = sources.length === 0 ? [] : await check();
   become(trial);

@@ -68,7 +68,7 @@ export class Greeter {
       if (nowMs >= reachability.greetDueMs) {
         reachability.greeted = true;
         // A peer that is down may now live where it was last heard from.
-        for (const address of new Set([peer.address, peer.source])) this.#greet(address);
+        for (const address of new Set([peer.address, peer.source])) this.greet(address);
         // The peer may have moved and still hear the group, although its own multicast is lost.
         if (peer.state === "down" && reachability.fault !== undefined) {
           this.#parts.outbox.multicast([{ tag: Tag.suspect, boot: peer.boot }]);
@@ -106,7 +106,7 @@ export class Greeter {
     if (nowMs < this.#seedsDueMs) return;
     for (const [address, seed] of this.#seeds) {
       if (nowMs < seed.dueMs) continue;
-      if (!isKnown(this.#parts.peers, address)) this.#greet(address);
+      if (!isKnown(this.#parts.peers, address)) this.greet(address);
       seed.dueMs = nowMs + backOffMs(limits.seedGreetMs, seed.tries++, limits.seedGreetMsMax);
     }
     this.#scheduleSeeds();
@@ -119,7 +119,7 @@ export class Greeter {
     }
   }
 
-  #greet(address: Address): void {
+  greet(address: Address): void {
     this.#parts.counters.paths.greetings += 1;
     this.#parts.outbox.unicast(address, [this.#parts.heartbeat(true)]);
   }

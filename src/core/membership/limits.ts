@@ -48,6 +48,12 @@ export const limits = {
   seedGreetMs: 60,
   seedGreetMsMax: 1_000,
   seedsMax: 1_024,
+  /** How long the address of a member that is away is remembered and greeted... */
+  rosterKeptMs: 86_400_000,
+  /** ...and that of how many at most. */
+  rosterAwayMax: 64,
+  /** How often those addresses are compared with the peers that are up. */
+  rosterReviewMs: 1_000,
 
   // Discovery: how nodes find the members of their cluster.
   /** How often names are resolved: by a node that is alone, joins or stops... */

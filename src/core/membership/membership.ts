@@ -1,3 +1,4 @@
+import type { Now } from "../../base/now.ts";
 import { type Datagram, Tag } from "../../protocol/frames.ts";
 import type { Counters } from "../counters.ts";
 import type { Address } from "../outbox.ts";
@@ -12,6 +13,7 @@ import { PathProbing } from "./path-probing.ts";
 import type { Peer } from "./peer.ts";
 import { type PeerObserver, PeerTable } from "./peer-table.ts";
 import type { Via } from "./reachability.ts";
+import { Roster } from "./roster.ts";
 import { Seeds } from "./seeds.ts";
 import type { Uses } from "./uses.ts";
 
@@ -35,6 +37,7 @@ export class Membership {
   readonly #reception: MulticastMonitor | undefined;
   readonly greeter: Greeter;
   readonly discovery: Discovery;
+  readonly roster: Roster;
   readonly gossip: MemberGossip;
   readonly evidence: Evidence;
   readonly #counters: Counters;
@@ -53,6 +56,7 @@ export class Membership {
     const { greeter, failureDetector } = this;
     const seeds = new Seeds(options.seeds ?? []);
     this.discovery = new Discovery({ ...parts, greeter, failureDetector }, seeds);
+    this.roster = new Roster({ peers, greeter, seeds });
     this.gossip = new MemberGossip({ ...parts, discovery: this.discovery });
     this.evidence = new Evidence(peers, this.discovery, options);
   }
@@ -85,12 +89,13 @@ export class Membership {
     this.failureDetector.resumed(pausedMs, nowMs);
   }
 
-  tick(nowMs: number): void {
+  tick(nowMs: number, { wallMs }: Now): void {
     this.peers.tick(nowMs);
     this.failureDetector.tick(nowMs);
     this.#reception?.tick(this.peers, nowMs);
     this.discovery.tick(nowMs);
     this.greeter.tick(nowMs);
+    this.roster.tick(nowMs, wallMs);
     this.paths.tick(nowMs);
     this.gossip.tick(nowMs);
     this.evidence.tick(nowMs);
@@ -102,6 +107,7 @@ export class Membership {
       this.failureDetector.dueMs,
       this.#reception?.dueMs ?? Number.POSITIVE_INFINITY,
       this.greeter.dueMs,
+      this.roster.dueMs,
       this.paths.dueMs,
       this.gossip.dueMs,
     );

@@ -12,7 +12,7 @@ import { BufferOverflows } from "./buffer-overflows.ts";
 import { clockWarnings } from "./clock-warnings.ts";
 import { ConsistencyWarnings } from "./consistency-warnings.ts";
 import { CpuWarnings, sizeWarnings } from "./cpu-warnings.ts";
-import { discoveryWarnings } from "./discovery-warnings.ts";
+import { discoveryWarnings, missedWarnings } from "./discovery-warnings.ts";
 import { Growth } from "./growth.ts";
 import { MissingNodes } from "./missing-nodes.ts";
 import { membershipWarnings } from "./peer-liveness.ts";
@@ -43,6 +43,7 @@ export function watchConditions(
   conditions.push(() => clockWarnings(replica, driver.now()));
   conditions.push(() => joinWarnings(driver));
   conditions.push((nowMs) => discoveryWarnings(replica, gossip.nodesMin, nowMs));
+  conditions.push(() => missedWarnings(replica, gossip.nodesExpected));
   conditions.push(() => storeWarnings(replica, evictedKeys.patterns));
   conditions.push(() => tombstoneWarnings(replica, driver.now().wallMs));
   conditions.push((nowMs) => splitWarnings(replica.reunion.lastSplit, nowMs));

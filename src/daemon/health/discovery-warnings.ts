@@ -73,6 +73,24 @@ function unreachableWarnings({ discovery }: Replica): Warning[] {
   return [{ code: "members_unreachable", text, about: members.map(({ name }) => name) }];
 }
 
+/**
+ * Warns if this node has met none of the members that it left running, unless it is meant to be alone.
+ * While it has doubts, `searchWarnings` says so.
+ */
+export function missedWarnings(
+  { roster, evidence, join }: Replica,
+  nodesExpected: number,
+): Warning[] {
+  if (join.phase === "joining" || nodesExpected === 1 || evidence.doubts() !== undefined) return [];
+  const members = roster.missed();
+  if (members.length === 0) return [];
+  const text =
+    `${members.map(({ name, address }) => `${name} (${address})`).join(", ")}: still ran when this ` +
+    "node stopped, and no member has answered since, so it may lack their logins and logouts: " +
+    "start them, or check that firewalls pass UDP; if it is the only node now, set gossip.nodesExpected to 1";
+  return [{ code: "members_unreachable", text, about: members.map(({ name }) => name) }];
+}
+
 function minimumWarnings(replica: Replica, nodesMin: number, nowMs: number): Warning[] {
   const { evidence, discovery, join, reads } = replica;
   // Every node is alone for the first moments after its start.

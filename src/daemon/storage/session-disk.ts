@@ -112,6 +112,10 @@ export class SessionDisk {
     return this.#lock !== undefined && this.#diskLog.isComplete && this.#lateMs() === 0;
   }
 
+  get holdsLock(): boolean {
+    return this.#lock !== undefined;
+  }
+
   /** Returns the oldest pending change's age if overdue, or 0. A hung device gives no error. */
   #lateMs(): number {
     const { driver, flushMs } = this.#options;

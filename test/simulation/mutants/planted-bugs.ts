@@ -1010,6 +1010,22 @@ const discovery: readonly PlantedBug[] = [
     test: "simulation/scenarios/deploys",
   },
   {
+    name: "discovery: members that are away are not greeted",
+    file: "core/membership/roster.js",
+    find: "this.#parts.greeter.greet(address);",
+    replace: "",
+    why: "a node behind a firewall starts alone",
+    test: "simulation/scenarios/roster",
+  },
+  {
+    name: "discovery: the address of a pod that has left DNS is remembered",
+    file: "core/membership/roster.js",
+    find: "address === listedAddress ||",
+    replace: "",
+    why: "whoever gets that address next is greeted",
+    test: "simulation/scenarios/roster",
+  },
+  {
     name: "discovery: a pod that has left DNS is still missed",
     file: "core/membership/discovery.js",
     find: "!this.isRetired(peer) && ",

@@ -1,6 +1,7 @@
 import type { Now } from "../../../src/base/now.ts";
 import { Prng } from "../../../src/base/prng.ts";
 import type { Via } from "../../../src/core/membership/reachability.ts";
+import type { Whereabouts } from "../../../src/core/membership/roster.ts";
 import type { Address, CoreEvent, Outbox } from "../../../src/core/outbox.ts";
 import { Replica } from "../../../src/core/replica.ts";
 import type { EvictionClass } from "../../../src/core/store/eviction/eviction-class.ts";
@@ -114,6 +115,7 @@ export class SimNode implements Outbox {
   readonly #unread = new Set<() => void>();
   /** The members that its disk names. */
   #survivors: readonly string[] = [];
+  #roster: readonly Whereabouts[] = [];
   bytesSent = 0;
   datagramsSent = 0;
   /** When it last went over to the time of others, and what it had stamped with it. */
@@ -354,11 +356,16 @@ export class SimNode implements Outbox {
     trace.note(nowMs, "start", this.index, boot);
     this.#world.onStart(this);
     this.disk?.start(this.#life);
-    replica.evidence.recall(this.#survivors);
+    this.#recall(replica);
     this.#world.backing?.tell(this);
     replica.start(this.now);
     this.resolveSeeds();
     this.wake();
+  }
+
+  #recall({ evidence, roster }: Replica): void {
+    evidence.recall(this.#survivors);
+    roster.recall(this.#roster);
   }
 
   /** Where the configured names lead to now. */
@@ -417,7 +424,10 @@ export class SimNode implements Outbox {
 
   #stop(): void {
     if (this.#life !== undefined) this.#world.onEnd(this.#life.boot);
-    if (this.disk && this.#life) this.#survivors = this.#life.replica.evidence.membersToRecall();
+    if (this.disk && this.#life) {
+      this.#survivors = this.#life.replica.evidence.membersToRecall();
+      this.#roster = this.#life.replica.roster.members();
+    }
     this.disk?.stop();
     this.#life?.driver.stop();
     this.#life = undefined;

@@ -143,6 +143,18 @@ export class NetworkLab {
     this.#drop(host, `udp dport != ${port} drop`);
   }
 
+  /** A stateful firewall without a rule for the sidecar: only answers come in. */
+  admitAnswers(host: LabHost): void {
+    this.#drop(host, "iifname != lo ct state != { established, related } drop");
+  }
+
+  /** Gives the host a further network, on which there is no peer. */
+  addVpn({ namespace }: LabHost): void {
+    ip("-n", namespace, "link", "add", "tailscale0", "up", "type", "veth", "peer", "name", "far0");
+    ip("-n", namespace, "link", "set", "far0", "up");
+    ip("-n", namespace, "addr", "add", "100.64.0.1/32", "dev", "tailscale0");
+  }
+
   /** Drops datagrams to this UDP port of the host, so that senders get no refusal. */
   block(port: number, host: LabHost): void {
     this.#drop(host, `udp dport ${port} drop`);

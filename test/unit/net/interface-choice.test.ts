@@ -7,6 +7,7 @@ import {
   chooseInterface,
   type Family,
   followInterface,
+  preferring,
 } from "../../../src/net/interface-choice.ts";
 
 function v4(address: string, internal = false): NetworkInterfaceInfo {
@@ -167,6 +168,20 @@ test("auto does not strand a node on Docker's bridge when its network is away fo
   assert.deepEqual(followInterface(bridge, "auto", { ...away, eth0 }, "IPv4"), own);
   assert.deepEqual(followInterface(bridge, "auto", away, "IPv4"), bridge);
   assert.deepEqual(followInterface(bridge, "docker0", { ...away, eth0 }, "IPv4"), bridge);
+});
+
+test("auto keeps to the preferred interface while that is a network of its family", () => {
+  const tailscale0 = [v4("100.64.0.1")];
+  const choice = (link: string, host: string, all: Parameters<typeof preferring>[1]) =>
+    chooseInterface("auto", preferring({ link, host }, all)).name;
+  assert.equal(choice("eth0", "10.0.0.9", { lo, tailscale0, eth0, eth1 }), "eth0");
+  assert.equal(choice("eth0", "10.0.0.5", { lo, eth0: [v6("fe80::1")], br0: eth0 }), "br0");
+  assert.equal(choice("docker0", "192.168.1.5", { lo, docker0: eth1, eth0 }), "eth0");
+  assert.equal(choice("lo", "127.0.0.1", { lo, eth0 }), "eth0");
+  assert.throws(() => choice("eth9", "10.0.0.5", { lo, eth0, eth1 }), { code: "E_INTERFACE" });
+  const gossip = { mode: "unicast", group: "", interface: "auto", peers: [] } as const;
+  const all = { lo, tailscale0, eth0: [v6("fd00::2")] };
+  assert.equal(familyOf(gossip, preferring({ link: "eth0", host: "fd00::2" }, all)), "IPv6");
 });
 
 test("auto takes a guest's own veth0 or vnet0 for a network, but not the host's end of it", () => {

@@ -1,0 +1,124 @@
+import { backOffMs } from "../../base/back-off.ts";
+import type { Address } from "../outbox.ts";
+import type { Greeter } from "./greeter.ts";
+import { limits } from "./limits.ts";
+import type { Seeds } from "./seeds.ts";
+import type { Uses } from "./uses.ts";
+
+/** Where a member was last seen. */
+export interface Whereabouts {
+  readonly name: string;
+  readonly address: Address;
+  /** The cluster time since which it has not been up. */
+  readonly goneMs?: number | undefined;
+  /** Whether it would outlive this node, or did so and no member has been met since. */
+  readonly isLeftRunning: boolean;
+}
+
+interface Entry {
+  member: Whereabouts;
+  greetMs: number;
+  pauseMs: number;
+}
+
+interface Parts extends Uses<"peers"> {
+  readonly greeter: Pick<Greeter, "greet">;
+  readonly seeds: Seeds;
+}
+
+/**
+ * Remembers where members were, also across a restart, and greets those that are away. A stateful
+ * firewall admits what comes from an address that this node has just sent to. So the two meet even
+ * if this node's port is closed, whichever of them starts last.
+ *
+ * An address is only a hint: it delays no start, and whoever answers is verified like any peer.
+ * Addresses that the configured names have listed are left to those, since pods never return to theirs.
+ */
+export class Roster {
+  readonly #parts: Parts;
+  readonly #entries = new Map<Address, Entry>();
+  #nowMs = 0;
+  #wallMs = 0;
+  #reviewMs = Number.NEGATIVE_INFINITY;
+  #dueMs = Number.POSITIVE_INFINITY;
+
+  constructor(parts: Parts) {
+    this.#parts = parts;
+  }
+
+  /** Restores the `members` of this node's previous run. */
+  recall(members: readonly Whereabouts[]): void {
+    for (const member of members) {
+      if (this.#entries.has(member.address)) continue;
+      this.#entries.set(member.address, { member, greetMs: 0, pauseMs: limits.seedGreetMs });
+      this.#dueMs = Number.NEGATIVE_INFINITY;
+    }
+  }
+
+  members(): Whereabouts[] {
+    this.#review();
+    return Array.from(this.#entries.values(), ({ member }) => member);
+  }
+
+  /** The members that this node left running, if it has met no member since. */
+  missed(): Whereabouts[] {
+    return this.members().filter(
+      ({ goneMs, isLeftRunning }) => isLeftRunning && goneMs !== undefined,
+    );
+  }
+
+  get dueMs(): number {
+    return this.#dueMs;
+  }
+
+  tick(nowMs: number, wallMs: number): void {
+    this.#nowMs = nowMs;
+    this.#wallMs = wallMs;
+    if (nowMs < Math.min(this.#dueMs, this.#reviewMs)) return;
+    this.#reviewMs = nowMs + limits.rosterReviewMs;
+    this.#review();
+    this.#dueMs = Number.POSITIVE_INFINITY;
+    for (const [address, entry] of this.#entries) {
+      if (entry.member.goneMs === undefined) continue;
+      if (nowMs >= entry.greetMs) {
+        this.#parts.greeter.greet(address);
+        entry.greetMs = nowMs + entry.pauseMs;
+        entry.pauseMs = backOffMs(entry.pauseMs, 1, limits.greetMsMax);
+      }
+      this.#dueMs = Math.min(this.#dueMs, entry.greetMs);
+    }
+  }
+
+  #review(): void {
+    // The time is unknown before the first tick.
+    if (this.#wallMs === 0) return;
+    const { peers, seeds } = this.#parts;
+    const up = [...peers.up()];
+    // A node that has names and a peer learns of all others by gossip.
+    const keptMs =
+      seeds.areConfigured && up.length > 0 ? limits.nodeMissingMs : limits.rosterKeptMs;
+    const away: Whereabouts[] = [];
+    for (const [address, entry] of this.#entries) {
+      const { name, goneMs, isLeftRunning } = entry.member;
+      if (up.some((peer) => peer.address === address)) continue;
+      // One that falls silent or leaves while this node runs is not left running.
+      const isMissed = isLeftRunning && up.length === 0 && entry.greetMs !== notGreeted;
+      entry.member = { name, address, goneMs: goneMs ?? this.#wallMs, isLeftRunning: isMissed };
+      if (entry.greetMs === notGreeted) entry.greetMs = this.#nowMs + limits.rosterReviewMs;
+      const isOld = Math.abs(this.#wallMs - (goneMs ?? this.#wallMs)) >= keptMs;
+      const hasMoved = up.some((peer) => peer.name === name);
+      if (isOld || hasMoved || seeds.listed.has(address)) this.#entries.delete(address);
+      else away.push(entry.member);
+    }
+    away.sort((left, right) => (right.goneMs ?? 0) - (left.goneMs ?? 0));
+    for (const { address } of away.slice(limits.rosterAwayMax)) this.#entries.delete(address);
+    for (const { name, address, phase, listedAddress } of up) {
+      const member = { name, address, isLeftRunning: phase !== "leaving" };
+      if (address === listedAddress || seeds.listed.has(address)) this.#entries.delete(address);
+      else this.#entries.set(address, { member, greetMs: notGreeted, pauseMs: limits.greetMsMax });
+    }
+  }
+}
+
+/** Marks a member that was up at the last review. */
+const notGreeted = Number.POSITIVE_INFINITY;

@@ -1,0 +1,78 @@
+/** What a restarted sidecar remembers of its network. */
+import assert from "node:assert/strict";
+import { cpSync, mkdirSync, readdirSync, readFileSync } from "node:fs";
+import { join } from "node:path";
+import { type TestContext, test } from "node:test";
+import { runCommand } from "../../support/processes/command-line.ts";
+import { KeyFiles } from "../../support/processes/key-files.ts";
+import { type LabHost, NetworkLab, withoutLab } from "../../support/processes/network-lab.ts";
+import { eventually, ProcessCluster } from "../../support/processes/sidecar-process.ts";
+
+const skip = withoutLab();
+
+/** Two hosts with a session, and a place that each has by this variable. */
+async function openSite(t: TestContext, variable: string) {
+  const lab = new NetworkLab(2);
+  const cluster = await ProcessCluster.open();
+  t.after(() => cluster.close().finally(() => lab.remove()));
+  const keys = new KeyFiles(cluster.directory);
+  const placeOf = (name: string) => join(cluster.directory, `${name}-place`);
+  const add = (name: string, { prefix }: LabHost) => {
+    mkdirSync(placeOf(name), { recursive: true, mode: 0o700 });
+    const settings = { SESSIONCAST_GOSSIP_INTERFACE: "auto", [variable]: placeOf(name) };
+    return cluster.add(name, { ...keys.environment(name), ...settings }, prefix);
+  };
+  const [near, host] = lab.hosts;
+  assert(near && host);
+  const [other, node] = await Promise.all([add("other", near).start(), add("node", host).start()]);
+  await (await other.client()).create("stayer", {});
+  await cluster.converged(1);
+  return { lab, cluster, keys, near, host, other, node, add, placeOf };
+}
+
+for (const variable of ["SESSIONCAST_SESSIONS_DIRECTORY", "SIDECAR_CACHE_DIRECTORY"]) {
+  test(`with ${variable}, a restart outlives a closed port and a VPN`, { skip }, async (t) => {
+    const { lab, cluster, host, other, node, placeOf } = await openSite(t, variable);
+    await node.kill("SIGINT");
+    assert(!readFileSync(join(placeOf("node"), "network")).includes("other"), "it is sealed");
+    lab.admitAnswers(host);
+    lab.addVpn(host);
+    await (await other.client()).create("comer", {});
+    await node.start();
+    await cluster.converged(2);
+  });
+}
+
+test("a node returns from a VPN to its own interface when that is back", { skip }, async (t) => {
+  const { lab, host, node } = await openSite(t, "SIDECAR_CACHE_DIRECTORY");
+  const isAt = async (start: string) => (await node.stats()).datagrams.address.startsWith(start);
+  await node.kill("SIGINT");
+  lab.unplug(host);
+  lab.addVpn(host);
+  await node.start();
+  assert(await isAt("100.64."));
+  await node.kill("SIGINT");
+  await node.start();
+  lab.plug(host);
+  await eventually(() => isAt(host.address), "it is on eth0 again");
+});
+
+test("doctor fails on a node that is cut off after a restart, but not on its clone", {
+  skip,
+}, async (t) => {
+  const { lab, near, host, node, add, placeOf } = await openSite(t, "SIDECAR_CACHE_DIRECTORY");
+  await node.kill("SIGINT");
+  assert.deepEqual(readdirSync(placeOf("node")), ["network"]);
+  cpSync(placeOf("node"), placeOf("clone"), { recursive: true });
+  lab.part([near], [host]);
+  await node.start();
+  const { code, stdout } = await runCommand(["doctor", "--socket", node.socket]);
+  assert.match(stdout, /other \(198\.18\.83\.1:\d+\): still ran.*\(members_unreachable\)/s);
+  assert.equal(code, 1);
+  const metrics = await runCommand(["metrics", "--socket", node.socket]);
+  assert.match(metrics.stdout, /code="members_unreachable",severity="critical"\} 1/);
+  await node.kill("SIGINT");
+  const { warningCodes, paths } = await (await add("clone", host).start()).stats();
+  assert(!warningCodes.includes("members_unreachable"));
+  assert.equal(paths.greetings, 0);
+});
