@@ -21,17 +21,22 @@ export async function withServers(
 ): Promise<void> {
   const rack = await Rack.open();
   t.after(() => rack.close());
-  const { directory } = rack;
   const servers = await Promise.all([rack.add(shared), rack.add(shared)]);
+  await balance(rack, servers);
+  await work({ servers, directory: rack.directory });
+}
+
+/** Puts the shipped nginx file in front of two or three servers. */
+export async function balance(rack: Rack, servers: readonly BootedServer[]): Promise<void> {
+  const { directory } = rack;
   const shipped = readFileSync("config/nginx-round-robin.conf", "utf8")
-    .replace(/server app-3.*/, "")
+    .replace(/server app-3.*/, (line) => (servers.length > 2 ? line : ""))
     .replace(/app-(\d)/g, (_, number) => servers[number - 1]?.address ?? "")
     .replace("listen 80", `listen unix:${directory}/front`);
   const main = `daemon off; master_process off; pid ${directory}/pid; events {}`;
   writeFileSync(join(directory, "nginx.conf"), `${main} http { access_log off; ${shipped} }`);
   rack.spawn(`exec nsenter -n -t ${rack.switchPid} nginx -e $0/log -c $0/nginx.conf`, directory);
   await eventually(() => existsSync(join(directory, "pid")), "nginx listens");
-  await work({ servers, directory });
 }
 
 /** Resolves when the server itself answers a new visitor. */
@@ -95,7 +100,7 @@ export class User {
   readonly #cookies = new Map<string, string>();
   #visits = 0;
 
-  private constructor({ directory }: ServerSite) {
+  constructor({ directory }: Pick<ServerSite, "directory">) {
     this.#socketPath = join(directory, "front");
   }
 
@@ -108,7 +113,7 @@ export class User {
 
   /** Returns "ok", "logged out", "write lost", or the status of a failure. */
   async visit(method: "GET" | "POST"): Promise<string> {
-    const page = await this.#load(method).catch(String);
+    const page = await this.load(method).catch(String);
     const visits = Number(/^visit (\d+)/.exec(page)?.[1]);
     if (Number.isNaN(visits)) return page;
     const before = this.#visits;
@@ -118,12 +123,13 @@ export class User {
     return visits === 1 ? "logged out" : "write lost";
   }
 
-  #load(method: string): Promise<string> {
+  /** Returns the page, or the status of a failure. With `keepsCookies`, it takes no new ones. */
+  load(method: string, path = "/", keepsCookies = false): Promise<string> {
     const headers = { cookie: [...this.#cookies.values()].join("; ") };
     return new Promise((done, fail) => {
-      const sent = request({ socketPath: this.#socketPath, method, headers, agent: false });
+      const sent = request({ socketPath: this.#socketPath, path, method, headers, agent: false });
       sent.on("error", fail).on("response", (response) => {
-        for (const line of response.headers["set-cookie"] ?? [])
+        for (const line of keepsCookies ? [] : (response.headers["set-cookie"] ?? []))
           this.#cookies.set(line.replace(/=.*/, ""), line.replace(/;.*/, ""));
         const { statusCode } = response;
         text(response).then((page) => done(statusCode === 200 ? page : String(statusCode)), fail);

@@ -3,10 +3,10 @@ import { strict as assert } from "node:assert";
 import { existsSync, mkdirSync, readFileSync } from "node:fs";
 import { join } from "node:path";
 import { type TestContext, test } from "node:test";
-import { portableRuntime } from "../../../src/cli/bundle/node-runtime.ts";
 import { buildRelease } from "../../support/processes/old-release.ts";
 import { type BootedServer, withoutServers } from "../../support/servers/booted-server.ts";
 import { build, built } from "../redis-apps/app-builds.ts";
+import { buildDeb } from "./deb.ts";
 import {
   crash,
   type Mishap,
@@ -32,22 +32,11 @@ const previousCommit = "15e6bd2f";
 const shared = { packages: join(built, "packages"), previous: join(built, "previous") };
 const manual = "config/manual/deploying.md";
 
-function isPortable(): boolean {
-  try {
-    return Boolean(portableRuntime(process.execPath));
-  } catch {
-    return false;
-  }
-}
-
 /** These tests run only on request, so what is missing fails them. */
 function prepare(stack: Stack): void {
   assert.equal(withoutServers() || stack.prepare(), undefined);
   if (existsSync(shared.previous)) return;
-  // A Node with shared libraries cannot be bundled.
-  const node = existsSync("/usr/bin/node") && !isPortable() ? "/usr/bin/node" : process.execPath;
-  const bundle = [process.execPath, "dist/src/cli/bundle/main.js", "--fast", "--format", "deb"];
-  build([...bundle, "--node", node, "--out", shared.packages]);
+  buildDeb(shared.packages);
   mkdirSync(shared.previous);
   buildRelease(previousCommit, shared.previous);
   build(["ln", "-sfn", "/opt/checkout/node_modules", join(shared.previous, "node_modules")]);

@@ -126,6 +126,8 @@ export class BootedServer {
   readonly address: string;
   /** Where this host sees the server's files, except those in /usr and /run. */
   readonly root: string;
+  /** Commands that change the server's network at each boot, before any unit starts. */
+  readonly networkLines = new Set<string>();
   readonly #rack: Rack;
   readonly #shared: Readonly<Record<string, string>>;
   #child: ChildProcess | undefined;
@@ -153,6 +155,7 @@ export class BootedServer {
       ip link set ${port} netns ${onSwitch}; nsenter --net=${onSwitch} ip link set ${port} master sw0 up
       ip link set lo up; ip addr add ${this.address}/24 dev eth0; ip link set eth0 up
       ip route add default via 10.78.0.100
+      ${[...this.networkLines].join("\n")}
       mount --bind ${this.root} ${this.root}; cd ${this.root}; ${mounts.join("\n")} ${bootScript}`;
     const child = this.#rack.spawn(
       `mkdir -p ${cgroup}/${this.name}; echo $$ > ${cgroup}/${this.name}/cgroup.procs
@@ -166,6 +169,10 @@ export class BootedServer {
     this.#pid = sh(`ps -o pid= --ppid ${child.pid}`);
     await this.until("systemctl is-system-running | grep -E 'starting|running|degraded'");
     return this;
+  }
+
+  get isOn(): boolean {
+    return this.#pid !== undefined;
   }
 
   /** Stops all units in the order of a reboot, and turns the server off. */

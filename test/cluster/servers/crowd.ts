@@ -1,0 +1,116 @@
+/** Twenty browsers whose users log in, browse and log out, and who keep trying their ended cookies. */
+import { setTimeout as pause } from "node:timers/promises";
+import type { Prng } from "../../../src/base/prng.ts";
+import { eventually } from "../../support/processes/sidecar-process.ts";
+import { User } from "./server-site.ts";
+
+const browserCount = 20;
+/** Half of the users stay. The others log out after this many pages, on average. */
+const pagesPerLogin = 8;
+const endedMax = 20;
+
+export interface Harm {
+  readonly what: "logged out" | "logged in again";
+  /** When the login or logout that it undoes was answered. */
+  readonly changedMs: number;
+}
+
+interface Visitor {
+  readonly user: User;
+  changedMs: number | undefined;
+  /** How many of its requests were answered. */
+  answers: number;
+}
+
+const noFigures = () => ({ requests: 0, logouts: 0, failed: 0, writesLost: 0, slowestMs: 0 });
+
+export class Crowd {
+  readonly #site: { readonly directory: string };
+  readonly #prng: Prng;
+  readonly #present = new Set<Visitor>();
+  readonly #ended = new Set<Visitor>();
+  readonly #loops: Promise<void>[];
+  readonly #harms: Harm[] = [];
+  #figures = noFigures();
+  #isOver = false;
+
+  constructor(site: { readonly directory: string }, prng: Prng) {
+    this.#site = site;
+    this.#prng = prng;
+    this.#loops = Array.from({ length: browserCount }, (_, at) => this.#browse(at % 2 === 0));
+    this.#loops.push(this.#tryEnded());
+  }
+
+  /** Resolves when each session has been tried as often as there are servers, or has ended. */
+  async tryAll(servers: number): Promise<void> {
+    const goals = [...this.#present, ...this.#ended].map((each) => ({
+      each,
+      goal: each.answers + servers,
+    }));
+    const isKnown = (each: Visitor) => this.#present.has(each) || this.#ended.has(each);
+    await eventually(
+      () => goals.every(({ each, goal }) => each.answers >= goal || !isKnown(each)),
+      "all users are served",
+    );
+  }
+
+  /** Returns what has happened since the last call. */
+  report(): { harms: Harm[]; figures: ReturnType<typeof noFigures> } {
+    const figures = this.#figures;
+    this.#figures = noFigures();
+    return { harms: this.#harms.splice(0), figures };
+  }
+
+  async end(): Promise<void> {
+    this.#isOver = true;
+    await Promise.all(this.#loops);
+  }
+
+  async #browse(stays: boolean): Promise<void> {
+    while (!this.#isOver) {
+      const visitor: Visitor = { user: new User(this.#site), changedMs: undefined, answers: 0 };
+      this.#present.add(visitor);
+      do {
+        await pause(500 + 1_000 * this.#prng.fraction());
+        await this.#visit(visitor);
+      } while (!this.#isOver && (stays || !this.#prng.chance(1 / pagesPerLogin)));
+      // After a logout that has failed, the session may be in either state.
+      const page = await visitor.user.load("POST", "/?logout", true).catch(String);
+      this.#present.delete(visitor);
+      if (page !== "bye" || visitor.changedMs === undefined) continue;
+      this.#figures.logouts++;
+      visitor.changedMs = Date.now();
+      this.#ended.add(visitor);
+      for (const old of [...this.#ended].slice(0, -endedMax)) this.#ended.delete(old);
+    }
+  }
+
+  async #visit(visitor: Visitor): Promise<void> {
+    const beganMs = Date.now();
+    const outcome = await visitor.user.visit(this.#prng.chance(1 / 3) ? "POST" : "GET");
+    const figures = this.#figures;
+    figures.requests++;
+    figures.slowestMs = Math.max(figures.slowestMs, Date.now() - beganMs);
+    if (outcome === "logged out") {
+      this.#harms.push({ what: outcome, changedMs: visitor.changedMs ?? 0 });
+      visitor.changedMs = undefined;
+    } else if (outcome === "write lost") figures.writesLost++;
+    else if (outcome !== "ok") return void figures.failed++;
+    visitor.changedMs ??= Date.now();
+    visitor.answers++;
+  }
+
+  async #tryEnded(): Promise<void> {
+    const peek = async (visitor: Visitor) => {
+      const page = await visitor.user.load("GET", "/?peek", true).catch(String);
+      if (page === "out") visitor.answers++;
+      if (page !== "in") return;
+      this.#harms.push({ what: "logged in again", changedMs: visitor.changedMs ?? 0 });
+      this.#ended.delete(visitor);
+    };
+    while (!this.#isOver) {
+      for (const visitor of [...this.#ended]) await Promise.all([peek(visitor), pause(70)]);
+      await pause(70);
+    }
+  }
+}
