@@ -2,6 +2,7 @@ import { backOffMs } from "../../base/back-off.ts";
 import { membersThatFit } from "../../protocol/datagram-room.ts";
 import { type AskMembers, type Member, type Members, Tag } from "../../protocol/frames.ts";
 import type { Discovery } from "./discovery.ts";
+import type { Greeter } from "./greeter.ts";
 import { limits } from "./limits.ts";
 import { listStart } from "./list-request.ts";
 import type { Peer } from "./peer.ts";
@@ -9,6 +10,7 @@ import type { Uses } from "./uses.ts";
 
 interface Parts extends Uses<"peers" | "outbox" | "budget" | "prng" | "counters"> {
   readonly discovery: Discovery;
+  readonly greeter: Pick<Greeter, "greet">;
 }
 
 /**
@@ -18,10 +20,15 @@ interface Parts extends Uses<"peers" | "outbox" | "budget" | "prng" | "counters"
  *
  * A peer is asked again soon while it lists a member that is not up here. Otherwise a node asks
  * roughly one peer every `membersEveryMs`, whatever the size of the cluster.
+ *
+ * A peer that hears no multicast may be behind a stateful firewall, which admits a newcomer only once
+ * that peer has greeted it. So such a peer is greeted when a member comes up, and then asks for the list.
  */
 export class MemberGossip {
   readonly #parts: Parts;
   #dueMs = Number.POSITIVE_INFINITY;
+  /** When the latest member came up. */
+  #newestMs = Number.NEGATIVE_INFINITY;
 
   constructor(parts: Parts) {
     this.#parts = parts;
@@ -35,8 +42,22 @@ export class MemberGossip {
     this.#dueMs = Number.POSITIVE_INFINITY;
     for (const peer of this.#parts.peers.all()) {
       if (!peer.isActive) continue;
+      if (peer.listRequest.upSinceMs > this.#newestMs) this.#announce(peer, nowMs);
       if (nowMs >= peer.listRequest.dueMs) this.#ask(peer, nowMs);
       this.#dueMs = Math.min(this.#dueMs, peer.listRequest.dueMs);
+    }
+  }
+
+  /** Takes a greeting, which may announce a newcomer. */
+  onGreeting({ reachability, listRequest: request }: Peer, nowMs: number): void {
+    if (reachability.fault !== undefined && request.nonce === undefined) request.dueMs = nowMs;
+  }
+
+  #announce(newcomer: Peer, nowMs: number): void {
+    this.#newestMs = newcomer.listRequest.upSinceMs;
+    for (const peer of this.#parts.peers.up()) {
+      const isDeaf = nowMs < peer.reachability.copiesUntilMs;
+      if (isDeaf && peer !== newcomer) this.#parts.greeter.greet(peer.address);
     }
   }
 

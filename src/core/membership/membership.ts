@@ -57,7 +57,7 @@ export class Membership {
     const seeds = new Seeds(options.seeds ?? []);
     this.discovery = new Discovery({ ...parts, greeter, failureDetector }, seeds);
     this.roster = new Roster({ peers, greeter, seeds });
-    this.gossip = new MemberGossip({ ...parts, discovery: this.discovery });
+    this.gossip = new MemberGossip({ ...parts, greeter, discovery: this.discovery });
     this.evidence = new Evidence(peers, this.discovery, options);
   }
 
@@ -73,6 +73,7 @@ export class Membership {
     if (via === "unicast") {
       const heartbeat = datagram.frames.find((frame) => frame.tag === Tag.heartbeat);
       this.greeter.heard(peer, heartbeat, nowMs);
+      if (heartbeat?.hello) this.gossip.onGreeting(peer, nowMs);
     }
     return peer;
   }

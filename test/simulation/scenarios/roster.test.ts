@@ -66,6 +66,16 @@ for (const walled of [[0], [1], [0, 1]]) {
   });
 }
 
+test("a node behind a firewall meets a new member before that is ready", () => {
+  const site = new Site(2);
+  site.walled.add(1);
+  site.advance(15_000);
+  const newcomer = site.add();
+  newcomer.start();
+  assert(site.advanceUntil(() => site.ready, 5_000));
+  assert(site.node(1).knows(newcomer) && newcomer.knows(site.node(1)));
+});
+
 test("a node that meets no member which it left running starts at once, and warns until it does", () => {
   const site = new Site(2);
   site.linked = () => false;
