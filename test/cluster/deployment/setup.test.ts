@@ -1,6 +1,6 @@
 /** `setup`, `config` and `doctor` on booted servers, with the checkout linked as npm would link it. */
 import assert from "node:assert/strict";
-import { readFileSync } from "node:fs";
+import { appendFileSync, readFileSync } from "node:fs";
 import { type TestContext, test } from "node:test";
 import { withoutLongTests } from "../../support/long-tests.ts";
 import { type BootedServer, Rack, withoutServers } from "../../support/servers/booted-server.ts";
@@ -148,7 +148,9 @@ test("the join file follows the key file, however that is changed", long, async 
   await server.run(followed);
   await server.run(`cat first > /etc/sessioncast/key; sessioncast keys reload; ${followed}`);
   await server.shutDown();
+  appendFileSync(`${server.root}/etc/sessioncast/key`, `open ${"2".repeat(64)}\n`);
   await (await server.boot()).until("systemctl is-active sessioncast");
+  await server.until(followed);
   for (const change of ["cat next > $key", "cp -p first next; mv next $key"]) {
     await server.run(`key=/etc/sessioncast/key; cp first next; echo open ${"1".repeat(64)} >> next
       ${change}`);
