@@ -76,6 +76,15 @@ test("a node behind a firewall meets a new member before that is ready", () => {
   assert(site.node(1).knows(newcomer) && newcomer.knows(site.node(1)));
 });
 
+test("a node whose firewall has just closed meets a new member once it notices that", () => {
+  const site = new Site(2);
+  site.walled.add(1);
+  const newcomer = site.add();
+  newcomer.start();
+  const haveMet = () => site.node(1).knows(newcomer) && newcomer.knows(site.node(1));
+  assert(site.advanceUntil(haveMet, limits.deafAfterMs + 1_000));
+});
+
 test("a node that meets no member which it left running starts at once, and warns until it does", () => {
   const site = new Site(2);
   site.linked = () => false;
