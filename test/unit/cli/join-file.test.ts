@@ -42,6 +42,15 @@ test("choices and retired keys add only lines that release 0.5.0 skips", () => {
   assert.equal(text.replace(/^SESSIONCAST_SETUP_.*\n/gm, ""), ofRelease5);
 });
 
+test("a comment in the key file, which the sidecar's user can write, chooses nothing", () => {
+  const invitation = parseJoinFile(ofRelease5, "join");
+  for (const end of ["\r", "\u2028", "\u2029"]) {
+    const keyText = `${first.text}#${end}SESSIONCAST_SETUP_APP_USER=nobody\n`;
+    const { choices } = parseJoinFile(joinText({ ...invitation, keyText }), "join");
+    assert.equal(choices.appUser, undefined);
+  }
+});
+
 test("a server takes the keys of every later stage of two rotations, and of no earlier one", () => {
   let own = { keyText: first.text, retired: [] as string[] };
   for (const [reached, keyText] of stages.entries()) {
