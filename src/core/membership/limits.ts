@@ -52,6 +52,11 @@ export const limits = {
   rosterKeptMs: 86_400_000,
   /** ...and that of how many at most. */
   rosterAwayMax: 64,
+  /**
+   * The first interval for greeting those after a start. Linux keeps a datagram for a missing host in
+   * the socket's send buffer for three seconds, and a full buffer stops all other datagrams.
+   */
+  rosterAwayGreetMs: 4_000,
   /** How often those addresses are compared with the peers that are up. */
   rosterReviewMs: 1_000,
 

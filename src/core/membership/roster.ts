@@ -50,7 +50,8 @@ export class Roster {
   recall(members: readonly Whereabouts[]): void {
     for (const member of members) {
       if (this.#entries.has(member.address)) continue;
-      this.#entries.set(member.address, { member, greetMs: 0, pauseMs: limits.seedGreetMs });
+      const pauseMs = member.isLeftRunning ? limits.seedGreetMs : limits.rosterAwayGreetMs;
+      this.#entries.set(member.address, { member, greetMs: 0, pauseMs });
       this.#dueMs = Number.NEGATIVE_INFINITY;
     }
   }

@@ -164,3 +164,14 @@ test("of many members that are away, those that went last are kept", () => {
   replica.roster.recall(gone);
   assert.deepEqual(replica.roster.members(), gone.slice(0, -1));
 });
+
+test("a start greets a member that had left only once while the system looks for its host", () => {
+  const site = new Site(2);
+  site.stop(1);
+  site.advance(2_000);
+  const { replica } = site.stop(0)();
+  site.advance(3_000);
+  assert.equal(replica.counters.paths.greetings, 1);
+  site.advance(2_000);
+  assert.equal(replica.counters.paths.greetings, 2);
+});
