@@ -14,6 +14,7 @@ limited() { timeout --foreground --kill-after=5 "$@"; }
 # Variables of the caller must not count as settings.
 cleanly() { limited 20 env -i PATH="$PATH" "$@"; }
 ask() { cleanly "$bundle/lib/node" "$bundle/lib/sessioncast/dist/src/cli/bundle/package-hook.js" "$@"; }
+is_running() { [ "$(systemctl show --value --property MainPID sessioncast.service 2>/dev/null)" -gt 0 ] 2>/dev/null; }
 is_forbidden() {
   command -v policy-rc.d >/dev/null || return 1
   policy-rc.d sessioncast "$1" || [ $? != 101 ] || return 0
@@ -32,7 +33,8 @@ getent group sessioncast >/dev/null || groupadd --system sessioncast
 getent passwd sessioncast >/dev/null ||
   useradd --system --gid sessioncast --no-create-home --home-dir / --shell /usr/sbin/nologin sessioncast
 
-# A removal has left these lists.
+# A removal has left these lists. They are outdated if a release that ignores them has run since.
+if is_running; then rm -f "$state/enabled" "$state/active"; fi
 enabled=$(cat "$state/enabled" 2>/dev/null) || true
 active=$(cat "$state/active" 2>/dev/null) || true
 for unit in $enabled; do
@@ -53,8 +55,7 @@ if [ -f /etc/systemd/system/sessioncast.service ] &&
   say "the service was installed by hand. To move it to this package, run: /usr/bin/sessioncast setup"
   exit 0
 fi
-if [ -z "$active" ] && ! systemctl --quiet is-enabled sessioncast.service &&
-  [ "$(systemctl show --value --property MainPID sessioncast.service)" = 0 ]; then
+if [ -z "$active" ] && ! systemctl --quiet is-enabled sessioncast.service && ! is_running; then
   say "to start the service, run: sessioncast setup"
   exit 0
 fi

@@ -118,7 +118,9 @@ function wideSockets(
 /** The trial runs outside the unit's sandbox, in which nearly all directories are read-only. */
 function readOnlySockets(service: Service, loaded: LoadedConfiguration): Finding[] {
   const { unit, socket } = service;
-  const isLoosened = [...unit("ReadWritePaths"), ...unit("BindPaths")].length > 0;
+  const isLoosened = [...unit("ReadWritePaths"), ...unit("BindPaths")].some(
+    (paths) => paths !== "-/var/cache/sessioncast",
+  );
   if (isLoosened || !unit("ProtectSystem").includes("strict")) return [];
   const usable = [
     "/dev/shm/",

@@ -79,7 +79,7 @@ test("the .rpm installs into an empty root, runs from there, and leaves it again
     const shipped = readFileSync(join(root, "usr/share/sessioncast", name), "utf8");
     assert.equal(
       readFileSync(join(units, name), "utf8"),
-      shipped.replace(/^Exec\w+=/gm, "$&/usr/bin/"),
+      shipped.replace(/^Exec\w+=(?=sessioncast )/gm, "$&/usr/bin/"),
     );
   }
   await rpm("--erase", "sessioncast");
@@ -121,6 +121,8 @@ for (const [format, install, remove] of [
         `node -e 'fetch("http://127.0.0.1:9464/readyz").then((r) => assert(r.ok))'`,
       );
       const isKept = "sha256sum --check sums; sessioncast get cart";
+      // Release 0.5.0 leaves the list of a removal as it is, if it is installed next.
+      server.write("/var/lib/sessioncast-install/active", "sessioncast.service");
       for (const name of [newer, older]) {
         const [socket, service] = [await runOf("socket"), await runOf("service")];
         await put(name);
@@ -187,6 +189,25 @@ test("the block that setup prints makes PHP use the sidecar", long, async (t) =>
   assert.equal(blockIn(await server.run("sessioncast setup")), block);
   await server.run("systemctl stop sessioncast.socket");
   assert.match(await server.run(page), /^503/);
+  const undo = /^ {2}(rm .*)/m.exec(await server.run("dpkg --remove sessioncast"))?.[1];
+  await server.run(`${undo}; systemctl restart ${fpm}`);
+  assert.equal(await server.run(page), "200 own visit 1");
+  // The package of release 0.5.0 lacks the drop-in, too.
+  assert.match(await server.run(`systemctl show -p After ${fpm}`), /sessioncast\.service/);
+});
+
+test("no unit fails for a read-only cache, or for a key that has no file", long, async (t) => {
+  const [server, deb] = await Promise.all([boot(t), make("deb")]);
+  await server.run(`dpkg --install /opt/made/${deb}; sessioncast setup
+    systemctl stop sessioncast; test -s /var/cache/sessioncast/network; rm -r /var/cache/sessioncast
+    mount -o bind,ro /var/cache /var/cache; systemctl start sessioncast; sessioncast doctor`);
+  const key = (await server.run("grep '^[a-z]' /etc/sessioncast/key")).replaceAll("\n", "\\n");
+  server.write(
+    "/etc/systemd/system/sessioncast.service.d/key.conf",
+    `[Service]\nSetCredential=key:${key}\n`,
+  );
+  await server.run(`sed -i 's,=/etc/sessioncast/key,=/run/credentials/sessioncast.service/key,' /etc/sessioncast/environment
+    systemctl daemon-reload; systemctl restart sessioncast; systemctl restart sessioncast-join.service`);
 });
 
 test(

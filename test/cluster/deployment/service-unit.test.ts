@@ -224,6 +224,7 @@ function renamed(name: string, port: number): string {
     .replaceAll("=sessioncast.socket", `=${name}.socket`)
     .replaceAll("/run/sessioncast/", `/run/${name}/`)
     .replace("RuntimeDirectory=sessioncast", `RuntimeDirectory=${name}`)
+    .replace(/^.*\/var\/cache\/sessioncast$/gm, "")
     .replace(/^User=.*\nGroup=.*$/m, "DynamicUser=yes")
     .replace(/^EnvironmentFile=.*$/m, variables.map((line) => `Environment=${line}`).join("\n"));
 }

@@ -61,10 +61,14 @@ async function reload(client: Client, json: boolean): Promise<void> {
 
 async function renewJoin(json: boolean): Promise<void> {
   const { renewJoinFile } = await import("../setup/renew-join.ts");
-  if (!renewJoinFile()) {
-    const fact = "the join file or the service's key file is missing, or this user is not root";
+  const outcome = renewJoinFile();
+  if (outcome === "no_join_file") {
+    const fact = "the join file is missing, or this user is not root";
     throw new OperatorError("E_SETUP", fact, "Run sessioncast setup as root");
   }
-  if (json) printJson({ isCurrent: true });
-  else print("the join file has the service's keys");
+  // The key of SetCredential= is hidden from other units, which must not fail at each start for that.
+  const isCurrent = outcome === "current";
+  if (json) printJson({ isCurrent });
+  else if (isCurrent) print("the join file has the service's keys");
+  else print("the service has no key file; after a change of its keys, run sessioncast setup");
 }

@@ -50,7 +50,7 @@ function prependedIn(directory: string): string {
   return /^(?:none|off)$/i.test(path) || path === copiedScript ? "" : path;
 }
 
-/** The shipped files are linked and not copied, so that an upgrade updates them. */
+/** The settings and the script are linked and not copied, so that an upgrade updates them. */
 export function phpCommands(all: readonly Php[], config: string, socket: string): string[] {
   const modules = new Set(all.map(({ version }) => `php${version}-redis`));
   const units = new Set(all.map(({ unit }) => unit));
@@ -90,9 +90,9 @@ function writeCommand(lines: readonly string[], path: string): string {
   return `(umask 022; printf '%s\\n' ${lines.map(shellWord).join(" ")} > ${path})`;
 }
 
+/** This one is copied, because a link would lead nowhere after a rollback to release 0.5.0. */
 function orderCommands({ unit }: Php, config: string): string[] {
   if (unit === "apache2") return [];
-  const dropIns = `/etc/systemd/system/${unit}.service.d`;
   const shipped = shellWord(join(config, "php-fpm-order.conf"));
-  return [`mkdir -p ${dropIns}`, `ln -sf ${shipped} ${dropIns}/sessioncast.conf`];
+  return [`install -D -m 644 ${shipped} /etc/systemd/system/${unit}.service.d/sessioncast.conf`];
 }

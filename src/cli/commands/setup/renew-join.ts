@@ -12,15 +12,16 @@ import { joinFile, joinText, parseJoinFile } from "./join-file.ts";
 import { retiredKeys } from "./key-history.ts";
 import { keyPathOf } from "./key-plan.ts";
 
-/** Returns false if this user sees no join file, or the service has no key file. */
-export function renewJoinFile(): boolean {
-  if (process.getuid?.() !== 0 || !hasSystemd() || !existsSync(joinFile)) return false;
+/** Returns "no_join_file" also if this user is not root. */
+export function renewJoinFile(): "current" | "no_join_file" | "no_key_file" {
+  if (process.getuid?.() !== 0 || !hasSystemd() || !existsSync(joinFile)) return "no_join_file";
   const service = readService();
   const path = keyPathOf(service, settingsOf(service.environment).configuration);
   // systemd misses a change that comes while this runs, so the file is read until it stays the same.
   for (let copied: Buffer | undefined; ; ) {
     const bytes = readIfPresent(path);
-    if (bytes === undefined || copied?.equals(bytes)) return bytes !== undefined;
+    if (bytes === undefined) return "no_key_file";
+    if (copied?.equals(bytes)) return "current";
     if (copyKeys(decodeText(bytes), path)) copied = bytes;
   }
 }
