@@ -150,11 +150,13 @@ export class BootedServer {
       ([name, path]) => `mkdir -p opt/${name}; mount -o bind,ro '${path}' opt/${name}`,
     );
     const onSwitch = `/proc/${switchPid}/ns/net`;
+    // Linux reports a new link as running up to a second late, and until then Node does not list it.
     const inside = `umask 022; hostname ${this.name}
       ip link add eth0 address 02:00:00:00:00:0${this.name.at(-1)} type veth peer name ${port}
       ip link set ${port} netns ${onSwitch}; nsenter --net=${onSwitch} ip link set ${port} master sw0 up
       ip link set lo up; ip addr add ${this.address}/24 dev eth0; ip link set eth0 up
       ip route add default via 10.78.0.100
+      until ip link show eth0 | grep -q 'state UP'; do sleep 0.05; done
       ${[...this.networkLines].join("\n")}
       mount --bind ${this.root} ${this.root}; cd ${this.root}; ${mounts.join("\n")} ${bootScript}`;
     const child = this.#rack.spawn(
