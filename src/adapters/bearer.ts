@@ -1,3 +1,4 @@
+import "../client/supported-node.ts";
 import type { Client, Session } from "../client/connect.ts";
 import { checkNames, textOption, wrongOption } from "../client/option-values.ts";
 import { settle } from "./engine/callback.ts";
