@@ -24,7 +24,7 @@ import { exitCodes } from "./judges/violation.ts";
 import { drawOptions, impairments, type SimulationOptions, type Wishes } from "./options.ts";
 import { failureOf, type Outcome, runSeed } from "./run.ts";
 import { figures } from "./scenarios/figures.ts";
-import { drawOverload, Overload, type OverloadOptions } from "./scenarios/overload.ts";
+import { drawOverload, Overload, type OverloadOptions } from "./scenarios/latency/overload.ts";
 import { type AbsenceOptions, Absences, drawAbsences } from "./workloads/absences.ts";
 import { type DeployOptions, Deploys, drawDeploy } from "./workloads/deploys.ts";
 import { drawLifetimes, type LifetimeOptions, Lifetimes } from "./workloads/lifetimes.ts";

@@ -37,7 +37,7 @@ import {
 import { hold, Violation } from "./judges/violation.ts";
 import { WriteLedger } from "./judges/write-ledger.ts";
 import { retentionMsDefault, type SimulationOptions } from "./options.ts";
-import { SlowNode } from "./scenarios/slow-node.ts";
+import { SlowNode } from "./scenarios/latency/slow-node.ts";
 import { Apps } from "./workloads/apps.ts";
 import { BackedApps } from "./workloads/backed-apps.ts";
 import { Workload } from "./workloads/workload.ts";

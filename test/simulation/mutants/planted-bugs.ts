@@ -56,7 +56,7 @@ const disks: readonly PlantedBug[] = [
     find: "(restoration.isOpen || restoration.deltas > 0)",
     replace: "false",
     why: "a session that was ended meanwhile is shown until digests are compared",
-    test: "simulation/scenarios/restoration",
+    test: "simulation/scenarios/membership/restoration",
   },
   {
     name: "a half-read disk is given to peers",
@@ -64,7 +64,7 @@ const disks: readonly PlantedBug[] = [
     find: "record.latestTime < sinceTime",
     replace: "false",
     why: "a session comes back whose logout is further on in the journal",
-    test: "simulation/scenarios/restoration",
+    test: "simulation/scenarios/membership/restoration",
   },
   {
     name: "an old disk beats what peers have",
@@ -605,7 +605,7 @@ const joining: readonly PlantedBug[] = [
     find: "nowMs >= this.dueMs",
     replace: "false",
     why: "a joining node denies a session that was created meanwhile and lost on its way",
-    test: "simulation/scenarios/joining-reads",
+    test: "simulation/scenarios/membership/joining-reads",
   },
   {
     name: "absences are not bounded",
@@ -644,7 +644,7 @@ const restarts: readonly PlantedBug[] = [
     find: "this.#isOver = isLate || (mayGiveUp && nowMs >= this.#seekUntilMs);",
     replace: "this.#isOver = true;",
     why: "a rolling restart loses the sessions that nobody had taken over yet",
-    test: "simulation/scenarios/rolling-restart",
+    test: "simulation/scenarios/membership/rolling-restart",
   },
   {
     name: "nodes that stop at once all rely on each other",
@@ -652,7 +652,7 @@ const restarts: readonly PlantedBug[] = [
     find: "if (heartbeatMs < this.#startedMs + limits.leaveHelloMs)",
     replace: "if (false)",
     why: "all are gone before the first is started again",
-    test: "simulation/scenarios/rolling-restart",
+    test: "simulation/scenarios/membership/rolling-restart",
   },
   {
     name: "a node that is ready believes to know all that its peers have",
@@ -660,7 +660,7 @@ const restarts: readonly PlantedBug[] = [
     find: "if (mustBeAskedOnMiss(peer))",
     replace: "if (false)",
     why: "after a partition users of the other side are told that they are not logged in",
-    test: "simulation/scenarios/together-again",
+    test: "simulation/scenarios/consistency/together-again",
   },
 ];
 
@@ -759,7 +759,7 @@ const paths: readonly PlantedBug[] = [
     find: "!peer.suspicion.suspected && ",
     replace: "",
     why: "where several get other addresses at once it takes ten seconds",
-    test: "simulation/scenarios/hard-cases",
+    test: "simulation/scenarios/replication/hard-cases",
   },
   {
     name: "who is down is greeted where it was",
@@ -793,7 +793,7 @@ const pace: readonly PlantedBug[] = [
         this.#charge(bytes, nowMs);`,
     replace: "",
     why: "loss makes a node send more, where it should send less",
-    test: "simulation/scenarios/pacing",
+    test: "simulation/scenarios/replication/pacing",
   },
   {
     name: "a laggard counts like any other",
@@ -801,7 +801,7 @@ const pace: readonly PlantedBug[] = [
     find: "return median !== undefined && median < othersShareMax;",
     replace: "return false;",
     why: "one slow node slows all others down",
-    test: "simulation/scenarios/pacing",
+    test: "simulation/scenarios/replication/pacing",
   },
   {
     name: "all loss is taken for the rate's",
@@ -809,7 +809,7 @@ const pace: readonly PlantedBug[] = [
     find: "if (fell || before > hopelessShare)",
     replace: "if (true)",
     why: "a bad cable takes the rate down to nothing",
-    test: "simulation/scenarios/pacing",
+    test: "simulation/scenarios/replication/pacing",
   },
 ];
 
@@ -896,7 +896,7 @@ const stubs: readonly PlantedBug[] = [
     find: "if (ranges.length === 0)",
     replace: "if (true)",
     why: "sessions are on fewer nodes than have room for them",
-    test: "simulation/scenarios/hard-cases",
+    test: "simulation/scenarios/replication/hard-cases",
   },
 ];
 
@@ -967,7 +967,7 @@ const discovery: readonly PlantedBug[] = [
     find: "!peer.isActive",
     replace: 'peer.state !== "up"',
     why: "nodes of the former release refuse the datagram",
-    test: "simulation/scenarios/discovery",
+    test: "simulation/scenarios/membership/discovery",
   },
   {
     name: "discovery: a node is ready before all members know it",
@@ -975,7 +975,7 @@ const discovery: readonly PlantedBug[] = [
     find: "return sinceMs + patienceMs;",
     replace: "return 0;",
     why: "it misses the writes of the others",
-    test: "simulation/scenarios/discovery",
+    test: "simulation/scenarios/membership/discovery",
   },
   {
     name: "discovery: silence counts as evidence",
@@ -983,7 +983,7 @@ const discovery: readonly PlantedBug[] = [
     find: "return isDoubtful ?",
     replace: "return false ?",
     why: "a new pod is ready and empty while DNS fails",
-    test: "simulation/scenarios/deploys",
+    test: "simulation/scenarios/seeds/deploys",
   },
   {
     name: "discovery: the doubts of joining peers are ignored",
@@ -991,7 +991,7 @@ const discovery: readonly PlantedBug[] = [
     find: " || this.searchingPeers().length > 0",
     replace: "",
     why: "new pods take each other for the cluster",
-    test: "simulation/scenarios/discovery",
+    test: "simulation/scenarios/membership/discovery",
   },
   {
     name: "discovery: a list with only this node is trusted at once",
@@ -999,7 +999,7 @@ const discovery: readonly PlantedBug[] = [
     find: " + limits.seedAloneMs",
     replace: "",
     why: "the node is ready before the last holder has found it",
-    test: "simulation/scenarios/discovery",
+    test: "simulation/scenarios/membership/discovery",
   },
   {
     name: "discovery: listed members are not greeted",
@@ -1007,7 +1007,7 @@ const discovery: readonly PlantedBug[] = [
     find: "[...rumoured, ",
     replace: "[",
     why: "new pods stay strangers until DNS lists them",
-    test: "simulation/scenarios/deploys",
+    test: "simulation/scenarios/seeds/deploys",
   },
   {
     name: "discovery: members that are away are not greeted",
@@ -1015,7 +1015,7 @@ const discovery: readonly PlantedBug[] = [
     find: "this.#parts.greeter.greet(address);",
     replace: "",
     why: "a node behind a firewall starts alone",
-    test: "simulation/scenarios/roster",
+    test: "simulation/scenarios/membership/roster",
   },
   {
     name: "discovery: the address of a pod that has left DNS is remembered",
@@ -1023,7 +1023,7 @@ const discovery: readonly PlantedBug[] = [
     find: "address === listedAddress ||",
     replace: "",
     why: "whoever gets that address next is greeted",
-    test: "simulation/scenarios/roster",
+    test: "simulation/scenarios/membership/roster",
   },
   {
     name: "discovery: a pod that has left DNS is still missed",
@@ -1031,7 +1031,7 @@ const discovery: readonly PlantedBug[] = [
     find: "!this.isRetired(peer) && ",
     replace: "",
     why: "each replaced pod raises an alarm",
-    test: "simulation/scenarios/discovery",
+    test: "simulation/scenarios/membership/discovery",
   },
   {
     name: "discovery: the last holder looks for no successor",
@@ -1039,7 +1039,7 @@ const discovery: readonly PlantedBug[] = [
     find: "if (linger?.expectsSuccessor)",
     replace: "if (false)",
     why: "the eviction of a single replica logs everybody out",
-    test: "simulation/scenarios/discovery",
+    test: "simulation/scenarios/membership/discovery",
   },
   {
     name: "discovery: a node that stops leaves its apps",
@@ -1047,7 +1047,7 @@ const discovery: readonly PlantedBug[] = [
     find: "if (this.#servesApps(nowMs))",
     replace: "if (false)",
     why: "requests under way fail",
-    test: "simulation/scenarios/deploys",
+    test: "simulation/scenarios/seeds/deploys",
   },
   {
     name: "discovery: a node below the minimum answers",
@@ -1055,7 +1055,7 @@ const discovery: readonly PlantedBug[] = [
     find: "if (!this.hasMinimum)",
     replace: "if (false)",
     why: "the smaller side of a partition denies sessions",
-    test: "simulation/scenarios/discovery",
+    test: "simulation/scenarios/membership/discovery",
   },
   {
     name: "discovery: a join that was cut short says nothing",
@@ -1063,7 +1063,7 @@ const discovery: readonly PlantedBug[] = [
     find: "this.#findShortfall(reason, nowMs);",
     replace: "undefined;",
     why: "nobody learns that sessions are lost",
-    test: "simulation/scenarios/discovery",
+    test: "simulation/scenarios/membership/discovery",
   },
 ];
 
@@ -1115,7 +1115,7 @@ const oneStore: readonly PlantedBug[] = [
     find: "nowMs < this.#parts.evidence.introducedMs(limits.meetingMs)",
     replace: "false",
     why: "they miss its first writes",
-    test: "simulation/scenarios/one-store",
+    test: "simulation/scenarios/consistency/one-store",
   },
   {
     name: "one store: a node that is behind is a donor",
@@ -1123,7 +1123,7 @@ const oneStore: readonly PlantedBug[] = [
     find: 'peer.phase === "joining" && this.#parts.isCatchingUp(peer, nowMs)',
     replace: "false",
     why: "the node that joins from it misses answered writes",
-    test: "simulation/scenarios/one-store",
+    test: "simulation/scenarios/consistency/one-store",
   },
   {
     name: "one store: a node that returns from a partition is a donor at once",
@@ -1131,7 +1131,7 @@ const oneStore: readonly PlantedBug[] = [
     find: "this.#parts.separations.isMerging",
     replace: "false",
     why: "the node that joins from it misses the writes of a node that has died",
-    test: "simulation/scenarios/one-store",
+    test: "simulation/scenarios/consistency/one-store",
   },
   {
     name: "one store: a dead peer is asked for each new session",
@@ -1139,7 +1139,7 @@ const oneStore: readonly PlantedBug[] = [
     find: "inquiryOf(peer).isSilent",
     replace: "false",
     why: "logins fail until it is found to be down",
-    test: "simulation/scenarios/one-store",
+    test: "simulation/scenarios/consistency/one-store",
   },
   {
     name: "one store: leases on one key are granted together",
@@ -1155,7 +1155,7 @@ const oneStore: readonly PlantedBug[] = [
     find: "nowMs < follower.consentMs + protocolLimits.consentMs",
     replace: "follower.hasConsented",
     why: "two coordinators that do not see each other count on the same node",
-    test: "simulation/scenarios/leases",
+    test: "simulation/scenarios/consistency/leases",
   },
   {
     name: "one store: a node consents to two coordinators",
@@ -1163,7 +1163,7 @@ const oneStore: readonly PlantedBug[] = [
     find: " && !this.#isPromisedElsewhere(from, rivals, nowMs)",
     replace: "",
     why: "both give out the same lock while the node changes over",
-    test: "simulation/scenarios/leases",
+    test: "simulation/scenarios/consistency/leases",
   },
   {
     name: "one store: holders that have never met trust their memory",
@@ -1171,7 +1171,7 @@ const oneStore: readonly PlantedBug[] = [
     find: "this.#parts.discovery.unmet().length === 0",
     replace: "true",
     why: "the node that does not know of the other counts from the old value",
-    test: "simulation/scenarios/leases",
+    test: "simulation/scenarios/consistency/leases",
   },
   {
     name: "one store: a lease goes back before its write is confirmed",
@@ -1187,7 +1187,7 @@ const oneStore: readonly PlantedBug[] = [
     find: "peers + 1 >= this.#parts.nodesMin",
     replace: "true",
     why: "both sides of a partition give out the same lock",
-    test: "simulation/scenarios/one-store",
+    test: "simulation/scenarios/consistency/one-store",
   },
   {
     name: "one store: a command runs without a recent answer of the majority",
@@ -1195,7 +1195,7 @@ const oneStore: readonly PlantedBug[] = [
     find: "parts.nodesMin > 1 ?",
     replace: "false ?",
     why: "the write of a minority replaces a lock that the majority gave out",
-    test: "simulation/scenarios/one-store",
+    test: "simulation/scenarios/consistency/one-store",
   },
   {
     name: "one store: after a pause only the former members are asked",
@@ -1203,7 +1203,7 @@ const oneStore: readonly PlantedBug[] = [
     find: "this.#absentMs = nowMs;",
     replace: ";",
     why: "the writes of a node that has started meanwhile are missed",
-    test: "simulation/scenarios/one-store",
+    test: "simulation/scenarios/consistency/one-store",
   },
   {
     name: "one store: a new coordinator grants before the members have consented",
@@ -1227,7 +1227,7 @@ const oneStore: readonly PlantedBug[] = [
     find: "settled = Math.min(settled, progress.confirmed);",
     replace: ";",
     why: "it misses answered writes of a node in its reach",
-    test: "simulation/scenarios/one-store",
+    test: "simulation/scenarios/consistency/one-store",
   },
 ];
 
@@ -1333,7 +1333,7 @@ const slowNodes: readonly PlantedBug[] = [
     find: "duty = this.#isReachable(peer)",
     replace: "duty = !hasFailedInquiry(peer)",
     why: "it answers from memory without their writes",
-    test: "simulation/scenarios/slow-peers",
+    test: "simulation/scenarios/latency/slow-peers",
   },
   {
     name: "slow node: it leaves out peers that it still hears",
@@ -1341,7 +1341,7 @@ const slowNodes: readonly PlantedBug[] = [
     find: "Math.max(sentMs, lastHeardMs)",
     replace: "sentMs",
     why: "their reads wait behind its backlog",
-    test: "simulation/scenarios/slow-peers",
+    test: "simulation/scenarios/latency/slow-peers",
   },
   {
     name: "slow node: saves wait for a slow peer",
@@ -1357,7 +1357,7 @@ const slowNodes: readonly PlantedBug[] = [
     find: "progress.dismissedMs + protocolLimits.barrierMsMax",
     replace: "progress.dismissedMs",
     why: "it answers from memory without a write",
-    test: "simulation/scenarios/slow-peers",
+    test: "simulation/scenarios/latency/slow-peers",
   },
   {
     name: "slow node: a slow node leaves the healthy ones out",
@@ -1381,7 +1381,7 @@ const slowNodes: readonly PlantedBug[] = [
     find: 'reports.isAgreed("cutOff", peer.boot)',
     replace: "false",
     why: "the failover takes longer than the manual says",
-    test: "simulation/scenarios/slow-peers",
+    test: "simulation/scenarios/latency/slow-peers",
   },
   {
     name: "slow node: the coordinator is not told who has missed a write",
@@ -1389,7 +1389,7 @@ const slowNodes: readonly PlantedBug[] = [
     find: "isEverywhere ? [] : this.#leftOut()",
     replace: "[]",
     why: "that node counts from the old value",
-    test: "simulation/scenarios/slow-peers",
+    test: "simulation/scenarios/latency/slow-peers",
   },
   {
     name: "slow node: a crash loop is forgotten at each start",
@@ -1405,7 +1405,7 @@ const slowNodes: readonly PlantedBug[] = [
     find: "slow.slice(0, Math.max(0, most))",
     replace: "slow",
     why: "writes are answered by a minority",
-    test: "simulation/scenarios/slow-peers",
+    test: "simulation/scenarios/latency/slow-peers",
   },
   {
     name: "slow node: peers are judged without a reference",
@@ -1413,7 +1413,7 @@ const slowNodes: readonly PlantedBug[] = [
     find: "limits.referenceFactor * reference",
     replace: "0",
     why: "a bad network leaves out healthy nodes",
-    test: "simulation/scenarios/slow-peers",
+    test: "simulation/scenarios/latency/slow-peers",
   },
 ];
 
@@ -1432,7 +1432,7 @@ const lateness: readonly PlantedBug[] = [
     find: "this.#budget.earn();",
     replace: "",
     why: "the saves of a large cluster are slow on a lossy network",
-    test: "simulation/scenarios/lateness",
+    test: "simulation/scenarios/latency/lateness",
   },
   {
     name: "lateness: grants earn no retries",
@@ -1440,7 +1440,7 @@ const lateness: readonly PlantedBug[] = [
     find: "this.#parts.budget.earn(3);",
     replace: "",
     why: "locks are slow on a lossy network",
-    test: "simulation/scenarios/lateness",
+    test: "simulation/scenarios/latency/lateness",
   },
   {
     name: "lateness: the wait for the budget counts as a slow answer",
@@ -1448,7 +1448,7 @@ const lateness: readonly PlantedBug[] = [
     find: "sentMs + heldMs",
     replace: "sentMs",
     why: "a node that many peers have left out stays so, and keeps asking them",
-    test: "simulation/scenarios/overload",
+    test: "simulation/scenarios/latency/overload",
   },
   {
     name: "lateness: the echo of an old COMMIT counts as a prompt answer",
@@ -1464,7 +1464,7 @@ const lateness: readonly PlantedBug[] = [
     find: "hasReaders && ",
     replace: "true && ",
     why: "the questions cause the next pause",
-    test: "simulation/scenarios/lateness",
+    test: "simulation/scenarios/latency/lateness",
   },
   {
     name: "lateness: reads wait through any number of pauses",
@@ -1472,7 +1472,7 @@ const lateness: readonly PlantedBug[] = [
     find: "this.#pauses += 1;",
     replace: "",
     why: "a starved node answers nothing, and never becomes idle",
-    test: "simulation/scenarios/lateness",
+    test: "simulation/scenarios/latency/lateness",
   },
   {
     name: "lateness: a peer whose clock was corrected stays out of reach",
@@ -1480,7 +1480,7 @@ const lateness: readonly PlantedBug[] = [
     find: "inquiry.resume(nowMs);",
     replace: "",
     why: "a read misses a write that this peer has made meanwhile",
-    test: "simulation/scenarios/lateness",
+    test: "simulation/scenarios/latency/lateness",
   },
 ];
 
@@ -1491,7 +1491,7 @@ const tombstones: readonly PlantedBug[] = [
     find: "[...delta.attributes, mark]",
     replace: "delta.attributes",
     why: "an older copy outlives a shorter TTL",
-    test: "simulation/scenarios/lifetimes",
+    test: "simulation/scenarios/seeds/lifetimes",
   },
   {
     name: "ends: a tombstone ignores the keep mark",
@@ -1539,7 +1539,7 @@ const tombstones: readonly PlantedBug[] = [
     find: "const row = this.size > 0 ? this.#find(idHash) : -1;\n        return row >= 0 && !this.#isDeadAt(row);",
     replace: "return this.#find(idHash) >= 0;",
     why: "peers discard the next write to that key",
-    test: "simulation/scenarios/tombstones",
+    test: "simulation/scenarios/replication/tombstones",
   },
   {
     name: "tombstones: they end early in a partition",
@@ -1547,7 +1547,7 @@ const tombstones: readonly PlantedBug[] = [
     find: "term === undefined || this.#mayBeBehind()",
     replace: "term === undefined",
     why: "a key that the other side renews comes back",
-    test: "simulation/scenarios/tombstones",
+    test: "simulation/scenarios/replication/tombstones",
   },
   {
     name: "tombstones: they end before the value would have",
@@ -1555,7 +1555,7 @@ const tombstones: readonly PlantedBug[] = [
     find: "termMs(each) >= neededMs",
     replace: "true",
     why: "an old disk brings the value back",
-    test: "simulation/scenarios/tombstones",
+    test: "simulation/scenarios/replication/tombstones",
   },
 ];
 
@@ -1769,7 +1769,7 @@ const logins: readonly PlantedBug[] = [
   },
 ];
 
-const away = "simulation/scenarios/absences";
+const away = "simulation/scenarios/time/absences";
 const absences: readonly PlantedBug[] = [
   {
     name: "a standstill goes unnoticed",

@@ -1,0 +1,124 @@
+/**
+ * Parallel PHP requests lose no acknowledged save through faults, and leave no lock behind.
+ * `LOCK_SEEDS=N` runs more seeds.
+ */
+import { strict as assert } from "node:assert";
+import { test } from "node:test";
+import { Prng } from "../../../../src/base/prng.ts";
+import { LockingSite } from "../../../support/redis/locking-site.ts";
+import { MemoryBacking } from "../../../support/replica/memory-backing.ts";
+import { prngFor, scaled } from "../../world/chance.ts";
+
+const firstSeed = Number(process.env.LOCK_FIRST_SEED ?? 0);
+/**
+ * In seed 31 a waking host reads from a backing store before it has the time of its peers. In seed
+ * 3089 a node takes a lock just after a short partition.
+ */
+const seeds = process.env.LOCK_SEEDS
+  ? Array.from({ length: Number(process.env.LOCK_SEEDS) }, (_, at) => firstSeed + at)
+  : [0, 1, 31, 3_089];
+/**
+ * In seed 110 a request asks for its lock again after a timeout, with the same token. In seed 178 an
+ * abandoned save waits through a pause that outlasts its lock.
+ */
+const pauseSeeds = [0, 1, 3, 110, 178];
+
+type Fault = (site: LockingSite, node: number, ms: number) => Promise<void>;
+
+const crashes: Fault = async (site, node, ms) => {
+  site.kill(node);
+  await site.pass(ms);
+  site.start(node);
+};
+
+const faults: Record<string, Fault> = {
+  crashes,
+  freezes: (site, node, ms) => site.freeze(node, ms),
+  "freezes and then crashes": async (site, node, ms) => {
+    await site.freeze(node, ms);
+    await site.pass(ms % 300);
+    await crashes(site, node, 300);
+  },
+  restarts: async (site, node) => {
+    await site.stop(node);
+    site.start(node);
+  },
+  "is cut off": (site, node, ms) => site.cutOff(site.hosts.length > 4 ? [node, 0] : [node], ms),
+};
+
+/** A pause of 0.3 to 60 s in which any of the clocks go on, maybe in an outage of the backing store. */
+function pausesOf(seed: number): Fault {
+  const prng = prngFor(seed, "pause");
+  const running = (["both", "neither", "wall", "monotonic"] as const)[seed % 4];
+  return (site, node) => {
+    const { backing } = site.cluster.options;
+    if (backing !== undefined && prng.chance(0.7)) backing.reaches = () => false;
+    const ms = Math.round(scaled(prng, 300, 60_000));
+    // Without a queue and without a clock, a woken node answers like a cut-off one at first.
+    const queuedMax = running === "neither" || prng.chance(0.5) ? 100_000 : 0;
+    return site.freeze(node, ms, running, queuedMax);
+  };
+}
+
+const named = Object.entries(faults);
+const runs = [
+  ...seeds.map((seed) => [seed, ...(named[seed % named.length] as [string, Fault])] as const),
+  ...(process.env.LOCK_SEEDS ? seeds : pauseSeeds).map(
+    (seed) => [seed, "is paused", pausesOf(seed)] as const,
+  ),
+];
+for (const [seed, name, fault] of runs) {
+  test(`a session lock has one holder when a node ${name}, seed ${seed}`, async (t) => {
+    const prng = new Prng(seed);
+    const pick = <T>(...items: T[]) => items[prng.below(items.length)] as T;
+    const nodes = pick(3, 3, 4, 5);
+    const hasMinimum = prng.chance(0.3) || name === "is cut off";
+    const site = new LockingSite(t, {
+      seed,
+      nodes,
+      faults: { delayMs: pick(0.1, 1), loss: pick(0, 0, 0.02), duplicate: pick(0, 0.02) },
+      replica: { nodesMin: hasMinimum ? Math.floor(nodes / 2) + 1 : 1 },
+      ...(prng.chance(0.25) && { backing: new MemoryBacking() }),
+    });
+    let isOver = false;
+    const browse = async (user: number) => {
+      while (!isOver) {
+        await site.pass(prng.below(500));
+        const ms = prng.below(pick(10, 100, 300, 300, 1_500));
+        await site.worker(prng.below(nodes), user).request(ms, prng.chance(0.7));
+      }
+    };
+    await site.run(async () => {
+      const tabs = Array.from({ length: 24 }, (_, tab) => browse(tab % 12));
+      await site.pass(1_000);
+      const [victim, command] = [seed % 2, pick("SET", "GET", "SETEX", "EVALSHA")];
+      await new Promise((resolve) => {
+        site.afterCommand = (node, sent) => {
+          if (node !== victim || sent !== command) return;
+          site.afterCommand = () => {};
+          resolve(fault(site, node, 300 + prng.below(5_000)));
+        };
+      });
+      await site.pass(1_500);
+      isOver = true;
+      await Promise.all(tabs);
+      const { backing } = site.cluster.options;
+      if (backing !== undefined) backing.reaches = () => true;
+      assert(site.acknowledged.length >= 20, "there are saves to judge");
+      await site.judge();
+    });
+  });
+}
+
+test("a stale copy of a held lock is not taken for a free lock while the backing store is down", async (t) => {
+  const backing = new MemoryBacking();
+  const site = new LockingSite(t, { backing });
+  await site.run(async () => {
+    assert(await site.worker(0, 1).tryLock());
+    backing.reaches = () => false;
+    await site.pass(1_000);
+    site.cluster.node(1).replica.backing?.invalidate();
+    assert.equal(await site.worker(1, 1).tryLock(), false);
+    assert(await site.worker(1, 2).tryLock(), "a free lock is granted");
+  });
+});
