@@ -24,7 +24,10 @@ export class FlushedKeys {
     const time = flushTimeOf(record, (database) => this.#stamps.get(database)?.time);
     if (record.life.stamp.time >= time) return undefined;
     const endMs = visibleUntilMs(deadlinesOf(record));
-    if (endMs > 0 && endMs < stampWallMs(time) - limits.flushLeadMsMax) return undefined;
+    // A deadline that came with the key's creation is its own TTL, and was not set to free it.
+    const mayBeFreed = record.expiry.stamp.time > record.life.stamp.time;
+    const leadMs = mayBeFreed ? limits.flushLeadMsMax : 0;
+    if (endMs > 0 && endMs <= stampWallMs(time) - leadMs) return undefined;
     return [...this.#stamps.values()].find((stamp) => stamp.time === time);
   }
 

@@ -79,10 +79,7 @@ test("why and doctor name a flush on every node, and only for what it has ended"
   assert.match((await run("why", hex("elsewhere"))).stdout, /is active/);
 
   await redis.ask("PSETEX", key("idle"), "1", "ada");
-  await eventually(
-    async () => /expired/.test((await run("why", hex("idle"))).stdout),
-    "it expires",
-  );
+  await eventually(async () => (await redis.ask("GET", key("idle"))) === null, "it expires");
   await redis.ask("SETEX", key(1), "7200", "ada");
   await redis.ask("FLUSHALL");
   await redis.ask("SETEX", key("later"), "7200", "ada");
