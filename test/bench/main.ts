@@ -1,25 +1,17 @@
 import { parseArgs } from "node:util";
 import { benchApps } from "./apps/apps.ts";
 import { benchEveryday } from "./apps/everyday.ts";
-import { benchExpress } from "./apps/express.ts";
 import { benchPages } from "./apps/pages.ts";
 import { benchFailover } from "./failover/failover.ts";
 import { benchDeploys } from "./faults/deploys.ts";
 import { benchFlood } from "./faults/flood.ts";
-import { benchOverload } from "./faults/overload.ts";
-import { benchRefusal } from "./faults/refusal.ts";
 import { benchRestarts } from "./faults/restarts.ts";
 import { benchSlowNode } from "./faults/slow-node.ts";
 import { benchCollections } from "./local/collections.ts";
-import { benchCrowd } from "./local/crowd.ts";
 import { benchLocal } from "./local/local.ts";
-import { benchRedis } from "./local/redis.ts";
 import { describeMachine } from "./measure.ts";
-import { benchAttributes } from "./replication/attributes.ts";
-import { benchConsistency } from "./replication/consistency.ts";
 import { benchReconcile } from "./replication/reconcile.ts";
 import { benchLoss, benchReplication } from "./replication/replication.ts";
-import { benchSealing } from "./replication/sealing.ts";
 import { benchScale } from "./scale.ts";
 import { benchBacking } from "./storage/backing.ts";
 import { benchDisk } from "./storage/disk.ts";
@@ -29,11 +21,10 @@ import { benchMemory } from "./storage/memory.ts";
  * `npm run bench -- <one of benches> [--quick] [--json]`. Figures are medians with their spread;
  * `--quick` only shows that the bench runs. With `--json` the last line is one object.
  * `replication --loss 0.1` holds a cluster that loses a tenth of all datagrams against one that
- * loses none; `memory` and `reconcile` take `--sessions 10000000`; `overload --seconds 30` offers
- * ten times what may be sent, for so long. `deploys` takes `--checkout DIRECTORY` to run the
- * sidecar of another built checkout, `--deploys 4,5` to run only those, and `--redis` to keep the
- * sessions in a Redis. `consistency` compares its reads with those of a `--checkout`, and `pages`
- * all its pages. `pages` also takes `--libraries php,express`, `--sizes 300,8192`, `--saves 1,10`,
+ * loses none; `memory` and `reconcile` take `--sessions 10000000`.
+ * `deploys` takes `--checkout DIRECTORY` to run the sidecar of another built checkout,
+ * `--deploys 4,5` to run only those, and `--redis` to keep the sessions in a Redis.
+ * `pages` takes `--checkout`, `--libraries php,express`, `--sizes 300,8192`, `--saves 1,10`,
  * `--pairs 5` and `--disks`.
  * `scale` takes `--nodes`, `--modes unicast,multicast`, `--faults requests,freeze` and `--checkout`.
  * `slow-node` takes `--faults deaf,distant`, `--nodes`, `--pairs` and `--checkout`, and
@@ -139,21 +130,6 @@ const benches: Record<string, () => Promise<readonly unknown[]>> = {
     values.loss === undefined
       ? benchReplication(replication, print)
       : benchLoss({ ...replication, loss: Number(values.loss) }, print),
-  attributes: () =>
-    benchAttributes(
-      { repeats: quick ? 1 : 7, sessions: quick ? 50 : 500, passes: quick ? 20 : 60 },
-      print,
-    ),
-  consistency: () =>
-    benchConsistency(
-      {
-        nodes: values.nodes === undefined && !quick ? [2, 3, 8] : nodes,
-        pairs: quick ? 1 : 12,
-        sliceMs: quick ? 50 : 100,
-        checkout: values.checkout,
-      },
-      print,
-    ),
   "slow-node": () =>
     benchSlowNode(
       {
@@ -195,7 +171,6 @@ const benches: Record<string, () => Promise<readonly unknown[]>> = {
       { sizes: [1_000, quick ? 5_000 : 100_000], rounds: quick ? 1 : 9, members: quick ? 20 : 200 },
       print,
     ),
-  overload: () => benchOverload({ seconds: Number(values.seconds ?? (quick ? 3 : 30)) }, print),
   reconcile: () =>
     benchReconcile(
       {
@@ -208,12 +183,6 @@ const benches: Record<string, () => Promise<readonly unknown[]>> = {
       print,
     ),
   local: () => benchLocal({ repeats: quick ? 1 : 5, gets: quick ? 10_000 : 200_000 }, print),
-  redis: () => benchRedis({ repeats: quick ? 1 : 9, requests: quick ? 10_000 : 40_000 }, print),
-  crowd: () => benchCrowd({ seconds: quick ? 1 : 10 }, print),
-  express: () => benchExpress({ repeats: quick ? 1 : 5, seconds: quick ? 1 : 4 }, print),
-  sealing: () => benchSealing({ repeats: quick ? 1 : 5, updates: replication.updates }, print),
-  refusal: async () =>
-    benchRefusal({ repeats: quick ? 1 : 5, datagrams: quick ? 10_000 : 200_000 }, print),
   flood: () =>
     benchFlood(
       {
