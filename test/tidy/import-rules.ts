@@ -245,7 +245,7 @@ export const importsAreAllowed: SourceRule = (path, text) => {
   return violations;
 };
 
-/** Finds each import that closes a circle, by a depth-first search. */
+/** Finds each import that closes a cycle. Biome's rule overlooks a type in `import("…").Type`. */
 export function importCircles(sources: readonly SourceFile[]): Violation[] {
   const unvisited = new Map(sources.map(({ path, text }) => [path, text]));
   const visit = (path: string, before: readonly string[]): Violation[] => {

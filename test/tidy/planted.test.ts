@@ -2,10 +2,9 @@
 import { equal } from "node:assert/strict";
 import { test } from "node:test";
 import { importCircles, importsAreAllowed } from "./import-rules.ts";
-import { oneFileOwnsTheTimers, pureFoldersStayPure } from "./purity-rules.ts";
+import { pureFoldersStayPure } from "./purity-rules.ts";
 import type { SourceRule } from "./rule.ts";
 import { assertionsTellNoState } from "./secret-rules.ts";
-import { propertiesAreSeeded } from "./seed-rules.ts";
 import { filesAreNamedAfterTheirContent, noBarrels, nothingLeftBehind } from "./shape-rules.ts";
 
 /** In two parts, so that whoever searches for exclusive tests does not find this file. */
@@ -72,49 +71,17 @@ plant(
 );
 
 plant(
-  "a clock, chance or process in a pure folder is noticed",
+  "a promise or a reference directive in a pure folder is noticed",
   pureFoldersStayPure,
   [
-    ["src/core/replica.ts", "const at = Date.now();"],
-    ["src/core/replica.ts", "const at = new Date();"],
-    ["src/base/prng.ts", "const chance = Math.random();"],
-    ["src/base/prng.ts", "crypto.getRandomValues(bytes);"],
-    ["src/session/stamp.ts", "setTimeout(expire, 10);"],
-    ["src/session/stamp.ts", "setInterval(expire, 10);"],
-    ["src/session/stamp.ts", "setImmediate(expire);"],
-    ["src/session/stamp.ts", "queueMicrotask(expire);"],
-    ["src/protocol/limits.ts", "const at = performance.now();"],
-    ["src/protocol/limits.ts", "const home = process.env;"],
-    ["src/protocol/limits.ts", "const odd = globalThis;"],
-    ["src/core/store/store.ts", "let bytes: Buffer;"],
     ["src/core/store/store.ts", "async function load() {}"],
-    ["src/core/store/store.ts", "const text = `at ${" + "Date.now()}`;"],
+    ["src/core/store/store.ts", "const text = `at ${" + "await now}`;"],
     ["src/core/store/store.ts", '/// <reference types="node" />'],
   ],
   [
-    [
-      "src/core/replica.ts",
-      "// Date.now() is not for us; await nothing.\nconst date = now.wallMs;",
-    ],
-    ["src/core/replica.ts", 'const text = "Date.now(), process.exit, Buffer";'],
-    ["src/core/replica.ts", "const pattern = /await|Date/; this.process.start();"],
-    ["src/core/replica.ts", "const bytes = new ArrayBuffer(8); const asyncGap = 1;"],
-    ["src/net/driver.ts", "const at = Date.now();"],
-  ],
-);
-
-plant(
-  "a second owner of timers in the network is noticed",
-  oneFileOwnsTheTimers,
-  [
-    ["src/net/sockets.ts", "setTimeout(again, 10);"],
-    ["src/net/sockets.ts", 'const wait = "a"; setInterval(again, 10);'],
-    ["src/net/multicast/joins.ts", "setImmediate(again);"],
-  ],
-  [
-    ["src/net/driver.ts", "setTimeout(tick, 10);"],
-    ["src/net/sockets.ts", "// setTimeout is for the driver"],
-    ["src/client/connect.ts", "setTimeout(again, 10);"],
+    ["src/core/replica.ts", '// We await nothing.\nconst text = "async";'],
+    ["src/core/replica.ts", "const pattern = /await|Date/; const asyncGap = 1;"],
+    ["src/net/driver.ts", "await sent;"],
   ],
 );
 
@@ -147,8 +114,6 @@ plant(
     ["src/core/index.ts", ""],
     ["src/wire/frame-types.ts", ""],
     ["test/support/helpers.ts", ""],
-    ["src/core/ReplicaState.ts", ""],
-    ["test/unit/replica_state.test.ts", ""],
   ],
   [
     ["src/core/replica.ts", ""],
@@ -189,22 +154,6 @@ plant(
     ["src/core/replica.ts", "const text = `TODO ${" + "one} FIXME`; this.console.write();"],
     ["src/core/replica.ts", "const quote = /[\"'`/]/; // console.log is banned"],
     ["src/core/replica.ts", "const share = total / 2; const other = 'HACK' / 3;"],
-  ],
-);
-
-plant(
-  "fast-check without the fixed seed is noticed",
-  propertiesAreSeeded,
-  [
-    ["test/property/store.test.ts", 'import fc from "fast-check";'],
-    ["test/unit/store.test.ts", 'const { assert } = await import("fast-check");'],
-  ],
-  [
-    [
-      "test/property/store.test.ts",
-      'import { fc } from "../support/generators/seeded-fast-check.ts";',
-    ],
-    ["test/support/generators/seeded-fast-check.ts", 'import fc from "fast-check";'],
   ],
 );
 

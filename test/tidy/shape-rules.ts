@@ -4,7 +4,6 @@ import { scanSource } from "./source-text.ts";
 
 /** Names that say where something was put instead of what it is. */
 const emptyNames = ["utils", "util", "helpers", "helper", "common", "types", "misc", "index"];
-const kebabCase = /^[a-z0-9]+(?:-[a-z0-9]+)*$/;
 
 function isScript(path: string): boolean {
   return /\.[cm]?[jt]s$/.test(path);
@@ -13,14 +12,14 @@ function isScript(path: string): boolean {
 export const filesAreNamedAfterTheirContent: SourceRule = (path) => {
   if (!isScript(path)) return [];
   const stem = basename(path).replace(/(?:(?:\.slow)?\.test|\.d)?\.[cm]?[jt]s$/, "");
-  const fact = kebabCase.test(stem)
-    ? `a name such as "${stem}" says nothing about the content`
-    : `the name "${stem}" is not in kebab-case`;
-  const empty = stem.split("-").some((word) => emptyNames.includes(word));
-  return empty || !kebabCase.test(stem) ? [{ path, line: 1, fact }] : [];
+  const isEmpty = stem.split("-").some((word) => emptyNames.includes(word));
+  return isEmpty ? [{ path, line: 1, fact: `"${stem}" says nothing about the content` }] : [];
 };
 
-/** A file that only passes on the exports of others hides which folder is really imported. */
+/**
+ * A file that only passes on the exports of others hides which folder is really imported. Biome's
+ * rule does not fit: it overlooks types, and also bans the public entry points.
+ */
 export const noBarrels: SourceRule = (path, text) => {
   if (!isScript(path)) return [];
   const { code } = scanSource(text);

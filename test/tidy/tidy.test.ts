@@ -4,7 +4,7 @@ import { test } from "node:test";
 import { limits } from "../../src/protocol/limits.ts";
 import { importCircles, importsAreAllowed } from "./import-rules.ts";
 import { linksLead } from "./link-rules.ts";
-import { oneFileOwnsTheTimers, pureFoldersStayPure } from "./purity-rules.ts";
+import { pureFoldersStayPure } from "./purity-rules.ts";
 import {
   changelogNamesVersion,
   deadLimits,
@@ -18,16 +18,13 @@ import {
 } from "./repository-rules.ts";
 import { report, type SourceRule, type Violation } from "./rule.ts";
 import { assertionsTellNoState } from "./secret-rules.ts";
-import { propertiesAreSeeded } from "./seed-rules.ts";
 import { filesAreNamedAfterTheirContent, noBarrels, nothingLeftBehind } from "./shape-rules.ts";
 import { readText, repositoryFiles, sourceFiles } from "./tree.ts";
 
 const sourceRules: readonly (readonly [string, SourceRule])[] = [
   ["a folder imports only what the table allows", importsAreAllowed],
-  ["pure folders know no clock, chance, process or promise", pureFoldersStayPure],
-  ["one file owns the timers of the network", oneFileOwnsTheTimers],
+  ["pure folders await nothing and pull in no types of Node", pureFoldersStayPure],
   ["assertions tell no state", assertionsTellNoState],
-  ["property tests have a fixed seed", propertiesAreSeeded],
   ["files are named after their content", filesAreNamedAfterTheirContent],
   ["no file only passes on the exports of others", noBarrels],
   ["nothing is left behind: exclusive tests, notes of unfinished work", nothingLeftBehind],
