@@ -299,9 +299,9 @@ const dataModel: readonly PlantedBug[] = [
   },
   {
     name: "stamps of all nodes bear one tag",
-    file: "core/replica.js",
-    find: "tagOf(this.boot)",
-    replace: "this.options.name.length",
+    file: "core/wiring.js",
+    find: "tagOf(boot)",
+    replace: "options.name.length",
     why: "two writes get one stamp, and each replica keeps the one it had first",
   },
   {

@@ -1,0 +1,474 @@
+/** Says which parts a node has, and which part uses which. `replica.ts` runs them. */
+
+import type { Now } from "../base/now.ts";
+import type { Prng } from "../base/prng.ts";
+import type { DeltaCodec } from "../protocol/delta-codec.ts";
+import type { BootId, Heartbeat, Phase } from "../protocol/frames.ts";
+import { limits as protocolLimits } from "../protocol/limits.ts";
+import { HybridClock } from "../session/hybrid-clock.ts";
+import { tagOf } from "../session/stamp.ts";
+import { Backing } from "./backing/backing.ts";
+import type { BackingStore } from "./backing/backing-store.ts";
+import { type BackingSeam, noBacking } from "./backing/seam.ts";
+import { KeyCommands } from "./commands/key-commands.ts";
+import { Sessions } from "./commands/sessions.ts";
+import { WriteBarrier } from "./consistency/write-barrier.ts";
+import { Counters } from "./counters.ts";
+import { Dispatch } from "./dispatch.ts";
+import { Intake } from "./intake.ts";
+import { LocalHealth } from "./latency/local-health.ts";
+import { RetryBudget } from "./latency/retry-budget.ts";
+import { SlowPeers } from "./latency/slow-peers.ts";
+import { Leases } from "./leases/leases.ts";
+import { Departure } from "./lifecycle/departure.ts";
+import { Join } from "./lifecycle/join.ts";
+import { Restoration } from "./lifecycle/restoration.ts";
+import { SoleWrites } from "./lifecycle/sole-writes.ts";
+import { Group } from "./membership/group.ts";
+import { HeartbeatSchedule } from "./membership/heartbeat-schedule.ts";
+import { Membership, type MembershipOptions } from "./membership/membership.ts";
+import type { Peer } from "./membership/peer.ts";
+import { Messages } from "./messages/messages.ts";
+import type { Outbox } from "./outbox.ts";
+import { peerObserver } from "./peer-observer.ts";
+import { Fetcher } from "./reads/fetcher.ts";
+import { Freshness } from "./reads/freshness.ts";
+import { Reads } from "./reads/reads.ts";
+import { AntiEntropy } from "./reconcile/anti-entropy.ts";
+import { BaseMisses } from "./reconcile/base-misses.ts";
+import { Donor } from "./reconcile/donor.ts";
+import { Puller } from "./reconcile/puller.ts";
+import { Refill } from "./reconcile/refill.ts";
+import { Separations } from "./reconcile/separations.ts";
+import { Renewals } from "./renewals/renewals.ts";
+import { Stability } from "./renewals/stability.ts";
+import { Reunion } from "./reunion/reunion.ts";
+import { OlderCopies } from "./store/expiry/older-copies.ts";
+import { latestOf, Store, type StoreOptions } from "./store/store.ts";
+import { Gaps } from "./stream/gaps.ts";
+import { limits as streamLimits } from "./stream/limits.ts";
+import { OutgoingStream } from "./stream/outgoing-stream.ts";
+import { Pacer } from "./stream/pacer.ts";
+import { RateControl } from "./stream/rate-control.ts";
+import { Sweep } from "./sweep.ts";
+import { ClusterTime } from "./time/cluster-time.ts";
+import { TimeAgreement } from "./time/time-agreement.ts";
+
+export interface ReplicaOptions extends StoreOptions, MembershipOptions {
+  readonly boot: BootId;
+  readonly name: string;
+  readonly idleMsDefault: number;
+  readonly absoluteMsDefault: number;
+  /** The longest time that a stopping node waits for a successor. */
+  readonly handoverMs?: number;
+  /** The highest rate of deltas and repairs, with each copy counted. */
+  readonly rateBytesPerSecondMax?: number;
+  /** If set, this node acts as a cache of the backing store. */
+  readonly backingStore?: BackingStore | undefined;
+  /** If false, this node sends only whole values. */
+  readonly differences?: boolean;
+  /** If false, each renewal is sent at once. */
+  readonly deferRenewals?: boolean;
+  /** Whether this node's sessions are on its disk, apart from the latest changes. */
+  isOnDisk?(): boolean;
+}
+
+/** What the parts need from the replica that runs them. */
+interface Runner {
+  /** The time of the input that is being handled. */
+  now(): Now;
+  heartbeat(hello: boolean): Heartbeat;
+  /** Whether a write of this node waits to be sent. */
+  isPending(): boolean;
+  areDifferencesOfUse(): boolean;
+  paused(pausedMs: number, now: Now): void;
+}
+
+export type Parts = Readonly<ReturnType<typeof wireParts>>;
+
+/** Makes the parts in the order of their dependencies. A part reaches a later one by a callback. */
+// biome-ignore lint/complexity/noExcessiveLinesPerFunction: it is a flat list, and the callbacks need one scope.
+export function wireParts(
+  options: ReplicaOptions,
+  codec: DeltaCodec,
+  shell: Outbox,
+  prng: Prng,
+  node: Runner,
+) {
+  const { boot, mode = "multicast" } = options;
+  const { now } = node;
+  const counters = new Counters();
+  const time = new ClusterTime();
+  const health = new LocalHealth();
+  const tag = tagOf(boot);
+  const nodesMin = options.nodesMin ?? 1;
+  const budget = new RetryBudget(health, counters);
+  const clock = new HybridClock(protocolLimits.clockDriftMsMax);
+  const phase = (): Phase => departure.phaseOf(join.phase);
+  const heartbeat = (hello = false): Heartbeat => node.heartbeat(hello);
+  const lost = (peer: Peer): void => antiEntropy.suspect(peer, now().monotonicMs);
+  // All parts send through the group, which knows the paths to all peers.
+  const group = new Group(mode, shell, counters);
+  const store: Store = new Store(options, codec, counters, {
+    evicted: (id) => fetcher.discardAnswers(id),
+    backing: () => backing,
+  });
+  const olderCopies: OlderCopies = new OlderCopies(store, () => sessions.mayBeBehind);
+  const membership: Membership = new Membership(
+    {
+      boot,
+      name: options.name,
+      outbox: group,
+      budget,
+      prng,
+      counters,
+      heartbeat,
+      observer: peerObserver,
+    },
+    options,
+  );
+  const { peers, discovery, evidence } = membership;
+  // The shared dependencies, from which each part selects with `Uses`.
+  const common = {
+    boot,
+    nodesMin,
+    peers,
+    outbox: group,
+    budget,
+    prng,
+    counters,
+    phase,
+    heartbeat,
+  };
+  const separations: Separations = new Separations({
+    ...common,
+    discovery,
+    returned: (fromMs) => backing.scans.loadOwners(sessions.ownersEndedSince(fromMs)),
+  });
+
+  // Writes leave as numbered deltas, as fast as the pacer allows.
+  const heartbeats = new HeartbeatSchedule(prng);
+  const pacer = new Pacer(options.rateBytesPerSecondMax ?? streamLimits.rateBytesPerSecondDefault);
+  const rateControl = new RateControl(pacer, counters);
+  const outgoing: OutgoingStream = new OutgoingStream(
+    {
+      boot,
+      tag,
+      keeper: store.records,
+      makesDifferences: node.areDifferencesOfUse,
+      packed: (block) => store.journal.sent(block),
+      givenUp: (record) => {
+        barrier.givenUp(Math.max(latestOf(record), record.dirtySince ?? 0));
+        backing.unsent(now());
+      },
+    },
+    codec,
+    pacer,
+    group,
+    counters,
+  );
+  const gaps = new Gaps({
+    ...common,
+    onLost: lost,
+  });
+
+  // Commands of clients and deltas of peers are merged into the same store.
+  const renewals: Renewals = new Renewals(
+    {
+      tag,
+      store,
+      stream: outgoing,
+      defersRenewals: () =>
+        options.deferRenewals !== false && join.phase === "ready" && !departure.handover.hasBegun,
+      renewed: (record, delta) => backing.wrote(record, delta),
+    },
+    counters,
+  );
+  const stability: Stability = new Stability({
+    tag,
+    store,
+    peers,
+    committedTime: () => barrier.committedTime,
+  });
+  const sessions: Sessions = new Sessions(
+    {
+      tag,
+      idleMsDefault: options.idleMsDefault,
+      absoluteMsDefault: options.absoluteMsDefault,
+    },
+    {
+      store,
+      clock,
+      counters,
+      renewals,
+      stability,
+      olderCopies,
+      separations,
+      peers,
+      discovery,
+      hooks: {
+        willChange: (record, delta) => outgoing.packer.willChange(record, delta),
+        changed: (record, stamp, delta) => {
+          backing.wrote(record, delta);
+          outgoing.changed(record, stamp);
+        },
+        movedTogether: (source, target) => outgoing.changedTogether(source, target),
+        toMachineTime: (wallMs) => time.onMachine(wallMs),
+        mayBeBehind: () => keyCommands.mayBeBehind,
+      },
+    },
+  );
+  const keyCommands: KeyCommands = new KeyCommands(
+    {
+      store,
+      sessions,
+      time,
+      renewals,
+      stability,
+    },
+    options.absoluteMsDefault,
+  );
+  const intake: Intake = new Intake(codec, store, clock, counters, {
+    olderCopies,
+    isJoining: () => join.phase === "joining",
+    written: (id) => {
+      fetcher.discardAnswers(id);
+      soleWrites.received(now().monotonicMs);
+    },
+    revalidation: () => reunion.revalidation,
+    arrived: (...given) => sessions.arrived(...given),
+    backing: () => backing,
+  });
+  const restoration: Restoration = new Restoration({
+    store,
+    codec,
+    clock,
+    time,
+    sessions,
+    followTime: (aheadMs, at) => agreement.restored(aheadMs, at),
+  });
+
+  // Anti-entropy finds what repair misses. Refill, join and reads also use transfers.
+  const donor: Donor = new Donor({
+    ...common,
+    store,
+    codec,
+    restoringUntilMs: () => (restoration.isOpen ? restoration.lastWrittenMs : undefined),
+    isDispensable: () =>
+      [...peers.up()].filter((peer) => peer.phase !== "joining").length >= nodesMin,
+    isCatchingUp: (asker, nowMs) => freshness.isCatchingUp(asker, nowMs),
+    withholds: (peer, isRead) => reunion.withholds(peer, isRead),
+    hiddenTime: (peer) => reunion.hiddenTime(peer),
+  });
+  const puller: Puller = new Puller({
+    ...common,
+    received: (peer, blocks) =>
+      intake.takeTransfer(peer, blocks, fetcher.transferListener(peer), now()),
+    ended: (transfer, completed) => {
+      if (join.ended(transfer, completed, now().monotonicMs)) return;
+      fetcher.onTransferEnded(transfer, completed);
+      antiEntropy.ended(transfer, completed);
+      if (!completed || transfer.skipped > 0) refill.failed(transfer.peer);
+    },
+  });
+  const join: Join = new Join({
+    ...common,
+    store,
+    puller,
+    restoration,
+    evidence,
+  });
+  const antiEntropy: AntiEntropy = new AntiEntropy({
+    ...common,
+    store,
+    puller,
+    stream: outgoing,
+    join,
+  });
+  const baseMisses = new BaseMisses(store, puller, counters, lost);
+  const refill = new Refill(store, puller, counters);
+  const reunion: Reunion = new Reunion({
+    ...common,
+    store,
+    puller,
+    sessions,
+    restoration,
+    ownRetentionMs: options.tombstoneRetentionMs,
+    backing: () => backing,
+    now,
+    stoodStill: (witness) => agreement.stoodStill(witness, now()),
+  });
+  const soleWrites = new SoleWrites({
+    ...common,
+    discovery,
+    sessions,
+    stream: outgoing,
+    ownRetentionMs: options.tombstoneRetentionMs,
+  });
+  const departure: Departure = new Departure(
+    {
+      ...common,
+      store,
+      soleWrites,
+      isOnDisk: () => options.isOnDisk?.() === true,
+      hasUnsent: () => node.isPending() || messages.pending || backing.isSaving,
+    },
+    options.handoverMs,
+  );
+  const sweep = new Sweep(store, restoration, peers, gaps, olderCopies);
+  const agreement: TimeAgreement = new TimeAgreement({
+    ...common,
+    time,
+    clock,
+    store,
+    heartbeats,
+    restoration,
+    renewals,
+    join,
+    reunion,
+    missed: (ms) => leases.missed(ms),
+    paused: node.paused,
+  });
+
+  // Writes wait at the barrier, so that reads can stay local.
+  const slowPeers: SlowPeers = new SlowPeers({
+    ...common,
+    health,
+    reportChanged: (nowMs) => heartbeats.hurry(budget.spend(group.fanOut, nowMs)),
+  });
+  const barrier: WriteBarrier = new WriteBarrier({
+    ...common,
+    slowPeers,
+    stream: outgoing,
+    clock,
+    discovery,
+  });
+  const freshness: Freshness = new Freshness({
+    ...common,
+    hasReaders: () => reads.hasReaders,
+    reunion,
+    separations,
+    slowPeers,
+    evidence,
+  });
+  const messages: Messages = new Messages({
+    ...common,
+    barrier,
+    onNotice: (peer, text) => backing.receive(peer, text, now()),
+  });
+  const fetcher: Fetcher = new Fetcher({
+    ...common,
+    store,
+    join,
+    evidence,
+    freshness,
+  });
+  const cache: Backing | undefined =
+    options.backingStore &&
+    new Backing(
+      {
+        ...common,
+        store,
+        codec,
+        clock,
+        sessions,
+        discovery,
+        join,
+        messages,
+        stream: outgoing,
+        isFresh: () => reads.isFresh,
+        awaitsTime: () => agreement.hasJustWoken(now()) && freshness.awaitsPeers,
+        mayBeTooOld: () => reunion.isUnsure,
+      },
+      options.backingStore,
+    );
+  const backing: BackingSeam = cache ?? noBacking(counters, () => store.live.size);
+  const leases: Leases = new Leases({
+    ...common,
+    slowPeers,
+    store,
+    puller,
+    evidence,
+    discovery,
+    barrier,
+    freshness,
+    loader: backing,
+    writeBack: (id) => sessions.resend(id, now()),
+  });
+  const reads: Reads = new Reads({
+    ...common,
+    tag,
+    store,
+    evidence,
+    join,
+    puller,
+    freshness,
+    fetcher,
+    loader: backing,
+    reunion,
+  });
+  const dispatch: Dispatch = new Dispatch({
+    ...common,
+    slowPeers,
+    barrier,
+    freshness,
+    leases,
+    messages,
+    membership,
+    stream: outgoing,
+    intake,
+    baseMisses,
+    donor,
+    puller,
+    antiEntropy,
+    refill,
+    fetcher,
+    join,
+    reunion,
+  });
+
+  return {
+    mode,
+    phase,
+    counters,
+    time,
+    health,
+    store,
+    membership,
+    separations,
+    renewals,
+    sessions,
+    keyCommands,
+    restoration,
+    join,
+    reunion,
+    slowPeers,
+    barrier,
+    messages,
+    fetcher,
+    leases,
+    reads,
+    budget,
+    clock,
+    group,
+    heartbeats,
+    pacer,
+    rateControl,
+    outgoing,
+    gaps,
+    stability,
+    intake,
+    donor,
+    puller,
+    antiEntropy,
+    baseMisses,
+    soleWrites,
+    departure,
+    sweep,
+    agreement,
+    freshness,
+    cache,
+    backing,
+    dispatch,
+  };
+}
