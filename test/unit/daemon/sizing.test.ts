@@ -93,6 +93,7 @@ test("the files and pages for the default settings follow the memory rule", () =
 
 test("the example with a backing store follows the memory rule", () => {
   const rows = /(\d+ MiB) per node \|\n\| memory limit .* (\d+ MiB) per node/;
-  const [bytesMax = 0, limit] = found(read("manual/storage.md"), rows).map(sizeOf);
+  const example = read("manual/reference/backing-store.md");
+  const [bytesMax = 0, limit] = found(example, rows).map(sizeOf);
   assert.equal(limit, sizing({ bytesMax }, { hasBridge: true }).memoryLimit);
 });
