@@ -10,6 +10,7 @@ import { loopbackAddress } from "./loopback-address.ts";
 import { isIpv4Address, isIpv6Address, isMulticastAddress } from "./numeric-address.ts";
 import {
   choice,
+  type Description,
   duration,
   flag,
   fraction,
@@ -21,216 +22,388 @@ import {
   text,
 } from "./setting-kinds.ts";
 
-/** What an operator may choose. Everything else is a limit and lives in `protocol/limits.ts`. */
-export interface Configuration {
-  /** The node's name. If it is empty, the host name is used; see `resolveNodeName`. */
-  readonly node: string;
-  readonly cluster: string;
-  readonly local: {
-    /** The socket's path. If it is empty, the client library's default path is used. */
-    readonly socket: string;
-    /** The socket's file mode. All modes are octal, as for chmod. */
-    readonly socketMode: string;
-    /** The mode of directories that the sidecar creates for a socket. */
-    readonly directoryMode: string;
-    /** Accepts a directory that others may write to, though they could replace the socket. */
-    readonly insecureDirectory: boolean;
-    /** The path of the socket that serves only stats, or empty for none. */
-    readonly statsSocket: string;
-    readonly statsSocketMode: string;
-    /** The path of the socket that speaks the Redis protocol, or empty for none. */
-    readonly redisSocket: string;
-    /** The TCP port on loopback that speaks it, too, or empty for none; see `readPortAddress`. */
-    readonly redisPort: string;
-    /** The path of the file with that port's password. */
-    readonly redisPasswordFile: string;
-    /** Whether its writes wait for all peers and take leases, or concern this node only. */
-    readonly redisConsistency: "all" | "local";
-    /** Whether its 16 database numbers name as many databases, or one. */
-    readonly redisDatabases: "separate" | "shared";
-    /** Entries of the form `rule=pattern`, which say what a write after a logout does. */
-    readonly redisLogoutRules: readonly string[];
-    /** How long the sidecar busy-polls for the next request of a client that does not pause. */
-    readonly busyPollMicros: number;
-    /** How long after SIGTERM the node waits at most for its apps to leave, or for a successor. */
-    readonly lingerMs: number;
-  };
-  readonly gossip: {
-    readonly mode: GossipMode;
-    readonly peers: readonly string[];
-    /** How many nodes there should be, with this one; 0: that is not known. */
-    readonly nodesExpected: number;
-    /** With fewer nodes in reach, this one included, the node serves no sessions. */
-    readonly nodesMin: number;
-    /** How long a node that starts waits at most for members that may exist. */
-    readonly discoveryMs: number;
-    readonly group: string;
-    readonly port: number;
-    readonly interface: string;
-    readonly ttl: number;
-    readonly receiveBufferBytes: number;
-    readonly rateBytesPerSecondMax: number;
-    /** Whether a changed value may be sent as a difference from its last version. */
-    readonly differences: boolean;
-    /** How long a stopping node waits at most until a peer has all its sessions. */
-    readonly handoverMs: number;
-    /** The path of the key file, or empty for none. */
-    readonly keyFile: string;
-    readonly insecurePlaintext: boolean;
-    readonly faultDropRate: number;
-  };
-  readonly sessions: {
-    readonly bytesMax: number;
-    readonly countMax: number;
-    readonly idleMs: number;
-    readonly absoluteMs: number;
-    readonly tombstoneRetentionMs: number;
-    readonly tombstonesMax: number;
-    readonly stubsMax: number;
-    /** Patterns of keys and ids that a full node keeps like the sessions of returning users. */
-    readonly evictLast: readonly string[];
-    /** Whether writes that only prolong a session are sent in batches. */
-    readonly deferRenewals: boolean;
-    /** Where sessions are kept on disk; empty: nowhere. */
-    readonly directory: string;
-    /** How long a change may wait to be on disk. */
-    readonly flushMs: number;
-  };
-  readonly backing: {
-    /** The Redis or Valkey that holds all sessions, or empty for none; see `readEngineUrl`. */
-    readonly url: string;
-    readonly passwordFile: string;
-    /** The certificates of the authorities to trust, in place of the system's. */
-    readonly caFile: string;
-  };
-  readonly log: {
-    readonly level: LogLevel;
-  };
-}
-
-export const gossipModes: readonly GossipMode[] = ["multicast", "unicast"];
+const gossipModes: readonly GossipMode[] = ["multicast", "unicast"];
 export const logLevels = ["debug", "info", "warn", "error"] as const;
 export type LogLevel = (typeof logLevels)[number];
 
-type DottedKey<T> = {
-  [S in keyof T & string]: T[S] extends object ? `${S}.${keyof T[S] & string}` : S;
-}[keyof T & string];
-
 /** A key as it is printed and looked up: `gossip.port`. */
-export type ConfigurationKey = DottedKey<Configuration>;
+export type ConfigurationKey = keyof typeof schema;
 
-type ConfigurationValue<K extends ConfigurationKey> = K extends keyof Configuration
-  ? Configuration[K]
-  : K extends `${infer S extends keyof Configuration}.${infer N}`
-    ? N extends keyof Configuration[S]
-      ? Configuration[S][N]
-      : never
-    : never;
+/** The part of a key before its dot, or the whole key if it has none. */
+export type Section<Key = ConfigurationKey> = Key extends `${infer Start}.${string}` ? Start : Key;
+
+type ValueOf<Key extends ConfigurationKey> = (typeof schema)[Key]["default"];
+
+/** The values of all keys, nested as in the file: `configuration.gossip.port`. */
+export type Configuration = {
+  readonly [Start in Section]: Start extends ConfigurationKey
+    ? ValueOf<Start>
+    : {
+        readonly [Key in ConfigurationKey as Key extends `${Start}.${infer Name}`
+          ? Name
+          : never]: ValueOf<Key>;
+      };
+};
 
 /** A JavaScript Map holds 2^24 entries; a store that may grow beyond would fail under load. */
 const entriesMax = 16_000_000;
-/** `sun_path` is 104 octets on BSD and macOS and 108 on Linux, with the closing zero. */
+/** `sun_path` is 104 bytes on BSD and macOS and 108 on Linux, with the closing zero. */
 const socketPathBytesMax = 103;
 /** The session directory holds a lock socket, whose name takes up to eight characters. */
 const directoryPathBytesMax = socketPathBytesMax - 8;
 /** The owner may always read and write. Execute bits mean nothing on a socket. */
 const socketModes = /^0?6[0246]0$/;
+const socketModeForms = "`0600`, `0620`, `0640`, `0660`";
 const directoryModes = /^0?7[0-7]0$/;
 /** `PATH_MAX` of Linux, without the closing zero. */
 const pathBytesMax = 4_095;
 
-/** The only place where a default, a bound or a type of a key is written. */
-export const schema: { readonly [K in ConfigurationKey]: Setting<ConfigurationValue<K>> } = {
-  node: name({ default: "", emptyMeans: "the host name" }),
-  cluster: name({ default: "default" }),
-  "local.socket": path({ emptyMeans: "the default place", bytesMax: socketPathBytesMax }),
-  "local.socketMode": mode({ default: "0660", ownerOnly: "0600", pattern: socketModes }),
-  "local.directoryMode": mode({ default: "0750", ownerOnly: "0700", pattern: directoryModes }),
-  "local.insecureDirectory": flag({ default: false }),
-  "local.statsSocket": path({ emptyMeans: "none", bytesMax: socketPathBytesMax }),
-  "local.statsSocketMode": mode({ default: "0660", ownerOnly: "0600", pattern: socketModes }),
-  "local.redisSocket": path({ emptyMeans: "none", bytesMax: socketPathBytesMax }),
-  "local.redisPort": loopbackAddress(),
-  "local.redisPasswordFile": path({ emptyMeans: "none", bytesMax: pathBytesMax }),
-  "local.redisConsistency": choice({ default: "all", choices: ["all", "local"] }),
-  "local.redisDatabases": choice({ default: "separate", choices: ["separate", "shared"] }),
+/**
+ * Declares what an operator may choose; everything else is a limit, in a `limits.ts`. The type
+ * `Configuration` is derived from this table, and `npm run generate` makes config/sessioncast.json
+ * and the tables of the configuration reference from it.
+ */
+export const schema = {
+  node: name({
+    default: "",
+    emptyMeans: "the host name",
+    sameOnAllNodes: "must differ",
+    meaning: "Name of this node.",
+  }),
+  cluster: name({
+    default: "default",
+    sameOnAllNodes: "must",
+    meaning: "Cluster name. Nodes of other clusters are ignored.",
+  }),
+  "local.socket": path({
+    emptyMeans: "the default place",
+    bytesMax: socketPathBytesMax,
+    sameOnAllNodes: "no",
+    meaning: "Unix socket for apps and commands.",
+  }),
+  "local.socketMode": mode({
+    default: "0660",
+    ownerOnly: "0600",
+    pattern: socketModes,
+    forms: socketModeForms,
+    sameOnAllNodes: "no",
+    meaning: "File mode of the socket, which [controls access](../network-and-keys.md).",
+  }),
+  "local.directoryMode": mode({
+    default: "0750",
+    ownerOnly: "0700",
+    pattern: directoryModes,
+    forms: "`0700` to `0770`, nothing for others",
+    sameOnAllNodes: "no",
+    meaning: "Mode of directories that the sidecar creates for a socket.",
+  }),
+  "local.insecureDirectory": flag({
+    default: false,
+    sameOnAllNodes: "no",
+    meaning: "Accepts a socket directory that [others can write to](../network-and-keys.md).",
+  }),
+  "local.statsSocket": path({
+    emptyMeans: "none",
+    bytesMax: socketPathBytesMax,
+    sameOnAllNodes: "no",
+    meaning: "A second socket, [for monitoring only](../network-and-keys.md).",
+  }),
+  "local.statsSocketMode": mode({
+    default: "0660",
+    ownerOnly: "0600",
+    pattern: socketModes,
+    forms: socketModeForms,
+    sameOnAllNodes: "no",
+    meaning: "File mode of the stats socket.",
+  }),
+  "local.redisSocket": path({
+    emptyMeans: "none",
+    bytesMax: socketPathBytesMax,
+    sameOnAllNodes: "no",
+    meaning: "Socket for [Redis clients](../redis-clients.md). It also uses `local.socketMode`.",
+  }),
+  "local.redisPort": loopbackAddress({
+    sameOnAllNodes: "no",
+    meaning: "Loopback port for Redis clients that cannot use a Unix socket. Needs a password.",
+  }),
+  "local.redisPasswordFile": path({
+    emptyMeans: "none",
+    bytesMax: pathBytesMax,
+    sameOnAllNodes: "no",
+    meaning: "File with the password for that port.",
+  }),
+  "local.redisConsistency": choice({
+    default: "all",
+    choices: ["all", "local"],
+    sameOnAllNodes: "should",
+    meaning: "With `local`, Redis writes do not wait for peers, and are atomic on this node only.",
+  }),
+  "local.redisDatabases": choice({
+    default: "separate",
+    choices: ["separate", "shared"],
+    sameOnAllNodes: "should",
+    meaning: "With `shared`, all `SELECT` numbers refer to one database.",
+  }),
   "local.redisLogoutRules": list({
     allowed:
       'a list such as "never=shop:sess:*,off=sess:cache:*"; the rules are never, spring, connection, request, pool and off',
-    max: limits.redisLogoutRulesMax,
+    itemsMax: limits.redisLogoutRulesMax,
     accept: (entry) => /^(?:never|spring|connection|request|pool|off)=./i.test(entry),
+    emptyMeans: "the defaults",
+    sameOnAllNodes: "should",
+    meaning:
+      "Which keys are sessions, so that a [write after a logout](../redis-clients.md) is dropped.",
   }),
-  "local.busyPollMicros": integer({ default: 50, min: 0, max: 10_000 }),
-  "local.lingerMs": duration({ default: limits.lingerMsDefault }),
-  "gossip.mode": choice({ default: "multicast", choices: gossipModes }),
+  "local.busyPollMicros": integer({
+    default: 50,
+    min: 0,
+    max: 10_000,
+    unit: "µs",
+    sameOnAllNodes: "no",
+    meaning: "How long to [poll](../sizing.md#busy-polling) for the next request; 0 disables it.",
+  }),
+  "local.lingerMs": duration({
+    default: limits.lingerMsDefault,
+    sameOnAllNodes: "no",
+    meaning:
+      "Longest wait after SIGTERM for apps to disconnect, or for a successor. See [shutdown](../operating.md#shutdown).",
+  }),
+  "gossip.mode": choice({
+    default: "multicast",
+    choices: gossipModes,
+    sameOnAllNodes: "should",
+    meaning: "Send one datagram to the multicast group, or one to each peer.",
+  }),
   "gossip.peers": list({
     allowed: `at most ${membershipLimits.seedsMax} of "host", "host:port", "[IPv6 address]:port"`,
-    max: membershipLimits.seedsMax,
+    itemsMax: membershipLimits.seedsMax,
     accept: (peer) => readHostPort(peer, 1) !== undefined,
+    emptyMeans: "multicast finds them",
+    unit: "hosts",
+    sameOnAllNodes: "no",
+    meaning:
+      "Addresses of the other nodes. See [without multicast](../network-and-keys.md#without-multicast).",
   }),
-  "gossip.nodesExpected": integer({ default: 0, min: 0, max: protocolLimits.peersMax + 1 }),
-  "gossip.nodesMin": integer({ default: 1, min: 0, max: protocolLimits.peersMax + 1 }),
-  "gossip.discoveryMs": duration({ default: membershipLimits.discoveryMsDefault }),
+  "gossip.nodesExpected": integer({
+    default: 0,
+    min: 0,
+    max: protocolLimits.peersMax + 1,
+    unit: "nodes",
+    sameOnAllNodes: "should",
+    meaning:
+      "Intended cluster size, including this node. The node warns after a minute with fewer. With 0 it misses only nodes that it has met.",
+  }),
+  "gossip.nodesMin": integer({
+    default: 1,
+    min: 0,
+    max: protocolLimits.peersMax + 1,
+    unit: "nodes",
+    sameOnAllNodes: "should",
+    meaning:
+      "With fewer reachable nodes, including this one, the node is not ready and apps get errors. See [partitions](../guarantees.md#partitions).",
+  }),
+  "gossip.discoveryMs": duration({
+    default: membershipLimits.discoveryMsDefault,
+    sameOnAllNodes: "no",
+    meaning:
+      "Longest wait at [startup](../operating.md#startup) for members that may exist. Then the node serves and warns.",
+  }),
   "gossip.group": text({
     default: "239.255.83.67",
     allowed: "a multicast address (224.0.0.0 to 239.255.255.255, or of IPv6, such as ff15::5343)",
     accept: isMulticastAddress,
+    forms: "`224.0.0.0` to `239.255.255.255`, or IPv6 such as `ff15::5343`",
+    unit: "address",
+    sameOnAllNodes: "must",
+    meaning: "Multicast group. Its address selects IPv4 or IPv6.",
   }),
-  "gossip.port": integer({ default: 45_883, min: 1, max: 65_535 }),
+  "gossip.port": integer({
+    default: 45_883,
+    min: 1,
+    max: 65_535,
+    unit: "UDP port",
+    sameOnAllNodes: "must",
+    meaning:
+      "Port of the group and of this node. [Firewalls](../network-and-keys.md) must allow it.",
+  }),
   "gossip.interface": text({
     default: "loopback",
     allowed: '"loopback", "auto", the name of an interface or an address of this host',
     accept: isInterfaceChoice,
+    forms: "`loopback`, `auto`, an interface name, an address of this host",
+    sameOnAllNodes: "no",
+    meaning:
+      "Network to the peers. `loopback` is this machine only; `auto` picks the host's only network.",
   }),
-  "gossip.ttl": integer({ default: 1, min: 0, max: 255 }),
-  "gossip.receiveBufferBytes": size({ default: 4_194_304, min: 8_192, max: 1_073_741_824 }),
+  "gossip.ttl": integer({
+    default: 1,
+    min: 0,
+    max: 255,
+    unit: "hops",
+    sameOnAllNodes: "should",
+    meaning:
+      "Multicast TTL: 0 stays on this host, 1 on the local network, and more crosses routers.",
+  }),
+  "gossip.receiveBufferBytes": size({
+    default: 4_194_304,
+    min: 8_192,
+    max: 1_073_741_824,
+    sameOnAllNodes: "no",
+    meaning: "Requested UDP receive buffer. It uses memory, and the system may grant less.",
+  }),
   "gossip.rateBytesPerSecondMax": size({
     default: streamLimits.rateBytesPerSecondDefault,
     min: streamLimits.rateBytesPerSecondMin,
     max: 1_099_511_627_776,
+    unit: "bytes/s",
+    sameOnAllNodes: "no",
+    meaning:
+      "Send rate limit, including unicast copies. Changes that must wait are merged. A higher rate costs receivers CPU, and causes loss if they cannot keep up.",
   }),
-  "gossip.differences": flag({ default: true }),
-  "gossip.handoverMs": duration({ default: lifecycleLimits.handoverMsDefault }),
-  "gossip.keyFile": path({ emptyMeans: "no key", bytesMax: pathBytesMax }),
-  "gossip.insecurePlaintext": flag({ default: false }),
-  "gossip.faultDropRate": fraction({ default: 0, min: 0, max: 0.9 }),
+  "gossip.differences": flag({
+    default: true,
+    sameOnAllNodes: "no",
+    meaning:
+      "Sends a changed value as a difference from its last version. See [what sizes reveal](../../../SECURITY.md#limits).",
+  }),
+  "gossip.handoverMs": duration({
+    default: lifecycleLimits.handoverMsDefault,
+    sameOnAllNodes: "no",
+    meaning:
+      "Longest wait at [shutdown](../operating.md#shutdown) for another node to have all sessions and logouts.",
+  }),
+  "gossip.keyFile": path({
+    emptyMeans: "no key",
+    bytesMax: pathBytesMax,
+    sameOnAllNodes: "no",
+    meaning:
+      "File with the [encryption keys](../network-and-keys.md#keys); its content must match on all nodes. Without it no datagram leaves this host.",
+  }),
+  "gossip.insecurePlaintext": flag({
+    default: false,
+    sameOnAllNodes: "must",
+    meaning:
+      "Allows unencrypted traffic to other hosts. For labs only: anyone on the network can read and forge sessions.",
+  }),
+  "gossip.faultDropRate": fraction({
+    default: 0,
+    min: 0,
+    max: 0.9,
+    sameOnAllNodes: "no",
+    meaning: "Fraction of incoming datagrams to drop, for drills. Never set it in production.",
+  }),
   "sessions.bytesMax": size({
     default: 268_435_456,
     // A session of the largest size must fit beside the one that replaces it.
     min: 2 * protocolLimits.sessionBytesMax,
     max: 1_099_511_627_776,
+    sameOnAllNodes: "should",
+    meaning:
+      "Memory limit for sessions, beyond which the node [evicts](../storage.md#eviction). The process [needs more](../sizing.md#memory).",
   }),
-  "sessions.countMax": integer({ default: entriesMax, min: 1, max: entriesMax }),
-  "sessions.idleMs": duration({ default: 1_800_000 }),
-  "sessions.absoluteMs": duration({ default: 0 }),
+  "sessions.countMax": integer({
+    default: entriesMax,
+    min: 1,
+    max: entriesMax,
+    unit: "sessions",
+    sameOnAllNodes: "should",
+    meaning: "The same limit as a number of sessions.",
+  }),
+  "sessions.idleMs": duration({
+    default: 1_800_000,
+    sameOnAllNodes: "should",
+    meaning: "Idle timeout, unless the app sets its own; 0 means never.",
+  }),
+  "sessions.absoluteMs": duration({
+    default: 0,
+    sameOnAllNodes: "should",
+    meaning: "Maximum lifetime from creation, unless the app sets its own; 0 means unlimited.",
+  }),
   "sessions.tombstoneRetentionMs": duration({
     default: 86_400_000,
     min: protocolLimits.tombstoneRetentionMsMin,
+    sameOnAllNodes: "should",
+    meaning:
+      "How long nodes remember a deleted session. The longest value in the cluster applies. Longer uses more memory.",
   }),
-  "sessions.tombstonesMax": integer({ default: 1_000_000, min: 1, max: entriesMax }),
-  "sessions.stubsMax": integer({ default: 4_000_000, min: 1, max: entriesMax }),
+  "sessions.tombstonesMax": integer({
+    default: 1_000_000,
+    min: 1,
+    max: entriesMax,
+    unit: "sessions",
+    sameOnAllNodes: "should",
+    meaning: "How many deleted sessions the node remembers, at up to 100 bytes each.",
+  }),
+  "sessions.stubsMax": integer({
+    default: 4_000_000,
+    min: 1,
+    max: entriesMax,
+    unit: "sessions",
+    sameOnAllNodes: "no",
+    meaning:
+      "How many [evicted](../storage.md#eviction) sessions the node keeps track of, at 32 bytes each.",
+  }),
   "sessions.evictLast": list({
     allowed: `a list of at most ${limits.evictLastMax} patterns such as "token:*,refresh:*"`,
-    max: limits.evictLastMax,
+    itemsMax: limits.evictLastMax,
     accept: (pattern) => pattern !== "",
+    emptyMeans: "none",
+    sameOnAllNodes: "should",
+    meaning:
+      "Keys that a full node [keeps](../storage.md#eviction) like the sessions of returning users.",
   }),
-  "sessions.deferRenewals": flag({ default: true }),
-  "sessions.directory": path({ emptyMeans: "none", bytesMax: directoryPathBytesMax }),
-  "sessions.flushMs": duration({ default: 1_000, min: 10 }),
+  "sessions.deferRenewals": flag({
+    default: true,
+    sameOnAllNodes: "no",
+    meaning: "Sends [TTL renewals](../guarantees.md) in batches, within a second.",
+  }),
+  "sessions.directory": path({
+    emptyMeans: "none",
+    bytesMax: directoryPathBytesMax,
+    sameOnAllNodes: "no",
+    meaning: "Where to keep [sessions on disk](../storage.md#on-disk). Needs a key.",
+  }),
+  "sessions.flushMs": duration({
+    default: 1_000,
+    min: 10,
+    sameOnAllNodes: "no",
+    meaning: "Longest time until a change is written to disk.",
+  }),
   "backing.url": text({
     default: "",
     allowed:
       'a URL without a password, such as "redis://host:6379", "rediss://user@one,two" or ' +
-      '"redis+sentinel://one,two,three/master" (empty: no backing store)',
+      '"redis+sentinel://one,two,three/master"',
     accept: (url) => {
       const address = readEngineUrl(url);
       return url === "" || (typeof address !== "string" && address.password === undefined);
     },
+    emptyMeans: "no backing store",
+    unit: "URL",
+    sameOnAllNodes: "must",
+    meaning:
+      "The Valkey or Redis that serves as the [backing store](../storage.md#backing-store). Needs a key.",
   }),
-  "backing.passwordFile": path({ emptyMeans: "none", bytesMax: pathBytesMax }),
-  "backing.caFile": path({ emptyMeans: "the system's", bytesMax: pathBytesMax }),
-  "log.level": choice({ default: "info", choices: logLevels, synonyms: { warning: "warn" } }),
-};
+  "backing.passwordFile": path({
+    emptyMeans: "none",
+    bytesMax: pathBytesMax,
+    sameOnAllNodes: "no",
+    meaning: "File with the backing store's password.",
+  }),
+  "backing.caFile": path({
+    emptyMeans: "the system's",
+    bytesMax: pathBytesMax,
+    sameOnAllNodes: "no",
+    meaning: "CA certificates to trust with `rediss://`, in PEM.",
+  }),
+  "log.level": choice({
+    default: "info",
+    choices: logLevels,
+    synonyms: { warning: "warn" },
+    sameOnAllNodes: "no",
+    meaning: "Lowest level that is logged.",
+  }),
+} as const;
 
 export const configurationKeys: readonly ConfigurationKey[] =
   Object.keys(schema).filter(isConfigurationKey);
@@ -244,26 +417,25 @@ export function isName(candidate: string): boolean {
   return /^[A-Za-z0-9._-]+$/.test(candidate) && candidate.length <= protocolLimits.nodeNameBytesMax;
 }
 
-function name(options: {
-  readonly default: string;
-  readonly emptyMeans?: string;
-}): Setting<string> {
-  const empty = options.emptyMeans === undefined ? "" : ` (empty: ${options.emptyMeans})`;
+function name(options: Description & { readonly default: string }): Setting<string> {
   return text({
-    default: options.default,
-    allowed: `1 to ${protocolLimits.nodeNameBytesMax} letters, digits, dots, dashes or underscores${empty}`,
+    ...options,
+    allowed: `1 to ${protocolLimits.nodeNameBytesMax} letters, digits, dots, dashes or underscores`,
     accept: (given) => isName(given) || (given === "" && options.emptyMeans !== undefined),
   });
 }
 
 /** A setting for a file mode. No allowed mode gives any permission to other users. */
-function mode(options: {
-  readonly default: string;
-  readonly ownerOnly: string;
-  readonly pattern: RegExp;
-}): Setting<string> {
+function mode(
+  options: Description & {
+    readonly default: string;
+    readonly ownerOnly: string;
+    readonly pattern: RegExp;
+  },
+): Setting<string> {
   return text({
-    default: options.default,
+    ...options,
+    unit: "octal",
     allowed:
       `"${options.default}" (owner and group), "${options.ownerOnly}" (owner) or another octal ` +
       "text that has nothing for others; who else is to use the socket belongs into its group",

@@ -6,12 +6,28 @@ import { limits } from "../protocol/limits.ts";
 
 export type SettingValue = string | number | boolean | readonly string[];
 
+/** What the configuration reference says about a key. */
+export interface Description {
+  /** Sentences in Markdown. Links are relative to the reference. */
+  readonly meaning: string;
+  readonly sameOnAllNodes: "must" | "should" | "no" | "must differ";
+  readonly unit?: string;
+  /** What an empty text or list stands for, if one is allowed. */
+  readonly emptyMeans?: string;
+  /** The allowed values in Markdown, where neither their bounds nor `allowed` say it well. */
+  readonly forms?: string;
+}
+
 /**
  * The default and the parser of a key. The file, variables and flags are all parsed leniently,
  * so `"30m"` and `"FALSE"` work in the file, and `"1001"` with its quotes in a variable.
  */
-export interface Setting<V> {
+export interface Setting<V> extends Description {
   readonly default: V;
+  readonly min?: number;
+  readonly max?: number;
+  readonly bytesMax?: number;
+  readonly choices?: readonly V[];
   /** Completes the sentence "Set it to ...". */
   readonly allowed: string;
   /** Returns the parsed value, or undefined if it is not allowed. */
@@ -20,16 +36,17 @@ export interface Setting<V> {
   fault?(given: unknown): string | undefined;
 }
 
-interface TextOptions {
+interface TextOptions extends Description {
   readonly default: string;
   readonly allowed: string;
   accept(text: string): boolean;
 }
 
 export function text(options: TextOptions): Setting<string> {
+  const { allowed, emptyMeans } = options;
   return {
-    default: options.default,
-    allowed: options.allowed,
+    ...options,
+    allowed: emptyMeans === undefined ? allowed : `${allowed} (empty: ${emptyMeans})`,
     read: (given) => {
       const meant = textOf(given);
       return meant !== undefined && options.accept(meant) ? meant : undefined;
@@ -43,12 +60,16 @@ function textOf(given: unknown): string | undefined {
   return Number.isSafeInteger(given) ? String(given) : undefined;
 }
 
-export function path(options: {
-  readonly emptyMeans: string;
-  readonly bytesMax: number;
-}): Setting<string> {
+export function path(
+  options: Description & {
+    readonly emptyMeans: string;
+    readonly bytesMax: number;
+  },
+): Setting<string> {
   const expand = (given: unknown) => expandPath(textOf(given) ?? "");
   return {
+    ...options,
+    unit: "path",
     default: "",
     allowed: `a path of at most ${options.bytesMax} octets (empty: ${options.emptyMeans})`,
     read: (given) => {
@@ -61,19 +82,22 @@ export function path(options: {
 }
 
 /** A setting for a list. A single string is split at commas and spaces. */
-export function list(options: {
-  readonly allowed: string;
-  readonly max: number;
-  accept(text: string): boolean;
-}): Setting<readonly string[]> {
+export function list(
+  options: Description & {
+    readonly allowed: string;
+    readonly emptyMeans: string;
+    readonly itemsMax: number;
+    accept(text: string): boolean;
+  },
+): Setting<readonly string[]> {
   const isAccepted = (item: unknown): item is string =>
     typeof item === "string" && options.accept(item);
   return {
+    ...options,
     default: [],
-    allowed: options.allowed,
     read: (given) => {
       const items = [given].flat().flatMap(itemsOf);
-      return items.length <= options.max && items.every(isAccepted) ? items : undefined;
+      return items.length <= options.itemsMax && items.every(isAccepted) ? items : undefined;
     },
   };
 }
@@ -85,7 +109,7 @@ function itemsOf(given: unknown): unknown[] {
   return items.map(bareText).filter((item) => item !== "");
 }
 
-interface NumberOptions {
+interface NumberOptions extends Description {
   readonly default: number;
   readonly min: number;
   readonly max: number;
@@ -100,24 +124,27 @@ export function fraction(options: NumberOptions): Setting<number> {
   const parse = (given: string) =>
     /^\d{1,3}(\.\d{1,16})?$/.test(given) ? Number(given) : undefined;
   const allowed = `a number from ${options.min} to ${options.max}`;
-  return number({ ...options, allowed, parse, isWhole: false });
+  return number({ ...options, unit: "fraction", allowed, parse, isWhole: false });
 }
 
 /** A setting for a duration. A number without a unit is in milliseconds. */
-export function duration(options: {
-  readonly default: number;
-  readonly min?: number;
-}): Setting<number> {
+export function duration(
+  options: Description & {
+    readonly default: number;
+    readonly min?: number;
+  },
+): Setting<number> {
   const [min, max] = [options.min ?? 0, limits.durationMsMax];
   const allowed = `${min} to ${max} milliseconds, or a text such as "30m"`;
   const parse = (given: string) => parseInteger(given) ?? parseDuration(given);
-  return number({ ...options, min, max, allowed, parse });
+  return number({ ...options, unit: "ms", min, max, allowed, parse });
 }
 
 /** A setting for a size. A number without a unit is in bytes. */
 export function size(options: NumberOptions): Setting<number> {
   const allowed = `${options.min} to ${options.max} octets, or a text such as "256MB"`;
-  return number({ ...options, allowed, parse: (given) => parseInteger(given) ?? parseSize(given) });
+  const parse = (given: string) => parseInteger(given) ?? parseSize(given);
+  return number({ unit: "bytes", ...options, allowed, parse });
 }
 
 function number(
@@ -129,8 +156,7 @@ function number(
 ): Setting<number> {
   const { min, max, isWhole = true } = options;
   return {
-    default: options.default,
-    allowed: options.allowed,
+    ...options,
     read: (given) => {
       const value = typeof given === "string" ? options.parse(bareText(given)) : given;
       const isAllowed = typeof value === "number" && value >= min && value <= max;
@@ -146,9 +172,10 @@ function parseInteger(given: string): number | undefined {
 const yes = /^(?:true|yes|on|1)$/i;
 const no = /^(?:false|no|off|0)$/i;
 
-export function flag(options: { readonly default: boolean }): Setting<boolean> {
+export function flag(options: Description & { readonly default: boolean }): Setting<boolean> {
   return {
-    default: options.default,
+    ...options,
+    choices: [true, false],
     allowed: "true or false",
     read: (given) => {
       const word = typeof given === "boolean" ? String(given) : (textOf(given) ?? "");
@@ -157,14 +184,16 @@ export function flag(options: { readonly default: boolean }): Setting<boolean> {
   };
 }
 
-export function choice<C extends string>(options: {
-  readonly default: C;
-  readonly choices: readonly C[];
-  /** Maps other accepted names to the choices that they stand for. */
-  readonly synonyms?: Readonly<Record<string, C>>;
-}): Setting<C> {
+export function choice<C extends string>(
+  options: Description & {
+    readonly default: NoInfer<C>;
+    readonly choices: readonly C[];
+    /** Maps other accepted names to the choices that they stand for. */
+    readonly synonyms?: Readonly<Record<string, NoInfer<C>>>;
+  },
+): Setting<C> {
   return {
-    default: options.default,
+    ...options,
     allowed: `one of ${options.choices.join(", ")}`,
     read: (given) => {
       const word = textOf(given)?.toLowerCase() ?? "";
