@@ -1,7 +1,7 @@
 import { OperatorError } from "../base/operator-error.ts";
 import type { Client, ListOptions, SessionList } from "../client/connect.ts";
 import type { Removal } from "../local/protocol/requests.ts";
-import type { Fields } from "../monitor/report-fields.ts";
+import { askStats, type ReportedStats } from "../monitor/reported-stats.ts";
 import { printError } from "./output/output.ts";
 import { shortId } from "./output/short-id.ts";
 
@@ -19,8 +19,8 @@ export async function withClient<T>(
   }
 }
 
-export function readStats(socket: string | undefined): Promise<Fields> {
-  return withClient(socket, (client) => client.stats());
+export function readStats(socket: string | undefined): Promise<ReportedStats> {
+  return withClient(socket, askStats);
 }
 
 const pageMax = 1_000;

@@ -1,4 +1,7 @@
-/** The core's counters, shown by `stats`. They never decrease, and every refusal is counted. */
+/**
+ * The core's counters. They never decrease, and every refusal is counted. `stats` shows each under
+ * its name here, so the names are a public interface.
+ */
 export class Counters {
   readonly stream = {
     deltasSent: 0,
@@ -93,17 +96,17 @@ export class Counters {
     /** Datagrams that were sent again because their confirmation was overdue. */
     probes: 0,
     peersLeftOut: 0,
+    /** How often this node was paused for so long that it may have been left out. */
+    pauses: 0,
+    /** Sessions that were asked of peers because this node may have missed a write. */
+    remoteReads: 0,
+    remoteReadsFailed: 0,
     /** How often a peer was marked slow, and the echo requests sent. */
     peersSlow: 0,
     echoes: 0,
     /** Datagrams charged to the retry budget, and how often the budget delayed the next one. */
     retries: 0,
     retriesDelayed: 0,
-    /** How often this node was paused for so long that it may have been left out. */
-    pauses: 0,
-    /** Sessions that were asked of peers because this node may have missed a write. */
-    remoteReads: 0,
-    remoteReadsFailed: 0,
   };
   readonly leases = {
     acquired: 0,

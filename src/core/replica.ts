@@ -327,7 +327,7 @@ export class Replica {
   }
 
   /** How fast deltas are sent, for `stats`. */
-  pacing(wallMs: number): Record<string, number> {
+  pacing(wallMs: number) {
     const { outgoing, pacer } = this.#parts;
     const { queuedTime, dirtyRecords } = outgoing;
     const lagMs = queuedTime === undefined ? 0 : Math.max(0, wallMs - stampWallMs(queuedTime));
@@ -343,7 +343,7 @@ export class Replica {
   }
 
   /** The sizes of buffers, for `stats`: incomplete data of peers, and data of this node for peers. */
-  get buffers(): Record<string, number> {
+  get buffers() {
     const { outgoing, baseMisses, donor, puller } = this.#parts;
     return {
       ...receiveBuffersOf([...this.peers.all()]),

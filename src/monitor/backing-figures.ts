@@ -1,4 +1,5 @@
-import { type Fields, numberOf, recordOf } from "./report-fields.ts";
+import { numberOf } from "./report-fields.ts";
+import type { ReportedStats } from "./reported-stats.ts";
 
 export interface BackingFigures {
   readonly isReachable: boolean;
@@ -10,9 +11,9 @@ export interface BackingFigures {
   readonly hitPercent: number;
 }
 
-export function backingFiguresOf({ backing }: Fields): BackingFigures {
+export function backingFiguresOf({ backing }: ReportedStats): BackingFigures {
   const { isReachable, lagMs, backlog, backlogBytes, backlogBytesMax, hits, misses } =
-    recordOf(backing);
+    backing ?? {};
   const commands = numberOf(hits) + numberOf(misses);
   return {
     isReachable: isReachable === true,
@@ -26,7 +27,7 @@ export function backingFiguresOf({ backing }: Fields): BackingFigures {
 }
 
 /** Returns a summary such as `up, lag 80 ms, backlog 12 (0 %), hit rate 97 %`. */
-export function describeBacking(stats: Fields): string {
+export function describeBacking(stats: ReportedStats): string {
   const { isReachable, lagMs, backlog, backlogPercent, hitPercent } = backingFiguresOf(stats);
   const waiting = `lag ${lagMs} ms, backlog ${backlog} (${backlogPercent} %)`;
   return `${isReachable ? "up" : "DOWN"}, ${waiting}, hit rate ${hitPercent} %`;

@@ -1,5 +1,6 @@
 import { limits } from "./limits.ts";
-import { type Fields, numberOf, recordOf } from "./report-fields.ts";
+import { numberOf } from "./report-fields.ts";
+import type { ReportedStats } from "./reported-stats.ts";
 
 /** The time series of the status page. A sample is null if its value was unknown. */
 export interface Charts {
@@ -22,33 +23,30 @@ export class History {
     lossesPerSecond: [],
     residentBytes: [],
   };
-  #last: Fields | undefined;
+  #last: ReportedStats | undefined;
   #lastMs = 0;
 
   /** Appends a sample to each chart. `stats` is undefined if the sidecar did not answer. */
-  add(stats: Fields | undefined, nowMs: number): void {
-    const { sessions, pacing, memory } = stats ?? {};
+  add(stats: ReportedStats | undefined, nowMs: number): void {
     const last = this.#last;
     const seconds = (nowMs - this.#lastMs) / 1_000;
-    const rate = (group: string, ...names: readonly string[]) => {
+    const rate = (counters: (of: ReportedStats) => readonly unknown[]) => {
       if (stats === undefined || last === undefined) return null;
-      const sum = (of: Fields) => {
-        return names.reduce((total, name) => total + numberOf(recordOf(of[group])[name]), 0);
+      const sum = (of: ReportedStats) => {
+        return counters(of).reduce((total: number, value) => total + numberOf(value), 0);
       };
       const grown = sum(stats) - sum(last);
       // A counter that has decreased was reset by a restart of the sidecar.
       return Math.round((grown < 0 ? sum(stats) : grown) / seconds);
     };
-    const size = (group: unknown, name: string) => {
-      return stats === undefined ? null : numberOf(recordOf(group)[name]);
-    };
+    const size = (value: unknown) => (stats === undefined ? null : numberOf(value));
     const sample: { readonly [K in keyof Charts]: number | null } = {
-      sessions: size(sessions, "count"),
-      updatesPerSecond: rate("stream", "deltasSent", "deltasApplied"),
-      lagMs: size(pacing, "lagMs"),
-      repairsPerSecond: rate("naks", "sequencesAsked"),
-      lossesPerSecond: rate("naks", "sequencesLost", "sequencesAbandoned"),
-      residentBytes: size(memory, "residentBytes"),
+      sessions: size(stats?.sessions?.count),
+      updatesPerSecond: rate(({ stream }) => [stream?.deltasSent, stream?.deltasApplied]),
+      lagMs: size(stats?.pacing?.lagMs),
+      repairsPerSecond: rate(({ naks }) => [naks?.sequencesAsked]),
+      lossesPerSecond: rate(({ naks }) => [naks?.sequencesLost, naks?.sequencesAbandoned]),
+      residentBytes: size(stats?.memory?.residentBytes),
     };
     for (const [name, values] of Object.entries(this.charts)) {
       values.push(sample[name as keyof Charts]);

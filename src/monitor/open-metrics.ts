@@ -1,8 +1,8 @@
 /** One value of a metric. Its labels distinguish it from the other values of that metric. */
-export interface Sample {
+export interface Sample<Label extends string = string> {
   /** The suffix that a histogram appends to the metric's name. */
   readonly suffix?: "_bucket" | "_sum" | "_count";
-  readonly labels?: Readonly<Record<string, string>>;
+  readonly labels?: Readonly<Record<Label, string>>;
   readonly value: number;
 }
 
@@ -22,9 +22,13 @@ export const contentTypes: Readonly<Record<MetricsFormat, string>> = {
   prometheus: "text/plain; version=0.0.4; charset=utf-8",
 };
 
+export function sampleNameOf({ name, type }: Pick<Family, "name" | "type">): string {
+  return type === "counter" ? `${name}_total` : name;
+}
+
 export function formatMetrics(families: readonly Family[], format: MetricsFormat): string {
   const lines = families.flatMap(({ name, type, help, samples }) => {
-    const sampleName = type === "counter" ? `${name}_total` : name;
+    const sampleName = sampleNameOf({ name, type });
     const familyName = format === "openmetrics" ? name : sampleName;
     return [
       `# TYPE ${familyName} ${type}`,

@@ -1,9 +1,9 @@
 import { OperatorError } from "../base/operator-error.ts";
-import type { Client } from "../client/connect.ts";
 import { type Severity, severityOf } from "../daemon/health/warning-codes.ts";
 import { withoutAdvice } from "../local/socket/connect-failure.ts";
 import { isSessioncastError, remedyOf } from "./remedies.ts";
-import { type Fields, textsOf } from "./report-fields.ts";
+import { textsOf } from "./report-fields.ts";
+import type { ReportedStats } from "./reported-stats.ts";
 
 /** A node's problem. Its code is the same in the log, `stats`, `doctor`, metrics and the page. */
 export interface Problem {
@@ -15,7 +15,7 @@ export interface Problem {
 
 export interface Report {
   /** Undefined if the sidecar does not answer. */
-  readonly stats: Fields | undefined;
+  readonly stats: ReportedStats | undefined;
   /** Sorted by severity, the worst first. */
   readonly problems: readonly Problem[];
 }
@@ -29,9 +29,9 @@ export function problemOf({
 }
 
 /** Fetches a sidecar's health. Reports an unreachable sidecar as a problem instead of throwing. */
-export async function askReport(ask: () => ReturnType<Client["stats"]>): Promise<Report> {
+export async function askReport(ask: () => Promise<ReportedStats>): Promise<Report> {
   try {
-    const stats: Fields = { ...(await ask()) };
+    const stats = await ask();
     return { stats, problems: problemsIn(stats) };
   } catch (error) {
     return { stats: undefined, problems: [problemOfError(error)] };
@@ -39,13 +39,13 @@ export async function askReport(ask: () => ReturnType<Client["stats"]>): Promise
 }
 
 /** A warning without a code, as from a sidecar of 0.1.0, gets the code "warning". */
-function problemsIn({ warnings, warningCodes }: Fields): Problem[] {
+function problemsIn({ warnings, warningCodes }: ReportedStats): Problem[] {
   const codes = textsOf(warningCodes);
   return textsOf(warnings).map((text, at) => problemOf({ code: codes[at] ?? "warning", text }));
 }
 
 /** Returns what a node reports although it needs no action. */
-export function remarksIn({ remarks, remarkCodes }: Fields = {}): Problem[] {
+export function remarksIn({ remarks, remarkCodes }: ReportedStats = {}): Problem[] {
   const found = problemsIn({ warnings: remarks, warningCodes: remarkCodes });
   return found.map((each) => ({ ...each, severity: "remark" }));
 }

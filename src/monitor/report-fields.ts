@@ -1,4 +1,4 @@
-/** An object in `stats`. It is untyped, because a sidecar of another version may lack any field. */
+/** An object in a sidecar's report, with any fields. Readers of `stats` use `ReportedStats`. */
 export type Fields = Readonly<Record<string, unknown>>;
 
 export function recordOf(value: unknown): Fields {

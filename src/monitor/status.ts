@@ -2,7 +2,8 @@ import { type BackingFigures, backingFiguresOf } from "./backing-figures.ts";
 import type { Charts } from "./history.ts";
 import { isUp, memberKey, presentPeers, unreachableMembers } from "./present-peers.ts";
 import type { Problem, Report } from "./problems.ts";
-import { type Fields, numberOf, recordOf } from "./report-fields.ts";
+import { numberOf } from "./report-fields.ts";
+import type { ReportedPeer, ReportedStats } from "./reported-stats.ts";
 
 /** The JSON that the status page polls every second. */
 export interface Status {
@@ -51,7 +52,7 @@ export function statusOf(
   { charts, everyMs }: Pick<Status, "charts" | "everyMs">,
 ): Status {
   if (stats === undefined) return { problems, peers: [], charts, everyMs };
-  const { count, bytes, bytesMax, stubs } = recordOf(stats.sessions);
+  const { count, bytes, bytesMax, stubs } = stats.sessions ?? {};
   const node = {
     name: String(stats.node),
     cluster: String(stats.cluster),
@@ -65,28 +66,28 @@ export function statusOf(
       stubs: numberOf(stubs),
     },
     ...(stats.backing !== undefined && { backing: backingFiguresOf(stats) }),
-    clients: numberOf(recordOf(stats.local).clients),
-    residentBytes: numberOf(recordOf(stats.memory).residentBytes),
+    clients: numberOf(stats.local?.clients),
+    residentBytes: numberOf(stats.memory?.residentBytes),
   };
   return { node, problems, peers: linksOf(stats), charts, everyMs };
 }
 
-function linksOf(stats: Fields): Link[] {
+function linksOf(stats: ReportedStats): Link[] {
   const peers = presentPeers(stats);
   const unreachable = unreachableMembers(stats);
   if (unreachable === undefined) return peers.map((peer) => linkOf(peer, stats));
   const known = new Set(peers.map(memberKey));
   const unlisted = [...unreachable.values()]
     .filter((member) => !known.has(memberKey(member)))
-    .map((member) => ({ ...member, state: "down" }));
+    .map((member): ReportedPeer => ({ ...member, state: "down" }));
   return [...unlisted, ...peers].map((peer) => {
     return { ...linkOf(peer, stats), isUnreachable: unreachable.has(memberKey(peer)) };
   });
 }
 
-function linkOf(peer: Fields, { paths }: Fields): Link {
+function linkOf(peer: ReportedPeer, { paths }: ReportedStats): Link {
   // Without multicast, every peer gets its own unicast copy of each datagram.
-  const hasGroup = recordOf(paths).mode !== "unicast";
+  const hasGroup = paths?.mode !== "unicast";
   const routeOf = (getsCopies: boolean): Route => {
     if (!isUp(peer)) return "nothing";
     return hasGroup && !getsCopies ? "multicast" : "copies";

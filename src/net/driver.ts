@@ -159,7 +159,7 @@ export class Driver implements Outbox {
   }
 
   /** The sizes of buffers. */
-  get buffers(): Record<string, number> {
+  get buffers() {
     return { ...this.replica.buffers, ...this.#gate.buffers };
   }
 

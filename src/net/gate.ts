@@ -73,7 +73,7 @@ export class Gate {
   }
 
   /** The sizes of what is kept about unknown senders, for `stats`. */
-  get buffers(): Record<string, number> {
+  get buffers() {
     return { ...this.#codec.buffers, probations: this.#unproven.size };
   }
 

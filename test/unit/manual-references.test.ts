@@ -1,15 +1,11 @@
-/**
- * Compares the manual's references with the code, in both directions. The configuration reference
- * is checked in configuration/configuration.test.ts.
- */
+/** Compares the manual's references with the code, in both directions. */
 import assert from "node:assert/strict";
 import { readdirSync, readFileSync } from "node:fs";
 import { test } from "node:test";
 import { type GroupedCommand, nameOfCommand } from "../../src/cli/arguments/command.ts";
 import { createParser } from "../../src/cli/main.ts";
 import { severityOf, warningCodes } from "../../src/daemon/health/warning-codes.ts";
-import { metricsOf } from "../../src/monitor/metrics.ts";
-import { recordOf } from "../../src/monitor/report-fields.ts";
+import { generatedFiles } from "../generate/generated-files.ts";
 
 const root = new URL("../../../", import.meta.url);
 const read = (path: string) => readFileSync(new URL(path, root), "utf8");
@@ -94,34 +90,9 @@ test("the warning reference has every error code, and no others", () => {
   assert.deepEqual(listed.sort(), [...new Set(codes)].sort());
 });
 
-/** Returns stats with every field that a metric reads, since a metric without its field is omitted. */
-function fullStats(): Record<string, unknown> {
-  const peer = { node: "b", address: "10.0.0.2:1", state: "up", confirmMs: 1 };
-  const waits: Record<string, unknown> = { boundsMs: [1] };
-  const datagrams = { rejected: { wrong_key: 1 } };
-  const stats: Record<string, unknown> = { peers: [peer], unreachable: [peer], waits, datagrams };
-  for (const path of captures(read("src/monitor/metrics.ts"), /\[\s*"([\w.]+)",\s*"\w+",/g)) {
-    const [group = "", field] = path.split(".");
-    if (field === undefined) stats[group] ??= 1;
-    else stats[group] = { ...recordOf(stats[group]), [field]: 1 };
-    waits[path] = { buckets: [1] };
-  }
-  return stats;
-}
-
-test("the metric reference has every metric with its type, labels and help, and no others", () => {
-  const problems = [{ code: "no_key", severity: "warning", text: "" }] as const;
-  const families = metricsOf({ stats: fullStats(), problems });
-  const exported = new Map(
-    families.map((each) => [each.type === "counter" ? `${each.name}_total` : each.name, each]),
-  );
-  const rows = rowsOf(reference("metrics")).filter(([name]) => name?.startsWith("`sessioncast_"));
-  assert.deepEqual(rows.flatMap(([name]) => codeIn(name)).sort(), [...exported.keys()].sort());
-  for (const [name = "", type, labels, meaning] of rows) {
-    const family = exported.get(name.slice(1, -1));
-    assert(family !== undefined);
-    assert.equal(type, family.type, name);
-    assert.deepEqual(codeIn(labels), Object.keys(family.samples[0]?.labels ?? {}), name);
-    assert(meaning?.startsWith(family.help), `the meaning of ${name} starts with its help text`);
+test("the default configuration and the tables of settings and metrics are current", () => {
+  for (const { url, present, wanted } of generatedFiles()) {
+    const remedy = "edit the declarations in src/, not the file, and run npm run generate";
+    assert(present === wanted, `${url.pathname} differs from its declarations: ${remedy}`);
   }
 });

@@ -3,7 +3,6 @@
  * With `stop` and `restart`, it says why and exits with 1 if that should be left to the operator.
  */
 import { presentPeers } from "../../monitor/present-peers.ts";
-import { recordOf } from "../../monitor/report-fields.ts";
 import { diskOffer, diskOfferSteps } from "../commands/setup/disk-offer.ts";
 import { followKeyChange } from "../commands/setup/renew-join.ts";
 import { applyStep } from "../commands/setup/steps.ts";
@@ -37,7 +36,7 @@ async function findRisk(service: Service, isRestart: boolean): Promise<string | 
     const stats = await readStats(socketOf(running));
     risk = isRestart
       ? riskOfRestart(stats, settingsOf(service.environment).configuration)
-      : lossAtStop(stats, String(recordOf(stats.disk).directory));
+      : lossAtStop(stats, String(stats.disk?.directory));
     // A peer may be in its own upgrade. Without any, the answer will not change.
     return presentPeers(stats).length > 0 ? risk : undefined;
   }, limits.successorWaitMs);

@@ -1,21 +1,22 @@
 /** Decides from a sidecar's stats whether a package may stop or restart it with nobody watching. */
 import type { Configuration } from "../../configuration/configuration.ts";
 import { isUp, presentPeers } from "../../monitor/present-peers.ts";
-import { type Fields, listOf, recordOf } from "../../monitor/report-fields.ts";
+import { listOf } from "../../monitor/report-fields.ts";
+import type { ReportedStats } from "../../monitor/reported-stats.ts";
 import { holderOfAll, soleSessions } from "../commands/drain.ts";
 import { count } from "../output/format.ts";
 
 /** Returns what a stop would lose, if anything. `directory` is where the next start will look. */
-export function lossAtStop(stats: Fields, directory: string): string | undefined {
+export function lossAtStop(stats: ReportedStats, directory: string): string | undefined {
   const sessions = soleSessions(stats);
-  const disk = recordOf(stats.disk);
+  const disk = stats.disk ?? {};
   if (sessions === 0 || (disk.isKeeping && !disk.fault && disk.directory === directory)) return;
   return `this server has the only copy of ${count(sessions, "session")}, in memory`;
 }
 
 /** Returns why the node would lose sessions in a restart, or would not be ready soon after it. */
 export function riskOfRestart(
-  stats: Fields,
+  stats: ReportedStats,
   { gossip, sessions }: Configuration,
 ): string | undefined {
   if (stats.state !== "ready") return `the sidecar is ${stats.state}, and a restart would wait too`;

@@ -1,6 +1,7 @@
 import { OperatorError } from "../../base/operator-error.ts";
 import { isUp, presentPeers } from "../../monitor/present-peers.ts";
-import { type Fields, numberOf, recordOf } from "../../monitor/report-fields.ts";
+import { numberOf } from "../../monitor/report-fields.ts";
+import type { ReportedPeer, ReportedStats } from "../../monitor/reported-stats.ts";
 import type { Command } from "../arguments/command.ts";
 import { readDuration, socketOption, stringOption } from "../arguments/shared-options.ts";
 import { count, formatDuration, printable } from "../output/format.ts";
@@ -38,7 +39,7 @@ export async function drain(socket: string | undefined, timeoutMs: number): Prom
   let proof = "";
   const reason = await waitWhile(async () => {
     const stats = await readStats(socket);
-    const { unstored } = recordOf(stats.backing);
+    const unstored = stats.backing?.unstored;
     const sessions = unstoredSessions(stats);
     const none = unstored === undefined ? "it has no sessions" : "the backing store has all";
     const successor = holderOfAll(stats);
@@ -59,20 +60,20 @@ export async function drain(socket: string | undefined, timeoutMs: number): Prom
   );
 }
 
-function unstoredSessions(stats: Fields): number {
-  return numberOf(recordOf(stats.backing).unstored ?? recordOf(stats.sessions).count);
+function unstoredSessions(stats: ReportedStats): number {
+  return numberOf(stats.backing?.unstored ?? stats.sessions?.count);
 }
 
-export function holderOfAll(stats: Fields): Fields | undefined {
+export function holderOfAll(stats: ReportedStats): ReportedPeer | undefined {
   return presentPeers(stats).find(({ hasAll }) => hasAll === true);
 }
 
 /** Returns how many sessions may be on no other node, and in no backing store. */
-export function soleSessions(stats: Fields): number {
+export function soleSessions(stats: ReportedStats): number {
   return holderOfAll(stats) === undefined ? unstoredSessions(stats) : 0;
 }
 
-function whyNot(stats: Fields, sessions: number): string {
+function whyNot(stats: ReportedStats, sessions: number): string {
   const up = presentPeers(stats).filter(isUp);
   if (up.length > 0 && up.every(({ hasAll }) => hasAll === undefined)) {
     throw new OperatorError(

@@ -1,5 +1,4 @@
 import { betterAuthPrefix } from "../../local/redis/sessions/libraries.ts";
-import { recordOf } from "../../monitor/report-fields.ts";
 import type { Command } from "../arguments/command.ts";
 import { jsonOption, socketOption, stringOption } from "../arguments/shared-options.ts";
 import { count } from "../output/format.ts";
@@ -75,7 +74,7 @@ async function adviceOnUnowned(socket: string | undefined): Promise<string | und
   const survey = await askSurvey(socket);
   if (survey?.hasRedisSessions === true) return redisAdvice;
   if (survey?.lacksOwners === false) return undefined;
-  const servesRedis = recordOf((await readStats(socket)).local).redis !== undefined;
+  const servesRedis = (await readStats(socket)).local?.redis !== undefined;
   // An older sidecar does not tell what its Redis clients store.
   if (survey === undefined) return servesRedis ? redisAdvice : undefined;
   const advice =

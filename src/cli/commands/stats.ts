@@ -1,4 +1,4 @@
-import type { Fields } from "../../monitor/report-fields.ts";
+import { askStats, type ReportedStats } from "../../monitor/reported-stats.ts";
 import type { Command } from "../arguments/command.ts";
 import { jsonOption, socketOption } from "../arguments/shared-options.ts";
 import { formatCounters } from "../output/counters.ts";
@@ -28,7 +28,7 @@ export const statsCommand: Command<typeof options> = {
       .example("$0 stats --json | jq .digest", "print one line of JSON for scripts"),
   handler: async (argv) => {
     await withClient(argv.socket, async (client) => {
-      const ask = async () => format(await client.stats(), argv);
+      const ask = async () => format(await askStats(client), argv);
       const first = await ask();
       if (!argv.watch) return print(first);
       await watch(async () => {
@@ -52,7 +52,10 @@ function messageIfTransient(error: unknown): string {
   throw error;
 }
 
-function format(stats: Fields, shown: { readonly json: boolean; readonly all: boolean }): string {
+function format(
+  stats: ReportedStats,
+  shown: { readonly json: boolean; readonly all: boolean },
+): string {
   if (shown.json) return JSON.stringify(stats, jsonValue);
   if (!shown.all) return formatOverview(stats);
   const { warnings, warningCodes, remarks, remarkCodes, ...counters } = stats;

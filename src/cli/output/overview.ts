@@ -1,6 +1,7 @@
 import { describeBacking } from "../../monitor/backing-figures.ts";
 import { isUp, presentPeers } from "../../monitor/present-peers.ts";
-import { type Fields, numberOf, recordOf, textsOf } from "../../monitor/report-fields.ts";
+import { numberOf, textsOf } from "../../monitor/report-fields.ts";
+import type { ReportedPeer, ReportedStats } from "../../monitor/reported-stats.ts";
 import { count, formatDuration, formatSize, printable } from "./format.ts";
 import { formatPeers } from "./peer-table.ts";
 import { formatPairs, wrap } from "./table.ts";
@@ -11,7 +12,7 @@ const listedLinesMax = 15;
 const peerLinesMin = 4;
 
 /** Summarizes the node on one screen. `stats --all` shows the rest. */
-export function formatOverview(stats: Fields): string {
+export function formatOverview(stats: ReportedStats): string {
   const peers = presentPeers(stats);
   const reserved = Math.min(peerLinesMin, peers.length);
   const warnings = warningLines(stats, listedLinesMax - reserved);
@@ -36,7 +37,7 @@ const states: Readonly<Record<string, string>> = {
 };
 
 export function formatHeading(
-  { node, cluster, state, warnings }: Fields,
+  { node, cluster, state, warnings }: { readonly [Name in keyof ReportedStats]?: unknown },
   noun = "warning",
 ): string {
   const faults = textsOf(warnings).length;
@@ -46,7 +47,7 @@ export function formatHeading(
 }
 
 /** Returns as many full warnings as fit, followed by the codes of the others. */
-function warningLines(stats: Fields, linesMax: number): string[] {
+function warningLines(stats: ReportedStats, linesMax: number): string[] {
   const texts = warningTexts(stats).map((text) => wrap(text, columnsMax, "  "));
   const lines: string[] = [];
   for (const [at, text] of texts.entries()) {
@@ -61,8 +62,11 @@ function warningLines(stats: Fields, linesMax: number): string[] {
   return lines;
 }
 
-function figures(stats: Fields, peers: readonly Fields[]): (readonly [string, string])[] {
-  const sessions = recordOf(stats.sessions);
+function figures(
+  stats: ReportedStats,
+  peers: readonly ReportedPeer[],
+): (readonly [string, string])[] {
+  const sessions = stats.sessions ?? {};
   const [bytes, bytesMax] = [sessions.bytes, sessions.bytesMax].map(numberOf).map(formatSize);
   const stubs = numberOf(sessions.stubs);
   const elsewhere = stubs === 0 ? "" : `, and ${stubs} evicted from this node`;
@@ -72,15 +76,15 @@ function figures(stats: Fields, peers: readonly Fields[]): (readonly [string, st
     ["sessions", `${numberOf(sessions.count)}, in ${bytes} of ${bytesMax}${elsewhere}`],
     ...(expired === 0 ? [] : [["expired", kept] as const]),
     ...(stats.backing === undefined ? [] : [["backing", describeBacking(stats)] as const]),
-    ["memory", formatSize(numberOf(recordOf(stats.memory).residentBytes))],
-    ["clients", `${numberOf(recordOf(stats.local).clients)}, commands included`],
+    ["memory", formatSize(numberOf(stats.memory?.residentBytes))],
+    ["clients", `${numberOf(stats.local?.clients)}, commands included`],
     ["running", `${formatDuration(numberOf(stats.uptimeMs))}, version ${stats.version}`],
     ["peers", describePeers(stats, peers)],
   ];
 }
 
 /** Returns a text such as `2 up with the same sessions, 1 down`. */
-function describePeers({ digest }: Fields, peers: readonly Fields[]): string {
+function describePeers({ digest }: ReportedStats, peers: readonly ReportedPeer[]): string {
   const present = peers.filter(isUp);
   const isEqual = present.every((peer) => peer.digest === digest || peer.isBacked === true);
   const sameness = isEqual ? "with the same sessions" : "not all with the same sessions now";
@@ -93,14 +97,14 @@ function describePeers({ digest }: Fields, peers: readonly Fields[]): string {
 }
 
 /** Appends the code that the log uses for each warning. Older sidecars send no codes. */
-function warningTexts({ warnings, warningCodes }: Fields): readonly string[] {
+function warningTexts({ warnings, warningCodes }: ReportedStats): readonly string[] {
   const codes = textsOf(warningCodes);
   return textsOf(warnings).map((text, at) => {
     return printable(codes[at] === undefined ? text : `${text} (${codes[at]})`);
   });
 }
 
-export function formatWarnings(stats: Fields): string {
+export function formatWarnings(stats: ReportedStats): string {
   const texts = warningTexts(stats);
   const remarks = warningTexts({ warnings: stats.remarks, warningCodes: stats.remarkCodes });
   const warnings = texts.length === 0 ? "warnings  none" : ["warnings:", ...texts].join("\n  ");

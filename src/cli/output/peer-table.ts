@@ -1,5 +1,6 @@
 import { isUp } from "../../monitor/present-peers.ts";
-import { type Fields, numberOf } from "../../monitor/report-fields.ts";
+import { numberOf } from "../../monitor/report-fields.ts";
+import type { ReportedPeer } from "../../monitor/reported-stats.ts";
 import { formatDuration, printable } from "./format.ts";
 import { formatTable, wrap } from "./table.ts";
 
@@ -7,7 +8,7 @@ const titles = ["node", "state", "sessions", "heard"];
 
 /** Prints one line per peer. `digest` is the digest of this node's sessions. */
 export function formatPeers(
-  peers: readonly Fields[],
+  peers: readonly ReportedPeer[],
   shown: { readonly digest: unknown; readonly columnsMax: number; readonly addresses: boolean },
 ): string {
   const addresses = shown.addresses ? ["address"] : [];
@@ -18,7 +19,7 @@ export function formatPeers(
     isUp(peer) ? sameness(peer, shown.digest) : "-",
     `${formatDuration(numberOf(peer.lastHeardMs))} ago`,
     ...(isTimed ? [confirmationTime(peer)] : []),
-    ...addresses.map((name) => printable(String(peer[name]))),
+    ...(shown.addresses ? [printable(String(peer.address))] : []),
   ]);
   const columns = [...titles, ...(isTimed ? ["confirms"] : []), ...addresses].map((title) => ({
     title,
@@ -26,17 +27,20 @@ export function formatPeers(
   return formatTable(columns, rows, shown.columnsMax);
 }
 
-function confirmationTime(peer: Fields): string {
+function confirmationTime(peer: ReportedPeer): string {
   const { confirmMs } = peer;
   return isUp(peer) && typeof confirmMs === "number" ? `${confirmMs.toFixed(1)} ms` : "-";
 }
 
-function sameness({ digest, isBacked }: Fields, own: unknown): string {
+function sameness({ digest, isBacked }: ReportedPeer, own: unknown): string {
   return isBacked === true ? "a cache" : digest === own ? "the same" : "others";
 }
 
 /** Describes each problem of a peer or of the path to it, with its remedy. */
-export function peerTroubles(peers: readonly Fields[], columnsMax: number): readonly string[] {
+export function peerTroubles(
+  peers: readonly ReportedPeer[],
+  columnsMax: number,
+): readonly string[] {
   return peers.flatMap((peer) => {
     const share = Math.round(100 * numberOf(peer.missedShare));
     const troubles = [

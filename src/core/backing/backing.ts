@@ -222,7 +222,7 @@ export class Backing implements BackingSeam, BacklogOwner {
     return Math.max(0, nowMs - this.#writes.waitsSinceMs);
   }
 
-  get buffers(): Record<string, number> {
+  get buffers() {
     return { waiters: this.#reads.waiters, missesKept: this.#validity.misses };
   }
 

@@ -68,7 +68,7 @@ export function acceptStampsOf(peer: Peer): void {
 export const receiverOf: (peer: Peer) => Requester = streamOf;
 
 /** The total sizes of these peers' receive buffers, for `stats`. */
-export function receiveBuffersOf(peers: readonly Peer[]): Record<string, number> {
+export function receiveBuffersOf(peers: readonly Peer[]) {
   const sum = (sizeOf: (stream: PeerStream) => number) =>
     peers.reduce((total, peer) => total + sizeOf(streamOf(peer)), 0);
   return {

@@ -11,10 +11,7 @@ export const pathFaultWords: Readonly<Record<PathFault, string>> = {
 };
 
 /** Describes whether a peer and this node reach each other by multicast or by unicast. */
-export function describeReachability(
-  { reachability }: Peer,
-  nowMs: number,
-): Record<string, unknown> {
+export function describeReachability({ reachability }: Peer, nowMs: number) {
   return {
     /** Whether the peer's multicast arrives here. If not, this node asks for unicast copies. */
     multicast: reachability.fault === undefined,

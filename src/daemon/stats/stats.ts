@@ -1,9 +1,10 @@
 import type { Now } from "../../base/now.ts";
-import type { Counters } from "../../core/counters.ts";
 import type { Peer } from "../../core/membership/peer.ts";
 import { isAwaited, isSlow, linkTo, mayKnowLess } from "../../core/peer-view.ts";
 import type { Store } from "../../core/store/store.ts";
 import { showFingerprint } from "../../keys/key-file-text.ts";
+import { limits as localLimits } from "../../local/limits.ts";
+import type { WaitHistogram, Waits } from "../../local/waits.ts";
 import type { Driver } from "../../net/driver.ts";
 import { featureNames } from "../../protocol/features.ts";
 import { describeSearch } from "../health/discovery-warnings.ts";
@@ -16,7 +17,6 @@ import type { BackingLink } from "../storage/backing-link.ts";
 import type { SessionDisk } from "../storage/session-disk.ts";
 import type { EventLoopDelayMs } from "./event-loop-delay.ts";
 import type { ExpiredSessions } from "./expired-sessions.ts";
-import { publicCounters, publicWaits } from "./public-counters.ts";
 
 export interface StatsSources {
   readonly version: string;
@@ -37,12 +37,20 @@ export interface StatsSources {
   readonly link?: BackingLink | undefined;
 }
 
-/** Returns the plain data that `sessioncast stats` shows. Its counters never decrease. */
-export function collectStats(sources: StatsSources): Record<string, unknown> {
+/**
+ * What this release reports. The functions below declare no return types, so that each field is
+ * written once. Its readers use `ReportedStats`, which allows for other releases.
+ */
+export type Stats = ReturnType<typeof collectStats>;
+
+/**
+ * Returns the plain data that `sessioncast stats` shows. Its counters never decrease. Programs read
+ * the fields by name, so a test compares them with `public-names.json`.
+ */
+export function collectStats(sources: StatsSources) {
   const { driver } = sources;
   const { replica, transport } = driver;
-  const { store } = replica;
-  const counters = (group: keyof Counters) => publicCounters(replica.counters, group);
+  const { store, counters } = replica;
   const now = driver.now();
   const memory = process.memoryUsage();
   const present = sources.warnings.look(now.monotonicMs);
@@ -58,7 +66,7 @@ export function collectStats(sources: StatsSources): Record<string, unknown> {
     sessions: describeSessions(store),
     peers: [...replica.peers.all()].map((peer) => ({
       ...describePeer(peer, now),
-      ...(replica.mode === "multicast" ? describeReachability(peer, now.monotonicMs) : {}),
+      ...(replica.mode === "multicast" && describeReachability(peer, now.monotonicMs)),
     })),
     unreachable: replica.discovery
       .unreachable()
@@ -75,32 +83,32 @@ export function collectStats(sources: StatsSources): Record<string, unknown> {
     },
     pacing: {
       ...replica.pacing(now.wallMs),
-      ...counters("pacing"),
+      ...counters.pacing,
       backlogBytes: driver.sendQueueBytes,
     },
-    naks: counters("naks"),
-    confirmations: counters("confirmations"),
-    consistency: { ...counters("consistency"), isBehind: !replica.reads.isFresh },
-    leases: { ...counters("leases"), coordinator: coordinatorOf(sources) },
-    messages: counters("messages"),
-    stream: counters("stream"),
-    reconcile: counters("reconcile"),
-    membership: counters("membership"),
-    guard: counters("guard"),
+    naks: { ...counters.naks },
+    confirmations: { ...counters.confirmations },
+    consistency: { ...counters.consistency, isBehind: !replica.reads.isFresh },
+    leases: { ...counters.leases, coordinator: coordinatorOf(sources) },
+    messages: { ...counters.messages },
+    stream: { ...counters.stream },
+    reconcile: { ...counters.reconcile },
+    membership: { ...counters.membership },
+    guard: { ...counters.guard },
     paths: {
       mode: replica.mode,
-      ...counters("paths"),
+      ...counters.paths,
       seedLookups: driver.seeds.counters.lookups,
       seedFailures: driver.seeds.counters.failures,
     },
-    clock: { ...counters("clock"), machineAheadMs: Math.round(replica.time.machineAheadMs) },
-    store: counters("store"),
+    clock: { ...counters.clock, machineAheadMs: Math.round(replica.time.machineAheadMs) },
+    store: { ...counters.store },
     ...(sources.disk && { disk: sources.disk.stats }),
     ...describeBacking(sources, now),
     buffers: { ...driver.buffers, expiredSessions: sources.expired.size },
     local: describeSockets(sources.sockets),
     /** These cover both the native and the Redis socket. */
-    waits: sources.sockets.apps && publicWaits(sources.sockets.apps.waits),
+    waits: sources.sockets.apps && describeWaits(sources.sockets.apps.waits),
     cpuMicros: Math.round(process.cpuUsage().user + process.cpuUsage().system),
     eventLoopDelayMs: sources.eventLoopDelayMs(),
     memory: {
@@ -114,7 +122,7 @@ export function collectStats(sources: StatsSources): Record<string, unknown> {
 }
 
 /** Each list of codes is in the order of its texts. */
-function describeWarnings(present: readonly Warning[]): object {
+function describeWarnings(present: readonly Warning[]) {
   const warnings = present.filter(({ isRemark }) => !isRemark);
   const remarks = present.filter(({ isRemark }) => isRemark);
   return {
@@ -125,9 +133,9 @@ function describeWarnings(present: readonly Warning[]): object {
   };
 }
 
-function describeBacking({ driver: { replica }, link }: StatsSources, now: Now): object {
+function describeBacking({ driver: { replica }, link }: StatsSources, now: Now) {
   const { backing, counters } = replica;
-  if (backing === undefined) return {};
+  if (backing === undefined) return undefined;
   return {
     backing: {
       isReachable: backing.isReachable,
@@ -137,7 +145,7 @@ function describeBacking({ driver: { replica }, link }: StatsSources, now: Now):
       backlogBytesMax: backing.backlogBytesMax,
       /** The backlog, and the records that an audit has yet to compare. */
       unstored: backing.unsavedCount(),
-      ...publicCounters(counters, "backing"),
+      ...counters.backing,
       ...backing.buffers,
       rollbacks: link?.rollbacks,
       shardsDown: link?.status?.shardsDown.length,
@@ -153,7 +161,7 @@ function coordinatorOf({ driver: { replica }, node }: StatsSources): string | un
   return boot && (replica.peers.get(boot)?.name ?? node);
 }
 
-function describeSessions(store: Store): Record<string, number> {
+function describeSessions(store: Store) {
   return {
     count: store.live.size,
     bytes: store.bytes,
@@ -171,7 +179,7 @@ function describeSessions(store: Store): Record<string, number> {
   };
 }
 
-function describeSockets({ apps, stats, redis }: LocalSockets): Record<string, unknown> {
+function describeSockets({ apps, stats, redis }: LocalSockets) {
   return {
     clients: apps?.clients ?? 0,
     statsClients: stats?.clients ?? 0,
@@ -193,7 +201,17 @@ function describeSockets({ apps, stats, redis }: LocalSockets): Record<string, u
   };
 }
 
-function describePeer(peer: Peer, now: Now): Record<string, unknown> {
+export function describeWaits({ reads, saves, leases }: Waits) {
+  const describe = ({ count, sumMs, buckets }: WaitHistogram) => ({ count, sumMs, buckets });
+  return {
+    boundsMs: localLimits.waitBoundsMs,
+    reads: describe(reads),
+    saves: describe(saves),
+    leases: describe(leases),
+  };
+}
+
+function describePeer(peer: Peer, now: Now) {
   const clockOffsetMs = peer.clock.aheadMs(now);
   const { confirmMs, missingSequences, skewMs, missedShare, isLaggard } = linkTo(peer);
   return {
@@ -241,9 +259,9 @@ function hasAll(peer: Peer): boolean {
   );
 }
 
-/** Returns no fields if no keys are known. */
-function describeKeys({ keys: [use, ...open] }: Pick<Peer, "keys">): Record<string, unknown> {
-  if (use === undefined) return {};
+/** Returns undefined if no keys are known. */
+function describeKeys({ keys: [use, ...open] }: Pick<Peer, "keys">) {
+  if (use === undefined) return undefined;
   return { uses: showFingerprint(use), opens: open.map(showFingerprint) };
 }
 

@@ -191,7 +191,7 @@ export class SessionDisk {
     return diskWarnings(path, { fault: this.#diskLog.fault, lateMs: this.#lateMs() }, trouble);
   }
 
-  get stats(): Record<string, unknown> {
+  get stats() {
     const { files, fault, pendingBytes } = this.#diskLog;
     const nowMs = this.#options.driver.now().monotonicMs;
     return {

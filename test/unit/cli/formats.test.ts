@@ -285,8 +285,8 @@ describe("counters", () => {
 describe("warnings", () => {
   test("each warning has a line with its log name", () => {
     const warnings = ["it is hot", "it is\n\u001b[31mloud"];
-    const text = formatWarnings({ warnings, warningCodes: ["hot", "loud"] });
-    assert.equal(text, "warnings:\n  it is hot (hot)\n  it is\\u{a}\\u{1b}[31mloud (loud)");
+    const text = formatWarnings({ warnings, warningCodes: ["no_key", "isolated"] });
+    assert.equal(text, "warnings:\n  it is hot (no_key)\n  it is\\u{a}\\u{1b}[31mloud (isolated)");
   });
 
   test("warnings of a sidecar that sends no warning names are shown too", () => {

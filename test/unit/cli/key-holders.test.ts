@@ -1,10 +1,11 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { heldKeys } from "../../../src/cli/commands/keys/key-rotation.ts";
+import type { ReportedPeer } from "../../../src/monitor/reported-stats.ts";
 
 const [a, b, c] = ["0000aaaa", "1111bbbb", "2222cccc"];
 
-function peer(node: string, state: string, address = "127.0.0.1:1") {
+function peer(node: string, state: ReportedPeer["state"], address = "127.0.0.1:1") {
   return { node, state, address, uses: a, opens: [b] };
 }
 

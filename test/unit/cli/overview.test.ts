@@ -4,10 +4,11 @@ import { formatOverview } from "../../../src/cli/output/overview.ts";
 import { formatPeers, peerTroubles } from "../../../src/cli/output/peer-table.ts";
 import { width } from "../../../src/cli/output/table.ts";
 import { presentPeers } from "../../../src/monitor/present-peers.ts";
+import type { ReportedPeer, ReportedStats } from "../../../src/monitor/reported-stats.ts";
 
 const mebi = 1_048_576;
 
-const stats = {
+const stats: ReportedStats = {
   node: "a",
   cluster: "shop",
   version: "0.1.0",
@@ -22,7 +23,11 @@ const stats = {
   peers: [peer("c", "down"), peer("b", "up")],
 };
 
-function peer(node: string, state: string, address = "10.0.0.2:45883") {
+function peer(
+  node: string,
+  state: ReportedPeer["state"],
+  address = "10.0.0.2:45883",
+): ReportedPeer {
   return { node, state, address, phase: "ready", digest: "d1", lastHeardMs: 100 };
 }
 

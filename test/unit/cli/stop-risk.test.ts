@@ -4,9 +4,9 @@ import { lossAtStop, riskOfRestart } from "../../../src/cli/bundle/stop-risk.ts"
 import { loadConfiguration } from "../../../src/configuration/configuration.ts";
 
 const directory = "/var/lib/sessioncast";
-const alone = { state: "ready", sessions: { count: 3 }, peers: [], unreachable: [] };
+const alone = { state: "ready", sessions: { count: 3 }, peers: [], unreachable: [] } as const;
 const disk = { directory, isKeeping: true };
-const peer = { node: "app-2", state: "up", phase: "ready", hasAll: true };
+const peer = { node: "app-2", state: "up", phase: "ready", hasAll: true } as const;
 
 function riskOf(stats: object, flags = {}): string {
   const all = { "gossip.keyFile": "/key", "sessions.directory": directory, ...flags };
@@ -33,7 +33,7 @@ test("a package does not end the only copy", () => {
     { peers: [{ ...peer, phase: "joining", hasAll: false }] },
     { disk: { ...disk, isKeeping: false } },
     { disk: { ...disk, fault: "ENOSPC" } },
-  ]) {
+  ] as const) {
     assert.match(riskOf(stats), /only copy of 3 sessions/, JSON.stringify(stats));
     assert.match(String(lossAtStop({ ...alone, ...stats }, directory)), /only copy/);
   }

@@ -1,5 +1,4 @@
 import assert from "node:assert/strict";
-import { readFileSync } from "node:fs";
 import { describe, test } from "node:test";
 import {
   type ConfigurationSources,
@@ -13,29 +12,7 @@ import {
 import { environmentName } from "../../../src/configuration/configuration-sources.ts";
 import { fileOf, load, refusal } from "../../support/configuration-sources.ts";
 
-/** Tests run compiled, from dist/test/unit. */
-const shipped = new URL("../../../../config/", import.meta.url);
-
 describe("defaults", () => {
-  test("the shipped file equals the defaults of the schema, key for key", () => {
-    const file: unknown = JSON.parse(readFileSync(new URL("sessioncast.json", shipped), "utf8"));
-    assert.deepEqual(file, load().configuration);
-  });
-
-  test("the configuration reference lists exactly the keys, with their defaults", () => {
-    const page = readFileSync(new URL("manual/reference/configuration.md", shipped), "utf8");
-    const rows = [...page.matchAll(/^\| `([^`]+)` *\|[^|]*\| ([^|]*?) *\|/gm)];
-    assert.deepEqual(
-      rows.map(([, key]) => key),
-      configurationKeys,
-    );
-    for (const [, key, shown] of rows) {
-      const value = schema[key as ConfigurationKey].default;
-      const expected = String(value) === "" ? /^empty: / : new RegExp(`^\`${value}\`$`);
-      assert.match(shown ?? "", expected, key);
-    }
-  });
-
   test("every default is valid for its setting", () => {
     for (const key of configurationKeys) {
       assert.deepEqual(schema[key].read(schema[key].default), schema[key].default, key);

@@ -8,7 +8,7 @@ import { connect } from "../../../src/client/connect.ts";
 import { loadConfiguration } from "../../../src/configuration/configuration.ts";
 import { createLog } from "../../../src/daemon/log/log.ts";
 import { startSidecar } from "../../../src/daemon/sidecar.ts";
-import { publicWaits } from "../../../src/daemon/stats/public-counters.ts";
+import { describeWaits } from "../../../src/daemon/stats/stats.ts";
 import { Waits } from "../../../src/local/waits.ts";
 import { metricsOf } from "../../../src/monitor/metrics.ts";
 import { type Family, formatMetrics } from "../../../src/monitor/open-metrics.ts";
@@ -52,8 +52,8 @@ test("a sidecar that does not answer is down, with the same code as in doctor", 
 });
 
 test("each series appears once, whatever names peers have", () => {
-  const peer = { node: "b", address: "10.0.0.2:1", state: "down" };
-  const peers = [peer, peer, { ...peer, node: "c", state: "up" }];
+  const peer = { node: "b", address: "10.0.0.2:1", state: "down" } as const;
+  const peers = [peer, peer, { ...peer, node: "c", state: "up" }] as const;
   const text = formatMetrics(metricsOf({ stats: { peers }, problems: [] }), "prometheus");
   const series = text.split("\n").map((line) => line.replace(/ \S+$/, ""));
   assert.equal(new Set(series).size, series.length, text);
@@ -62,7 +62,7 @@ test("each series appears once, whatever names peers have", () => {
 test("waits are cumulative histograms in seconds, whose bounds are inclusive", { skip }, () => {
   const waits = new Waits();
   for (const waitMs of [0, 1, 1.5, 59_997.5]) waits.saves.add(waitMs);
-  const report = { stats: { waits: publicWaits(waits) }, problems: [] };
+  const report = { stats: { waits: describeWaits(waits) }, problems: [] };
   const histograms = metricsOf(report).filter(({ type }) => type === "histogram");
   const text = formatMetrics(histograms, "prometheus");
   assert.equal(promtool(["check", "metrics"], text), "");

@@ -2,8 +2,9 @@ import { randomBytes } from "node:crypto";
 import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
+import type { Stats } from "../../../daemon/stats/stats.ts";
 import { until } from "./deadline.ts";
-import { DemoNode, type DemoStats } from "./demo-node.ts";
+import { DemoNode } from "./demo-node.ts";
 
 const stopMs = 3_000;
 const pollEveryMs = 20;
@@ -29,7 +30,7 @@ export class DemoCluster {
   async untilAll(options: {
     readonly deadlineMs: number;
     readonly what: string;
-    holds(all: readonly DemoStats[]): boolean;
+    holds(all: readonly Stats[]): boolean;
   }): Promise<void> {
     let seen = "nothing yet";
     await until({

@@ -2,6 +2,7 @@ import { type ChildProcess, spawn } from "node:child_process";
 import { once } from "node:events";
 import { fileURLToPath } from "node:url";
 import type { Client } from "../../../client/connect.ts";
+import type { Stats } from "../../../daemon/stats/stats.ts";
 import { FatalError } from "./deadline.ts";
 
 export interface DemoNodeOptions {
@@ -9,14 +10,6 @@ export interface DemoNodeOptions {
   readonly cluster: string;
   readonly socket: string;
   readonly port: number;
-}
-
-export interface DemoStats {
-  readonly pid: number;
-  readonly state: string;
-  readonly digest: string;
-  readonly sessions: { readonly count: number };
-  readonly peers: readonly { readonly node: string; readonly state: string }[];
 }
 
 const program = fileURLToPath(new URL("../../../../../bin/sessioncast.js", import.meta.url));
@@ -86,10 +79,10 @@ export class DemoNode {
     }
   }
 
-  async stats(): Promise<DemoStats> {
+  async stats(): Promise<Stats> {
     const client = await this.client();
     // The sidecar is this very program, so its stats have these fields.
-    const stats = (await client.stats()) as unknown as DemoStats;
+    const stats = (await client.stats()) as Stats;
     // A killed node leaves its socket file behind, so the reply must come from the new process.
     if (stats.pid !== this.pid) throw new Error(`another process answers for node ${this.name}`);
     return stats;

@@ -11,7 +11,8 @@ import {
   remarksIn,
 } from "../../../monitor/problems.ts";
 import { isHeldWithoutAnswer, isServiceDown } from "../../../monitor/remedies.ts";
-import { type Fields, numberOf, recordOf } from "../../../monitor/report-fields.ts";
+import { numberOf } from "../../../monitor/report-fields.ts";
+import type { ReportedStats } from "../../../monitor/reported-stats.ts";
 import { count, printable } from "../../output/format.ts";
 import { formatHeading } from "../../output/overview.ts";
 import { isTransient } from "../../output/report-error.ts";
@@ -139,15 +140,15 @@ function settingsRemark(own: readonly string[]): string {
 /** A developer's first sidecar cannot avoid these warnings. */
 const trialWarnings = ["no_key", "receive_buffer_small"];
 
-function isTrial(stats: Fields): boolean {
+function isTrial(stats: ReportedStats): boolean {
   return isOnLoopback(stats) && presentPeers(stats).length === 0;
 }
 
-function isOnLoopback({ datagrams }: Fields): boolean {
-  return /^(?:127\.|\[::1\])/.test(String(recordOf(datagrams).address));
+function isOnLoopback({ datagrams }: ReportedStats): boolean {
+  return /^(?:127\.|\[::1\])/.test(String(datagrams?.address));
 }
 
-function remarksOn(stats: Fields): string[] {
+function remarksOn(stats: ReportedStats): string[] {
   const up = presentPeers(stats).filter(isUp).length;
   if (up > 0) return [`It has ${count(up, "peer")}.`];
   return [
@@ -157,8 +158,8 @@ function remarksOn(stats: Fields): string[] {
   ];
 }
 
-function unconfirmedRemarks({ consistency }: Fields): string[] {
-  const { writes, unconfirmed } = recordOf(consistency);
+function unconfirmedRemarks({ consistency }: ReportedStats): string[] {
+  const { writes, unconfirmed } = consistency ?? {};
   if (numberOf(unconfirmed) === 0) return [];
   const all = count(numberOf(writes), "write");
   return [`Since startup, ${unconfirmed} of ${all} returned before every peer had confirmed.`];

@@ -1,4 +1,9 @@
-import { type Fields, listOf, recordOf, textsOf } from "../../../monitor/report-fields.ts";
+import { textsOf } from "../../../monitor/report-fields.ts";
+import {
+  groupsOf,
+  type ReportedPeer,
+  type ReportedStats,
+} from "../../../monitor/reported-stats.ts";
 
 /** The keys of one node, named by their fingerprints. */
 export interface KeyHolder {
@@ -88,11 +93,11 @@ export interface HeldKeys {
 }
 
 /** Returns undefined if this node has no keys. */
-export function heldKeys(stats: Fields): HeldKeys | undefined {
-  const own = recordOf(stats.keys);
+export function heldKeys(stats: ReportedStats): HeldKeys | undefined {
+  const own = stats.keys ?? {};
   if (typeof own.uses !== "string") return undefined;
-  const here = holderOf({ node: stats.node, state: "here", ...own });
-  const peers = listOf(stats.peers).map((peer) => holderOf(recordOf(peer)));
+  const here = holderOf({ node: stats.node, ...own }, "here");
+  const peers = groupsOf(stats.peers).map((peer) => holderOf(peer, String(peer.state)));
   const present = new Set([here, ...peers].filter(isKnown).map(({ node }) => node));
   // Nodes that have left are ignored, and so are earlier boots of a node that is up.
   const others = peers
@@ -101,11 +106,10 @@ export function heldKeys(stats: Fields): HeldKeys | undefined {
   return { holders: [here, ...others], older: textsOf(own.older) };
 }
 
-function holderOf(record: Fields): KeyHolder {
-  const { node, address, state, uses, opens } = record;
+function holderOf({ node, address, uses, opens }: ReportedPeer, state: string): KeyHolder {
   return {
     node: String(node || address),
-    state: String(state),
+    state,
     uses: typeof uses === "string" ? uses : "",
     opens: textsOf(opens),
   };

@@ -1,5 +1,6 @@
 import { OperatorError } from "../../../base/operator-error.ts";
 import type { Client } from "../../../client/connect.ts";
+import { askStats } from "../../../monitor/reported-stats.ts";
 import type { Command } from "../../arguments/command.ts";
 import { jsonOption, socketOption } from "../../arguments/shared-options.ts";
 import { printable } from "../../output/format.ts";
@@ -29,7 +30,7 @@ export const keysCommand: Command<typeof options, { action?: string }> = {
 };
 
 async function show(client: Client, json: boolean): Promise<void> {
-  const held = heldKeys(await client.stats());
+  const held = heldKeys(await askStats(client));
   if (held === undefined) {
     throw new OperatorError(
       "E_KEY_NONE",
