@@ -1,7 +1,7 @@
 <?php
 // While its sidecar is away, PHP takes every session id for unknown and sends a new cookie, which
 // logs the user out. As auto_prepend_file, this script answers 503 instead and leaves the cookie.
-// See "PHP" in manual/redis-clients.md.
+// See manual/stacks/php.md.
 
 (static function (): void {
     if (PHP_SAPI === "cli" || ini_get("session.save_handler") !== "redis") {

@@ -152,7 +152,7 @@ export const schema = {
     emptyMeans: "the defaults",
     sameOnAllNodes: "should",
     meaning:
-      "Which keys are sessions, so that a [write after a logout](../redis-clients.md) is dropped.",
+      "Which keys are sessions, so that a [write after a logout](logout-rules.md) is dropped.",
   }),
   "local.busyPollMicros": integer({
     default: 50,

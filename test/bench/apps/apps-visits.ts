@@ -32,18 +32,16 @@ class Site extends AppSite {
   override readonly password = password;
   hasLocks = true;
 
-  override snippets(server: Server, heading: string): string[] {
-    return super.snippets(server, heading).map((text) => {
-      // A site on Redis has no such script, and all stores get the same requests.
-      const plain = text.replace(/^auto_prepend_file.*/m, "");
-      const own = plain.replace(`127.0.0.1:${server.port}`, `${stores[server.index]}`);
-      return this.hasLocks ? own : own.replace("locking_enabled = 1", "locking_enabled = 0");
-    });
+  override snippet(server: Server, page: string, text: string): string {
+    // A site on Redis has no such script, and all stores get the same requests.
+    const plain = super.snippet(server, page, text).replace(/^auto_prepend_file.*/m, "");
+    const own = plain.replace(`127.0.0.1:${server.port}`, `${stores[server.index]}`);
+    return this.hasLocks ? own : own.replace("locking_enabled = 1", "locking_enabled = 0");
   }
 }
 
 const php = (hasLocks: boolean): Shop => ({
-  start: (site, server) => startPhp(Object.assign(site, { hasLocks }), server, 1),
+  start: (site, server) => startPhp(Object.assign(site, { hasLocks }), server, "port"),
   logIn: async (port, user) => {
     const visitor = new Visitor([port]);
     await visitor.read(`/?login=${user}`);

@@ -43,22 +43,41 @@ async function visit(url: string, jar: CookieJar, app: ChildProcess): Promise<st
   }
 }
 
+/** Starts the page's first example for the framework, and returns its URL and its process. */
+async function start(t: TestContext, page: string, framework: string) {
+  const name = `sessioncast/${framework}"`;
+  const example = examplesIn(page).find((code) => code.includes(name));
+  assert(example !== undefined);
+  const { path } = await serveFake(t);
+  const port = await freeTcpPort();
+  const environment = { SESSION_SECRET: "s".repeat(32), SESSIONCAST_SOCKET: path };
+  const app = spawn(process.execPath, [writeExample(t, example.replace("3000", String(port)))], {
+    env: { ...process.env, ...environment },
+    stdio: ["ignore", "ignore", "inherit"],
+  });
+  t.after(() => app.kill("SIGKILL"));
+  return { url: `http://127.0.0.1:${port}`, app };
+}
+
 for (const [page, framework] of cases) {
   test(`the first example for ${framework} in ${page} counts visits, over plain http`, async (t) => {
-    const name = `sessioncast/${framework}"`;
-    const example = examplesIn(page).find((code) => code.includes(name));
-    assert(example !== undefined);
-    const { path } = await serveFake(t);
-    const port = await freeTcpPort();
-    const environment = { SESSION_SECRET: "s".repeat(32), SESSIONCAST_SOCKET: path };
-    const app = spawn(process.execPath, [writeExample(t, example.replace("3000", String(port)))], {
-      env: { ...process.env, ...environment },
-      stdio: ["ignore", "ignore", "inherit"],
-    });
-    t.after(() => app.kill("SIGKILL"));
+    const { url, app } = await start(t, page, framework);
     const jar = new CookieJar();
     for (const expected of ["visit 1", "visit 2", "visit 3"]) {
-      assert.equal(await visit(`http://127.0.0.1:${port}/`, jar, app), expected);
+      assert.equal(await visit(url, jar, app), expected);
     }
   });
 }
+
+test("the app of Getting started logs in, and its logout ends the cookie", async (t) => {
+  const { url, app } = await start(t, "config/manual/getting-started.md", "express");
+  assert.equal(await visit(url, new CookieJar(), app), "nobody\n");
+  const login = await fetch(`${url}/login/ada`, { method: "POST" });
+  assert.equal(await login.text(), "welcome\n");
+  const headers = { cookie: login.headers.getSetCookie()[0]?.split(";")[0] ?? "" };
+  const ask = async (path: string, method: string) =>
+    await (await fetch(url + path, { method, headers })).text();
+  assert.equal(await ask("/", "GET"), "ada\n");
+  assert.equal(await ask("/logout", "POST"), "bye\n");
+  assert.equal(await ask("/", "GET"), "nobody\n");
+});

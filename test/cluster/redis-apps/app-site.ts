@@ -83,13 +83,15 @@ export async function withSite(
   }
 }
 
-/** Returns the code under a heading of redis-clients.md: its blocks, and the examples it links to. */
-export function manualBlocks(heading: string): string[] {
-  const page = readFileSync("config/manual/redis-clients.md", "utf8");
-  const section = page.split(/^## /m).find((text) => text.startsWith(`${heading}\n`));
-  assert(section !== undefined, `redis-clients.md has the heading ${heading}`);
-  const found = section.matchAll(/^```\w*\n(.*?)^```|\]\(\.\.\/(examples\/\S+\.(?:ini|java))\)/gms);
-  return Array.from(found, ([, code, file]) => code ?? readFileSync(`config/${file}`, "utf8"));
+/** Returns the first code of a page in config/manual/stacks that has the text: a block, or a linked example. */
+export function manualBlock(page: string, text: string): string {
+  const path = `config/manual/stacks/${page}.md`;
+  const pattern = /^```\w*\n(.*?)^```|\]\(\.\.\/\.\.\/(examples\/\S+\.(?:ini|java))\)/gms;
+  const blocks = Array.from(
+    readFileSync(path, "utf8").matchAll(pattern),
+    ([, code, file]) => code ?? readFileSync(`config/${file}`, "utf8"),
+  );
+  return blocks.find((code) => code.includes(text)) ?? assert.fail(`${path} has code with ${text}`);
 }
 
 /** Each program has a process group for its workers, which Ctrl-C does not reach. */
@@ -147,17 +149,11 @@ export class AppSite {
     await cluster.converged();
   }
 
-  /** Returns the code blocks under a heading of redis-clients.md, with this server's addresses. */
-  snippets({ socket, port }: Server, heading: string): string[] {
-    return manualBlocks(heading).map((code) =>
-      code.replaceAll("6379", String(port)).replaceAll("/run/sessioncast/redis.sock", socket),
-    );
-  }
-
-  /** Returns the first of these blocks that has the text. */
-  snippet(server: Server, heading: string, text: string): string {
-    const found = this.snippets(server, heading).find((code) => code.includes(text));
-    return found ?? assert.fail(`the section ${heading} has code with ${text}`);
+  /** Returns the `manualBlock` with this server's addresses. */
+  snippet({ socket, port }: Server, page: string, text: string): string {
+    return manualBlock(page, text)
+      .replaceAll("6379", String(port))
+      .replaceAll("/run/sessioncast/redis.sock", socket);
   }
 
   nativeSocket({ index }: Server): string {

@@ -35,7 +35,7 @@ appTest("Better Auth", "socket", prepare, async (site) => {
   const ports = [await freeTcpPort(), await freeTcpPort()];
   const argv = site.servers.map((server) => {
     const file = join(folder, `storage-${server.index}.mjs`);
-    writeFileSync(file, site.snippets(server, "Better Auth").join(""));
+    writeFileSync(file, site.snippet(server, "others", "redisStorage"));
     return `${ports[server.index]}=${file}`;
   });
   const app = join(folder, "app.mjs");

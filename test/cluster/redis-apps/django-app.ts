@@ -18,7 +18,9 @@ export const preparePython = () =>
 
 /** The first server creates the database of users, which all share. */
 export async function startDjango(site: AppSite, server: Server): Promise<number> {
-  site.write(server, "stores.py", site.snippets(server, "Django").join(""));
+  site.write(server, "stores.py", site.snippet(server, "django-and-flask", "SESSION_ENGINE"));
+  const engine = site.snippet(server, "django-and-flask", "class SessionStore");
+  site.write(server, "sidecar_sessions.py", engine);
   if (!existsSync(`${server.home}/../users.sqlite3`)) {
     const options = { cwd: server.home, env: { DJANGO_SUPERUSER_PASSWORD: "secret" } };
     for (const command of [

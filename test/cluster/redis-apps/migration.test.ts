@@ -29,7 +29,7 @@ interface Shop {
 const php: Shop = {
   way: "socket",
   prepare: preparePhp,
-  start: (site, server) => startPhp(site, server, 0),
+  start: (site, server) => startPhp(site, server, "socket"),
   logIn: async (port, name) => {
     const visitor = new Visitor([port]);
     await visitor.read(`/?login=${name}`);
@@ -52,7 +52,7 @@ const spring: Shop = {
 
 const indexedSpring: Shop = {
   ...spring,
-  start: (site, server) => startSpring(site, server, 2),
+  start: (site, server) => startSpring(site, server, "indexed"),
   sessionsOf: (visitor, name) => visitor.read(`/open/sessions?user=${name}`),
 };
 

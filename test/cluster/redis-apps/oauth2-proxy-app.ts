@@ -61,7 +61,7 @@ export async function startProxy(site: AppSite, server: Server, issuer: string):
   const file = site.write(
     server,
     "proxy.cfg",
-    site.snippet(server, "oauth2-proxy", "session_store_type"),
+    site.snippet(server, "others", "session_store_type"),
   );
   const flags = [
     ...[`config=${file}`, `http-address=127.0.0.1:${port}`, "upstream=static://200"],

@@ -4,7 +4,7 @@ import { resolve } from "node:path";
 import { freeTcpPort } from "../../support/processes/free-port.ts";
 import { build, sources } from "./app-builds.ts";
 import { startNginx } from "./app-nginx.ts";
-import type { AppSite, Server } from "./app-site.ts";
+import type { AppSite, Server, Way } from "./app-site.ts";
 
 /** Debian has the version in the program's name. */
 function fpm(): string {
@@ -14,23 +14,23 @@ function fpm(): string {
 
 export const preparePhp = () => build([fpm(), "-v"], ["nginx", "-v"]);
 
-/** Returns the php.ini of the manual: its first block, and the later ones with these indexes. */
-export function phpIni(site: AppSite, server: Server, ...more: readonly number[]): string {
-  const blocks = site.snippets(server, "PHP");
-  const text = [...new Set([0, ...more])].map((index) => blocks[index]).join("");
+/** Returns the php.ini of the manual, for this way to the sidecar. */
+export function phpIni(site: AppSite, server: Server, way: Way = "socket"): string {
+  const shipped = site.snippet(server, "php", "session.save_handler");
+  const text = way === "port" ? shipped + site.snippet(server, "php", "tcp://") : shipped;
   return text.replace("/usr/share/sessioncast/php-prepend.php", resolve("config/php-prepend.php"));
 }
 
-/** `snippet`: which of the settings in the manual it has. Returns the port of its nginx. */
+/** Returns the port of its nginx. */
 export async function startPhp(
   site: AppSite,
   server: Server,
-  snippet: number,
+  way: Way,
   root = `${sources}/php`,
 ): Promise<number> {
   const fpmPort = await freeTcpPort();
   // As in production. A page that displays a fatal error would have the status 200.
-  const settings = `display_errors = Off\n${phpIni(site, server, snippet)}`;
+  const settings = `display_errors = Off\n${phpIni(site, server, way)}`;
   const ini = site.write(server, "php.ini", settings);
   const pool = `[global]\nerror_log = ${server.home}/fpm.log\n[shop]\nlisten = 127.0.0.1:${fpmPort}
     pm = static\npm.max_children = 6\nclear_env = no\n`;

@@ -4,9 +4,9 @@ import { appTest } from "./app-site.ts";
 import { preparePhp, startPhp } from "./php-app.ts";
 import { Visitor } from "./visitor.ts";
 
-for (const [snippet, way] of (["socket", "port"] as const).entries()) {
+for (const way of ["socket", "port"] as const) {
   appTest(`php-fpm on the ${way}`, way, preparePhp, async (site) => {
-    const ports = await Promise.all(site.servers.map((server) => startPhp(site, server, snippet)));
+    const ports = await Promise.all(site.servers.map((server) => startPhp(site, server, way)));
     const visitors = Array.from({ length: 10 }, () => new Visitor(ports));
     for (const [user, visitor] of visitors.entries()) {
       await visitor.read("/");

@@ -18,7 +18,6 @@ import { phpIni } from "./php-app.ts";
 import { Visitor } from "./visitor.ts";
 
 const skip = spawnSync("php", ["--ri", "redis"]).status !== 0 && "phpredis is not installed";
-const onThePort = 1;
 
 /** PHP's own web server. By default no timeout strikes on a slow machine. */
 async function serve(site: AppSite, server: Server, ini: string, seconds = 60): Promise<number> {
@@ -84,8 +83,8 @@ test("with php-prepend.php, a sidecar that is away means 503 and no new cookie",
   const { server: first, waits } = await serveRedis(t, { port });
   const server = { index: 0, socket: first.path, port: port.port, home: site.cluster.directory };
   const visitors: Visitor[] = [];
-  for (const blocks of [[], [onThePort]]) {
-    const visitor = new Visitor([await serve(site, server, phpIni(site, server, ...blocks))]);
+  for (const way of ["socket", "port"] as const) {
+    const visitor = new Visitor([await serve(site, server, phpIni(site, server, way))]);
     assert.equal(await visitor.read("/?login=bob"), "bob 0");
     assert.equal(await visitor.read("/?logout"), "nobody 0");
     assert.equal(await visitor.read("/?login=ada"), "ada 0");

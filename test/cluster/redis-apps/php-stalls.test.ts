@@ -73,8 +73,7 @@ for (const [way, backing] of [
         "it answers",
       );
     }
-    const snippet = way === "socket" ? 0 : 1;
-    const ports = await Promise.all(site.servers.map((server) => startPhp(site, server, snippet)));
+    const ports = await Promise.all(site.servers.map((server) => startPhp(site, server, way)));
     const users = Array.from({ length: 5 }, (_, number) => new User(number, ports));
     let isOver = false;
     const browsing = users.map(async (user) => {

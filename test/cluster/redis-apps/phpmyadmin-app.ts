@@ -41,7 +41,7 @@ async function start(site: AppSite): Promise<number[]> {
     $cfg['Servers'][1]['host'] = '127.0.0.1';
     $cfg['Servers'][1]['port'] = ${await startDatabase(site, site.servers[0] as Server)};`;
   writeFileSync(join(root, "config.inc.php"), settings, { mode: 0o600 });
-  return await Promise.all(site.servers.map((server) => startPhp(site, server, 0, root)));
+  return await Promise.all(site.servers.map((server) => startPhp(site, server, "socket", root)));
 }
 
 function find(pattern: RegExp, page: string | number): string {

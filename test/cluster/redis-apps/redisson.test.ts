@@ -9,7 +9,8 @@ const prepare = () => buildJava("redisson");
 
 function startTomcats(site: AppSite, readMode: string): Promise<number[]> {
   const starts = site.servers.map((server) => {
-    const [, manager = "", settings = ""] = site.snippets(server, "Tomcat");
+    const manager = site.snippet(server, "tomcat", "<Manager");
+    const settings = site.snippet(server, "tomcat", "singleServerConfig");
     // tomcat.test.ts has the valve. This test shows that Redisson's own messages arrive.
     const context = `<Context>${manager.replace(/<Valve.*/, "").replace('"REDIS"', `"${readMode}"`)}</Context>`;
     site.write(server, "shop/META-INF/context.xml", context);

@@ -10,7 +10,11 @@ const prepare = () => buildJava("sa-token");
 
 appTest("Sa-Token", "port", prepare, async (site) => {
   const starts = site.servers.map((server) => {
-    site.write(server, "application.properties", site.snippets(server, "Sa-Token").join(""));
+    site.write(
+      server,
+      "application.properties",
+      site.snippet(server, "spring-boot", "redis.database"),
+    );
     return startJava(site, server, "sa-token", "sa-token.is-concurrent=false");
   });
   const ports = await Promise.all(starts);

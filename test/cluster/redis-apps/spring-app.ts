@@ -7,14 +7,17 @@ import { Visitor } from "./visitor.ts";
 export const prepareSpring = () => buildJava("spring-boot");
 export const toLogin = [302, 302];
 
-/** `more`: which of the further snippets follow the first. Returns the port. */
+/** A word of the guide's block that has further properties. */
+export type SpringOption = "jedis" | "indexed" | "timeout";
+
+/** Returns the port. */
 export function startSpring(
   site: AppSite,
   server: Server,
-  ...more: readonly number[]
+  ...more: readonly SpringOption[]
 ): Promise<number> {
-  const snippets = site.snippets(server, "Spring Boot");
-  site.write(server, "application.properties", [0, ...more].map((at) => snippets[at]).join(""));
+  const snippets = ["redis.url", ...more].map((text) => site.snippet(server, "spring-boot", text));
+  site.write(server, "application.properties", snippets.join(""));
   return startJava(site, server, "spring-boot");
 }
 

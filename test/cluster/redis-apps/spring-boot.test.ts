@@ -3,12 +3,19 @@ import { strict as assert } from "node:assert";
 import { eventually } from "../../support/processes/sidecar-process.ts";
 import { addJavaClass, startJava } from "./app-builds.ts";
 import { type AppSite, appTest } from "./app-site.ts";
-import { logIn, logOut, prepareSpring, startSpring, toLogin } from "./spring-app.ts";
+import {
+  logIn,
+  logOut,
+  prepareSpring,
+  type SpringOption,
+  startSpring,
+  toLogin,
+} from "./spring-app.ts";
 import { inParallel, Visitor } from "./visitor.ts";
 
 const jedisPoolSize = 8;
 
-function startApps(site: AppSite, ...more: readonly number[]): Promise<number[]> {
+function startApps(site: AppSite, ...more: readonly SpringOption[]): Promise<number[]> {
   return Promise.all(site.servers.map((server) => startSpring(site, server, ...more)));
 }
 
@@ -20,7 +27,7 @@ async function areWell(ports: readonly number[]): Promise<boolean> {
 
 for (const [client, more] of [
   ["Lettuce", []],
-  ["Jedis", [1]],
+  ["Jedis", ["jedis"]],
 ] as const) {
   appTest(`Spring Boot with ${client}`, "port", prepareSpring, async (site) => {
     const ports = await startApps(site, ...more);
@@ -40,7 +47,7 @@ for (const [client, more] of [
   });
 
   appTest(`Spring Boot with ${client}, indexed`, "port", prepareSpring, async (site) => {
-    const ports = await startApps(site, ...more, 2);
+    const ports = await startApps(site, ...more, "indexed");
     const users = Array.from({ length: client === "Lettuce" ? 10_000 : 100 }, (_, at) => `u${at}`);
     const visitors: Visitor[] = [];
     await inParallel(users, async (user, at) => {
@@ -67,7 +74,7 @@ appTest(
   prepareSpring,
   async (site) => {
     const [server = assert.fail()] = site.servers;
-    site.write(server, "application.properties", `${site.snippets(server, "Spring Boot")[0]}`);
+    site.write(server, "application.properties", site.snippet(server, "spring-boot", "redis.url"));
     const port = await startJava(site, server, "spring-boot", "queues=true");
     assert.equal(await new Visitor([port]).read("/open/queues"), "localhost 127.0.0.1");
     await logIn([port], "ada");
@@ -80,8 +87,13 @@ appTest(
   prepareSpring,
   async (site) => {
     const [server = assert.fail()] = site.servers;
-    addJavaClass(site, server, "spring-boot", `${site.snippets(server, "Spring Boot")[5]}`);
-    const visitor = await logIn([await startSpring(site, server, 4)], "ada");
+    addJavaClass(
+      site,
+      server,
+      "spring-boot",
+      site.snippet(server, "spring-boot", "class Failover"),
+    );
+    const visitor = await logIn([await startSpring(site, server, "timeout")], "ada");
     const [node] = site.cluster.nodes;
     if (node !== undefined) {
       await node.kill();

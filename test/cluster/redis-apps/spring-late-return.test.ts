@@ -17,7 +17,7 @@ test("Spring's indexed logout holds if a sidecar returns after its TTL", {
   await withSite(t, "sidecars with disks", "port", async (site) => {
     const [first = assert.fail(), second = assert.fail()] = site.servers;
     const [stays = assert.fail(), away = assert.fail()] = site.cluster.nodes;
-    const ports = [await startSpring(site, first, 2)];
+    const ports = [await startSpring(site, first, "indexed")];
     const bystander = await logIn(ports, "grace");
     const user = await logIn(ports, "ada");
     const key = `spring:session:sessions:${await user.read("/open/id")}`;
@@ -43,7 +43,7 @@ test("Spring's indexed logout holds if a sidecar returns after its TTL", {
 
     await away.start();
     await site.cluster.converged();
-    const both = [...ports, await startSpring(site, second, 2)];
+    const both = [...ports, await startSpring(site, second, "indexed")];
     assert.deepEqual(await new Visitor(both, bystander.jar).readOnAll("/me"), ["grace", "grace"]);
     assert.deepEqual(await new Visitor(both, stolen).steal()("/me"), toLogin);
   });

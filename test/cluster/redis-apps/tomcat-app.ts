@@ -5,7 +5,7 @@ import { join } from "node:path";
 import { freeTcpPort } from "../../support/processes/free-port.ts";
 import type { FinishedApp } from "./active-users.ts";
 import { build, built, sources } from "./app-builds.ts";
-import { type AppSite, manualBlocks, type Server } from "./app-site.ts";
+import { type AppSite, manualBlock, type Server } from "./app-site.ts";
 import { Visitor } from "./visitor.ts";
 
 const home = "/usr/share/tomcat10";
@@ -17,7 +17,7 @@ export const tomcatExample = join(built, "tomcat-example");
 
 function prepare(): string | undefined {
   if (!existsSync(`${home}/skel`)) return "tomcat10-user is not installed";
-  const [fetchJars = ""] = manualBlocks("Tomcat");
+  const fetchJars = manualBlock("tomcat", "mvn package");
   cpSync("config/examples/tomcat", tomcatExample, { recursive: true });
   const script = `cd "$0"; CATALINA_BASE=$1\n${fetchJars}`;
   return build(["mvn", "-v"], ["sh", "-ec", script, tomcatExample, jars]);
@@ -26,7 +26,8 @@ function prepare(): string | undefined {
 /** With the class of a valve for single sign-on, it serves the app under /other too. */
 export async function startTomcat(site: AppSite, server: Server, signOn?: string): Promise<number> {
   const port = await freeTcpPort();
-  const [, manager = "", settings = ""] = site.snippets(server, "Tomcat");
+  const manager = site.snippet(server, "tomcat", "<Manager");
+  const settings = site.snippet(server, "tomcat", "singleServerConfig");
   cpSync(`${home}/skel`, server.home, { recursive: true });
   cpSync(`${jars}/lib`, `${server.home}/lib`, { recursive: true });
   cpSync(`${sources}/tomcat`, `${server.home}/webapps/ROOT`, { recursive: true });

@@ -278,7 +278,7 @@ test("an app's user moves keys, with a password file and a pasted URL", { skip }
 
 test("a user with only the manual's commands imports every type", { skip }, async (t) => {
   const [{ redis, port }, { run }] = await Promise.all([startRedis(t), startSidecar(t)]);
-  const page = new URL("../../../../config/manual/migrating-from-redis.md", import.meta.url);
+  const page = new URL("../../../../config/manual/reference/redis-import.md", import.meta.url);
   const [, listed = ""] = /only reads, with ([^.]*)\./.exec(readFileSync(page, "utf8")) ?? [];
   await each(redis, "ACL SETUSER reader on >hunter2 ~*");
   // Each command is granted alone, because a server before Redis 7.4 refuses a rule for HPTTL.

@@ -80,7 +80,7 @@ export const spring: Stack = {
   },
   install(server) {
     server.write("/srv/shop/app.jar", readFileSync(join(project, "target/app.jar")));
-    const unit = blockOf("config/manual/redis-clients.md", "LoadCredential=REDIS_PASSWORD");
+    const unit = blockOf("config/manual/stacks/spring-boot.md", "LoadCredential=REDIS_PASSWORD");
     const variables = "SERVER_ADDRESS=0.0.0.0 JAVA_TOOL_OPTIONS=-XX:TieredStopAtLevel=1";
     return startApp(server, `${unit}Environment=${variables}`);
   },

@@ -5,13 +5,10 @@ import sys
 
 import flask
 import flask_login
-import flask_session
-import redis
 
 app = flask.Flask("shop")
 app.secret_key = "the same on both servers"
 # The test puts the manual's code here.
-flask_session.Session(app)
 
 
 class User(flask_login.UserMixin):

@@ -55,7 +55,7 @@ const withConnectRedis = (site: AppSite, server: Server) => `
   import { Redis } from "ioredis";
   import { createClient } from "redis";
   const [app, secret] = [express(), process.env.SESSION_SECRET];
-  ${site.snippet(server, "Other libraries", "RedisStore")}`;
+  ${site.snippet(server, "others", "RedisStore")}`;
 
 const ownStore = (name: string): Stack => ({
   name: `the store for ${name}`,
@@ -84,7 +84,7 @@ const betterAuth: Stack = {
     const port = await freeTcpPort();
     const folder = `${built}/better-auth`;
     const file = `${folder}/storage-${server.index}.mjs`;
-    writeFileSync(file, site.snippet(server, "Better Auth", "redisStorage"));
+    writeFileSync(file, site.snippet(server, "others", "redisStorage"));
     return await site.start(server, port, [
       process.execPath,
       `${folder}/app.mjs`,

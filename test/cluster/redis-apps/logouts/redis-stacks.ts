@@ -1,29 +1,26 @@
-/** The stacks of redis-clients.md that do not run on Node. */
+/** The stacks of config/manual/stacks that do not run on Node. */
 import { strict as assert } from "node:assert";
 import { execFileSync, spawnSync } from "node:child_process";
 import { cpSync, existsSync } from "node:fs";
 import { freeTcpPort } from "../../../support/processes/free-port.ts";
 import { eventually } from "../../../support/processes/sidecar-process.ts";
 import { build, buildJava, sources, startJava } from "../app-builds.ts";
-import { manualBlocks } from "../app-site.ts";
+import { manualBlock } from "../app-site.ts";
 import { preparePython, python, startDjango, submit as submitToDjango } from "../django-app.ts";
 import { logInAtProxy, prepareProxy, startProvider, startProxy } from "../oauth2-proxy-app.ts";
 import { preparePhp, startPhp } from "../php-app.ts";
 import { waitAtGate } from "../request-gate.ts";
-import { prepareSpring, startSpring, submit } from "../spring-app.ts";
+import { prepareSpring, type SpringOption, startSpring, submit } from "../spring-app.ts";
 import { startTomcat, submitForm, tomcat } from "../tomcat-app.ts";
 import { plainPages, type Stack, showsUser, withSettings } from "./scenario.ts";
 
-const others = "Other libraries";
-
-/** Returns the sidecars' setting in a section of the manual. */
-function rulesIn(heading: string): Record<string, string> {
-  const [, name, rules] = /^(\w+_LOGOUT_RULES)='(.*)'/m.exec(manualBlocks(heading).join("")) ?? [];
-  return name && rules ? { [name]: rules } : {};
+/** Returns the sidecars' setting for logout rules that has this text. */
+function rulesWith(text: string): Record<string, string> {
+  const [, name, rules] = /^(\w+_LOGOUT_RULES)='(.*)'/m.exec(manualBlock("others", text)) ?? [];
+  return name && rules ? { [name]: rules } : assert.fail(`a rule has ${text}`);
 }
 
-/** `more`: which of the guide's further snippets follow the first. */
-const spring = (name: string, ...more: readonly number[]): Stack => ({
+const spring = (name: string, ...more: readonly SpringOption[]): Stack => ({
   ...plainPages,
   name,
   prepare: prepareSpring,
@@ -38,7 +35,11 @@ const saToken: Stack = {
   name: "Sa-Token",
   prepare: () => buildJava("sa-token"),
   start(site, server) {
-    site.write(server, "application.properties", site.snippets(server, "Sa-Token").join(""));
+    site.write(
+      server,
+      "application.properties",
+      site.snippet(server, "spring-boot", "redis.database"),
+    );
     return startJava(site, server, "sa-token");
   },
 };
@@ -59,7 +60,7 @@ const formLogin: Stack = {
 const php: Stack = {
   name: "PHP",
   prepare: preparePhp,
-  start: (site, server) => startPhp(site, server, 0),
+  start: (site, server) => startPhp(site, server, "socket"),
   logIn: async (visitor, name) => assert.equal(await visitor.read(`/?login=${name}`), `${name} 0`),
   logOut: async (visitor) => assert.equal(await visitor.read("/?logout"), "nobody 0"),
   isLoggedIn: async (visitor) => showsUser(await visitor.read("/"), /^user-/, "nobody 0"),
@@ -80,9 +81,9 @@ const laravel: Stack = {
     site.write(
       server,
       "index.php",
-      withSettings("laravel.php", site.snippet(server, others, "'cache'")),
+      withSettings("laravel.php", site.snippet(server, "laravel", "'cache'")),
     );
-    return startPhp(site, server, 0, server.home);
+    return startPhp(site, server, "socket", server.home);
   },
 };
 
@@ -102,11 +103,12 @@ const django: Stack = {
   isLoggedIn: async (visitor) => showsUser(await visitor.read("/me"), /^ada/, "AnonymousUser"),
 };
 
-/** Starts an app of one file, with the snippet that has `text`. */
-function script(program: string, file: string, text: string): Stack["start"] {
+/** Starts an app of one file, with the snippets of a page that have these texts. */
+function script(program: string, file: string, page: string, ...texts: string[]): Stack["start"] {
   return async (site, server) => {
     const port = await freeTcpPort();
-    const path = site.write(server, file, withSettings(file, site.snippet(server, others, text)));
+    const settings = texts.map((text) => site.snippet(server, page, text)).join("");
+    const path = site.write(server, file, withSettings(file, settings));
     return await site.start(server, port, [program, path, `${port}`]);
   };
 }
@@ -115,7 +117,7 @@ const flask: Stack = {
   ...plainPages,
   name: "Flask with Flask-Login",
   prepare: preparePython,
-  start: script(python, "flask_shop.py", "SESSION_TYPE"),
+  start: script(python, "flask_shop.py", "django-and-flask", "SESSION_TYPE", "user_logged_out"),
 };
 
 const rails: Stack = {
@@ -125,7 +127,7 @@ const rails: Stack = {
     const { status } = spawnSync("ruby", ["-e", 'gem "devise"; gem "redis-actionpack"']);
     return status === 0 ? undefined : "ruby-devise or ruby-redis-actionpack is not installed";
   },
-  start: script("ruby", "rails_shop.rb", "session_store"),
+  start: script("ruby", "rails_shop.rb", "others", ":redis_store"),
 };
 
 const go = (library: string, text: string): Stack => ({
@@ -136,7 +138,7 @@ const go = (library: string, text: string): Stack => ({
     const port = await freeTcpPort();
     const [file, cwd] = [`go/${library}/main.go`, `${server.home}/go`];
     cpSync(`${sources}/logouts/go`, cwd, { recursive: true });
-    site.write(server, file, withSettings(file, site.snippet(server, others, text)));
+    site.write(server, file, withSettings(file, site.snippet(server, "others", text)));
     execFileSync("go", ["build", "-buildvcs=false", "-o", "shop", `./${library}`], { cwd });
     return await site.start(server, port, [`${cwd}/shop`, `127.0.0.1:${port}`]);
   },
@@ -153,7 +155,7 @@ function oauth2Proxy(): Stack {
   };
   return {
     name: "oauth2-proxy",
-    settings: rulesIn("oauth2-proxy"),
+    settings: rulesWith("never=_oauth2_proxy"),
     prepare: prepareProxy,
     async start(site, server) {
       provider ??= startProvider(beforeRefresh);
@@ -177,7 +179,7 @@ function oauth2Proxy(): Stack {
 
 export const redisStacks: readonly Stack[] = [
   spring("Spring Security"),
-  spring("Spring Security with the indexed repository", 2),
+  spring("Spring Security with the indexed repository", "indexed"),
   saToken,
   formLogin,
   php,
@@ -186,6 +188,6 @@ export const redisStacks: readonly Stack[] = [
   flask,
   rails,
   go("scs", "goredisstore"),
-  { ...go("gorilla", "NewRediStore"), settings: rulesIn(others) },
+  { ...go("gorilla", "NewRediStore"), settings: rulesWith("never=session_") },
   oauth2Proxy(),
 ];
