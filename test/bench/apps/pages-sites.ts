@@ -1,8 +1,8 @@
-import { type ChildProcess, spawn } from "node:child_process";
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
 import { fileURLToPath } from "node:url";
 import { type LabHost, NetworkLab } from "../../support/processes/network-lab.ts";
+import { NodeProcess } from "../../support/processes/node-process.ts";
 import { eventually, ProcessCluster } from "../../support/processes/sidecar-process.ts";
 import { RedisClient } from "../../support/redis/redis-client.ts";
 import { RedisProcess } from "../../support/redis/redis-process.ts";
@@ -22,7 +22,7 @@ const appPath = fileURLToPath(new URL("./pages-app.js", import.meta.url));
 /** An app and two servers that have its sessions, on a network of their own. */
 export class Site {
   readonly #closers: (() => unknown)[] = [];
-  #app: ChildProcess | undefined;
+  #app: NodeProcess | undefined;
   #servers: readonly number[] = [];
   /** One process of each host. */
   #residents: readonly number[] = [];
@@ -105,29 +105,19 @@ export class Site {
   }
 
   async #startApp({ prefix }: LabHost, settings: AppSettings): Promise<number> {
-    const [program = "", ...argv] = [
-      ...prefix,
-      process.execPath,
+    const { process: app } = await NodeProcess.start(
       appPath,
-      JSON.stringify(settings),
-    ];
-    const app = spawn(program, argv, { stdio: ["ignore", "inherit", "inherit", "ipc"] });
-    this.#closers.push(() => app.kill("SIGKILL"));
+      [JSON.stringify(settings)],
+      {},
+      prefix,
+    );
+    this.#closers.push(() => app.stop());
     this.#app = app;
-    await this.#ask(undefined);
-    return app.pid ?? 0;
+    return app.pid;
   }
 
-  #ask(order: Logins | Visits | undefined): Promise<unknown> {
-    const app = this.#app as ChildProcess;
-    return new Promise((resolve, reject) => {
-      const fail = () => reject(new Error("the app has ended"));
-      app.once("exit", fail).once("message", (answer) => {
-        app.off("exit", fail);
-        resolve(answer);
-      });
-      if (order !== undefined) app.send(order);
-    });
+  #ask(order: Logins | Visits): Promise<unknown> {
+    return (this.#app as NodeProcess).ask(order);
   }
 
   #spent() {

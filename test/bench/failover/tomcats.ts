@@ -1,14 +1,14 @@
 /** Starts the Tomcat example on each server, with sidecars or with Tomcat's own cluster. */
 import { strict as assert } from "node:assert";
-import { spawn } from "node:child_process";
 import { randomUUID } from "node:crypto";
-import { once } from "node:events";
 import { cpSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
+import { setTimeout as pause } from "node:timers/promises";
 import { built } from "../../cluster/redis-apps/app-builds.ts";
 import { catalina, javaOptions, tomcatExample } from "../../cluster/redis-apps/tomcat-app.ts";
 import type { LabHost } from "../../support/processes/network-lab.ts";
 import { eventually } from "../../support/processes/sidecar-process.ts";
+import { TestProcess } from "../../support/processes/test-process.ts";
 import { redisPort, type Site, startSidecars } from "./stores.ts";
 
 const password = randomUUID();
@@ -29,26 +29,17 @@ function copyExample({ address }: LabHost): string {
 
 /** Returns a function that reads the log. */
 async function run({ closers }: Site, { prefix }: LabHost, base: string): Promise<() => string> {
-  const [program = "", ...argv] = [...prefix, catalina, "run"];
   const JAVA_OPTS = `${javaOptions} -Djava.net.preferIPv4Stack=true -Duser.language=en`;
   const env = { ...process.env, CATALINA_BASE: base, REDIS_PASSWORD: password, JAVA_OPTS };
-  const child = spawn(program, argv, { env, stdio: ["ignore", "ignore", "pipe"] });
-  const gone = once(child, "exit");
+  const tomcat = TestProcess.spawn([...prefix, catalina, "run"], { env });
   closers.push(async () => {
-    child.kill("SIGKILL");
-    await gone;
+    await tomcat.stop();
     rmSync(base, { recursive: true });
   });
-  let log = "";
-  const started = new Promise<void>((resolve) => {
-    child.stderr.on("data", (chunk) => {
-      log += chunk;
-      if (log.includes("Server startup in")) resolve();
-    });
-  });
-  await Promise.race([started, gone]);
-  assert(child.exitCode === null && !log.includes("LifecycleException"), log);
-  return () => log;
+  // Tomcats that start side by side may need longer than `until` waits.
+  while (tomcat.running && !tomcat.output.includes("Server startup in")) await pause(100);
+  assert(tomcat.running && !tomcat.output.includes("LifecycleException"), tomcat.output);
+  return () => tomcat.output;
 }
 
 export async function startTomcatExample(site: Site) {

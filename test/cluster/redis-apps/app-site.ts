@@ -1,6 +1,5 @@
 /** Two app servers for a whole app: with one Redis as the control, or with a sidecar each. */
 import { strict as assert } from "node:assert";
-import { type ChildProcess, spawn } from "node:child_process";
 import { randomBytes } from "node:crypto";
 import { once } from "node:events";
 import { mkdirSync, readFileSync, writeFileSync } from "node:fs";
@@ -11,6 +10,7 @@ import { setTimeout as pause } from "node:timers/promises";
 import { freeTcpPort } from "../../support/processes/free-port.ts";
 import { holdSockets } from "../../support/processes/held-sockets.ts";
 import { eventually, ProcessCluster } from "../../support/processes/sidecar-process.ts";
+import { TestProcess } from "../../support/processes/test-process.ts";
 import { RedisClient } from "../../support/redis/redis-client.ts";
 import { withoutRedis } from "../../support/redis/redis-process.ts";
 import { RequestGate } from "./request-gate.ts";
@@ -95,9 +95,9 @@ export function manualBlock(page: string, text: string): string {
 }
 
 /** Each program has a process group for its workers, which Ctrl-C does not reach. */
-const running = new Set<ChildProcess>();
+const running = new Set<TestProcess>();
 process.once("exit", () => {
-  for (const { pid } of running) if (pid !== undefined) process.kill(-pid, "SIGKILL");
+  for (const { pid } of running) if (pid !== 0) process.kill(-pid, "SIGKILL");
 });
 for (const signal of ["SIGINT", "SIGTERM"]) process.once(signal, () => process.exit(1));
 
@@ -110,7 +110,7 @@ export class AppSite {
   readonly gate = new RequestGate();
   readonly cluster: ProcessCluster;
   readonly #way: Way;
-  readonly #programs: { child: ChildProcess; home: string; log: string }[] = [];
+  readonly #programs: { program: TestProcess; home: string }[] = [];
 
   constructor(cluster: ProcessCluster, isControl: boolean, way: Way) {
     this.#way = way;
@@ -181,7 +181,7 @@ export class AppSite {
   async start(
     { home }: Server,
     port: number,
-    [program = "", ...argv]: readonly string[],
+    command: readonly string[],
     environment: Readonly<Record<string, string>> = {},
   ): Promise<number> {
     const PATH = `${process.env.PATH}:/usr/sbin`;
@@ -191,19 +191,13 @@ export class AppSite {
       GATE_PORT: String(this.gate.port),
       ...environment,
     };
-    const child = spawn(program, argv, { cwd: home, env, detached: true });
-    const started = { child, home, log: "" };
-    this.#programs.push(started);
-    running.add(child);
-    child.once("exit", () => running.delete(child));
-    const note = (text: unknown) => {
-      started.log = `${started.log}${text}`.slice(-100_000);
-    };
-    for (const output of [child.stdout, child.stderr]) output.on("data", note);
-    child.on("error", note);
+    const program = TestProcess.spawn(command, { cwd: home, env, detached: true });
+    this.#programs.push({ program, home });
+    running.add(program);
+    program.child.once("exit", () => running.delete(program));
     // A JVM on a busy machine may need longer than `eventually` waits.
     for (let listens = false; !listens; listens = await isListening(port)) {
-      assert(child.exitCode === null && child.signalCode === null, `${program} runs`);
+      assert(program.running, `${command[0]} runs`);
       await pause(100);
     }
     return port;
@@ -243,19 +237,22 @@ export class AppSite {
 
   /** The last lines of all programs, without the frames of Java's stack traces. */
   get logs(): string {
-    const all = [...this.#programs, ...this.cluster.nodes];
-    return all.map(({ log }) => log.replace(/^\s+at .*\n/gm, "").slice(-3_000)).join("\n----\n");
+    const all = [
+      ...this.#programs.map(({ program }) => program.output),
+      ...this.cluster.nodes.map(({ log }) => log),
+    ];
+    return all.map((log) => log.replace(/^\s+at .*\n/gm, "").slice(-3_000)).join("\n----\n");
   }
 
   /** Ends the app of one server, and leaves its store. */
   async stopApp(server: Server): Promise<void> {
-    for (const { child, home } of this.#programs) {
-      if (home === server.home && child.spawnfile !== "redis-server") await kill(child);
+    for (const { program, home } of this.#programs) {
+      if (home === server.home && program.child.spawnfile !== "redis-server") await kill(program);
     }
   }
 
   async close(): Promise<void> {
-    for (const { child } of this.#programs) await kill(child);
+    for (const { program } of this.#programs) await kill(program);
     this.gate.close();
     await this.cluster.close();
     for (const { held } of this.cluster.nodes) held?.close();
@@ -270,11 +267,11 @@ export class AppSite {
   }
 }
 
-async function kill(child: ChildProcess): Promise<void> {
-  if (child.pid === undefined || child.exitCode !== null || child.signalCode !== null) return;
+async function kill(program: TestProcess): Promise<void> {
+  if (!program.running) return;
   // Workers are in the group of their program.
-  process.kill(-child.pid, "SIGKILL");
-  await once(child, "exit");
+  process.kill(-program.pid, "SIGKILL");
+  await program.ended;
 }
 
 async function isListening(port: number): Promise<boolean> {

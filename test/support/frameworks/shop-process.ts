@@ -1,16 +1,16 @@
 import { strict as assert } from "node:assert";
-import { type ChildProcess, fork } from "node:child_process";
 import { once } from "node:events";
 import { request as httpRequest, type IncomingHttpHeaders, type RequestOptions } from "node:http";
 import { text } from "node:stream/consumers";
 import { fileURLToPath } from "node:url";
+import { NodeProcess } from "../processes/node-process.ts";
 
 const appPath = fileURLToPath(new URL("shop-app.js", import.meta.url));
 
 /** The shop, running in a process of its own beside one sidecar. */
 export class ShopProcess {
   readonly #socket: string;
-  #child: ChildProcess | undefined;
+  #process: NodeProcess | undefined;
   #port = 0;
 
   constructor(socket: string) {
@@ -18,25 +18,22 @@ export class ShopProcess {
   }
 
   async start(): Promise<this> {
-    const env = { PATH: process.env.PATH ?? "", SESSIONCAST_SOCKET: this.#socket };
-    const child = fork(appPath, { env, stdio: ["ignore", "inherit", "inherit", "ipc"] });
-    this.#child = child;
-    const [port] = await once(child, "message");
-    this.#port = port as number;
+    const started = await NodeProcess.start<number>(appPath, [], {
+      SESSIONCAST_SOCKET: this.#socket,
+    });
+    this.#process = started.process;
+    this.#port = started.message;
     return this;
   }
 
   async kill(): Promise<void> {
-    const child = this.#child;
-    if (child === undefined || child.exitCode !== null) return;
-    this.#child = undefined;
-    const gone = once(child, "exit");
-    child.kill("SIGKILL");
-    await gone;
+    const process = this.#process;
+    this.#process = undefined;
+    await process?.stop();
   }
 
   get running(): boolean {
-    return this.#child !== undefined;
+    return this.#process !== undefined;
   }
 
   get address(): string {

@@ -1,8 +1,7 @@
-import { type ChildProcess, spawn } from "node:child_process";
-import { once } from "node:events";
 import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import type { LabHost } from "../processes/network-lab.ts";
+import { TestProcess } from "../processes/test-process.ts";
 import { type ContainerSpec, environmentOf, podSpec } from "./kubernetes-manifest.ts";
 
 /** What the containers of one pod share. */
@@ -23,7 +22,7 @@ const enter = `mount -n -a -T "$0" && hostname "$HOSTNAME" && cd ${imagePath} &&
 export class Container {
   readonly #prefix: readonly string[];
   readonly #environment: Record<string, string>;
-  readonly #processes: ContainerProcess[] = [];
+  readonly #processes: TestProcess[] = [];
 
   constructor(sandbox: Sandbox, spec: ContainerSpec, checkout: string) {
     const { name, host, directory, dnsDirectory } = sandbox;
@@ -51,43 +50,15 @@ export class Container {
     this.#environment = { ...system, ...environmentOf(spec) };
   }
 
-  run(...words: readonly string[]): ContainerProcess {
-    const [program = "", ...argv] = [...this.#prefix, process.execPath, ...words];
-    const started = new ContainerProcess(spawn(program, argv, { env: this.#environment }));
+  run(...words: readonly string[]): TestProcess {
+    const command = [...this.#prefix, process.execPath, ...words];
+    const started = TestProcess.spawn(command, { env: this.#environment });
     this.#processes.push(started);
     return started;
   }
 
   async kill(): Promise<void> {
     await Promise.all(this.#processes.map((one) => one.stop("SIGKILL")));
-  }
-}
-
-export class ContainerProcess {
-  /** Standard output and standard error so far. */
-  output = "";
-  /** Resolves with the exit code, or with the name of the signal that ended the process. */
-  readonly ended: Promise<number | string>;
-  readonly #child: ChildProcess;
-
-  constructor(child: ChildProcess) {
-    this.#child = child;
-    this.ended = once(child, "close").then(([code, signal]) => code ?? signal);
-    for (const stream of [child.stdout, child.stderr]) {
-      stream?.setEncoding("utf8").on("data", (text: string) => {
-        this.output += text;
-      });
-    }
-  }
-
-  get running(): boolean {
-    return this.#child.exitCode === null && this.#child.signalCode === null;
-  }
-
-  /** Sends SIGTERM only once, since a second one would end a sidecar without a handover. */
-  stop(signal: "SIGTERM" | "SIGKILL"): Promise<number | string> {
-    if (signal === "SIGKILL" || !this.#child.killed) this.#child.kill(signal);
-    return this.ended;
   }
 }
 

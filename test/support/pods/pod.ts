@@ -6,8 +6,9 @@ import { connect } from "../../../src/client/connect.ts";
 import type { Site } from "../frameworks/shop-process.ts";
 import type { LabHost } from "../processes/network-lab.ts";
 import { eventually, type Stats } from "../processes/sidecar-process.ts";
+import type { TestProcess } from "../processes/test-process.ts";
 import { appSpec, graceMs, type Probe, preStopMs, sidecarSpec } from "./kubernetes-manifest.ts";
-import { Container, type ContainerProcess, imagePath, type Sandbox } from "./pod-container.ts";
+import { Container, imagePath, type Sandbox } from "./pod-container.ts";
 import { ownCheckout, sidecarSpecFor } from "./pod-image.ts";
 import { makeEmptyDir } from "./pod-volumes.ts";
 
@@ -51,8 +52,8 @@ export class Pod implements Site {
   readonly #sidecarContainer: Container;
   readonly #appContainer: Container;
   readonly #deleted = new AbortController();
-  #sidecar: ContainerProcess | undefined;
-  #app: ContainerProcess | undefined;
+  #sidecar: TestProcess | undefined;
+  #app: TestProcess | undefined;
 
   constructor(sandbox: Sandbox, options: PodOptions) {
     const { checkout = ownCheckout } = options;
@@ -118,7 +119,9 @@ export class Pod implements Site {
     this.isRouted = false;
     await pause(preStopMs - balancerLagMs);
     const app = await this.#app?.stop("SIGTERM");
-    const sidecar = await this.#sidecar?.stop("SIGTERM");
+    // A second SIGTERM would end the sidecar without a handover.
+    if (signalling !== "together") void this.#sidecar?.stop("SIGTERM");
+    const sidecar = await this.#sidecar?.ended;
     clearTimeout(grace);
     assert(
       app === 0 && sidecar === 0,

@@ -1,10 +1,9 @@
-import { type ChildProcess, spawn, spawnSync } from "node:child_process";
-import { once } from "node:events";
+import { spawnSync } from "node:child_process";
 import { chmodSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { freeTcpPort } from "./free-port.ts";
-import { eventually } from "./sidecar-process.ts";
+import { TestProcess } from "./test-process.ts";
 
 /** Why this machine cannot have an nginx of the test's own; false: it can. */
 export function withoutNginx(): string | false {
@@ -22,10 +21,8 @@ const nobody = 65_534;
 export class NginxProcess {
   readonly port: number;
   readonly origin: string;
-  /** What it logged, for the message of a failing test. */
-  log = "";
   readonly #directory: string;
-  #child: ChildProcess | undefined;
+  #process: TestProcess | undefined;
 
   private constructor(port: number) {
     this.port = port;
@@ -56,31 +53,19 @@ export class NginxProcess {
     const configuration = join(this.#directory, "nginx.conf");
     writeFileSync(configuration, mainConfiguration(this.#directory, filled));
     const unprivileged = process.getuid?.() === 0 ? { uid: nobody, gid: nobody } : {};
-    const child = spawn(program, ["-p", this.#directory, "-c", configuration], {
-      stdio: ["ignore", "ignore", "pipe"],
-      env,
-      ...unprivileged,
-    });
-    this.#child = child;
-    child.stderr?.setEncoding("utf8").on("data", (text: string) => {
-      this.log += text;
-    });
-    child.once("exit", () => {
-      this.#child = undefined;
-    });
-    await eventually(async () => {
-      if (this.#child === undefined) throw new Error(`nginx has ended:\n${this.log}`);
-      return (await fetch(this.origin, { method: "HEAD" })).status === 200;
-    }, "nginx answers");
+    const command = [program, "-p", this.#directory, "-c", configuration];
+    this.#process = TestProcess.spawn(command, { env, ...unprivileged });
+    const answers = async () => (await fetch(this.origin, { method: "HEAD" })).status === 200;
+    await this.#process.until(answers, "nginx answers");
+  }
+
+  /** What it logged, for the message of a failing test. */
+  get log(): string {
+    return this.#process?.output ?? "";
   }
 
   async close(): Promise<void> {
-    const child = this.#child;
-    if (child !== undefined) {
-      const gone = once(child, "exit");
-      child.kill("SIGTERM");
-      await gone;
-    }
+    await this.#process?.stop("SIGTERM");
     rmSync(this.#directory, { recursive: true, force: true });
   }
 }

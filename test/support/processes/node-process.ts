@@ -1,20 +1,8 @@
-import { type ChildProcess, fork } from "node:child_process";
-import { once } from "node:events";
+import { fork } from "node:child_process";
+import { TestProcess } from "./test-process.ts";
 
 /** A program of ours in a process of its own that tells when it is ready, and is asked things. */
-export class NodeProcess {
-  readonly #child: ChildProcess;
-  /** Rejects when the program ends by itself. */
-  readonly #ended: Promise<never>;
-
-  private constructor(child: ChildProcess) {
-    this.#child = child;
-    this.#ended = once(child, "exit").then(([code, signal]) => {
-      throw new Error(`${child.spawnargs.slice(1).join(" ")} ended: ${code ?? signal}`);
-    });
-    this.#ended.catch(() => {});
-  }
-
+export class NodeProcess extends TestProcess {
   /** Resolves with the first message, and the process that sent it. `prefix` runs Node. */
   static async start<T>(
     path: string,
@@ -26,25 +14,17 @@ export class NodeProcess {
     const [program = "", ...rest] = [...prefix, process.execPath];
     const launcher = prefix.length > 0 && { execPath: program, execArgv: rest };
     const started = new NodeProcess(fork(path, argv, { env, ...launcher }));
-    return { process: started, message: await started.#message<T>() };
+    return { process: started, message: await started.message<T>() };
   }
 
   /** Sends a message and resolves with the next that comes. */
   ask<T>(message: object): Promise<T> {
-    const answered = this.#message<T>();
-    this.#child.send(message);
+    const answered = this.message<T>();
+    this.child.send(message);
     return answered;
   }
 
   async kill(): Promise<void> {
-    if (this.#child.exitCode !== null || this.#child.signalCode !== null) return;
-    const gone = once(this.#child, "exit");
-    this.#child.kill("SIGKILL");
-    await gone;
-  }
-
-  async #message<T>(): Promise<T> {
-    const [message] = await Promise.race([once(this.#child, "message"), this.#ended]);
-    return message as T;
+    await this.stop();
   }
 }

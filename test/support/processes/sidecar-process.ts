@@ -1,16 +1,17 @@
-import { strict as assert } from "node:assert";
-import { type ChildProcess, type SpawnOptions, spawn } from "node:child_process";
+import { type SpawnOptions, spawn } from "node:child_process";
 import { randomBytes } from "node:crypto";
-import { once } from "node:events";
 import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { setTimeout as pause } from "node:timers/promises";
 import { fileURLToPath } from "node:url";
 import { type Client, connect } from "../../../src/client/connect.ts";
 import { createKeyFile } from "../../../src/keys/key-file.ts";
+import { eventually, patienceMs } from "../until.ts";
 import { freeUdpPort } from "./free-port.ts";
 import type { HeldSockets } from "./held-sockets.ts";
+import { TestProcess } from "./test-process.ts";
+
+export { eventually };
 
 export const binPath = fileURLToPath(new URL("../../../../bin/sessioncast.js", import.meta.url));
 
@@ -139,7 +140,7 @@ export class SidecarProcess {
   readonly #cluster: ProcessCluster;
   readonly #environment: Record<string, string>;
   readonly #prefix: readonly string[];
-  #child: ChildProcess | undefined;
+  #process: TestProcess | undefined;
   #client: Client | undefined;
 
   constructor(
@@ -157,28 +158,23 @@ export class SidecarProcess {
 
   /** Resolves when the sidecar answers and is ready. */
   async start(): Promise<this> {
-    const child = this.#spawn();
-    await eventually(async () => {
-      assert(this.#child === child, `${this.node} runs:\n${this.log}`);
-      return (await this.stats()).state === "ready";
-    }, `${this.node} is ready`);
+    const isReady = async () => (await this.stats()).state === "ready";
+    await this.#spawn().until(isReady, `${this.node} is ready`);
     return this;
   }
 
   /** Resolves as soon as the sidecar answers, while it may still be joining. */
   async launch(): Promise<this> {
-    this.#spawn();
-    await eventually(async () => (await this.stats()).pid > 0, `${this.node} answers`);
+    await this.#spawn().until(async () => (await this.stats()).pid > 0, `${this.node} answers`);
     return this;
   }
 
   /** Resolves with the exit code of a sidecar that is expected not to start. */
   async failToStart(): Promise<number | null> {
-    const [code] = await once(this.#spawn(), "close");
-    return code as number | null;
+    return codeOf(await this.#spawn().ended);
   }
 
-  #spawn(): ChildProcess {
+  #spawn(): TestProcess {
     const { name, port } = this.#cluster;
     // The runner has a bundle of this checkout's program, which starts sooner.
     const bin = (this.bin === binPath && process.env.SIDECAR_BUNDLE) || this.bin;
@@ -195,25 +191,22 @@ export class SidecarProcess {
       },
     };
     const child = this.held?.spawn([program, ...argv], options) ?? spawn(program, argv, options);
-    this.#child = child;
+    this.#process = new TestProcess(child);
     child.stdout?.setEncoding("utf8").on("data", (text: string) => {
       this.printed += text;
     });
     child.stderr?.setEncoding("utf8").on("data", (text: string) => {
       this.log += text;
     });
-    child.once("exit", () => {
-      if (this.#child === child) this.#child = undefined;
-    });
-    return child;
+    return this.#process;
   }
 
   get running(): boolean {
-    return this.#child !== undefined;
+    return this.#process?.running === true;
   }
 
   get pid(): number {
-    return this.#child?.pid ?? 0;
+    return this.#process?.running ? this.#process.pid : 0;
   }
 
   async client(): Promise<Client> {
@@ -242,7 +235,7 @@ export class SidecarProcess {
 
   /** For signals that do not end it. */
   signal(signal: NodeJS.Signals): void {
-    this.#child?.kill(signal);
+    this.#process?.child.kill(signal);
   }
 
   /**
@@ -250,39 +243,13 @@ export class SidecarProcess {
    * orderly stop that does not wait for apps, since tests keep their clients connected.
    */
   async kill(signal: NodeJS.Signals = "SIGINT"): Promise<number | null> {
-    const child = this.#child;
+    const process = this.running ? this.#process : undefined;
     await this.#client?.close();
     this.#client = undefined;
-    if (child === undefined) return null;
-    const gone = once(child, "exit");
-    child.kill(signal);
-    const [code] = await gone;
-    return code as number | null;
+    return process === undefined ? null : codeOf(await process.stop(signal));
   }
 }
 
-const patienceMs = 60_000;
-
-/**
- * Looks again and again until the condition holds; an error counts as "not yet". The limit is only
- * there to end a test that hangs: it says nothing about how long anything should take.
- */
-export async function eventually(
-  condition: () => Promise<boolean> | boolean,
-  what: string,
-): Promise<void> {
-  const deadline = performance.now() + patienceMs;
-  let reason: unknown;
-  // Asking for stats a hundred times a second would take half a core during each long wait.
-  for (let pauseMs = 10; performance.now() < deadline; pauseMs = Math.min(100, pauseMs * 1.1)) {
-    try {
-      if (await condition()) return;
-      reason = undefined;
-    } catch (error) {
-      if (error instanceof assert.AssertionError) throw error;
-      reason = error;
-    }
-    await pause(pauseMs);
-  }
-  throw new Error(`never: ${what}`, { cause: reason });
+function codeOf(ending: number | string): number | null {
+  return typeof ending === "number" ? ending : null;
 }

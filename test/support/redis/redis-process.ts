@@ -1,11 +1,11 @@
-import { type ChildProcess, spawn, spawnSync } from "node:child_process";
+import { spawnSync } from "node:child_process";
 import { once } from "node:events";
 import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { connect } from "node:net";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import type { LabHost } from "../processes/network-lab.ts";
-import { eventually } from "../processes/sidecar-process.ts";
+import { TestProcess } from "../processes/test-process.ts";
 
 /** Another server of this protocol can be named, such as `valkey-server`. */
 const program = process.env.TEST_REDIS ?? "redis-server";
@@ -32,12 +32,12 @@ interface RedisOptions {
 export class RedisProcess {
   readonly socket: string;
   readonly #directory: string;
-  readonly #child: ChildProcess;
+  readonly #process: TestProcess;
 
   private constructor({ port = 0, replicaOf, hosts, isSentinel, settings = [] }: RedisOptions) {
     this.#directory = mkdtempSync(join(tmpdir(), "sessioncast-redis-"));
     this.socket = join(this.#directory, "redis.sock");
-    const [command = program, ...argv] = [...(hosts?.own.prefix ?? []), program];
+    const argv = [...(hosts?.own.prefix ?? []), program];
     const [own = "127.0.0.1", master = own] = [hosts?.own.address, hosts?.master.address];
     if (isSentinel) {
       const file = join(this.#directory, "sentinel.conf");
@@ -48,15 +48,13 @@ export class RedisProcess {
     if (hosts !== undefined) argv.push("--protected-mode", "no");
     if (replicaOf !== undefined) argv.push("--replicaof", `${master} ${replicaOf}`);
     argv.push("--dir", this.#directory, "--save", "", "--appendonly", "no", ...settings);
-    this.#child = spawn(command, argv, {
-      stdio: ["ignore", "ignore", "inherit"],
-    });
+    this.#process = TestProcess.spawn(argv, { stdio: ["ignore", "ignore", "inherit"] });
   }
 
   /** Resolves when it accepts connections. */
   static async start(options: RedisOptions = {}): Promise<RedisProcess> {
     const redis = new RedisProcess(options);
-    await eventually(async () => {
+    await redis.#process.until(async () => {
       const socket = connect(redis.socket);
       try {
         await once(socket, "connect");
@@ -69,12 +67,11 @@ export class RedisProcess {
   }
 
   get pid(): number {
-    return this.#child.pid ?? 0;
+    return this.#process.pid;
   }
 
   async close(): Promise<void> {
-    const gone = once(this.#child, "exit");
-    if (this.#child.kill("SIGKILL")) await gone;
+    await this.#process.stop();
     rmSync(this.#directory, { recursive: true, force: true });
   }
 }
