@@ -9,7 +9,7 @@ import { redisConnection } from "../support/redis/redis-connection.ts";
 import { RedisProcess, withoutRedis } from "../support/redis/redis-process.ts";
 import { allReplies, encodeCommand, type RedisReply } from "../support/redis/redis-replies.ts";
 import { LoneReplica, startWallMs } from "../support/replica/lone-replica.ts";
-import { ReplicaService } from "../support/replica/replica-service.ts";
+import { loneService } from "../support/replica/lone-service.ts";
 
 const release =
   'if redis.call("get",KEYS[1]) == ARGV[1] then return redis.call("del",KEYS[1]) ' +
@@ -162,7 +162,7 @@ async function octetByOctet(commands: readonly (readonly string[])[]): Promise<R
   const lone = new LoneReplica();
   lone.aheadMs = Date.now() - startWallMs;
   lone.settle();
-  const { socket } = redisConnection(new ReplicaService(lone).service);
+  const { socket } = redisConnection(loneService(lone));
   for (const octet of Buffer.concat(commands.map(encodeCommand))) {
     socket.emit("data", Buffer.from([octet]));
   }

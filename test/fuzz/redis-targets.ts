@@ -6,7 +6,7 @@ import { CommandStream } from "../../src/local/redis/resp/command-stream.ts";
 import { redisConnection } from "../support/redis/redis-connection.ts";
 import { allReplies, encodeCommand } from "../support/redis/redis-replies.ts";
 import { LoneReplica } from "../support/replica/lone-replica.ts";
-import { ReplicaService } from "../support/replica/replica-service.ts";
+import { loneService } from "../support/replica/lone-service.ts";
 import { piecesOf } from "./server-targets.ts";
 import { counted, type Features, type FuzzTarget, sized } from "./target.ts";
 
@@ -111,12 +111,12 @@ const cutting: FuzzTarget = {
 async function serve(input: Buffer, password?: string): Promise<Features> {
   const lone = new LoneReplica({ countMax: 50 });
   lone.settle();
-  const waits = new ReplicaService(lone);
-  const { socket, counters } = redisConnection(waits.service, password);
+  const service = loneService(lone);
+  const { socket, counters } = redisConnection(service, password);
   // What is served is changed where it lies.
   for (const piece of piecesOf(Buffer.from(input))) {
     if (!socket.ended) socket.emit("data", piece);
-    waits.endWaits();
+    service.endWaits();
     await turn();
   }
   lone.tick();
@@ -126,7 +126,7 @@ async function serve(input: Buffer, password?: string): Promise<Features> {
   if (password !== undefined && !input.includes(password)) {
     const isHarmless = (reply: unknown) => /^(?:-|\+OK$|\+RESET$)/.test(String(reply));
     assert(replies.every(isHarmless), "a client without the password was served");
-    assert.equal(waits.service.saves(), 0);
+    assert.equal(service.saves(), 0);
   }
   return [...counted(counters), ...replies.map((reply) => JSON.stringify(reply).slice(0, 12))];
 }
@@ -179,7 +179,7 @@ const scripting: FuzzTarget = {
       (pcall(struct.unpack, ARGV[1], ARGV[1])) }`;
     const lone = new LoneReplica();
     lone.settle();
-    const { socket } = redisConnection(new ReplicaService(lone).service);
+    const { socket } = redisConnection(loneService(lone));
     for (const script of [text, decode]) {
       socket.emit("data", encodeCommand(["EVAL", script, "1", "k", text]));
       await turn();

@@ -10,7 +10,7 @@ import { decodeReplyHead, type ReplyHead } from "../../src/local/protocol/reply-
 import { FakeSocket } from "../support/client/fake-socket.ts";
 import { limits } from "../support/limits.ts";
 import { LoneReplica } from "../support/replica/lone-replica.ts";
-import { ReplicaService } from "../support/replica/replica-service.ts";
+import { type LoneService, loneService } from "../support/replica/lone-service.ts";
 import { frameOf, piecesOf, plainFrames, requests, written } from "./server-targets.ts";
 import { counted, type Features, type FuzzTarget } from "./target.ts";
 
@@ -41,17 +41,17 @@ class Scene {
   readonly counters = new ServerCounters();
   isRefused = false;
   readonly #lone = new LoneReplica({ countMax: 50 });
-  readonly #waits: ReplicaService;
+  readonly #service: LoneService;
 
   constructor(pace: Pace) {
     this.pace = pace;
     const { kind, unsentBytesMax } = pace;
     this.socket = new FakeSocket(kind === "at once", (octets) => this.#checkWrite(octets));
     this.#lone.settle();
-    this.#waits = new ReplicaService(this.#lone);
+    this.#service = loneService(this.#lone);
     const server = new LocalServer({
       path: "",
-      service: this.#waits.service,
+      service: this.#service,
       counters: this.counters,
       unsentBytesMax,
       // Who never reads is cut off soon; who does, however slowly, is never waited for in vain.
@@ -83,12 +83,12 @@ class Scene {
     let isOver = false;
     while (!isOver) {
       const { writes } = socket;
-      this.#waits.endWaits();
+      this.#service.endWaits();
       this.#lone.tick();
       await this.#turn();
       if (pace.kind !== "never") socket.read(socket.writableLength);
       const isStalled = pace.kind === "never" && socket.writableLength > 0 && !this.isRefused;
-      const isQuiet = writes === socket.writes && this.#waits.waits === 0 && !isStalled;
+      const isQuiet = writes === socket.writes && this.#service.waiting.length === 0 && !isStalled;
       isOver = socket.destroyed || (isQuiet && socket.ended);
     }
     socket.emit("close");
@@ -96,9 +96,9 @@ class Scene {
 
   /** What comes of others: waits end, and sessions change of which this client may be told. */
   #meanwhile(prng: Prng): void {
-    if (prng.chance(0.2)) this.#waits.endWaits();
+    if (prng.chance(0.2)) this.#service.endWaits();
     const lifetime = { idleMs: 60_000, absoluteMs: undefined };
-    if (prng.chance(0.3)) this.#waits.service.set("s-1", [], lifetime);
+    if (prng.chance(0.3)) this.#service.set("s-1", [], lifetime);
   }
 
   /** A client that is paused is not read from before it has read, if it ever does. */

@@ -80,7 +80,7 @@ test("with php-prepend.php, a sidecar that is away means 503 and no new cookie",
   await site.gate.open();
   // The server runs in this process and has no peers, so a busy machine cannot make it refuse.
   const port = { host: "127.0.0.1", port: await freeTcpPort(), password: site.password };
-  const { server: first, waits } = await serveRedis(t, { port });
+  const { server: first, service } = await serveRedis(t, { port });
   const server = { index: 0, socket: first.path, port: port.port, home: site.cluster.directory };
   const visitors: Visitor[] = [];
   for (const way of ["socket", "port"] as const) {
@@ -99,7 +99,6 @@ test("with php-prepend.php, a sidecar that is away means 503 and no new cookie",
     assert.equal((await visitor.visit("/")).text, "Service Unavailable\n", "the app did not run");
   }
 
-  const { service } = waits;
   const node = { state: "joining", isInDoubt: false };
   const next = await startRedisServer({
     path: first.path,
@@ -132,7 +131,7 @@ test("with php-prepend.php, requests do not queue up behind a frozen sidecar", {
   const site = new AppSite(await ProcessCluster.open(), false, "socket");
   t.after(() => site.close());
   await site.gate.open();
-  const { server: first, waits } = await serveRedis(t);
+  const { server: first, service } = await serveRedis(t);
   const server = { index: 0, socket: first.path, port: 0, home: site.cluster.directory };
   const hasty = new Visitor([await serve(site, server, phpIni(site, server), 0.2)]);
   const patient = new Visitor([await serve(site, server, phpIni(site, server), 3_600)]);
@@ -149,7 +148,7 @@ test("with php-prepend.php, requests do not queue up behind a frozen sidecar", {
   await assertRefused(waiting);
   await assertRefused(patient.visit("/"));
   await once(frozen.close(), "close");
-  const next = await startRedisServer({ path: first.path, service: waits.service });
+  const next = await startRedisServer({ path: first.path, service });
   t.after(() => next.close());
   await eventually(async () => (await patient.read("/")) === "ada 0", "it is asked again");
 });

@@ -14,8 +14,8 @@ import fastify from "fastify";
 import { SessioncastStore } from "../../../src/adapters/express.ts";
 import { SessioncastStore as FastifyStore } from "../../../src/adapters/fastify.ts";
 import { Client } from "../../../src/client/connect.ts";
-import type { FakeService } from "../../support/client/fake-service.ts";
 import { serveFake } from "../../support/client/local-server.ts";
+import type { ScriptedService } from "../../support/client/scripted-service.ts";
 import { CookieJar } from "../../support/frameworks/cookie-jar.ts";
 import { frameworks, listen } from "../../support/frameworks/framework-sites.ts";
 import { binPath, eventually } from "../../support/processes/sidecar-process.ts";
@@ -25,7 +25,7 @@ const secret = "a secret of at least thirty-two characters";
 
 interface Site {
   readonly origin: string;
-  readonly service: FakeService;
+  readonly service: ScriptedService;
   readonly client: Client;
   readonly cookie: string;
 }

@@ -11,10 +11,15 @@ import {
 } from "../../../src/adapters/express.ts";
 import { createClient } from "../../../src/client/connect.ts";
 import { startServer } from "../../../src/local/native/server.ts";
-import { FakeService } from "../../support/client/fake-service.ts";
 import { serveFake, socketPathFor } from "../../support/client/local-server.ts";
+import {
+  lifeMs,
+  type ScriptedService,
+  scriptedService,
+} from "../../support/client/scripted-service.ts";
 import { CookieJar } from "../../support/frameworks/cookie-jar.ts";
 import { listen } from "../../support/frameworks/framework-sites.ts";
+import { limits } from "../../support/limits.ts";
 
 /** What the app keeps in its sessions. */
 interface Visitor {
@@ -29,7 +34,7 @@ const maxAge = 60_000;
 
 interface Site {
   readonly store: SessioncastStore;
-  readonly service: FakeService;
+  readonly service: ScriptedService;
   /** Requests like a browser: keeps the cookie. */
   visit(path: string): Promise<{ status: number; body: string; cookie: string }>;
   forgetCookie(): void;
@@ -209,10 +214,11 @@ test("an unused session expires at the exact millisecond", async (t) => {
   const site = await serveSite(t, { cookie: { maxAge: 1_234 } });
   const pass = clockOf(t, site);
   await site.visit("/login");
-  pass(1_234);
+  pass(lifeMs(1_234) - 1);
   assert.equal((await site.visit("/read")).body, '{"user":"ada","visits":0}');
-  pass(1_235);
+  pass(lifeMs(1_234));
   assert.equal((await site.visit("/read")).body, "{}");
+  pass(limits.expirySlotMs);
   assert.equal(site.service.count(), 0);
 });
 
@@ -259,10 +265,10 @@ test("a session with a browser-session cookie expires after an idle day", async 
   await site.visit("/login");
   const day = 86_400_000;
   for (let days = 0; days < 2; days += 1) {
-    pass(day - 1_000);
+    pass(lifeMs(day) - 1_000);
     assert.equal((await site.visit("/read")).body, '{"user":"ada","visits":0}');
   }
-  pass(day + 1_000);
+  pass(lifeMs(day));
   assert.equal((await site.visit("/read")).body, "{}");
 });
 
@@ -370,7 +376,7 @@ test("set patches if the session object came from get, and replaces otherwise", 
 
 test("the request's next save resends the changes of a failed save", async (t) => {
   const path = socketPathFor(t);
-  const service = new FakeService();
+  const service = scriptedService();
   const first = await startServer({ path, service });
   const { store, get, set } = storeOf(t, { socket: path });
   await set("s-1", { cookie: {}, user: "ada", coupon: "half" });

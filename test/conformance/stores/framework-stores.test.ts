@@ -1,8 +1,10 @@
 /** What the stores of all frameworks have to do, held against the real frameworks. */
+
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { MemoryStore } from "express-session";
 import { SessioncastError } from "../../../src/client/connect.ts";
+import { lifeMs } from "../../support/client/scripted-service.ts";
 import { CookieJar } from "../../support/frameworks/cookie-jar.ts";
 import { clockOf, maxAge, openShop, type Shop } from "../../support/frameworks/framework-shop.ts";
 import { frameworks, serveExpress } from "../../support/frameworks/framework-sites.ts";
@@ -169,7 +171,6 @@ for (const framework of [...frameworks, ...webFrameworks]) {
     await visit("/login/ada");
     const all = { prefix: "", owner: undefined, limit: 9, cursor: "" };
     const id = service.list(all).sessions[0]?.id ?? "";
-    service.attributesMax = 256;
     const methods = ["save", "regenerate", "destroy", "touch", "toJSON", "reload", "commit"];
     const others = ["sessionId", "id", "isNew", "maxAge", "externalKey", "constructor"];
     const harmful = [...methods, ...others];
@@ -307,7 +308,7 @@ for (const framework of frameworks) {
     assert.deepEqual(await shop.show(), { user: "ada" });
     pass(maxAge - 11_000);
     assert.deepEqual(await shop.show(), { user: "ada" });
-    pass(maxAge + 11_000);
+    pass(lifeMs(maxAge));
     assert.deepEqual(await shop.show(), {});
   });
 }

@@ -1,4 +1,5 @@
 /** What only the driver for unstorage and the storage for Better Auth do. */
+
 import assert from "node:assert/strict";
 import { type TestContext, test } from "node:test";
 import { createStorage } from "unstorage";
@@ -9,6 +10,7 @@ import sessioncastDriver, {
 import { unavailable } from "../../../src/client/errors.ts";
 import { limits } from "../../../src/protocol/limits.ts";
 import { openFakeClient } from "../../support/client/fake-client.ts";
+import { lifeMs } from "../../support/client/scripted-service.ts";
 import {
   accountOf,
   authOrigin,
@@ -59,7 +61,7 @@ test("unstorage: reading prolongs an item, unless it has a ttl", async (t) => {
   assert.deepEqual(await after(90), ["a", "b"]);
   assert.deepEqual(await after(59), ["a", "b"]);
   assert.deepEqual(await after(1), ["a", null]);
-  assert.deepEqual(await after(101), [null, null]);
+  assert.deepEqual(await after(lifeMs(100_000) / 1000), [null, null]);
   await storage.setItem("code", "again");
   assert.deepEqual(await after(0), [null, "again"]);
 });

@@ -1,10 +1,12 @@
 /** What only koa-session asks of its store. */
+
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import Koa from "koa";
 import koaSession from "koa-session";
 import { SessioncastStore } from "../../../src/adapters/koa.ts";
 import { serveFake } from "../../support/client/local-server.ts";
+import { lifeMs } from "../../support/client/scripted-service.ts";
 import { CookieJar } from "../../support/frameworks/cookie-jar.ts";
 import { listen } from "../../support/frameworks/framework-sites.ts";
 
@@ -29,7 +31,7 @@ test("a session with a browser-session cookie uses the store's idle time", async
   t.after(() => store.close());
   await store.set("k", { user: "ada", _session: true }, "session", { ctx: {} });
   assert.deepEqual(await store.get("k"), { user: "ada", _session: true });
-  service.nowMs += 5_001;
+  service.nowMs += lifeMs(5_000);
   assert.equal(await store.get("k"), undefined);
 });
 
@@ -54,7 +56,7 @@ test("a session expires with its cookie, not at the later time that koa-session 
   const store = new SessioncastStore({ socket: path, timeoutMs: 60_000 });
   t.after(() => store.close());
   await store.set("k", { user: "ada", _maxAge: 60_000 }, 70_000, { ctx: {} });
-  service.nowMs += 60_001;
+  service.nowMs += lifeMs(60_000);
   assert.equal(await store.get("k"), undefined);
 });
 

@@ -2,14 +2,16 @@ import assert from "node:assert/strict";
 import type { TestContext } from "node:test";
 import { serveFake } from "./local-server.ts";
 import { RawClient } from "./raw-client.ts";
+import { scriptedService } from "./scripted-service.ts";
 
 /**
  * Has the conversation that a page shows, `>` from the client and `<` from the sidecar, with a
  * server. The answer to hello is not shown.
  */
 export async function haveConversation(t: TestContext, page: string): Promise<void> {
-  const { path, service } = await serveFake(t);
-  service.nowMs = 1_800_000_000_000;
+  const service = scriptedService(1_800_000_000_000, { boot: "00000000aaaa0000ee6b2800" });
+  service.reloadKeys = () => ({ uses: "1a2b3c4d", opens: ["5e6f7a8b"] });
+  const { path } = await serveFake(t, { service });
   const client = await RawClient.connect(t, path);
   const received: string[] = [];
   client.socket.on("data", (chunk: Buffer) => received.push(chunk.toString("hex")));

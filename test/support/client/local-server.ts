@@ -7,11 +7,11 @@ import {
   type ServerOptions,
   startServer,
 } from "../../../src/local/native/server.ts";
-import { FakeService } from "./fake-service.ts";
+import { type ScriptedService, scriptedService } from "./scripted-service.ts";
 
 export interface ServedFake {
   readonly server: LocalServer;
-  readonly service: FakeService;
+  readonly service: ScriptedService;
   readonly path: string;
 }
 
@@ -22,12 +22,14 @@ export function socketPathFor(t: TestContext): string {
   return join(directory, "s.sock");
 }
 
-/** A server over a fake service, closed after the test. */
+/** A server over a scripted service, closed after the test. */
 export async function serveFake(
   t: TestContext,
-  options: Partial<ServerOptions> = {},
+  {
+    service = scriptedService(),
+    ...options
+  }: Partial<ServerOptions & { service: ScriptedService }> = {},
 ): Promise<ServedFake> {
-  const service = new FakeService();
   const path = options.path ?? socketPathFor(t);
   const server = await startServer({ service, ...options, path });
   t.after(() => server.close());

@@ -1,8 +1,8 @@
 import assert from "node:assert/strict";
 import type { TestContext } from "node:test";
 import { type LocalServer, startServer } from "../../../src/local/native/server.ts";
-import { FakeService } from "../client/fake-service.ts";
 import { socketPathFor } from "../client/local-server.ts";
+import { type ScriptedService, scriptedService } from "../client/scripted-service.ts";
 import { eventually } from "../processes/sidecar-process.ts";
 import { CookieJar } from "./cookie-jar.ts";
 import type { Framework, FrameworkStore, Site, SiteOptions } from "./framework-sites.ts";
@@ -14,7 +14,7 @@ export const maxAge = 600_000;
 export interface Shop {
   readonly site: Site;
   readonly store: FrameworkStore;
-  readonly service: FakeService;
+  readonly service: ScriptedService;
   readonly jar: CookieJar;
   /** What of the site shows to the browser of the test. */
   show(): Promise<unknown>;
@@ -31,7 +31,7 @@ export async function openShop(
   framework: Framework,
   options: StoreOptions & { readonly site?: SiteOptions } = {},
 ): Promise<Shop> {
-  const service = new FakeService();
+  const service = scriptedService();
   const path = socketPathFor(t);
   let server: LocalServer = await startServer({ service, path });
   const store = framework.openStore({ socket: path, timeoutMs, ...options });

@@ -7,13 +7,13 @@ import {
 import { ownerAndGroup } from "../../../src/local/socket/socket-access.ts";
 import { socketPathFor } from "../client/local-server.ts";
 import { LoneReplica, startWallMs } from "../replica/lone-replica.ts";
-import { ReplicaService } from "../replica/replica-service.ts";
+import { type LoneService, loneService } from "../replica/lone-service.ts";
 
 export interface ServedRedis {
   readonly server: RedisServer;
   readonly lone: LoneReplica;
   /** Fetches wait until the test ends them. */
-  readonly waits: ReplicaService;
+  readonly service: LoneService;
 }
 
 /** The Redis protocol over one replica, whose clock goes like the machine's. */
@@ -26,13 +26,13 @@ export async function serveRedis(
   lone.settle();
   const begunMs = performance.now() - lone.nowMs;
   Object.defineProperty(lone, "nowMs", { get: () => performance.now() - begunMs });
-  const waits = new ReplicaService(lone);
+  const service = loneService(lone);
   const server = await startRedisServer({
     path: socketPathFor(t),
-    service: waits.service,
+    service,
     access: ownerAndGroup,
     ...options,
   });
   t.after(() => server.close());
-  return { server, lone, waits };
+  return { server, lone, service };
 }

@@ -17,6 +17,7 @@ import { knownPath } from "./known-path.ts";
 import { RecordingOutbox } from "./recording-outbox.ts";
 
 export const startWallMs = 1_800_000_000_000;
+export const settleMs = 600;
 export const peerBoot = "00000000aaaa000000000002";
 export const peerAddress = "peer:1";
 
@@ -30,12 +31,13 @@ export class LoneReplica {
   readonly holders: number[] = [];
   nowMs = 0;
   /** By how much its own clock is ahead, and the peer's. */
-  aheadMs = 0;
+  aheadMs: number;
   peerAheadMs = 0;
   /** Of datagrams that peers have sent, one count for all. */
   #counter = 0;
 
-  constructor(options: Partial<ReplicaOptions> = {}) {
+  constructor(options: Partial<ReplicaOptions> = {}, aheadMs = 0) {
+    this.aheadMs = aheadMs;
     this.replica = new Replica(
       {
         boot: "00000000aaaa000000000001",
@@ -105,7 +107,7 @@ export class LoneReplica {
 
   /** Until it is ready, alone, with nothing left to be looked at. */
   settle(): void {
-    this.pass(600);
+    this.pass(settleMs);
     this.outbox.takeSent();
     this.outbox.takeEvents();
   }

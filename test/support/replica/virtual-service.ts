@@ -1,13 +1,11 @@
-import { strict as assert } from "node:assert";
 import type { TestContext } from "node:test";
 import type { ReplicaOptions } from "../../../src/core/replica.ts";
-import { sessionService } from "../../../src/daemon/session-service.ts";
 import { startServer } from "../../../src/local/native/server.ts";
 import type { SessionService } from "../../../src/local/service.ts";
-import { FakeService } from "../client/fake-service.ts";
 import { socketPathFor } from "../client/local-server.ts";
 import { limits } from "../limits.ts";
 import { VirtualCluster, type VirtualNode } from "../virtual-cluster.ts";
+import { serviceOf } from "./lone-service.ts";
 
 /** The service of the local sockets on a virtual node. `onWake` hears that it has work to do. */
 export function virtualService(
@@ -19,23 +17,7 @@ export function virtualService(
   // The timers of a server are real, and may fire after its node was killed.
   const now = () => (node.running ? node.now : cluster.now);
   const wake = (areWrites: boolean) => void (driver.wake(areWrites) && onWake());
-  const about = new FakeService();
-  return sessionService(
-    { replica, now, wake: () => wake(false), wakeForWrites: () => wake(true) },
-    { observe: (observer) => replica.store.observe(observer), tell: assert.fail },
-    {
-      hello: () => about.hello(),
-      stats: () => ({}),
-      reloadKeys: () => "",
-      exportState: () => "",
-      importState: () => "",
-      preload: () => {},
-      peerWarnings: () => {},
-      survey: () => ({}),
-      logRemoval: () => {},
-    },
-    { beginBatch: () => {}, now },
-  );
+  return serviceOf({ replica, now, wake: () => wake(false), wakeForWrites: () => wake(true) });
 }
 
 /**

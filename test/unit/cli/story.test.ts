@@ -95,15 +95,16 @@ test("the cookies of Spring, PHP and connect-redis lead to their Redis keys", ()
 
 test("the command asks the sidecar", async (t) => {
   const { path, service } = await serveFake(t);
-  service.story = { state: "expired", ended: { atMs: hourAgo } };
+  const why = t.mock.method(service, "why", (_id: string, done: (story: object) => void) =>
+    done({ state: "expired", ended: { atMs: hourAgo } }),
+  );
   const { stdout, code } = await runCommand(["why", "s-1", "--full", "--socket", path]);
   assert.match(stdout, /^s-1 expired 2026-01-02T02:04:05Z/);
   assert.equal(code, 0);
-  assert.deepEqual(service.calls, ["why"]);
+  assert.deepEqual([why.mock.callCount(), service.calls], [1, []]);
 });
 
 test("for an unknown id, the command suggests checking prefixes", async (t) => {
-  const { path, service } = await serveFake(t);
-  service.story = { state: "unknown" };
+  const { path } = await serveFake(t);
   assert.match((await runCommand(["why", "s-1", "--socket", path])).stderr, /includes the prefix/);
 });

@@ -15,9 +15,9 @@ import { PendingRequests } from "../../../src/client/pending-requests.ts";
 import { startServer } from "../../../src/local/native/server.ts";
 import { localVersions, type Versions } from "../../../src/local/protocol/versions.ts";
 import { catchThrown } from "../../support/catch-thrown.ts";
-import { FakeService } from "../../support/client/fake-service.ts";
 import { serveFake, socketPathFor } from "../../support/client/local-server.ts";
 import { frameOf, greetingFrame } from "../../support/client/raw-client.ts";
+import { scriptedService } from "../../support/client/scripted-service.ts";
 import { limits } from "../../support/limits.ts";
 
 const hour = 3_600_000;
@@ -384,7 +384,7 @@ for (const [what, script] of endings) {
 
 test("a process stays alive until its requests are answered", async (t) => {
   const path = socketPathFor(t);
-  const service = new FakeService();
+  const service = scriptedService();
   const server = await startServer({ path, service });
   t.after(() => server.close());
   const module = new URL("../../../src/client/connect.js", import.meta.url).href;

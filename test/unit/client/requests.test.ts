@@ -121,13 +121,13 @@ test("lists are paginated", async (t) => {
   const { client, service } = await connected(t);
   for (const id of ["a-1", "b-1", "b-2", "b-3"]) await client.create(id, {}, { idleMs: 1_000 });
   const expiresAt = service.nowMs + 1_000;
-  const first = await client.list({ prefix: "b-", limit: 3 });
+  const first = await client.list({ prefix: "b-", limit: 2 });
   assert.deepEqual(first.sessions, [
     { id: "b-1", expiresAt },
     { id: "b-2", expiresAt },
   ]);
   assert.equal(first.cursor, "b-2");
-  const second = await client.list({ prefix: "b-", limit: 3, cursor: first.cursor });
+  const second = await client.list({ prefix: "b-", limit: 2, cursor: first.cursor });
   assert.deepEqual(second, { sessions: [{ id: "b-3", expiresAt }] });
   assert.equal(await client.count(), 4);
 });
@@ -136,6 +136,7 @@ test("the sidecar reports its own state", async (t) => {
   const { client, service } = await connected(t);
   await client.ping();
   const stats = { sessions: 0, bytes: 2 ** 40, share: 0.5, peers: [{ name: "app-2" }] };
+  service.stats = () => stats;
   assert.deepEqual(await client.stats(), stats);
   service.state = "leaving";
   assert.deepEqual(await client.hello(), {
@@ -150,8 +151,10 @@ test("the sidecar reports its own state", async (t) => {
 
 test("a key reload succeeds, or the client gets the reason", async (t) => {
   const { client, service, server } = await connected(t);
-  assert.deepEqual(await client.reloadKeys(), { uses: "1a2b3c4d", opens: ["5e6f7a8b"] });
-  service.keyNames = "the key file /k is missing. Make one";
+  const names = { uses: "1a2b3c4d", opens: ["5e6f7a8b"] };
+  service.reloadKeys = () => names;
+  assert.deepEqual(await client.reloadKeys(), names);
+  service.reloadKeys = () => "the key file /k is missing. Make one";
   await assert.rejects(client.reloadKeys(), {
     code: "SESSIONCAST_KEYS",
     message: "the key file /k is missing. Make one",

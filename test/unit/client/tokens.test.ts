@@ -2,6 +2,7 @@ import assert from "node:assert/strict";
 import { type TestContext, test } from "node:test";
 import { connect } from "../../../src/client/connect.ts";
 import { serveFake } from "../../support/client/local-server.ts";
+import { lifeMs } from "../../support/client/scripted-service.ts";
 import { limits } from "../../support/limits.ts";
 
 async function connected(t: TestContext) {
@@ -53,11 +54,11 @@ test("tokens can be revoked singly or by owner", async (t) => {
 test("a token that arrives from another node during verification is accepted", async (t) => {
   const { client, service } = await connected(t);
   const token = await client.issue({ user: "ada" }, "1h");
-  const get = service.get.bind(service);
+  const { read } = service;
   let looks = 0;
-  service.get = (id) => {
+  service.read = (...request) => {
     looks += 1;
-    return looks === 1 ? undefined : get(id);
+    return looks === 1 ? undefined : read(...request);
   };
   assert.equal((await client.verify(token))?.attributes.user, "ada");
   assert.equal(looks, 2);
@@ -76,7 +77,7 @@ test("a renewed token stays valid only for requests already in flight", async (t
   // Who renews the old one again does not prolong it.
   assert.notEqual(await client.renew(old, "2h", { graceMs: "1h" }), undefined);
   assert.ok(((await client.verify(old))?.expiresAt ?? 0) <= graceEnd);
-  service.nowMs = graceEnd + 1_000;
+  service.nowMs += lifeMs(limits.tokenGraceMsDefault);
   assert.equal(await client.verify(old), undefined);
   assert.equal(await client.renew(old, "2h"), undefined);
   assert.notEqual(await client.verify(renewed), undefined);

@@ -5,9 +5,9 @@ import { loadConfiguration } from "../../../src/configuration/configuration.ts";
 import { closeLocalSockets, openLocalSockets } from "../../../src/daemon/local-sockets.ts";
 import { createLog } from "../../../src/daemon/log/log.ts";
 import { statsVerbs, Verb } from "../../../src/local/protocol/messages.ts";
-import { FakeService } from "../../support/client/fake-service.ts";
 import { serveFake, socketPathFor } from "../../support/client/local-server.ts";
 import { frameOf, RawClient } from "../../support/client/raw-client.ts";
+import { scriptedService } from "../../support/client/scripted-service.ts";
 import { limits } from "../../support/limits.ts";
 
 /** A request of each verb that is served on the socket for apps. */
@@ -51,7 +51,21 @@ function localOf(local: Record<string, string>) {
 }
 
 test("a socket without a verb filter serves every verb", async (t) => {
-  const { path } = await serveFake(t);
+  const { path, service } = await serveFake(t);
+  service.reloadKeys = () => ({ uses: "1a2b3c4d", opens: [] });
+  service.exportState = () => ({
+    job: 1,
+    records: 2,
+    recordsInAll: 3,
+    bytes: Buffer.from("sealed"),
+  });
+  service.importState = () => ({
+    job: 1,
+    records: 2,
+    withoutRoom: 0,
+    damagedBytes: 0,
+    isWhole: true,
+  });
   const client = await RawClient.greet(t, path);
   for (const name of verbs) {
     const reply = (await client.ask([2, Verb[name], ...argumentsOf[name]])) as unknown[];
@@ -80,7 +94,7 @@ test("the stats socket refuses each verb that is not about stats, and counts it"
 test("both sockets are opened as configured and closed together", async (t) => {
   const socket = socketPathFor(t);
   const statsSocket = `${socket}.stats`;
-  const service = new FakeService();
+  const service = scriptedService();
   const sockets = { apps: undefined, stats: undefined, redis: undefined };
   const local = localOf({ socket, statsSocket, socketMode: "0600", statsSocketMode: "620" });
   const options = { local, service, log };
@@ -102,7 +116,7 @@ test("both sockets are opened as configured and closed together", async (t) => {
 
 test("if the stats socket cannot be opened, the main socket is not opened either", async (t) => {
   const socket = socketPathFor(t);
-  const service = new FakeService();
+  const service = scriptedService();
   const open = (statsSocket: string) =>
     openLocalSockets(
       { apps: undefined, stats: undefined, redis: undefined },
@@ -120,7 +134,7 @@ test("if the stats socket cannot be opened, the main socket is not opened either
 
 test("the stats socket allows few connections, and one request per turn", async (t) => {
   const socket = socketPathFor(t);
-  const service = new FakeService();
+  const service = scriptedService();
   const sockets: Parameters<typeof openLocalSockets>[0] = {
     apps: undefined,
     stats: undefined,

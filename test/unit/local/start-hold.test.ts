@@ -6,14 +6,14 @@ import { StartHold } from "../../../src/local/start-hold.ts";
 import { socketPathFor } from "../../support/client/local-server.ts";
 import { RedisClient } from "../../support/redis/redis-client.ts";
 import { LoneReplica } from "../../support/replica/lone-replica.ts";
-import { ReplicaService } from "../../support/replica/replica-service.ts";
+import { loneService } from "../../support/replica/lone-service.ts";
 import { until } from "../../support/until.ts";
 
 /** Sends the commands to a node that can answer nothing yet, and waits until the last is held. */
 async function held(t: TestContext, commands: readonly string[]) {
   const lone = new LoneReplica();
   lone.settle();
-  const real = new ReplicaService(lone).service;
+  const real = loneService(lone);
   const node = { isReady: false };
   const doubt = () => (node.isReady ? undefined : "joining");
   const service: SessionService = {
@@ -60,7 +60,7 @@ test("a request does not overtake a held one for the same session", async () => 
   let isReady = false;
   const doubt = () => (isReady ? undefined : "joining");
   const service = new StartHold(() => isReady).around({
-    ...new ReplicaService(new LoneReplica()).service,
+    ...loneService(new LoneReplica()),
     check: doubt,
     resolve: (_ids, _need, done) => done(doubt()),
   });

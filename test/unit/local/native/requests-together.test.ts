@@ -7,7 +7,7 @@ import { serveFake, socketPathFor } from "../../../support/client/local-server.t
 import { frameOf, helloFrame, RawClient } from "../../../support/client/raw-client.ts";
 import { limits } from "../../../support/limits.ts";
 import { LoneReplica } from "../../../support/replica/lone-replica.ts";
-import { ReplicaService } from "../../../support/replica/replica-service.ts";
+import { loneService } from "../../../support/replica/lone-service.ts";
 import { until } from "../../../support/until.ts";
 
 const get = (requestId: number, id: string) => frameOf([requestId, Verb.get, id]);
@@ -63,7 +63,7 @@ test("each pipelined request sees the effects of earlier ones", async (t) => {
   const lone = new LoneReplica();
   lone.settle();
   const path = socketPathFor(t);
-  const server = await startServer({ path, service: new ReplicaService(lone).service });
+  const server = await startServer({ path, service: loneService(lone) });
   t.after(() => server.close());
   const client = await RawClient.greet(t, path);
   client.send(get(2, "a"), create(3, "a"), get(4, "a"), destroy(5, "a"), get(6, "a"));

@@ -44,7 +44,9 @@ test("values come back byte for byte, and removed attributes do not come back", 
     ["", Buffer.alloc(0)],
   ]);
   attributes.delete("");
-  const [, status, written] = (await client.ask([2, 3, "s-1", attributes, 60_000, null])) as [
+  attributes.set("removed", value(1));
+  await client.ask([1, 3, "s-1", attributes, 60_000, null]);
+  const [, status, written] = (await client.ask([2, 5, "s-1", {}, ["removed"]])) as [
     number,
     number,
     unknown[],
@@ -74,6 +76,7 @@ test("every verb's reply has the right format", async (t) => {
   const page = [[["s-1", service.nowMs + 5_000]], ""];
   assert.deepEqual(await client.ask([6, 8, "s-", 10, ""]), [6, 0, page]);
   assert.deepEqual(await client.ask([7, 9]), [7, 0, 1]);
+  service.stats = () => ({ peers: [{ name: "app-2" }] });
   const [, , stats] = (await client.ask([8, 10])) as [number, number, Buffer];
   assert.deepEqual(unpack(stats).peers, [{ name: "app-2" }]);
   assert.deepEqual(await client.ask([9, 11]), [9, 0, null]);

@@ -3,8 +3,11 @@ import { test } from "node:test";
 import { SessioncastStore } from "../../../../src/adapters/express.ts";
 import { reportError } from "../../../../src/cli/output/report-error.ts";
 import { connect } from "../../../../src/client/connect.ts";
+import type { SessionService } from "../../../../src/local/service.ts";
+import { ownerName } from "../../../../src/session/record.ts";
 import { serveFake } from "../../../support/client/local-server.ts";
 import { frameOf, RawClient } from "../../../support/client/raw-client.ts";
+import { limits } from "../../../support/limits.ts";
 import { until } from "../../../support/until.ts";
 
 const notKnownYet = () => {};
@@ -109,31 +112,37 @@ test("a rotate waits until both ids are known", async (t) => {
   assert.deepEqual((await client.get("new"))?.attributes, { a: 1 });
 });
 
+/** Gives Ada so many sessions that `destroyAll` needs this number of full slices. */
+function logInAda(service: SessionService, slices: number): number {
+  const count = slices * limits.destroyAllPerTurnMax;
+  const lifetime = { idleMs: 60_000, absoluteMs: undefined };
+  const attributes = [{ name: ownerName, value: "ada" }];
+  for (let index = 0; index < count; index++) service.create(`s-${index}`, attributes, lifetime);
+  return count;
+}
+
 test("destroyAll finishes even if the client disconnects", async (t) => {
   const { path, service, server } = await serveFake(t);
-  service.destroyAllMax = 1;
   const client = await connect({ socket: path, timeoutMs });
   t.after(() => client.close());
-  const count = 500;
-  const ids = Array.from({ length: count }, (_, index) => `s-${index}`);
-  const all = ids.map((id) => client.create(id, {}, { owner: "ada" }));
-  await Promise.all([...all, client.create("other", {}, { owner: "bob" })]);
+  const slices = 5;
+  logInAda(service, slices);
+  await client.create("other", {}, { owner: "bob" });
   const raw = await RawClient.greet(t, path);
   raw.socket.end(frameOf([2, 13, "ada", null]));
   await until(() => server.clients === 1);
   await until(() => service.count() === 1);
-  assert.ok(service.calls.filter((call) => call === "destroyAll").length >= count);
+  assert.ok(service.calls.filter((call) => call === "destroyAll").length >= slices);
   assert.equal((await client.get("other"))?.owner, "bob");
 });
 
 test("the reply to a destroyAll of several slices covers all of them", async (t) => {
   const { path, service } = await serveFake(t);
-  service.destroyAllMax = 2;
   const client = await connect({ socket: path, timeoutMs });
   t.after(() => client.close());
-  for (const id of ["a", "b", "c", "d", "e"]) await client.create(id, {}, { owner: "ada" });
-  assert.equal((await client.destroyAll({ owner: "ada", except: "c" })).count, 4);
-  assert.notEqual(await client.get("c"), undefined);
+  const count = logInAda(service, 2);
+  assert.equal((await client.destroyAll({ owner: "ada", except: "s-2" })).count, count - 1);
+  assert.notEqual(await client.get("s-2"), undefined);
 });
 
 test("requests about all sessions are refused until the node knows all sessions", async (t) => {

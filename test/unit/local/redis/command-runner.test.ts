@@ -8,7 +8,7 @@ import type { SessionService } from "../../../../src/local/service.ts";
 import { FakeSocket } from "../../../support/client/fake-socket.ts";
 import { eventually } from "../../../support/processes/sidecar-process.ts";
 import { LoneReplica } from "../../../support/replica/lone-replica.ts";
-import { ReplicaService } from "../../../support/replica/replica-service.ts";
+import { loneService } from "../../../support/replica/lone-service.ts";
 
 function connected(options: { isLocal?: boolean; unsentBytesMax?: number } = {}) {
   const lone = new LoneReplica();
@@ -16,7 +16,7 @@ function connected(options: { isLocal?: boolean; unsentBytesMax?: number } = {})
   const barriers: ((peers: number) => void)[] = [];
   const leases = { ids: [] as string[], areGiven: true, areCertain: true };
   const service: SessionService = {
-    ...new ReplicaService(lone).service,
+    ...loneService(lone),
     replicate: (_, done) => barriers.push((peers) => done(peers, true)) > 0,
     lease: (ids, done) => {
       leases.ids.push(ids.join());

@@ -10,7 +10,7 @@ import { redisConnection } from "../../../support/redis/redis-connection.ts";
 import { encodeCommand, type RedisReply } from "../../../support/redis/redis-replies.ts";
 import { serveRedis } from "../../../support/redis/served-redis.ts";
 import { LoneReplica } from "../../../support/replica/lone-replica.ts";
-import { ReplicaService } from "../../../support/replica/replica-service.ts";
+import { loneService } from "../../../support/replica/lone-service.ts";
 
 const list = (...items: RedisReply[]): RedisReply => ({ type: "*", items });
 
@@ -33,7 +33,7 @@ test("Lua is started before the first script asks for its lease", (t) => {
   const lease = (): void => {
     compiledBefore = compilations.callCount();
   };
-  const { socket } = redisConnection({ ...new ReplicaService(lone).service, lease });
+  const { socket } = redisConnection({ ...loneService(lone), lease });
   socket.emit("data", encodeCommand(["EVAL", "return redis.call('incr', KEYS[1])", "1", "k"]));
   socket.emit("close");
   assert(compiledBefore > 0);

@@ -110,7 +110,7 @@ for (const [doubt, reply, counter] of [
   ["evicted", `-TRYAGAIN nothing was done: ${doubts.evicted}`, "peersSilent"],
 ] as const) {
   test(`a waiting command keeps its order, and reports the doubt "${doubt}"`, async (t) => {
-    const { service } = (await serveRedis(t)).waits;
+    const { service } = await serveRedis(t);
     const waiting: Resolved[] = [];
     service.check = (id) => (id === "elsewhere" ? doubt : undefined);
     service.resolve = (_ids, _need, done) => void waiting.push(done);

@@ -12,7 +12,7 @@ import { useLimits } from "../../../support/limits.ts";
 import { allReplies, encodeCommand, ReplyReader } from "../../../support/redis/redis-replies.ts";
 import { sortedItems } from "../../../support/redis/virtual-redis.ts";
 import { LoneReplica } from "../../../support/replica/lone-replica.ts";
-import { ReplicaService } from "../../../support/replica/replica-service.ts";
+import { loneService } from "../../../support/replica/lone-service.ts";
 
 const names = (count: number) => Array.from({ length: count }, (_, at) => `n${at}`);
 const all = names(40);
@@ -26,7 +26,7 @@ function served(
   useLimits({ redisAtOnceMax: 8, redisPieceItems: 4, redisSliceItems: 4, redisSliceIds: 4 });
   const lone = new LoneReplica();
   lone.settle();
-  const real = new ReplicaService(lone).service;
+  const real = loneService(lone);
   const service = { ...real, ...changes(real) };
   const server = new RedisServer({ path: "", service });
   t.after(() => server.close());

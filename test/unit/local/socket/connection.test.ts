@@ -11,7 +11,7 @@ import { socketPathFor } from "../../../support/client/local-server.ts";
 import { frameOf, helloFrame } from "../../../support/client/raw-client.ts";
 import { encodeCommand } from "../../../support/redis/redis-replies.ts";
 import { LoneReplica } from "../../../support/replica/lone-replica.ts";
-import { ReplicaService } from "../../../support/replica/replica-service.ts";
+import { loneService } from "../../../support/replica/lone-service.ts";
 import { until } from "../../../support/until.ts";
 
 const native = {
@@ -54,7 +54,7 @@ async function serve(t: TestContext, protocol: Protocol, bounds = {}) {
     path: socketPathFor(t),
     access: ownerAndGroup,
     service: {
-      ...new ReplicaService(lone).service,
+      ...loneService(lone),
       check: (id) => (unknown.has(id) ? "joining" : undefined),
       resolve: (ids, _need, done) =>
         ids.some((id) => unknown.has(id)) ? fetches.push(done) : done(),

@@ -8,7 +8,7 @@ import { until } from "../../../support/until.ts";
 
 type LogLine = readonly [string, Readonly<Record<string, string | number>>];
 
-async function serveLogged(t: TestContext, options: Partial<ServerOptions>) {
+async function serveLogged(t: TestContext, options: Partial<Omit<ServerOptions, "service">>) {
   const lines: LogLine[] = [];
   const log = (event: string, fields: LogLine[1]) => lines.push([event, fields]);
   return { ...(await serveFake(t, { ...options, log })), lines };

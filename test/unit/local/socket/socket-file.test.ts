@@ -17,11 +17,11 @@ import { dirname, join } from "node:path";
 import { type TestContext, test } from "node:test";
 import { startServer } from "../../../../src/local/native/server.ts";
 import { ownerAndGroup } from "../../../../src/local/socket/socket-access.ts";
-import { FakeService } from "../../../support/client/fake-service.ts";
 import { serveFake, socketPathFor } from "../../../support/client/local-server.ts";
 import { RawClient } from "../../../support/client/raw-client.ts";
+import { scriptedService } from "../../../support/client/scripted-service.ts";
 
-const service = new FakeService();
+const service = scriptedService();
 const isRoot = process.getuid?.() === 0;
 
 /** A socket file whose server was killed. */
