@@ -24,18 +24,12 @@ async function isProbe(words) {
   return require(join(built, "cjs/cli/health-probe.js")).answerProbe(words.slice(1));
 }
 
-/** `require` loads ES modules with less CPU than `import`, but early releases of it print a warning. */
-function canRequireModules() {
-  const { node, bun, deno } = process.versions;
-  return process.features.require_module && !bun && !deno && !/^(22\.12|23\.[0-4])\./.test(node);
-}
-
 async function run(words) {
   if (await isProbe(words)) return;
-  if (words.length === 1 && words[0] === "start" && canRequireModules()) {
-    return require(join(built, "src/cli/plain-start.js")).startPlainly();
+  if (words.length === 1 && words[0] === "start") {
+    return require(join(built, "programs/cjs/start.cjs"));
   }
-  const { main } = await import(pathToFileURL(join(built, "src/cli/main.js")).href);
+  const { main } = await import(pathToFileURL(join(built, "programs/esm/main.js")).href);
   await main(words);
 }
 

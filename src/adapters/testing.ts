@@ -37,7 +37,7 @@ export async function startTestSidecar(test?: TestContext): Promise<TestSidecar>
     SESSIONCAST_LOCAL_REDIS_SOCKET: redisSocket,
     SESSIONCAST_LOG_LEVEL: "error",
   };
-  const program = join(__dirname, "../../src/cli/process/test-sidecar-process.js");
+  const program = join(__dirname, "../../programs/esm/test-sidecar.js");
   const child = fork(program, { env, execArgv: [], stdio: ["ignore", "ignore", "inherit", "ipc"] });
   const ended = once(child, "exit").finally(() =>
     rmSync(directory, { recursive: true, force: true }),

@@ -1,8 +1,9 @@
 import { readFileSync } from "node:fs";
+import { join } from "node:path";
+import { programRoot } from "../files/program-files.ts";
 
-/** Reads the version from package.json, which is three levels above dist/src/daemon. */
 export function readVersion(): string {
-  const file = new URL("../../../package.json", import.meta.url);
+  const file = join(programRoot, "package.json");
   const { version = "unknown" }: { version?: string } = JSON.parse(readFileSync(file, "utf8"));
   return version;
 }

@@ -3,8 +3,10 @@ import { once } from "node:events";
 import { readFileSync } from "node:fs";
 import { createServer, type IncomingMessage, type Server, type ServerResponse } from "node:http";
 import type { AddressInfo } from "node:net";
+import { join } from "node:path";
 import { codeOf } from "../base/error-code.ts";
 import { OperatorError } from "../base/operator-error.ts";
+import { programRoot } from "../files/program-files.ts";
 import { History } from "./history.ts";
 import { limits } from "./limits.ts";
 import { metricsOf } from "./metrics.ts";
@@ -117,7 +119,7 @@ function pagesOf(report: () => Promise<Report>, { charts }: History): Pages {
 
 /** Returns the status page. Its content security policy allows only its own script and style. */
 function statusPage(): Answer {
-  const file = new URL("../../../src/monitor/status-page.html", import.meta.url);
+  const file = join(programRoot, "src/monitor/status-page.html");
   // A browser turns CRLF into LF before it compares the hashes.
   const body = readFileSync(file, "utf8").replaceAll("\r\n", "\n");
   const hashOf = (tag: string) => {

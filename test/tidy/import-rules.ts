@@ -78,7 +78,7 @@ const allowedImports: Readonly<Record<string, Allowed>> = {
     builtins: "any",
   },
   monitor: {
-    folders: ["client", "daemon", "base", "local", "protocol"],
+    folders: ["client", "daemon", "base", "files", "local", "protocol"],
     packages: [],
     builtins: "any",
   },
@@ -88,6 +88,7 @@ const allowedImports: Readonly<Record<string, Allowed>> = {
     packages: ["ioredis"],
     builtins: "any",
   },
+  build: { folders: ["files"], packages: ["esbuild"], builtins: "any" },
   cli: {
     folders: [
       "migration",

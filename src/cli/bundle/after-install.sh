@@ -13,7 +13,7 @@ say() { echo "sessioncast: $*"; }
 limited() { timeout --foreground --kill-after=5 "$@"; }
 # Variables of the caller must not count as settings.
 cleanly() { limited 20 env -i PATH="$PATH" "$@"; }
-ask() { cleanly "$bundle/lib/node" "$bundle/lib/sessioncast/dist/src/cli/bundle/package-hook.js" "$@"; }
+ask() { cleanly "$bundle/lib/node" "$bundle/lib/sessioncast/dist/programs/esm/package-hook.js" "$@"; }
 is_running() { [ "$(systemctl show --value --property MainPID sessioncast.service 2>/dev/null)" -gt 0 ] 2>/dev/null; }
 is_forbidden() {
   command -v policy-rc.d >/dev/null || return 1

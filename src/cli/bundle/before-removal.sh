@@ -32,7 +32,7 @@ done
 [ -n "$units" ] || exit 0
 
 case $active in *sessioncast.service*)
-  hook=$bundle/lib/sessioncast/dist/src/cli/bundle/package-hook.js
+  hook=$bundle/lib/sessioncast/dist/programs/esm/package-hook.js
   if ! limited 20 env -i PATH="$PATH" "$bundle/lib/node" "$hook" stop; then
     echo "sessioncast: the package was not removed. To give its sessions up, first run: systemctl stop sessioncast.socket sessioncast" >&2
     exit 1

@@ -1,7 +1,8 @@
 import { existsSync, readdirSync, readFileSync, statSync } from "node:fs";
 import { dirname, join, relative } from "node:path";
 import { OperatorError } from "../../base/operator-error.ts";
-import { programRoot as checkout, packaged, shippedUnits } from "../service/shipped-units.ts";
+import { programRoot as checkout } from "../../files/program-files.ts";
+import { packaged, shippedUnits } from "../service/shipped-units.ts";
 import type { Entry } from "./tar.ts";
 
 interface Manifest {
@@ -28,9 +29,9 @@ function bundledPackages(): string[] {
   return installedPackages([...Object.keys(dependencies), ...optionalPeers]);
 }
 
-/** Throws unless the compiler is installed, and each package of the bundle with its licence. */
+/** Throws unless the compilers are installed, and each package of the bundle with its licence. */
 export function requirePackages(): void {
-  locate("typescript", ".");
+  for (const name of ["typescript", "esbuild"]) locate(name, ".");
   for (const folder of bundledPackages()) licenseOfPackage(folder);
 }
 

@@ -1,7 +1,8 @@
 /** What the .deb and the .rpm have in common: where the bundle's files go, and the scripts. */
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
-import { packaged, programRoot, shippedUnits } from "../service/shipped-units.ts";
+import { programRoot } from "../../files/program-files.ts";
+import { packaged, shippedUnits } from "../service/shipped-units.ts";
 import type { NodeRuntime } from "./node-runtime.ts";
 import type { Entry } from "./tar.ts";
 

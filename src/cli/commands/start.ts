@@ -1,6 +1,5 @@
 import type { Command } from "../arguments/command.ts";
 import { configurationOptions, loadFromArguments } from "../arguments/configuration-options.ts";
-import { checkPlatform } from "../process/platform.ts";
 
 export const startCommand: Command<typeof configurationOptions> = {
   command: "start",
@@ -12,20 +11,8 @@ export const startCommand: Command<typeof configurationOptions> = {
       .example("$0 start", "start one node with the defaults")
       .example("$0 start --node b --socket /tmp/b.sock", "start a second node on this machine")
       .example("$0 start --config /etc/sessioncast.json", "start with a configuration file"),
-  handler: start,
-};
-
-/** Without `flags`, all settings come from the environment. */
-export async function start(flags: Parameters<typeof loadFromArguments>[0] = {}): Promise<void> {
-  checkPlatform();
-  const { InheritedSockets } = await import("../../local/socket/inherited-sockets.ts");
-  const inherited = InheritedSockets.ofProcess();
-  try {
-    const loaded = await loadFromArguments(flags);
+  handler: async (flags) => {
     const { runSidecar } = await import("../process/run-sidecar.ts");
-    await runSidecar(loaded, inherited);
-  } catch (error) {
-    inherited.refuseAfterFailure();
-    throw error;
-  }
-}
+    await runSidecar(() => loadFromArguments(flags));
+  },
+};

@@ -1,13 +1,13 @@
 import { type ChildProcess, fork } from "node:child_process";
 import { once } from "node:events";
 import { setTimeout as delay } from "node:timers/promises";
-import { fileURLToPath } from "node:url";
 import { OperatorError } from "../../base/operator-error.ts";
 import type { LoadedConfiguration } from "../../configuration/configuration.ts";
+import { programFile } from "../../files/program-files.ts";
 import { printError } from "../output/output.ts";
 import { waitUntilReady } from "./wait-ready.ts";
 
-const program = fileURLToPath(new URL("sidecar-process.js", import.meta.url));
+const program = programFile("app-sidecar");
 const pauseMs = 2_000;
 
 /**

@@ -5,26 +5,34 @@ import type { Configuration, LoadedConfiguration } from "../../configuration/con
 import type { LocalSocketPaths } from "../../daemon/local-sockets.ts";
 import { createLog, formatLine } from "../../daemon/log/log.ts";
 import { LogOutput } from "../../daemon/log/log-output.ts";
-import type { Sidecar } from "../../daemon/sidecar.ts";
+import { type Sidecar, startSidecar } from "../../daemon/sidecar.ts";
 import { readVersion } from "../../daemon/version.ts";
 import { startWatchdog } from "../../daemon/watchdog.ts";
-import type { InheritedSockets } from "../../local/socket/inherited-sockets.ts";
+import { InheritedSockets } from "../../local/socket/inherited-sockets.ts";
 import { commandName, count } from "../output/format.ts";
 import { printIfPossible } from "../output/output.ts";
 import { formatPairs } from "../output/table.ts";
+import { checkPlatform } from "./platform.ts";
 
 /**
  * Runs until SIGTERM or SIGINT, and then leaves the cluster, so that peers need not detect a failure.
  * A second signal exits at once. SIGHUP reloads the keys.
  */
-export function runSidecar(
-  loaded: LoadedConfiguration,
-  inherited: InheritedSockets,
+export async function runSidecar(
+  load: () => LoadedConfiguration | Promise<LoadedConfiguration>,
 ): Promise<void> {
-  // The handlers are installed first, so that a signal during startup leaves no socket file behind.
-  const stopped = nextSignal(loaded.configuration.gossip.keyFile !== "");
-  const onStart = (sidecar: Sidecar) => printIfPossible(describeStart(loaded, sidecar));
-  return serveUntil(stopped, loaded, onStart, inherited);
+  checkPlatform();
+  const inherited = InheritedSockets.ofProcess();
+  try {
+    const loaded = await load();
+    // The handlers are installed first, so that a signal during startup leaves no socket file behind.
+    const stopped = nextSignal(loaded.configuration.gossip.keyFile !== "");
+    const onStart = (sidecar: Sidecar) => printIfPossible(describeStart(loaded, sidecar));
+    await serveUntil(stopped, loaded, onStart, inherited);
+  } catch (error) {
+    inherited.refuseAfterFailure();
+    throw error;
+  }
 }
 
 /** Runs a sidecar until `stopped` resolves with the reason for stopping. */
@@ -41,7 +49,6 @@ export async function serveUntil(
     now: Date.now,
   });
   startWatchdog(log);
-  const { startSidecar } = await import("../../daemon/sidecar.ts");
   const starting = startSidecar({
     configuration,
     credentialsDirectory,

@@ -1,13 +1,13 @@
 /** Finds what would keep the service from starting, without disturbing the one that runs. */
 import { execFileSync } from "node:child_process";
 import { existsSync } from "node:fs";
-import { fileURLToPath } from "node:url";
 import { type LoadedConfiguration, loadConfiguration } from "../../configuration/configuration.ts";
 import type { ConfigurationKey } from "../../configuration/configuration-schema.ts";
 import { readPortAddress } from "../../configuration/loopback-address.ts";
 import { accessOf } from "../../daemon/local-sockets.ts";
 import type { Finding } from "../../daemon/start-check.ts";
 import { watchdogSeconds } from "../../daemon/watchdog.ts";
+import { programFile } from "../../files/program-files.ts";
 import { problemOfError } from "../../monitor/problems.ts";
 import { ignoredSettings, type Variables } from "./environment-file.ts";
 import { runningEnvironment, type Service } from "./service.ts";
@@ -70,8 +70,7 @@ export function tryStart(service: Service): Finding[] {
   const groups = [...unit("Group"), ...wordsOf(unit, "SupplementaryGroups")];
   const provided = providedSockets(service, loaded);
   const trial: Trial = { environment, credentials, user, groups, provided };
-  const program = fileURLToPath(new URL("./next-start-process.js", import.meta.url));
-  const output = execFileSync(process.execPath, [program], {
+  const output = execFileSync(process.execPath, [programFile("next-start")], {
     input: JSON.stringify(trial),
     cwd: "/",
     env: { RUNTIME_DIRECTORY: "/run/sessioncast" },

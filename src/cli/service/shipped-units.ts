@@ -1,10 +1,7 @@
 /** The systemd units in config/, which the bundle, the packages and `setup` all install. */
 import { readdirSync, readFileSync } from "node:fs";
-import { join, resolve } from "node:path";
-import { fileURLToPath } from "node:url";
-
-/** The directory with this program's package.json. */
-export const programRoot = resolve(fileURLToPath(new URL("../../../..", import.meta.url)));
+import { join } from "node:path";
+import { programRoot } from "../../files/program-files.ts";
 
 /** Where the .deb and the .rpm put things. */
 export const packaged = {

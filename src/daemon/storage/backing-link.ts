@@ -1,7 +1,6 @@
 import { type ChildProcess, fork } from "node:child_process";
 import { once } from "node:events";
 import { readFileSync } from "node:fs";
-import { createRequire } from "node:module";
 import {
   type BridgeSettings,
   type BridgeStatus,
@@ -14,6 +13,7 @@ import type { Loss } from "../../backing/marks.ts";
 import { OperatorError } from "../../base/operator-error.ts";
 import type { Configuration } from "../../configuration/configuration.ts";
 import type { BackingStore } from "../../core/backing/backing-store.ts";
+import { packageFile, programFile } from "../../files/program-files.ts";
 import { readEnginePassword } from "../../keys/password-file.ts";
 import type { Driver } from "../../net/driver.ts";
 import type { BootId } from "../../protocol/frames.ts";
@@ -23,8 +23,6 @@ import { limits } from "../limits.ts";
 import type { Log } from "../log/log.ts";
 import type { NodeKeys } from "../node-keys.ts";
 import { OldContentJudge } from "./old-content.ts";
-
-const bridgeMain = new URL("../../backing/bridge-main.js", import.meta.url);
 
 /**
  * Runs the bridge to the backing store, and restarts it whenever it exits or hangs. The bridge is a
@@ -76,7 +74,7 @@ export class BackingLink implements BackingStore {
   }
 
   #fork(): ChildProcess {
-    const child = fork(bridgeMain, {
+    const child = fork(programFile("bridge"), {
       serialization: "advanced",
       stdio: ["ignore", "ignore", "inherit", "ipc"],
       execArgv: [`--max-semi-space-size=${limits.bridgeSemiSpaceMiB}`],
@@ -196,7 +194,7 @@ export function checkBacking({ backing, gossip }: Configuration): EngineOptions 
     );
   }
   try {
-    createRequire(import.meta.url).resolve("ioredis");
+    packageFile("ioredis");
   } catch {
     throw unusable(
       "backing.url needs the package ioredis",

@@ -14,7 +14,7 @@ const root = fileURLToPath(new URL("../../../../", import.meta.url));
 /** Within the checkout, so that the app finds the other packages. */
 const home = mkdtempSync(join(root, "dist/runtimes-"));
 after(() => rmSync(home, { recursive: true }));
-for (const part of ["package.json", "dist/cjs", "dist/src"]) {
+for (const part of ["package.json", "dist/cjs", "dist/programs", "dist/src"]) {
   cpSync(join(root, part), join(home, "node_modules/sessioncast", part), { recursive: true });
 }
 cpSync(join(root, "test/cluster/frameworks/runtimes"), home, { recursive: true });

@@ -40,7 +40,7 @@ test("without the Lua package, known scripts run, and others name the package to
   const copy = join(site.cluster.directory, "installed");
   const link = (name: string) =>
     symlinkSync(join(ownCheckout, "node_modules", name), join(copy, "node_modules", name));
-  for (const part of ["bin", "dist/cjs", "dist/src", "package.json"]) {
+  for (const part of ["bin", "dist/cjs", "dist/programs", "package.json"]) {
     const filter = (path: string) => !/\.(?:map|d\.ts)$/.test(path);
     cpSync(join(ownCheckout, part), join(copy, part), { recursive: true, filter });
   }

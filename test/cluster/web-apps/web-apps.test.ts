@@ -43,7 +43,7 @@ before(() => {
   const { dependencies } = JSON.parse(readFileSync("package.json", "utf8"));
   const own = Object.entries(dependencies).map(([name, range]) => `${name}@${range}`);
   execFileSync("npm", ["install", "--no-audit", "--no-fund", ...own], { cwd, stdio: "pipe" });
-  for (const part of ["package.json", "dist/cjs", "dist/src"]) {
+  for (const part of ["package.json", "dist/cjs", "dist/programs", "dist/src"]) {
     cpSync(part, join(cwd, "node_modules/sessioncast", part), { recursive: true });
   }
 });

@@ -1,8 +1,9 @@
 import { type ChildProcess, spawn } from "node:child_process";
 import { once } from "node:events";
-import { fileURLToPath } from "node:url";
+import { join } from "node:path";
 import type { Client } from "../../../client/connect.ts";
 import type { Stats } from "../../../daemon/stats/stats.ts";
+import { programRoot } from "../../../files/program-files.ts";
 import { FatalError } from "./deadline.ts";
 
 export interface DemoNodeOptions {
@@ -12,7 +13,7 @@ export interface DemoNodeOptions {
   readonly port: number;
 }
 
-const program = fileURLToPath(new URL("../../../../../bin/sessioncast.js", import.meta.url));
+const program = join(programRoot, "bin/sessioncast.js");
 const requestTimeoutMs = 1_000;
 const stderrCharactersMax = 4_000;
 

@@ -5,6 +5,7 @@ import { OperatorError } from "../../../base/operator-error.ts";
 import type { Configuration } from "../../../configuration/configuration.ts";
 import { readPortAddress } from "../../../configuration/loopback-address.ts";
 import { readVersion } from "../../../daemon/version.ts";
+import { programRoot } from "../../../files/program-files.ts";
 import { defaultKeyFile } from "../../../keys/key-file.ts";
 import type { Variables } from "../../service/environment-file.ts";
 import { isHiddenFromService } from "../../service/next-start.ts";
@@ -14,7 +15,7 @@ import {
   type Service,
   serviceSocket,
 } from "../../service/service.ts";
-import { isPackaged, packaged, programRoot, shippedUnits } from "../../service/shipped-units.ts";
+import { isPackaged, packaged, shippedUnits } from "../../service/shipped-units.ts";
 import { listenersOf, valuesIn, wordsOf } from "../../service/systemd.ts";
 import { keyPathOf } from "./key-plan.ts";
 import { type Step, writeIfChanged } from "./steps.ts";

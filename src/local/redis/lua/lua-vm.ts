@@ -10,7 +10,7 @@
 // but every script begins with a fresh copy of it anyway, so that none sees a trace of another.
 import { createHash } from "node:crypto";
 import { readFileSync } from "node:fs";
-import { createRequire } from "node:module";
+import { packageFile } from "../../../files/program-files.ts";
 import { limits } from "../limits.ts";
 import { adapterModule, type Body, editModule, f64ToI64, op } from "./wasm-edit.ts";
 
@@ -103,10 +103,9 @@ const truncating: Readonly<Record<string, Body>> = {
 
 /** Returns the edited module, or undefined if the right version of the package is not installed. */
 export function readModule(): Buffer | undefined {
-  const require = createRequire(import.meta.url);
   let module: Buffer;
   try {
-    module = readFileSync(require.resolve("wasmoon/dist/glue.wasm"));
+    module = readFileSync(packageFile("wasmoon/dist/glue.wasm"));
   } catch {
     return undefined;
   }
