@@ -39,7 +39,7 @@ import {
 import { piecesOf, runPieces } from "./command-pieces.ts";
 import { findCommand } from "./command-table.ts";
 import { LeaseNeeded } from "./lease-needed.ts";
-import { LockReleases } from "./lock-releases.ts";
+import { LockReleases, releasesOwnLock } from "./lock-releases.ts";
 import { RecordLoader } from "./record-loader.ts";
 import type { Refusal } from "./refusals.ts";
 import { covers, type LeasePlan, planLease } from "./shared-lease.ts";
@@ -363,10 +363,15 @@ export class CommandRunner implements Runner {
     else if (call.ids.length > 0) this.#waits.reads.end(call.startMs);
   }
 
-  #saved({ client, startMs }: Call): void {
+  #saved(call: Call): void {
+    const { client, startMs } = call;
     const { saves } = this.#waits;
     if (this.#isLocal) saves.end(startMs);
-    else
+    else if (releasesOwnLock(call)) {
+      // Without receipts, a lost release would be noticed only at the next heartbeat.
+      this.#service.replicate(ackOfAll, () => {});
+      saves.end(startMs);
+    } else
       this.#service.replicate(ackOfAll, saves.endBefore(client.connection.holdReplies(), startMs));
   }
 

@@ -2,6 +2,16 @@ import type { LogoutRules } from "../sessions/logout-rules.ts";
 import { type Call, isWrite } from "./command.ts";
 
 /**
+ * Whether the command only releases the session lock that its client has taken. Its reply need not
+ * wait for peers: until one has the release, it merely makes the next request try again.
+ */
+export function releasesOwnLock({ command, args, keys, keyspace, client }: Call): boolean {
+  const lock = client.takenLock;
+  if (keys.length !== 1 || lock?.keyspace !== keyspace || lock.key !== keys[0]) return false;
+  return command.access === "remove" || command.releasedToken?.(args) !== undefined;
+}
+
+/**
  * Releases session locks by token on a node that doubts its memory. Such a release needs neither its
  * peers nor the backing store, and a refusal would block the user until the lock expires.
  */

@@ -85,5 +85,41 @@ test("a lock is released by its token, and only by that, while the backing store
   sides[1].node.replica.backing?.invalidate();
   assert.notEqual(await two("DELIFEQ", lock, "other"), ":1");
   assert.equal(await two("DELIFEQ", lock, "token"), ":1");
+  cluster.advance(10);
   for (const { node } of sides) assert.equal(node.replica.sessions.get(lock, node.now), undefined);
+});
+
+for (const [name, key, release, isAtOnce] of [
+  ["DEL of a client's session lock", lock, ["DEL", lock], true],
+  ["DELIFEQ of a client's session lock", lock, ["DELIFEQ", lock, "token"], true],
+  ["DEL of a session with its lock", lock, ["DEL", lock, session], false],
+  ["DEL of another kind of lock", "job_LOCK", ["DEL", "job_LOCK"], false],
+] as const) {
+  test(`${name} is answered ${isAtOnce ? "before" : "after"} the peer confirms it`, async (t) => {
+    const { socket, pass, reply, one, cluster } = await whileLocking(t);
+    await pass(100);
+    if (key !== lock) socket.emit("data", encodeCommand(take.with(1, key)));
+    await pass(100);
+    const before = reply();
+    socket.emit("data", encodeCommand(release));
+    await pass(2);
+    assert.equal(reply(), isAtOnce ? `${before}:1\r\n` : before);
+    cluster.advance(100);
+    assert.equal(await one("GET", key), null);
+  });
+}
+
+test("a release that the peer has lost is sent again before the next heartbeat", async (t) => {
+  const { socket, pass, reply, sides, cluster } = await whileLocking(t);
+  await pass(100);
+  const { node } = sides[0];
+  const { faults } = cluster;
+  faults.loss = 1;
+  socket.emit("data", encodeCommand(["DEL", lock]));
+  await pass(2);
+  faults.loss = 0;
+  assert.equal(reply(), "+OK\r\n:1\r\n");
+  assert(node.replica.sessions.get(lock, node.now));
+  await pass(30);
+  assert.equal(node.replica.sessions.get(lock, node.now), undefined);
 });
