@@ -161,6 +161,12 @@ export function isSteady(peer: Peer | undefined): boolean {
   return !separationOf(peer).current?.isOpen && !streamOf(peer).sync.isAhead && sharesTime(peer);
 }
 
+/** Whether the peer is away or behind, and so may still ask for old frames of this node's stream. */
+export function mayAskLate(peer: Peer): boolean {
+  if (peer.state === "left" || peer.replaced) return false;
+  return !isHeardWithoutLoss(peer) || isLeftOut(peer) || isCutOff(peer);
+}
+
 /** Whether a join that begins now misses no acknowledged write of the peer. */
 export function isEnrolled(peer: Peer): boolean {
   return streamOf(peer).sync.isEnrolled || !peer.hasAnnounced;

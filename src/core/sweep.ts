@@ -2,30 +2,31 @@ import type { Now } from "../base/now.ts";
 import { limits } from "../protocol/limits.ts";
 import type { Restoration } from "./lifecycle/restoration.ts";
 import type { PeerTable } from "./membership/peer-table.ts";
+import { mayAskLate } from "./peer-view.ts";
 import { Retention } from "./retention.ts";
 import type { OlderCopies } from "./store/expiry/older-copies.ts";
 import type { Store } from "./store/store.ts";
 import type { Gaps } from "./stream/gaps.ts";
+import type { OutgoingStream } from "./stream/outgoing-stream.ts";
+
+interface Parts {
+  readonly store: Store;
+  readonly restoration: Restoration;
+  readonly peers: PeerTable;
+  readonly gaps: Gaps;
+  readonly stream: OutgoingStream;
+  readonly olderCopies: OlderCopies;
+}
 
 /** The periodic cleanup, which all nodes run at the same time, once per expiry slot. */
 export class Sweep {
-  readonly #store: Store;
-  readonly #restoration: Restoration;
-  readonly #gaps: Gaps;
+  readonly #parts: Parts;
   readonly #retention: Retention;
   #dueMs = 0;
 
-  constructor(
-    store: Store,
-    restoration: Restoration,
-    peers: PeerTable,
-    gaps: Gaps,
-    olderCopies: OlderCopies,
-  ) {
-    this.#store = store;
-    this.#restoration = restoration;
-    this.#gaps = gaps;
-    this.#retention = new Retention(store, peers, olderCopies);
+  constructor(parts: Parts) {
+    this.#parts = parts;
+    this.#retention = new Retention(parts.store, parts.peers, parts.olderCopies);
   }
 
   /** The sweep is due immediately while the store has more expired records to remove. */
@@ -35,17 +36,19 @@ export class Sweep {
 
   tick(monotonicMs: number, now: Now): void {
     const { wallMs } = now;
+    const { store, restoration, peers, gaps, stream } = this.#parts;
     if (monotonicMs < this.#dueMs) {
-      if (this.#hasMoreToSweep()) this.#store.sweep(wallMs);
+      if (this.#hasMoreToSweep()) store.sweep(wallMs);
       return;
     }
     this.#dueMs = monotonicMs + limits.expirySlotMs - (wallMs % limits.expirySlotMs);
     this.#retention.check(now);
-    if (!this.#restoration.isOpen) this.#store.sweep(wallMs);
-    this.#gaps.sweep(monotonicMs);
+    if (!restoration.isOpen) store.sweep(wallMs);
+    gaps.sweep(monotonicMs);
+    stream.sweep(![...peers.all()].some(mayAskLate), monotonicMs);
   }
 
   #hasMoreToSweep(): boolean {
-    return this.#store.isSweeping && !this.#restoration.isOpen;
+    return this.#parts.store.isSweeping && !this.#parts.restoration.isOpen;
   }
 }

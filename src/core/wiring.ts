@@ -315,7 +315,7 @@ export function wireParts(
     },
     options.handoverMs,
   );
-  const sweep = new Sweep(store, restoration, peers, gaps, olderCopies);
+  const sweep = new Sweep({ store, restoration, peers, gaps, stream: outgoing, olderCopies });
   const agreement: TimeAgreement = new TimeAgreement({
     ...common,
     time,

@@ -110,6 +110,8 @@ export class OutgoingStream {
   #resumeMs = Number.NEGATIVE_INFINITY;
   /** Since when every flush has left unsent changes, or Infinity. */
   #behindSinceMs = Number.POSITIVE_INFINITY;
+  /** All peers have followed the stream since this time, when it had come to this number. */
+  #followed = { sinceMs: 0, sequence: 0 };
 
   constructor(
     self: Sender,
@@ -253,6 +255,17 @@ export class OutgoingStream {
       this.#outbox.unicast(address, [frame]);
     }
     this.#outbox.unicast(address, [confirmOf(first, last)]);
+  }
+
+  /**
+   * Frees the frames that peers have had ample time to ask for. `isFollowed` is false while a peer is
+   * away or behind. All frames are kept then, since repair is quicker than anti-entropy.
+   */
+  sweep(isFollowed: boolean, nowMs: number): void {
+    const { sinceMs, sequence } = this.#followed;
+    if (isFollowed && nowMs < sinceMs + limits.repairKeptMs) return;
+    if (isFollowed) this.#ring.release(sequence);
+    this.#followed = { sinceMs: nowMs, sequence: this.#sequence };
   }
 
   /** Whether the send backlog has lasted longer than a repair would take. */

@@ -5,13 +5,15 @@ import { limits } from "./limits.ts";
 
 const frameOverheadBytes = 100;
 
+type Page = Uint8Array<ArrayBuffer>;
+
 /** A sent frame, valid for as long as the ring holds it. */
 export class SentFrame {
   /** When the frame was last resent, or -Infinity. */
   repairedAtMs = Number.NEGATIVE_INFINITY;
   /** The last peer to request the frame, to detect a loss that several peers share. */
   requester = "";
-  page: Uint8Array | undefined;
+  page: Page | undefined;
   #offset = 0;
   #length = 0;
   #sequence = 0;
@@ -19,7 +21,7 @@ export class SentFrame {
   /** The number of fragments in the frame's block, or 0 if it is not fragmented. */
   #count = 0;
 
-  hold(frame: DeltaFrame | Fragment, page: Uint8Array, offset: number, length: number): void {
+  hold(frame: DeltaFrame | Fragment, page: Page, offset: number, length: number): void {
     this.repairedAtMs = Number.NEGATIVE_INFINITY;
     this.requester = "";
     this.page = page;
@@ -47,21 +49,17 @@ export class SentFrame {
 
 /**
  * A ring buffer of recently sent frames, by sequence number, for resending to peers that missed
- * them. It is limited by count and by bytes.
+ * them. It is limited by count and by bytes, and `release` drops what no peer will ask for.
  *
  * Everything that is sent passes through here, so the bytes are copied into reused pages. Separate
  * buffers would live until the next full garbage collection, and beyond a certain amount of them V8
- * pauses repeatedly. Pages are allocated on first use, so a quiet node has few.
+ * pauses repeatedly.
  */
 export class RepairRing {
-  readonly #slots: SentFrame[] = [];
-  readonly #pages: Uint8Array[] = [];
-  /** The end of a page stays free if the next frame does not fit there. */
-  readonly #pagesMax =
-    Math.ceil(
-      limits.repairRingBytesMax / (limits.repairRingPageBytes - protocolLimits.datagramBytesMax),
-    ) + 1;
-  #page = 0;
+  readonly #slots: (SentFrame | undefined)[] = [];
+  /** The pages that hold frames, oldest first. The end of one stays free if a frame does not fit. */
+  readonly #pages: Page[] = [];
+  readonly #sparePages: Page[] = [];
   #offset = 0;
   #oldest = 1;
   #next = 1;
@@ -80,13 +78,23 @@ export class RepairRing {
     ) {
       this.#dropOldest();
     }
-    if (this.#offset + content.length > limits.repairRingPageBytes) this.#turnPage();
-    this.#pages[this.#page] ??= new Uint8Array(limits.repairRingPageBytes);
-    const page = this.#pages[this.#page];
-    assert(page !== undefined, "the page was made");
+    const last = this.#pages.at(-1);
+    const fits = last !== undefined && this.#offset + content.length <= last.length;
+    const page = fits ? last : this.#turnPage();
     page.set(content, this.#offset);
     this.#slot(frame.sequence).hold(frame, page, this.#offset, content.length);
     this.#offset += content.length;
+  }
+
+  /** Drops the frames up to this number, and returns unused memory to the system. */
+  release(last: number): void {
+    while (this.#oldest <= last) {
+      const index = this.#oldest % limits.repairRingDatagramsMax;
+      this.#dropOldest();
+      this.#slots[index] = undefined;
+    }
+    this.#spareUnusedPages(this.get(this.#oldest)?.page);
+    for (const page of this.#sparePages.splice(0)) page.buffer.resize(0);
   }
 
   get(sequence: number): SentFrame | undefined {
@@ -106,13 +114,19 @@ export class RepairRing {
     return this.#bytes;
   }
 
-  #turnPage(): void {
-    this.#page = (this.#page + 1) % this.#pagesMax;
-    this.#offset = 0;
-    const page = this.#pages[this.#page];
-    const isFree = page === undefined || this.#slot(this.#oldest).page !== page;
+  #turnPage(): Page {
     // The slot of the newest frame is not filled yet, and still describes an older one.
-    assert(isFree || this.#oldest === this.#next - 1, "the ring has dropped what its pages reuse");
+    const isAlone = this.#oldest === this.#next - 1;
+    this.#spareUnusedPages(isAlone ? undefined : this.#slot(this.#oldest).page);
+    const page = this.#sparePages.pop() ?? newPage();
+    this.#pages.push(page);
+    this.#offset = 0;
+    return page;
+  }
+
+  #spareUnusedPages(oldestUsed: Page | undefined): void {
+    const count = oldestUsed === undefined ? this.#pages.length : this.#pages.indexOf(oldestUsed);
+    this.#sparePages.push(...this.#pages.splice(0, count));
   }
 
   #slot(sequence: number): SentFrame {
@@ -125,4 +139,13 @@ export class RepairRing {
     this.#bytes -= this.#slot(this.#oldest).bytes;
     this.#oldest += 1;
   }
+}
+
+/**
+ * Shrinking a resizable buffer gives its memory back at once. A plain one would wait for a full
+ * garbage collection, and then stay with the allocator.
+ */
+function newPage(): Page {
+  const bytes = limits.repairRingPageBytes;
+  return new Uint8Array(new ArrayBuffer(bytes, { maxByteLength: bytes }));
 }

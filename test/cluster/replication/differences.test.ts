@@ -2,7 +2,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { noiseBytes } from "../../support/generators/noise.ts";
-import type { SidecarProcess } from "../../support/processes/sidecar-process.ts";
+import { eventually, type SidecarProcess } from "../../support/processes/sidecar-process.ts";
 import { RedisSite } from "../../support/redis/redis-site.ts";
 
 const ids = Array.from({ length: 100 }, (_, index) => `sess:${index}`.padEnd(40, "x"));
@@ -10,9 +10,12 @@ let secrets = 0;
 const secret = (bytes: number) => noiseBytes(++secrets, bytes * 0.75).toString("base64");
 
 test("an 8 KiB save takes at most 400 bytes for a small change, and no extra bytes for a full one", async (context) => {
-  const site = await RedisSite.sealed(2);
+  const site = await RedisSite.sealed(3);
   context.after(() => site.close());
-  const [writer, peer] = site.nodes as [SidecarProcess, SidecarProcess];
+  const [writer, peer, away] = site.nodes as [SidecarProcess, SidecarProcess, SidecarProcess];
+  // The repair ring measures what was sent. It keeps all frames only while a peer is away.
+  await away.kill("SIGKILL");
+  await eventually(() => writer.log.includes(" peer_down "), "the third node is missed");
   const [redis, farRedis] = await Promise.all([site.connect(0), site.connect(1)]);
   const [client, farClient] = await Promise.all([writer.client(), peer.client()]);
   // The bytes of first sendings in the stream, since a slow machine has more heartbeats and repeats.

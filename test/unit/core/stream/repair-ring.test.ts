@@ -93,3 +93,29 @@ test("the byte count matches the stored frames", () => {
   }
   assert.equal(ring.bytes, expected);
 });
+
+test("released frames give their pages back, and the later ones stay intact", () => {
+  const ring = new RepairRing();
+  for (let sequence = 1; sequence <= 1_000; sequence++) ring.push(frame(sequence, 1_300));
+  const page = ring.get(1)?.page;
+  ring.release(990);
+  assert.deepEqual([ring.oldest, ring.bytes, page?.buffer.byteLength], [991, 14_000, 0]);
+  for (let sequence = 1_001; sequence <= 1_200; sequence++) ring.push(frame(sequence, 1_300));
+  for (let sequence = 991; sequence <= 1_200; sequence++)
+    assert.deepEqual(ring.get(sequence)?.frame, frame(sequence, 1_300));
+  const lastPage = ring.get(1_200)?.page;
+  ring.release(1_200);
+  assert.deepEqual([ring.datagrams, ring.bytes, lastPage?.buffer.byteLength], [0, 0, 0]);
+  ring.push(frame(1_201));
+  assert.deepEqual(ring.get(1_201)?.frame, frame(1_201));
+});
+
+test("a full ring reuses its pages", () => {
+  const ring = new RepairRing();
+  const pages = new Set();
+  for (let sequence = 1; sequence <= 3 * (limits.repairRingBytesMax / 8_192); sequence++) {
+    ring.push(frame(sequence, 8_192));
+    pages.add(ring.get(sequence)?.page);
+  }
+  assert(pages.size <= limits.repairRingBytesMax / limits.repairRingPageBytes + 1);
+});
