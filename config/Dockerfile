@@ -18,6 +18,8 @@ RUN --mount=from=package,source=/package,target=/package \
 # The sidecar and apps look for the socket here by default. A new volume that is mounted here
 # inherits this owner.
 RUN install --directory --owner=node --group=node --mode=0750 /run/sessioncast
+# A small young generation saves memory, and the threshold lets glibc return what V8's compilers used.
+ENV NODE_OPTIONS=--max-semi-space-size=2 MALLOC_MMAP_THRESHOLD_=32768
 USER 1000:1000
 ENTRYPOINT ["sessioncast"]
 CMD ["start"]

@@ -75,7 +75,7 @@ test("systemd rates the unit's exposure as low", { skip: withoutAnalyze }, (t) =
 
 test("the unit sets only known variables", () => {
   const known = [...configurationKeys.map(environmentName), "SESSIONCAST_SOCKET", "NODE_OPTIONS"];
-  known.push("SIDECAR_WATCHDOG_SEC", "SIDECAR_CACHE_DIRECTORY");
+  known.push("SIDECAR_WATCHDOG_SEC", "SIDECAR_CACHE_DIRECTORY", "MALLOC_MMAP_THRESHOLD_");
   for (const variable of Object.keys(environmentOf(service))) {
     assert(known.includes(variable), variable);
   }
@@ -83,7 +83,7 @@ test("the unit sets only known variables", () => {
 
 test("the memory of the unit fits the default of sessions.bytesMax", () => {
   const [, heapMiB] =
-    /^--max-old-space-size=(\d+)$/.exec(environmentOf(service).NODE_OPTIONS ?? "") ?? [];
+    /^--max-old-space-size=(\d+) /.exec(environmentOf(service).NODE_OPTIONS ?? "") ?? [];
   const heapBytes = Number(heapMiB) * 1_024 ** 2;
   const totalBytes = bytesOf(settingOf(service, "MemoryMax"));
   const stubsMax = schema["sessions.stubsMax"].default;

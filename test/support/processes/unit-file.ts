@@ -21,7 +21,7 @@ export function settingOf(settings: Settings, name: string): string {
 
 /** The lines `Environment=`, one variable each here. */
 export function environmentOf(settings: Settings): Record<string, string> {
-  const lines = settings.get("Environment") ?? [];
+  const lines = (settings.get("Environment") ?? []).map((line) => line.replace(/^"(.*)"$/, "$1"));
   return Object.fromEntries(
     lines.map((line) => [line.slice(0, line.indexOf("=")), line.slice(line.indexOf("=") + 1)]),
   );

@@ -42,7 +42,7 @@ test("sidecars in containers are configured as their file says", () => {
     equal(gossip.keyFile, `/run/secrets/${own[0]}`);
     const graceMs = parseDuration(service.stop_grace_period ?? "") ?? 0;
     ok(graceMs > gossip.handoverMs + 6_000, "it is killed before it has handed over");
-    const [, heapMebi] = /^--max-old-space-size=(\d+)$/.exec(environment.NODE_OPTIONS ?? "") ?? [];
+    const [, heapMebi] = /^--max-old-space-size=(\d+) /.exec(environment.NODE_OPTIONS ?? "") ?? [];
     const heapBytes = Number(heapMebi) * 1_048_576;
     const totalBytes = parseSize(service.mem_limit ?? "") ?? 0;
     const memory = { heapBytes, totalBytes, freeBytes: totalBytes };

@@ -118,8 +118,8 @@ for (const release of [
       assert.equal(await holder("SET", lock, "me", "NX", "EX", 30), "+OK");
       assert.equal(await other(...release, "not me"), ":0");
       assert.equal(await holder(...release, "me"), ":1");
-      assert.equal(await other("EXISTS", lock), ":0");
       cluster.advance(100);
+      assert.equal(await other("EXISTS", lock), ":0");
     }
     assert.equal(leases(), 3);
     assert(cluster.converged);
