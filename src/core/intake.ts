@@ -5,7 +5,6 @@ import { limits as protocolLimits } from "../protocol/limits.ts";
 import type { HybridClock } from "../session/hybrid-clock.ts";
 import { latestTime, type SessionDelta, wholeDelta } from "../session/record.ts";
 import { compareStamps, stampTimeOf, stampWallMs } from "../session/stamp.ts";
-import { limits } from "./backing/limits.ts";
 import type { BackingSeam } from "./backing/seam.ts";
 import type { Arrived } from "./commands/pending-destroys.ts";
 import type { Counters } from "./counters.ts";
@@ -87,7 +86,7 @@ export class Intake {
       return false;
     }
     // Refusing is safe: the peer keeps its writes until they are in the backing store.
-    if (this.#hooks.backing().fullness >= limits.backlogFullForPeers) {
+    if (this.#hooks.backing().refusesDeltas) {
       this.#counters.backing.deltasRefused += deltas.length;
       return false;
     }
@@ -183,7 +182,7 @@ export class Intake {
         this.#counters.reconcile.stubsReceived += stubs.length;
         for (const stub of stubs) {
           if (!isDead(stub)) revalidation?.arrived(peer, stub.idHash);
-          const outcome = outcomeOf(this.#store.mergeStub(stub, now.wallMs, isJoining));
+          const outcome = outcomeOf(this.#store.eviction.mergeStub(stub, now.wallMs, isJoining));
           if (outcome === "changed") syncEventsOf(peer).tookOld();
           count(outcome);
         }
@@ -253,11 +252,11 @@ export class Intake {
   ): Outcome {
     const store = this.#store;
     const isPart = delta.life === undefined && store.hasStub(delta.id);
-    const fits = store.has(delta.id) || store.hasCapacityFor(delta, now.wallMs);
+    const fits = store.has(delta.id) || store.eviction.admits(delta, now.wallMs);
     const isTakenIn = isWanted(delta.id) || fits;
     if (!isPart && isTakenIn) return this.#apply(peer, delta, now);
     if (this.#isSkewed(peer, delta, now)) return "skewed";
-    const isNews = store.storeAsStub(delta, now.wallMs);
+    const isNews = store.eviction.storeAsStub(delta, now.wallMs);
     if (isNews === true) this.#hooks.arrived(delta, delta, now);
     // The stub matches this state and the record fits, so the record replaces the stub.
     return isNews === false && fits ? this.#apply(peer, delta, now) : outcomeOf(isNews);

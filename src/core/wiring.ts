@@ -54,7 +54,7 @@ import { Sweep } from "./sweep.ts";
 import { ClusterTime } from "./time/cluster-time.ts";
 import { TimeAgreement } from "./time/time-agreement.ts";
 
-export interface ReplicaOptions extends StoreOptions, MembershipOptions {
+export interface ReplicaOptions extends Omit<StoreOptions, "isCache">, MembershipOptions {
   readonly boot: BootId;
   readonly name: string;
   readonly idleMsDefault: number;
@@ -109,7 +109,8 @@ export function wireParts(
   const lost = (peer: Peer): void => antiEntropy.suspect(peer, now().monotonicMs);
   // All parts send through the group, which knows the paths to all peers.
   const group = new Group(mode, shell, counters);
-  const store: Store = new Store(options, codec, counters, {
+  const isCache = options.backingStore !== undefined;
+  const store: Store = new Store({ ...options, isCache }, codec, counters, {
     evicted: (id) => fetcher.discardAnswers(id),
     backing: () => backing,
   });

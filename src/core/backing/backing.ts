@@ -18,7 +18,7 @@ import { Cache, type CacheParts } from "./cache.ts";
 import { limits } from "./limits.ts";
 import { decodeNotice, encodeNotice, type Notice } from "./notice.ts";
 import { type BacklogOwner, PeerBacklog, takenOverTime } from "./peer-backlog.ts";
-import { ReadThrough } from "./read-through.ts";
+import { mayRetry, ReadThrough } from "./read-through.ts";
 import { Requests } from "./requests.ts";
 import { Scans } from "./scans.ts";
 import type { BackingSeam, Lookup } from "./seam.ts";
@@ -48,8 +48,7 @@ const nothingSaved = { stored: 0, released: undefined, savedTime: 0 };
  * keep no stubs and compare no digests.
  */
 export class Backing implements BackingSeam, BacklogOwner {
-  readonly keepsEvicted = true;
-  readonly comparesDigests = false;
+  readonly mayRetry = mayRetry;
   readonly backlog = new Backlog((leaf) => this.#validity.dropped(leaf));
   readonly audit: Audit;
   readonly scans: Scans;
@@ -196,6 +195,10 @@ export class Backing implements BackingSeam, BacklogOwner {
 
   get isReachable(): boolean {
     return this.#requests.isReachable;
+  }
+
+  get refusesDeltas(): boolean {
+    return this.fullness >= limits.backlogFullForPeers;
   }
 
   /** The backlog's size relative to its limit. At 1 or more, clients may only remove sessions. */

@@ -1,6 +1,6 @@
 /**
  * All that the core knows of a backing store. `Backing` implements it for a node that has one, and
- * `noBacking` for a node that has only its peers. `Replica` chooses between them.
+ * `noBacking` for a node that has only its peers. `wiring.ts` chooses between them.
  */
 import type { Now } from "../../base/now.ts";
 import type { SessionDelta, Value } from "../../session/record.ts";
@@ -29,13 +29,16 @@ export interface Loader {
   isUsable(id: string): boolean;
   /** Whether the record's last write may be in the memory of nodes only. */
   isUnsaved(id: string): boolean;
+  /** Whether to repeat a read whose result was outdated on arrival. */
+  mayRetry(tries: number, isInvalidated: boolean, waitedMs: number): boolean;
   /** When all copies in memory were last invalidated. */
   readonly staleMs: number;
   readonly takesBlindWrites: boolean;
 }
 
 export interface BackingSeam extends StoreBacking, Loader {
-  readonly fullness: number;
+  /** Whether so much is unsaved that the deltas of peers are refused. */
+  readonly refusesDeltas: boolean;
   readonly isSaving: boolean;
   readonly scans: { loadOwners(owners: Iterable<Value>): void };
   wrote(record: StoredRecord, delta: SessionDelta | undefined): void;
@@ -56,11 +59,9 @@ const ignore = (): undefined => undefined;
 
 export function noBacking(counters: Counters, sessionCount: () => number): BackingSeam {
   return {
-    keepsEvicted: false,
-    comparesDigests: true,
     backlog: { size: 0, spilled: ignore, spilledOf: () => none },
     scans: { loadOwners: ignore },
-    fullness: 0,
+    refusesDeltas: false,
     staleMs: 0,
     isSaving: false,
     takesBlindWrites: false,
@@ -68,6 +69,7 @@ export function noBacking(counters: Counters, sessionCount: () => number): Backi
     isHit: () => true,
     isUsable: () => true,
     isUnsaved: () => true,
+    mayRetry: () => false,
     isPinned: () => false,
     isStale: () => false,
     hasUnsharedWith: () => false,

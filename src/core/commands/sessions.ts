@@ -200,7 +200,7 @@ export class Sessions {
       return;
     }
     // Peers already protect their copies of a loaded record, so no write needs to be saved.
-    if (this.#store.backing.keepsEvicted && !this.#store.protect(id)) return;
+    if (this.#store.isCache && !this.#store.protect(id)) return;
     const record = held ?? this.#store.peek(id);
     if (record === undefined || this.#store.isPartial(id)) return;
     const { renewals } = this.#renewalParts;

@@ -96,7 +96,7 @@ export class Handover {
     const awaited = others.filter((peer) => this.#mayBecomeSuccessor(peer, nowMs));
     const isLate = nowMs >= this.#begunMs + this.#timeoutMs;
     const wasOver = this.#isOver;
-    const mayGiveUp = awaited.length === 0 && !store.backing.keepsEvicted;
+    const mayGiveUp = awaited.length === 0 && !store.isCache;
     this.#isOver = isLate || (mayGiveUp && nowMs >= this.#seekUntilMs);
     if (!this.#isOver) this.#logWait(awaited, store, nowMs);
     else if (!wasOver) outbox.notify({ event: "sessions_left_behind", sessions });
@@ -105,7 +105,7 @@ export class Handover {
   /** With a backing store, such writes count among the unsaved sessions. */
   #holdsWrites(nowMs: number): boolean {
     const { store, soleWrites, outbox, isOnDisk } = this.#parts;
-    if (this.#hasGivenUpWrites || store.backing.keepsEvicted || isOnDisk()) return false;
+    if (this.#hasGivenUpWrites || store.isCache || isOnDisk()) return false;
     const names = soleWrites.awaited(nowMs)?.map(({ name }) => name);
     if (names === undefined) return false;
     const leftMs = this.#begunMs + this.#timeoutMs - nowMs;
@@ -148,10 +148,10 @@ export class Handover {
     return true;
   }
 
-  #logWait(awaited: readonly Peer[], { backing }: Store, nowMs: number): void {
+  #logWait(awaited: readonly Peer[], { backing, isCache }: Store, nowMs: number): void {
     if (!this.#isLogDue(nowMs)) return;
     const to = new Set(awaited.map(({ name, address }) => name || address));
-    if (backing.keepsEvicted) to.add("the backing store");
+    if (isCache) to.add("the backing store");
     this.#parts.outbox.notify({
       event: "handing_over",
       sessions: backing.unsavedCount(),

@@ -264,8 +264,8 @@ export class Join {
 
   /** Starts comparing once the disk is read. Gives up if peers have far more, or on timeout. */
   #compares(peers: PeerTable, nowMs: number): boolean {
-    const { comparesDigests } = this.#parts.store.backing;
-    if (this.#parts.restoration.deltas === 0 || this.#isPulling || !comparesDigests) return false;
+    const { isCache } = this.#parts.store;
+    if (this.#parts.restoration.deltas === 0 || this.#isPulling || isCache) return false;
     const up = [...peers.up()];
     const most = Math.max(0, ...up.map(({ count }) => count));
     const hasTimedOut = nowMs > this.#comparesSinceMs + limits.joinCompareMsMax;
@@ -333,7 +333,7 @@ export class Join {
   /** Outdated files on disk are restored only if no better source exists. */
   #waitsForRestoration(reason: ReadyReason): boolean {
     const { restoration, store } = this.#parts;
-    restoration.decideOnOutdated(reason !== "in_sync" && !store.backing.keepsEvicted);
+    restoration.decideOnOutdated(reason !== "in_sync" && !store.isCache);
     return restoration.isOpen;
   }
 

@@ -140,7 +140,7 @@ export class Restoration {
     const store = this.#parts.store;
     // Valid stamps are within the clock drift that peers accepted when they were written.
     if (!this.#parts.clock.observe(latestTime(delta), wallMs)) return false;
-    if (mayEvict || store.has(delta.id) || store.hasCapacityFor(delta, writtenMs)) {
+    if (mayEvict || store.has(delta.id) || store.eviction.admits(delta, writtenMs)) {
       if (delta.life !== undefined || !store.hasStub(delta.id)) {
         const applied = store.apply(delta, writtenMs);
         if (applied?.changed) store.backing.restored(applied.record);
@@ -148,7 +148,7 @@ export class Restoration {
       }
       store.markStubStale(delta);
     } else if (delta.life !== undefined) {
-      const isNew = store.storeAsStub(delta, writtenMs);
+      const isNew = store.eviction.storeAsStub(delta, writtenMs);
       if (delta.life.alive && (isNew !== false || store.hasStub(delta.id))) this.#withoutRoom += 1;
     }
     return false;

@@ -1,4 +1,3 @@
-import { mayRetry } from "../backing/read-through.ts";
 import type { Loader, Lookup } from "../backing/seam.ts";
 import type { Join } from "../lifecycle/join.ts";
 import type { Evidence } from "../membership/evidence.ts";
@@ -69,7 +68,7 @@ export class Reads {
       if (open > 0) return;
       // The cache may have evicted or invalidated one record while another was read.
       const hasLeft = failure === undefined && ids.some((id) => !loader.isUsable(id));
-      if (hasLeft && mayRetry(tries, loader.staleMs !== staleMs, this.#nowMs - beganMs)) {
+      if (hasLeft && loader.mayRetry(tries, loader.staleMs !== staleMs, this.#nowMs - beganMs)) {
         this.resolve(ids, need, this.#nowMs, done, tries + 1, beganMs);
       } else done(this.#verdict(ids, need, hasLeft ? "cache_stale" : failure));
     };
@@ -116,7 +115,7 @@ export class Reads {
     if (this.#parts.reunion.revalidation?.doubts(id)) return "too_old";
     if (join.isDoubtful) return "restored";
     if (store.needsFetch(id)) return "evicted";
-    if (need === "linked" && !store.backing.keepsEvicted && !store.knows(id)) return "evicted";
+    if (need === "linked" && !store.isCache && !store.knows(id)) return "evicted";
     // The store lookup comes last, since this node is nearly always ready and in sync.
     const isJoining = join.phase !== "ready";
     const mayBeElsewhere = isJoining || (need !== "create" && anyMayKnowMore(peers));

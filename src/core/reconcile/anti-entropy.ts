@@ -75,7 +75,7 @@ export class AntiEntropy {
       rounds.stalledPulls.clear();
     } else if (rounds.mismatchSinceMs === Number.POSITIVE_INFINITY) rounds.mismatchSinceMs = nowMs;
     // After evictions, equal digests show only that both know the same records.
-    return equal && !this.#parts.store.hasEvicted && peer.stubs === 0;
+    return equal && !this.#parts.store.eviction.hasEvicted && peer.stubs === 0;
   }
 
   /** Handles a peer coming up. Unless it is empty or equal, either side may lack sessions. */
@@ -277,7 +277,7 @@ export class AntiEntropy {
    * send it no notices, so their records would count as unsaved and fill its backlog on eviction.
    */
   pull(peer: Peer, ranges: readonly TrieRange[], nowMs: number): void {
-    const isLeavingCache = this.#hurries && !this.#parts.store.backing.comparesDigests;
+    const isLeavingCache = this.#hurries && this.#parts.store.isCache;
     if (!isLeavingCache || peer.phase === "leaving") this.#parts.puller.pull(peer, ranges, nowMs);
   }
 

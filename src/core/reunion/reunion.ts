@@ -58,7 +58,7 @@ interface Parts
     Uses<"boot" | "peers" | "outbox" | "budget" | "counters" | "phase"> {
   readonly ownRetentionMs: number;
   readonly restoration: { readonly isOpen: boolean; readonly deltas: number };
-  backing(): Pick<BackingSeam, "keepsEvicted" | "dropCopies">;
+  backing(): Pick<BackingSeam, "dropCopies">;
   now(): Now;
   /** The peer shows that this node's time has stood still. */
   stoodStill(witness: Peer): void;
@@ -185,7 +185,7 @@ export class Reunion {
     // Queued datagrams and requests must not make it seem that this node has served meanwhile.
     const quietMs = Math.min(pausedMs, protocolLimits.cautionMs);
     this.#countsUsesFromMs = Math.max(this.#countsUsesFromMs, nowMs + quietMs);
-    if (!this.#isTooLong(pausedMs) || !this.#parts.backing().keepsEvicted) return;
+    if (!this.#isTooLong(pausedMs) || !this.#parts.store.isCache) return;
     this.#wokenCache.woke(now);
     this.#meetAgain();
   }
@@ -273,7 +273,7 @@ export class Reunion {
     const { wallMs, monotonicMs } = this.#parts.now();
     const past = this.#history.excerpt(wallMs, peer.tag);
     const pausedMs = this.#ownPause.recentMs(monotonicMs);
-    const isCache = this.#parts.backing().keepsEvicted;
+    const { isCache } = this.#parts.store;
     const frame = { tag: Tag.history, isAsking, isCache, pausedMs, ...this.#side(), ...past };
     this.#parts.outbox.unicast(peer.address, [announcement(), frame]);
   }
@@ -291,7 +291,7 @@ export class Reunion {
   }
 
   #judge(peer: Peer, told: HistoryFrame, partedMs: number): void {
-    const { backing, now } = this.#parts;
+    const { backing, store, now } = this.#parts;
     const meeting = meetingOf(peer);
     // Until the verdict, this node may have counted the peer as one of its own side.
     meeting.togetherMs = 0;
@@ -303,7 +303,7 @@ export class Reunion {
     if (standing === "prevails") return;
     const oldTime = stampTimeOf(partedMs + limits.partingSlackMs);
     // A cache lacks most sessions, so only the backing store can tell which still exist.
-    if (backing().keepsEvicted || told.isCache) {
+    if (store.isCache || told.isCache) {
       backing().dropCopies(oldTime);
       this.#conclude(peer, meeting.verdict, 0);
       return;

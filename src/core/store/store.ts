@@ -3,8 +3,7 @@ import type { DeltaCodec, RecordReader } from "../../protocol/delta-codec.ts";
 import type { BootId } from "../../protocol/frames.ts";
 import { limits as protocolLimits } from "../../protocol/limits.ts";
 import type { Hash64, HashKey } from "../../session/fingerprint.ts";
-import { isKeepMark } from "../../session/keep-mark.ts";
-import { merge, mergeHead } from "../../session/merge.ts";
+import { mergeHead } from "../../session/merge.ts";
 import {
   hasLife,
   isNote,
@@ -16,23 +15,15 @@ import {
 } from "../../session/record.ts";
 import { type Correction, earliestTime, restamp } from "../../session/restamp.ts";
 import { compareStamps, stampTimeOf, stampWallMs } from "../../session/stamp.ts";
-import { isMinorEnd } from "../../session/tombstone.ts";
 import type { Counters } from "../counters.ts";
 import { changeOf, isUse, mayChangeOwner, type Observer } from "./change.ts";
 import { DigestTrie } from "./digest/digest-trie.ts";
-import {
-  compareHashes,
-  isDead,
-  laterSlot,
-  type Stub,
-  Stubs,
-  stubOf,
-  stubVersionMax,
-  unknownFingerprint,
-} from "./digest/stubs.ts";
+import { isDead, laterSlot, Stubs, unknownFingerprint } from "./digest/stubs.ts";
 import { type CapacityBounds, StoreCapacity, type StoreMemory } from "./eviction/capacity.ts";
+import { cachePolicy, type EvictionPolicy } from "./eviction/policy.ts";
 import { Retained } from "./eviction/retained.ts";
-import { countEviction, type Segment } from "./eviction/segments.ts";
+import type { Segment } from "./eviction/segments.ts";
+import { StubPolicy } from "./eviction/stub-policy.ts";
 import { ExpiryQueue } from "./expiry/expiry-queue.ts";
 import { currentSlot, isPast, slotOf } from "./expiry/expiry-wheel.ts";
 import { latestEndMs } from "./expiry/lifetime.ts";
@@ -40,12 +31,14 @@ import { Journal } from "./journal.ts";
 import { limits } from "./limits.ts";
 import { LiveSessions, ownerOf } from "./packed/live-sessions.ts";
 import { Records } from "./packed/records.ts";
-import { measureBytes, StoredRecord } from "./stored-record.ts";
+import { StoredRecord } from "./stored-record.ts";
 
 export interface StoreOptions extends CapacityBounds {
   readonly hashKey: HashKey;
   readonly tombstoneRetentionMs: number;
   readonly stubsMax: number;
+  /** Whether a backing store holds all records, so that this store holds only copies. */
+  readonly isCache?: boolean;
 }
 
 /** A record that has left the store, and is kept until a backing store has it. */
@@ -57,10 +50,6 @@ export interface Spilled {
 
 /** The store's interface to the backing store whose cache it is; see core/backing/. */
 export interface StoreBacking {
-  /** Whether a record that leaves memory can be loaded again, so that it needs no stub. */
-  readonly keepsEvicted: boolean;
-  /** Whether all nodes should hold the same records. Caches need not. */
-  readonly comparesDigests: boolean;
   readonly backlog: {
     readonly size: number;
     spilled(id: string): SessionState | undefined;
@@ -90,9 +79,12 @@ export interface StoreHooks {
 /**
  * All sessions that this node knows. Live ones are limited by memory and by count; see
  * `StoreCapacity`. Destroyed ones remain as tombstones, with their own limits, or a late update
- * would revive them. A record that does not fit leaves a stub. Every change updates the digest.
+ * would revive them. `eviction` decides what is left of a record that does not fit. Every change
+ * updates the digest.
  */
 export class Store {
+  readonly isCache: boolean;
+  readonly eviction: EvictionPolicy;
   readonly trie = new DigestTrie();
   readonly stubs: Stubs;
   readonly live: LiveSessions;
@@ -107,8 +99,6 @@ export class Store {
   /** Without an observer, reporting changes costs nothing. */
   #observer: Observer | undefined;
   #isLoading = false;
-  #hasEvicted = false;
-  #logoutDroppedMs = 0;
   #changedTime = Number.POSITIVE_INFINITY;
   #forgottenTime = 0;
 
@@ -127,6 +117,16 @@ export class Store {
       isRetained: (record) => this.retained.has(record.id),
       dropTombstone: (among, put) => this.#dropTombstone(this.records.oldestTombstone(among), put),
     });
+    this.isCache = options.isCache === true;
+    this.eviction = this.isCache
+      ? cachePolicy(counters)
+      : new StubPolicy({
+          records: this.records,
+          stubs: this.stubs,
+          capacity: this.#capacity,
+          expiryQueue: this.#expiryQueue,
+          counters: counters.store,
+        });
   }
 
   get backing(): StoreBacking {
@@ -151,11 +151,6 @@ export class Store {
     const isLess = retentionMs < this.#expiryQueue.retentionMs;
     this.#expiryQueue.retentionMs = retentionMs;
     if (isLess) this.stubs.endDeadBy(slotOf(wallMs + retentionMs));
-  }
-
-  /** The time of the latest logout whose tombstone was dropped for lack of capacity, or 0. */
-  get logoutDroppedMs(): number {
-    return this.#logoutDroppedMs;
   }
 
   /** The latest stamp time in any record that has left this store, and that peers may still have. */
@@ -307,7 +302,7 @@ export class Store {
     this.trie.toggle(record.leaf, difference);
     if (record.expiry !== expiry) record.ownDeadlineMs = undefined;
     // The sweep reports when a live record expires. One that arrives expired is never reported.
-    const isExpired = !life.alive && this.#isExpired(record, wallMs);
+    const isExpired = !life.alive && this.#expiryQueue.isKeptExpired(record, wallMs);
     this.#pack(record, life.alive, mayChangeOwner(delta));
     if (merged === "content" && !this.#isLoading) {
       this.#changedTime = Math.min(this.#changedTime, record.newest.time);
@@ -382,12 +377,6 @@ export class Store {
     else if (hasNewOwner) this.live.own(record);
   }
 
-  /** Whether a record has expired, but has to be kept for its keep mark. */
-  #isExpired(record: StoredRecord, wallMs: number): boolean {
-    const isKept = record.keepMs > 0 || record.place === "expired";
-    return isKept && record.life.alive && isPast(this.#expiryQueue.dueAtMs(record), wallMs);
-  }
-
   /** Moves an expired session to the tombstones. The caller must enforce their limits. */
   #keepExpired(record: StoredRecord): void {
     const isSession = this.#capacity.isSession(record);
@@ -418,7 +407,8 @@ export class Store {
         this.#restamp(record, correction, wallMs);
       }
       latest = Math.max(latest, latestOf(record));
-      if (record.place === "expired" && !this.#isExpired(record, wallMs)) revived.push(record.id);
+      if (record.place === "expired" && !this.#expiryQueue.isKeptExpired(record, wallMs))
+        revived.push(record.id);
     }
     for (const id of revived) this.#unexpire(id, wallMs);
     this.#forgottenTime = Math.min(this.#forgottenTime, stampTimeOf(wallMs));
@@ -459,23 +449,6 @@ export class Store {
     this.#capacity.put(record);
   }
 
-  /** Whether a whole record fits without evicting one of equal or higher priority. */
-  hasCapacityFor(whole: SessionDelta, wallMs: number): boolean {
-    if (this.backing.keepsEvicted) return true;
-    if (whole.attributes.some(isKeepMark) && this.#isExpired(this.#recordOf(whole), wallMs)) {
-      return this.#capacity.fitsExpired(measureBytes(whole));
-    }
-    if (this.#capacity.fits(whole.life?.alive === false ? 0 : measureBytes(whole))) return true;
-    return whole.life?.alive === true && this.#capacity.outranks(this.#recordOf(whole));
-  }
-
-  /** Builds a record without storing it. */
-  #recordOf(whole: SessionDelta): StoredRecord {
-    const record = new StoredRecord(whole.id, this.records.hashOf(whole.id));
-    merge(record, whole, record.idHash, { high: 0, low: 0 });
-    return record;
-  }
-
   /** Whether a record is a session or belongs to sessions, unlike a lock or cache key. */
   isSession(record: StoredRecord): boolean {
     return this.#capacity.isSession(record);
@@ -502,42 +475,6 @@ export class Store {
     return this.#capacity.canRefill;
   }
 
-  /**
-   * Keeps a stub of a whole record that does not fit, with that record's fingerprint. Returns
-   * whether the stub is new, or undefined if the stub table is full.
-   */
-  storeAsStub(whole: SessionDelta, wallMs: number): boolean | undefined {
-    const record = this.#recordOf(whole);
-    const { idHash } = record;
-    const forgetAt = this.#expiryQueue.forgetAtMs(record);
-    if (isPast(forgetAt, wallMs)) return false;
-    const stub = this.#stubOf(record, this.#isExpired(record, wallMs));
-    if (isDead(stub)) this.#noteDropped(record);
-    else if (this.stubs.full && !this.stubs.has(idHash)) {
-      this.stubs.markIncomplete(stub.endSlot);
-      return undefined;
-    }
-    const own = this.stubs.find(idHash);
-    if (own === undefined) return this.stubs.put(stub);
-    const isSame = compareHashes(own.fingerprint, stub.fingerprint) === 0;
-    const version = isSame ? own.version : Math.min(own.version + 1, stubVersionMax);
-    return this.stubs.put({ ...stub, version });
-  }
-
-  /**
-   * Merges a peer's stub, unless this node holds the record. With `isJoining`, ours may be older
-   * than the one evicted there. Returns whether the stub is new, or undefined if the table is full.
-   */
-  mergeStub(stub: Stub, wallMs: number, isJoining = false): boolean | undefined {
-    if (this.backing.keepsEvicted) return false;
-    if (stub.endSlot > 0 && stub.endSlot <= currentSlot(wallMs)) return false;
-    if (isJoining) this.records.markIfDifferent(stub.idHash, stub.fingerprint);
-    if (this.records.holds(stub.idHash)) return false;
-    // The peer may not know yet that the tombstone retention was lowered.
-    const endSlot = Math.min(stub.endSlot, slotOf(wallMs + this.#expiryQueue.retentionMs));
-    return this.stubs.merge(isDead(stub) ? { ...stub, endSlot } : stub);
-  }
-
   /** Applies a delta to a stub: its fingerprint becomes unknown, and its expiry may be extended. */
   markStubStale(delta: SessionDelta): void {
     const idHash = this.records.hashOf(delta.id);
@@ -547,11 +484,6 @@ export class Store {
     const endSlot = endMs === undefined ? stub.endSlot : laterSlot(stub.endSlot, slotOf(endMs));
     this.stubs.put({ ...stub, fingerprint: unknownFingerprint, endSlot });
     this.#observer?.(delta.id, isUse(delta) ? "touched" : "changed");
-  }
-
-  /** Whether this node has ever evicted a record, which may live elsewhere. */
-  get hasEvicted(): boolean {
-    return this.#hasEvicted;
   }
 
   /** Removes one batch of expired records. Call it again while `isSweeping`. */
@@ -595,22 +527,9 @@ export class Store {
 
   #dropTombstone(oldest: StoredRecord, put: StoredRecord | undefined): void {
     const record = put?.id === oldest.id ? put : oldest;
-    const counter = this.#isMinor(record) ? "minorTombstonesDropped" : "tombstonesDropped";
-    if (!this.backing.keepsEvicted) this.#counters.store[counter] += 1;
     record.isDropped = true;
-    this.#noteDropped(record);
-    this.#replaceWithStub(record);
-  }
-
-  #isMinor(ended: StoredRecord): boolean {
-    return ended.life.alive ? !this.#capacity.isSession(ended) : isMinorEnd(ended.life);
-  }
-
-  #noteDropped(ended: StoredRecord): void {
-    if (this.#isMinor(ended) || this.backing.keepsEvicted) return;
-    // An expired record counts like a logout that would have been kept until the same time.
-    const endedMs = this.#expiryQueue.forgetAtMs(ended) - this.tombstoneRetentionMs;
-    this.#logoutDroppedMs = Math.max(this.#logoutDroppedMs, endedMs);
+    this.eviction.dropping(record);
+    this.#removeEarly(record);
   }
 
   #forget(record: StoredRecord, wallMs: number): void {
@@ -627,25 +546,16 @@ export class Store {
 
   #evicted(record: StoredRecord, from: Segment): void {
     this.retained.evicted(record.id);
-    this.#hasEvicted ||= !this.backing.keepsEvicted;
-    if (this.backing.keepsEvicted) this.#counters.backing.evicted += 1;
-    else if (!isNote(record.id)) countEviction(this.#counters.store, from);
+    this.eviction.evicting(record, from);
     this.#observer?.(record.id, "evicted");
     this.#hooks.evicted(record.id);
-    this.#replaceWithStub(record);
+    this.#removeEarly(record);
   }
 
-  #replaceWithStub(record: StoredRecord): void {
+  #removeEarly(record: StoredRecord): void {
     const isExpired = record.place === "expired";
     this.#unlink(record);
-    if (this.backing.keepsEvicted) return;
-    this.stubs.put(this.#stubOf(record, isExpired));
-  }
-
-  /** A live record's stub ignores keep marks, since it means that the session may still exist. */
-  #stubOf(record: StoredRecord, isExpired: boolean): Stub {
-    const queue = this.#expiryQueue;
-    return stubOf(record, isExpired ? queue.forgetAtMs(record) : queue.dueAtMs(record), isExpired);
+    this.eviction.removed(record, isExpired);
   }
 
   #unlink(record: StoredRecord): void {

@@ -36,7 +36,8 @@ export function storeWarnings(
 
 /** Warns while a logout whose tombstone was dropped would still be remembered otherwise. */
 export function tombstoneWarnings({ store }: Pick<Replica, "store">, wallMs: number): Warning[] {
-  const { logoutDroppedMs, tombstoneRetentionMs } = store;
+  const { tombstoneRetentionMs } = store;
+  const { logoutDroppedMs } = store.eviction;
   const keptMs = Math.max(0, wallMs - logoutDroppedMs);
   if (logoutDroppedMs === 0 || keptMs >= tombstoneRetentionMs) return [];
   const minutes = (ms: number) => Math.floor(ms / 60_000);

@@ -841,8 +841,8 @@ const stubs: readonly PlantedBug[] = [
   },
   {
     name: "a stub adopts nothing",
-    file: "core/store/store.js",
-    find: "return this.stubs.put({ ...stub, version });",
+    file: "core/store/eviction/stub-policy.js",
+    find: "return stubs.put({ ...stub, version });",
     replace: "return false;",
     why: "once a record changes elsewhere, the digests differ for ever",
   },
@@ -863,7 +863,7 @@ const stubs: readonly PlantedBug[] = [
   {
     name: "an equal digest confirms whatever the peer holds",
     file: "core/reconcile/anti-entropy.js",
-    find: "return equal && !this.#parts.store.hasEvicted && peer.stubs === 0;",
+    find: "return equal && !this.#parts.store.eviction.hasEvicted && peer.stubs === 0;",
     replace: "return equal;",
     why: "a client is told that a peer has its write which only knows of it",
     test: "unit/core/store/stubs",

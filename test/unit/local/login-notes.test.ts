@@ -68,7 +68,10 @@ test("a note is not counted or reported when it starts, expires or is evicted", 
     lone.tick();
   }
   sessions.destroy(`${note}4`, lone.now);
-  assert.deepEqual([store.live.size, counters.store.evicted, store.hasEvicted], [0, 0, true]);
+  assert.deepEqual(
+    [store.live.size, counters.store.evicted, store.eviction.hasEvicted],
+    [0, 0, true],
+  );
   lone.pass(forAMinute.absoluteMs + 2 * limits.expirySlotMs);
   assert.deepEqual([store.has(`${note}3`), counters.store.expired], [false, 0]);
   assert.deepEqual([...told], ["touched"]);

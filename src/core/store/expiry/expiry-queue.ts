@@ -35,6 +35,12 @@ export class ExpiryQueue {
     return forgetAtMs(state, this.retentionMs);
   }
 
+  /** Whether a record has expired, but has to be kept for its keep mark. */
+  isKeptExpired(record: StoredRecord, wallMs: number): boolean {
+    const isKept = record.keepMs > 0 || record.place === "expired";
+    return isKept && record.life.alive && isPast(this.dueAtMs(record), wallMs);
+  }
+
   /**
    * Must be called for a new session, and whenever its expiry may have become earlier. Tombstones
    * need no scheduling, since they expire in the order of their age.

@@ -140,7 +140,10 @@ test("a transfer brings the stubs of the sessions that the donor has evicted", (
   const link = new Link();
   const life = { stamp, alive: true, absoluteDeadlineMs: 0 };
   link.fill(3);
-  link.store.storeAsStub({ id: "gone", life, floor: stamp, attributes: [], expiry: undefined }, 0);
+  link.store.eviction.storeAsStub(
+    { id: "gone", life, floor: stamp, attributes: [], expiry: undefined },
+    0,
+  );
   link.puller.pull(link.donorPeer, [wholeTrie], 0);
   link.run();
   assert.deepEqual([link.received.size, link.stubs], [3, 1]);

@@ -88,12 +88,12 @@ test("stubs of destroyed sessions expire earlier when the tombstone retention sh
   const endOf = ({ idHash }: { idHash: Hash64 }) => store.stubs.find(idHash)?.endSlot;
   store.retainTombstones(30 * day, wallMs);
   const [dead, live, late] = [stub(1, 0), stub(2, 100), stub(3, 0)];
-  for (const each of [dead, live]) assert.equal(store.mergeStub(each, wallMs), true);
+  for (const each of [dead, live]) assert.equal(store.eviction.mergeStub(each, wallMs), true);
   assert.deepEqual([endOf(dead), endOf(live)], [dead.endSlot, live.endSlot]);
   store.retainTombstones(day, wallMs);
   assert.deepEqual([endOf(dead), endOf(live)], [slotOf(wallMs + day), live.endSlot]);
-  store.mergeStub(dead, wallMs);
-  assert.equal(store.mergeStub(late, wallMs), true);
+  store.eviction.mergeStub(dead, wallMs);
+  assert.equal(store.eviction.mergeStub(late, wallMs), true);
   assert.deepEqual([endOf(dead), endOf(late)], Array(2).fill(slotOf(wallMs + day)));
   store.sweep(wallMs + day);
   assert.deepEqual([endOf(dead), endOf(late)], [undefined, undefined]);
@@ -291,9 +291,9 @@ test("stubs in a transfer are adopted, except for held or expired sessions", () 
   const greatest = { high: -1, low: 7 };
   assert.deepEqual(own.find(hashId(hashKey, "old"))?.fingerprint, greatest);
   const lesser = { ...stubOf("old"), fingerprint: { high: 1, low: 9 } };
-  assert.equal(lone.replica.store.mergeStub(lesser, lone.now.wallMs), false);
+  assert.equal(lone.replica.store.eviction.mergeStub(lesser, lone.now.wallMs), false);
   assert.deepEqual(own.find(hashId(hashKey, "old"))?.fingerprint, greatest);
-  lone.replica.store.mergeStub({ ...lesser, version: 1 }, lone.now.wallMs);
+  lone.replica.store.eviction.mergeStub({ ...lesser, version: 1 }, lone.now.wallMs);
   assert.deepEqual(own.find(hashId(hashKey, "old"))?.fingerprint, lesser.fingerprint);
 });
 
