@@ -33,7 +33,7 @@ import type { Peer } from "./membership/peer.ts";
 import type { Uses } from "./membership/uses.ts";
 import type { Messages } from "./messages/messages.ts";
 import type { Fetcher } from "./reads/fetcher.ts";
-import type { Freshness } from "./reads/freshness.ts";
+import type { Receipts } from "./reads/receipts.ts";
 import type { AntiEntropy } from "./reconcile/anti-entropy.ts";
 import type { BaseMiss, BaseMisses } from "./reconcile/base-misses.ts";
 import type { Donor } from "./reconcile/donor.ts";
@@ -48,7 +48,7 @@ interface FrameHandlers
   extends Uses<"boot" | "peers" | "budget" | "counters" | "phase" | "heartbeat"> {
   readonly slowPeers: SlowPeers;
   readonly barrier: WriteBarrier;
-  readonly freshness: Freshness;
+  readonly receipts: Receipts;
   readonly leases: Leases;
   readonly messages: Messages;
   readonly membership: Membership;
@@ -291,11 +291,11 @@ export class Dispatch {
 
   #onConsistency(peer: Peer, frame: Receipt | Commit | LeaseFrame | Confirmed): void {
     const { monotonicMs } = this.#now;
-    const { boot, barrier, freshness, leases } = this.#to;
+    const { boot, barrier, receipts, leases } = this.#to;
     // A reply to an earlier boot of this node refers to that boot's sequence numbers.
     if ("boot" in frame && frame.boot !== boot) this.#count(false);
     else if (frame.tag === Tag.receipt) barrier.onReceipt(peer, frame, monotonicMs);
-    else if (frame.tag === Tag.commit) freshness.onCommit(peer, frame, monotonicMs);
+    else if (frame.tag === Tag.commit) receipts.onCommit(peer, frame, monotonicMs);
     else if (frame.tag === Tag.confirmed)
       this.#count(barrier.onConfirmed(peer, frame, monotonicMs));
     else leases.receive(peer.boot, frame);

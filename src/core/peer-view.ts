@@ -74,6 +74,12 @@ export function hasWritesMissingHere(peer: Peer): boolean {
   return streamOf(peer).sync.lacksWrites;
 }
 
+/** Whether repair has given up on writes of a peer whose clients wait for confirmations. */
+export function hasMissedWritesOf(peer: Peer): boolean {
+  const { hasGap, isSynchronous } = streamOf(peer).sync;
+  return hasGap && isSynchronous;
+}
+
 /** Whether the peer holds writes that neither this node nor the backing store has. */
 export function holdsUnsaved(peer: Peer): boolean {
   return peer.isBacked && streamOf(peer).sync.hasGap;
@@ -87,9 +93,19 @@ export function owesCommit(peer: Peer): boolean {
 
 // Is the peer reachable? The three tests differ in what a wrong answer costs.
 
-/** The test for reads of known records, where a wrong verdict gives a stale answer. */
+/** Whether a question has timed out, or the peer cannot be asked at all. */
 export function hasFailedInquiry(peer: Peer): boolean {
   return inquiryOf(peer).unreachableSinceMs < Number.POSITIVE_INFINITY;
+}
+
+/**
+ * The test for reads of known records, where a wrong verdict gives a stale answer. If this node
+ * (`self`) is the slow one, the peer's answers are probably waiting in its own socket. It then goes
+ * on asking, and fails requests rather than answer them from memory.
+ */
+export function isReachable(peer: Peer, self: BootId, reports: Reports): boolean {
+  if (!hasFailedInquiry(peer)) return true;
+  return takesPart(peer) && reports.isAgreed("slow", self) && reports.says(peer, "slow", self);
 }
 
 /**
@@ -124,6 +140,11 @@ export function isCutOff(peer: Peer): boolean {
  */
 export function sharesTime(peer: Peer): boolean {
   return !peer.clock.isApart && streamOf(peer).skewMs === 0;
+}
+
+/** Whether this node confirms the peer's writes, and can ask it questions. */
+export function takesPart(peer: Peer): boolean {
+  return peer.isActive && sharesTime(peer);
 }
 
 // Can the peer be a donor, and is it in sync?

@@ -118,6 +118,7 @@ export class Replica {
       parts.join,
       parts.cache ?? {},
       parts.slowPeers,
+      parts.receipts,
       parts.freshness,
       parts.barrier,
       parts.leases,
@@ -218,7 +219,7 @@ export class Replica {
     if (monotonicMs >= this.#routineEndMs()) return undefined;
     this.#now = now;
     this.#send(monotonicMs, now);
-    this.#parts.freshness.sendReceipts();
+    this.#parts.receipts.sendOwed();
     this.barrier.tick(monotonicMs);
     return Math.min(this.#parts.outgoing.dueMs, this.barrier.dueMs, this.#routineEndMs());
   }

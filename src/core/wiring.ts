@@ -34,6 +34,7 @@ import { peerObserver } from "./peer-observer.ts";
 import { Fetcher } from "./reads/fetcher.ts";
 import { Freshness } from "./reads/freshness.ts";
 import { Reads } from "./reads/reads.ts";
+import { Receipts } from "./reads/receipts.ts";
 import { AntiEntropy } from "./reconcile/anti-entropy.ts";
 import { BaseMisses } from "./reconcile/base-misses.ts";
 import { Donor } from "./reconcile/donor.ts";
@@ -344,12 +345,16 @@ export function wireParts(
     clock,
     discovery,
   });
+  const receipts: Receipts = new Receipts({
+    ...common,
+    slowPeers,
+    hasReaders: () => reads.hasReaders,
+  });
   const freshness: Freshness = new Freshness({
     ...common,
-    hasReaders: () => reads.hasReaders,
+    receipts,
     reunion,
     separations,
-    slowPeers,
     evidence,
   });
   const messages: Messages = new Messages({
@@ -362,7 +367,7 @@ export function wireParts(
     store,
     join,
     evidence,
-    freshness,
+    receipts,
   });
   const cache: Backing | undefined =
     options.backingStore &&
@@ -392,7 +397,7 @@ export function wireParts(
     evidence,
     discovery,
     barrier,
-    freshness,
+    receipts,
     loader: backing,
     writeBack: (id) => sessions.resend(id, now()),
   });
@@ -404,6 +409,7 @@ export function wireParts(
     join,
     puller,
     freshness,
+    receipts,
     fetcher,
     loader: backing,
     reunion,
@@ -412,7 +418,7 @@ export function wireParts(
     ...common,
     slowPeers,
     barrier,
-    freshness,
+    receipts,
     leases,
     messages,
     membership,
@@ -467,6 +473,7 @@ export function wireParts(
     departure,
     sweep,
     agreement,
+    receipts,
     freshness,
     cache,
     backing,

@@ -153,7 +153,7 @@ const peerStateUsers: Readonly<Record<string, readonly string[]>> = {
     "intake.ts",
     "reconcile/base-misses.ts",
     "backing/peer-backlog.ts",
-    "reads/freshness.ts",
+    "reads/receipts.ts",
   ],
 };
 

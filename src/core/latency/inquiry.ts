@@ -2,7 +2,7 @@ import { perPeer } from "../membership/peer.ts";
 import { limits } from "./limits.ts";
 
 /**
- * Asks one peer whether its writes still wait for this node; see `Freshness`. The answers also show
+ * Asks one peer whether its writes still wait for this node; see `Receipts`. The answers also show
  * whether the peer is reachable, and whether it is slow.
  */
 class Inquiry {

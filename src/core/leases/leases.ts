@@ -10,8 +10,8 @@ import type { Evidence } from "../membership/evidence.ts";
 import type { Peer } from "../membership/peer.ts";
 import type { Uses } from "../membership/uses.ts";
 import { hasNothingNew, hasWritesMissingHere, isLeftOut, isSlow, seemsSlow } from "../peer-view.ts";
-import type { Freshness } from "../reads/freshness.ts";
 import { ReadRepair } from "../reads/read-repair.ts";
+import type { Receipts } from "../reads/receipts.ts";
 import type { Puller } from "../reconcile/puller.ts";
 import type { Store } from "../store/store.ts";
 import { Coordinator } from "./coordinator.ts";
@@ -36,7 +36,7 @@ interface Parts
   readonly evidence: Evidence;
   readonly discovery: Discovery;
   readonly barrier: WriteBarrier;
-  readonly freshness: Freshness;
+  readonly receipts: Receipts;
   readonly loader: Loader;
   /** Sends the record again with this turn's writes. */
   writeBack(id: string): void;
@@ -168,8 +168,8 @@ export class Leases {
    * minimum, or may be the only ones with the last write of a node that has just fallen silent.
    */
   #sources(): Peer[] {
-    const { freshness, peers, nodesMin } = this.#parts;
-    const all = freshness.inReach().filter((peer) => this.#view.peers.includes(peer));
+    const { receipts, peers, nodesMin } = this.#parts;
+    const all = receipts.inReach().filter((peer) => this.#view.peers.includes(peer));
     const sound = all.filter((peer) => !isSlow(peer));
     if (sound.length === all.length || sound.length + 1 < nodesMin) return all;
     const sinceMs = this.#nowMs - limits.failoverMs - limits.cautionMs;

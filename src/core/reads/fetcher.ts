@@ -14,16 +14,16 @@ import type { IncomingTransfer } from "../reconcile/incoming-transfer.ts";
 import { leafLevel } from "../store/digest/digest-trie.ts";
 import type { Store } from "../store/store.ts";
 import { Census } from "./census.ts";
-import type { Freshness } from "./freshness.ts";
 import { limits } from "./limits.ts";
 import { NegativeCache } from "./negative-cache.ts";
+import type { Receipts } from "./receipts.ts";
 import { showsWrite } from "./shows-write.ts";
 
 interface Parts extends Uses<"peers" | "outbox" | "prng" | "counters"> {
   readonly store: Store;
   readonly join: Join;
   readonly evidence: Evidence;
-  readonly freshness: Freshness;
+  readonly receipts: Receipts;
 }
 
 interface Fetch {
@@ -173,7 +173,7 @@ export class Fetcher {
     const hasWitness = [...without].some(({ phase }) => phase === "ready");
     // A node that started during the fetch may have missed its last request.
     const isNew = (peer: Peer) => peer.phase === "joining" && peer.listRequest.upSinceMs > openedMs;
-    const listensMs = Math.max(openedMs, this.#parts.freshness.resumedMs);
+    const listensMs = Math.max(openedMs, this.#parts.receipts.resumedMs);
     const isExempt = (peer: Peer) => isUnlikelyToAnswer(peer, listensMs, nowMs) || isNew(peer);
     return [...this.#parts.peers.up()].every(
       (peer) => without.has(peer) || (hasWitness && isExempt(peer)),
@@ -334,7 +334,7 @@ export class Fetcher {
     for (const peer of asked) {
       this.#parts.outbox.unicast(peer.address, [{ tag: Tag.fetch, nonce, id }]);
       // A retry also checks whether the peer is reachable.
-      if (fetch.tries > 1) this.#parts.freshness.question(peer, nowMs);
+      if (fetch.tries > 1) this.#parts.receipts.question(peer, nowMs);
     }
   }
 

@@ -7,8 +7,8 @@ import type { Uses } from "../membership/uses.ts";
 import { limits as reconcileLimits } from "../reconcile/limits.ts";
 import type { Puller } from "../reconcile/puller.ts";
 import type { Store } from "../store/store.ts";
-import type { Freshness } from "./freshness.ts";
 import { limits } from "./limits.ts";
+import type { Receipts } from "./receipts.ts";
 
 interface Read {
   readonly range: TrieRange;
@@ -28,7 +28,7 @@ interface Batch {
 interface Parts extends Uses<"counters"> {
   readonly store: Store;
   readonly puller: Puller;
-  readonly freshness: Freshness;
+  readonly receipts: Receipts;
 }
 
 /**
@@ -107,7 +107,7 @@ export class ReadRepair {
   #ask(peer: Peer, { reads, beganMs, retryMs, answeredBy }: Batch, nowMs: number): void {
     const quietSinceMs = Math.max(beganMs, inquiryOf(peer).askedMs);
     if (nowMs >= quietSinceMs + questionPauseMs(nowMs - beganMs))
-      this.#parts.freshness.question(peer, nowMs);
+      this.#parts.receipts.question(peer, nowMs);
     if (nowMs < (retryMs.get(peer) ?? nowMs)) return;
     retryMs.set(peer, Number.POSITIVE_INFINITY);
     const ranges = new Map(reads.map(({ range }) => [range.prefix, range]));

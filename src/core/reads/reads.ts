@@ -9,6 +9,7 @@ import type { Doubt, Need, Resolved } from "./doubts.ts";
 import { anyMayKnowMore, type Fetcher } from "./fetcher.ts";
 import type { Freshness } from "./freshness.ts";
 import { ReadRepair } from "./read-repair.ts";
+import type { Receipts } from "./receipts.ts";
 import { showsWrite } from "./shows-write.ts";
 
 interface Parts extends Uses<"peers" | "counters"> {
@@ -19,6 +20,7 @@ interface Parts extends Uses<"peers" | "counters"> {
   readonly join: Join;
   readonly puller: Puller;
   readonly freshness: Freshness;
+  readonly receipts: Receipts;
   readonly fetcher: Fetcher;
   readonly loader: Loader;
   readonly reunion: Pick<Reunion, "revalidation">;

@@ -1095,7 +1095,7 @@ const oneStore: readonly PlantedBug[] = [
   },
   {
     name: "one store: a node does not notice that it stood still",
-    file: "core/reads/freshness.js",
+    file: "core/reads/receipts.js",
     find: "this.resumedMs = nowMs;",
     replace: "return;",
     why: "it answers with what it had before",
@@ -1329,9 +1329,9 @@ const backing: readonly PlantedBug[] = [
 const slowNodes: readonly PlantedBug[] = [
   {
     name: "slow node: it takes its own backlog for silent peers",
-    file: "core/reads/freshness.js",
-    find: "duty = this.#isReachable(peer)",
-    replace: "duty = !hasFailedInquiry(peer)",
+    file: "core/peer-view.js",
+    find: 'reports.says(peer, "slow", self)',
+    replace: "false",
     why: "it answers from memory without their writes",
     test: "simulation/scenarios/latency/slow-peers",
   },
@@ -1460,7 +1460,7 @@ const lateness: readonly PlantedBug[] = [
   },
   {
     name: "lateness: each pause is followed by questions to all peers",
-    file: "core/reads/freshness.js",
+    file: "core/reads/receipts.js",
     find: "hasReaders && ",
     replace: "true && ",
     why: "the questions cause the next pause",
@@ -1476,7 +1476,7 @@ const lateness: readonly PlantedBug[] = [
   },
   {
     name: "lateness: a peer whose clock was corrected stays out of reach",
-    file: "core/reads/freshness.js",
+    file: "core/reads/receipts.js",
     find: "inquiry.resume(nowMs);",
     replace: "",
     why: "a read misses a write that this peer has made meanwhile",
