@@ -1,5 +1,5 @@
 import { Packr, Unpackr } from "msgpackr";
-import type { NativeBuffer } from "../local/protocol/output-buffer.ts";
+import type { Native } from "../base/native-text.ts";
 import type { PackedAttribute } from "../local/protocol/request-encoder.ts";
 import { limits } from "../protocol/limits.ts";
 import { invalid, SessioncastError } from "./errors.ts";
@@ -77,7 +77,7 @@ export function packAttributes(values: unknown): PackedAttributes {
  */
 export function unpackValue(name: string, buffer: Buffer, start: number, end: number): unknown {
   const textStart = startOfText(buffer, start, end);
-  if (textStart > 0) return (buffer as NativeBuffer).utf8Slice(textStart, end);
+  if (textStart > 0) return (buffer as Native<Buffer>).utf8Slice(textStart, end);
   if (!isValue(buffer, start, end)) throw notValue(name);
   range.start = start;
   range.end = end;

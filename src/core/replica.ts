@@ -224,7 +224,10 @@ export class Replica {
     return Math.min(this.#parts.outgoing.dueMs, this.barrier.dueMs, this.#routineEndMs());
   }
 
-  /** Only the deadlines listed here can move earlier through writes, so the rest are cached. */
+  /**
+   * Until when `tickWrites` is enough. Writes can move only the deadlines named here earlier, so the
+   * rest are cached. A loop over marked parts would double the cost of a tick with nothing to send.
+   */
   #routineEndMs(): number {
     this.#routineUntilMs ??= this.#isCalm() ? this.#upkeepDueMs() : Number.NEGATIVE_INFINITY;
     return Math.min(

@@ -287,7 +287,7 @@ export function wireParts(
     stream: outgoing,
     join,
   });
-  const baseMisses = new BaseMisses(store, puller, counters, lost);
+  const baseMisses = new BaseMisses({ store, puller, counters, onLost: lost });
   const refill = new Refill(store, puller, counters);
   const reunion: Reunion = new Reunion({
     ...common,

@@ -1,9 +1,5 @@
 import { Buffer, isUtf8 } from "node:buffer";
-
-/** A native method of Buffer that its type declarations omit; half the cost of `toString`. */
-interface NativeBuffer extends Buffer {
-  latin1Slice(start: number, end: number): string;
-}
+import type { Native } from "../base/native-text.ts";
 
 /** The number of values that four bytes of a varint can have. */
 const halfVarintRange = 2 ** 28;
@@ -13,7 +9,7 @@ const halfVarintRange = 2 ** 28;
  * and returns zeros from then on. So a parser checks once at the end instead of at every step.
  */
 export class ByteReader {
-  readonly #buffer: NativeBuffer;
+  readonly #buffer: Native<Buffer>;
   readonly #end: number;
   #position: number;
   #failed = false;
@@ -21,7 +17,7 @@ export class ByteReader {
   constructor(bytes: Uint8Array, start = 0) {
     this.#buffer = (
       Buffer.isBuffer(bytes) ? bytes : Buffer.from(bytes.buffer, bytes.byteOffset, bytes.length)
-    ) as NativeBuffer;
+    ) as Native<Buffer>;
     this.#position = start;
     this.#end = bytes.length;
   }

@@ -1,9 +1,5 @@
 import { assert } from "../base/assert.ts";
-
-/** A native method of Buffer that its type declarations omit; half the cost of `write`. */
-interface NativeBuffer extends Buffer {
-  latin1Write(text: string, offset: number, length: number): number;
-}
+import type { Native } from "../base/native-text.ts";
 
 /** Up to this many bytes, a loop copies faster than a native call. */
 const loopCopyBytesMax = 64;
@@ -29,7 +25,7 @@ export function copyBytes(
 /** Copies a binary string into a Buffer, one byte per character. */
 export function copyText(text: string, target: Uint8Array, at: number): void {
   const { length } = text;
-  if (length > loopCopyBytesMax / 2) (target as NativeBuffer).latin1Write(text, at, length);
+  if (length > loopCopyBytesMax / 2) (target as Native<Buffer>).latin1Write(text, at, length);
   else for (let index = 0; index < length; index++) target[at + index] = text.charCodeAt(index);
 }
 
@@ -38,11 +34,11 @@ export function copyText(text: string, target: Uint8Array, at: number): void {
  * sizes, so a number out of range is a bug here and fails an assertion.
  */
 export class ByteWriter {
-  #buffer: NativeBuffer;
+  #buffer: Native<Buffer>;
   position = 0;
 
   constructor(bytesInitial = 2048) {
-    this.#buffer = Buffer.allocUnsafe(bytesInitial) as NativeBuffer;
+    this.#buffer = Buffer.allocUnsafe(bytesInitial) as Native<Buffer>;
   }
 
   /** The underlying buffer, valid until the next write. */
@@ -148,7 +144,7 @@ export class ByteWriter {
   #reserve(bytes: number): void {
     const needed = this.position + bytes;
     if (needed <= this.#buffer.length) return;
-    const grown = Buffer.allocUnsafe(Math.max(needed, this.#buffer.length * 2)) as NativeBuffer;
+    const grown = Buffer.allocUnsafe(Math.max(needed, this.#buffer.length * 2)) as Native<Buffer>;
     this.#buffer.copy(grown, 0, 0, this.position);
     this.#buffer = grown;
   }

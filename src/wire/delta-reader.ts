@@ -1,4 +1,5 @@
 import { Buffer, isUtf8 } from "node:buffer";
+import type { Native } from "../base/native-text.ts";
 import { TextCache } from "../base/text-cache.ts";
 import type { RecordReader } from "../protocol/delta-codec.ts";
 import { keepMsOfName, mayBeKeepMark } from "../session/keep-mark.ts";
@@ -15,21 +16,15 @@ import {
 import { type Stamp, zeroStamp } from "../session/stamp.ts";
 import { blockAt, Flag, OutOfLine, StampBit, u32At } from "./delta-layout.ts";
 
-/** Native methods of Buffer that its type declarations omit; half the cost of `toString`. */
-interface NativeBuffer extends Buffer {
-  latin1Slice(start: number, end: number): string;
-  utf8Slice(start: number, end: number): string;
-}
-
 /** Arrays are presized up to this length, since growing an empty one over-allocates. */
 const presizedMax = 16;
 const names = new TextCache();
-const noBytes = Buffer.alloc(0) as NativeBuffer;
+const noBytes = Buffer.alloc(0) as Native<Buffer>;
 
 /** An attribute whose name and value are decoded lazily. */
 export class PackedAttribute implements Attribute {
   readonly stamp: Stamp;
-  readonly bytes: NativeBuffer;
+  readonly bytes: Native<Buffer>;
   readonly valueAt: number;
   readonly valueBytes: number;
   readonly #nameAt: number;
@@ -64,7 +59,7 @@ export class PackedAttribute implements Attribute {
  * `all` checks the position after each attribute.
  */
 export class DeltaReader implements RecordReader {
-  bytes: NativeBuffer = noBytes;
+  bytes: Native<Buffer> = noBytes;
   isAlive = false;
   lifeTime = 0;
   floorTime = 0;
@@ -230,7 +225,7 @@ export class DeltaReader implements RecordReader {
 
   #begin(bytes: Uint8Array, start: number): void {
     const { stamp, base } = this;
-    this.bytes = bytes as NativeBuffer;
+    this.bytes = bytes as Native<Buffer>;
     this.baseAt = start;
     this.at = start;
     stamp.time = this.#varint();
@@ -389,12 +384,12 @@ function isAscii(bytes: Uint8Array, start: number, end: number): boolean {
 }
 
 /** `at` is the offset of the text's length byte. */
-function textAt(bytes: NativeBuffer, at: number): string {
+function textAt(bytes: Native<Buffer>, at: number): string {
   return bytes.utf8Slice(at + 1, at + 1 + (bytes[at] as number));
 }
 
 /** Like `textAt`, but interns the string, since many sessions share attribute names. */
-function nameAt(bytes: NativeBuffer, at: number): string {
+function nameAt(bytes: Native<Buffer>, at: number): string {
   const end = at + 1 + (bytes[at] as number);
   return names.find(bytes, at + 1, end) ?? names.keep(textAt(bytes, at), bytes, at + 1, end);
 }

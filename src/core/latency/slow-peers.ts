@@ -1,3 +1,4 @@
+import { middlesOf } from "../../base/median.ts";
 import { type Echo, type Report, Tag } from "../../protocol/frames.ts";
 import { limits as protocolLimits } from "../../protocol/limits.ts";
 import type { Peer } from "../membership/peer.ts";
@@ -87,7 +88,8 @@ export class SlowPeers {
     if (nowMs < this.dueMs && nowMs < this.#silenceMs) return;
     const all = [...this.#parts.peers.all()];
     const measured = all.filter((peer) => peer.isActive);
-    const typicalMs = lowerMedian(measured.map((peer) => latencyOf(peer).roundTrips.leastMs));
+    // The lower middle counts, so that one slow peer of two does not set the standard.
+    const [typicalMs] = middlesOf(measured.map((peer) => latencyOf(peer).roundTrips.leastMs));
     this.#lateMs = Math.max(limits.lateMsMin, limits.lateFactor * typicalMs);
     const passedMs = Math.min(nowMs - this.#tickedMs, limits.echoEveryMsMax);
     this.#tickedMs = nowMs;
@@ -257,9 +259,4 @@ function isCutOff(peer: Peer, nowMs: number): boolean {
   const isAlive =
     Math.max(lastHeardMs, suspicion.vouchedMs) > waitsSinceMs + protocolLimits.heartbeatMs;
   return state === "up" && isAlive && nowMs >= waitsSinceMs + protocolLimits.leaseMs;
-}
-
-/** Of two values this is the smaller, so that one slow peer of two does not set the standard. */
-function lowerMedian(values: readonly number[]): number {
-  return values.toSorted((one, other) => one - other)[(values.length - 1) >> 1] ?? 0;
 }

@@ -1,17 +1,15 @@
-import type { TrieRange } from "../../protocol/frames.ts";
 import { limits as protocolLimits } from "../../protocol/limits.ts";
 import { inquiryOf, questionPauseMs } from "../latency/inquiry.ts";
 import { limits as latencyLimits } from "../latency/limits.ts";
 import type { Peer } from "../membership/peer.ts";
 import type { Uses } from "../membership/uses.ts";
 import { limits as reconcileLimits } from "../reconcile/limits.ts";
-import type { Puller } from "../reconcile/puller.ts";
-import type { Store } from "../store/store.ts";
+import { type PullParts, RecordPull } from "../reconcile/record-pull.ts";
 import { limits } from "./limits.ts";
 import type { Receipts } from "./receipts.ts";
 
 interface Read {
-  readonly range: TrieRange;
+  readonly id: string;
   readonly done: (isFresh: boolean) => void;
   /** How many pauses the node had had when the read began. */
   readonly pauses: number;
@@ -20,14 +18,11 @@ interface Read {
 interface Batch {
   readonly reads: readonly Read[];
   beganMs: number;
-  /** When each peer may be asked again, or Infinity while its transfer runs. */
-  readonly retryMs: Map<Peer, number>;
+  readonly pulls: Map<Peer, RecordPull>;
   readonly answeredBy: Set<Peer>;
 }
 
-interface Parts extends Uses<"counters"> {
-  readonly store: Store;
-  readonly puller: Puller;
+interface Parts extends PullParts, Uses<"counters"> {
   readonly receipts: Receipts;
 }
 
@@ -57,8 +52,7 @@ export class ReadRepair {
 
   /** Calls `done` later: with false if a reachable peer has not sent its copy in time. */
   read(id: string, done: (isFresh: boolean) => void): void {
-    const range = { level: 8, prefix: this.#parts.store.records.hashOf(id).high >>> 0 };
-    this.#queue.push({ range, done, pauses: this.#pauses });
+    this.#queue.push({ id, done, pauses: this.#pauses });
     this.#dueMs = Number.NEGATIVE_INFINITY;
   }
 
@@ -100,20 +94,16 @@ export class ReadRepair {
   #begin(isRemote: boolean, nowMs: number): Batch {
     const reads = this.#queue.splice(0, reconcileLimits.readRepairBatchMax);
     if (isRemote) this.#parts.counters.consistency.remoteReads += reads.length;
-    this.#batch = { reads, beganMs: nowMs, retryMs: new Map(), answeredBy: new Set() };
+    this.#batch = { reads, beganMs: nowMs, pulls: new Map(), answeredBy: new Set() };
     return this.#batch;
   }
 
-  #ask(peer: Peer, { reads, beganMs, retryMs, answeredBy }: Batch, nowMs: number): void {
+  #ask(peer: Peer, { reads, beganMs, pulls, answeredBy }: Batch, nowMs: number): void {
     const quietSinceMs = Math.max(beganMs, inquiryOf(peer).askedMs);
     if (nowMs >= quietSinceMs + questionPauseMs(nowMs - beganMs))
       this.#parts.receipts.question(peer, nowMs);
-    if (nowMs < (retryMs.get(peer) ?? nowMs)) return;
-    retryMs.set(peer, Number.POSITIVE_INFINITY);
-    const ranges = new Map(reads.map(({ range }) => [range.prefix, range]));
-    this.#parts.puller.read(peer, [...ranges.values()], nowMs, (isComplete) => {
-      if (isComplete) answeredBy.add(peer);
-      else retryMs.set(peer, nowMs + latencyLimits.questionRetryMs);
-    });
+    const pull = pulls.get(peer) ?? new RecordPull(this.#parts, peer, nowMs);
+    pulls.set(peer, pull);
+    if (nowMs >= pull.dueMs) pull.ask(reads, nowMs, () => answeredBy.add(peer));
   }
 }

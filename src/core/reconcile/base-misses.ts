@@ -1,12 +1,9 @@
 import { compareStamps, type Stamp } from "../../session/stamp.ts";
-import type { Counters } from "../counters.ts";
-import { limits as latencyLimits } from "../latency/limits.ts";
 import type { Peer } from "../membership/peer.ts";
-import type { Store } from "../store/store.ts";
+import type { Uses } from "../membership/uses.ts";
 import { limits as streamLimits } from "../stream/limits.ts";
 import { streamOf, syncEventsOf } from "../stream/peer-stream.ts";
-import { limits } from "./limits.ts";
-import type { Puller } from "./puller.ts";
+import { type PullParts, RecordPull } from "./record-pull.ts";
 
 /** A peer's write that arrived as a difference from a version that this node lacks. */
 export interface BaseMiss {
@@ -22,8 +19,12 @@ interface Miss extends BaseMiss {
 /** The misses in one peer's stream, the oldest first. */
 interface Queue {
   misses: Miss[];
-  /** When to ask next, or Infinity during a transfer. */
-  askMs: number;
+  readonly pull: RecordPull;
+}
+
+interface Parts extends PullParts, Uses<"counters"> {
+  /** Called when a sequence number of the peer is given up. */
+  onLost(peer: Peer): void;
 }
 
 /**
@@ -34,23 +35,19 @@ interface Queue {
  * is left to anti-entropy, like a lost datagram.
  */
 export class BaseMisses {
-  readonly #store: Store;
-  readonly #puller: Puller;
-  readonly #counters: Counters["stream"];
-  readonly #onLost: (peer: Peer) => void;
+  readonly #parts: Parts;
   readonly #queues = new Map<Peer, Queue>();
 
-  /** `onLost` is called when a sequence number of the peer is given up. */
-  constructor(store: Store, puller: Puller, counters: Counters, onLost: (peer: Peer) => void) {
-    this.#store = store;
-    this.#puller = puller;
-    this.#counters = counters.stream;
-    this.#onLost = onLost;
+  constructor(parts: Parts) {
+    this.#parts = parts;
   }
 
   add(peer: Peer, sequence: number, { id, stamp }: BaseMiss, nowMs: number): void {
-    this.#counters.baseMisses += 1;
-    const queue = this.#queues.get(peer) ?? { misses: [], askMs: nowMs };
+    this.#parts.counters.stream.baseMisses += 1;
+    const queue = this.#queues.get(peer) ?? {
+      misses: [],
+      pull: new RecordPull(this.#parts, peer, nowMs),
+    };
     this.#queues.set(peer, queue);
     if (queue.misses.length >= streamLimits.baseMissesMax) {
       this.#giveUp(peer, sequence);
@@ -63,7 +60,7 @@ export class BaseMisses {
   tick(nowMs: number): void {
     if (this.#queues.size === 0) return;
     for (const [peer, queue] of this.#queues) {
-      if (nowMs < queue.askMs) continue;
+      if (nowMs < queue.pull.dueMs) continue;
       const isLate = ({ giveUpMs }: Miss) => peer.state !== "up" || nowMs >= giveUpMs;
       for (const miss of queue.misses) if (isLate(miss)) this.#giveUp(peer, miss.sequence);
       this.#keep(
@@ -79,7 +76,7 @@ export class BaseMisses {
   get dueMs(): number {
     let dueMs = Number.POSITIVE_INFINITY;
     if (this.#queues.size === 0) return dueMs;
-    for (const { askMs } of this.#queues.values()) dueMs = Math.min(dueMs, askMs);
+    for (const { pull } of this.#queues.values()) dueMs = Math.min(dueMs, pull.dueMs);
     return dueMs;
   }
 
@@ -89,18 +86,7 @@ export class BaseMisses {
   }
 
   #ask(peer: Peer, queue: Queue, nowMs: number): void {
-    const prefixes = new Set<number>();
-    let count = 0;
-    for (const { id } of queue.misses) {
-      if (prefixes.size === limits.readRepairBatchMax) break;
-      prefixes.add(this.#store.records.hashOf(id).high >>> 0);
-      count += 1;
-    }
-    const ranges = [...prefixes].map((prefix) => ({ level: 8, prefix }));
-    queue.askMs = Number.POSITIVE_INFINITY;
-    this.#puller.read(peer, ranges, nowMs, (isComplete) => {
-      queue.askMs = isComplete ? nowMs : nowMs + latencyLimits.questionRetryMs;
-      if (!isComplete) return;
+    queue.pull.ask(queue.misses, nowMs, (count) => {
       for (const miss of queue.misses.slice(0, count)) this.#check(peer, miss);
       this.#keep(peer, queue, queue.misses.slice(count));
     });
@@ -108,9 +94,9 @@ export class BaseMisses {
 
   /** The sender may have evicted the record since, or it may not fit into this node's store. */
   #check(peer: Peer, { id, stamp, sequence }: Miss): void {
-    const record = this.#store.peek(id);
+    const record = this.#parts.store.peek(id);
     if (record !== undefined && compareStamps(record.newest, stamp) >= 0) return;
-    if (this.#store.hasStub(id)) streamOf(peer).incoming.markLost(sequence);
+    if (this.#parts.store.hasStub(id)) streamOf(peer).incoming.markLost(sequence);
     else this.#giveUp(peer, sequence);
   }
 
@@ -120,9 +106,9 @@ export class BaseMisses {
   }
 
   #giveUp(peer: Peer, sequence: number): void {
-    this.#counters.baseMissesLost += 1;
+    this.#parts.counters.stream.baseMissesLost += 1;
     streamOf(peer).incoming.markLost(sequence);
     syncEventsOf(peer).lost();
-    this.#onLost(peer);
+    this.#parts.onLost(peer);
   }
 }

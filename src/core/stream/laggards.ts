@@ -1,3 +1,4 @@
+import { middlesOf } from "../../base/median.ts";
 import type { Counters } from "../counters.ts";
 import type { Feedback } from "./feedback.ts";
 import { limits } from "./limits.ts";
@@ -60,7 +61,6 @@ export function readmitLaggards(receivers: readonly Receiver[], nowMs: number): 
 function isOutlier(receiver: Receiver, served: readonly Receiver[]): boolean {
   if (receiver.feedback.share <= outlierShare) return false;
   const others = served.filter((other) => other !== receiver);
-  const shares = others.map(({ feedback }) => feedback.share).sort((a, b) => a - b);
-  const median = shares[Math.floor(shares.length / 2)];
-  return median !== undefined && median < othersShareMax;
+  const [, median] = middlesOf(others.map(({ feedback }) => feedback.share));
+  return others.length > 0 && median < othersShareMax;
 }

@@ -1,3 +1,4 @@
+import { medianOf } from "../../base/median.ts";
 import { limits } from "../../protocol/limits.ts";
 import type { PeerClock } from "../membership/peer-clock.ts";
 
@@ -56,10 +57,4 @@ function compareGroups(left: ClockGroup, right: ClockGroup): number {
   if (left.records > 2 * right.records) return -1;
   if (right.records > 2 * left.records) return 1;
   return right.aheadMs - left.aheadMs;
-}
-
-export function medianOf(values: readonly number[]): number {
-  const sorted = [...values].sort((left, right) => left - right);
-  const [low, high] = [(sorted.length - 1) >> 1, sorted.length >> 1];
-  return ((sorted[low] ?? 0) + (sorted[high] ?? 0)) / 2;
 }

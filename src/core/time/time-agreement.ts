@@ -1,3 +1,4 @@
+import { medianOf } from "../../base/median.ts";
 import type { Now } from "../../base/now.ts";
 import type { Datagram } from "../../protocol/frames.ts";
 import { limits as protocolLimits } from "../../protocol/limits.ts";
@@ -10,7 +11,7 @@ import { sharesTime } from "../peer-view.ts";
 import { roundsOf } from "../reconcile/rounds.ts";
 import type { Store } from "../store/store.ts";
 import { acceptStampsOf, syncEventsOf } from "../stream/peer-stream.ts";
-import { type ClockGroup, clockGroupsOf, medianOf, type Voter } from "./clock-groups.ts";
+import { type ClockGroup, clockGroupsOf, type Voter } from "./clock-groups.ts";
 import { type ClusterTime, isAdoptable } from "./cluster-time.ts";
 import { limits } from "./limits.ts";
 import { forgetLead, isStrangerAhead, standstillMs } from "./time-jumps.ts";

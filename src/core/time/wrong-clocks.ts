@@ -1,3 +1,4 @@
+import { middlesOf } from "../../base/median.ts";
 import type { Now } from "../../base/now.ts";
 import { limits } from "../../protocol/limits.ts";
 import type { Peer } from "../membership/peer.ts";
@@ -28,8 +29,7 @@ export function wrongClocks(time: ClusterTime, peers: PeerTable, now: Now): Wron
     delayMs = Math.max(delayMs, Math.min(peer.clock.proofMs, confirmMs));
     shown.push({ peer, aheadMs: followedMs + peer.clock.machineAheadMs });
   }
-  const sorted = shown.map(({ aheadMs }) => aheadMs).sort((left, right) => left - right);
-  const [low = 0, high = 0] = [sorted[(sorted.length - 1) >> 1], sorted[sorted.length >> 1]];
+  const [low, high] = middlesOf(shown.map(({ aheadMs }) => aheadMs));
   const medianMs = Math.abs(low) < Math.abs(high) ? low : high;
   return shown
     .map(({ peer, aheadMs }) => ({ peer, aheadMs: aheadMs - medianMs }))

@@ -1,6 +1,6 @@
+import type { Native } from "../../base/native-text.ts";
 import { TextCache } from "../../base/text-cache.ts";
 import type { Value } from "../../session/record.ts";
-import type { NativeBuffer } from "./output-buffer.ts";
 
 /**
  * The part of MessagePack that the local protocol is made of: nil, booleans, numbers, text, bytes,
@@ -15,21 +15,21 @@ import type { NativeBuffer } from "./output-buffer.ts";
 
 const two32 = 4_294_967_296;
 const names = new TextCache();
-const noBytes = Buffer.alloc(0) as NativeBuffer;
+const noBytes = Buffer.alloc(0) as Native<Buffer>;
 
 /**
  * Reads a client's bytes. It never throws: on a value of another kind than asked for, and past the
  * end, it sets `failed` and returns empty values from then on. So a decoder checks once.
  */
 export class MsgpackReader {
-  #buffer: NativeBuffer = noBytes;
+  #buffer: Native<Buffer> = noBytes;
   #position = 0;
   #end = 0;
   #failed = false;
   #textBytes = 0;
 
   reset(buffer: Buffer, start: number, end: number): void {
-    this.#buffer = buffer as NativeBuffer;
+    this.#buffer = buffer as Native<Buffer>;
     this.#position = start;
     this.#end = end;
     this.#failed = false;

@@ -1,13 +1,6 @@
+import type { Native } from "../../base/native-text.ts";
 import type { Value } from "../../session/record.ts";
 import { borrow, giveBack, isPooled } from "./buffer-pool.ts";
-
-/** Native methods of Buffer that its type declarations omit; half the cost of `toString`. */
-export interface NativeBuffer extends Buffer {
-  latin1Slice(start: number, end: number): string;
-  utf8Slice(start: number, end: number): string;
-  latin1Write(text: string, offset: number, length: number): number;
-  utf8Write(text: string, offset: number, length: number): number;
-}
 
 /** The part of a socket that sending needs. */
 interface Sink {
@@ -19,7 +12,7 @@ interface Sink {
 /** Memory that grows on demand. What is written gathers there until the owner sends it at once. */
 export class OutputBuffer {
   readonly #bytesInitial: number;
-  protected buffer: NativeBuffer;
+  protected buffer: Native<Buffer>;
   /** Where the next byte goes. */
   protected end = 0;
   /** What lies before was taken, and is sent later. */
@@ -29,7 +22,7 @@ export class OutputBuffer {
 
   constructor(bytesInitial = 65_536) {
     this.#bytesInitial = bytesInitial;
-    this.buffer = borrow(bytesInitial) as NativeBuffer;
+    this.buffer = borrow(bytesInitial) as Native<Buffer>;
   }
 
   get position(): number {
@@ -89,7 +82,7 @@ export class OutputBuffer {
 
   /** The memory is still being sent, so new memory takes its place. */
   renew(): void {
-    this.buffer = borrow(this.#bytesInitial) as NativeBuffer;
+    this.buffer = borrow(this.#bytesInitial) as Native<Buffer>;
     this.end = 0;
     this.#start = 0;
     this.#isKept = false;
@@ -126,7 +119,7 @@ export class OutputBuffer {
   protected reserve(bytes: number): void {
     const needed = this.end + bytes;
     if (needed <= this.buffer.length) return;
-    const grown = borrow(Math.max(needed, 2 * this.buffer.length)) as NativeBuffer;
+    const grown = borrow(Math.max(needed, 2 * this.buffer.length)) as Native<Buffer>;
     this.buffer.copy(grown, 0, this.#start, this.end);
     if (this.#isOnlyUser()) giveBack(this.buffer);
     this.buffer = grown;

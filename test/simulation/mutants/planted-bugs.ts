@@ -798,7 +798,7 @@ const pace: readonly PlantedBug[] = [
   {
     name: "a laggard counts like any other",
     file: "core/stream/laggards.js",
-    find: "return median !== undefined && median < othersShareMax;",
+    find: "return others.length > 0 && median < othersShareMax;",
     replace: "return false;",
     why: "one slow node slows all others down",
     test: "simulation/scenarios/replication/pacing",

@@ -1,12 +1,7 @@
 import { isUtf8 } from "node:buffer";
+import type { Native } from "../../../base/native-text.ts";
 import type { Value } from "../../../session/record.ts";
 import { bytesTag, headerBytesOf, textTag } from "../keyspace/stored-value.ts";
-
-/** Buffer's type declarations omit these native methods, which cost half as much as `toString`. */
-interface NativeBuffer extends Buffer {
-  latin1Slice(start: number, end: number): string;
-  utf8Slice(start: number, end: number): string;
-}
 
 /** Below this length a loop checks for text faster than a native call. */
 const shortBytes = 64;
@@ -17,7 +12,7 @@ const keptMax = 256;
  * each argument is no longer needed, and `value` overwrites it.
  */
 export class Arguments {
-  #buffer: NativeBuffer = Buffer.alloc(0) as NativeBuffer;
+  #buffer: Native<Buffer> = Buffer.alloc(0) as Native<Buffer>;
   /** The command starts here, and all offsets are relative to it. */
   #base = 0;
   #count = 0;
@@ -69,7 +64,7 @@ export class Arguments {
   /** Sets where the command is, and whether its bytes are known to be ASCII. */
   locate(buffer: Buffer, base: number, isAscii = false): void {
     this.#isAscii = isAscii;
-    this.#buffer = buffer as NativeBuffer;
+    this.#buffer = buffer as Native<Buffer>;
     this.#base = base;
   }
 
@@ -78,7 +73,7 @@ export class Arguments {
     const copy = new Arguments();
     copy.#buffer = Buffer.from(
       this.#buffer.subarray(this.#base, this.#base + this.bytes),
-    ) as NativeBuffer;
+    ) as Native<Buffer>;
     copy.#count = this.#count;
     copy.#starts = this.#starts.slice(0, this.#count);
     copy.#ends = this.#ends.slice(0, this.#count);
