@@ -2,6 +2,7 @@ import { promisify } from "node:util";
 import type { DestroyAllResult } from "../client/connect.ts";
 import type { StoredSession } from "./cookies/cookie-session.ts";
 import { CookieSessions, type LoadedSession } from "./cookies/cookie-sessions.ts";
+import { reserving } from "./engine/attributes.ts";
 import { Baseline } from "./engine/baseline.ts";
 import {
   type Answer,
@@ -28,10 +29,10 @@ export type SessioncastStoreOptions = StoreOptions;
 type Generate = (request: SessionRequest) => void;
 
 /** Has every name that express-session's session objects reserve. */
-const sessionLike: object = Object.assign(Object.create(Session.prototype), { id: "", req: null });
+const sessionLike = reserving(Session.prototype, "id", "req");
 const { touch: renewCookie } = Session.prototype;
 /** Reserves only `__proto__`, which not even a plain object can hold. */
-const plainLike: object = Object.assign(Object.create(null), { ["__proto__"]: null });
+const plainLike = reserving(null, "__proto__");
 
 /**
  * A store for express-session that keeps sessions in the local sidecar. A request saves only the
@@ -195,10 +196,9 @@ export class SessioncastStore extends Store {
       const asked = request.session ? undefined : request.sessionID;
       generate?.(request);
       const { session, sessionID: id = "" } = request;
-      const isReplaced = asked !== undefined && asked === this.#replacedId;
-      if (asked) this.#engine.rotations.missed(asked, id);
-      if (session)
-        this.#attach(request, session, new Baseline(id, isReplaced ? "replaced" : "absent"));
+      const missed = asked ? { id: asked, isReplaced: asked === this.#replacedId } : undefined;
+      const baseline = this.#engine.rotations.insteadOf(missed, id);
+      if (session) this.#attach(request, session, baseline);
     };
   }
 

@@ -1,6 +1,7 @@
 import { lru } from "../base/lru.ts";
 import type { StoredSession } from "./cookies/cookie-session.ts";
 import { CookieSessions } from "./cookies/cookie-sessions.ts";
+import { reserving } from "./engine/attributes.ts";
 import { Baseline } from "./engine/baseline.ts";
 import { type Callback, type ResultCallback, settle, settleDone } from "./engine/callback.ts";
 import type { Visit } from "./engine/consistency.ts";
@@ -17,6 +18,7 @@ import {
   sessionGone,
 } from "./login/fastify-generations.ts";
 import { cookiesExcept } from "./login/outdated-cookie.ts";
+import type { MissedId } from "./login/rotations.ts";
 
 export type { StoredSession } from "./cookies/cookie-session.ts";
 export type SessioncastStoreOptions = StoreOptions;
@@ -52,13 +54,12 @@ type HookArguments = [request: Request, reply: Reply, done: Done];
 interface RequestState {
   /** Undefined unless `consistency` is "session". */
   readonly visit: Visit | undefined;
-  /** The id that the browser sent, if this node has no session for it. */
-  missed: { readonly id: string; readonly isReplaced: boolean } | undefined;
+  missed?: MissedId;
   /** The baseline of the session that the request started with, unless that is new. */
-  baseline: Baseline | undefined;
-  id: string | undefined;
+  baseline?: Baseline;
+  id?: string;
   /** The cookie options of the request's session. */
-  cookie: object | undefined;
+  cookie?: object | undefined;
 }
 
 interface Ending {
@@ -75,23 +76,12 @@ interface Ending {
  */
 const baselineKey = Symbol("sessioncast.baseline");
 
-const unseen = { missed: undefined, baseline: undefined, id: undefined, cookie: undefined };
-
 /** Has every name that the plugin's session objects reserve. */
-const sessionLike = {
-  options: undefined,
-  touch: undefined,
-  regenerate: undefined,
-  get: undefined,
-  set: undefined,
-  destroy: undefined,
-  reload: undefined,
-  save: undefined,
-  isModified: undefined,
-  isSaved: undefined,
-  sessionId: "",
-  encryptedSessionId: "",
-};
+const sessionLike = reserving(
+  Object.prototype,
+  ..."options touch regenerate get set destroy reload save isModified isSaved".split(" "),
+  ..."sessionId encryptedSessionId".split(" "),
+);
 
 /**
  * A store for `@fastify/session` that keeps sessions in the local sidecar. A request saves only the
@@ -267,7 +257,7 @@ export class SessioncastStore extends ClosableStore {
 
   #enter(request: Request, next: Done): void {
     const visit = this.engine.consistency?.visit(request.headers.cookie);
-    const state: RequestState = { visit, ...unseen };
+    const state: RequestState = { visit };
     this.#states.set(request, state);
     this.#state = state;
     try {
@@ -281,10 +271,10 @@ export class SessioncastStore extends ClosableStore {
     const state = this.#rememberSession(request);
     const { missed, id } = state ?? {};
     if (state && missed && id !== undefined && request.session) {
-      this.engine.rotations.missed(missed.id, id);
+      const baseline = this.engine.rotations.insteadOf(missed, id);
       if (missed.isReplaced) {
-        state.baseline = new Baseline(id, "replaced");
-        this.#baselines.set(request.session, state.baseline);
+        state.baseline = baseline;
+        this.#baselines.set(request.session, baseline);
         this.#placeholders.set(id, true);
       }
     }

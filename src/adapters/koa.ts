@@ -1,6 +1,6 @@
 import type { Session } from "../client/connect.ts";
 import { asDuration } from "./cookies/cookie-session.ts";
-import { attributesOf, withAttributes } from "./engine/attributes.ts";
+import { attributesOf, reserving, withAttributes } from "./engine/attributes.ts";
 import { Baseline } from "./engine/baseline.ts";
 import type { Visit } from "./engine/consistency.ts";
 import { ClosableStore } from "./engine/store-base.ts";
@@ -8,6 +8,7 @@ import type { StoreOptions } from "./engine/store-options.ts";
 import { sendAfter } from "./express/socket-hold.ts";
 import { formerOwnerName, guestValuesName, Inheritance, lastOwnerOf } from "./login/inheritance.ts";
 import { dropCookie } from "./login/outdated-cookie.ts";
+import type { MissedId } from "./login/rotations.ts";
 
 export type SessioncastStoreOptions = StoreOptions;
 
@@ -33,8 +34,7 @@ interface RequestState {
   readonly visit: Visit | undefined;
   /** The baselines of the request's sessions, by key. */
   readonly baselines: Map<string, Baseline>;
-  /** The key that the browser has sent, if it has no session here. */
-  missed?: { readonly key: string; readonly isReplaced: boolean };
+  missed?: MissedId;
   /** The session that `regenerate` has ended, until the next one is saved. */
   retired?: Baseline | undefined;
   inheritance?: Inheritance;
@@ -47,21 +47,13 @@ const endName = "_expire";
 /** koa-session's own fields. It does not load other names that start with an underscore. */
 const ownNames = ["_maxAge", "_session"];
 /** Has every name that koa-session's session objects reserve. */
-const sessionLike = {
-  isNew: false,
-  _requireSave: false,
-  length: 0,
-  populated: false,
-  maxAge: 0,
-  externalKey: "",
-  toJSON: undefined,
-  save: undefined,
-  regenerate: undefined,
-  manuallyCommit: undefined,
-  commit: undefined,
-  [formerOwnerName]: undefined,
-  [guestValuesName]: undefined,
-};
+const sessionLike = reserving(
+  Object.prototype,
+  ..."isNew _requireSave length populated maxAge externalKey toJSON".split(" "),
+  ..."save regenerate manuallyCommit commit".split(" "),
+  formerOwnerName,
+  guestValuesName,
+);
 
 /**
  * A store for koa-session that keeps sessions in the local sidecar. A request saves only the
@@ -87,7 +79,7 @@ export class SessioncastStore extends ClosableStore {
     }
     if (typeof loaded === "string") {
       state.baselines.delete(key);
-      state.missed = { key, isReplaced: loaded === "replaced" };
+      state.missed = { id: key, isReplaced: loaded === "replaced" };
       return undefined;
     }
     const { session, attributes } = withAttributes(loaded.attributes, sessionLike);
@@ -220,10 +212,7 @@ export class SessioncastStore extends ClosableStore {
 
   /** A key that the request has not loaded is one that koa-session generated for a new session. */
   #baselineOf({ baselines, missed }: RequestState, key: string): Baseline {
-    const known = baselines.get(key);
-    if (known !== undefined) return known;
-    if (missed !== undefined) this.engine.rotations.missed(missed.key, key);
-    const baseline = new Baseline(key, missed?.isReplaced ? "replaced" : "absent");
+    const baseline = baselines.get(key) ?? this.engine.rotations.insteadOf(missed, key);
     baselines.set(key, baseline);
     return baseline;
   }

@@ -183,17 +183,8 @@ class CookieSession implements WebSession {
     const isAgain =
       owner === undefined
         ? Object.keys(values).some((name) => Object.hasOwn(data, name))
-        : this.#namesUser(values);
+        : this.#sessions.engine.namesUser(values);
     return isAgain && this.#cookie.isLonger(choice) ? {} : choice;
-  }
-
-  /** The `owner` function may throw for partial data, as `data.user.id` does. */
-  #namesUser(values: object): boolean {
-    try {
-      return Boolean(this.#sessions.engine.ownerOf(values));
-    } catch {
-      return false;
-    }
   }
 
   #sendId(): void {

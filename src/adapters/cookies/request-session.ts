@@ -2,7 +2,13 @@ import { randomBytes } from "node:crypto";
 import type { EventEmitter } from "node:events";
 import { assign } from "../../base/assign.ts";
 import type { Session } from "../../client/connect.ts";
-import { type Attribute, attributesOf, Json, withAttributes } from "../engine/attributes.ts";
+import {
+  type Attribute,
+  attributesOf,
+  Json,
+  reserving,
+  withAttributes,
+} from "../engine/attributes.ts";
 import { Baseline, type Owner } from "../engine/baseline.ts";
 import { endName, endOf } from "../engine/fixed-end.ts";
 import { markName } from "../engine/namespace.ts";
@@ -58,16 +64,9 @@ type Data = Record<string, unknown>;
 const idBytes = 24;
 const idleName = "sessioncast.idle";
 const choiceName = "sessioncast.lifetime";
+const ownNames = [endName, idleName, choiceName, formerOwnerName, guestValuesName, markName];
 /** The names that an app cannot use in a session's data. */
-const reserved: object = Object.assign(Object.create(null), {
-  ["__proto__"]: null,
-  [endName]: null,
-  [idleName]: null,
-  [choiceName]: null,
-  [formerOwnerName]: null,
-  [guestValuesName]: null,
-  [markName]: null,
-});
+const reserved = reserving(null, "__proto__", ...ownNames);
 const nothing = new Baseline("", "absent");
 
 /** `place` names the store in messages. */

@@ -33,6 +33,14 @@ export class Json extends Composite {
 /** Captures the value of one attribute, or returns undefined if JSON would omit it. */
 export type AttributeMaker = (name: string, value: unknown) => Attribute | undefined;
 
+/** Returns an `own` for the functions below: it has these names, and those of the prototype. */
+export function reserving(prototype: object | null, ...names: string[]): object {
+  return Object.assign(
+    Object.create(prototype),
+    Object.fromEntries(names.map((name) => [name, 0])),
+  );
+}
+
 /**
  * Captures the attributes of a session for saving. Throws SESSIONCAST_INVALID for a value that JSON
  * cannot represent (a BigInt, a cycle), and for a name that the framework's session object `own`

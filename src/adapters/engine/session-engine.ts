@@ -176,6 +176,15 @@ export class SessionEngine {
     return owner === null ? null : this.sessions.ownerOf(owner);
   }
 
+  /** False also if the `owner` option throws, as `data.user.id` does for partial values. */
+  namesUser(values: object): boolean {
+    try {
+      return Boolean(this.ownerOf(values));
+    } catch {
+      return false;
+    }
+  }
+
   /**
    * Stores the attributes that this request has changed. A session that was destroyed meanwhile
    * stays destroyed. Saves of one session run in order, even if the caller does not await them.
@@ -319,14 +328,8 @@ export class SessionEngine {
 
   /** Call this once the request has filled a regenerated session; see `Rotations.conclude`. */
   conclude(baseline: Baseline, values: object): Promise<void> | undefined {
-    const ended = this.rotations.conclude(baseline, values, () => {
-      try {
-        return this.ownerOf(values);
-      } catch {
-        // The save reports this. Here the error page itself may be ending.
-        return undefined;
-      }
-    });
+    // A save reports an `owner` that throws. Here the error page itself may be ending.
+    const ended = this.rotations.conclude(baseline, values, () => this.namesUser(values));
     if (ended !== undefined) void this.#track(baseline.id, ended);
     return ended;
   }

@@ -2,7 +2,7 @@ import { createHash } from "node:crypto";
 import { codeOf } from "../../base/error-code.ts";
 import { lru } from "../../base/lru.ts";
 import { type Client, isUnavailable, type Session } from "../../client/connect.ts";
-import { Baseline, type Owner } from "../engine/baseline.ts";
+import { Baseline } from "../engine/baseline.ts";
 import { type Namespace, notePrefix } from "../engine/namespace.ts";
 import { limits } from "../limits.ts";
 
@@ -12,6 +12,12 @@ export interface ReplacedId {
   readonly heirs: readonly Session[];
   /** The digests that `begin` was given. */
   readonly guestValues: readonly unknown[];
+}
+
+/** An id that a browser has sent, and for which this node has no session. */
+export interface MissedId {
+  readonly id: string;
+  readonly isReplaced: boolean;
 }
 
 const noteLifetime = { idleMs: 0, absoluteMs: limits.replacedIdMs };
@@ -67,11 +73,16 @@ export class Rotations {
   }
 
   /**
-   * Records that the framework did not find session `id`, and created another. The app can destroy
-   * only the new one. But `id` may still be replicating from another node, so a logout must end
-   * both.
+   * Returns the baseline of a session that the framework has created because it found none. The app
+   * can destroy only this one. But the missed session may still be replicating from another node, so
+   * a logout must end both.
    */
-  missed(id: string, newId: string): void {
+  insteadOf(missed: MissedId | undefined, newId: string): Baseline {
+    if (missed !== undefined) this.#noteMissed(missed.id, newId);
+    return new Baseline(newId, missed?.isReplaced ? "replaced" : "absent");
+  }
+
+  #noteMissed(id: string, newId: string): void {
     if (id !== newId) this.#missed.set(newId, { id, wasLoaded: false });
   }
 
@@ -98,7 +109,7 @@ export class Rotations {
     const isReturningUser =
       (old.standing === "stored" && !old.isNew) || !!old.regenerated?.isReturningUser;
     next.regenerated = { from, isAfterSave, isReturningUser, isConcluded: false };
-    this.missed(from, newId);
+    this.#noteMissed(from, newId);
     return next;
   }
 
@@ -107,7 +118,7 @@ export class Rotations {
     if (earlier === undefined || later === undefined || earlier.isConcluded) return;
     earlier.isConcluded = true;
     later.isAfterSave = earlier.isAfterSave;
-    this.missed(earlier.from, later.from);
+    this.#noteMissed(earlier.from, later.from);
   }
 
   /**
@@ -121,11 +132,11 @@ export class Rotations {
   conclude(
     { id, regenerated }: Baseline,
     values: object,
-    owner: () => Owner | undefined,
+    hasUser: () => boolean,
   ): Promise<void> | undefined {
     if (regenerated === undefined || regenerated.isConcluded) return undefined;
     regenerated.isConcluded = true;
-    const isLogout = !owner() && (regenerated.isAfterSave || isBlank(values));
+    const isLogout = !hasUser() && (regenerated.isAfterSave || isBlank(values));
     return isLogout ? this.end(regenerated.from, id) : undefined;
   }
 

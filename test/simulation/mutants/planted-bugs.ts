@@ -1681,7 +1681,7 @@ const logins: readonly PlantedBug[] = [
   {
     name: "a login that saves first ends an overlapping one",
     file: "adapters/login/rotations.js",
-    find: "!owner() && (regenerated.isAfterSave",
+    find: "!hasUser() && (regenerated.isAfterSave",
     replace: "(regenerated.isAfterSave",
     why: "nobody is logged in after a double click, although the store sees the user",
     test: model,
