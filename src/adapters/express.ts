@@ -262,7 +262,10 @@ export class SessioncastStore extends Store {
     return answer(callback, (done) => settleDone(begin, HeldResponse.waitFor(done)));
   }
 
-  /** Makes a session the request's. Without the wrapper, the first one begins the exchange. */
+  /**
+   * Links a session and its baseline to the request. Without the wrapper, this creates the
+   * exchange.
+   */
   #attach(request: SessionRequest, session: object, baseline: Baseline | undefined): void {
     if (baseline !== undefined) this.#baselines.set(session, baseline);
     const known = this.#exchanges.get(request);

@@ -1,6 +1,6 @@
 /**
- * What was typed, without what a shell would have taken off it: space and the end of a line around
- * it, and a pair of quotes. Tools that read files of variables often leave them on.
+ * Removes surrounding whitespace and one pair of quotes, as a shell would have. Tools that read
+ * files of variables often leave them on.
  */
 export function bareText(typed: string): string {
   const text = typed.trim();
@@ -8,5 +8,5 @@ export function bareText(typed: string): string {
   return parts.find((part) => part !== undefined)?.trim() ?? text;
 }
 
-/** One pair around the whole; `"a","b"` is something else. */
+/** Matches one pair of quotes around the whole text, and so not `"a","b"`. */
 const quoted = /^(?:"([^"]*)"|'([^']*)'|[“”„]([^“”„]*)[“”]|[‘’‚]([^‘’‚]*)[‘’])$/;

@@ -8,8 +8,8 @@ const units: readonly (readonly [ms: number, names: readonly string[]])[] = [
 ];
 
 /**
- * Reads what people write with units: `500ms`, `30m`, `1.5 hours`, `1h30m`. Returns milliseconds,
- * or undefined for any other text; a bare number is for its caller to judge.
+ * Parses a duration such as `500ms`, `30m`, `1.5 hours` or `1h30m` into milliseconds. Returns
+ * undefined for any other text, also for a bare number.
  */
 export function parseDuration(text: string): number | undefined {
   if (!/^(?:\d{1,15}(?:\.\d{1,9})? ?[a-z]+ ?){1,6}$/.test(text)) return undefined;

@@ -1,9 +1,9 @@
 import { AssertionError } from "./assert.ts";
 
 /**
- * What went wrong without its words: the kind of the error and the places in the program, as in
- * `TypeError ERR_OUT_OF_RANGE` and lines that begin with `    at`. Messages of the runtime and of
- * libraries quote what they choked on, which may be a session id or a value.
+ * Returns an error's kind and stack without its message, as in `TypeError ERR_OUT_OF_RANGE`
+ * followed by lines that begin with `at`. Messages of Node and of libraries quote their input,
+ * which may be a session id or a value.
  */
 export function traceOf(error: unknown): string {
   if (!(error instanceof Error)) return `a ${typeof error} was thrown`;
@@ -15,7 +15,7 @@ export function traceOf(error: unknown): string {
 
 /** Anyone who throws can set the name, so a name that is not a class name is omitted. */
 function kindOf(error: Error): string {
-  // Their words are ours, and constant.
+  // The messages of assertions are constants of this program, so they are safe to show.
   if (error instanceof AssertionError) return String(error);
   return /^[A-Z]\w{0,60}$/.test(error.name) ? error.name : "Error";
 }

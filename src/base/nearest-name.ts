@@ -5,13 +5,13 @@ export function nearestName(name: string, known: readonly string[]): string {
   return nearest(known, (candidate) => nameDistance(name, candidate));
 }
 
-/** How many letters one name is off the other; large and small ones are the same. */
+/** The edit distance between two names, ignoring case. */
 export function nameDistance(left: string, right: string): number {
   const [a, b] = [left, right].map((name) => name.slice(0, comparedCharactersMax).toLowerCase());
   return editDistance(a ?? "", b ?? "");
 }
 
-/** The first of those with the least distance. */
+/** Returns the known name with the least distance, or the first of several. */
 export function nearest(known: readonly string[], distance: (candidate: string) => number): string {
   const distances = known.map((candidate) => distance(candidate));
   return known[distances.indexOf(Math.min(...distances))] ?? "";

@@ -1,6 +1,7 @@
 /**
- * A seeded generator (sfc32 by Chris Doty-Humphrey). Chance is an input of the protocol core, so a
- * whole cluster replays from one seed. Not for secrets: keys and boot ids come from node:crypto.
+ * A seeded generator (sfc32 by Chris Doty-Humphrey). Randomness is an input of the protocol core,
+ * so a whole cluster replays from one seed. Not for secrets: keys and boot ids come from
+ * node:crypto.
  */
 export class Prng {
   #a: number;
@@ -8,7 +9,7 @@ export class Prng {
   #c: number;
   #counter = 1;
 
-  /** One number is enough to replay; who must not be guessed gives all 96 bits. */
+  /** One number is enough for a replay. Pass all 96 bits if the output must not be guessed. */
   constructor(seed: number | readonly [number, number, number]) {
     const [a, b, c] = typeof seed === "number" ? spread(seed) : seed;
     this.#a = a | 0;

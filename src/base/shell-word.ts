@@ -1,4 +1,4 @@
-/** A word as a shell takes it for one; most need no quotes. */
+/** Quotes a word for a shell, unless it is safe without quotes. */
 export function shellWord(word: string): string {
   if (/^[\w./:@%+,=-]+$/.test(word)) return word;
   return `'${word.replaceAll("'", `'\\''`)}'`;

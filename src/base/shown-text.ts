@@ -1,6 +1,6 @@
 /**
- * JSON as it may be shown: it escapes control characters below U+0020 only. What a terminal would
- * obey, or not show at all, becomes an escape too, so that a line stays a line.
+ * Escapes the characters that a terminal would act on or hide, so that one line stays one line.
+ * JSON itself escapes only those below U+0020.
  */
 export function escapeUnseen(json: string): string {
   return json.replace(/[\p{Cc}\p{Cf}\p{Zl}\p{Zp}]/gu, (character) => {

@@ -1,6 +1,6 @@
 /**
- * Reads octets with a unit: `256MB`, `64 k`; undefined for any other text. Memory is counted by
- * 1024 whatever the unit is called, as operators of it do.
+ * Parses a size such as `256MB` or `64 k`, or returns undefined. All units are powers of 1024, as
+ * is usual for memory.
  */
 export function parseSize(text: string): number | undefined {
   const [, amount, unit = ""] =

@@ -115,7 +115,8 @@ export class Client extends EventEmitter<{ connect: []; disconnect: [] }> {
     this.#connection = new Connection({
       path: socket ? textOption("socket", socket) : undefined,
       timeoutMs,
-      // The sidecar forgets in another order: twice as many, so that it does not before this does.
+      // The sidecar evicts in another order than the near cache. It tracks twice as many sessions,
+      // so that it rarely forgets one that is still cached.
       trackCountMax: 2 * (this.#near?.countMax ?? 0),
       connected: () => {
         this.#watches.restart(this.#connection);
@@ -157,7 +158,7 @@ export class Client extends EventEmitter<{ connect: []; disconnect: [] }> {
       requireId(id);
       const copy = this.peek<T>(id, options);
       if (copy !== undefined) return Promise.resolve(copy);
-      // What another program stored under a name is its affair; T is the app's word for it.
+      // The cast is unchecked: the caller vouches that the value is a T.
       return this.#fetch(id, options) as Promise<Session<T> | undefined>;
     } catch (error) {
       return Promise.reject(error);
@@ -193,7 +194,7 @@ export class Client extends EventEmitter<{ connect: []; disconnect: [] }> {
   /** Resets the session's idle timeout, and changes it if `idleMs` is given. */
   async touch(id: string, options: TouchOptions = {}): Promise<WriteResult> {
     const touch = touchRequest(id, options, this.#timeoutMs);
-    // A copy shows an end that is too early then, and is not used beyond it.
+    // A plain touch keeps the cached copy. That then expires too early, which only costs a read.
     const changed = touch.idleMs === undefined ? [] : [id];
     return this.#write(changed, encodeTouch, touch);
   }
@@ -394,8 +395,8 @@ export class Client extends EventEmitter<{ connect: []; disconnect: [] }> {
   }
 
   /**
-   * `changed`: sessions whose copies end now, and again with the reply: what was read in between
-   * may be older than the write.
+   * Drops the cached copies of `changed` now, and again at the reply, since a read in between may
+   * have cached a state from before the write.
    */
   async #write<R extends WriteExtras>(
     changed: readonly string[],
@@ -463,7 +464,7 @@ export class Client extends EventEmitter<{ connect: []; disconnect: [] }> {
     );
   }
 
-  /** Outside of the reading of the socket: what a listener throws is the app's. */
+  /** Emits after the socket's read has finished, so that a listener's exception reaches the app. */
   #tell(event: "connect" | "disconnect"): void {
     process.nextTick(() => this.emit(event));
   }

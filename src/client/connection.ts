@@ -27,31 +27,31 @@ import { testSidecars } from "./test-sidecars.ts";
 import { unpackReport } from "./values.ts";
 
 export interface ConnectionOptions {
-  /** Undefined: where sidecars listen by default, looked up before each attempt. */
+  /** If undefined, the default paths are searched before each attempt. */
   readonly path: string | undefined;
   readonly timeoutMs: number;
-  /** Of so many sessions that are read, changes are to be told; 0: of none. */
+  /** For how many of the sessions that were read the sidecar reports changes. 0 turns it off. */
   readonly trackCountMax?: number;
   /** The sidecar has answered the greeting. */
   connected?(): void;
   /** The connection broke, or the first attempt to have one failed. */
   disconnected?(): void;
-  /** What a watch tells; with `trackRequestId`, of which sessions copies are not valid any more. */
+  /** Passes on the events of a watch, or under `trackRequestId` the sessions that have changed. */
   event?(requestId: number, reader: MsgpackReader): void;
 }
 
 export type Encode = (writer: MsgpackWriter, requestId: number) => void;
 
-/** One attempt to have a connection, and the connection that comes of it. */
+/** One attempt to connect, and the connection that results from it. */
 interface Link {
   socket: Socket;
   readonly path: string;
   readonly splitter: FrameSplitter;
-  /** It begins anew when the greeting is sent, since the app may have been busy until then. */
+  /** The timeout. It restarts with the greeting, since the app may have been busy until then. */
   readonly timer: NodeJS.Timeout;
-  /** Until the next try of the same attempt. */
+  /** The timer for the next try within this attempt. */
   retryTimer: NodeJS.Timeout | undefined;
-  /** When something was read last, and when the first request was sent that timed out since. */
+  /** The time of the last read, and when the first request that has timed out since was sent. */
   readMs: number;
   unansweredMs: number;
   stage: "connecting" | "greeting" | "ready";
@@ -65,16 +65,17 @@ interface Waiter {
 }
 
 /**
- * The connection to the sidecar: a request leaves at once when no other is waited for, else with
- * those of its turn in one write; replies come back in any order. There is no queue for bad times:
- * without a connection a request starts one attempt and shares its fate. After a break the
- * connection is made anew in the background, so that the next request finds it ready. Requests are
- * sent only to a sidecar that has answered the greeting: one that is stopped would do, when it goes
- * on, what was given up long before.
+ * The connection to the sidecar. A request is sent at once if no other is pending, and otherwise in
+ * one write with the others of its turn. Replies come in any order.
  *
- * A sidecar that stops says so. New requests are then postponed until the earlier ones are answered,
- * and go to a new connection, so none crosses the close. Where a supervisor holds the socket, that
- * connection waits for the next sidecar, for longer than the usual timeout.
+ * Requests are not queued through an outage: without a connection, a request starts one attempt and
+ * fails if that does. After a break the client reconnects in the background. It sends requests only
+ * once the sidecar has answered the greeting, since a paused sidecar would run them long after they
+ * have timed out.
+ *
+ * A sidecar that stops says so. New requests are then postponed until the earlier ones are
+ * answered, and go to a new connection, so none crosses the close. Where a supervisor holds the
+ * socket, that connection waits for the next sidecar, for longer than the usual timeout.
  */
 export class Connection {
   readonly #options: ConnectionOptions;
@@ -82,18 +83,18 @@ export class Connection {
   readonly #reader = new MsgpackReader();
   readonly #pending: PendingRequests;
   readonly #waiters: Waiter[] = [];
-  /** Where the socket's octets are read to, for the time that it takes to look at them. */
+  /** The receive buffer. Each read overwrites it. */
   readonly #incoming = Buffer.allocUnsafeSlow(limits.clientReadBytes);
   /**
-   * When the request was sent that was answered last, by `performance.now`. What the sidecar had to
-   * tell by then came before the answer; when that is read says nothing, for a process may be busy.
+   * When the last answered request was sent, by `performance.now`. All changes up to then were
+   * reported before its answer. The time of reading would prove nothing, as the app may be busy.
    */
   #heardMs = Number.NEGATIVE_INFINITY;
   /** The requests that wait for the greeting. They are encoded again if the sidecar is older. */
   readonly #early: (() => void)[] = [];
   /** The requests that were made after the sidecar said that it stops. */
   readonly #postponed: (() => void)[] = [];
-  /** Until then, a socket that accepts without a greeting is taken for one of a restart. */
+  /** Until then, a socket that accepts but does not greet is assumed to be held for a restart. */
   #restartUntilMs = 0;
   #isConsistent = true;
   #link: Link | undefined;
@@ -101,7 +102,7 @@ export class Connection {
   #flushDue = false;
   /** Requests that were encoded since the last write. */
   #unflushed = 0;
-  /** What listeners were last told; undefined: nothing yet. */
+  /** The last event that listeners got, if any. */
   #announced: "connected" | "disconnected" | undefined;
   #failures = 0;
   #reconnectTimer: NodeJS.Timeout | undefined;
@@ -120,7 +121,7 @@ export class Connection {
     );
   }
 
-  /** Nobody knows whether copies still hold: what was answered last was asked long ago. */
+  /** Whether the last answer is so old that the near cache may have missed changes. */
   get silent(): boolean {
     return performance.now() - this.#heardMs > limits.nearCacheSilenceMsMax;
   }
@@ -200,14 +201,16 @@ export class Connection {
     const isAlone = this.#pending.size === 1;
     if (this.#link === undefined) this.#open();
     else if (this.#link.stage === "ready") {
-      // Like Nagle (RFC 896): where nothing is waited for there is nothing to gather behind.
+      // As in Nagle's algorithm (RFC 896), requests are batched only while another is pending.
       if (isAlone) this.#flush();
       else this.#flushSoon();
     }
     if (isAlone) this.#holdProcess();
   }
 
-  /** At the end of the turn; or at once, so that the sidecar need not wait for the whole turn. */
+  /**
+   * Flushes at the end of the turn, or at once if a batch is full, so that the sidecar can begin.
+   */
   #flushSoon(): void {
     this.#unflushed += 1;
     if (this.#unflushed >= limits.clientRequestsPerWrite) this.#flush();
@@ -267,7 +270,7 @@ export class Connection {
     this.#fail(link, () => unavailable("a test sidecar has started or stopped"));
   };
 
-  /** All that is read lies in the same memory, as nothing keeps a view of what it was told. */
+  /** Connects with one reused receive buffer. That is safe, since no decoder keeps a view of it. */
   #connect(path: string): Socket {
     const callback = (bytes: number) => {
       const link = this.#link;
@@ -285,7 +288,7 @@ export class Connection {
       link.timer.refresh();
       const greeting = new MsgpackWriter(64);
       encodeHello(greeting, helloRequestId);
-      // Before any request: from the first read on.
+      // Tracking is requested with the greeting, so that it covers the first read.
       const { trackCountMax = 0 } = this.#options;
       if (trackCountMax > 0) encodeTrack(greeting, trackRequestId, trackCountMax);
       socket.write(greeting.written());
@@ -304,8 +307,8 @@ export class Connection {
   }
 
   /**
-   * So many clients wait for the sidecar to accept them that the system takes no more: where TCP
-   * would try again by itself, a Unix socket says EAGAIN. The time of the attempt runs on.
+   * Tries again when the socket's accept queue is full. TCP would do that by itself, but a Unix
+   * socket fails with EAGAIN. The timeout of the attempt keeps running.
    */
   #queueAgain(link: Link): void {
     link.retryTimer = setTimeout(() => {
@@ -365,7 +368,7 @@ export class Connection {
   }
 
   #settle(requestId: number, error: { code: string; message: string } | undefined): void {
-    // Unknown ids are of requests that timed out before.
+    // An unknown id belongs to a request that has timed out.
     const request = this.#pending.take(requestId);
     if (request === undefined) return;
     this.#heardMs = Math.max(this.#heardMs, request.deadlineMs - this.#options.timeoutMs);
@@ -383,8 +386,8 @@ export class Connection {
   }
 
   /**
-   * A sidecar that is silent although it owes an answer is stopped, or as good as that. One that
-   * asks its peers about the only session that is wanted of it may be silent for a while.
+   * Drops the connection to a sidecar that owes an answer and has long been silent. A short silence
+   * is normal while it asks its peers about the only session that was requested.
    */
   #expired(sentMs: number): void {
     const link = this.#link;
@@ -420,7 +423,7 @@ export class Connection {
     this.#announce("connected");
   }
 
-  /** What is wrong with the version that the sidecar has chosen of those that it was offered. */
+  /** Returns an error if the sidecar has chosen a protocol version that this client cannot use. */
   #mismatchOf(greeting: Record<string, unknown> | undefined): SessioncastError | undefined {
     const chosen = greeting?.protocol;
     if (typeof chosen !== "number" || !this.#reader.finished) return malformedReply();
@@ -434,7 +437,8 @@ export class Connection {
     this.#drop(error);
     const { clientReconnectMsMin, clientReconnectMsMax } = limits;
     const delayMs = backOffMs(clientReconnectMsMin, this.#failures++, clientReconnectMsMax);
-    // Half to all of it, so that the apps of a host do not all come back at the same moment.
+    // The delay varies between half and all of it, so that the apps of a host do not return at
+    // once.
     const jitteredMs = delayMs * (0.5 + Math.random() / 2);
     this.#reconnectTimer = setTimeout(() => this.#open(), jitteredMs);
     this.#holdProcess();
@@ -446,13 +450,13 @@ export class Connection {
     for (const request of this.#postponed.splice(0)) request();
   }
 
-  /** A timer that is over must not be told any more whether it holds the process. */
+  /** Forgets the timer too, so that `#holdProcess` does not touch it any more. */
   #endReconnecting(): void {
     clearTimeout(this.#reconnectTimer);
     this.#reconnectTimer = undefined;
   }
 
-  /** Lets go of the connection or attempt, and of everything that waited for it. */
+  /** Closes the connection or ends the attempt, and rejects all that waited for it. */
   #drop(error: () => SessioncastError): void {
     const link = this.#link;
     this.#link = undefined;

@@ -23,23 +23,23 @@ export interface NearCacheStats {
   readonly bytes: number;
 }
 
-/** What an entry takes besides the octets of the reply; estimated, rounded up. */
+/** The estimated memory of an entry without its reply, rounded up. */
 const entryBytes = 300;
 
-/** One session as the sidecar answered it, and as an object once somebody has asked again. */
+/** A session as the sidecar has sent it. From its second read on, it is also kept as an object. */
 interface Entry {
   readonly reply: Buffer;
   readonly stamp: string;
   readonly expiresAt: number;
-  /** Frozen, so that all may have it; null: it cannot be frozen. */
+  /** The frozen object that all readers share, or null if the session cannot be frozen. */
   shared: Session | null | undefined;
 }
 
 /**
- * Copies of sessions in the app's own process. The sidecar tells of each change of one that was
- * read (see `ChangeFeed`), so a copy is behind by the time that this takes, and a read of it
- * costs no system call. A sidecar that is stopped tells nothing: copies count only for a second
- * after it was last heard of, and go with the connection.
+ * Caches sessions in the app's process, so that a read costs no system call. The sidecar reports
+ * each change of a cached session (see `ChangeFeed`), so a copy is stale only while that report
+ * travels. A paused sidecar reports nothing, so copies are used only for a second after its last
+ * answer, and are dropped with the connection.
  */
 export class NearCache {
   readonly countMax: number;
@@ -68,8 +68,8 @@ export class NearCache {
   }
 
   /**
-   * Undefined: there is no copy, or none that holds the write `atLeast` for certain. `mutable`: an
-   * object of the caller's own.
+   * Returns undefined unless there is a copy that surely includes the write `atLeast`. With
+   * `mutable`, the caller gets an object of its own.
    */
   find(id: string, atLeast: string | undefined, mutable: boolean): Session | undefined {
     const entry = this.#entries.get(id);
@@ -88,7 +88,7 @@ export class NearCache {
   keep(id: string, reader: MsgpackReader, mutable: boolean): Session | undefined {
     this.#misses += 1;
     const rest = reader.rest();
-    // Memory of its own: a slice of what others share would keep all of that.
+    // The reply gets its own memory, since a slice of Node's pool would keep the whole pool alive.
     const reply = Buffer.allocUnsafeSlow(rest.length);
     rest.copy(reply);
     const session = decodeSession(id, reader);
@@ -121,8 +121,8 @@ export class NearCache {
 }
 
 /**
- * Freezes all objects and arrays of a value. False: some of it cannot be frozen (a date, a Map, a
- * Buffer), and what was frozen before that was met stays frozen.
+ * Freezes all objects and arrays of a value. Returns false at one that cannot be frozen, such as a
+ * Date, Map or Buffer. What was frozen until then stays so.
  */
 function deepFreeze(value: unknown): boolean {
   if (typeof value !== "object" || value === null) return true;

@@ -8,33 +8,33 @@ interface Waiting {
   resolve(result: unknown): void;
   reject(error: SessioncastError): void;
   readonly id: number;
-  /** By `performance.now`. */
+  /** When the request times out, by `performance.now`. */
   deadlineMs: number;
   /** How much longer it may take, because the sidecar waits for its peers. */
   readonly extraMs: number;
 }
 
-/** On every connection, the ids of the greeting and of what tracks; others come after. */
+/** On each connection, the greeting and the tracking request have these ids. Others come after. */
 export const helloRequestId = 1;
 export const trackRequestId = 2;
 
-/** Places for requests, a power of two: at first, and as many as stay when none waits. */
+/** The initial size of the table of requests, and its size when idle. It is a power of two. */
 const placesMin = 128;
 const placesKept = 16_384;
 
 /**
- * Requests that wait for a reply. All wait equally long, so they time out in the order in which
- * they came, and one timer for the oldest does for all. One with extra time gets its own timer then.
+ * The requests that wait for a reply. All have the same timeout, so one timer for the oldest is
+ * enough. A request with extra time gets its own timer once the common timeout has passed.
  */
 export class PendingRequests {
   readonly #timeoutMs: number;
   /**
-   * By the low bits of their ids, which are given in turn. Not a Map, as that makes a new table
-   * whenever as many entries have gone as it has room for, and each table leads to the next: once
-   * one has become old, V8's scavenger takes all that follow for alive, with the requests in them.
+   * The requests, indexed by the low bits of their consecutive ids. A Map would keep replacing its
+   * table, and each old table points to the next. Once one is promoted, V8's scavenger keeps all
+   * later ones alive, with the requests in them.
    */
   #places = placesFor(placesMin);
-  /** Those in whose place a later one is now. */
+  /** The requests whose place in the table a later one has taken. */
   readonly #slow = new Map<number, Waiting>();
   readonly #overtime = new Map<number, { request: Waiting; timer: NodeJS.Timeout }>();
   #size = 0;
@@ -45,8 +45,8 @@ export class PendingRequests {
   #isSending = false;
 
   /**
-   * `emptied` is called whenever the last of the requests has been settled, `expired` after some
-   * have timed out, of which the last was sent then.
+   * Calls `emptied` when no request is left, and `expired` after timeouts, with the time at which
+   * the last of those requests was sent.
    */
   constructor(timeoutMs: number, emptied: () => void, expired: (sentMs: number) => void) {
     this.#timeoutMs = timeoutMs;
@@ -85,7 +85,7 @@ export class PendingRequests {
     if (this.#size > 0) this.#watch(this.#timeoutMs);
   }
 
-  /** Undefined: none waits under this id (any more). */
+  /** Removes and returns the request with this id, if it still waits. */
   take(requestId: number): Waiting | undefined {
     const request = this.#remove(requestId);
     if (request === undefined) return undefined;
@@ -146,8 +146,7 @@ export class PendingRequests {
   }
 
   #watch(delayMs: number): void {
-    // After the app has blocked the process, replies may lie unread in the socket although their
-    // time is over: they are read before the verdict.
+    // The check waits one turn, since replies may lie unread if the app has blocked the process.
     this.#timer = setTimeout(() => setImmediate(() => this.#expire()), Math.ceil(delayMs));
     // The socket keeps the process alive while requests wait; the timer must not do so longer.
     this.#timer.unref();

@@ -27,7 +27,7 @@ import type {
 import { parseStamp } from "./stamp-text.ts";
 import { packAttributes, requireName } from "./values.ts";
 
-/** What the methods of the client are given, checked, as the requests of the sidecar take it. */
+/** Validates the arguments of the client's methods, and converts them to requests. */
 
 export const ackNames = ["ack", "ackTimeoutMs"];
 const storeNames = ["idleMs", "absoluteMs", "owner", ...ackNames];
@@ -184,12 +184,12 @@ export function requireId(id: unknown): void {
   requireText("the session id", id);
 }
 
-/** Of what it is instead only the kind is told: that may be the id of a session. */
+/** The error names only the type of a wrong value, since the value may be a session id. */
 export function requireText(what: string, text: unknown): void {
   if (typeof text !== "string") {
     throw invalid(`${what} is of type ${typeof text}, but has to be a string`);
   }
-  // That has no UTF-8: it would be stored as another character.
+  // A lone surrogate has no UTF-8 form, and would be stored as another character.
   if (!text.isWellFormed()) throw invalid(`${what} was cut in the middle of a character`);
 }
 

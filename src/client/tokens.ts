@@ -23,7 +23,7 @@ interface Client {
   destroy(id: string, options?: AckOptions): Promise<WriteResult>;
 }
 
-/** Scanners for secrets find a token in code, logs and chats by it. */
+/** This prefix lets secret scanners find a token in code, logs and chats. */
 const beginning = "sct_";
 const secretBytes = 32;
 
@@ -31,9 +31,9 @@ const secretBytes = 32;
 const returnedMarkName = "sessioncast.inheritedStanding";
 
 /**
- * Bearer tokens. What belongs to one is a session whose id is a hash of it: who sees ids, values or
- * the memory of a node has no token that could be used, and a look-up by hash takes a time that
- * tells nothing of it. See local/protocol/TOKENS.md.
+ * Bearer tokens. Each is stored as a session whose id is the token's hash. So ids, values and a
+ * node's memory reveal no usable token, and neither does the timing of a lookup. See
+ * local/protocol/TOKENS.md.
  */
 export class Tokens {
   readonly #client: Client;
@@ -83,7 +83,7 @@ export class Tokens {
       this.#endAt(old.id, endMs, confirmed(ack)),
     ]);
     if (applied) return renewed;
-    // It was revoked meanwhile, and so is what has come of it.
+    // The old token was revoked meanwhile, so its successor is revoked too.
     await this.revoke(renewed, ack);
     return undefined;
   }
@@ -93,7 +93,7 @@ export class Tokens {
     return this.#client.destroy(this.#idOf(token), confirmed(options));
   }
 
-  /** To look a token up is no use of it in this sense, so it ends then whatever comes. */
+  /** Sets the idle timeout so that the token ends at `endMs`. Verifying it does not renew that. */
   #endAt(id: string, endMs: number, ack: AckOptions): Promise<WriteResult> {
     const idleMs = endMs - Date.now();
     return idleMs > 0 ? this.#client.touch(id, { ...ack, idleMs }) : this.#client.destroy(id, ack);

@@ -2,8 +2,8 @@ import { types } from "node:util";
 import { limits } from "./limits.ts";
 
 /**
- * Says what in a value could not come back as it was; undefined: all of it can. A packer would
- * store much of that as an empty object, and nobody would notice before it is read.
+ * Describes the part of a value that would not survive storing, or returns undefined. The packer
+ * would store most such parts as empty objects, which nobody notices until they are read.
  */
 export function unstorableIn(value: unknown, depth = 0): string | undefined {
   switch (typeof value) {
@@ -55,7 +55,9 @@ function inFields(fields: Fields, depth: number): string | undefined {
   return undefined;
 }
 
-/** Says what this is if its content is not in its fields: private, or known to the runtime only. */
+/**
+ * Describes an object whose content is not in its fields, but private or internal to the runtime.
+ */
 export function hiddenIn(value: object): string | undefined {
   const isNative = types.isNativeError(value) || types.isBoxedPrimitive(value);
   const hasFields = isPlain(value) || Array.isArray(value) || Object.keys(value).length > 0;
@@ -65,13 +67,13 @@ export function hiddenIn(value: object): string | undefined {
   return `an instance of ${name}, whose state is private or internal`;
 }
 
-/** Also an object of another realm, such as that in which Jest runs tests. */
+/** Plain objects of another realm count too, such as those in tests that Jest runs. */
 function isPlain(value: object): boolean {
   const prototype: object | null = Object.getPrototypeOf(value);
   return prototype === null || Object.getPrototypeOf(prototype) === null;
 }
 
-/** It says itself what is stored of it, as for JSON. */
+/** Whether the object defines its stored form with `toJSON`. */
 function isSelfMade(value: object): boolean {
   return "toJSON" in value && typeof value.toJSON === "function";
 }

@@ -1,12 +1,12 @@
 import { limits } from "./limits.ts";
 
-/** Octets that follow a tag from 0xc0 to 0xdf and belong to it; 255: they need a closer look. */
+/** The number of bytes after each tag from 0xc0 to 0xdf. 255 marks a tag that `#long` handles. */
 const bodyBytes: readonly number[] = [
   ...[0, 255, 0, 0, 255, 255, 255, 255, 255, 255, 4, 8, 1, 2, 4, 8],
   ...[1, 2, 4, 8, 255, 255, 255, 255, 255, 255, 255, 255, 255, 255, 255, 255],
 ];
 
-/** Of the typed arrays, by the number that stands for each; 16 and 17 are plain octets. */
+/** The element size of each typed array, by its type number. 16 and 17 are plain bytes. */
 const elementBytes = [1, 1, 1, 2, 2, 4, 4, 4, 8, 8, 8, 0, 0, 0, 0, 0, 1, 1];
 /** Payload sizes of a timestamp: 1 byte for an invalid Date, otherwise 4, 8 or 12. */
 const timestampBytes = [1, 4, 8, 12];
@@ -20,22 +20,21 @@ const Extension = {
 } as const;
 
 /**
- * Looks at packed values before a general decoder may. What other programs store is their affair,
- * but msgpackr builds whatever octets name, and some of it must not be had from others: records
- * (code that it compiles), references, texts outside of their place, errors (a name such as
- * `valueOf` makes it hand out a table of its own), regular expressions (which can keep a program
- * busy for ever). So only what is listed here passes, each length is checked against the octets
- * that are there, and nothing nests deeper than a stack bears.
+ * Validates packed values before msgpackr decodes them. Other programs may store any bytes, and
+ * msgpackr builds whatever these describe. Some of that is dangerous: records (it compiles code for
+ * them), references, bundled strings, errors (a name such as `valueOf` exposes its internal table)
+ * and regular expressions (they can hang a program). So only the types listed here pass, each
+ * length is checked against the remaining bytes, and the depth is limited to protect the stack.
  */
 class ValueWalk {
-  #octets: Uint8Array = new Uint8Array(0);
+  #input: Uint8Array = new Uint8Array(0);
   #position = 0;
   #end = 0;
   #withExtensions = false;
 
-  /** Whether the octets from `start` to `end` are one value. */
-  check(octets: Uint8Array, start: number, end: number, withExtensions: boolean): boolean {
-    this.#octets = octets;
+  /** Whether the bytes from `start` to `end` are one value. */
+  check(input: Uint8Array, start: number, end: number, withExtensions: boolean): boolean {
+    this.#input = input;
     this.#position = start;
     this.#end = end;
     this.#withExtensions = withExtensions;
@@ -92,9 +91,9 @@ class ValueWalk {
     return true;
   }
 
-  /** Text or what can become one without running code: a number, a boolean, nil. */
+  /** Accepts a string, or what converts to one without running code: a number, a boolean or nil. */
   #key(): boolean {
-    const tag = this.#octets[this.#position] as number;
+    const tag = this.#input[this.#position] as number;
     const isCollection = tag >= 0x80 && tag < 0xa0;
     const isSimple = tag < 0xc4 || (tag >= 0xca && tag < 0xd4) || tag >= 0xe0;
     const isText = tag >= 0xd9 && tag <= 0xdb;
@@ -119,7 +118,7 @@ class ValueWalk {
       case Extension.set:
         return bytes === 1 && this.#skip(bytes) && this.#isArrayNext() && this.#value(depth);
       case Extension.typedArray: {
-        const each = elementBytes[this.#octets[this.#position] as number] ?? 0;
+        const each = elementBytes[this.#input[this.#position] as number] ?? 0;
         return bytes > 0 && (bytes - 1) % each === 0 && this.#skip(bytes);
       }
       default:
@@ -128,11 +127,11 @@ class ValueWalk {
   }
 
   #isArrayNext(): boolean {
-    const tag = this.#octets[this.#position] as number;
+    const tag = this.#input[this.#position] as number;
     return this.#has(1) && ((tag >= 0x90 && tag < 0xa0) || tag === 0xdc || tag === 0xdd);
   }
 
-  /** A number of so many octets; more than there can be when they are not there. */
+  /** Reads a length of this many bytes. Returns Infinity if the input ends first. */
   #length(bytes: number): number {
     let length = 0;
     for (let index = 0; index < bytes; index++) length = length * 256 + this.#next();
@@ -149,23 +148,23 @@ class ValueWalk {
     return true;
   }
 
-  /** Negative: there is no more. */
+  /** Returns the next byte, or -Infinity at the end. */
   #next(): number {
     if (this.#position >= this.#end) return Number.NEGATIVE_INFINITY;
-    return this.#octets[this.#position++] as number;
+    return this.#input[this.#position++] as number;
   }
 }
 
 const walk = new ValueWalk();
 
-/** Whether this is one value such as clients store. */
-export function isValue(octets: Uint8Array, start: number, end: number): boolean {
-  return walk.check(octets, start, end, true);
+/** Whether the bytes are exactly one value of a type that clients may store. */
+export function isValue(input: Uint8Array, start: number, end: number): boolean {
+  return walk.check(input, start, end, true);
 }
 
-/** Whether this is one map of what reports are made of: the values of MessagePack itself. */
-export function isReport(octets: Uint8Array): boolean {
-  const [tag = 0] = octets;
+/** Whether the bytes are exactly one map without extension types, as reports are. */
+export function isReport(input: Uint8Array): boolean {
+  const [tag = 0] = input;
   const isMap = (tag >= 0x80 && tag < 0x90) || tag === 0xde || tag === 0xdf;
-  return isMap && walk.check(octets, 0, octets.length, false);
+  return isMap && walk.check(input, 0, input.length, false);
 }

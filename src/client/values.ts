@@ -14,7 +14,7 @@ import { isReport, isValue } from "./value-walk.ts";
  * comes back as an object, and a key `__proto__` inside a value as `__proto_`: msgpackr renames it,
  * so that no stored value can change a prototype.
  *
- * The only file that knows msgpackr, which never sees octets that `value-walk.ts` has not passed.
+ * Only this file uses msgpackr, and only on bytes that `value-walk.ts` has validated.
  */
 const packr = new Packr({
   useRecords: false,
@@ -27,14 +27,14 @@ const unpackr = new Unpackr({
   useRecords: false,
   mapsAsObjects: true,
   structuredClone: false,
-  // The bytes lie in the receive buffer of the socket: a view would change under the app's hands.
+  // The bytes are copied, since the socket's next read overwrites its receive buffer.
   copyBuffers: true,
 });
 
-/** In UTF-8 a character of a text has three octets at most. */
+/** A name of up to this length always fits, since UTF-8 needs at most three bytes for each unit. */
 const nameLengthSure = limits.attributeNameBytesMax / 3;
 
-/** Where the value lies that is unpacked; one for all, since unpacking never waits. */
+/** The position of the value to unpack. One object is enough, since unpacking is synchronous. */
 const range = { start: 0, end: 0 };
 
 /** Reports hold counts, never integers beyond 2^53. */
@@ -92,19 +92,19 @@ function notValue(name: string, cause?: unknown): SessioncastError {
   return invalid(`the attribute ${shown(name)} holds data that cannot be decoded`, cause);
 }
 
-/** Where the text begins if the value is one, of less than 256 octets; 0: it is not. */
+/** Returns where the text begins if the value is a string of under 256 bytes, and otherwise 0. */
 function startOfText(buffer: Buffer, start: number, end: number): number {
   const tag = buffer[start] as number;
   if (tag >= 0xa0 && tag < 0xc0) return end - start === 1 + tag - 0xa0 ? start + 1 : 0;
   return tag === 0xd9 && end - start === 2 + (buffer[start + 1] as number) ? start + 2 : 0;
 }
 
-/** Undefined: it is none. */
+/** Returns undefined if the bytes are not a report. */
 export function unpackReport(bytes: Uint8Array): Record<string, unknown> | undefined {
   return isReport(bytes) ? reportUnpackr.unpack(bytes) : undefined;
 }
 
-/** Half a character has no UTF-8: it would be stored as another name. */
+/** Rejects a long name, and one with a lone surrogate, which would be stored as another name. */
 export function requireName(name: string): void {
   if (!name.isWellFormed())
     throw invalid("the name of an attribute was cut in the middle of a character");
@@ -115,7 +115,7 @@ export function requireName(name: string): void {
   throw invalid(`the name ${shown(name)} has ${bytes} bytes; ${allowed}`);
 }
 
-/** What could be stored and not be read again would make the whole session unreadable. */
+/** Rejects a value that could not be decoded again, since it would make the session unreadable. */
 function packValue(name: string, value: unknown): Uint8Array {
   let bytes: Uint8Array | undefined;
   let found: string | undefined;
@@ -133,7 +133,7 @@ function packValue(name: string, value: unknown): Uint8Array {
   throw invalid(`the attribute ${shown(name)} has a value that could not be decoded again`);
 }
 
-/** The sidecar does not say which attribute takes the room that a session does not have. */
+/** Adds the largest attribute to a SESSIONCAST_TOO_LARGE error, as the sidecar does not name it. */
 export function withLargest(error: unknown, attributes: readonly PackedAttribute[]): unknown {
   const isTooLarge = error instanceof SessioncastError && error.code === "SESSIONCAST_TOO_LARGE";
   const [largest] = [...attributes].sort((a, b) => b.bytes.length - a.bytes.length);

@@ -33,7 +33,7 @@ const typeOf: Readonly<Record<number, SessionEvent["type"]>> = {
 interface Watcher {
   readonly prefix: string;
   readonly listener: (event: SessionEvent) => void;
-  /** Under which events come on the present connection. */
+  /** The id under which its events arrive on the present connection. */
   requestId: number;
   closed: boolean;
 }
@@ -42,7 +42,7 @@ interface Watcher {
 export class Watches {
   readonly #watchers = new Set<Watcher>();
   readonly #byRequest = new Map<number, Watcher>();
-  /** How many there have been. */
+  /** The number of connections so far. */
   #connections = 0;
 
   async add(
@@ -57,7 +57,7 @@ export class Watches {
     return { close: () => this.#close(connection, watcher) };
   }
 
-  /** There is a new connection; what happened in between is not known. */
+  /** Sets up all watches on a new connection, and tells each that it may have missed events. */
   restart(connection: Connection): void {
     this.#connections += 1;
     for (const { requestId } of this.#watchers) this.#byRequest.delete(requestId);
@@ -70,7 +70,7 @@ export class Watches {
       await this.#start(connection, watcher);
       this.#tell(watcher, { type: "missed", id: "" });
     } catch {
-      // The next connection has its turn; unless it is this one that had no time or no room.
+      // The retry is for a timeout or a refusal. A new connection sets up all watches anyway.
       const retry = () => void this.#again(connection, watcher, connections);
       setTimeout(retry, limits.clientReconnectMsMax).unref();
     }
@@ -87,14 +87,14 @@ export class Watches {
   async #start(connection: Connection, watcher: Watcher): Promise<void> {
     try {
       await connection.request((writer, requestId) => {
-        // At once: events may follow the reply in the same read.
+        // The watcher is registered now, since events may follow the reply in the same read.
         watcher.requestId = requestId;
         this.#byRequest.set(requestId, watcher);
         encodeWatch(writer, requestId, watcher.prefix);
       }, decodeNilReply);
     } catch (error) {
       this.#byRequest.delete(watcher.requestId);
-      // It may be set up all the same, too late.
+      // The sidecar may still set up a watch whose request has timed out.
       const isLate = error instanceof SessioncastError && error.code === "SESSIONCAST_TIMEOUT";
       if (isLate) void this.#end(connection, watcher.requestId);
       throw error;
@@ -120,7 +120,9 @@ export class Watches {
     await ended.catch(() => false);
   }
 
-  /** Outside of the reading of the socket: what a listener throws is the app's. */
+  /**
+   * Calls the listener after the socket's read has finished, so that its exception reaches the app.
+   */
   #tell(watcher: Watcher, event: SessionEvent): void {
     process.nextTick(() => {
       if (!watcher.closed) watcher.listener(event);

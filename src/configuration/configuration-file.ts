@@ -49,7 +49,7 @@ function readWhole(file: string): string {
   if (text !== undefined) return text;
   throw new OperatorError(
     "E_CONFIG_FILE",
-    `the file ${file} has more than ${limits.configurationFileBytesMax} octets`,
+    `the file ${file} has more than ${limits.configurationFileBytesMax} bytes`,
     `Name a configuration file; one looks like this: ${example}`,
   );
 }

@@ -71,7 +71,7 @@ export function path(
     ...options,
     unit: "path",
     default: "",
-    allowed: `a path of at most ${options.bytesMax} octets (empty: ${options.emptyMeans})`,
+    allowed: `a path of at most ${options.bytesMax} bytes (empty: ${options.emptyMeans})`,
     read: (given) => {
       const path = expand(given);
       const isPath = typeof given === "string" && pathFault(path) === undefined;
@@ -142,7 +142,7 @@ export function duration(
 
 /** A setting for a size. A number without a unit is in bytes. */
 export function size(options: NumberOptions): Setting<number> {
-  const allowed = `${options.min} to ${options.max} octets, or a text such as "256MB"`;
+  const allowed = `${options.min} to ${options.max} bytes, or a text such as "256MB"`;
   const parse = (given: string) => parseInteger(given) ?? parseSize(given);
   return number({ unit: "bytes", ...options, allowed, parse });
 }

@@ -19,11 +19,11 @@ export const limits = {
   surveySampleMax: 256,
   /** The size of each of its tables. */
   surveyPrefixesMax: 64,
-  /** It tells apart so many lengths of the keys with one prefix. */
+  /** How many key lengths the survey tells apart for one prefix. */
   surveyLengthsMax: 8,
-  /** It remembers so many kinds of keys that no proposed rule may cover. */
+  /** How many kinds of keys the survey remembers that no proposed rule may cover. */
   surveyUnfitMax: 256,
-  /** It proposes a rule once so many keys of one form have behaved like sessions. */
+  /** How many keys of one form must behave like sessions before the survey proposes a rule. */
   surveyKeysMin: 3,
   /** It reports a kind of session for this long after it has last seen one. */
   surveyMemoryMs: 86_400_000,

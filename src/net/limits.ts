@@ -34,7 +34,10 @@ export const limits = {
   floodOverMs: 5_000,
   /** How often a node reads its clock, to tell a pause from a time without input. */
   pauseLookMs: 50,
-  /** The same after `punctualMs` in which no timer was later than `punctualLagMsMax`. */
+  /**
+   * How often the clock is read once timers have been on time for `punctualMs`. A timer is on time
+   * if it is at most `punctualLagMsMax` late.
+   */
   pauseLookPunctualMs: 125,
   punctualMs: 30_000,
   punctualLagMsMax: 15,

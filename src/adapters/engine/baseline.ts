@@ -46,7 +46,9 @@ export class Baseline {
   idleMs: number | undefined;
   /** Settles when all saves that this request has started are finished. */
   saving: Promise<unknown> | undefined;
-  /** The last save that express-session has asked for, unless it has succeeded. */
+  /**
+   * express-session's latest save while it runs, "failed" after an error, and otherwise undefined.
+   */
   lastSave: Promise<void> | "failed" | undefined;
   /** Resolves when the touch that is under way has set `hasEnded`. */
   touching: Promise<void> | undefined;

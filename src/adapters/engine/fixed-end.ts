@@ -14,7 +14,7 @@ export function endOf({ attributes }: Session): number | undefined {
   return typeof endMs === "number" ? endMs : undefined;
 }
 
-/** Whether no request may get a session that the sidecar still holds. */
+/** Whether a stored session must not be served: it is past its fixed end, or mixes two users. */
 export function isOver(session: Session): boolean {
   return isMixed(session) || (endOf(session) ?? Number.POSITIVE_INFINITY) <= Date.now();
 }

@@ -258,8 +258,9 @@ export class SessionEngine {
   }
 
   /**
-   * Destroys a session that the framework will replace, and starts its id's grace period. If the
-   * response has begun by then, the browser cannot get the new id, and must be free to start anew.
+   * Destroys a session that the framework will replace, and starts its id's grace period. The grace
+   * is cancelled if the headers are sent by then: the browser cannot get the new id, and must be
+   * allowed a new cookie.
    */
   async retire(
     { id, standing }: Baseline,
@@ -397,7 +398,10 @@ export class SessionEngine {
     await this.rotations.succeed(regenerated.from, id, idleMs, regenerated.isReturningUser);
   }
 
-  /** The stored owner may be missing or outdated, as when the app has only just set the option. */
+  /**
+   * Whether this request has changed the user. The loaded values decide if the stored owner
+   * differs, since that may be missing or outdated, as when the app has only just set the option.
+   */
   #isNewOwner(baseline: Baseline, owner: Owner | undefined): boolean {
     if (owner === undefined) return false;
     if (baseline.isOwnedBy(owner) && baseline.ownerMarks[0] === ownerMarkOf(owner)) return false;
@@ -425,7 +429,8 @@ export class SessionEngine {
       if (!isLive || !wasLive) return false;
       if (changes.owner === null) await this.#disown(id);
       if (!isNewOwner || baseline.isNew) return true;
-      // Until a node has the new user, it accepts saves of the previous one. Now all have it.
+      // A node accepts the previous user's saves until it has this one. Now all nodes have it, so a
+      // save that has slipped in shows as a second mark, and is overwritten.
       const stored = await this.client.get(storedId).catch(ignoreOutage);
       if (stored === undefined || !isMixed(stored)) return true;
       return this.#replace(id, { ...wanted, attributes: baseline.attributes });
@@ -458,7 +463,10 @@ export class SessionEngine {
     });
   }
 
-  /** Keeps a baseline true while `write` runs, which returns whether the session lives. */
+  /**
+   * Updates the baseline for `write`, and reverts it on failure. `write` returns whether the
+   * session lives.
+   */
   async #send(
     baseline: Baseline,
     { idleMs, owner }: Wanted,
@@ -509,7 +517,10 @@ export class SessionEngine {
     );
   }
 
-  /** A `set` keeps the stored owner. The guest's mark spares that of a user who has come since. */
+  /**
+   * Removes the stored owner, which a `set` keeps. The patch has a guest's mark, so the sidecar
+   * refuses it if a user has logged in since.
+   */
   #disown(id: string): Promise<unknown> {
     const changes = { owner: null, set: this.#valuesOf(new Map(), null), ...this.ack };
     return this.client.patch(this.sessions.idOf(id), changes).catch(ignoreConflict);

@@ -21,7 +21,9 @@ export class ExpressExchange {
   readonly response: HttpResponse;
   readonly visit: Visit | undefined;
   readonly #parts: StoreParts;
-  /** That of the session which the response is about. The app may replace it after the end. */
+  /**
+   * The baseline of the response's session. It stays if the app replaces that after the headers.
+   */
   baseline: Baseline | undefined;
   /** The id and cookie that the request began with, since `destroy` removes its session. */
   #first: { readonly id: string | undefined; readonly cookie: object | undefined } | undefined;
@@ -43,7 +45,7 @@ export class ExpressExchange {
     if (this.#first !== undefined) return;
     this.#first = { id: baseline?.id ?? request.sessionID, cookie: request.session?.cookie };
     const { writeHead, end } = response;
-    // Without an id, express-session sets no cookie, which could overwrite that of a login.
+    // An outdated id is hidden from express-session, so that its cookie cannot overwrite a login's.
     response.writeHead = (...given) => {
       const id = this.baseline?.isOutdated ? this.baseline.id : undefined;
       if (id === undefined || id !== request.sessionID) return writeHead.apply(response, given);
@@ -92,7 +94,10 @@ export class ExpressExchange {
     return this.#parts.engine.unconfirmed(this.#first?.id, this.request.sessionID);
   }
 
-  /** Finds out whether the session has ended, if the headers repeat its cookie and no save will tell. */
+  /**
+   * Asks whether the session has ended if the headers resend its cookie, unless a save will show
+   * it.
+   */
   checkCookie(): Promise<unknown> | undefined {
     const baseline = this.baseline;
     if (this.#isChanged || baseline?.standing !== "stored" || baseline.isNew) return undefined;

@@ -7,11 +7,11 @@ import { abortResponse, canHoldSocket, holdSocket } from "./socket-hold.ts";
 
 /**
  * Holds back every byte of a response while a save of its session is unconfirmed, and withdraws it
- * if the save fails. express-session sends all but the last byte before it exchange, and a browser
+ * if the save fails. express-session sends all but the last byte before it saves, and a browser
  * follows a redirect as soon as it has the headers.
  *
- * Each call of the app reaches express-session at once, and only the output waits. Create this after
- * express-session has replaced `end`.
+ * Each call of the app reaches express-session at once, and only the output waits. Create this
+ * after express-session has replaced `end`.
  */
 export class HeldResponse {
   /** The response for which express-session's `end` is running. */
@@ -24,7 +24,7 @@ export class HeldResponse {
   #waits = 0;
   #release: (() => void) | undefined;
   #heldSinceMs = 0;
-  /** The writes since the present second began. */
+  /** The number of writes in the current second. */
   #writes = 0;
   #isEnded = false;
   #hasSaved = false;
@@ -77,7 +77,7 @@ export class HeldResponse {
     this.#waitForUnconfirmed();
   }
 
-  /** A stream may fall silent after a write that has not looked for changes. */
+  /** Looks for changes if a write has skipped that, since the stream may not write again. */
   #endSecond(): void {
     const hasSkipped = this.#writes > limits.streamChecksPerSecondMax;
     this.#writes = 0;

@@ -43,7 +43,9 @@ export class ResponseDraft {
   readonly #real: Methods;
   /** Corrects the cookies. It runs once, at the last moment at which the headers can change. */
   #revise: (() => void) | undefined;
-  /** The headers as they were before the listeners of earlier middleware ran, if they have. */
+  /**
+   * The app's own headers. They are set once the header listeners of earlier middleware have run.
+   */
   #ownHeaders: Record<string, unknown> | undefined;
   #state: "passing" | "recording" | "discarded" = "passing";
   #hadHeaders = false;
@@ -92,7 +94,8 @@ export class ResponseDraft {
   discard(): void {
     this.#stop("discarded");
     const [response, own] = [this.#response, this.#ownHeaders];
-    // An earlier middleware would compress the error page, whose headers do not say so.
+    // The error page bypasses earlier middleware that has begun to compress, since its
+    // Content-Encoding header is removed.
     if (own && own["content-encoding"] !== response.getHeader("Content-Encoding")) {
       const { write, end } = Object.getPrototypeOf(response) as Methods;
       Object.assign(this.#real, { write, end });
@@ -144,7 +147,7 @@ export class ResponseDraft {
     this.#revise = undefined;
   }
 
-  /** Middleware for compression decides by the length, which it would learn from this `end`. */
+  /** Makes `getHeader` report the length of this body, by which compression middleware decides. */
   #showLength([chunk]: unknown[]): void {
     const getHeader = this.#response.getHeader.bind(this.#response);
     const length =
@@ -158,8 +161,9 @@ export class ResponseDraft {
   }
 
   /**
-   * The listeners of earlier middleware must run now, or a deadline would fire after the answer.
-   * Node's `writeHead` renders nothing meanwhile. That of HTTP/2 and Bun cannot be stopped.
+   * Runs the header listeners of earlier middleware now, or a timeout middleware would fire after
+   * the app has answered. Node's `writeHead` is kept from rendering meanwhile. That is impossible
+   * with HTTP/2 and Bun, so their listeners run later.
    */
   #runListeners(given: unknown[]): unknown[] {
     const response = this.#response;

@@ -104,7 +104,10 @@ class SocketHold {
     for (const close of this.#closings.splice(0)) close();
   }
 
-  /** A complete response gets back the time that it has lost, since a shutdown takes it for sent. */
+  /**
+   * Delays the closing of a complete response by as long as it was held, unless it finishes first.
+   * A server that shuts down assumes that it was sent, and would cut it off.
+   */
   #destroyer(): () => unknown {
     const [holder, destroy] = [this.#holder, () => this.destroy()];
     if (!holder?.isComplete()) return destroy;

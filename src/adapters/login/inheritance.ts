@@ -64,7 +64,7 @@ export class Inheritance {
     return attribute !== undefined && this.#loaded.holds(name, attribute);
   }
 
-  /** Removes the values that are as loaded, and returns them. */
+  /** Removes and returns the loaded values that this request has not touched. */
   strip(data: object, except?: ReadonlySet<string>): Record<string, unknown> {
     const inherited = Object.entries(data).filter(
       ([name]) => !except?.has(name) && this.isAsLoaded(data, name),

@@ -58,14 +58,17 @@ export class Rotations {
     this.#graceMs = graceMs;
   }
 
-  /** Starts an id's grace period, or returns false if it has begun. The destroy's confirmation covers it. */
+  /**
+   * Starts an id's grace period, or returns false if it has begun. It does not wait for other
+   * nodes, since the confirmation of the destroy that follows covers this write too.
+   */
   async begin(id: string, guestValues: readonly string[] = []): Promise<boolean> {
     const [noteId, twinsId] = recordsOf(this.#sessions.idOf(id));
     const note = { ...(await this.#client.get(twinsId))?.attributes, guestValues };
     return Boolean(await this.#client.create(noteId, note, noteLifetime).catch(ignoreFullOrTaken));
   }
 
-  /** Ends an id's grace period, and no session. */
+  /** Ends an id's grace period. The sessions that have succeeded it stay. */
   async cancel(id: string): Promise<void> {
     await this.#client
       .destroy(recordsOf(this.#sessions.idOf(id))[0], this.#ack)

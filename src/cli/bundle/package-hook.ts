@@ -37,7 +37,7 @@ async function findRisk(service: Service, isRestart: boolean): Promise<string | 
     risk = isRestart
       ? riskOfRestart(stats, settingsOf(service.environment).configuration)
       : lossAtStop(stats, String(stats.disk?.directory));
-    // A peer may be in its own upgrade. Without any, the answer will not change.
+    // The check repeats while a peer is there, since it may be in its own upgrade.
     return presentPeers(stats).length > 0 ? risk : undefined;
   }, limits.successorWaitMs);
   return risk;

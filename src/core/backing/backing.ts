@@ -334,7 +334,10 @@ export class Backing implements BackingSeam, BacklogOwner {
     this.#validity.settle(by, wasRight);
   }
 
-  /** The backing store may have forgotten their logout, and would take them back. */
+  /**
+   * Drops old copies. The backing store may have forgotten their logout, and would accept them
+   * again.
+   */
   dropCopies(oldTime: number): void {
     const { store } = this.#parts;
     if (this.audit.has("unstored")) return;

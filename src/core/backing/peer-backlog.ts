@@ -125,7 +125,8 @@ export class PeerBacklog {
     if (mayHaveEvicted && (isSameStore || this.#hasSavedSinceJoin)) this.#node.invalidate();
     const wasIdle =
       this.notice !== undefined && !isNews && released === (this.notice.released ?? 0);
-    // A revocation needs the gap, which opens when the peer is reachable, to catch later saves.
+    // Revoking waits until the peer is reachable, since only then does a gap in its stream reveal
+    // its later saves.
     if (!isSameStore || !wasIdle) this.#settle(true);
     else if (this.#isReachable) this.#settle(false);
     this.notice = notice;

@@ -26,7 +26,7 @@ export class Validity {
   /** Records validated up to `#staleMs` are stale, and those up to `#dueMs` are only usable. */
   #staleMs = 0;
   #dueMs = 0;
-  /** `#staleMs` is the latest of these: the last final invalidation, and those that may be revoked. */
+  /** The time of the last final invalidation. `#staleMs` also includes the revocable ones. */
   #finalMs = 0;
   readonly #revocableMs = new Map<object, number>();
   /** This node has missed the writes before its start. */

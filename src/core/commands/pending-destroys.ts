@@ -100,7 +100,8 @@ export class PendingDestroys {
     if (owner === undefined || end === undefined || end.except === id) return false;
     // This node has ended its own sessions already, and knows which ones were started since.
     if (owner.stamp.tag === this.#tag) return false;
-    // Both stamps count: a whole save restamps the owner, even of a valid login made since.
+    // Check the session's start too. A whole save restamps the owner, so the owner's stamp alone
+    // could end a valid login that was made since.
     return this.#predates(owner.stamp, end, now) && this.#predates(life.stamp, end, now);
   }
 

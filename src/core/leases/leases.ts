@@ -125,7 +125,7 @@ export class Leases {
     if (pausedMs >= limits.ownPauseMsMin) this.#coordinator.resign();
   }
 
-  /** Takes a time that the monotonic clock has not counted, as on a suspended machine. */
+  /** Ages leases by a time that the monotonic clock has not counted, as on a suspended machine. */
   missed(ms: number): void {
     this.#holder.missed(ms);
     this.#quorumMs -= ms;

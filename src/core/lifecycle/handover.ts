@@ -102,7 +102,10 @@ export class Handover {
     else if (!wasOver) outbox.notify({ event: "sessions_left_behind", sessions });
   }
 
-  /** With a backing store, such writes count among the unsaved sessions. */
+  /**
+   * Whether to keep waiting for members that lack writes of this node. A cache does not, since it
+   * counts such writes among its unsaved sessions.
+   */
   #holdsWrites(nowMs: number): boolean {
     const { store, soleWrites, outbox, isOnDisk } = this.#parts;
     if (this.#hasGivenUpWrites || store.isCache || isOnDisk()) return false;

@@ -73,7 +73,7 @@ export class SoleWrites {
     const progress = progressOf(peer);
     const isSent = this.#parts.sessions.saves === this.#saves;
     const holdsOwn = isSent && (this.#sequence === 0 || progress.holds(1, this.#sequence));
-    // A peer also confirms the part of the stream that it has given up.
+    // A confirmation alone is no proof, since a peer also confirms what it has given up repairing.
     if (mayKnowLess(peer) && !holdsOwn) return false;
     const hasOwn = holdsOwn || (isSent && progress.confirmed >= this.#sequence);
     return (hasOwn && peer.lastHeardMs >= this.#receivedMs) || isFollowing(peer, nowMs);

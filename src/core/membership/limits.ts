@@ -48,16 +48,17 @@ export const limits = {
   seedGreetMs: 60,
   seedGreetMsMax: 1_000,
   seedsMax: 1_024,
-  /** How long the address of a member that is away is remembered and greeted... */
+  /** How long the address of a member that is away is remembered and greeted. */
   rosterKeptMs: 86_400_000,
-  /** ...and that of how many at most. */
+  /** How many such addresses are remembered. */
   rosterAwayMax: 64,
   /**
-   * The first interval for greeting those after a start. Linux keeps a datagram for a missing host in
-   * the socket's send buffer for three seconds, and a full buffer stops all other datagrams.
+   * The first interval for greeting absent members after a start. Linux keeps a datagram for a
+   * missing host in the socket's send buffer for three seconds, and a full buffer stops all other
+   * datagrams.
    */
   rosterAwayGreetMs: 4_000,
-  /** How often those addresses are compared with the peers that are up. */
+  /** How often the remembered addresses are compared with the peers that are up. */
   rosterReviewMs: 1_000,
 
   // Discovery: how nodes find the members of their cluster.

@@ -48,7 +48,10 @@ export class MemberGossip {
     }
   }
 
-  /** Takes a greeting, which may announce a newcomer. */
+  /**
+   * Asks a peer that greets for its members if its multicast is not heard: it may announce a
+   * newcomer.
+   */
   onGreeting({ reachability, listRequest: request }: Peer, nowMs: number): void {
     if (reachability.fault !== undefined && request.nonce === undefined) request.dueMs = nowMs;
   }

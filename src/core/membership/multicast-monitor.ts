@@ -72,7 +72,8 @@ export class MulticastMonitor {
 
   #judge(peer: Peer, nowMs: number): void {
     const { reachability } = peer;
-    // A member may have come up unheard, before the peer knew that it has to announce one.
+    // The peer is asked for its members. Until now it has not known that it must announce newcomers
+    // to this node.
     if (reachability.fault === undefined) peer.listRequest.dueMs = nowMs;
     reachability.fault = this.#faultOf(nowMs);
     reachability.askDueMs = nowMs + limits.copiesEveryMs;

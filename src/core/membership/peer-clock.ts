@@ -140,7 +140,9 @@ export class PeerClock {
     this.#offsetMs = Math.max(this.#offsetMs, wallMs - monotonicMs);
   }
 
-  /** Caps what both have shared after this node has changed its time. */
+  /**
+   * Notes that this node has changed its time, so that the two have shared one only until `wallMs`.
+   */
   partedAt(wallMs: number): void {
     this.sharedUntilMs = Math.min(this.sharedUntilMs, wallMs);
     this.acceptedTime = 0;

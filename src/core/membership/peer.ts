@@ -32,7 +32,10 @@ export function perPeer<State>(make: (peer: Peer) => State): (peer: Peer) => Sta
   };
 }
 
-/** The identity and liveness of a peer, and what it has announced. Only membership writes it. */
+/**
+ * The identity and liveness of a peer, and what it has announced. Only membership assigns its
+ * fields.
+ */
 export class PeerEntry {
   readonly boot: BootId;
   /** The writer tag in the peer's stamps. */

@@ -11,7 +11,10 @@ export interface Whereabouts {
   readonly address: Address;
   /** The cluster time since which it has not been up. */
   readonly goneMs?: number | undefined;
-  /** Whether it would outlive this node, or did so and no member has been met since. */
+  /**
+   * Whether the member keeps running if this node stops. After a restart, it stays set until this
+   * node meets any member.
+   */
   readonly isLeftRunning: boolean;
 }
 
@@ -32,7 +35,8 @@ interface Parts extends Uses<"peers"> {
  * if this node's port is closed, whichever of them starts last.
  *
  * An address is only a hint: it delays no start, and whoever answers is verified like any peer.
- * Addresses that the configured names have listed are left to those, since pods never return to theirs.
+ * Addresses that came from the configured names are not kept, since a pod never returns to its old
+ * one.
  */
 export class Roster {
   readonly #parts: Parts;
@@ -102,7 +106,8 @@ export class Roster {
     for (const [address, entry] of this.#entries) {
       const { name, goneMs, isLeftRunning } = entry.member;
       if (up.some((peer) => peer.address === address)) continue;
-      // One that falls silent or leaves while this node runs is not left running.
+      // Only a member recalled from the last run counts as missed, not one that goes while this
+      // node runs.
       const isMissed = isLeftRunning && up.length === 0 && entry.greetMs !== notGreeted;
       entry.member = { name, address, goneMs: goneMs ?? this.#wallMs, isLeftRunning: isMissed };
       if (entry.greetMs === notGreeted) entry.greetMs = this.#nowMs + limits.rosterReviewMs;

@@ -31,7 +31,7 @@ export class History {
     if (known?.isLost === false) this.#contacts.set(tag, { ...known, isLost: true });
   }
 
-  /** Notes changes. The periods are so long that the remembered ones cover `spanMs`. */
+  /** Counts changes in the present period. The remembered periods together cover `spanMs`. */
   used(count: number, wallMs: number, spanMs: number): void {
     const periodOf = (ms: number) => Math.floor((ms * protocolLimits.historyUsesMax) / spanMs);
     const earlier = this.#uses.filter(({ atMs }) => periodOf(atMs) < periodOf(wallMs));

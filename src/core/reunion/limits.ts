@@ -1,7 +1,10 @@
 export const limits = {
   /** How many boots a history remembers. */
   contactsMax: 1_024,
-  /** A frame has this many of the latest contacts and of the lost ones. The rest are spread over the past. */
+  /**
+   * How many of the latest contacts, and of the lost ones, a history frame has. Its other contacts
+   * are spread over the past.
+   */
   latestContactsTold: 8,
   lostContactsTold: 16,
   /** The most changes that a history counts in one period. */
@@ -10,7 +13,9 @@ export const limits = {
   mergedAfterMs: 60_000,
   /** The last changes of two sides that are at most this far apart are the same change. */
   sameChangeMs: 200,
-  /** A cache that has slept for too long keeps its copies if all peers show this soon that they have too. */
+  /**
+   * How long a cache that has slept too long waits for all peers to show that they have slept too.
+   */
   wokenCacheMs: 200,
   /** The first and the longest interval at which a peer is asked for its history. */
   historyRetryMs: 25,
@@ -19,7 +24,10 @@ export const limits = {
   partingSlackMs: 1_000,
   /** A side that was in use this many times as long or as much as the other prevails. */
   useFactor: 4,
-  /** Nodes act on a verdict once it has held for this long. Either may not have met its own side yet. */
+  /**
+   * Nodes act on a verdict once it has held for this long. It can change while either of them is
+   * still meeting its own side.
+   */
   verdictFirmMs: 500,
   /** One transfer of a revalidation covers about this many of this node's records. */
   revalidatedRecordsMax: 2_048,

@@ -5,8 +5,9 @@ import { perPeer } from "../membership/peer.ts";
 export const reportedPauseOf = perPeer(() => ({ ms: 0, toldMs: Number.NEGATIVE_INFINITY }));
 
 /**
- * The recent pause that this node reports in its history frames. A node whose clocks have leapt takes
- * that for a pause, so the report keeps its peers from taking the jump for a pause of theirs.
+ * The recent pause that this node reports in its history frames. If this node's clocks have jumped
+ * ahead, it sees that as a pause too. The report tells its peers that their own clocks have not
+ * stood still.
  */
 export class OwnPause {
   #ms = 0;

@@ -104,7 +104,10 @@ export class Reunion {
     this.#meetAgain();
   }
 
-  /** A node whose disk has lost sessions must not prevail, or its peers would end them too. */
+  /**
+   * Makes this node's side look unused. A node whose disk has lost sessions must not prevail, or
+   * its peers would end them too.
+   */
   resign(): void {
     this.#history.forgetUses();
   }
@@ -158,7 +161,8 @@ export class Reunion {
     if (isAhead || !sharesTime(peer)) this.#meetApart(peer, partedMs ?? 0, isAhead);
     else if (isLong && !wereBothIdle(this.#side(), told, partedMs))
       this.#judge(peer, told, partedMs);
-    // Through another node of this side, the peer may have met this one's history early.
+    // A node that yields keeps doing so. The peer may only seem united because it has merged with
+    // another node of this side.
     else if (this.standingWith(peer) !== "yields")
       this.#unite(peer, told, isLong ? undefined : partedMs);
   }
@@ -172,7 +176,10 @@ export class Reunion {
     return undefined;
   }
 
-  /** No node can start from this one's state and get ready unnoticed, unless this one has slept. */
+  /**
+   * Handles the history of a peer whose time differs. If a new peer that is ready has inherited
+   * this node's state of a moment ago, and its time is ahead, then this node must have slept.
+   */
   #meetApart(peer: Peer, partedMs: number, isAhead: boolean): void {
     const isStranger = peer.clock.sharedUntilMs === 0 && peer.phase === "ready";
     const isSudden = this.#parts.now().wallMs < partedMs + protocolLimits.downAfterMs;
@@ -227,7 +234,10 @@ export class Reunion {
     if (this.#revalidation !== undefined) this.#revalidate(this.#revalidation, now);
   }
 
-  /** Merging takes a moment, in which a tombstone from the start of the absence must not end. */
+  /**
+   * Whether tombstones from the start of the absence may be gone. The limit is a little below the
+   * retention, so that none expires during the merge.
+   */
   #isTooLong(apartMs: number, peer?: Peer): boolean {
     const { ownRetentionMs } = this.#parts;
     const retentionMs = Math.min(ownRetentionMs, peer?.tombstoneRetentionMs ?? ownRetentionMs);
@@ -235,8 +245,8 @@ export class Reunion {
   }
 
   /**
-   * A contact counts only once both have merged, or a brief one would make the other side's logins
-   * look old. A joining peer has not got this node's state yet, so it passes no history on.
+   * Records a contact in the history once both have merged. Otherwise a brief contact would make
+   * the other side's logins look old. A joining peer lacks this node's state, and is not recorded.
    */
   #noteContact(peer: Peer, { wallMs }: Now): void {
     if (!peer.wasUp || !peer.hasAnnounced) return;
@@ -278,7 +288,10 @@ export class Reunion {
     this.#parts.outbox.unicast(peer.address, [announcement(), frame]);
   }
 
-  /** A node that is restarting counts too, and only once. One that joins without a disk does not. */
+  /**
+   * Describes this node's side. A restarting node counts once. A node that joins without a disk
+   * does not count.
+   */
   #side(): Side {
     const { peers, phase, boot, restoration } = this.#parts;
     const mates = [...peers.all()].filter(
@@ -312,7 +325,10 @@ export class Reunion {
     this.#revalidation ??= new Revalidation(this.#parts, oldTime, Math.max(oldTime, forgottenTime));
   }
 
-  /** `partedMs` is undefined if no logout can be at stake: they never met, or both were idle. */
+  /**
+   * Puts the peer on this node's side. `partedMs` is undefined if no logout can be at stake,
+   * because the two have never met or were both idle.
+   */
   #unite(peer: Peer, told: HistoryFrame, partedMs: number | undefined): void {
     const { phase, restoration, now } = this.#parts;
     const { wallMs } = now();
@@ -369,7 +385,7 @@ export class Reunion {
     else this.dueMs = Math.min(this.dueMs, revalidation.dueMs);
   }
 
-  /** This node's state now descends from that of the prevailing side. */
+  /** Ends the yielding: reports the split, and adopts the history of the prevailing side. */
   #conclude(peer: Peer, verdict: Verdict, ended: number): void {
     this.#report(peer, verdict, this.#history, ended);
     this.#parts.counters.reconcile.endedAsTooOld += ended;

@@ -18,7 +18,7 @@ export interface RevalidationParts {
   readonly sessions: Pick<Sessions, "stamp" | "write" | "saves">;
 }
 
-/** The leaves of one transfer, and the ids of their old sessions that it has not brought, by hash. */
+/** One transfer: its leaves, and their old sessions that have not arrived yet (hash to id). */
 interface Pull {
   readonly peer: Peer;
   readonly leaves: readonly number[];
@@ -43,7 +43,10 @@ export class Revalidation {
   ended = 0;
   /** Sessions that began up to this stamp time are old. */
   readonly oldTime: number;
-  /** A session that was renewed after this may merely have expired there. A later logout is remembered. */
+  /**
+   * Sessions that were renewed after this stamp time are kept. The peer would still remember their
+   * logout, so if it lacks one, that has merely expired there.
+   */
   readonly #idleTime: number;
   /** The peer that the finished leaves were compared with. */
   peer: Peer | undefined;
@@ -52,7 +55,10 @@ export class Revalidation {
   /** All leaves before this one are done. */
   #leaf = 0;
   #readers: Reader[] = [];
-  /** Clients' leaves have a transfer of their own, so that they do not wait for a large one. */
+  /**
+   * The running transfers. Leaves that clients wait for have their own, so that no large one delays
+   * them.
+   */
   readonly #pulls = new Map<"all" | "readers", Pull>();
   #retryMs = Number.NEGATIVE_INFINITY;
   #now: Now = { monotonicMs: 0, wallMs: 0 };

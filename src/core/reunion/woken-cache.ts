@@ -3,9 +3,9 @@ import { stampTimeOf } from "../../session/stamp.ts";
 import { limits } from "./limits.ts";
 
 /**
- * Drops the copies of a node with a backing store that has slept for too long. It would write them
- * back, even if it met no peer. It keeps them only if all nodes have slept, since the backing store
- * may have lost its own.
+ * Drops a cache's copies after it has slept for longer than the retention. Otherwise it would write
+ * logged-out sessions back to the backing store, even without meeting a peer. The copies stay only
+ * if all nodes have slept, since the backing store may have lost its data meanwhile.
  */
 export class WokenCache {
   dueMs = Number.POSITIVE_INFINITY;

@@ -49,7 +49,7 @@ interface OutgoingBlock {
 export interface RecordKeeper {
   hold(record: StoredRecord): void;
   release(record: StoredRecord): void;
-  /** Records that are still unsent drop their written values. */
+  /** Frees the values that were cached for unsent records. */
   endTurn(): void;
 }
 

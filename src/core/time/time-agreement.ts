@@ -74,7 +74,7 @@ export class TimeAgreement {
   /** The hybrid clock when this host was last suspended. */
   #suspendedTime = 0;
   #wokeMs = Number.NEGATIVE_INFINITY;
-  /** How much of the time that this node has missed since its last step is reported. */
+  /** The missed time that has been passed to `missed` since the last step. */
   #missedMs = 0;
   #standstill: Standstill | undefined;
 
@@ -93,14 +93,15 @@ export class TimeAgreement {
 
   /** Looks for a pause of this node. Call it before the frames of a datagram are handled. */
   arriving(peer: Peer, datagram: Datagram, now: Now): void {
-    // That node may have started during a pause of this one. The known peers will tell.
+    // A new peer with a later time may have started while this node was paused. Reporting a pause
+    // makes this node ask its known peers.
     if (isStrangerAhead(peer, datagram, now) && this.#parts.phase() === "ready") {
       this.#parts.paused(protocolLimits.pauseMsMin, now);
     }
     if (peer.state === "up") this.#noteStandstill(peer, standstillMs(peer, datagram, now), now);
   }
 
-  /** Takes a pause for which there is other evidence than a jump of the peer's time. */
+  /** Notes a standstill of this node that the histories have shown, and not a jump in datagrams. */
   stoodStill(witness: Peer, now: Now): void {
     if (this.#parts.phase() !== "ready") return;
     this.#noteStandstill(witness, witness.clock.aheadMs(now) ?? 0, now);
@@ -173,7 +174,8 @@ export class TimeAgreement {
     const hasTime =
       witness.heartbeatMs >= noticedMs && aheadMs >= ms - protocolLimits.clockDriftMsMax;
     const isKnown = hasTime && ownPauseMs !== undefined;
-    // A witness whose clocks have leapt takes that for a pause of its own.
+    // A witness that reports a pause of its own may have jumped ahead, while this node has not
+    // slept.
     const isDisputed = (ownPauseMs ?? 0) >= ms / 2;
     if (!isKnown && monotonicMs < noticedMs + protocolLimits.downAfterMs) {
       standstill.dueMs = monotonicMs + limits.standstillSettleMs;
@@ -181,7 +183,8 @@ export class TimeAgreement {
       return now;
     }
     this.#standstill = undefined;
-    // Another peer may still show the pause. This one may have slept too, and have stepped already.
+    // Only this witness is dismissed, and another peer may still show the pause. This one may have
+    // slept too, and have stepped already.
     if (isDisputed) {
       forgetLead(witness);
       return now;
@@ -238,7 +241,7 @@ export class TimeAgreement {
     this.#disagreedSinceMs = Number.POSITIVE_INFINITY;
     const hasShared = other.members.some(({ clock }) => clock?.sharedUntilMs);
     const moved = this.#follow(other, now);
-    // Falling behind nodes with which it once had the same time, this node has probably slept.
+    // This node has probably slept if it has fallen behind nodes whose time it once shared.
     if (hasShared && other.aheadMs > protocolLimits.clockDriftMsMax) {
       this.#parts.paused(other.aheadMs, moved);
     }

@@ -11,7 +11,9 @@ interface Lead {
   upSinceMs: number | undefined;
   usualMs: number;
   highestMs: number;
-  /** The part of the growth for which the peer has sent enough datagrams to have been running. */
+  /**
+   * How much of the lead's growth is backed by enough datagrams to show that the peer was running.
+   */
   runMs: number;
   counter: number;
 }

@@ -139,11 +139,11 @@ export const limits = {
   redisReadSetMax: 64,
   /** All connections together remember this many missing sessions. */
   redisMissesMax: 16_384,
-  /** For `doctor`, a node keeps so many keys of each use between two surveys; see `KeyUses`. */
+  /** How many keys of each use a node keeps between two surveys for `doctor`; see `KeyUses`. */
   redisKeyUsesMax: 256,
-  /** It also remembers so many deleted keys that its clients have looked for. */
+  /** How many deleted keys a node remembers that its clients have looked for. */
   redisMissedDeletionsMax: 4_096,
-  /** A connection remembers so many of its reads and writes. Each takes one bit of a small integer. */
+  /** How many reads and writes a connection remembers. Each takes one bit of a small integer. */
   redisLastUsesMax: 16,
   /** A longer key is not taken for that of a known session library. */
   redisLibraryKeyCharsMax: 1_024,

@@ -88,7 +88,7 @@ describe("a file that cannot be parsed", () => {
     for (const [file, reason] of [
       ["/nowhere/missing.json", "/nowhere/missing.json cannot be read (ENOENT)"],
       ["/tmp/", "/tmp cannot be read (EISDIR)"],
-      ["/dev/zero", "/dev/zero has more than 262144 octets"],
+      ["/dev/zero", "/dev/zero has more than 262144 bytes"],
     ] as const) {
       const error = refusal({ file });
       assert.equal(error.code, "E_CONFIG_FILE");

@@ -59,7 +59,8 @@ export function joinText({ keyText, retired, settings, choices }: Invitation): s
     SESSIONCAST_SETUP_RETIRED_KEYS: retired.join(),
   }).filter(([, value]) => value);
   const pairs = [...shared.map((key) => [environmentName(key), settings[key]]), ...optional];
-  // The sidecar's user can write the key file. These would end a comment, and let it add a choice.
+  // These line breaks are removed. The sidecar's user can write the key file, and could use one to
+  // end a comment and add a setting.
   const keys = keyText.trimEnd().replace(/\r(?!\n)|[\u2028\u2029]/g, " ");
   return `${keys}\n\n${pairs.map(([name, value]) => `${name}=${value}\n`).join("")}`;
 }

@@ -41,7 +41,9 @@ export function nextSteps({ configuration, choices }: Plan, wishes: Wishes): str
   return `\n${paragraphs.filter(Boolean).join("\n\n")}`;
 }
 
-/** A pipe leaves no copy, and the server's own join file is none. */
+/**
+ * Returns the path of the copied join file, unless it came through a pipe or is the server's own.
+ */
 function copyOf({ join: typed }: Wishes): string | undefined {
   if (typed === undefined) return undefined;
   const path = resolve(requirePath(typed, "the join file"));
@@ -57,7 +59,10 @@ function forServers({ gossip }: Configuration): string {
   ].join("\n  ");
 }
 
-/** The way to the sidecar chooses the stack. With both ways, the one that was just asked for does. */
+/**
+ * Chooses the example by how apps connect. If both the socket and the port are on, the option that
+ * was just given decides.
+ */
 function forApp(local: Configuration["local"], wishes: Wishes): Block {
   const hasPort = local.redisPort !== "";
   const isPortMeant = wishes.redisPort !== undefined && wishes.redisSocket !== true;

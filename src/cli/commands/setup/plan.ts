@@ -106,7 +106,7 @@ export async function planSetup(asked: Wishes): Promise<Plan> {
   return { steps, configuration, choices: own.choices, remarks };
 }
 
-/** A server without a key exists all the same if its service runs on loopback. */
+/** Whether the server is new. One without a key is not if its service is in use, on loopback. */
 function isNewServer({ unit }: Service, { configuration }: LoadedConfiguration): boolean {
   const isInUse = unit("UnitFileState").includes("enabled") || Number(unit("MainPID")) > 0;
   return configuration.gossip.keyFile === "" && !isInUse;
@@ -148,10 +148,10 @@ function invitationOf(
     appUser: [...new Set([...groupMembers(), ...usersIn(wishes.appUser)])].join(),
     redisSocket: local.redisSocket !== "",
     redisPort: local.redisPort,
-    // A server that merely has no disk keeps no other from getting one.
+    // The next server is told to stay without a disk only if the operator has declined one here.
     disk: sessions.directory !== "" || !(wishes.disk === false || hadDeclined),
   };
-  // Only its list is taken from a received file, since keys that were declined may yet come.
+  // Of a received file only the retired keys count. Its other keys may still be installed later.
   const retired = retiredKeys(keyText, [{ keyText, retired: received?.retired ?? [] }, earlier]);
   return { keyText, retired, settings: sharedSettings(settings), choices };
 }

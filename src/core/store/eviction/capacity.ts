@@ -58,8 +58,8 @@ const refillShare = 0.8;
  * Tombstones have their own limits. Both share the available memory: tombstones have a small
  * reserve, and use what sessions leave. Those of logouts also take memory from caches and one-time
  * visitors, but never from returning users. Expired records still have their values, so they must
- * also fit into what sessions leave of `bytesMax`, or into a small share of it. Expired sessions
- * stand for logouts, and take that from the same records.
+ * also fit into what sessions leave of `bytesMax`, or into a small share of it. An expired session
+ * counts like a logout, so it too may displace caches and one-time visitors.
  */
 export class StoreCapacity implements StoreMemory {
   readonly #bounds: CapacityBounds;

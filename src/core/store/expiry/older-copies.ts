@@ -87,7 +87,8 @@ export class OlderCopies {
   markArrival(held: StoredRecord | undefined, delta: SessionDelta, wallMs: number): SessionDelta {
     const next = held && changedHead(held, delta);
     if (held === undefined || next === undefined) return delta;
-    // A mark on each lock or persistent key whose writer has set none would keep anti-entropy busy.
+    // Locks and keys without an expiry get no mark here. Marks that their writer has not set would
+    // keep anti-entropy busy.
     if (briefTermOf(held.life) === 1 || deadlineOf(next) === never) return delta;
     const ownMs = this.#isExempt(held, next, stampWallMs(latestTime(delta)))
       ? 0

@@ -38,7 +38,8 @@ function reading(run: (call: Call, found: Entry | undefined) => void): Run {
 function write({ client, keyspace }: Call, slot: Slot, string: StringWrite): Refusal | undefined {
   const { key, id } = slot;
   if (string.expiresAtMs === pastMs) return void keyspace.delete(key, client.readSet);
-  // A save that its client has given up on may have waited through a stall, while others went on.
+  // A save whose client has gone is refused if its lock is lost. It may have waited through a
+  // stall, while later requests have saved.
   const lock = client.connection.isInputOver ? client.takenLock : undefined;
   if (lock !== undefined && keyspace.hasLostLock(key, lock.key, lock.token)) return "lockLost";
   const refusal = keyspace.setString(slot, string, client.readSet);

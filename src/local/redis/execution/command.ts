@@ -87,7 +87,11 @@ export interface ArgumentList {
   readonly writtenTo?: CollectionKind;
 }
 
-/** The whole description of a command. No other place lists commands by name. */
+/**
+ * Describes how a command runs. Only MULTI, EXEC, DISCARD, SELECT, DEL and UNLINK are also known by
+ * name to the files beside this one. Commands that the sidecar lacks are listed in command-names.ts
+ * for the log, and in migration/command-usage.ts for `import --check`.
+ */
 export interface Command {
   /** The name in lower case, as errors show it. */
   readonly name: string;

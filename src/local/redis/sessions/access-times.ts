@@ -35,7 +35,10 @@ export function accessNamesOf(
   return isRenewal ? tomcatFields : undefined;
 }
 
-/** The app chooses Redisson's codec, so the stamps stand in for the time and the interval. */
+/**
+ * Whether the write of this field may be deferred. The app chooses Redisson's codec, so the fields
+ * cannot be decoded. The last access and the timeout are inferred from the times of writes.
+ */
 function mayLag({ record }: Held, name: string, nowMs: number): boolean {
   const { stamp, idleDeadlineMs } = record.expiry;
   if (idleDeadlineMs === 0) return true;
