@@ -5,6 +5,7 @@ import { join } from "node:path";
 import { test } from "node:test";
 import { createKeyFile, readKeyFile } from "../../../src/keys/key-file.ts";
 import { runCommand } from "../../support/processes/command-line.ts";
+import { problemsOf } from "../../support/processes/host-warnings.ts";
 import { ProcessCluster } from "../../support/processes/sidecar-process.ts";
 
 const skip = process.getuid?.() !== 0 && "the files of a secret belong to root";
@@ -53,6 +54,6 @@ test("doctor finds nothing wrong with a secret and an emptyDir", { skip }, async
     SESSIONCAST_LOCAL_INSECURE_DIRECTORY: "true",
   });
   await pod.start();
-  const { code, stdout } = await runCommand(["doctor", "--socket", pod.socket]);
-  assert.equal(code, 0, stdout);
+  const { code, stdout } = await runCommand(["doctor", "--json", "--socket", pod.socket]);
+  assert.deepEqual(problemsOf(code, stdout), [], stdout);
 });

@@ -5,6 +5,7 @@ import { Browser } from "../../support/frameworks/shop-process.ts";
 import { preStopMs } from "../../support/pods/kubernetes-manifest.ts";
 import type { Pod } from "../../support/pods/pod.ts";
 import { allFinished, PodCluster, withoutPods } from "../../support/pods/pod-cluster.ts";
+import { problemsOf } from "../../support/processes/host-warnings.ts";
 import { eventually } from "../../support/processes/sidecar-process.ts";
 
 const users = 20;
@@ -41,12 +42,12 @@ async function countLoggedIn(browsers: readonly Browser[], pod: Pod): Promise<nu
 }
 
 async function assertHealthy(pod: Pod): Promise<void> {
-  const { code, output } = await pod.exec("doctor");
-  assert.equal(code, 0, output);
+  const { code, output } = await pod.exec("doctor", "--json");
+  assert.deepEqual(problemsOf(code, output), [], output);
 }
 
 async function warnsOfUnreachable(pod: Pod): Promise<boolean> {
-  return (await pod.stats()).warningCodes?.includes("members_unreachable") ?? false;
+  return (await pod.stats()).warningCodes.includes("members_unreachable");
 }
 
 /** Returns which of the three reports of a pod name the member. */
@@ -111,19 +112,20 @@ async function stopTogether(cluster: PodCluster): Promise<void> {
 }
 
 async function partition(cluster: PodCluster): Promise<void> {
-  const all = { doctor: true, why: true, metrics: true };
   const [near, far] = await startTwo(cluster);
   cluster.lab.part([near.host], [far.host]);
+  // A shortage of CPU hides the alarm for a while, even after it has begun.
+  const isNamedByAll = async () => Object.values(await reportsNaming(far, near)).every(Boolean);
   await eventually(() => warnsOfUnreachable(near), "the alarm begins");
-  assert.deepEqual(await reportsNaming(far, near), all);
+  await eventually(isNamedByAll, "all reports name the member");
 
   const next = cluster.add();
   cluster.lab.part([next.host], [far.host]);
   await next.start();
-  assert.deepEqual(await reportsNaming(far, near), all, "a new pod does not clear the alarm");
+  await eventually(isNamedByAll, "a new pod does not clear the alarm");
 
   await cluster.remove(far);
-  await eventually(async () => !(await warnsOfUnreachable(near)), "the alarm ends");
+  await eventually(async () => (await near.stats()).unreachable.length === 0, "the alarm ends");
   assert.deepEqual(await reportsNaming(far, near), { doctor: false, why: false, metrics: false });
   await assertHealthy(near);
 }

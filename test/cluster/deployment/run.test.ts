@@ -46,7 +46,7 @@ function run(
 
 /** An app that is connected to the sidecar that it finds by itself. */
 function connected(script: string, ...words: readonly string[]): readonly string[] {
-  const client = `const client = await (await import("sessioncast")).connect();`;
+  const client = `const client = await (await import("sessioncast")).connect({ timeoutMs: 60_000 });`;
   return [process.execPath, "--input-type=module", "-e", client + script, "--", ...words];
 }
 
@@ -153,7 +153,8 @@ test("without a configured cluster, run stays separate from a running sidecar", 
   context.after(() => cluster.close());
   const developer = await cluster.add("dev", { SESSIONCAST_CLUSTER: "default" }).start();
   await (await developer.client()).create("of-the-developer", {});
-  const script = 'require("sessioncast").connect().then(async (c) => console.log(await c.count()))';
+  const script =
+    'require("sessioncast").connect({ timeoutMs: 60_000 }).then(async (c) => console.log(await c.count()))';
   const flags = ["--socket", cluster.add("app").socket, "--port", `${cluster.port}`];
   const argv = [binPath, "run", ...flags, "--", process.execPath, "-e", script];
   assert.equal(String(execFileSync(process.execPath, argv, { cwd: root, stdio: "pipe" })), "0\n");

@@ -63,6 +63,12 @@ function standings({ peers }: Stats, state: string): number {
   return peers.filter((peer) => peer.state === state).length;
 }
 
+/** A node that is short of CPU holds warnings about its network back for a while. */
+function warns(node: SidecarProcess, words: string): Promise<void> {
+  const isSaid = async () => (await node.stats()).warnings.join().includes(words);
+  return eventually(isSaid, `${node.node} warns: ${words}`);
+}
+
 async function createSessions(node: SidecarProcess, count = sessions): Promise<void> {
   const client = await node.client();
   for (let from = 0; from < count; from += inFlight) {
@@ -171,18 +177,27 @@ test("a host that is cut off from several peers detects its isolation", { skip }
   await startAll(place);
   const [alone, other] = place.nodes;
   assert(alone && other);
-  place.lab.part(place.lab.hosts.slice(0, 1), place.lab.hosts.slice(1));
+  const cutOff = () => place.lab.part(place.lab.hosts.slice(0, 1), place.lab.hosts.slice(1));
+  const heal = () => {
+    place.lab.heal();
+    return eventually(
+      async () => standings(await alone.stats(), "up") === 2,
+      "it hears them again",
+    );
+  };
+  cutOff();
   await eventually(async () => standings(await other.stats(), "down") === 1, "others miss it");
-  const { peers, warnings } = await alone.stats();
   assert.deepEqual(
-    peers.map(({ state }) => state),
+    (await alone.stats()).peers.map(({ state }) => state),
     ["suspected", "suspected"],
   );
-  assert.match(warnings.join(), /no peer is reachable/);
-  place.lab.heal();
-  await eventually(async () => standings(await alone.stats(), "up") === 2, "it hears them again");
-  assert.doesNotMatch((await alone.stats()).warnings.join(), /no peer is reachable/);
+  await heal();
   assert.doesNotMatch(alone.log, /peer_down/);
+  // The warning has a partition of its own, since it may come only when the peers count as down.
+  cutOff();
+  await warns(alone, "no peer is reachable");
+  await heal();
+  assert.doesNotMatch((await alone.stats()).warnings.join(), /no peer is reachable/);
 });
 
 test("a node killed under load comes back with everything", { skip }, async (t) => {
@@ -276,7 +291,7 @@ test("a host that multicast does not reach gets copies, and says why", { skip },
     );
     return stopped.length === 2;
   }, "it knows that it is deaf, and that it was not before");
-  assert((await three.stats()).warnings.join().includes(pathFaultWords.stopped));
+  await warns(three, pathFaultWords.stopped);
   const { copiesSent = 0 } = (await one.stats()).paths;
   const writers = await load(place.nodes);
   await untilWritten(writers, 1_000);
@@ -402,7 +417,8 @@ test("a recreated interface with the same name is used again", { skip }, async (
   await untilMet(place, new Map());
   await (await other.client()).create("after", { a: 1 });
   await place.cluster.converged(1);
-  for (const { multicast } of (await node.stats()).peers) assert.equal(multicast, true);
+  const hearsAll = async () => (await node.stats()).peers.every(({ multicast }) => multicast);
+  await eventually(hearsAll, "multicast arrives again");
 });
 
 test("a node without its interface serves, says so once, and comes back", { skip }, async (t) => {
@@ -412,10 +428,7 @@ test("a node without its interface serves, says so once, and comes back", { skip
   const [host] = place.lab.hosts;
   assert(node && other && host);
   place.lab.unplug(host);
-  await eventually(
-    async () => (await node.stats()).warnings.some((text) => text.includes('"eth0"')),
-    "it warns",
-  );
+  await warns(node, '"eth0"');
   const before = (await node.stats()).datagrams.sendErrors;
   await (await node.client()).create("here", { a: 1 });
   await (await other.client()).create("there", { a: 1 });

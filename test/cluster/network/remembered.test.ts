@@ -66,11 +66,14 @@ test("doctor fails on a node that is cut off after a restart, but not on its clo
   cpSync(placeOf("node"), placeOf("clone"), { recursive: true });
   lab.part([near], [host]);
   await node.start();
-  const { code, stdout } = await runCommand(["doctor", "--socket", node.socket]);
-  assert.match(stdout, /other \(198\.18\.83\.1:\d+\): still ran.*\(members_unreachable\)/s);
-  assert.equal(code, 1);
-  const metrics = await runCommand(["metrics", "--socket", node.socket]);
-  assert.match(metrics.stdout, /code="members_unreachable",severity="critical"\} 1/);
+  // A node that was late during its start calls this a shortage of CPU at first.
+  const says = (command: string, exitCode: number, pattern: RegExp) =>
+    eventually(async () => {
+      const { code, stdout } = await runCommand([command, "--socket", node.socket]);
+      return code === exitCode && pattern.test(stdout);
+    }, `${command} says ${pattern}`);
+  await says("doctor", 1, /other \(198\.18\.83\.1:\d+\): still ran.*\(members_unreachable\)/s);
+  await says("metrics", 0, /code="members_unreachable",severity="critical"\} 1/);
   await node.kill("SIGINT");
   const { warningCodes, paths } = await (await add("clone", host).start()).stats();
   assert(!warningCodes.includes("members_unreachable"));

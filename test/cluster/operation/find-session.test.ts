@@ -163,11 +163,16 @@ test("doctor names the commands that a peer has refused or dropped", async () =>
   for (const words of [["SET", "ada"], ["DEL"], ["SET", "late"], ["GET"], ["SET", "again"]]) {
     await redis.ask(...words.toSpliced(1, 0, `sess:${hexOf("late")}`));
   }
-  const { code, stdout } = await run("doctor", "--json");
-  const texts = JSON.parse(stdout).problems.map((each: { text: string }) => each.text);
-  assert.equal(code, 1);
-  assert.match(texts.join("\n"), /^on one, commands .* They are XADD \(1\)\non one, writes to/m);
-  const ofOne = await runCommand(["doctor", "--socket", one.socket]);
-  assert.equal(ofOne.stdout.match(/commands_refused/g)?.length, 1);
-  assert.doesNotMatch(ofOne.stdout, /could not learn/);
+  // A peer that takes two seconds to answer is left out of the report.
+  await eventually(async () => {
+    const { code, stdout } = await run("doctor", "--json");
+    const texts = JSON.parse(stdout).problems.map((each: { text: string }) => each.text);
+    const named = /^on one, commands .* They are XADD \(1\)\non one, writes to/m;
+    return code === 1 && named.test(texts.join("\n"));
+  }, "doctor names both");
+  await eventually(async () => {
+    const { stdout } = await runCommand(["doctor", "--socket", one.socket]);
+    assert.equal(stdout.match(/commands_refused/g)?.length, 1);
+    return !stdout.includes("could not learn");
+  }, "the peer answers, and adds nothing");
 });

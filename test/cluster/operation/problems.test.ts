@@ -6,6 +6,7 @@ import { strict as assert } from "node:assert";
 import { type TestContext, test } from "node:test";
 import { withoutLongTests } from "../../support/long-tests.ts";
 import { runCommand } from "../../support/processes/command-line.ts";
+import { problemsOf } from "../../support/processes/host-warnings.ts";
 import { type LabHost, NetworkLab, withoutLab } from "../../support/processes/network-lab.ts";
 import {
   eventually,
@@ -46,9 +47,8 @@ async function siteOf(t: TestContext): Promise<Site> {
 
 /** What a node is said to suffer from; plain text is what these tests need. */
 async function codesOf({ socket }: SidecarProcess): Promise<string[]> {
-  const { stdout } = await runCommand(["doctor", "--json", "--socket", socket]);
-  const { problems } = JSON.parse(stdout) as { problems: { code: string }[] };
-  return problems.map(({ code }) => code).filter((code) => code !== "plaintext");
+  const ending = await runCommand(["doctor", "--json", "--socket", socket]);
+  return problemsOf(ending.code, ending.stdout).filter((code) => code !== "plaintext");
 }
 
 interface Trouble {
@@ -102,8 +102,9 @@ for (const { code, name, make, mend } of troubles) {
     // The log is awaited first, since each run of doctor costs a process.
     await eventually(() => one.log.includes(` warn ${code} `), `the log tells of ${code}`);
     await eventually(async () => (await codesOf(one)).includes(code), `doctor tells of ${code}`);
-    const { stdout } = await runCommand(["metrics", "--socket", one.socket]);
-    assert.match(stdout, new RegExp(`^sessioncast_warning\\{code="${code}",.*\\} 1$`, "m"));
+    const sample = new RegExp(`^sessioncast_warning\\{code="${code}",.*\\} 1$`, "m");
+    const metrics = async () => (await runCommand(["metrics", "--socket", one.socket])).stdout;
+    await eventually(async () => sample.test(await metrics()), `the metrics tell of ${code}`);
     await mend(site);
     await eventually(() => one.log.includes(` info ${code}_over `), "the log says that it is over");
     await eventually(async () => (await codesOf(one)).length === 0, "doctor finds nothing");

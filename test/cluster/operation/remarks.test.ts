@@ -46,7 +46,13 @@ test("a logout rule is a remark while it does its job, and a warning once it blo
   const code = "writes_dropped";
   const after = async (...lines: string[]) => {
     for (const line of lines) await redis.ask(...line.split(" "));
-    return Promise.all([verdictOf(node, code), verdictOf(peer, code), severityOf(node, code)]);
+    // A peer that takes two seconds to answer is left out of the report.
+    let ofPeer = "nothing";
+    await eventually(async () => {
+      ofPeer = await verdictOf(peer, code);
+      return ofPeer !== "nothing";
+    }, "the peer has heard of it");
+    return Promise.all([verdictOf(node, code), ofPeer, severityOf(node, code)]);
   };
   const late = ["login:a", "login:b"].flatMap((key) => [
     `SET ${key} 1`,

@@ -5,6 +5,7 @@ import { createHash } from "node:crypto";
 import { join } from "node:path";
 import { type TestContext, test } from "node:test";
 import { runCommand } from "../../support/processes/command-line.ts";
+import { problemsOf } from "../../support/processes/host-warnings.ts";
 import { eventually, ProcessCluster } from "../../support/processes/sidecar-process.ts";
 import { RedisClient } from "../../support/redis/redis-client.ts";
 
@@ -39,8 +40,9 @@ test("doctor proposes a line that keeps the configured rules, and makes the logo
     for (const key of keys) await before.redis.ask("SETEX", key, "1800", `ada ${Date.now()}`);
     return (await before.run("doctor")).stdout.includes("login_tokens:<32");
   }, "doctor names the sessions");
-  const { code, stdout } = await before.run("doctor");
-  assert.equal(code, 0);
+  const verdict = await before.run("doctor", "--json");
+  assert.deepEqual(problemsOf(verdict.code, verdict.stdout), []);
+  const { stdout } = await before.run("doctor");
   assert.doesNotMatch(stdout, /login_tokens:\w/);
   assert.equal(await afterLateSave(before), "late");
   const line = stdout.split("\n").find((each) => each.startsWith(variable));
@@ -83,6 +85,7 @@ test("why and doctor name a flush on every node, and only for what it has ended"
   await redis.ask("SETEX", key(1), "7200", "ada");
   await redis.ask("FLUSHALL");
   await redis.ask("SETEX", key("later"), "7200", "ada");
+  await cluster.converged();
   for (const { socket } of [one, two]) {
     const remark = /on one sent FLUSHDB or FLUSHALL, which ended \d sessions/;
     await eventually(

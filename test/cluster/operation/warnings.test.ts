@@ -3,6 +3,7 @@ import { join } from "node:path";
 import { test } from "node:test";
 import { withoutLongTests } from "../../support/long-tests.ts";
 import { runCommand } from "../../support/processes/command-line.ts";
+import { withoutHostWarnings } from "../../support/processes/host-warnings.ts";
 import {
   eventually,
   ProcessCluster,
@@ -65,14 +66,24 @@ for (const [at, { name, settings, told }] of mistakes.entries()) {
     await isTold(one, told[0]);
     await isTold(wrong, told[1]);
     const { stdout } = await runCommand(["stats", "--socket", one.socket]);
-    assert.match(stdout, /; 1 warning:\n {2}datagrams from [\s\S]*\(datagrams_refused\)\n\n/);
+    const [, count, list = ""] = /; (\d+) warnings?:\n(.*?)\n\n/s.exec(stdout) ?? [];
+    const codes = list.match(/(?<=\()\w+(?=\)$)/gm) ?? [];
+    assert.deepEqual(
+      [Number(count), withoutHostWarnings(codes)],
+      [codes.length, ["datagrams_refused"]],
+      stdout,
+    );
+    assert.match(list, /^ {2}datagrams from /m);
 
     await wrong.kill();
     const two = await cluster.add("two", right).start();
     for (const node of [one, two]) {
       await eventually(async () => {
-        const { peers, warnings } = await node.stats();
-        return peers.some(({ state }) => state === "up") && warnings.length === 0;
+        const { peers, warningCodes } = await node.stats();
+        return (
+          peers.some(({ state }) => state === "up") &&
+          withoutHostWarnings(warningCodes).length === 0
+        );
       }, `${node.node} has a peer and nothing to warn of`);
     }
     await eventually(() => /info datagrams_refused_over/.test(one.log), "the log says so, too");

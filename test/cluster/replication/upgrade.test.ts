@@ -12,6 +12,7 @@ import { backedSite, patiently } from "../../support/processes/backed-site.ts";
 import { runCommand } from "../../support/processes/command-line.ts";
 import { DiskSite } from "../../support/processes/disk-site.ts";
 import { freeUdpPort } from "../../support/processes/free-port.ts";
+import { withoutHostWarnings } from "../../support/processes/host-warnings.ts";
 import {
   expectInReach,
   isRefusal,
@@ -35,15 +36,6 @@ const previous = { commit: "15e6bd2f", version: "0.5.0+15e6bd2f" };
 /** Its nodes do not share a cluster with these, but its clients and directories have to work. */
 const oldest = { commit: "7bb69f0" };
 const skip = withoutCommit(previous.commit) || withoutCommit(oldest.commit);
-/** A slow or small host raises these with any release. A join that never ends still fails. */
-const hostWarnings = new Set([
-  "cpu_short",
-  "join_stalled",
-  "memory_short",
-  "node_slow",
-  "peer_slow",
-  "receive_buffer_small",
-]);
 const previousDirectory = mkdtempSync(join(tmpdir(), "sessioncast-release-"));
 const oldestDirectory = mkdtempSync(join(tmpdir(), "sessioncast-release-"));
 let previousBin = "";
@@ -139,7 +131,10 @@ async function assertHealthy(node: SidecarProcess): Promise<void> {
   assert.equal(version, node.bin === binPath ? readVersion() : previous.version);
   assert.equal(datagrams.rejected.bad_frame ?? 0, 0, `${node.node} (${version}) counts bad_frame`);
   const logged = node.log.match(/(?<=^\S+ (?:warn|error) )\w+/gm) ?? [];
-  const raised = [...warningCodes, ...logged].filter((code) => !hostWarnings.has(code));
+  // A join stalls on a slow machine with any release. One that never ends still fails.
+  const raised = withoutHostWarnings([...warningCodes, ...logged]).filter(
+    (code) => code !== "join_stalled",
+  );
   assert.deepEqual(raised, [], node.log);
 }
 

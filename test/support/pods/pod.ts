@@ -29,7 +29,7 @@ export interface PodOptions {
  */
 export type Signalling = "in order" | "together";
 
-type PodStats = Stats & { readonly warningCodes?: readonly string[] };
+type PodStats = Stats & { readonly unreachable: readonly unknown[] };
 
 /** How long the load balancer still sends requests to a deleted pod. */
 const balancerLagMs = 2_000;

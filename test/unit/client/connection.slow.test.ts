@@ -19,6 +19,7 @@ import { serveFake, socketPathFor } from "../../support/client/local-server.ts";
 import { frameOf, greetingFrame } from "../../support/client/raw-client.ts";
 import { scriptedService } from "../../support/client/scripted-service.ts";
 import { limits } from "../../support/limits.ts";
+import { TestProcess } from "../../support/processes/test-process.ts";
 
 const hour = 3_600_000;
 
@@ -352,7 +353,7 @@ test("an invalid timeout is rejected at once", () => {
 });
 
 const endings: [string, string][] = [
-  ["with an open connection", `await (await connect({ socket })).ping();`],
+  ["with an open connection", `await (await connect({ socket, timeoutMs: 60_000 })).ping();`],
   [
     "while it tries to reconnect",
     `await createClient({ socket: socket + "x" }).ping().catch(() => {});`,
@@ -369,16 +370,9 @@ for (const [what, script] of endings) {
       const socket = ${JSON.stringify(path)};
       ${script}
       process.stdout.write("done");`;
-    const child = spawn(process.execPath, ["--input-type=module", "-e", source]);
-    t.after(() => child.kill("SIGKILL"));
-    let output = "";
-    for (const stream of [child.stdout, child.stderr]) {
-      stream.on("data", (chunk: Buffer) => {
-        output += chunk.toString();
-      });
-    }
-    const [exitCode] = await once(child, "exit");
-    assert.deepEqual([exitCode, output], [0, "done"]);
+    const app = TestProcess.spawn([process.execPath, "--input-type=module", "-e", source]);
+    t.after(() => app.stop());
+    assert.deepEqual([await app.ended, app.output], [0, "done"]);
   });
 }
 
@@ -390,7 +384,7 @@ test("a process stays alive until its requests are answered", async (t) => {
   const module = new URL("../../../src/client/connect.js", import.meta.url).href;
   const source = `
     import { createClient } from ${JSON.stringify(module)};
-    void createClient({ socket: ${JSON.stringify(path)} }).create("s-1", { a: 1 });`;
+    void createClient({ socket: ${JSON.stringify(path)}, timeoutMs: 60_000 }).create("s-1", { a: 1 });`;
   const child = spawn(process.execPath, ["--input-type=module", "-e", source]);
   const [exitCode] = await once(child, "exit");
   assert.equal(exitCode, 0);

@@ -217,7 +217,11 @@ test("an attribute that is not MessagePack rejects that request only", async (t)
 
 test("later reads do not change earlier results", async (t) => {
   const { client, path } = await connected(t);
-  const near = await connect({ socket: path, nearCache: { maxCount: 9, maxBytes: 100_000 } });
+  const near = await connect({
+    socket: path,
+    timeoutMs: 60_000,
+    nearCache: { maxCount: 9, maxBytes: 100_000 },
+  });
   t.after(() => near.close());
   const contentOf = (letter: string) => ({
     bytes: Buffer.from(letter.repeat(3_000)),

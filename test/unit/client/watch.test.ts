@@ -1,6 +1,4 @@
 import assert from "node:assert/strict";
-import { spawn } from "node:child_process";
-import { once } from "node:events";
 import { type TestContext, test } from "node:test";
 import {
   connect,
@@ -14,6 +12,7 @@ import { catchThrown } from "../../support/catch-thrown.ts";
 import { serveFake } from "../../support/client/local-server.ts";
 import { frameOf, RawClient } from "../../support/client/raw-client.ts";
 import { limits } from "../../support/limits.ts";
+import { TestProcess } from "../../support/processes/test-process.ts";
 import { until } from "../../support/until.ts";
 
 async function connected(t: TestContext) {
@@ -148,26 +147,20 @@ test("a watch keeps the process alive until it is closed, even without a sidecar
   const module = new URL("../../../src/client/connect.js", import.meta.url).href;
   const source = `
     import { connect } from ${JSON.stringify(module)};
-    const client = await connect({ socket: ${JSON.stringify(path)} });
+    const client = await connect({ socket: ${JSON.stringify(path)}, timeoutMs: 60_000 });
     client.on("disconnect", () => process.stdout.write("alone "));
     const watch = await client.watch({}, ({ type }) => {
       process.stdout.write(type);
       void watch.close();
     });
     process.stdout.write("watching ");`;
-  const child = spawn(process.execPath, ["--input-type=module", "-e", source]);
-  t.after(() => child.kill("SIGKILL"));
-  let output = "";
-  child.stdout.on("data", (chunk: Buffer) => {
-    output += chunk.toString();
-  });
-  const exited = once(child, "exit");
-  const has = (text: string) => until(() => output.includes(text) || child.exitCode !== null);
+  const app = TestProcess.spawn([process.execPath, "--input-type=module", "-e", source]);
+  t.after(() => app.stop());
+  const has = (text: string) => app.until(() => app.output.includes(text), text);
   await has("watching");
   await server.close();
   await has("alone");
   const second = await startServer({ path, service });
   t.after(() => second.close());
-  const [exitCode] = await exited;
-  assert.deepEqual([exitCode, output], [0, "watching alone missed"]);
+  assert.deepEqual([await app.ended, app.output], [0, "watching alone missed"]);
 });

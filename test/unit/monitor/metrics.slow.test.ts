@@ -185,7 +185,7 @@ test("the alarm rules and the dashboard name only metrics of a sidecar", async (
   const log = createLog({ level: "error", write: () => {}, now: Date.now });
   const sidecar = await startSidecar({ configuration, credentialsDirectory: undefined, log });
   t.after(() => sidecar.close());
-  const client = await connect({ socket });
+  const client = await connect({ socket, timeoutMs: 60_000 });
   t.after(() => client.close());
   const exported = metricsOf({ stats: await client.stats(), problems: [] });
   const names = new Set(

@@ -86,7 +86,7 @@ test("without held sockets, clients are served until the last request has ended"
 
 test("an idle client is not counted when the time is over", async (t) => {
   const { server } = await serveFake(t);
-  const client = await connect({ socket: server.path });
+  const client = await connect({ socket: server.path, timeoutMs: 60_000 });
   t.after(() => client.close());
   assert.equal(await server.drain(0), 0);
 });
