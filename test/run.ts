@@ -25,7 +25,6 @@ import {
   testFilesIn,
 } from "./runner/plan.ts";
 import { Report, type TestEvent } from "./runner/report.ts";
-import { bundleSidecar } from "./support/processes/sidecar-bundle.ts";
 
 /** A process that has reported nothing for this long hangs, however slow the machine is. */
 const silenceMsMax = 600_000;
@@ -95,7 +94,6 @@ async function main(): Promise<void> {
   await runJobs(others, availableParallelism(), scratch);
   // Real clusters run last and by themselves, because other work would starve their nodes. They
   // wait for half of their time, so more of them than cores run at once.
-  if (clusters.length > 0) process.env.SIDECAR_BUNDLE = await bundleSidecar();
   await runJobs(clusters, Math.ceil(1.5 * availableParallelism()), scratch);
   rmSync(scratch, { recursive: true });
   // A pipe that the child of a test still holds must not keep this process alive.

@@ -10,6 +10,7 @@ import { eventually, patienceMs } from "../until.ts";
 import { freeUdpPort } from "./free-port.ts";
 import type { HeldSockets } from "./held-sockets.ts";
 import { TestProcess } from "./test-process.ts";
+import { memorySettingsOf } from "./unit-file.ts";
 
 export { eventually };
 
@@ -176,13 +177,12 @@ export class SidecarProcess {
 
   #spawn(): TestProcess {
     const { name, port } = this.#cluster;
-    // The runner has a bundle of this checkout's program, which starts sooner.
-    const bin = (this.bin === binPath && process.env.SIDECAR_BUNDLE) || this.bin;
-    const [program = "", ...argv] = [...this.#prefix, process.execPath, bin, "start"];
+    const [program = "", ...argv] = [...this.#prefix, process.execPath, this.bin, "start"];
     const options: SpawnOptions = {
       stdio: ["ignore", "pipe", "pipe"],
       env: {
         PATH: process.env.PATH ?? "",
+        ...memorySettingsOf(this.bin),
         SESSIONCAST_NODE: this.node,
         SESSIONCAST_CLUSTER: name,
         SESSIONCAST_GOSSIP_PORT: String(port),

@@ -1,3 +1,6 @@
+import { existsSync, readFileSync } from "node:fs";
+import { join } from "node:path";
+
 /** The lines of one section of a unit file of systemd, by name and in their order. */
 export type Settings = ReadonlyMap<string, readonly string[]>;
 
@@ -32,4 +35,12 @@ export function bytesOf(size: string): number {
   const [, amount = "", unit = ""] = /^(\d+)([KMG]?)$/.exec(size) ?? [];
   const power = ["", "K", "M", "G"].indexOf(unit);
   return amount === "" ? Number.NaN : Number(amount) * 1_024 ** power;
+}
+
+/** The variables for Node and its allocator in the unit that is shipped with this program, if any. */
+export function memorySettingsOf(bin: string): Record<string, string> {
+  const unit = join(bin, "../../config/sessioncast.service");
+  if (!existsSync(unit)) return {};
+  const all = Object.entries(environmentOf(settingsOf(readFileSync(unit, "utf8"), "Service")));
+  return Object.fromEntries(all.filter(([name]) => /^(NODE_OPTIONS$|MALLOC_)/.test(name)));
 }
