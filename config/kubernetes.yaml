@@ -110,12 +110,12 @@ spec:
             periodSeconds: 20
             timeoutSeconds: 10
             failureThreshold: 3
-          # The memory follows from SESSIONCAST_SESSIONS_BYTES_MAX by the rule in manual/sizing.md.
+          # Both memory figures follow from SESSIONCAST_SESSIONS_BYTES_MAX by the rules in manual/sizing.md.
           # The CPU request covers about 100 saves per second in the whole cluster; see manual/kubernetes.md.
           # A CPU limit would stall the sidecar, and with it each request of the app.
           resources:
-            requests: { cpu: 100m, memory: 556Mi }
-            limits: { memory: 556Mi }
+            requests: { cpu: 100m, memory: 280Mi }
+            limits: { memory: 492Mi }
           securityContext:
             runAsUser: 1000
             runAsGroup: 1000

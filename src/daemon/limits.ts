@@ -95,7 +95,7 @@ export const limits = {
    * container, the heap and the stubs take two thirds of any further memory.
    */
   smallLimitFactor: 3,
-  smallLimitBytes: 268_435_456,
+  smallLimitBytes: 201_326_592,
   /** In a large container, the heap and the stubs have reached their upper bounds. */
   largeLimitFactor: 1.1,
   largeLimitBytes: 1_073_741_824,

@@ -25,7 +25,7 @@ interface SidecarSpec extends ContainerSpec {
   readonly startupProbe: Probe;
   readonly readinessProbe: Probe;
   readonly livenessProbe: Probe;
-  readonly resources: { readonly limits: { readonly memory: string } };
+  readonly resources: Record<"limits" | "requests", { readonly memory: string }>;
 }
 
 interface AppSpec extends ContainerSpec {

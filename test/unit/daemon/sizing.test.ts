@@ -27,8 +27,9 @@ const numbers = (text: string, pattern: RegExp) => found(text, pattern).map(Numb
 
 test("the advised memory holds sessions.bytesMax beside probes, with any heap", () => {
   for (let bytesMax = 2 * mebi; bytesMax < 25_000 * mebi; bytesMax = Math.ceil(bytesMax * 1.02)) {
-    // Two probes and a command, or two of them in the smallest containers.
-    const probeBytes = (bytesMax < 32 * mebi ? 86 : 128) * mebi;
+    // Two probes and a command, or only the probes in the smallest containers. They share the
+    // sidecar's copy of Node, so a probe adds 10 MiB and a command up to 30.
+    const probeBytes = (bytesMax < 32 * mebi ? 20 : 60) * mebi;
     for (const stubsMax of [1, schema["sessions.stubsMax"].default, 16_000_000]) {
       for (const hasBridge of [false, true]) {
         const { memoryLimit } = sizing({ bytesMax }, { stubsMax, hasBridge });
@@ -72,6 +73,11 @@ test("the manual's rule and table for the memory limit match the advice", () => 
 test("the manifest and its page follow the memory rule", () => {
   const bytesMax = sizeOf(environmentOf(sidecarSpec).SESSIONCAST_SESSIONS_BYTES_MAX);
   assert.equal(sizeOf(sidecarSpec.resources.limits.memory), limitFor(bytesMax));
+  const [factor = 0, fixed = 0] = numbers(
+    page,
+    /^memory in use += (\S+) × sessions.bytesMax \+ (\d+) MiB/m,
+  );
+  assert.equal(sizeOf(sidecarSpec.resources.requests.memory), factor * bytesMax + fixed * mebi);
   const said = /`sessions.bytesMax` of (\d+ MiB)\. The memory limit of\s+(\d+ MiB)/;
   assert.deepEqual(found(read("manual/kubernetes.md"), said).map(sizeOf), [
     bytesMax,
@@ -87,7 +93,9 @@ test("the files and pages for the default settings follow the memory rule", () =
     ["manual/sizing.md", /give each sidecar \*\*(\d+ .iB)/],
   ] as const) {
     const [size] = found(read(path), pattern);
-    assert.equal(sizeOf(size), limitFor(schema["sessions.bytesMax"].default), path);
+    const gibi = 1_024 * mebi;
+    const roundedUp = Math.ceil(limitFor(schema["sessions.bytesMax"].default) / gibi) * gibi;
+    assert.equal(sizeOf(size), roundedUp, path);
   }
 });
 
