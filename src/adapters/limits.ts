@@ -1,9 +1,7 @@
 export const limits = {
   /** After this time a held stream sends when a save is confirmed, even if a later one is not. */
   streamHoldMs: 1_000,
-  /**
-   * How many writes of a stream per second check the session for changes. Each check serializes it.
-   */
+  /** How many writes of a stream per second check the session for changes. Each check serializes it. */
   streamChecksPerSecondMax: 16,
   /** The default of `loginGraceMs`. After a lost response, the next login has to wait this long. */
   loginGraceMsDefault: 4_000,

@@ -208,9 +208,7 @@ export class Connection {
     if (isAlone) this.#holdProcess();
   }
 
-  /**
-   * Flushes at the end of the turn, or at once if a batch is full, so that the sidecar can begin.
-   */
+  /** Flushes at the end of the turn, or at once if a batch is full, so that the sidecar can begin. */
   #flushSoon(): void {
     this.#unflushed += 1;
     if (this.#unflushed >= limits.clientRequestsPerWrite) this.#flush();

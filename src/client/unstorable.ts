@@ -55,9 +55,7 @@ function inFields(fields: Fields, depth: number): string | undefined {
   return undefined;
 }
 
-/**
- * Describes an object whose content is not in its fields, but private or internal to the runtime.
- */
+/** Describes an object whose content is not in its fields, but private or internal to the runtime. */
 export function hiddenIn(value: object): string | undefined {
   const isNative = types.isNativeError(value) || types.isBoxedPrimitive(value);
   const hasFields = isPlain(value) || Array.isArray(value) || Object.keys(value).length > 0;

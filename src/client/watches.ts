@@ -120,9 +120,7 @@ export class Watches {
     await ended.catch(() => false);
   }
 
-  /**
-   * Calls the listener after the socket's read has finished, so that its exception reaches the app.
-   */
+  /** Calls the listener after the socket's read has finished, so that its exception reaches the app. */
   #tell(watcher: Watcher, event: SessionEvent): void {
     process.nextTick(() => {
       if (!watcher.closed) watcher.listener(event);

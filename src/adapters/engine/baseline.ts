@@ -46,9 +46,7 @@ export class Baseline {
   idleMs: number | undefined;
   /** Settles when all saves that this request has started are finished. */
   saving: Promise<unknown> | undefined;
-  /**
-   * express-session's latest save while it runs, "failed" after an error, and otherwise undefined.
-   */
+  /** express-session's latest save while it runs, "failed" after an error, and otherwise undefined. */
   lastSave: Promise<void> | "failed" | undefined;
   /** Resolves when the touch that is under way has set `hasEnded`. */
   touching: Promise<void> | undefined;

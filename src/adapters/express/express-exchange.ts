@@ -21,9 +21,7 @@ export class ExpressExchange {
   readonly response: HttpResponse;
   readonly visit: Visit | undefined;
   readonly #parts: StoreParts;
-  /**
-   * The baseline of the response's session. It stays if the app replaces that after the headers.
-   */
+  /** The baseline of the response's session. It stays if the app replaces that after the headers. */
   baseline: Baseline | undefined;
   /** The id and cookie that the request began with, since `destroy` removes its session. */
   #first: { readonly id: string | undefined; readonly cookie: object | undefined } | undefined;

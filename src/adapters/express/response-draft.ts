@@ -43,9 +43,7 @@ export class ResponseDraft {
   readonly #real: Methods;
   /** Corrects the cookies. It runs once, at the last moment at which the headers can change. */
   #revise: (() => void) | undefined;
-  /**
-   * The app's own headers. They are set once the header listeners of earlier middleware have run.
-   */
+  /** The app's own headers. They are set once the header listeners of earlier middleware have run. */
   #ownHeaders: Record<string, unknown> | undefined;
   #state: "passing" | "recording" | "discarded" = "passing";
   #hadHeaders = false;

@@ -140,9 +140,7 @@ export class PeerClock {
     this.#offsetMs = Math.max(this.#offsetMs, wallMs - monotonicMs);
   }
 
-  /**
-   * Notes that this node has changed its time, so that the two have shared one only until `wallMs`.
-   */
+  /** Notes that this node has changed its time, so that the two have shared one only until `wallMs`. */
   partedAt(wallMs: number): void {
     this.sharedUntilMs = Math.min(this.sharedUntilMs, wallMs);
     this.acceptedTime = 0;

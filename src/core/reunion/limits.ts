@@ -13,9 +13,7 @@ export const limits = {
   mergedAfterMs: 60_000,
   /** The last changes of two sides that are at most this far apart are the same change. */
   sameChangeMs: 200,
-  /**
-   * How long a cache that has slept too long waits for all peers to show that they have slept too.
-   */
+  /** How long a cache that has slept too long waits for all peers to show that they have slept too. */
   wokenCacheMs: 200,
   /** The first and the longest interval at which a peer is asked for its history. */
   historyRetryMs: 25,

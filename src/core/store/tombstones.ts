@@ -81,9 +81,7 @@ export class Tombstones {
     return this.#minor[times.indexOf(Math.min(...times))]?.oldest;
   }
 
-  /**
-   * The next expired record to drop: a session, unless other keys have more than their small share.
-   */
+  /** The next expired record to drop: a session, unless other keys have more than their small share. */
   get oldestExpired(): StoredRecord | undefined {
     const keys = this.#expiredKeys;
     if (keys.bytes > this.expiredBytes * limits.probationShare) return keys.oldest;

@@ -11,9 +11,7 @@ interface Lead {
   upSinceMs: number | undefined;
   usualMs: number;
   highestMs: number;
-  /**
-   * How much of the lead's growth is backed by enough datagrams to show that the peer was running.
-   */
+  /** How much of the lead's growth is backed by enough datagrams to show that the peer was running. */
   runMs: number;
   counter: number;
 }

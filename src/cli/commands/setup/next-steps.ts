@@ -41,9 +41,7 @@ export function nextSteps({ configuration, choices }: Plan, wishes: Wishes): str
   return `\n${paragraphs.filter(Boolean).join("\n\n")}`;
 }
 
-/**
- * Returns the path of the copied join file, unless it came through a pipe or is the server's own.
- */
+/** Returns the path of the copied join file, unless it came through a pipe or is the server's own. */
 function copyOf({ join: typed }: Wishes): string | undefined {
   if (typed === undefined) return undefined;
   const path = resolve(requirePath(typed, "the join file"));
