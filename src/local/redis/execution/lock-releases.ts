@@ -1,13 +1,20 @@
+import { libraries } from "../sessions/libraries.ts";
 import type { LogoutRules } from "../sessions/logout-rules.ts";
 import { type Call, isWrite } from "./command.ts";
 
+const suffixesRetriedSoon = libraries.flatMap(({ lockSuffix, retriesLockSoon }) =>
+  lockSuffix !== undefined && retriesLockSoon ? [lockSuffix] : [],
+);
+
 /**
  * Whether the command only releases the session lock that its client has taken. Its reply need not
- * wait for peers: until one has the release, it merely makes the next request try again.
+ * wait for peers: until one has the release, it merely makes the next request try again. That is
+ * no bargain with a library that sleeps for a second first, as CodeIgniter 3 does.
  */
 export function releasesOwnLock({ command, args, keys, keyspace, client }: Call): boolean {
   const lock = client.takenLock;
   if (keys.length !== 1 || lock?.keyspace !== keyspace || lock.key !== keys[0]) return false;
+  if (!suffixesRetriedSoon.some((suffix) => lock.key.endsWith(suffix))) return false;
   return command.access === "remove" || command.releasedToken?.(args) !== undefined;
 }
 

@@ -11,6 +11,7 @@ import { MemoryBacking } from "../../../support/replica/memory-backing.ts";
 
 const session = `PHPREDIS_SESSION:${idOf(1)}`;
 const lock = `${session}_LOCK`;
+const slowLock = `ci_session:${idOf(2)}:lock`;
 const take = ["SET", lock, "token", "NX", "PX", "30000"];
 
 /** The second node has written a lock, and its peer has yet to confirm that. */
@@ -93,6 +94,7 @@ for (const [name, key, release, isAtOnce] of [
   ["DEL of a client's session lock", lock, ["DEL", lock], true],
   ["DELIFEQ of a client's session lock", lock, ["DELIFEQ", lock, "token"], true],
   ["DEL of a session with its lock", lock, ["DEL", lock, session], false],
+  ["DEL of CodeIgniter's session lock", slowLock, ["DEL", slowLock], false],
   ["DEL of another kind of lock", "job_LOCK", ["DEL", "job_LOCK"], false],
 ] as const) {
   test(`${name} is answered ${isAtOnce ? "before" : "after"} the peer confirms it`, async (t) => {
