@@ -8,7 +8,7 @@ const root = join(__dirname, "..");
 const built = join(root, "dist");
 
 function whyNot() {
-  if (existsSync(built)) {
+  if (existsSync(join(built, "programs"))) {
     const { whyNodeIsTooOld } = require(join(built, "cjs/base/node-version.js"));
     return whyNodeIsTooOld(process.versions.node);
   }

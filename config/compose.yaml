@@ -14,7 +14,7 @@ x-sidecar: &sidecar
     SESSIONCAST_GOSSIP_INTERFACE: auto
     SESSIONCAST_GOSSIP_KEY_FILE: /run/secrets/sessioncast-key
     # Sessions are stored outside the heap, so the heap does not need its default half of the memory.
-    NODE_OPTIONS: --max-old-space-size=256 --max-semi-space-size=2
+    NODE_OPTIONS: --max-old-space-size=298 --max-semi-space-size=2
   secrets: [sessioncast-key]
   mem_limit: 1g
   # Swap and core dumps are off, because they would write sessions to disk unencrypted.

@@ -92,6 +92,16 @@ test("the memory of the unit fits the default of sessions.bytesMax", () => {
   assert.equal(room.stubsMax, stubsMax);
 });
 
+test("the unit's heap allows the items of one atomic step that the manual names", () => {
+  const script = "require('v8').getHeapStatistics().heap_size_limit";
+  const env = environmentOf(service);
+  const { stdout } = spawnSync(process.execPath, ["-p", script], { env, encoding: "utf8" });
+  const totalBytes = bytesOf(settingOf(service, "MemoryMax"));
+  const memory = { heapBytes: Number(stdout), totalBytes, freeBytes: totalBytes };
+  const { indexBytesMax } = memoryBudget(memory, { stubsMax: 1 });
+  assert((1_820 * indexBytesMax) / 1_024 ** 2 >= 138_000);
+});
+
 test("the unit leaves /proc/meminfo readable", () => {
   assert.equal(settingOf(service, "ProcSubset"), "all");
 });

@@ -1,7 +1,7 @@
 /** What apps get when they name this package: in each format, on an old Node, unbuilt. */
 import { deepEqual, doesNotMatch, equal, match } from "node:assert/strict";
 import { spawnSync } from "node:child_process";
-import { cpSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
+import { cpSync, mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { describe, test } from "node:test";
@@ -119,6 +119,8 @@ describe("an unsupported environment gets the reason and a remedy", () => {
     const program = join(place, "bin", "sessioncast.js");
     match(runNode(program).stderr, /^sessioncast: .*npm pack.* \(E_NOT_BUILT\)\n$/);
     writeFileSync(join(place, "tsconfig.json"), "{}");
+    // The build of an earlier release has no programs.
+    mkdirSync(join(place, "dist"));
     match(runNode(program).stderr, /^sessioncast: .*npm ci --include=dev \(E_NOT_BUILT\)\n$/);
   });
 });
