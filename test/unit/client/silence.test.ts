@@ -53,6 +53,19 @@ function greet(socket: Socket, [, verb]: Frame): void {
   if (verb === Verb.hello) socket.write(greetingFrame());
 }
 
+/** Returns the function that lets time pass for the client. */
+function stopClock(t: TestContext) {
+  let nowMs = Math.ceil(performance.now());
+  t.mock.method(performance, "now", () => nowMs);
+  t.mock.timers.enable({ apis: ["setTimeout"] });
+  return async (ms: number) => {
+    nowMs += ms;
+    t.mock.timers.tick(ms);
+    // The verdict comes after what may lie in the socket was read.
+    for (let turns = 0; turns < 2; turns++) await setImmediate();
+  };
+}
+
 test("the client stops sending to a hung sidecar, and notifies the app", async (t) => {
   const { path, verbs, connections } = await serveSome(t, (socket, frame, connection) => {
     if (connection === 1) greet(socket, frame);
@@ -108,34 +121,29 @@ test("one timeout does not mark a sidecar as hung if it answers other requests",
 });
 
 test("a sidecar is not marked as hung while it may be waiting for its peers", async (t) => {
-  const { path, connections } = await serveSome(t, (socket, frame) => {
+  const { path, verbs, connections } = await serveSome(t, (socket, frame) => {
     greet(socket, frame);
     if (frame[1] === Verb.ping) socket.write(frameOf([frame[0], 0, null]));
   });
+  const wait = stopClock(t);
   const client = await connect({ socket: path, timeoutMs: limits.fetchMsMax / 2 });
   t.after(() => client.close());
-  await assert.rejects(client.count(), timedOut);
-  const ping = (): Promise<void> => client.ping().catch(ping);
-  await ping();
+  const count = assert.rejects(client.count(), timedOut);
+  await until(() => verbs.includes(Verb.count));
+  await wait(limits.fetchMsMax - 1);
+  await count;
+  await client.ping();
   assert.equal(connections(), 1);
 });
 
 test("the default timeout is at most one second", async (t) => {
   const { path, verbs } = await serveSome(t, greet);
   assert.ok(limits.clientTimeoutMsDefault <= 1_000);
-  let nowMs = performance.now();
-  t.mock.method(performance, "now", () => nowMs);
-  t.mock.timers.enable({ apis: ["setTimeout"] });
+  const wait = stopClock(t);
   const client = createClient({ socket: path });
   t.after(() => client.close());
   const outcomes: unknown[] = [];
   const ask = () => client.count().catch(({ code }) => outcomes.push(code));
-  const wait = async (ms: number) => {
-    nowMs += ms;
-    t.mock.timers.tick(ms);
-    // The verdict comes after what may lie in the socket was read.
-    for (let turns = 0; turns < 2; turns++) await setImmediate();
-  };
   const first = ask();
   await until(() => verbs.includes(Verb.count));
   await wait(limits.clientTimeoutMsDefault - 1);
