@@ -90,9 +90,12 @@ function writeCommand(lines: readonly string[], path: string): string {
   return `(umask 022; printf '%s\\n' ${lines.map(shellWord).join(" ")} > ${path})`;
 }
 
-/** This one is copied, because a link would lead nowhere after a rollback to release 0.5.0. */
+/** In a reboot, PHP must finish its requests and release their locks before the sidecar stops. */
 function orderCommands({ unit }: Php, config: string): string[] {
-  if (unit === "apache2") return [];
-  const shipped = shellWord(join(config, "php-fpm-order.conf"));
-  return [`install -D -m 644 ${shipped} /etc/systemd/system/${unit}.service.d/sessioncast.conf`];
+  const dropIns = `/etc/systemd/system/${unit}.service.d`;
+  const path = `${dropIns}/sessioncast.conf`;
+  if (unit === "apache2")
+    return [`install -d ${dropIns}`, writeCommand(["[Unit]", "After=sessioncast.service"], path)];
+  // This one is copied, because a link would lead nowhere after a rollback to release 0.5.0.
+  return [`install -D -m 644 ${shellWord(join(config, "php-fpm-order.conf"))} ${path}`];
 }
