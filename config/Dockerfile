@@ -18,8 +18,8 @@ RUN --mount=from=package,source=/package,target=/package \
 # The sidecar and apps look for the socket here by default. A new volume that is mounted here
 # inherits this owner.
 RUN install --directory --owner=node --group=node --mode=0750 /run/sessioncast
-# A small young generation saves memory, and the threshold lets glibc return what V8's compilers used.
-ENV NODE_OPTIONS=--max-semi-space-size=2 MALLOC_MMAP_THRESHOLD_=32768
+# These save memory; sessioncast.service says how.
+ENV NODE_OPTIONS=--max-semi-space-size=2 MALLOC_MMAP_THRESHOLD_=32768 MALLOC_TOP_PAD_=1048576
 USER 1000:1000
 ENTRYPOINT ["sessioncast"]
 CMD ["start"]

@@ -10,7 +10,7 @@ export const limits = {
   repairRingPageBytes: 65_536,
   repairRingDatagramsMax: 32_768,
   /** While no peer is in trouble, a frame is kept for this long, or for up to twice as long. */
-  repairKeptMs: 15_000,
+  repairKeptMs: 10_000,
   gapAheadMax: 32_768,
   /** The most ranges in a NAK, chosen to fit the smallest datagram. */
   nakRangesSent: 60,

@@ -86,15 +86,18 @@ export class RepairRing {
     this.#offset += content.length;
   }
 
-  /** Drops the frames up to this number, and returns unused memory to the system. */
+  /**
+   * Drops the frames up to this number. Their pages go back to the system at the next call, unless
+   * new frames have taken them by then: fresh memory costs page faults.
+   */
   release(last: number): void {
+    for (const page of this.#sparePages.splice(0)) page.buffer.resize(0);
     while (this.#oldest <= last) {
       const index = this.#oldest % limits.repairRingDatagramsMax;
       this.#dropOldest();
       this.#slots[index] = undefined;
     }
     this.#spareUnusedPages(this.get(this.#oldest)?.page);
-    for (const page of this.#sparePages.splice(0)) page.buffer.resize(0);
   }
 
   get(sequence: number): SentFrame | undefined {

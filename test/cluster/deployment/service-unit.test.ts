@@ -75,7 +75,12 @@ test("systemd rates the unit's exposure as low", { skip: withoutAnalyze }, (t) =
 
 test("the unit sets only known variables", () => {
   const known = [...configurationKeys.map(environmentName), "SESSIONCAST_SOCKET", "NODE_OPTIONS"];
-  known.push("SIDECAR_WATCHDOG_SEC", "SIDECAR_CACHE_DIRECTORY", "MALLOC_MMAP_THRESHOLD_");
+  known.push(
+    "SIDECAR_WATCHDOG_SEC",
+    "SIDECAR_CACHE_DIRECTORY",
+    "MALLOC_MMAP_THRESHOLD_",
+    "MALLOC_TOP_PAD_",
+  );
   for (const variable of Object.keys(environmentOf(service))) {
     assert(known.includes(variable), variable);
   }

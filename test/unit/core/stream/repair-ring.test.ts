@@ -99,11 +99,14 @@ test("released frames give their pages back, and the later ones stay intact", ()
   for (let sequence = 1; sequence <= 1_000; sequence++) ring.push(frame(sequence, 1_300));
   const page = ring.get(1)?.page;
   ring.release(990);
+  assert.equal(page?.buffer.byteLength, limits.repairRingPageBytes, "new frames may still take it");
+  ring.release(990);
   assert.deepEqual([ring.oldest, ring.bytes, page?.buffer.byteLength], [991, 14_000, 0]);
   for (let sequence = 1_001; sequence <= 1_200; sequence++) ring.push(frame(sequence, 1_300));
   for (let sequence = 991; sequence <= 1_200; sequence++)
     assert.deepEqual(ring.get(sequence)?.frame, frame(sequence, 1_300));
   const lastPage = ring.get(1_200)?.page;
+  ring.release(1_200);
   ring.release(1_200);
   assert.deepEqual([ring.datagrams, ring.bytes, lastPage?.buffer.byteLength], [0, 0, 0]);
   ring.push(frame(1_201));
