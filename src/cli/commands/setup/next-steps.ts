@@ -36,7 +36,7 @@ export function nextSteps({ configuration, choices }: Plan, wishes: Wishes): str
     heading,
     // As one command, a block stops at a failure, and apt cannot take the later lines for its input.
     isShell ? [...removal, ...lines].join(" &&\n") : lines.join("\n"),
-    `Failover and other frameworks: ${config}/manual/${guide}`,
+    `Failover: ${config}/manual/${guide}\nOther stacks: ${config}/manual/README.md`,
   ];
   return `\n${paragraphs.filter(Boolean).join("\n\n")}`;
 }
@@ -71,7 +71,7 @@ function forApp(local: Configuration["local"], wishes: Wishes): Block {
 function forPhp(socket: string): Block {
   const address = `Redis clients connect to unix://${socket}.`;
   const all = installedPhp();
-  const guide = "redis-clients.md";
+  const guide = "stacks/php.md";
   if (all.length === 0) {
     const heading = `${address} For PHP on Debian or Ubuntu, install php-fpm and repeat this command.`;
     return { heading, lines: [], guide };
@@ -93,7 +93,7 @@ function forSpring(local: Configuration["local"]): Block {
       `# --spring.config.import=configtree:\${CREDENTIALS_DIRECTORY}/`,
       ...properties.map((line) => line.replace("127.0.0.1:6379", address)),
     ],
-    guide: "redis-clients.md",
+    guide: "stacks/spring-boot.md",
   };
 }
 
