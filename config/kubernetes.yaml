@@ -115,7 +115,7 @@ spec:
           # A CPU limit would stall the sidecar, and with it each request of the app.
           resources:
             requests: { cpu: 100m, memory: 280Mi }
-            limits: { memory: 492Mi }
+            limits: { memory: 524Mi }
           securityContext:
             runAsUser: 1000
             runAsGroup: 1000

@@ -92,10 +92,11 @@ export const limits = {
   advisedShare: 0.88,
   /**
    * The advised memory limit is a factor times `sessions.bytesMax`, plus a constant. In a small
-   * container, the heap and the stubs take two thirds of any further memory.
+   * container, the heap and the stubs take two thirds of any further memory. With a lower constant,
+   * the largest commands of `test/load/every-command.test.ts` exceed the heap's share.
    */
   smallLimitFactor: 3,
-  smallLimitBytes: 201_326_592,
+  smallLimitBytes: 234_881_024,
   /** In a large container, the heap and the stubs have reached their upper bounds. */
   largeLimitFactor: 1.1,
   largeLimitBytes: 1_073_741_824,

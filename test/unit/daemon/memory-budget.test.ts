@@ -45,7 +45,7 @@ test("too little memory lowers sessions.bytesMax, and both figures are reported"
 test("memory counts as short if the tombstone reserve would reduce sessions.bytesMax", () => {
   const { room, warnings } = given(304, 792);
   assert(room.storeBytes > defaults.bytesMax && room.storeBytes < (defaults.bytesMax * 16) / 15);
-  assert.match(warnings[0] ?? "", /room for 25[0-5] MiB .* Give it 960 MiB, or lower/);
+  assert.match(warnings[0] ?? "", /room for 25[0-5] MiB .* Give it 992 MiB, or lower/);
 });
 
 test("memory used by other processes is reported, but lowers no limit", () => {
