@@ -21,7 +21,7 @@ import { benchMemory } from "./storage/memory.ts";
  * `npm run bench -- <one of benches> [--quick] [--json]`. Figures are medians with their spread;
  * `--quick` only shows that the bench runs. With `--json` the last line is one object.
  * `replication --loss 0.1` holds a cluster that loses a tenth of all datagrams against one that
- * loses none; `memory` and `reconcile` take `--sessions 10000000`.
+ * loses none, and takes `--pairs` and `--checkout`; `memory` and `reconcile` take `--sessions 10000000`.
  * `deploys` takes `--checkout DIRECTORY` to run the sidecar of another built checkout,
  * `--deploys 4,5` to run only those, and `--redis` to keep the sessions in a Redis.
  * `pages` takes `--checkout`, `--libraries php,express`, `--sizes 300,8192`, `--saves 1,10`,
@@ -68,7 +68,7 @@ const nodes = values.nodes?.split(",").map(Number) ?? (quick ? [2] : [2, 4, 8]);
 
 const replication = {
   nodes,
-  repeats: quick ? 1 : 5,
+  repeats: Number(values.pairs ?? (quick ? 1 : 5)),
   updates: quick ? 20_000 : 200_000,
   loneWrites: quick ? 200 : 2_000,
 };
@@ -129,7 +129,7 @@ const benches: Record<string, () => Promise<readonly unknown[]>> = {
   replication: () =>
     values.loss === undefined
       ? benchReplication(replication, print)
-      : benchLoss({ ...replication, loss: Number(values.loss) }, print),
+      : benchLoss({ ...replication, loss: Number(values.loss), checkout: values.checkout }, print),
   "slow-node": () =>
     benchSlowNode(
       {

@@ -1,7 +1,9 @@
+import { resolve } from "node:path";
 import { performance } from "node:perf_hooks";
 import { setTimeout as pause } from "node:timers/promises";
 import type { Client } from "../../../src/client/connect.ts";
 import {
+  binPath,
   ProcessCluster,
   type SidecarProcess,
   type Stats,
@@ -161,51 +163,68 @@ export interface LossResult {
   readonly latencyMicros: { readonly p50: number; readonly p99: number };
 }
 
+export interface LossOptions extends ReplicationOptions {
+  readonly loss: number;
+  /** The sidecars of this built checkout run in turns with ours, with the same loss. */
+  readonly checkout: string | undefined;
+}
+
 /**
  * The same load on a cluster whose nodes throw away this share of all that arrives, and on one that
  * does not, in turns. A run ends when all nodes hold the same: what was lost for good comes by
  * anti-entropy, and what had to wait was merged.
  */
 export async function benchLoss(
-  options: ReplicationOptions & { readonly loss: number },
+  options: LossOptions,
   print: (line: string) => void,
 ): Promise<LossResult[]> {
   const results: LossResult[] = [];
   for (const nodes of options.nodes) {
-    const lossless = await ProcessCluster.open();
-    const lossy = await ProcessCluster.open();
-    const dropping = { SESSIONCAST_GOSSIP_FAULT_DROP_RATE: String(options.loss) };
-    try {
+    const clusters: ProcessCluster[] = [];
+    const start = async (loss: number, bin = binPath) => {
+      const cluster = await ProcessCluster.open();
+      clusters.push(cluster);
       for (let index = 0; index < nodes; index++) {
-        await lossless.add(`n${index}`).start();
-        await lossy.add(`n${index}`, dropping).start();
+        const node = cluster.add(`n${index}`, { SESSIONCAST_GOSSIP_FAULT_DROP_RATE: `${loss}` });
+        node.bin = bin;
+        await node.start();
       }
-      const rates: number[] = [];
-      const losslessRates: number[] = [];
+      return { cluster, rates: [] as number[] };
+    };
+    try {
+      const { loss, checkout } = options;
+      const [lossless, lossy] = [await start(0), await start(loss)];
+      const other = checkout && (await start(loss, resolve(checkout, "bin/sessioncast.js")));
+      const turns = other ? [lossless, lossy, other] : [lossless, lossy];
       for (let repeat = 0; repeat < options.repeats; repeat++) {
-        losslessRates.push(await convergingRun(lossless, options.updates));
-        rates.push(await convergingRun(lossy, options.updates));
+        for (const { cluster, rates } of turns)
+          rates.push(await convergingRun(cluster, options.updates));
+        // A cluster still collects garbage after its turn, which slows the next one.
+        turns.reverse();
       }
-      const client = await (lossy.nodes[0] as SidecarProcess).client();
-      const latencies = await loneWrites(lossy, client, options.loneWrites);
-      const ratio = median(rates) / median(losslessRates);
-      print(`${nodes} nodes, ${options.loss * 100} % lost${" ".repeat(16)}with loss | without`);
-      print(`  updates/s on every node     ${withSpread(rates)} | ${withSpread(losslessRates)}`);
+      const { rates } = lossy;
+      const client = await (lossy.cluster.nodes[0] as SidecarProcess).client();
+      const latencies = await loneWrites(lossy.cluster, client, options.loneWrites);
+      print(`${nodes} nodes, ${loss * 100} % lost${" ".repeat(16)}with loss | without`);
+      print(`  updates/s on every node     ${withSpread(rates)} | ${withSpread(lossless.rates)}`);
       print(`  lone write seen there, us   ${quantiles(latencies)}`);
+      if (other) {
+        const ratios = other.rates.map((theirs, at) => (rates[at] ?? 0) / theirs);
+        print(`  relative to ${checkout}: ${withSpread(ratios, 2)}`);
+      }
       results.push({
         nodes,
-        loss: options.loss,
+        loss,
         updatesPerSecond: Math.round(median(rates)),
-        losslessUpdatesPerSecond: Math.round(median(losslessRates)),
-        ratio: round(ratio, 2),
+        losslessUpdatesPerSecond: Math.round(median(lossless.rates)),
+        ratio: round(median(rates) / median(lossless.rates), 2),
         latencyMicros: {
           p50: round(percentile(latencies, 0.5)),
           p99: round(percentile(latencies, 0.99)),
         },
       });
     } finally {
-      await lossless.close();
-      await lossy.close();
+      for (const cluster of clusters) await cluster.close();
     }
   }
   return results;
