@@ -90,6 +90,8 @@ export const limits = {
   pathTryMs: 50,
   /** ...up to this many tries. */
   pathTriesMax: 4,
+  /** The tries before a path that also loses small probes counts as narrower. */
+  pathTriesLossyMax: 12,
   /** The least interval between two checks of a path. */
   pathRestMs: 1_000,
   /** The longest interval between probes of whether a narrow path has widened. */

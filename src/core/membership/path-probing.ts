@@ -26,7 +26,7 @@ type Parts = Uses<"peers" | "outbox" | "budget" | "prng" | "counters">;
  *
  * A path is probed again when large datagrams seem to be lost. The size is reduced only after
  * several tries in which smaller probes were answered and larger ones were not, so random loss
- * changes nothing. An idle cluster sends no probes, except to peers with a small path MTU, which
+ * hardly changes it. An idle cluster sends no probes, except to peers with a small path MTU, which
  * may grow.
  */
 export class PathProbing {
@@ -59,7 +59,7 @@ export class PathProbing {
       if (peer.state !== "up" || nowMs < peer.path.dueMs) continue;
       const { path } = peer;
       if (path.tries === undefined) this.#tryMore(peer, nowMs);
-      else if (path.tries < limits.pathTriesMax) this.#check(peer, path.tries, nowMs);
+      else if (path.tries < triesMaxOf(peer)) this.#check(peer, path.tries, nowMs);
       else {
         const { datagramBytes } = path;
         this.#settle(peer, nowMs);
@@ -86,7 +86,9 @@ export class PathProbing {
     const { path } = peer;
     const firstMs = Math.max(limits.pathTryMs, this.#parts.peers.observer.patienceMs(peer, nowMs));
     const budgetMs = tries > 0 ? this.#parts.budget.spendSpare(sizes.length, nowMs) : nowMs;
-    path.dueMs = Math.max(nowMs + backOffMs(firstMs, tries), budgetMs);
+    // The first tries have allowed for delay, so further ones only have to overcome loss.
+    const waitMs = tries < limits.pathTriesMax ? backOffMs(firstMs, tries) : firstMs;
+    path.dueMs = Math.max(nowMs + waitMs, budgetMs);
     path.tries = tries + 1;
     if (tries === 0) this.#forget(peer);
     for (const bytes of sizes) {
@@ -140,4 +142,11 @@ export class PathProbing {
     const padding = announcement(framesBytesOf(datagramBytes) - probeFixedBytes);
     this.#parts.outbox.unicast(peer.address, [{ tag: Tag.ping, nonce }, padding]);
   }
+}
+
+/** If small probes were lost too, the large ones may have been lost by chance. */
+function triesMaxOf({ path }: Peer): number {
+  const { answeredBytes, datagramBytes, probes } = path;
+  const isLossy = [...probes.values()].some((bytes) => bytes <= answeredBytes);
+  return isLossy && answeredBytes < datagramBytes ? limits.pathTriesLossyMax : limits.pathTriesMax;
 }

@@ -145,3 +145,31 @@ test("neither loss nor silence shrinks datagrams, and an idle node sends no prob
   cluster.advance(600_000);
   assert.equal(other.replica.counters.paths.probesSent, probesSent);
 });
+
+/** Checks the path from node 1 to node 0 again and again, and returns the size after each check. */
+function checkedUnderLoss(cluster: VirtualCluster, checks: number): (number | undefined)[] {
+  const node = cluster.nodes[1] ?? assert.fail();
+  const { path } =
+    [...node.replica.peers.all()].find(({ name }) => name === "node-0") ?? assert.fail();
+  cluster.faults.loss = 0.3;
+  return Array.from({ length: checks }, () => {
+    const { checkedMs } = path;
+    path.doubt(cluster.now.monotonicMs);
+    node.wake();
+    assert(
+      cluster.advanceUntil(() => path.checkedMs > checkedMs && path.tries === undefined, 60_000),
+    );
+    return path.datagramBytes;
+  });
+}
+
+test("a path that loses a third of its datagrams is not taken for a narrow one", () => {
+  assert.deepEqual(new Set(checkedUnderLoss(started(), 300)), new Set([datagramBytesUsual]));
+});
+
+test("a path that loses a third of its datagrams is found to be narrow if it is", () => {
+  const cluster = started();
+  cluster.advance(2_000);
+  cluster.passes = narrow(datagramBytesNarrow);
+  assert.deepEqual(checkedUnderLoss(cluster, 1), [datagramBytesNarrow]);
+});
