@@ -10,10 +10,10 @@ function isPortable(): boolean {
   }
 }
 
-/** Builds the Debian package of this checkout into a directory. */
-export function buildDeb(directory: string): void {
+/** Builds the Debian package of a built checkout into a directory. */
+export function buildDeb(directory: string, checkout = "."): void {
   // A Node with shared libraries cannot be bundled.
   const node = existsSync("/usr/bin/node") && !isPortable() ? "/usr/bin/node" : process.execPath;
   const bundle = [process.execPath, "dist/src/cli/bundle/main.js", "--fast", "--format", "deb"];
-  build([...bundle, "--node", node, "--out", directory]);
+  build(["env", "--chdir", checkout, ...bundle, "--node", node, "--out", directory]);
 }

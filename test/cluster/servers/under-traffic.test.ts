@@ -39,6 +39,7 @@ function prepare(stack: Stack): void {
   buildDeb(shared.packages);
   mkdirSync(shared.previous);
   buildRelease(previousCommit, shared.previous);
+  buildDeb(shared.previous, shared.previous);
   build(["ln", "-sfn", "/opt/checkout/node_modules", join(shared.previous, "node_modules")]);
 }
 
@@ -47,6 +48,15 @@ function follow(server: BootedServer, text: string, options: string): Promise<st
   const lines = blockOf(manual, text).replace("--redis-socket", options);
   server.write("/etc/apt/apt.conf.d/yes", 'APT::Get::Assume-Yes "true";');
   return server.run(`cp /opt/packages/*.deb .; scp() { :; }\n${lines}`);
+}
+
+/** Installs the package of the last release as its manual says, with its defaults. */
+async function installPreviousPackage({ servers }: ServerSite, options: string): Promise<void> {
+  const [first, second] = servers;
+  const setup = `apt install -y /opt/previous/*.deb; sessioncast setup --app-user www-data ${options}`;
+  await first.run(setup);
+  second.write("/srv/join", readFileSync(`${first.root}/etc/sessioncast/join`), 0o600);
+  await second.run(`${setup} --join /srv/join`);
 }
 
 async function installPackage(site: ServerSite, options: string, ofFirst = ""): Promise<void> {
@@ -86,6 +96,27 @@ const releases = {
   ),
   "a reboot after the rollback": rollingReboot,
 };
+
+function installDeb(folder: string, version: RegExp, before = ":"): Mishap {
+  return moveTo(packaged, async (server) => {
+    await server.run(`${before}; apt install -y --allow-downgrades ${folder}/*.deb`);
+    assert.match(JSON.parse(await server.run("sessioncast stats --json")).version, version);
+  });
+}
+
+const toThisPackage = installDeb("/opt/packages", /^[\d.]+$/);
+const toPreviousPackage = installDeb("/opt/previous", /\+/, "sessioncast drain");
+const packages = {
+  "the upgrade": toThisPackage,
+  "the rollback": toPreviousPackage,
+  "a reboot after the rollback": rollingReboot,
+  "the upgrade again, and a disk": async (site, audience) => {
+    await toThisPackage(site, audience);
+    await moveTo(packaged, (server) => server.run("sessioncast setup --disk"))(site, audience);
+  },
+  "the rollback with a disk": toPreviousPackage,
+  "a reboot with that disk": rollingReboot,
+} satisfies Record<string, Mishap>;
 
 async function goThrough(t: TestContext, site: ServerSite, rows: Readonly<Record<string, Mishap>>) {
   const traffic = new Traffic();
@@ -134,3 +165,4 @@ for (const stack of [php, express, spring]) {
   siteTest("with listed peers and disks", stack, install, rows);
   siteTest("between releases", stack, (site) => installByHand(site, "/opt/previous"), releases);
 }
+siteTest("between packages", php, (site) => installPreviousPackage(site, php.option), packages);

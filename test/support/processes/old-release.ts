@@ -14,8 +14,8 @@ export function withoutCommit(commit: string): string | false {
 /** Builds a commit in an empty directory, with this checkout's packages. Returns its program. */
 export function buildRelease(commit: string, directory: string): string {
   const archive = join(directory, "release.tar");
-  const paths = ["bin", "config", "src", "package.json", "tsconfig.json"];
-  execFileSync("git", ["archive", "--output", archive, commit, ...paths], { cwd: root });
+  // Its tests may need packages that this checkout no longer has.
+  execFileSync("git", ["archive", "--output", archive, commit, ":!test/*.ts"], { cwd: root });
   execFileSync("tar", ["-xf", archive], { cwd: directory });
   // A checkout keeps the last release's number until the next one, and tests must tell them apart.
   const manifestPath = join(directory, "package.json");
