@@ -61,6 +61,20 @@ export class Crowd {
     return { harms: this.#harms.splice(0), figures };
   }
 
+  /**
+   * Adds users who log in and come back once, up to `awayMsMax` later. A third of them then log out,
+   * and their cookie is tried after another such time.
+   */
+  addOccasionalUsers(perSecond: number, awayMsMax: number): void {
+    const arrive = async () => {
+      while (!this.#isOver) {
+        await pause((2_000 * this.#prng.fraction()) / perSecond);
+        void this.#comeTwice(awayMsMax);
+      }
+    };
+    this.#loops.push(arrive());
+  }
+
   async end(): Promise<void> {
     this.#isOver = true;
     await Promise.all(this.#loops);
@@ -68,48 +82,78 @@ export class Crowd {
 
   async #browse(stays: boolean): Promise<void> {
     while (!this.#isOver) {
-      const visitor: Visitor = { user: new User(this.#site), changedMs: undefined, answers: 0 };
+      const visitor = this.#newVisitor();
       this.#present.add(visitor);
       do {
         await pause(500 + 1_000 * this.#prng.fraction());
         await this.#visit(visitor);
       } while (!this.#isOver && (stays || !this.#prng.chance(1 / pagesPerLogin)));
-      // After a logout that has failed, the session may be in either state.
-      const page = await visitor.user.load("POST", "/?logout", true).catch(String);
+      const isEnded = await this.#logOut(visitor);
       this.#present.delete(visitor);
-      if (page !== "bye" || visitor.changedMs === undefined) continue;
-      this.#figures.logouts++;
-      visitor.changedMs = Date.now();
+      if (!isEnded) continue;
       this.#ended.add(visitor);
       for (const old of [...this.#ended].slice(0, -endedMax)) this.#ended.delete(old);
     }
   }
 
-  async #visit(visitor: Visitor): Promise<void> {
+  async #comeTwice(awayMsMax: number): Promise<void> {
+    const isBack = async () => {
+      await pause(awayMsMax * this.#prng.fraction(), undefined, { ref: false });
+      return !this.#isOver;
+    };
+    const visitor = this.#newVisitor();
+    await this.#visit(visitor);
+    if (!(await isBack())) return;
+    await this.#visit(visitor);
+    const isEnded = this.#prng.chance(1 / 3) && (await this.#logOut(visitor));
+    if (isEnded && (await isBack())) await this.#peek(visitor);
+  }
+
+  #newVisitor(): Visitor {
+    return { user: new User(this.#site), changedMs: undefined, answers: 0 };
+  }
+
+  async #timed(page: Promise<string>): Promise<string> {
     const beganMs = Date.now();
-    const outcome = await visitor.user.visit(this.#prng.chance(1 / 3) ? "POST" : "GET");
-    const figures = this.#figures;
-    figures.requests++;
-    figures.slowestMs = Math.max(figures.slowestMs, Date.now() - beganMs);
+    const outcome = await page.catch(String);
+    this.#figures.requests++;
+    this.#figures.slowestMs = Math.max(this.#figures.slowestMs, Date.now() - beganMs);
+    return outcome;
+  }
+
+  async #visit(visitor: Visitor): Promise<void> {
+    const outcome = await this.#timed(
+      visitor.user.visit(this.#prng.chance(1 / 3) ? "POST" : "GET"),
+    );
     if (outcome === "logged out") {
       this.#harms.push({ what: outcome, changedMs: visitor.changedMs ?? 0 });
       visitor.changedMs = undefined;
-    } else if (outcome === "write lost") figures.writesLost++;
-    else if (outcome !== "ok") return void figures.failed++;
+    } else if (outcome === "write lost") this.#figures.writesLost++;
+    else if (outcome !== "ok") return void this.#figures.failed++;
     visitor.changedMs ??= Date.now();
     visitor.answers++;
   }
 
+  /** Returns whether a session has ended. After a logout that has failed, it may be in either state. */
+  async #logOut(visitor: Visitor): Promise<boolean> {
+    const page = await this.#timed(visitor.user.load("POST", "/?logout", true));
+    if (page !== "bye" || visitor.changedMs === undefined) return false;
+    this.#figures.logouts++;
+    visitor.changedMs = Date.now();
+    return true;
+  }
+
+  async #peek(visitor: Visitor): Promise<void> {
+    const page = await this.#timed(visitor.user.load("GET", "/?peek", true));
+    if (page === "out") visitor.answers++;
+    if (page !== "in") return;
+    this.#harms.push({ what: "logged in again", changedMs: visitor.changedMs ?? 0 });
+    this.#ended.delete(visitor);
+  }
+
   async #tryEnded(): Promise<void> {
-    const peek = async (visitor: Visitor) => {
-      const page = await visitor.user.load("GET", "/?peek", true).catch(String);
-      if (page === "out") visitor.answers++;
-      if (page !== "in") return;
-      this.#harms.push({ what: "logged in again", changedMs: visitor.changedMs ?? 0 });
-      this.#ended.delete(visitor);
-    };
     while (!this.#isOver) {
-      for (const visitor of [...this.#ended]) await Promise.all([peek(visitor), pause(70)]);
+      for (const visitor of [...this.#ended]) await Promise.all([this.#peek(visitor), pause(70)]);
       await pause(70);
     }
   }

@@ -43,13 +43,13 @@ function networkChange(name: string, change: string, undo: string): ServerEvent 
   };
 }
 
-const restart: ServerEvent = {
+export const restart: ServerEvent = {
   name: "restart",
   isAbsence: true,
   begin: async (server) => void (await server.run(restartLine)),
 };
 
-const crash: ServerEvent = {
+export const crash: ServerEvent = {
   name: "crash",
   isAbsence: true,
   async begin(server, stage) {
@@ -68,7 +68,7 @@ export const reboot: ServerEvent = {
   },
 };
 
-const upgrade: ServerEvent = {
+export const upgrade: ServerEvent = {
   name: "upgrade",
   isAbsence: true,
   async begin(server, { fleet }) {

@@ -17,7 +17,8 @@ const keyFile = "/etc/sessioncast/key";
 const page = `<?php
 if (isset($_GET["logout"])) exit(session_start() && session_destroy() ? "bye" : "failed");
 if (isset($_GET["peek"])) exit(session_start(["read_and_close" => true]) && $_SESSION ? "in" : "out");
-require "/opt/checkout/config/examples/php/index.php";`;
+require "/opt/checkout/config/examples/php/index.php";
+$_SESSION["profile"] ??= bin2hex(random_bytes(1000));`;
 
 export class Fleet {
   readonly rack: Rack;
@@ -30,8 +31,8 @@ export class Fleet {
     this.rack = rack;
   }
 
-  static async open(): Promise<Fleet> {
-    return new Fleet(await Rack.open());
+  static async open(serverBytesMax?: number): Promise<Fleet> {
+    return new Fleet(await Rack.open(serverBytesMax));
   }
 
   async install(packages: string): Promise<void> {

@@ -27,11 +27,14 @@ export async function withServers(
 }
 
 /** Puts the shipped nginx file in front of two or three servers. */
-export async function balance(rack: Rack, servers: readonly BootedServer[]): Promise<void> {
-  const { directory } = rack;
+export async function balance(
+  rack: Rack,
+  servers: readonly BootedServer[],
+  { directory, port } = { directory: rack.directory, port: 3000 },
+): Promise<void> {
   const shipped = readFileSync("config/nginx-round-robin.conf", "utf8")
     .replace(/server app-3.*/, (line) => (servers.length > 2 ? line : ""))
-    .replace(/app-(\d)/g, (_, number) => servers[number - 1]?.address ?? "")
+    .replace(/app-(\d):3000/g, (_, number) => `${servers[number - 1]?.address}:${port}`)
     .replace("listen 80", `listen unix:${directory}/front`);
   const main = `daemon off; master_process off; pid ${directory}/pid; events {}`;
   writeFileSync(join(directory, "nginx.conf"), `${main} http { access_log off; ${shipped} }`);
@@ -40,8 +43,8 @@ export async function balance(rack: Rack, servers: readonly BootedServer[]): Pro
 }
 
 /** Resolves when the server itself answers a new visitor. */
-export function serving(server: BootedServer): Promise<void> {
-  const get = "exec 3<>/dev/tcp/127.0.0.1/3000; printf 'GET / HTTP/1.0\\r\\n\\r\\n' >&3";
+export function serving(server: BootedServer, port = 3000): Promise<void> {
+  const get = `exec 3<>/dev/tcp/127.0.0.1/${port}; printf 'GET / HTTP/1.0\\r\\n\\r\\n' >&3`;
   return server.until(`bash -ec "${get}; grep 'visit 1' <&3"`);
 }
 

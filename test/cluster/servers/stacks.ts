@@ -53,18 +53,21 @@ function startApp(server: BootedServer, unit: string): Promise<string> {
   return server.run("systemctl enable --now shop");
 }
 
+/** Runs the README's app, with the changes that `edit` makes to its source. */
+export async function installExpress(server: BootedServer, edit = (app: string) => app) {
+  const app = blockOf("README.md", "app.listen").replace("app.get(", "app.all(");
+  server.write("/srv/app.mjs", edit(app));
+  await server.run(`mkdir /srv/node_modules; cd /srv/node_modules
+    ln -s /opt/checkout sessioncast; ln -s /opt/checkout/node_modules/express* .`);
+  const service = "Environment=SESSION_SECRET=test\nExecStart=node /srv/app.mjs";
+  await startApp(server, `[Unit]\nAfter=sessioncast.service\n[Service]\n${service}`);
+}
+
 export const express: Stack = {
   name: "Express",
   option: "",
   prepare: () => build(["nginx", "-v"]),
-  async install(server) {
-    const app = blockOf("README.md", "app.listen").replace("app.get(", "app.all(");
-    server.write("/srv/app.mjs", app);
-    await server.run(`mkdir /srv/node_modules; cd /srv/node_modules
-      ln -s /opt/checkout sessioncast; ln -s /opt/checkout/node_modules/express* .`);
-    const service = "Environment=SESSION_SECRET=test\nExecStart=node /srv/app.mjs";
-    await startApp(server, `[Unit]\nAfter=sessioncast.service\n[Service]\n${service}`);
-  },
+  install: installExpress,
 };
 
 const project = join(built, "spring-servers");

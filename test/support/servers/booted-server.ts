@@ -5,7 +5,15 @@
 import { strict as assert } from "node:assert";
 import { type ChildProcess, execFile, execFileSync, spawn, spawnSync } from "node:child_process";
 import { once } from "node:events";
-import { chmodSync, existsSync, mkdirSync, mkdtempSync, rmSync, writeFileSync } from "node:fs";
+import {
+  chmodSync,
+  existsSync,
+  mkdirSync,
+  mkdtempSync,
+  readFileSync,
+  rmSync,
+  writeFileSync,
+} from "node:fs";
 import { tmpdir } from "node:os";
 import { basename, dirname, join, resolve } from "node:path";
 import { eventually } from "../processes/sidecar-process.ts";
@@ -36,11 +44,22 @@ export class Rack {
   readonly cgroup = join(sh(`echo ${cgroups}`), basename(this.directory));
   /** The process that holds the switch's network namespace. */
   switchPid = 0;
+  /** The most memory that all processes of one server get together. */
+  readonly serverBytesMax: number | undefined;
+  /** It differs from `cgroup` on hosts whose memory controller is that of cgroup v1. */
+  readonly memoryCgroup: string;
   readonly #children: ChildProcess[] = [];
   #servers = 0;
 
-  static async open(): Promise<Rack> {
-    const rack = new Rack();
+  private constructor(serverBytesMax: number | undefined) {
+    this.serverBytesMax = serverBytesMax;
+    const own = /^\d+:memory:(.*)$/m.exec(readFileSync("/proc/self/cgroup", "utf8"))?.[1];
+    this.memoryCgroup =
+      own === undefined ? this.cgroup : join("/sys/fs/cgroup/memory", own, basename(this.cgroup));
+  }
+
+  static async open(serverBytesMax?: number): Promise<Rack> {
+    const rack = new Rack(serverBytesMax);
     const holder =
       rack.spawn(`exec unshare -n sh -ec 'ip link add sw0 up type bridge mcast_snooping 0
       ip link set lo up; ip addr add 10.78.0.100/24 dev sw0; echo; exec sleep infinity'`);
@@ -66,6 +85,7 @@ export class Rack {
   async close(): Promise<void> {
     for (const child of this.#children) child.kill("SIGKILL");
     await removeCgroup(this.cgroup);
+    await removeCgroup(this.memoryCgroup);
     rmSync(this.directory, { recursive: true, force: true });
   }
 }
@@ -161,6 +181,7 @@ export class BootedServer {
       mount --bind ${this.root} ${this.root}; cd ${this.root}; ${mounts.join("\n")} ${bootScript}`;
     const child = this.#rack.spawn(
       `mkdir -p ${cgroup}/${this.name}; echo $$ > ${cgroup}/${this.name}/cgroup.procs
+      ${this.#limitMemory()}
       exec unshare -Cmnpui --propagation private --kill-child sh -ec "$0"`,
       inside,
     );
@@ -171,6 +192,21 @@ export class BootedServer {
     this.#pid = sh(`ps -o pid= --ppid ${child.pid}`);
     await this.until("systemctl is-system-running | grep -E 'starting|running|degraded'");
     return this;
+  }
+
+  /** Returns the commands that put the shell that runs them under the server's memory limit. */
+  #limitMemory(): string {
+    const { cgroup, memoryCgroup, serverBytesMax } = this.#rack;
+    const own = join(memoryCgroup, this.name);
+    if (serverBytesMax === undefined) return "";
+    return memoryCgroup === cgroup
+      ? `echo +memory > ${cgroup}/cgroup.subtree_control; echo ${serverBytesMax} > ${own}/memory.max`
+      : `mkdir -p ${own}; echo ${serverBytesMax} > ${own}/memory.limit_in_bytes; echo $$ > ${own}/tasks`;
+  }
+
+  /** Stops or resumes all its processes, as a hypervisor does. Its clocks keep running. */
+  setPaused(isPaused: boolean): void {
+    writeFileSync(join(this.#rack.cgroup, this.name, "cgroup.freeze"), isPaused ? "1" : "0");
   }
 
   get isOn(): boolean {
