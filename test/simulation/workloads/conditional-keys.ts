@@ -35,7 +35,11 @@ interface Key {
   readonly id: string;
   readonly steps: Step[];
   readonly beganMs: number;
-  answered?: Answered & { readonly holders: readonly Life[]; readonly isRefused: boolean };
+  answered?: Answered & {
+    readonly time: number;
+    readonly holders: readonly Life[];
+    readonly isRefused: boolean;
+  };
 }
 
 /** Keys are replaced after so many commands, so that an excuse does not last for the whole run. */
@@ -165,12 +169,13 @@ export class ConditionalKeys {
     writer: SimNode,
     refusers: readonly SimNode[],
   ): void {
-    if (step.saw === step.left) return;
+    // A command that changes nothing may still be the first answer to show an uncertain write.
+    if (step.saw === step.left && time <= (key.answered?.time ?? 0)) return;
     const isAt = (node: SimNode) => latestTime(node, key.id) >= time;
     const holders = this.#apps.nodes.filter(isAt).flatMap(({ life }) => life ?? []);
     const others = this.#apps.nodes.filter((node) => node.running && !isAt(node));
     const isRefused = others.length > 0 && others.every((node) => refusers.includes(node));
-    key.answered = { writer, writtenMs, isAt, holders, isRefused };
+    key.answered = { writer, writtenMs, time, isAt, holders, isRefused };
   }
 
   #isExcused(key: Key, { node, sentMs }: Pick<Request, "node" | "sentMs">): boolean {
