@@ -90,8 +90,8 @@ export const limits = {
   pathTryMs: 50,
   /** ...up to this many tries. */
   pathTriesMax: 4,
-  /** The tries before a path that also loses small probes counts as narrower. */
-  pathTriesLossyMax: 12,
+  /** If small probes are lost too, further tries may follow until the check is this old. */
+  pathLossyCheckMs: 1_200,
   /** The least interval between two checks of a path. */
   pathRestMs: 1_000,
   /** The longest interval between probes of whether a narrow path has widened. */

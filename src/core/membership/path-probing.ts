@@ -59,7 +59,8 @@ export class PathProbing {
       if (peer.state !== "up" || nowMs < peer.path.dueMs) continue;
       const { path } = peer;
       if (path.tries === undefined) this.#tryMore(peer, nowMs);
-      else if (path.tries < triesMaxOf(peer)) this.#check(peer, path.tries, nowMs);
+      else if (path.tries < limits.pathTriesMax || mayBeChance(peer, nowMs))
+        this.#check(peer, path.tries, nowMs);
       else {
         const { datagramBytes } = path;
         this.#settle(peer, nowMs);
@@ -87,10 +88,15 @@ export class PathProbing {
     const firstMs = Math.max(limits.pathTryMs, this.#parts.peers.observer.patienceMs(peer, nowMs));
     const budgetMs = tries > 0 ? this.#parts.budget.spendSpare(sizes.length, nowMs) : nowMs;
     // The first tries have allowed for delay, so further ones only have to overcome loss.
-    const waitMs = tries < limits.pathTriesMax ? backOffMs(firstMs, tries) : firstMs;
-    path.dueMs = Math.max(nowMs + waitMs, budgetMs);
+    const isExtra = tries >= limits.pathTriesMax;
+    path.dueMs = isExtra ? nowMs + firstMs : Math.max(nowMs + backOffMs(firstMs, tries), budgetMs);
+    // They must not wait for the budget: if the path is narrow, large datagrams get lost meanwhile.
+    if (budgetMs >= path.dueMs) path.extraUntilMs = nowMs;
     path.tries = tries + 1;
-    if (tries === 0) this.#forget(peer);
+    if (tries === 0) {
+      path.extraUntilMs = nowMs + limits.pathLossyCheckMs;
+      this.#forget(peer);
+    }
     for (const bytes of sizes) {
       const isFirst =
         bytes === this.#parts.outbox.datagramBytesMax ||
@@ -144,9 +150,9 @@ export class PathProbing {
   }
 }
 
-/** If small probes were lost too, the large ones may have been lost by chance. */
-function triesMaxOf({ path }: Peer): number {
-  const { answeredBytes, datagramBytes, probes } = path;
+/** Whether the check would lower the size, although it has lost small probes too and has time left. */
+function mayBeChance({ path }: Peer, nowMs: number): boolean {
+  const { answeredBytes, datagramBytes, probes, extraUntilMs } = path;
   const isLossy = [...probes.values()].some((bytes) => bytes <= answeredBytes);
-  return isLossy && answeredBytes < datagramBytes ? limits.pathTriesLossyMax : limits.pathTriesMax;
+  return isLossy && answeredBytes < datagramBytes && nowMs < extraUntilMs;
 }

@@ -12,6 +12,8 @@ export class Path {
   answeredBytes = 0;
   /** The number of tries of the running check, or undefined if no check is running. */
   tries: number | undefined = 0;
+  /** Until when the running check may make further tries to rule out chance. */
+  extraUntilMs = Number.NEGATIVE_INFINITY;
   dueMs = Number.NEGATIVE_INFINITY;
   checkedMs = Number.NEGATIVE_INFINITY;
   /** The pause before the next probe for a larger size. */

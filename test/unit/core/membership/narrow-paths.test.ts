@@ -173,3 +173,20 @@ test("a path that loses a third of its datagrams is found to be narrow if it is"
   cluster.passes = narrow(datagramBytesNarrow);
   assert.deepEqual(checkedUnderLoss(cluster, 1), [datagramBytesNarrow]);
 });
+
+test("lossy paths to many peers are found to be narrow before a message is given up", () => {
+  const cluster = new VirtualCluster({ seed: 1, nodes: 8 });
+  cluster.startAll();
+  assert(cluster.advanceUntil(() => cluster.ready, 10_000));
+  cluster.advance(1_500);
+  cluster.passes = narrow(datagramBytesNarrow);
+  cluster.faults.loss = 0.1;
+  const node = cluster.nodes[0] ?? assert.fail();
+  const { messages, counters } = node.replica;
+  for (let round = 0; round < 40; round++) {
+    messages.publish(Buffer.from("channel"), Buffer.alloc(2_000), node.now.monotonicMs);
+    node.wake();
+    cluster.advance(250);
+  }
+  assert.equal(counters.messages.givenUp, 0);
+});
