@@ -47,7 +47,8 @@ export async function startSidecars(site: Site, settings: Record<string, string>
   const bins = site.bin ? Array(hosts.length).fill(site.bin) : [];
   // The oldest node coordinates. With `nodesMin`, it cannot become ready before the next one starts.
   const startsInTurn = settings.SESSIONCAST_GOSSIP_NODES_MIN === undefined;
-  const sidecars = await RedisSite.sealed(hosts.length, { hosts, bins, settings, startsInTurn });
+  const options = { hosts, bins, settings, startsInTurn, hasDisks: true };
+  const sidecars = await RedisSite.sealed(hosts.length, options);
   site.closers.push(() => sidecars.close());
   await eventually(async () => (await sidecars.coordinator()) !== undefined, "one coordinator");
   return {
