@@ -137,6 +137,7 @@ export class Crowd {
   /** Returns whether a session has ended. After a logout that has failed, it may be in either state. */
   async #logOut(visitor: Visitor): Promise<boolean> {
     const page = await this.#timed(visitor.user.load("POST", "/?logout", true));
+    if (page !== "bye") this.#figures.failed++;
     if (page !== "bye" || visitor.changedMs === undefined) return false;
     this.#figures.logouts++;
     visitor.changedMs = Date.now();
@@ -146,6 +147,7 @@ export class Crowd {
   async #peek(visitor: Visitor): Promise<void> {
     const page = await this.#timed(visitor.user.load("GET", "/?peek", true));
     if (page === "out") visitor.answers++;
+    else if (page !== "in") this.#figures.failed++;
     if (page !== "in") return;
     this.#harms.push({ what: "logged in again", changedMs: visitor.changedMs ?? 0 });
     this.#ended.delete(visitor);

@@ -1,6 +1,7 @@
 /**
  * A day in an hour: what happens to servers in a day, one thing after another in an order that a
- * seed decides. Nobody is logged out or in again, no page takes 10 s, and memory levels off.
+ * seed decides. Nobody is logged out or in again, no page takes 10 s, and memory levels off. Pages
+ * may fail meanwhile, since a balancer must not repeat a POST; `under-traffic.test.ts` judges that.
  */
 import { strict as assert } from "node:assert";
 import { execFileSync } from "node:child_process";
@@ -69,22 +70,30 @@ const longPause: ServerEvent = {
 const interruptions = [stall, stall, shortPause, longPause];
 const restarts = [restart, restart, upgrade, upgrade, crash, reboot];
 
-/** Returns the name of what has happened. The first sidecar is never restarted, so that it ages. */
-async function disturb(fleet: Fleet, prng: Prng): Promise<string> {
+/** Lets something happen to one server. The first sidecar is never restarted, so that it ages. */
+async function disturb(fleet: Fleet, prng: Prng) {
   const event = prng.pick([...interruptions, ...restarts]) ?? assert.fail();
   const server = prng.pick(fleet.servers.slice(restarts.includes(event) ? 1 : 0)) ?? assert.fail();
   const end = await event.begin(server, { fleet, prng, crashed() {} });
   await end?.();
   await fleet.settle();
   await serving(server, expressPort);
-  return `${event.name} of ${server.name}`;
+  return { event, server };
+}
+
+/** Returns an id of each server's running sidecar, which changes with each start. */
+function startsOf({ servers }: Fleet): Promise<string[]> {
+  const show = "systemctl show --value --property InvocationID sessioncast";
+  return Promise.all(servers.map((server) => server.run(show)));
 }
 
 async function residentMiB(server: BootedServer): Promise<number> {
   return Math.round(Number(await server.run(`ps -o rss= ${mainPid}`)) / 1_024);
 }
 
-test("a day of stalls, pauses, restarts and upgrades harms no user", { skip }, async (t) => {
+test("a day of stalls, pauses, restarts and upgrades logs nobody out or in again", {
+  skip,
+}, async (t) => {
   assert.equal(withoutServers() || php.prepare(), undefined);
   const packages = join(built, "packages");
   buildDeb(packages);
@@ -98,32 +107,41 @@ test("a day of stalls, pauses, restarts and upgrades harms no user", { skip }, a
     crowds.set(app, crowd);
   }
   const [aged = assert.fail()] = fleet.servers;
-  const agedPid = await aged.run(`echo ${mainPid}`);
+  let starts = await startsOf(fleet);
   const thirds: number[][] = [[], [], []];
   const prng = new Prng(seed);
   const beganMs = Date.now();
   for (let number = 1; Date.now() < beganMs + dayMs; number++) {
     await t.test(`event ${number}`, async (row) => {
       const since = `@${Math.floor(Date.now() / 1_000)}`;
-      const name = await disturb(fleet, prng);
+      const { event, server } = await disturb(fleet, prng);
       await pause(calmMsMax * prng.fraction());
       for (const crowd of crowds.values()) await crowd.tryAll(1);
       const mib = await Promise.all(fleet.servers.map(residentMiB));
       thirds[Math.min(2, Math.floor((3 * (Date.now() - beganMs)) / dayMs))]?.push(mib[0] ?? 0);
       const reports = Array.from(crowds, ([app, crowd]) => ({ app, ...crowd.report() }));
-      row.diagnostic(`${name}: ${JSON.stringify({ mib, reports })}`);
+      row.diagnostic(`${event.name} of ${server.name}: ${JSON.stringify({ mib, reports })}`);
       const faults = reports.filter(
-        ({ harms, figures }) => harms.length > 0 || figures.slowestMs >= pageMsMax,
+        ({ harms, figures }) =>
+          harms.length > 0 ||
+          figures.slowestMs >= pageMsMax ||
+          (figures.writesLost > 0 && event !== crash),
       );
       const logs = `journalctl --since ${since} -n 60 -o short-unix`;
-      for (const server of faults.length > 0 ? fleet.servers : [])
-        row.diagnostic(await server.run(logs).catch(String));
+      for (const each of faults.length > 0 ? fleet.servers : [])
+        row.diagnostic(await each.run(logs).catch(String));
+      const before = starts;
+      starts = await startsOf(fleet);
+      const restarted = fleet.servers.filter((_, at) => starts[at] !== before[at]);
+      assert.deepEqual(
+        restarted.map(({ name }) => name),
+        restarts.includes(event) ? [server.name] : [],
+      );
       assert.deepEqual(faults, []);
     });
   }
   const [, second = 0, last = 0] = thirds.map(median);
   const { sessions } = JSON.parse(await aged.run("sessioncast stats --json"));
   t.diagnostic(`${aged.name} has ${sessions.count} sessions; ${second} and then ${last} MiB`);
-  assert.equal(await aged.run(`echo ${mainPid}`), agedPid, "the first sidecar has run all day");
   assert(last <= growthMax * second, "its memory levels off");
 });

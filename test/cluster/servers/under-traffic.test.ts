@@ -115,7 +115,7 @@ const packages = {
     await moveTo(packaged, (server) => server.run("sessioncast setup --disk"))(site, audience);
   },
   "the rollback with a disk": toPreviousPackage,
-  "a reboot with that disk": rollingReboot,
+  "the only running server restarts from that disk": maintenance,
 } satisfies Record<string, Mishap>;
 
 async function goThrough(t: TestContext, site: ServerSite, rows: Readonly<Record<string, Mishap>>) {
