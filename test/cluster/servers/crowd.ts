@@ -1,10 +1,9 @@
-/** Twenty browsers whose users log in, browse and log out, and who keep trying their ended cookies. */
+/** Browsers whose users log in, browse and log out, and who keep trying their ended cookies. */
 import { setTimeout as pause } from "node:timers/promises";
 import type { Prng } from "../../../src/base/prng.ts";
 import { eventually } from "../../support/processes/sidecar-process.ts";
 import { User } from "./server-site.ts";
 
-const browserCount = 20;
 /** Half of the users stay. The others log out after this many pages, on average. */
 const pagesPerLogin = 8;
 const endedMax = 20;
@@ -34,11 +33,11 @@ export class Crowd {
   #figures = noFigures();
   #isOver = false;
 
-  constructor(site: { readonly directory: string }, prng: Prng) {
+  constructor(site: { readonly directory: string }, prng: Prng, browserCount = 20) {
     this.#site = site;
     this.#prng = prng;
     this.#loops = Array.from({ length: browserCount }, (_, at) => this.#browse(at % 2 === 0));
-    this.#loops.push(this.#tryEnded());
+    this.#loops.push(this.#tryEnded(1_400 / browserCount));
   }
 
   /** Resolves when each session has been tried as often as there are servers, or has ended. */
@@ -153,10 +152,11 @@ export class Crowd {
     this.#ended.delete(visitor);
   }
 
-  async #tryEnded(): Promise<void> {
+  async #tryEnded(everyMs: number): Promise<void> {
     while (!this.#isOver) {
-      for (const visitor of [...this.#ended]) await Promise.all([this.#peek(visitor), pause(70)]);
-      await pause(70);
+      for (const visitor of [...this.#ended])
+        await Promise.all([this.#peek(visitor), pause(everyMs)]);
+      await pause(everyMs);
     }
   }
 }

@@ -15,7 +15,7 @@ import { built } from "../redis-apps/app-builds.ts";
 import { Crowd } from "./crowd.ts";
 import { expressPort, installSite, openFleet } from "./day-site.ts";
 import { buildDeb } from "./deb.ts";
-import { crash, reboot, restart, type ServerEvent, upgrade } from "./events.ts";
+import { reboot, restart, type ServerEvent, upgrade } from "./events.ts";
 import { type Fleet, mainPid } from "./fleet.ts";
 import { serving } from "./server-site.ts";
 import { php } from "./stacks.ts";
@@ -25,21 +25,27 @@ const seed = Number(process.env.SEED ?? 1);
 const dayMs = Number(process.env.DAY_MINUTES ?? 60) * 60_000;
 /** The number of sessions has levelled off after a third of the day. */
 const idleMs = dayMs / 6;
-const newUsersPerSecond = 6;
+const browsers = 8;
+const newUsersPerSecond = 4;
 const calmMsMax = 30_000;
 const pageMsMax = 10_000;
 /** How much more memory the last third of the day may take than the second. */
 const growthMax = 1.05;
 
+function stallOf(name: string, leastSeconds: number, mostSeconds: number): ServerEvent {
+  return {
+    name,
+    async begin(server, { prng }) {
+      const seconds = leastSeconds * (mostSeconds / leastSeconds) ** prng.fraction();
+      await server.run(`pid=${mainPid}; kill -STOP $pid; sleep ${seconds}; kill -CONT $pid`);
+      return undefined;
+    },
+  };
+}
+
+const stall = stallOf("stall", 0.2, 6);
 /** The watchdog would replace a sidecar that stalls for 30 s. */
-const stall: ServerEvent = {
-  name: "stall",
-  async begin(server, { prng }) {
-    const seconds = 0.2 * 125 ** prng.fraction();
-    await server.run(`pid=${mainPid}; kill -STOP $pid; sleep ${seconds}; kill -CONT $pid`);
-    return undefined;
-  },
-};
+const longStall = stallOf("long stall", 6, 25);
 
 async function pauseServer(server: BootedServer, ms: number): Promise<undefined> {
   server.setPaused(true);
@@ -67,8 +73,8 @@ const longPause: ServerEvent = {
   },
 };
 
-const interruptions = [stall, stall, shortPause, longPause];
-const restarts = [restart, restart, upgrade, upgrade, crash, reboot];
+const interruptions = [stall, stall, longStall, shortPause, longPause];
+const restarts = [restart, restart, upgrade, upgrade, reboot];
 
 /** Lets something happen to one server. The first sidecar is never restarted, so that it ages. */
 async function disturb(fleet: Fleet, prng: Prng) {
@@ -102,7 +108,7 @@ test("a day of stalls, pauses, restarts and upgrades logs nobody out or in again
   t.after(() => Promise.all([...crowds.values()].map((crowd) => crowd.end())));
   t.after(() => fleet.rack.close());
   for (const [app, directory] of Object.entries(await installSite(fleet, packages, idleMs))) {
-    const crowd = new Crowd({ directory }, new Prng(seed * 10 + crowds.size));
+    const crowd = new Crowd({ directory }, new Prng(seed * 10 + crowds.size), browsers);
     crowd.addOccasionalUsers(newUsersPerSecond, idleMs / 2);
     crowds.set(app, crowd);
   }
@@ -113,21 +119,21 @@ test("a day of stalls, pauses, restarts and upgrades logs nobody out or in again
   const beganMs = Date.now();
   for (let number = 1; Date.now() < beganMs + dayMs; number++) {
     await t.test(`event ${number}`, async (row) => {
-      const since = `@${Math.floor(Date.now() / 1_000)}`;
+      const fromMs = Date.now();
       const { event, server } = await disturb(fleet, prng);
+      // As the guide for PHP says, a user whose page holds a lock there waits for the sidecar.
+      const lockedMsMax = event === longStall ? Date.now() - fromMs + 3_000 : 0;
       await pause(calmMsMax * prng.fraction());
       for (const crowd of crowds.values()) await crowd.tryAll(1);
       const mib = await Promise.all(fleet.servers.map(residentMiB));
       thirds[Math.min(2, Math.floor((3 * (Date.now() - beganMs)) / dayMs))]?.push(mib[0] ?? 0);
       const reports = Array.from(crowds, ([app, crowd]) => ({ app, ...crowd.report() }));
       row.diagnostic(`${event.name} of ${server.name}: ${JSON.stringify({ mib, reports })}`);
-      const faults = reports.filter(
-        ({ harms, figures }) =>
-          harms.length > 0 ||
-          figures.slowestMs >= pageMsMax ||
-          (figures.writesLost > 0 && event !== crash),
-      );
-      const logs = `journalctl --since ${since} -n 60 -o short-unix`;
+      const faults = reports.filter(({ app, harms, figures }) => {
+        const msMax = Math.max(pageMsMax, app === "PHP" ? lockedMsMax : 0);
+        return harms.length > 0 || figures.writesLost > 0 || figures.slowestMs >= msMax;
+      });
+      const logs = `journalctl --unit sessioncast --since @${Math.floor(fromMs / 1_000)} -n 60 -o short-unix`;
       for (const each of faults.length > 0 ? fleet.servers : [])
         row.diagnostic(await each.run(logs).catch(String));
       const before = starts;

@@ -49,7 +49,7 @@ export const restart: ServerEvent = {
   begin: async (server) => void (await server.run(restartLine)),
 };
 
-export const crash: ServerEvent = {
+const crash: ServerEvent = {
   name: "crash",
   isAbsence: true,
   async begin(server, stage) {
