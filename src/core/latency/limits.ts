@@ -29,6 +29,8 @@ export const limits = {
   /** The retry delay of an echo request, and how many unanswered ones make a stall. */
   echoRetryMs: 43,
   stallEchoesMin: 4,
+  /** How many unanswered echo requests make a peer cut off although it confirms writes. */
+  cutOffEchoesMin: 8,
   /** The most peers watched at once, and how long a late reply keeps a peer watched. */
   watchedMax: 4,
   watchMs: 2_000,

@@ -21,15 +21,21 @@ export class RoundTrips {
   /** As in TCP, one write at a time is timed: its last sequence number and its send time. */
   #timed = 0;
   #timedMs = 0;
+  /** The send time of the last timed write that the peer has confirmed. */
+  #confirmedSentMs = Number.NEGATIVE_INFINITY;
 
   /** The round-trip time without outliers, or 0 if it is unknown. */
   get leastMs(): number {
     return this.#samples.length < limits.roundTripSamples ? 0 : Math.min(...this.#samples);
   }
 
-  /** When the oldest unanswered request was sent, or Infinity. */
-  get waitsSinceMs(): number {
-    return this.#waitsSinceMs;
+  /**
+   * Since when the peer may not have heard this node, or Infinity. The budget may allow only one
+   * request a second, and so few can be lost by chance. Confirmed writes then count as replies.
+   */
+  get unreachedSinceMs(): number {
+    if (this.#unanswered >= limits.cutOffEchoesMin) return this.#waitsSinceMs;
+    return Math.max(this.#waitsSinceMs, this.#confirmedSentMs);
   }
 
   get isWaiting(): boolean {
@@ -85,6 +91,7 @@ export class RoundTrips {
     if (this.#timed === 0 || last < this.#timed) return 0;
     const sampleMs = nowMs - this.#timedMs;
     this.#timed = 0;
+    this.#confirmedSentMs = this.#timedMs;
     this.confirmMs = ((this.confirmMs ?? sampleMs) * 7 + sampleMs) / 8;
     // A confirmation may have waited for repairs, so it may only lower the round-trip estimate.
     if (sampleMs < this.leastMs) this.#sample(sampleMs);

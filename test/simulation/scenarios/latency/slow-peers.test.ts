@@ -2,6 +2,7 @@
 import { strict as assert } from "node:assert";
 import { mock, test } from "node:test";
 import { latencyOf } from "../../../../src/core/latency/peer-latency.ts";
+import { RetryBudget } from "../../../../src/core/latency/retry-budget.ts";
 import { limits } from "../../../support/limits.ts";
 import { impair } from "../../world/impair.ts";
 import type { SimNode } from "../../world/sim-node.ts";
@@ -279,4 +280,19 @@ test("one bad link changes no coordinator", () => {
   cluster.cut(cluster.node(0), cluster.node(3));
   work(cluster, 8_000);
   assert.deepEqual(coordinators(cluster), [0, 0, 0, 0]);
+});
+
+test("a peer that confirms writes is cut off only after several lost echoes", (t) => {
+  const cluster = new CalmCluster(3);
+  const { peers, slowPeers } = cluster.node(0).life?.replica ?? assert.fail();
+  const [peer = assert.fail()] = peers.all();
+  const latency = latencyOf(peer);
+  // The budget is used up, as while other peers are frozen, and all replies of this one are lost.
+  t.mock.method(RetryBudget.prototype, "spendSpare", (_: number, nowMs: number) => nowMs + 1_000);
+  t.mock.method(latency.roundTrips, "replied", () => 0);
+  slowPeers.check(peer, cluster.nowMs);
+  work(cluster, 2 * limits.leaseMs);
+  assert.equal(latency.isCutOff, false);
+  work(cluster, 5_000);
+  assert.equal(latency.isCutOff, true);
 });
