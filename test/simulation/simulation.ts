@@ -429,7 +429,7 @@ export class Simulation implements World {
         .some(
           ({ isSlow, roundTrips }) =>
             isSlow ||
-            (!this.#keepsComparing && this.nowMs < roundTrips.askedMs + limits.echoEveryMsMax),
+            (this.#restExpected && this.nowMs < roundTrips.askedMs + limits.echoEveryMsMax),
         );
     while (this.nodes.some(isWatchful)) {
       if (this.nowMs >= untilMs)
