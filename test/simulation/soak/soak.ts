@@ -23,6 +23,7 @@ export interface Day {
   readonly ends: number;
   readonly diskBytes: number;
   readonly datagramsPerCommand: number;
+  /** What a node without a disk receives at its start. */
   readonly joinRecords: number;
   /** Relative to a fixed piece of work that ran in between, since the machine's speed varies. */
   readonly cpuPerCommand: number;
@@ -82,14 +83,19 @@ export class Soak {
     const { heapUsed, arrayBuffers } = process.memoryUsage();
     const processBytes = heapUsed + arrayBuffers - this.#hosts[0].diskBytes;
     await this.#crash(victim);
-    const deploy = { joinRecords: 0, joinCpu: 0 };
+    const received: number[] = [];
+    let joinCpu = 0;
     for (const host of this.#hosts) {
       await host.stop("leave");
       const { records, cpu } = await this.#join(host);
-      deploy.joinRecords += records / this.#hosts.length;
-      deploy.joinCpu += cpu / this.#hosts.length;
+      received.push(records);
+      joinCpu += cpu / this.#hosts.length;
     }
-    return { ...served, ...deploy, storeBytes, ends, processBytes };
+    // What the node with a disk receives varies by a factor of two from one start to the next.
+    const [withDisk = 0, ...others] = received;
+    const joinRecords = Math.max(...others);
+    assert(withDisk < joinRecords, "a disk spares a node some of the transfer");
+    return { ...served, joinRecords, joinCpu, storeBytes, ends, processBytes };
   }
 
   async #serve(): Promise<Pick<Day, "diskBytes" | "datagramsPerCommand" | "cpuPerCommand">> {
