@@ -50,9 +50,9 @@ test("the only writer of 16 nodes has enough retries for 10 % loss", () => {
   assert(times.filter((ms) => ms > 50).length <= 3);
 });
 
-test("a busy coordinator has enough retries for 10 % loss", () => {
+test("a busy coordinator has enough retries for 15 % loss", () => {
   const { cluster, nodes } = commandCluster();
-  cluster.faults.loss = 0.1;
+  cluster.faults.loss = 0.15;
   for (let at = 0; at < 2_000; at++) {
     const node = cluster.node(1 + (at % 2));
     node.replica.leases.acquire([`k${at}`], node.now.monotonicMs, (lease) =>
