@@ -187,7 +187,7 @@ export class ConditionalKeys {
     // A majority helps only while the nodes that have confirmed a command keep their memory.
     const isKept = answered.holders.every((life) => nodes.some((one) => one.life === life));
     const isLost = !answered.holders.some((life) => nodes.some((one) => one.life === life));
-    if (answered.isRefused && isLost && !hasMajority) return true;
+    if (answered.isRefused && isLost) return true;
     return !(hasMajority && isKept) && reach.cannotGet(node, answered, sentMs);
   }
 
