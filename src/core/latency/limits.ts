@@ -29,8 +29,11 @@ export const limits = {
   /** The retry delay of an echo request, and how many unanswered ones make a stall. */
   echoRetryMs: 43,
   stallEchoesMin: 4,
-  /** How many unanswered echo requests make a peer cut off although it confirms writes. */
-  cutOffEchoesMin: 8,
+  /**
+   * How many unanswered echo requests make a peer cut off although it confirms writes. With more,
+   * a coordinator that hears only multicast would outlast 3 s while the retry budget is used up.
+   */
+  cutOffEchoesMin: 4,
   /** The most peers watched at once, and how long a late reply keeps a peer watched. */
   watchedMax: 4,
   watchMs: 2_000,

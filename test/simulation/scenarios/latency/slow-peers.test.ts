@@ -291,8 +291,29 @@ test("a peer that confirms writes is cut off only after several lost echoes", (t
   t.mock.method(RetryBudget.prototype, "spendSpare", (_: number, nowMs: number) => nowMs + 1_000);
   t.mock.method(latency.roundTrips, "replied", () => 0);
   slowPeers.check(peer, cluster.nowMs);
-  work(cluster, 2 * limits.leaseMs);
+  work(cluster, limits.leaseMs + 800);
   assert.equal(latency.isCutOff, false);
-  work(cluster, 5_000);
+  work(cluster, 2_000);
   assert.equal(latency.isCutOff, true);
+});
+
+test("a coordinator that hears only multicast is replaced within 3 s, also just after crashes", () => {
+  const cluster = new CalmCluster(8);
+  const { network, nodes } = cluster;
+  const step = () => {
+    for (const node of nodes.slice(0, 5))
+      cluster.send(node, node.name, "plain", () => `${cluster.nowMs}`);
+    cluster.pass(500);
+  };
+  for (let steps = 0; steps < 4; steps++) {
+    if (steps === 2) for (const node of nodes.slice(5)) node.crash();
+    step();
+  }
+  const send = network.unicast.bind(network);
+  network.unicast = (to, packet) => {
+    if (to !== 0 || packet.via !== "unicast") send(to, packet);
+  };
+  const answer = cluster.send(cluster.node(2), "lock", "conditional", () => "1");
+  for (let steps = 0; steps < 6; steps++) step();
+  assert.equal(answer()?.reply, "done");
 });
