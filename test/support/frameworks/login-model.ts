@@ -384,6 +384,11 @@ export const rareStories: readonly (readonly Step[])[] = [
     }),
     stepOf("logout", "ada"),
   ],
+  // The two clicks of a login name different users, and both have loaded the guest's cart.
+  [
+    stepOf("visit", "ada"),
+    stepOf("password", "ada", { second: { ...stepOf("password", "bob"), loadsEarly: true } }),
+  ],
   // A login changes a value of the last user before it names the next, who was a guest.
   [
     ...["password", "code", "forget"].map((action) => stepOf(action, "ada")),
