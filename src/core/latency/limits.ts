@@ -64,6 +64,8 @@ export const limits = {
   /** The retry delay of an `Inquiry`, and the timeout after which the peer is unreachable. */
   questionRetryMs: 20,
   reachMs: 250,
+  /** How long a fetch waits for a silent peer whose inquiry is delayed. It is below `fetchMsMax`. */
+  fetchSilenceMs: 500,
   /** An answer slower than `slowAnswerMs` lengthens retry delays for `slowForMs`; see `Inquiry`. */
   slowAnswerMs: 60,
   slowForMs: 2_000,

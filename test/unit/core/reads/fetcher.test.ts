@@ -1,5 +1,6 @@
 import { strict as assert } from "node:assert";
 import { test } from "node:test";
+import { inquiryOf } from "../../../../src/core/latency/inquiry.ts";
 import { framed } from "../../../../src/core/reconcile/block-assembler.ts";
 import { type Fetch, Tag } from "../../../../src/protocol/frames.ts";
 import { tagOf } from "../../../../src/session/stamp.ts";
@@ -252,6 +253,24 @@ test("a pause of this node does not count as the silence of a peer that may have
     kept: true,
     block: blockOf([created("s", lone.peerTime)]),
   });
+  assert.equal(ended(lone), true);
+});
+
+test("a peer that dies as a fetch begins does not fail it, even if the retry budget is used up", () => {
+  const lone = new LoneReplica();
+  lone.settle();
+  const [other, address] = ["2".repeat(24), "peer:2"];
+  const differing = { digest: { high: 1, low: 1 }, count: 1 };
+  lone.receive(peerHeartbeat(differing));
+  lone.receiveFrom(other, address, "unicast", peerHeartbeat({ ...differing, name: "other" }));
+  for (const peer of lone.replica.peers.all()) inquiryOf(peer).budgetMs = lone.nowMs + 1_000;
+  lone.resolve("s");
+  lone.tick();
+  const nonce = lone.outbox.framesOf(Tag.fetch)[0]?.nonce ?? 0;
+  lone.receiveFrom(other, address, "unicast", { tag: Tag.absent, nonce });
+  lone.pass(limits.reachMs * 1.5);
+  assert.equal(ended(lone), undefined, "the peer has not been asked often enough");
+  lone.pass(limits.fetchMsMax - limits.reachMs * 1.5);
   assert.equal(ended(lone), true);
 });
 
