@@ -113,13 +113,9 @@ export function isReachable(peer: Peer, self: BootId, reports: Reports): boolean
  * a dead peer is marked down. Silence counts too, as the retry budget may delay an inquiry.
  */
 export function isUnlikelyToAnswer(peer: Peer, listeningSinceMs: number, nowMs: number): boolean {
-  const inquiry = inquiryOf(peer);
   const hasListened = nowMs >= listeningSinceMs + latencyLimits.reachMs;
   const isUnheard = hasListened && nowMs >= peer.lastHeardMs + limits.pingAfterMs;
-  // A fetch opens the inquiry with a retry, so this peer has been asked.
-  const quietMs = nowMs - Math.max(listeningSinceMs, peer.lastHeardMs);
-  const ignoresFetch = inquiry.nonce !== 0 && quietMs >= latencyLimits.fetchSilenceMs;
-  return inquiry.isSilent || isUnheard || ignoresFetch || latencyOf(peer).isImpaired;
+  return inquiryOf(peer).isSilent || isUnheard || latencyOf(peer).isImpaired;
 }
 
 /** The test for separations. A wrong verdict ends logins, so no other node may hear the peer either. */

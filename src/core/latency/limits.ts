@@ -29,11 +29,6 @@ export const limits = {
   /** The retry delay of an echo request, and how many unanswered ones make a stall. */
   echoRetryMs: 43,
   stallEchoesMin: 4,
-  /**
-   * How many unanswered echo requests make a peer cut off although it confirms writes. With more,
-   * a coordinator that hears only multicast would outlast 3 s while the retry budget is used up.
-   */
-  cutOffEchoesMin: 4,
   /** The most peers watched at once, and how long a late reply keeps a peer watched. */
   watchedMax: 4,
   watchMs: 2_000,
@@ -64,8 +59,6 @@ export const limits = {
   /** The retry delay of an `Inquiry`, and the timeout after which the peer is unreachable. */
   questionRetryMs: 20,
   reachMs: 250,
-  /** How long a fetch waits for a silent peer whose inquiry is delayed. It is below `fetchMsMax`. */
-  fetchSilenceMs: 500,
   /** An answer slower than `slowAnswerMs` lengthens retry delays for `slowForMs`; see `Inquiry`. */
   slowAnswerMs: 60,
   slowForMs: 2_000,

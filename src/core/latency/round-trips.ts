@@ -29,13 +29,9 @@ export class RoundTrips {
     return this.#samples.length < limits.roundTripSamples ? 0 : Math.min(...this.#samples);
   }
 
-  /**
-   * Since when the peer may not have heard this node, or Infinity. The budget may allow only one
-   * request a second, and so few can be lost by chance. Confirmed writes then count as replies.
-   */
-  get unreachedSinceMs(): number {
-    if (this.#unanswered >= limits.cutOffEchoesMin) return this.#waitsSinceMs;
-    return Math.max(this.#waitsSinceMs, this.#confirmedSentMs);
+  /** When the oldest unanswered request was sent, or Infinity. */
+  get waitsSinceMs(): number {
+    return this.#waitsSinceMs;
   }
 
   get isWaiting(): boolean {
@@ -51,7 +47,7 @@ export class RoundTrips {
     const usualMs = isSlow ? limits.echoEveryMsMax : limits.echoEveryMs;
     const leastMs = this.isWaiting ? limits.echoRetryMs : usualMs;
     const pauseMs = Math.max((this.askedMs - this.#waitsSinceMs) / 4, this.leastMs, leastMs);
-    return Math.max(this.askedMs + Math.min(pauseMs, limits.echoEveryMsMax), this.budgetMs);
+    return Math.max(this.askedMs + Math.min(pauseMs, limits.echoEveryMsMax), this.#allowedMs());
   }
 
   asked(nowMs: number): void {
@@ -103,6 +99,17 @@ export class RoundTrips {
     this.#timed = 0;
     // A stall from before still counts, unless the peer has had the time to recover.
     if (!this.isStalled || pausedMs >= protocolLimits.heartbeatMs) this.#endWait();
+  }
+
+  /**
+   * A peer that has confirmed a later write is not busy, so the request was lost. Until the peer
+   * counts as cut off it is asked in spite of the budget, which may allow only two requests by then.
+   */
+  #allowedMs(): number {
+    const isLost = this.#confirmedSentMs > this.#waitsSinceMs;
+    const isUndecided = this.askedMs < this.#waitsSinceMs + protocolLimits.leaseMs;
+    if (!isLost || !isUndecided) return this.budgetMs;
+    return Math.min(this.budgetMs, this.askedMs + limits.echoEveryMsMax);
   }
 
   #sample(ms: number): void {

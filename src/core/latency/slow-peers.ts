@@ -65,7 +65,10 @@ export class SlowPeers {
   }
 
   confirmed(peer: Peer, last: number, nowMs: number): void {
-    if (latencyOf(peer).roundTrips.confirmed(last, nowMs) >= this.#lateMs) this.check(peer, nowMs);
+    const { roundTrips } = latencyOf(peer);
+    if (roundTrips.confirmed(last, nowMs) >= this.#lateMs) this.check(peer, nowMs);
+    // The confirmation may show that a request was lost, which brings the next one forward.
+    if (roundTrips.isWaiting) this.dueMs = Math.min(this.dueMs, this.#nextMs(peer));
   }
 
   receive(peer: Peer, frame: Echo | Report, nowMs: number): void {
@@ -238,7 +241,7 @@ function isSilent({ lastHeardMs }: Peer, nowMs: number): boolean {
 
 /** When a peer that does not reply may begin to count as cut off, or Infinity if that is past. */
 function cutOffMs(peer: Peer, nowMs: number): number {
-  const atMs = latencyOf(peer).roundTrips.unreachedSinceMs + protocolLimits.leaseMs;
+  const atMs = latencyOf(peer).roundTrips.waitsSinceMs + protocolLimits.leaseMs;
   return atMs > nowMs ? atMs : Number.POSITIVE_INFINITY;
 }
 
@@ -255,8 +258,8 @@ function isWatched(peer: Peer, isReported: boolean, nowMs: number): boolean {
 /** Whether the peer shows signs of life, but has not replied for as long as a lease lasts. */
 function isCutOff(peer: Peer, nowMs: number): boolean {
   const { state, lastHeardMs, suspicion } = peer;
-  const { unreachedSinceMs } = latencyOf(peer).roundTrips;
+  const { waitsSinceMs } = latencyOf(peer).roundTrips;
   const isAlive =
-    Math.max(lastHeardMs, suspicion.vouchedMs) > unreachedSinceMs + protocolLimits.heartbeatMs;
-  return state === "up" && isAlive && nowMs >= unreachedSinceMs + protocolLimits.leaseMs;
+    Math.max(lastHeardMs, suspicion.vouchedMs) > waitsSinceMs + protocolLimits.heartbeatMs;
+  return state === "up" && isAlive && nowMs >= waitsSinceMs + protocolLimits.leaseMs;
 }

@@ -46,6 +46,8 @@ interface Fetch {
   readonly broughtBy: Set<Peer>;
   /** The peers that said they do not hold the session, at a time when this node did not either. */
   readonly without: Set<Peer>;
+  /** When each peer was first asked. */
+  readonly askedMs: Map<Peer, number>;
 }
 
 /**
@@ -168,13 +170,20 @@ export class Fetcher {
    * peer has answered, slow and unreachable peers are skipped. Otherwise every new session would fail
    * until a dead peer is marked down.
    */
-  #isNowhere({ id, write, without, openedMs }: Fetch, nowMs: number): boolean {
+  #isNowhere(fetch: Fetch, nowMs: number): boolean {
+    const { id, write, without, openedMs, giveUpMs, askedMs } = fetch;
     if (this.#isJoining() || write !== undefined || this.#parts.store.needsFetch(id)) return false;
     const hasWitness = [...without].some(({ phase }) => phase === "ready");
     // A node that started during the fetch may have missed its last request.
     const isNew = (peer: Peer) => peer.phase === "joining" && peer.listRequest.upSinceMs > openedMs;
     const listensMs = Math.max(openedMs, this.#parts.receipts.resumedMs);
-    const isExempt = (peer: Peer) => isUnlikelyToAnswer(peer, listensMs, nowMs) || isNew(peer);
+    // The retry budget may delay the inquiry of a peer that has just died beyond the deadline.
+    const hasIgnored = (peer: Peer) =>
+      nowMs >= giveUpMs &&
+      nowMs >=
+        Math.max(askedMs.get(peer) ?? nowMs, peer.lastHeardMs, listensMs) + limits.fetchSilenceMs;
+    const isExempt = (peer: Peer) =>
+      isUnlikelyToAnswer(peer, listensMs, nowMs) || hasIgnored(peer) || isNew(peer);
     return [...this.#parts.peers.up()].every(
       (peer) => without.has(peer) || (hasWitness && isExempt(peer)),
     );
@@ -282,6 +291,7 @@ export class Fetcher {
       pulledFrom: new Map(),
       broughtBy: new Set(),
       without: new Set(),
+      askedMs: new Map(),
     };
     this.#byNonce.set(fetch.nonce, fetch);
     this.#byKey.set(key, fetch);
@@ -333,6 +343,7 @@ export class Fetcher {
     }
     for (const peer of asked) {
       this.#parts.outbox.unicast(peer.address, [{ tag: Tag.fetch, nonce, id }]);
+      if (!fetch.askedMs.has(peer)) fetch.askedMs.set(peer, nowMs);
       // A retry also checks whether the peer is reachable.
       if (fetch.tries > 1) this.#parts.receipts.question(peer, nowMs);
     }

@@ -17,6 +17,8 @@ export const limits = {
   fetchRetryMs: 25,
   /** A peer that is first asked late in a fetch still gets several tries. */
   fetchRetryMsMax: 150,
+  /** At its deadline, a fetch skips a peer that it has asked and then not heard for this long. */
+  fetchSilenceMs: 500,
   /** How many operators may ask all peers for a session at once. */
   censusesMax: 16,
 } as const;

@@ -282,38 +282,44 @@ test("one bad link changes no coordinator", () => {
   assert.deepEqual(coordinators(cluster), [0, 0, 0, 0]);
 });
 
-test("a peer that confirms writes is cut off only after several lost echoes", (t) => {
+test("five lost echoes do not cut off a peer that confirms writes, whatever the budget", (t) => {
   const cluster = new CalmCluster(3);
   const { peers, slowPeers } = cluster.node(0).life?.replica ?? assert.fail();
   const [peer = assert.fail()] = peers.all();
   const latency = latencyOf(peer);
-  // The budget is used up, as while other peers are frozen, and all replies of this one are lost.
+  // The budget is used up, as while other peers are frozen.
   t.mock.method(RetryBudget.prototype, "spendSpare", (_: number, nowMs: number) => nowMs + 1_000);
-  t.mock.method(latency.roundTrips, "replied", () => 0);
+  const replied = t.mock.method(latency.roundTrips, "replied", () => 0, { times: 5 });
   slowPeers.check(peer, cluster.nowMs);
-  work(cluster, limits.leaseMs + 800);
-  assert.equal(latency.isCutOff, false);
-  work(cluster, 2_000);
-  assert.equal(latency.isCutOff, true);
+  for (let passedMs = 0; passedMs < 2 * limits.leaseMs; passedMs += 100) {
+    work(cluster, 100);
+    assert.equal(latency.isCutOff, false);
+  }
+  assert.equal(replied.mock.callCount(), 5);
 });
 
-test("a coordinator that hears only multicast is replaced within 3 s, also just after crashes", () => {
-  const cluster = new CalmCluster(8);
-  const { network, nodes } = cluster;
-  const step = () => {
-    for (const node of nodes.slice(0, 5))
-      cluster.send(node, node.name, "plain", () => `${cluster.nowMs}`);
-    cluster.pass(500);
-  };
-  for (let steps = 0; steps < 4; steps++) {
-    if (steps === 2) for (const node of nodes.slice(5)) node.crash();
-    step();
-  }
-  const send = network.unicast.bind(network);
-  network.unicast = (to, packet) => {
-    if (to !== 0 || packet.via !== "unicast") send(to, packet);
-  };
-  const answer = cluster.send(cluster.node(2), "lock", "conditional", () => "1");
-  for (let steps = 0; steps < 6; steps++) step();
-  assert.equal(answer()?.reply, "done");
-});
+for (const [count, crashed, stepsAfter] of [
+  [8, 3, 2],
+  [16, 5, 1],
+] as const) {
+  test(`a coordinator that hears only multicast is replaced within 3 s, also after ${crashed} of ${count} crash`, () => {
+    const cluster = new CalmCluster(count);
+    const { network, nodes } = cluster;
+    const step = () => {
+      for (const node of nodes.slice(0, -crashed))
+        cluster.send(node, node.name, "plain", () => `${cluster.nowMs}`);
+      cluster.pass(500);
+    };
+    for (let steps = 0; steps < 2 + stepsAfter; steps++) {
+      if (steps === 2) for (const node of nodes.slice(-crashed)) node.crash();
+      step();
+    }
+    const send = network.unicast.bind(network);
+    network.unicast = (to, packet) => {
+      if (to !== 0 || packet.via !== "unicast") send(to, packet);
+    };
+    const answer = cluster.send(cluster.node(2), "lock", "conditional", () => "1");
+    for (let steps = 0; steps < 6; steps++) step();
+    assert.equal(answer()?.reply, "done");
+  });
+}

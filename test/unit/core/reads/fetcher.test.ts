@@ -256,7 +256,8 @@ test("a pause of this node does not count as the silence of a peer that may have
   assert.equal(ended(lone), true);
 });
 
-test("a peer that dies as a fetch begins does not fail it, even if the retry budget is used up", () => {
+/** One peer lacks the session. The other is silent, and the retry budget allows no question to it. */
+function fetchBesideSilentPeer(): { lone: LoneReplica; nonce: number } {
   const lone = new LoneReplica();
   lone.settle();
   const [other, address] = ["2".repeat(24), "peer:2"];
@@ -268,10 +269,30 @@ test("a peer that dies as a fetch begins does not fail it, even if the retry bud
   lone.tick();
   const nonce = lone.outbox.framesOf(Tag.fetch)[0]?.nonce ?? 0;
   lone.receiveFrom(other, address, "unicast", { tag: Tag.absent, nonce });
-  lone.pass(limits.reachMs * 1.5);
-  assert.equal(ended(lone), undefined, "the peer has not been asked often enough");
-  lone.pass(limits.fetchMsMax - limits.reachMs * 1.5);
+  return { lone, nonce };
+}
+
+test("a peer that dies as a fetch begins does not fail it, even if the retry budget is used up", () => {
+  const { lone } = fetchBesideSilentPeer();
+  lone.pass(limits.fetchMsMax);
   assert.equal(ended(lone), true);
+});
+
+test("a peer that cannot be questioned has until the end of the fetch to bring the session", () => {
+  const { lone, nonce } = fetchBesideSilentPeer();
+  lone.pass(limits.fetchMsMax - 1);
+  assert.equal(ended(lone), undefined);
+  const block = blockOf([created("s", lone.peerTime)]);
+  lone.receive({ tag: Tag.found, nonce, kept: true, block });
+  assert.equal(ended(lone), true);
+});
+
+test("a peer that is heard during a fetch, and does not answer it, fails it", () => {
+  const { lone } = fetchBesideSilentPeer();
+  lone.pass(limits.fetchMsMax / 2);
+  lone.receive(peerHeartbeat({ digest: { high: 1, low: 1 }, count: 1 }));
+  lone.pass(limits.fetchMsMax / 2);
+  assert.equal(ended(lone), false);
 });
 
 test("a miss on another joining node does not prove absence", () => {
