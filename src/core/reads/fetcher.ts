@@ -173,6 +173,8 @@ export class Fetcher {
   #isNowhere(fetch: Fetch, nowMs: number): boolean {
     const { id, write, without, openedMs, giveUpMs, askedMs } = fetch;
     if (this.#isJoining() || write !== undefined || this.#parts.store.needsFetch(id)) return false;
+    // A peer has said that it holds the session, so its silence must not log the user out.
+    if (fetch.pulledFrom.size > 0) return false;
     const hasWitness = [...without].some(({ phase }) => phase === "ready");
     // A node that started during the fetch may have missed its last request.
     const isNew = (peer: Peer) => peer.phase === "joining" && peer.listRequest.upSinceMs > openedMs;

@@ -287,6 +287,13 @@ test("a peer that cannot be questioned has until the end of the fetch to bring t
   assert.equal(ended(lone), true);
 });
 
+test("a peer that falls silent while a large session is pulled from it fails the fetch", () => {
+  const { lone, nonce } = fetchBesideSilentPeer();
+  lone.receive({ tag: Tag.found, nonce, kept: true, block: new Uint8Array() });
+  lone.pass(limits.fetchMsMax);
+  assert.equal(ended(lone), false);
+});
+
 test("a peer that is heard during a fetch, and does not answer it, fails it", () => {
   const { lone } = fetchBesideSilentPeer();
   lone.pass(limits.fetchMsMax / 2);
