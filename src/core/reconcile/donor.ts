@@ -154,9 +154,15 @@ export class Donor {
     return true;
   }
 
+  /**
+   * Under packet loss, transfers whose last credit was lost would fill the table and block reads. One
+   * of a single chunk may go early, since a receiver that lacks it repeats its WANT.
+   */
   #dropSilent(nowMs: number): void {
-    for (const [key, transfer] of this.#transfers) {
-      if (nowMs - transfer.lastCreditMs >= limits.transferSilenceMs) this.#transfers.delete(key);
+    const isFull = this.#transfers.size >= limits.transfersKeptMax;
+    for (const [key, { isOneChunk, lastCreditMs }] of this.#transfers) {
+      const keptMs = isFull && isOneChunk ? limits.oneChunkKeptMs : limits.transferSilenceMs;
+      if (nowMs - lastCreditMs >= keptMs) this.#transfers.delete(key);
     }
   }
 }

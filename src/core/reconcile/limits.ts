@@ -13,6 +13,8 @@ export const limits = {
   transferOutgoingMax: 8,
   /** The most outgoing transfers, including short ones that are kept only for resending. */
   transfersKeptMax: 128,
+  /** How long a transfer of one chunk is kept without a credit once that many are open. */
+  oneChunkKeptMs: 250,
   transferIncomingMax: 3,
   transferSilenceMs: 2_000,
   /** A chunk that was sent more recently than this is not sent again. */

@@ -53,6 +53,10 @@ export class OutgoingTransfer {
     return this.#finished && this.#nextIndex <= limits.transferCreditEveryChunks;
   }
 
+  get isOneChunk(): boolean {
+    return this.#finished && this.#nextIndex === 1;
+  }
+
   /** Returns the lost chunks, and the new ones that the window now allows. */
   credited(credit: Credit, path: Path, nowMs: number): Credited {
     if (credit.next > this.#nextIndex) return "unasked";

@@ -290,6 +290,26 @@ test("a transfer that gets no more credits frees its slot", () => {
   assert.deepEqual(link.ends, [true]);
 });
 
+for (const [what, sessions, passedMs, isServed] of [
+  ["of one chunk soon make room for a new one", 1, 250, true],
+  ["of one chunk are kept while that chunk may be in flight", 1, 249, false],
+  ["of several chunks are kept, since a receiver may have a part", 100, 250, false],
+] as const) {
+  test(`transfers without a last credit ${what}`, () => {
+    const link = new Link();
+    link.fill(sessions);
+    for (let transfer = 1; transfer <= limits.transfersKeptMax; transfer++) {
+      link.donor.onWant(link.pullerPeer, { tag: Tag.want, transfer, ranges: [wholeTrie] }, atStart);
+    }
+    assert.equal(link.counters.reconcile.transfersRefused, 0);
+    link.donorOutbox.takeSent();
+    link.nowMs = passedMs;
+    link.puller.pull(link.donorPeer, [wholeTrie], link.nowMs);
+    link.run();
+    assert.deepEqual(link.ends, [isServed]);
+  });
+}
+
 test("concurrent transfers are limited per peer and overall, and the rest are queued", () => {
   const link = new Link();
   link.puller.pull(link.donorPeer, [], 0);
