@@ -42,6 +42,8 @@ interface Fetch {
    * flag of its answer. There may be several, since one may be busy with a long transfer.
    */
   readonly pulledFrom: Map<Peer, boolean>;
+  /** The peers that have said that they hold such a session, whatever became of the pull. */
+  readonly holders: Set<Peer>;
   /** The peers whose transfer contained the record. Others may have evicted it meanwhile. */
   readonly broughtBy: Set<Peer>;
   /** The peers that said they do not hold the session, at a time when this node did not either. */
@@ -119,6 +121,7 @@ export class Fetcher {
   onTooLarge(peer: Peer, fetch: Fetch, kept: boolean): TrieRange | undefined {
     if (fetch.pulledFrom.has(peer)) return undefined;
     fetch.pulledFrom.set(peer, kept);
+    fetch.holders.add(peer);
     fetch.broughtBy.delete(peer);
     return { level: leafLevel, prefix: this.#parts.store.leafOf(fetch.id) };
   }
@@ -173,8 +176,8 @@ export class Fetcher {
   #isNowhere(fetch: Fetch, nowMs: number): boolean {
     const { id, write, without, openedMs, giveUpMs, askedMs } = fetch;
     if (this.#isJoining() || write !== undefined || this.#parts.store.needsFetch(id)) return false;
-    // A peer has said that it holds the session, so its silence must not log the user out.
-    if (fetch.pulledFrom.size > 0) return false;
+    // The silence of a peer that holds the session must not log the user out.
+    if ([...fetch.holders].some((peer) => !without.has(peer))) return false;
     const hasWitness = [...without].some(({ phase }) => phase === "ready");
     // A node that started during the fetch may have missed its last request.
     const isNew = (peer: Peer) => peer.phase === "joining" && peer.listRequest.upSinceMs > openedMs;
@@ -291,6 +294,7 @@ export class Fetcher {
       askDueMs: nowMs,
       tries: 0,
       pulledFrom: new Map(),
+      holders: new Set(),
       broughtBy: new Set(),
       without: new Set(),
       askedMs: new Map(),

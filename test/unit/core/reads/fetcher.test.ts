@@ -2,6 +2,7 @@ import { strict as assert } from "node:assert";
 import { test } from "node:test";
 import { inquiryOf } from "../../../../src/core/latency/inquiry.ts";
 import { framed } from "../../../../src/core/reconcile/block-assembler.ts";
+import { endOfTransfer } from "../../../../src/core/reconcile/incoming-transfer.ts";
 import { type Fetch, Tag } from "../../../../src/protocol/frames.ts";
 import { tagOf } from "../../../../src/session/stamp.ts";
 import { limits } from "../../../support/limits.ts";
@@ -292,6 +293,21 @@ test("a peer that falls silent while a large session is pulled from it fails the
   lone.receive({ tag: Tag.found, nonce, kept: true, block: new Uint8Array() });
   lone.pass(limits.fetchMsMax);
   assert.equal(ended(lone), false);
+});
+
+test("a peer that refuses the pull of its large session, and falls silent, fails the fetch", () => {
+  const { lone, nonce } = fetchBesideSilentPeer();
+  lone.receive({ tag: Tag.found, nonce, kept: true, block: new Uint8Array() });
+  lone.receive(endOfTransfer(onlyOf(lone.outbox.framesOf(Tag.want)).transfer));
+  lone.pass(limits.fetchMsMax);
+  assert.equal(ended(lone), false);
+});
+
+test("a large session is absent once its holder says so, even if a pull is open", () => {
+  const { lone, nonce } = fetchBesideSilentPeer();
+  lone.receive({ tag: Tag.found, nonce, kept: true, block: new Uint8Array() });
+  lone.receive({ tag: Tag.absent, nonce });
+  assert.equal(ended(lone), true);
 });
 
 test("a peer that is heard during a fetch, and does not answer it, fails it", () => {
