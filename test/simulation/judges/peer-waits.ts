@@ -64,6 +64,19 @@ export class PeerWaits {
     else this.#readElsewhere(written, write);
   }
 
+  /**
+   * Forgets an answered write that has died with its writer and all other holders. Call it before a
+   * new write, which would make its node look like a holder that readers should have asked.
+   */
+  forgetIfLost(id: string): void {
+    const write = this.#answered.get(id);
+    if (write === undefined) return;
+    const { life } = write.writer;
+    if (life !== undefined && life.startedMs <= write.writtenMs) return;
+    if (!this.#shell.nodes.some((node) => node.running && write.isAt(node)))
+      this.#answered.delete(id);
+  }
+
   /** A node that answers from its memory has the last write that has waited for all. */
   checkAnswered(reader: SimNode, id: string): void {
     const write = this.#answered.get(id);

@@ -236,6 +236,7 @@ export class CheckedClient {
     const { wallMs } = now;
     const { may, must } = life.stores.visibility(id, wallMs);
     const dead = life.stores.known(id)?.dead === true;
+    this.#shell.waits.forgetIfLost(id);
     const { outcome, written } = life.stores.writing([id], () => command(life.replica, now));
     const [delta] = written;
     const name = () => `${node.label} with ${id}`;

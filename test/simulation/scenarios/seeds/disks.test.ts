@@ -9,3 +9,5 @@ testSeeds(8, { disks: true });
 testSeeds(46_000_075, { disks: true }, 46_000_075);
 // The only node with a session stops just as a peer with room has got a stub of it from a third.
 testSeeds(50_000_119, { disks: true }, 50_000_119);
+// A write dies with all its holders, and its restarted writer then writes the session again.
+testSeeds(6_400_063, { disks: true }, 6_400_063);
