@@ -81,7 +81,10 @@ export class Fleet {
 
   remove(server: BootedServer): void {
     this.begin(server, async () => {
-      await server.run(`systemctl disable --now nginx ${fpm}; sessioncast drain`);
+      await server.run(`systemctl disable --now nginx ${fpm}`);
+      // `drain` tells the operator to wait if the sidecar is still starting.
+      await server.until("sessioncast stats");
+      await server.run("sessioncast drain");
       this.members.delete(server);
       await server.run(`systemctl disable --now sessioncast.socket sessioncast
         rm -rf /etc/sessioncast /var/lib/sessioncast /var/cache/sessioncast`);
