@@ -42,6 +42,8 @@ interface Barrier {
   /** How long the barrier waits for one peer. */
   timeoutMs: number;
   readonly giveUpMs: number;
+  /** Until this time a peer also has to hold the writes. Only the first pause sets it. */
+  holderDueMs?: number;
   /** The peers that hold the writes, or undefined if a write may have been evicted unsent. */
   holders: Set<Peer> | undefined;
   readonly waiters: Replicated[];
@@ -159,9 +161,16 @@ export class WriteBarrier {
     return this.#thisTurn === undefined ? this.#dueMs : Number.NEGATIVE_INFINITY;
   }
 
-  /** Restarts the timeouts after a pause of this node, which is not the fault of its peers. */
-  resumed(_pausedMs: number, nowMs: number): void {
+  /**
+   * Restarts the timeouts after a pause of this node, which is not the fault of its peers. They
+   * refuse the waiting writes if its time has stood still, and later confirm them without having them.
+   */
+  resumed(pausedMs: number, nowMs: number): void {
     for (const barrier of this.#sent) barrier.sentMs = nowMs;
+    if (pausedMs < protocolLimits.timeApartMs) return;
+    for (const barrier of [...this.#unsent, ...this.#sent]) {
+      barrier.holderDueMs ??= nowMs + protocolLimits.barrierMsMax;
+    }
   }
 
   /** A record was evicted, and its writes up to this stamp time will never be sent. */
@@ -229,6 +238,12 @@ export class WriteBarrier {
       else if (peer.isActive) this.#remind(peer, nowMs);
     }
     for (let next = this.#sent[0]; next && next.last <= confirmed; next = this.#sent[0]) {
+      const isConfirmedByPeer = confirmed < Number.POSITIVE_INFINITY;
+      const { holderDueMs = nowMs } = next;
+      if (isConfirmedByPeer && nowMs < holderDueMs && countHolders(next) === 0) {
+        this.#dueMs = Math.min(this.#dueMs, holderDueMs);
+        break;
+      }
       this.#sent.shift();
       this.#commit(next, nowMs);
     }

@@ -133,13 +133,22 @@ export class Reads {
   }
 
   #lookupOf(id: string, need: Need, done: Resolved): Lookup {
+    let hasAsked = false;
+    const needsPeers = () => this.#doubtOfPeers(id, need) !== undefined;
+    const askPeers = (then: () => void) => {
+      hasAsked = true;
+      this.#askPeers(id, need, (failure) => (failure ? done(failure) : then()));
+    };
     return {
       done,
-      needsPeers: () => this.#doubtOfPeers(id, need) !== undefined,
-      askPeers: (then) => this.#askPeers(id, need, (failure) => (failure ? done(failure) : then())),
+      needsPeers,
+      askPeers,
       storeAnswered: (isLoaded, nowMs, then) => {
         this.#nowMs = Math.max(this.#nowMs, nowMs);
+        // These go on without the backing store, and must not miss a peer's lock or logout as well.
+        const goesOn = need === "save" || need === "lock";
         if (isLoaded) then();
+        else if (goesOn && !hasAsked && needsPeers()) askPeers(() => done("cache_stale"));
         else done("cache_stale");
       },
     };

@@ -5,7 +5,7 @@
 import { strict as assert } from "node:assert";
 import { test } from "node:test";
 import { Prng } from "../../../../src/base/prng.ts";
-import { LockingSite } from "../../../support/redis/locking-site.ts";
+import { LockingSite, sessionOf } from "../../../support/redis/locking-site.ts";
 import { MemoryBacking } from "../../../support/replica/memory-backing.ts";
 import { prngFor, scaled } from "../../world/chance.ts";
 
@@ -120,5 +120,32 @@ test("a stale copy of a held lock is not taken for a free lock while the backing
     site.cluster.node(1).replica.backing?.invalidate();
     assert.equal(await site.worker(1, 1).tryLock(), false);
     assert(await site.worker(1, 2).tryLock(), "a free lock is granted");
+  });
+});
+
+test("a woken node asks its peers for a lock that the backing store cannot be asked for", async (t) => {
+  const backing = new MemoryBacking();
+  const site = new LockingSite(t, { backing });
+  await site.run(async () => {
+    backing.reaches = () => false;
+    void site.freeze(1, 1_500, "neither", 100_000);
+    await site.pass(1_000);
+    assert(await site.worker(0, 1).tryLock());
+    assert.equal(await site.worker(1, 1).tryLock(), false);
+  });
+});
+
+test("a save that a stall has interrupted is acknowledged only when a peer has it", async (t) => {
+  const site = new LockingSite(t, { faults: { delayMs: 1 } });
+  await site.run(async () => {
+    const worker = site.worker(0, 1);
+    assert(await worker.begin());
+    site.afterCommand = () => {
+      site.afterCommand = () => {};
+      void site.freeze(0, 4_000);
+    };
+    assert(await worker.save());
+    const holders = site.cluster.nodes.filter(({ replica }) => replica.store.has(sessionOf(1)));
+    assert(holders.length > 1);
   });
 });
