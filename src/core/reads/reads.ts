@@ -145,10 +145,9 @@ export class Reads {
       askPeers,
       storeAnswered: (isLoaded, nowMs, then) => {
         this.#nowMs = Math.max(this.#nowMs, nowMs);
-        // These go on without the backing store, and must not miss a peer's lock or logout as well.
-        const goesOn = need === "save" || need === "lock";
         if (isLoaded) then();
-        else if (goesOn && !hasAsked && needsPeers()) askPeers(() => done("cache_stale"));
+        // A lock is granted without the backing store, so only the peers can show that it is held.
+        else if (need === "lock" && !hasAsked && needsPeers()) askPeers(() => done("cache_stale"));
         else done("cache_stale");
       },
     };
