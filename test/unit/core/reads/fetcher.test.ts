@@ -234,18 +234,24 @@ test("a miss on a ready node with far fewer records does not prove absence", () 
   assert.equal(ended(lone), true);
 });
 
-test("a pause of this node does not count as the silence of a peer that may have the session", () => {
+/** Two peers may know more. After `prepare`, a fetch begins, and one of them answers absent. */
+function fetchWithOneAbsent(prepare: (lone: LoneReplica) => void) {
   const lone = new LoneReplica();
   lone.settle();
   const [other, address] = ["2".repeat(24), "peer:2"];
   const differing = { digest: { high: 1, low: 1 }, count: 1 };
   lone.receive(peerHeartbeat(differing));
   lone.receiveFrom(other, address, "unicast", peerHeartbeat({ ...differing, name: "other" }));
-  lone.pass(limits.pingAfterMs / 2);
+  prepare(lone);
   lone.resolve("s");
   lone.tick();
   const nonce = lone.outbox.framesOf(Tag.fetch)[0]?.nonce ?? 0;
   lone.receiveFrom(other, address, "unicast", { tag: Tag.absent, nonce });
+  return { lone, nonce };
+}
+
+test("a pause of this node does not count as the silence of a peer that may have the session", () => {
+  const { lone, nonce } = fetchWithOneAbsent((each) => each.pass(limits.pingAfterMs / 2));
   lone.pause(limits.pingAfterMs / 2);
   assert.equal(ended(lone), undefined);
   lone.receive({
@@ -259,18 +265,9 @@ test("a pause of this node does not count as the silence of a peer that may have
 
 /** One peer lacks the session. The other is silent, and the retry budget allows no question to it. */
 function fetchBesideSilentPeer(): { lone: LoneReplica; nonce: number } {
-  const lone = new LoneReplica();
-  lone.settle();
-  const [other, address] = ["2".repeat(24), "peer:2"];
-  const differing = { digest: { high: 1, low: 1 }, count: 1 };
-  lone.receive(peerHeartbeat(differing));
-  lone.receiveFrom(other, address, "unicast", peerHeartbeat({ ...differing, name: "other" }));
-  for (const peer of lone.replica.peers.all()) inquiryOf(peer).budgetMs = lone.nowMs + 1_000;
-  lone.resolve("s");
-  lone.tick();
-  const nonce = lone.outbox.framesOf(Tag.fetch)[0]?.nonce ?? 0;
-  lone.receiveFrom(other, address, "unicast", { tag: Tag.absent, nonce });
-  return { lone, nonce };
+  return fetchWithOneAbsent((lone) => {
+    for (const peer of lone.replica.peers.all()) inquiryOf(peer).budgetMs = lone.nowMs + 1_000;
+  });
 }
 
 test("a peer that dies as a fetch begins does not fail it, even if the retry budget is used up", () => {
