@@ -65,6 +65,12 @@ export class RepairRing {
   #next = 1;
   #bytes = 0;
 
+  constructor() {
+    // When a process first shrinks a buffer, V8 discards all optimised code that reads typed arrays.
+    // That is free now, but would later slow down every node at once, just after a burst of writes.
+    newPage().buffer.resize(0);
+  }
+
   /** Copies a frame. Frames must come in the order of their numbers. */
   push(frame: DeltaFrame | Fragment): void {
     assert(frame.sequence === this.#next, "sequence numbers are consecutive");

@@ -1,4 +1,5 @@
 import assert from "node:assert/strict";
+import { execFileSync } from "node:child_process";
 import { test } from "node:test";
 import { RepairRing } from "../../../../src/core/stream/repair-ring.ts";
 import { type DeltaFrame, Tag } from "../../../../src/protocol/frames.ts";
@@ -121,4 +122,15 @@ test("a full ring reuses its pages", () => {
     pages.add(ring.get(sequence)?.page);
   }
   assert(pages.size <= limits.repairRingBytesMax / limits.repairRingPageBytes + 1);
+});
+
+test("giving pages back does not make V8 discard the optimised code of a running node", () => {
+  const module = new URL("../../../../src/core/stream/repair-ring.js", import.meta.url);
+  const invalidatedBy = (work: string) => {
+    const program = `import { RepairRing } from "${module}"; const ring = new RepairRing(); ${work}`;
+    const flags = ["--trace-protector-invalidation", "--input-type=module"];
+    return execFileSync(process.execPath, [...flags, "--eval", program], { encoding: "utf8" });
+  };
+  const push = `ring.push({ tag: ${Tag.delta}, sequence: 1, block: new Uint8Array(10) });`;
+  assert.equal(invalidatedBy(`${push} ring.release(1); ring.release(1);`), invalidatedBy(push));
 });
