@@ -324,7 +324,7 @@ export const schema = {
     min: protocolLimits.tombstoneRetentionMsMin,
     sameOnAllNodes: "should",
     meaning:
-      "How long nodes remember a deleted session. The longest value in the cluster applies. Longer uses more memory.",
+      "How long a deleted id is refused, and the least time for which it is remembered. The longest value in the cluster applies.",
   }),
   "sessions.tombstonesMax": integer({
     default: 1_000_000,

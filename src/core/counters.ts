@@ -80,7 +80,7 @@ export class Counters {
     fetchesThrottled: 0,
     fetchesFailed: 0,
     fetchesServed: 0,
-    /** Sessions and keys that were destroyed after a split that had outlasted the retention. */
+    /** Always 0. It stays for programs that read it. */
     endedAsTooOld: 0,
   };
   readonly confirmations = {

@@ -39,10 +39,10 @@ import type { BaseMiss, BaseMisses } from "./reconcile/base-misses.ts";
 import type { Donor } from "./reconcile/donor.ts";
 import type { Puller } from "./reconcile/puller.ts";
 import type { Refill } from "./reconcile/refill.ts";
-import type { Reunion } from "./reunion/reunion.ts";
 import type { OutgoingStream } from "./stream/outgoing-stream.ts";
 import { progressOf } from "./stream/peer-progress.ts";
 import { receiverOf, streamOf, syncEventsOf } from "./stream/peer-stream.ts";
+import type { Histories } from "./time/histories.ts";
 
 interface FrameHandlers
   extends Uses<"boot" | "peers" | "budget" | "counters" | "phase" | "heartbeat"> {
@@ -62,7 +62,7 @@ interface FrameHandlers
   readonly refill: Refill;
   readonly fetcher: Fetcher;
   readonly join: Join;
-  readonly reunion: Reunion;
+  readonly histories: Histories;
 }
 
 /** Passes each frame of a known peer to the part of the replica that handles it. */
@@ -82,7 +82,7 @@ export class Dispatch {
     if (frame.tag === Tag.chunk && frame.transfer === paddingTransfer)
       peer.announceFeatures(frame.index);
     else if (!peer.trusted) this.#takeUntrusted(peer, frame);
-    else if (frame.tag === Tag.history) this.#to.reunion.receive(peer, frame);
+    else if (frame.tag === Tag.history) this.#to.histories.receive(peer, frame, now);
     else this.#takeTrusted(peer, frame, now);
   }
 

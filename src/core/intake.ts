@@ -1,7 +1,9 @@
 import type { Now } from "../base/now.ts";
 import type { DeltaCodec } from "../protocol/delta-codec.ts";
 import type { Difference } from "../protocol/difference-codec.ts";
+import type { TrieRange } from "../protocol/frames.ts";
 import { limits as protocolLimits } from "../protocol/limits.ts";
+import type { Hash64 } from "../session/fingerprint.ts";
 import type { HybridClock } from "../session/hybrid-clock.ts";
 import { latestTime, type SessionDelta, wholeDelta } from "../session/record.ts";
 import { compareStamps, stampTimeOf, stampWallMs } from "../session/stamp.ts";
@@ -15,8 +17,8 @@ import type { TransferBlock } from "./reconcile/block-assembler.ts";
 import type { Taken } from "./reconcile/puller.ts";
 import { roundsOf } from "./reconcile/rounds.ts";
 import { readStubs } from "./reconcile/stub-block.ts";
-import type { Revalidation } from "./reunion/revalidation.ts";
-import { compareHashes, isDead } from "./store/digest/stubs.ts";
+import { recordLevel } from "./store/digest/digest-trie.ts";
+import { compareHashes } from "./store/digest/stubs.ts";
 import type { OlderCopies } from "./store/expiry/older-copies.ts";
 import type { Store } from "./store/store.ts";
 import type { StoredRecord } from "./store/stored-record.ts";
@@ -36,7 +38,7 @@ export interface IntakeHooks {
   /** The delta has changed the local record, or left a stub because the store is full. */
   arrived(session: Arrived, delta: SessionDelta, now: Now, wasExpired?: boolean): void;
   backing(): BackingSeam;
-  revalidation(): Pick<Revalidation, "arrived"> | undefined;
+  offer(peer: Peer, ranges: readonly TrieRange[]): void;
 }
 
 /**
@@ -174,14 +176,20 @@ export class Intake {
     };
     const oldTime = stampTimeOf(now.wallMs - protocolLimits.underWayMs);
     const isJoining = this.#hooks.isJoining();
-    const revalidation = this.#hooks.revalidation();
+    // If digests omit aged tombstones, no round brings the peer the one that ends its copy.
+    const { trie, records } = this.#store;
+    const ended: TrieRange[] = [];
+    const check = (idHash: Readonly<Hash64>) => {
+      if (trie.omitsAged && records.tombstones.holdsAged(idHash))
+        ended.push({ level: recordLevel, prefix: idHash.high >>> 0 });
+    };
     for (const { kind, bytes } of blocks) {
       if (kind === "stubs") {
         const stubs = readStubs(bytes);
         if (stubs === undefined) return undefined;
         this.#counters.reconcile.stubsReceived += stubs.length;
         for (const stub of stubs) {
-          if (!isDead(stub)) revalidation?.arrived(peer, stub.idHash);
+          check(stub.idHash);
           const outcome = outcomeOf(this.#store.eviction.mergeStub(stub, now.wallMs, isJoining));
           if (outcome === "changed") syncEventsOf(peer).tookOld();
           count(outcome);
@@ -194,14 +202,13 @@ export class Intake {
       this.#store.prefetch(deltas);
       this.#store.journal.receive({ bytes, deltas }, (delta) => {
         const outcome = this.#applyWhole(peer, delta, isWanted, now);
-        if (delta.life !== undefined) {
-          this.#store.records.settle(delta.id);
-          revalidation?.arrived(peer, this.#store.records.hashOf(delta.id));
-        }
+        if (delta.life !== undefined) records.settle(delta.id);
+        if (delta.life?.alive !== false) check(records.hashOf(delta.id));
         if (outcome === "changed" && latestTime(delta) < oldTime) syncEventsOf(peer).tookOld();
         count(outcome);
       });
     }
+    this.#hooks.offer(peer, ended);
     return { changes, skipped, skewed };
   }
 

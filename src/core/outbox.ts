@@ -34,19 +34,6 @@ export interface Budget {
   spendSpare(datagrams: number, nowMs: number): number;
 }
 
-/** The end of a split that has outlasted the retention of tombstones; see `Reunion`. */
-export interface LongSplit {
-  /** The monotonic time at which it ended here. */
-  readonly atMs: number;
-  readonly apartMs: number;
-  /** The name of a node of the other side. */
-  readonly other: string;
-  /** How many sessions and keys this node has destroyed, or undefined if its side has prevailed. */
-  readonly ended: number | undefined;
-  /** Whether clients had changed anything on the side that has yielded. */
-  readonly wasUsed: boolean;
-}
-
 export type ReadyReason = "in_sync" | "together" | "alone";
 
 /** An event that an operator wants to read in the log. It never carries session ids. */
@@ -63,7 +50,6 @@ export type CoreEvent =
   /** A stopping node has changes that these members lack. It still waits, or has given up. */
   | { readonly event: "holding_writes"; readonly for: readonly string[]; readonly leftMs: number }
   | { readonly event: "writes_left_behind"; readonly for: readonly string[] }
-  | ({ readonly event: "long_split_ended" } & Pick<LongSplit, "other" | "apartMs" | "ended">)
   | { readonly event: "time_followed"; readonly byMs: number; readonly records: number };
 
 export interface PeerName {

@@ -45,7 +45,8 @@ export class Replica {
   readonly keyCommands: Parts["keyCommands"];
   readonly restoration: Parts["restoration"];
   readonly join: Parts["join"];
-  readonly reunion: Parts["reunion"];
+  readonly diskCheck: Parts["diskCheck"];
+  readonly histories: Parts["histories"];
   readonly slowPeers: Parts["slowPeers"];
   readonly barrier: Parts["barrier"];
   readonly messages: Parts["messages"];
@@ -88,7 +89,8 @@ export class Replica {
     this.keyCommands = parts.keyCommands;
     this.restoration = parts.restoration;
     this.join = parts.join;
-    this.reunion = parts.reunion;
+    this.diskCheck = parts.diskCheck;
+    this.histories = parts.histories;
     this.slowPeers = parts.slowPeers;
     this.barrier = parts.barrier;
     this.messages = parts.messages;
@@ -114,7 +116,7 @@ export class Replica {
       parts.gaps,
       parts.puller,
       parts.baseMisses,
-      parts.reunion,
+      parts.histories,
       parts.join,
       parts.cache ?? {},
       parts.slowPeers,
@@ -383,7 +385,8 @@ export class Replica {
   #makeHeartbeat(hello: boolean): Heartbeat {
     const { wallMs } = this.#now;
     // Starting peers must not take this node for empty while its disk or backlog has sessions.
-    const hasMore = this.restoration.isOpen || this.#parts.backing.backlog.size > 0;
+    const uncounted = this.#parts.backing.backlog.size + this.store.records.tombstones.agedSize;
+    const hasMore = this.restoration.isOpen || uncounted > 0;
     return {
       tag: Tag.heartbeat,
       name: this.#options.name,

@@ -38,7 +38,7 @@ export class Retention {
     for (const { state, wasUp, lastHeardMs } of this.#peers.all()) {
       const silentMs = monotonicMs - lastHeardMs;
       const isLost = state === "left" || (state !== "up" && silentMs > limits.lateTtlLostMs);
-      if (wasUp && isLost) this.#olderCopies.peerLost(wallMs - silentMs, wallMs);
+      if (wasUp && isLost) this.#olderCopies.peerLost(wallMs - silentMs, state === "left", wallMs);
     }
   }
 

@@ -1,5 +1,6 @@
 import type { Now } from "../base/now.ts";
 import { limits } from "../protocol/limits.ts";
+import type { Join } from "./lifecycle/join.ts";
 import type { Restoration } from "./lifecycle/restoration.ts";
 import type { PeerTable } from "./membership/peer-table.ts";
 import { mayAskLate } from "./peer-view.ts";
@@ -12,6 +13,7 @@ import type { OutgoingStream } from "./stream/outgoing-stream.ts";
 interface Parts {
   readonly store: Store;
   readonly restoration: Restoration;
+  readonly join: Join;
   readonly peers: PeerTable;
   readonly gaps: Gaps;
   readonly stream: OutgoingStream;
@@ -36,14 +38,14 @@ export class Sweep {
 
   tick(monotonicMs: number, now: Now): void {
     const { wallMs } = now;
-    const { store, restoration, peers, gaps, stream } = this.#parts;
+    const { store, restoration, join, peers, gaps, stream } = this.#parts;
     if (monotonicMs < this.#dueMs) {
       if (this.#hasMoreToSweep()) store.sweep(wallMs);
       return;
     }
     this.#dueMs = monotonicMs + limits.expirySlotMs - (wallMs % limits.expirySlotMs);
     this.#retention.check(now);
-    if (!restoration.isOpen) store.sweep(wallMs);
+    if (!restoration.isOpen && !join.doubtsTime(monotonicMs)) store.sweep(wallMs);
     gaps.sweep(monotonicMs);
     stream.sweep(![...peers.all()].some(mayAskLate), monotonicMs);
   }

@@ -21,6 +21,7 @@ import { RetryBudget } from "./latency/retry-budget.ts";
 import { SlowPeers } from "./latency/slow-peers.ts";
 import { Leases } from "./leases/leases.ts";
 import { Departure } from "./lifecycle/departure.ts";
+import { DiskCheck } from "./lifecycle/disk-check.ts";
 import { Join } from "./lifecycle/join.ts";
 import { Restoration } from "./lifecycle/restoration.ts";
 import { SoleWrites } from "./lifecycle/sole-writes.ts";
@@ -43,7 +44,6 @@ import { Refill } from "./reconcile/refill.ts";
 import { Separations } from "./reconcile/separations.ts";
 import { Renewals } from "./renewals/renewals.ts";
 import { Stability } from "./renewals/stability.ts";
-import { Reunion } from "./reunion/reunion.ts";
 import { OlderCopies } from "./store/expiry/older-copies.ts";
 import { latestOf, Store, type StoreOptions } from "./store/store.ts";
 import { Gaps } from "./stream/gaps.ts";
@@ -53,6 +53,7 @@ import { Pacer } from "./stream/pacer.ts";
 import { RateControl } from "./stream/rate-control.ts";
 import { Sweep } from "./sweep.ts";
 import { ClusterTime } from "./time/cluster-time.ts";
+import { Histories } from "./time/histories.ts";
 import { TimeAgreement } from "./time/time-agreement.ts";
 
 export interface ReplicaOptions extends Omit<StoreOptions, "isCache">, MembershipOptions {
@@ -237,7 +238,7 @@ export function wireParts(
       fetcher.discardAnswers(id);
       soleWrites.received(now().monotonicMs);
     },
-    revalidation: () => reunion.revalidation,
+    offer: (peer, ranges) => antiEntropy.offer(peer, ranges),
     arrived: (...given) => sessions.arrived(...given),
     backing: () => backing,
   });
@@ -259,8 +260,6 @@ export function wireParts(
     isDispensable: () =>
       [...peers.up()].filter((peer) => peer.phase !== "joining").length >= nodesMin,
     isCatchingUp: (asker, nowMs) => freshness.isCatchingUp(asker, nowMs),
-    withholds: (peer, isRead) => reunion.withholds(peer, isRead),
-    hiddenTime: (peer) => reunion.hiddenTime(peer),
   });
   const puller: Puller = new Puller({
     ...common,
@@ -273,13 +272,11 @@ export function wireParts(
       if (!completed || transfer.skipped > 0) refill.failed(transfer.peer);
     },
   });
-  const join: Join = new Join({
-    ...common,
-    store,
-    puller,
-    restoration,
-    evidence,
-  });
+  const stoodStill = (witness: Peer): void => agreement.stoodStill(witness, now());
+  const histories: Histories = new Histories({ ...common, store, restoration, stoodStill });
+  const starting = { ...common, store, restoration, histories, evidence };
+  const diskCheck = new DiskCheck(starting);
+  const join: Join = new Join({ ...starting, puller, diskCheck });
   const antiEntropy: AntiEntropy = new AntiEntropy({
     ...common,
     store,
@@ -289,17 +286,6 @@ export function wireParts(
   });
   const baseMisses = new BaseMisses({ store, puller, counters, onLost: lost });
   const refill = new Refill(store, puller, counters);
-  const reunion: Reunion = new Reunion({
-    ...common,
-    store,
-    puller,
-    sessions,
-    restoration,
-    ownRetentionMs: options.tombstoneRetentionMs,
-    backing: () => backing,
-    now,
-    stoodStill: (witness) => agreement.stoodStill(witness, now()),
-  });
   const soleWrites = new SoleWrites({
     ...common,
     discovery,
@@ -317,7 +303,7 @@ export function wireParts(
     },
     options.handoverMs,
   );
-  const sweep = new Sweep({ store, restoration, peers, gaps, stream: outgoing, olderCopies });
+  const sweep = new Sweep({ store, restoration, join, peers, gaps, stream: outgoing, olderCopies });
   const agreement: TimeAgreement = new TimeAgreement({
     ...common,
     time,
@@ -327,7 +313,7 @@ export function wireParts(
     restoration,
     renewals,
     join,
-    reunion,
+    histories,
     missed: (ms) => leases.missed(ms),
     paused: node.paused,
   });
@@ -353,7 +339,6 @@ export function wireParts(
   const freshness: Freshness = new Freshness({
     ...common,
     receipts,
-    reunion,
     separations,
     evidence,
   });
@@ -384,7 +369,6 @@ export function wireParts(
         stream: outgoing,
         isFresh: () => reads.isFresh,
         awaitsTime: () => agreement.hasJustWoken(now()) && freshness.awaitsPeers,
-        mayBeTooOld: () => reunion.isUnsure,
       },
       options.backingStore,
     );
@@ -412,7 +396,6 @@ export function wireParts(
     receipts,
     fetcher,
     loader: backing,
-    reunion,
   });
   const dispatch: Dispatch = new Dispatch({
     ...common,
@@ -431,7 +414,7 @@ export function wireParts(
     refill,
     fetcher,
     join,
-    reunion,
+    histories,
   });
 
   return {
@@ -448,7 +431,8 @@ export function wireParts(
     keyCommands,
     restoration,
     join,
-    reunion,
+    diskCheck,
+    histories,
     slowPeers,
     barrier,
     messages,

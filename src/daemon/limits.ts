@@ -16,8 +16,6 @@ export const limits = {
   clusterNodesMax: 64,
   /** How long the warning of a refused Redis command lasts, and how many commands it lists. */
   refusalWarningMs: 3_600_000,
-  /** How long a node reports a split that has outlasted the retention of tombstones. */
-  longSplitWarningMs: 3_600_000,
   refusedShownMax: 16,
   /** A peer that sends heartbeats but has not answered for this long counts as unreachable. */
   unansweredMs: 15_000,

@@ -1,11 +1,9 @@
-import { randomBytes } from "node:crypto";
 import { existsSync } from "node:fs";
 import { networkInterfaces } from "node:os";
 import { join } from "node:path";
 import { setTimeout as delay } from "node:timers/promises";
 import type { Configuration } from "../configuration/configuration.ts";
-import { saltBytes } from "../disk/block-head.ts";
-import { BlockOpener, BlockSealer } from "../disk/block-seal.ts";
+import { BlockOpener, BlockSealer, newSalt } from "../disk/block-seal.ts";
 import { Directory } from "../disk/directory.ts";
 import { NetworkFile, networkFileName, type Place } from "../disk/network-file.ts";
 import { parseAddress } from "../net/address.ts";
@@ -129,7 +127,7 @@ export class NetworkMemory {
 
 function seal(content: Buffer, keys: NodeKeys, cluster: ClusterIdentity): Buffer {
   const { use } = new Keyring(keys.material);
-  const sealer = new BlockSealer(use, cluster, randomBytes(saltBytes), { machineAheadMs: 0 });
+  const sealer = new BlockSealer(use, cluster, newSalt(), { machineAheadMs: 0 });
   return sealer.seal(content, Date.now(), true);
 }
 

@@ -227,10 +227,9 @@ function eventHandler(
     if (event.event === "peer_up" || event.event === "peer_restarted") {
       teller.met(event.peer);
       memory.met();
+      disk?.noteHistory();
     }
     if (event.event === "time_followed" && event.records > 0) disk?.renew();
-    if (["peer_up", "peer_restarted", "long_split_ended"].includes(event.event))
-      disk?.noteHistory();
     disk?.noteMembers();
     void memory.save();
     logCoreEvent(log, event, disk?.isKeeping);

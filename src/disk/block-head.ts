@@ -26,6 +26,8 @@ export const tagBytes = 16;
 export const saltBytes = 16;
 
 const mark = Buffer.from("SCD");
+/** A salt begins with this if its writer keeps aged tombstones. Earlier releases refuse new flags. */
+export const saltMark = Buffer.from("aged");
 const version = 1;
 const lastFlag = 1;
 

@@ -9,6 +9,7 @@ import {
   bytesOfBlock,
   headBytes,
   readHead,
+  saltMark,
   tagBytes,
 } from "./block-head.ts";
 import type { BlockOpener } from "./block-seal.ts";
@@ -17,6 +18,8 @@ import { limits } from "./limits.ts";
 export interface ScannedBlock extends Written {
   /** Packed deltas, as in a datagram; see PROTOCOL.md. */
   readonly content: Uint8Array;
+  /** Whether a release before 0.7.0 wrote it, which forgets all logouts after the retention. */
+  readonly isLegacy: boolean;
 }
 
 /** Counts the unreadable bytes of a file by cause. All fields are zero for an intact file. */
@@ -128,7 +131,8 @@ export class BlockScanner {
         this.faults.tornBytes = 0;
         if (head.isLast) this.#blocksExpected = head.number + 1;
         this.#start = Math.min(this.#start + bytes, this.#end);
-        return { content, wallMs: writtenMsOf(head, content), machineMs: head.machineMs };
+        const isLegacy = !saltMark.equals(head.salt.subarray(0, saltMark.length));
+        return { content, isLegacy, wallMs: writtenMsOf(head, content), machineMs: head.machineMs };
       }
       this.#skip(blockStep, "damagedBytes");
     }

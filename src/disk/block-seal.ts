@@ -1,9 +1,23 @@
-import { createCipheriv, createDecipheriv, createSecretKey, type KeyObject } from "node:crypto";
+import {
+  createCipheriv,
+  createDecipheriv,
+  createSecretKey,
+  type KeyObject,
+  randomBytes,
+} from "node:crypto";
 import { assert } from "../base/assert.ts";
 import { wholeMs } from "../base/now.ts";
 import type { ClusterTime } from "../core/time/cluster-time.ts";
 import { type ClusterIdentity, derive, type Key, type Keyring, keyBytes } from "../wire/keyring.ts";
-import { type BlockHead, bytesOfBlock, headBytes, tagBytes, writeHead } from "./block-head.ts";
+import {
+  type BlockHead,
+  bytesOfBlock,
+  headBytes,
+  saltBytes,
+  saltMark,
+  tagBytes,
+  writeHead,
+} from "./block-head.ts";
 
 const algorithm = "aes-256-gcm";
 const gcmOptions = { authTagLength: tagBytes };
@@ -24,7 +38,7 @@ export class BlockSealer {
   readonly #time: Pick<ClusterTime, "machineAheadMs">;
   #number = 0;
 
-  /** `salt` must be 16 random bytes that were never used before. */
+  /** `salt` must be one that was never used before; see `newSalt`. */
   constructor(
     key: Key,
     cluster: ClusterIdentity,
@@ -119,6 +133,10 @@ export class BlockOpener {
     }
     return this.#secret;
   }
+}
+
+export function newSalt(): Buffer {
+  return Buffer.concat([saltMark, randomBytes(saltBytes - saltMark.length)]);
 }
 
 function fileKey({ secret }: Key, { name }: ClusterIdentity, salt: Uint8Array): KeyObject {

@@ -1,7 +1,8 @@
-import { type FileHandle, open, readdir, rename, stat, unlink } from "node:fs/promises";
+import { type FileHandle, mkdir, open, readdir, rename, stat, unlink } from "node:fs/promises";
 import { join } from "node:path";
+import { blockStep } from "./block-head.ts";
 import type { DiskWork } from "./disk-log.ts";
-import { readFileName } from "./file-names.ts";
+import { asideName, inReadingOrder, readFileName } from "./file-names.ts";
 import { limits } from "./limits.ts";
 
 /** Does all file I/O in the sessions directory. Failures reject with the system's error. */
@@ -37,6 +38,14 @@ export class Directory {
     }
   }
 
+  /** Reads all snapshots and journals as one file. A torn end is padded to the next block. */
+  async *readAll(): AsyncGenerator<Buffer> {
+    for (const name of inReadingOrder(await readdir(this.path))) {
+      for await (const chunk of this.read(name))
+        yield Buffer.concat([chunk], Math.ceil(chunk.length / blockStep) * blockStep);
+    }
+  }
+
   async perform(work: DiskWork): Promise<void> {
     switch (work.kind) {
       case "append":
@@ -53,6 +62,11 @@ export class Directory {
       default:
         work satisfies never;
     }
+  }
+
+  async setAside(name: string): Promise<void> {
+    await mkdir(join(this.path, asideName), { recursive: true, mode: 0o700 });
+    await this.perform({ kind: "rename", file: name, to: join(asideName, name) });
   }
 
   async close(): Promise<void> {

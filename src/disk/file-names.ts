@@ -13,6 +13,9 @@ export interface FileName {
   readonly range: number | undefined;
 }
 
+/** The folder in the directory for files that could undo logouts. */
+export const asideName = "set-aside";
+
 const pattern = /^(\d{10})(?:-(\d\d))?\.(journal|snapshot|part)$/;
 
 export function journalName(number: number): string {
@@ -81,19 +84,6 @@ export function lacksRanges(names: readonly string[]): boolean {
     });
   const first = Math.min(...numbersOf((range) => range !== undefined));
   return isSome && !numbersOf((range) => range === undefined).some((number) => number < first);
-}
-
-/**
- * Returns the file names, except for old files that a snapshot has replaced. Such a file remains if
- * it was unreadable at the time, and its sessions may have been destroyed since.
- */
-export function withoutOutdated(
-  files: readonly { readonly name: string }[],
-  isOld: (name: string) => boolean,
-): string[] {
-  const names = files.map(({ name }) => name);
-  const replaced = new Set(replacedFiles(names));
-  return names.filter((name) => !replaced.has(name) || !isOld(name));
 }
 
 function digits(value: number, count: number): string {

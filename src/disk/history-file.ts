@@ -6,10 +6,7 @@ import type { BlockOpener } from "./block-seal.ts";
 import type { Directory } from "./directory.ts";
 import { type SealFile, SmallFile } from "./small-file.ts";
 
-/**
- * Stores what the sessions in the directory descend from. The files of a node that has long been cut
- * off are recent, so their age does not show that they lack logouts. FORMAT.md describes the file.
- */
+/** Stores the contacts and the horizon of this node. FORMAT.md describes the file. */
 export class HistoryFile {
   readonly #file: SmallFile;
 

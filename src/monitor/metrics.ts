@@ -71,7 +71,7 @@ const counters: readonly Row[] = [
   ["sessions_evicted_users", "store.evictedUsers", "sessions", "Evicted sessions of returning users."],
   ["sessions_evicted_locks", "store.evictedLocks", "sessions", "Evicted locks and keys that look like locks."],
   ["sessions_evicted_keys", "store.evictedKeys", "sessions", "Evicted Redis keys of other kinds, such as cache entries."],
-  ["tombstones_dropped", "store.tombstonesDropped", "sessions", "Tombstones dropped before their retention ended."],
+  ["tombstones_dropped", "store.tombstonesDropped", "sessions", "Tombstones of logouts dropped for lack of room."],
   ["backing_hits", "backing.hits", "storage", "Commands that did not wait for the backing store."],
   ["backing_misses", "backing.misses", "storage", "Commands that waited for the backing store."],
   ["backing_reads", "backing.reads", "storage", "Sessions requested from the backing store."],

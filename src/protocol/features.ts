@@ -24,6 +24,8 @@ export const Feature = {
   keepMarks: 128,
   /** The frame `history`. */
   history: 256,
+  /** Tombstones last as long as their sessions could live. The frame `history` has a `storage`. */
+  agedTombstones: 512,
 } as const;
 
 const ownFeatures: number = Object.values<number>(Feature).reduce((all, bit) => all | bit);

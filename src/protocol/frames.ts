@@ -484,7 +484,7 @@ export interface Missed {
   readonly boots: readonly BootId[];
 }
 
-/** The last cluster time at which a node shared the state of the boot with this tag. */
+/** The last cluster time at which a node shared the time of the boot with this tag. */
 export interface Contact {
   readonly tag: number;
   readonly atMs: number;
@@ -492,17 +492,27 @@ export interface Contact {
   readonly isLost: boolean;
 }
 
-/** The changes of sessions and keys in one period: the time of the last, and their number. */
-export interface Use {
-  readonly atMs: number;
-  readonly changes: number;
-}
+/**
+ * The ends that are forgotten early: a logout that was `dropped` for lack of room, an `unaged` end
+ * that lasts for the retention at most, and that of an `endless` record, which has no expiry.
+ */
+export const endKinds = ["dropped", "unaged", "endless"] as const;
+
+/** The cluster time of the latest end of each kind, or 0; see `Horizon`. */
+export type EndTimes = Readonly<Record<(typeof endKinds)[number], number>>;
 
 /** An excerpt of a node's history. The first contact is the node itself. */
 export interface Past {
   readonly contacts: readonly Contact[];
-  /** The latest periods that had changes, oldest first. */
-  readonly uses: readonly Use[];
+  /** Only nodes of 0.6.0 use this, like `isCache`, `nodes` and `eldest` below. */
+  readonly uses: readonly { readonly atMs: number; readonly changes: number }[];
+  /** It is missing without the feature `agedTombstones`, and until the node has opened its disk. */
+  readonly storage?: {
+    readonly ends: EndTimes;
+    /** When the disk that the node has started from was last written, or 0. */
+    readonly writtenMs: number;
+    readonly hasDroppedAged: boolean;
+  };
 }
 
 /** "This is what my state descends from." Nodes exchange it when they meet. */
@@ -510,11 +520,9 @@ export interface HistoryFrame extends Past {
   readonly tag: typeof Tag.history;
   /** Asks the receiver for its own. */
   readonly isAsking: boolean;
-  /** Whether the sender has a backing store, and so holds only some of the sessions. */
-  readonly isCache: boolean;
   /** The length of the sender's own pause in the last `cautionMs`, or 0. */
   readonly pausedMs: number;
-  /** The joined nodes that share the sender's state, and the lowest of their boot ids. */
+  readonly isCache: boolean;
   readonly nodes: number;
   readonly eldest: BootId;
 }

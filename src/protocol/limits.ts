@@ -40,6 +40,8 @@ export const limits = {
   durationMsMax: 315_360_000_000,
   /** The shortest configurable time for which a destroyed session is remembered. */
   tombstoneRetentionMsMin: 1_000,
+  /** How long the end of a record without an expiry is remembered: 30 days. */
+  endlessKeptMs: 2_592_000_000,
   /** The tombstone of a key with a short time to live lasts for this, or 8 or 64 times as long. */
   briefTombstoneMs: 120_000,
   briefTombstoneFactor: 8,
@@ -99,7 +101,7 @@ export const limits = {
   transferBlockBytesMax: 33_554_432,
   creditMissingMax: 256,
 
-  // Histories; see `Reunion`. These fit the smallest datagram.
+  // Histories; see `Histories`. These fit the smallest datagram.
   historyContactsMax: 32,
   historyUsesMax: 8,
 

@@ -47,6 +47,16 @@ export function yielding(
   return { ...end, floor, expiry, life: { ...end.life, absoluteDeadlineMs } };
 }
 
+/** Says that an absolute deadline limited the session. A logout has no term, so it reuses that bit. */
+export function capped(logout: Life): Life {
+  return { ...logout, absoluteDeadlineMs: logout.absoluteDeadlineMs | Bit.term };
+}
+
+/** Whether the expiry that a tombstone has kept shows how long the deleted value could live. */
+export function lastsByExpiry({ absoluteDeadlineMs }: Life): boolean {
+  return (absoluteDeadlineMs & (3 * Bit.term)) === 0;
+}
+
 export function isMinorEnd({ alive, absoluteDeadlineMs }: Life): boolean {
   return !alive && (absoluteDeadlineMs & Bit.minor) !== 0;
 }

@@ -1,4 +1,4 @@
-import { type HistoryFrame, type Past, Tag } from "../protocol/frames.ts";
+import { endKinds, type HistoryFrame, type Past, Tag } from "../protocol/frames.ts";
 import { limits } from "../protocol/limits.ts";
 import type { ByteReader } from "./byte-reader.ts";
 import type { ByteWriter } from "./byte-writer.ts";
@@ -21,7 +21,7 @@ export function readHistory(reader: ByteReader): HistoryFrame {
 }
 
 /** Writes the part that a node also keeps on disk. */
-export function writePast(writer: ByteWriter, { contacts, uses }: Past): void {
+export function writePast(writer: ByteWriter, { contacts, uses, storage }: Past): void {
   writer.u8(contacts.length);
   for (const { tag, atMs, isLost } of contacts) {
     writer.u32(tag);
@@ -33,11 +33,18 @@ export function writePast(writer: ByteWriter, { contacts, uses }: Past): void {
     writer.u48(atMs);
     writer.u32(changes);
   }
+  if (storage === undefined) return;
+  for (const kind of endKinds) writer.u48(storage.ends[kind]);
+  writer.u48(storage.writtenMs);
+  writer.u8(Number(storage.hasDroppedAged));
 }
 
 export function readPast(reader: ByteReader): Past {
   const readContact = () => ({ tag: reader.u32(), atMs: reader.u48(), isLost: reader.flag() });
   const readUse = () => ({ atMs: reader.u48(), changes: reader.u32() });
   const contacts = reader.list(1, limits.historyContactsMax, readContact);
-  return { contacts, uses: reader.list(0, limits.historyUsesMax, readUse) };
+  const past = { contacts, uses: reader.list(0, limits.historyUsesMax, readUse) };
+  if (reader.remaining === 0) return past;
+  const ends = { dropped: reader.u48(), unaged: reader.u48(), endless: reader.u48() };
+  return { ...past, storage: { ends, writtenMs: reader.u48(), hasDroppedAged: reader.flag() } };
 }

@@ -16,6 +16,7 @@ import { benchScale } from "./scale.ts";
 import { benchBacking } from "./storage/backing.ts";
 import { benchDisk } from "./storage/disk.ts";
 import { benchMemory } from "./storage/memory.ts";
+import { benchMonth } from "./storage/month.ts";
 
 /**
  * `npm run bench -- <one of benches> [--quick] [--json]`. Figures are medians with their spread;
@@ -26,6 +27,7 @@ import { benchMemory } from "./storage/memory.ts";
  * `--deploys 4,5` to run only those, and `--redis` to keep the sessions in a Redis.
  * `pages` takes `--checkout`, `--libraries php,express`, `--sizes 300,8192`, `--saves 1,10`,
  * `--pairs 5` and `--disks`.
+ * `month` takes `--seconds` for the TTL, `--pairs` and `--checkout`.
  * `scale` takes `--nodes`, `--modes unicast,multicast`, `--faults requests,freeze` and `--checkout`.
  * `slow-node` takes `--faults deaf,distant`, `--nodes`, `--pairs` and `--checkout`, and
  * `everyday` takes `--nodes`, `--pairs`, `--seconds`, `--warm-up SECONDS`, `--rows read,save`,
@@ -218,6 +220,17 @@ const benches: Record<string, () => Promise<readonly unknown[]>> = {
         updates: quick ? 20_000 : 400_000,
         reads: quick ? 2_000 : 50_000,
         rewrites: quick ? 2 : 20,
+      },
+      print,
+    ),
+  month: () =>
+    benchMonth(
+      {
+        days: quick ? 3 : 30,
+        loginsPerDay: quick ? 200 : 20_000,
+        ttlSeconds: Number(values.seconds ?? 14 * 86_400),
+        repeats: Number(values.pairs ?? (quick ? 1 : 5)),
+        checkout: values.checkout,
       },
       print,
     ),

@@ -46,11 +46,16 @@ test("law 10: a live record is kept for as long as anybody may still see it", ()
   fc.assert(law, runs);
 });
 
-test("law 10: a tombstone is kept for its retention, counted from the destroy", () => {
+test("law 10: a tombstone is kept for its retention, and while its session could live", () => {
   const law = fc.property(states, (state) => {
     fc.pre(!state.life.alive && state.life.stamp.time > 0);
     const destroyedMs = stampWallMs(state.life.stamp.time);
-    assert.equal(forgetAtMs(state, retentionMs), destroyedMs + retentionMs);
+    const logout = { ...state, life: { ...state.life, absoluteDeadlineMs: 0 } };
+    const { idleDeadlineMs, stamp } = state.expiry;
+    const endMs = visibleUntilMs(deadlinesOf(logout));
+    const renewedMs = idleDeadlineMs && endMs + Math.max(0, destroyedMs - stampWallMs(stamp.time));
+    const isLong = renewedMs > destroyedMs + retentionMs + limits.expirySlotMs;
+    assert.equal(forgetAtMs(logout, retentionMs), isLong ? renewedMs : destroyedMs + retentionMs);
   });
   fc.assert(law, runs);
 });

@@ -87,6 +87,7 @@ class Subject {
     const dead = {
       isFull: false,
       logoutBytes: 0,
+      agedSize: 0,
       expiredBytes: 0,
       expiredSessionBytes: 0,
       get size() {
@@ -118,6 +119,7 @@ class Subject {
     const bytes = measureBytes(record);
     if (dead || record.place === "tombstones") this.take(record);
     if (dead) this.#tombstones.set(record, bytes);
+    if (dead) record.place = "tombstones";
     this.places.put(record);
     return bytes;
   }

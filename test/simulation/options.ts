@@ -233,6 +233,9 @@ export interface SimulationOptions {
   readonly apps: AppOptions | null;
   /** Longer than any node is cut off, as an operator has to see to. */
   readonly tombstoneRetentionMs: number;
+  readonly splitsInThree?: boolean;
+  /** Power cuts of all hosts. */
+  readonly outage?: Recurring | null;
   /** Real seals; `rotates`: one node after the other changes keys. null: the simulation seals. */
   readonly seal: { readonly rotates: boolean } | null;
   /** null: sessions are in memory only. */
@@ -479,6 +482,11 @@ function drawCluster(seed: number, wishes: Wishes): SimulationOptions {
     workload: drawWorkload(seed, many, calm),
     apps: null,
     tombstoneRetentionMs: many ? retentionMsDefault : drawRetention(seed, chaosMs),
+    splitsInThree: prngFor(seed, "three sides").chance(0.3),
+    outage: maybe(seed, "outage", wishes.disks && !calm ? 0.3 : 0, (own) => ({
+      everyMs: chaosMs / 2,
+      forMs: scaled(own, 1_000, 20_000),
+    })),
     seal: profile === "unsealed" ? null : drawSeal(seed, node.foreign?.by === "key"),
     disks: wishes.disks === true ? drawDisks(seed) : null,
     backing: null,
@@ -493,12 +501,13 @@ function drawCluster(seed: number, wishes: Wishes): SimulationOptions {
 }
 
 /**
- * So short that tombstones end while the run lasts, and beyond chaos and the time that nodes have
- * then to converge.
+ * Some retentions are shorter than the absences and lifetimes of the run. Others end after the chaos
+ * and the time that nodes then have to converge.
  */
 function drawRetention(seed: number, chaosMs: number): number {
   const beyondMs = maybe(seed, "retention", 0.25, (prng) => scaled(prng, 60_000, 120_000));
-  if (beyondMs === null) return retentionMsDefault;
+  const shortMs = maybe(seed, "short retention", 0.33, (prng) => scaled(prng, 4_000, 15_000));
+  if (beyondMs === null) return Math.round(shortMs ?? retentionMsDefault);
   return Math.round(chaosMs + beyondMs);
 }
 

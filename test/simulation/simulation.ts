@@ -324,12 +324,13 @@ export class Simulation implements World {
       this.#outliveTombstones(heritage.survivors);
   }
 
-  /** What was destroyed before all was healed is forgotten by all, and does not come back. */
+  /** What was destroyed before all was healed is past the retention, and does not come back. */
   #outliveTombstones(expected: Survivors): void {
     const endMs = this.#healedMs + this.options.tombstoneRetentionMs + 3 * limits.expirySlotMs;
     this.advance(Math.max(endMs, this.nowMs));
     for (const { label, life } of correctNodes(this.nodes)) {
-      const { tombstoneCount } = life.replica.store;
+      const ended = [...life.replica.store.records.tombstones.all()];
+      const tombstoneCount = ended.filter(({ place }) => place === "tombstones").length;
       const fact = () => `${label} has ${tombstoneCount} tombstones`;
       hold(tombstoneCount === 0, "tombstones-end", fact);
     }

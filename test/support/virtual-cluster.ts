@@ -191,6 +191,10 @@ export class VirtualNode implements Outbox {
     return this.#driver !== undefined;
   }
 
+  get isPaused(): boolean {
+    return this.#cluster.nowMs < this.#awakeMs;
+  }
+
   get driver(): NodeDriver {
     assert(this.#driver !== undefined, "the node runs");
     return this.#driver;

@@ -94,6 +94,7 @@ const allowedImports: Readonly<Record<string, Allowed>> = {
       "migration",
       "redis-connector",
       "client",
+      "disk",
       "daemon",
       "base",
       "local",
@@ -127,7 +128,6 @@ const coreOrder = [
   "messages",
   "lifecycle",
   "backing",
-  "reunion",
   "reads",
   "leases",
 ];

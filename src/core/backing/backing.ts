@@ -35,8 +35,6 @@ export interface BackingParts extends CacheParts {
   isFresh(): boolean;
   /** Whether the host has just woken from a suspension, and its time may be behind that of its peers. */
   awaitsTime(): boolean;
-  /** Whether the copies in memory may yet turn out to be too old to be saved again. */
-  mayBeTooOld(): boolean;
 }
 
 const nothingSaved = { stored: 0, released: undefined, savedTime: 0 };
@@ -332,21 +330,6 @@ export class Backing implements BackingSeam, BacklogOwner {
 
   settle(by: PeerBacklog, wasRight: boolean): void {
     this.#validity.settle(by, wasRight);
-  }
-
-  /**
-   * Drops old copies. The backing store may have forgotten their logout, and would accept them
-   * again.
-   */
-  dropCopies(oldTime: number): void {
-    const { store } = this.#parts;
-    if (this.audit.has("unstored")) return;
-    for (const row of [...store.records.sessions.all()]) {
-      const record = store.records.read(row);
-      if (record.life.stamp.time > oldTime || this.isPinned(record)) continue;
-      this.audit.exempt(record);
-      store.dropCopy(record);
-    }
   }
 
   /** A dead peer's last writes may not have arrived, so all is revalidated. `isMissed`: some have not. */

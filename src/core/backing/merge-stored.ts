@@ -1,3 +1,4 @@
+import { keepMark, longestKeepMs } from "../../session/keep-mark.ts";
 import { merge } from "../../session/merge.ts";
 import { emptyState, type SessionDelta, type SessionState } from "../../session/record.ts";
 import { compareStamps, stampWallMs } from "../../session/stamp.ts";
@@ -16,7 +17,12 @@ export function mergeStored(
   delta: SessionDelta,
 ): { state: SessionState; isChanged: boolean } {
   const base = state === undefined || hasEndedBefore(state, delta) ? emptyState(delta.id) : state;
+  const keepMs = Math.max(longestKeepMs(base.attributes), longestKeepMs(delta.attributes));
   const isChanged = merge(base, delta, noHash, { high: 0, low: 0 }) !== "nothing";
+  // The floor of a save that has not seen the deletion removes the tombstone's keep mark.
+  const isUnmarked = !base.life.alive && keepMs > 0 && longestKeepMs(base.attributes) === 0;
+  if (isUnmarked && base.floor.time > base.life.stamp.time)
+    base.attributes.push(keepMark(base, keepMs));
   return { state: base, isChanged };
 }
 

@@ -46,8 +46,6 @@ export interface BackingSeam extends StoreBacking, Loader {
   pulled(peer: Peer, record: StoredRecord, whole: SessionDelta, isChanged: boolean): void;
   late(peer: Peer, delta: SessionDelta, isOfStream: boolean, now: Now): void;
   unsent(now: Now): void;
-  /** Forgets the saved sessions that began up to this stamp time. */
-  dropCopies(oldTime: number): void;
   receive(peer: Peer, notice: Uint8Array, now: Now): void;
   share(hasWrites: boolean, now: Now): void;
   start(now: Now): void;
@@ -86,7 +84,6 @@ export function noBacking(counters: Counters, sessionCount: () => number): Backi
     pulled: ignore,
     late: ignore,
     unsent: ignore,
-    dropCopies: ignore,
     share: ignore,
     start: ignore,
     hurry: ignore,

@@ -24,7 +24,6 @@ export interface WriteBehindParts {
   fullness(): number;
   /** Whether all peers have reached the same backing store, and so heed `released`. */
   mayRelease(): boolean;
-  mayBeTooOld(): boolean;
 }
 
 interface Round {
@@ -125,8 +124,7 @@ export class WriteBehind {
     // Under load the rounds become longer, so that each write of a record covers more changes.
     const busyMs = this.hasFailed ? 0 : this.#dirty.size * limits.backingRoundMsPerRecord;
     this.#pauseMs = Math.min(Math.max(limits.backingRoundMs, busyMs), limits.backingRoundMsMax);
-    const mayAudit = audit.isOpen && !this.hasFailed && !this.#parts.mayBeTooOld();
-    if (mayAudit) for (const id of audit.next()) this.add(id, true);
+    if (audit.isOpen && !this.hasFailed) for (const id of audit.next()) this.add(id, true);
     for (const id of this.#retries) this.#dirty.add(id);
     const round = {
       beganMs: nowMs,

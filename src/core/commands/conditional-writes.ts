@@ -108,7 +108,7 @@ function leastStamp(
   record: StoredRecord | undefined,
   begins: boolean,
 ): Stamp | undefined {
-  if (record?.place === "tombstones" || (record?.life.alive && !begins)) return zeroStamp;
+  if (record?.life.alive ? !begins : record?.hasEnded) return zeroStamp;
   if (store.needsFetch(id)) return undefined;
   const time = record?.life.alive ? latestOf(record) : store.forgottenTime;
   return lastReleaseStamp(time);

@@ -8,7 +8,7 @@ import type { Peer } from "../membership/peer.ts";
 import type { PeerTable } from "../membership/peer-table.ts";
 import type { Uses } from "../membership/uses.ts";
 import type { ReadyReason } from "../outbox.ts";
-import { isEnrolled } from "../peer-view.ts";
+import { isEnrolled, sharesTime } from "../peer-view.ts";
 import {
   donorsWithOtherTime,
   failuresOf,
@@ -22,6 +22,8 @@ import type { Puller } from "../reconcile/puller.ts";
 import { roundsOf } from "../reconcile/rounds.ts";
 import type { Store } from "../store/store.ts";
 import { syncEventsOf } from "../stream/peer-stream.ts";
+import type { Histories } from "../time/histories.ts";
+import type { DiskCheck } from "./disk-check.ts";
 import { limits } from "./limits.ts";
 import { joinRangeCount, RangeQueue } from "./range-queue.ts";
 import type { Restoration } from "./restoration.ts";
@@ -31,6 +33,8 @@ interface Parts extends Uses<"peers" | "outbox" | "prng"> {
   readonly store: Store;
   readonly puller: Puller;
   readonly restoration: Restoration;
+  readonly diskCheck: DiskCheck;
+  readonly histories: Histories;
   readonly evidence: Evidence;
 }
 
@@ -63,6 +67,8 @@ export class Join {
   #phase: Phase = "joining";
   #startedMs = 0;
   #startedWallMs = 0;
+  /** Since when this node has been free to adopt another time. */
+  #mayStepMs = 0;
   /** When the join last made progress: when it started, or when a transfer completed. */
   #advancedMs = 0;
   #helloCount = 0;
@@ -114,7 +120,23 @@ export class Join {
   /** Whether unmet members may exist. The disk may name some that have not been read yet. */
   get isSearching(): boolean {
     if (this.#phase !== "joining") return false;
-    return this.#parts.restoration.isOpen || this.#parts.evidence.doubts() !== undefined;
+    const { restoration, diskCheck, evidence } = this.#parts;
+    return (restoration.isOpen && !diskCheck.isWaiting) || evidence.doubts() !== undefined;
+  }
+
+  /** Whether members may yet appear, or have yet to tell of their disks. */
+  awaitsMembers(nowMs: number): boolean {
+    const { evidence, histories } = this.#parts;
+    const searchedMs = Math.max(evidence.searchedMs(), evidence.introducedMs());
+    return nowMs < searchedMs || histories.isAwaited(nowMs);
+  }
+
+  /** Whether nothing may expire yet, since the time that has passed on the disk is unconfirmed. */
+  doubtsTime(nowMs: number): boolean {
+    if (!this.isDoubtful) return false;
+    const up = [...this.#parts.peers.up()];
+    if (up.some((peer) => peer.phase === "ready" && !peer.clock.isApart)) return false;
+    return nowMs < this.#aloneMs() || this.awaitsMembers(nowMs) || !up.every(sharesTime);
   }
 
   /** The records that the join missed, or undefined if none are known to be missing. */
@@ -167,11 +189,14 @@ export class Join {
     this.#helloCount = 0;
   }
 
-  tick(nowMs: number): void {
-    const { peers } = this.#parts;
+  tick(nowMs: number, now: Now): void {
+    const { peers, diskCheck } = this.#parts;
     if (this.#shortfall?.isOver(nowMs)) this.#shortfall = undefined;
     if (this.#joiners.length > 0) this.#doubtJoiners();
     if (this.#phase !== "joining") return;
+    const awaitsMembers = this.awaitsMembers(nowMs);
+    diskCheck.tick(nowMs >= this.#aloneMs(), awaitsMembers, now);
+    if (awaitsMembers || this.#parts.restoration.isOpen) this.#mayStepMs = nowMs;
     const donors = fullDonors(peers);
     const partial = donors.length === 0 ? partialDonors(peers) : [];
     for (const donor of donors) this.#donors.add(donor);
@@ -185,7 +210,7 @@ export class Join {
     const isReading = this.#parts.restoration.isOpen;
     if (!isReading && !this.#compares(peers, nowMs)) this.#pullFrom(donors, partial, nowMs);
     const unreachable = unverifiedDonors(peers, this.#startedWallMs, nowMs);
-    const apart = donorsWithOtherTime(peers, this.#startedMs, nowMs);
+    const apart = donorsWithOtherTime(peers, Math.max(this.#startedMs, this.#mayStepMs), nowMs);
     const sources = [...donors, ...partial.filter((peer) => !this.#isExhausted(peer))];
     // The throttle may have dropped datagrams of peers that have sessions.
     const throttledUntilMs = Math.min(
@@ -201,7 +226,7 @@ export class Join {
       nowMs < soonestMs || sources.length + unreachable.length + apart.length > 0;
     const reason = this.#verdict(donors, partial, mayHaveSources);
     const isEarly = nowMs < Math.max(this.#notBeforeMs, introducedMs);
-    if (reason !== undefined && !isEarly && !this.#waitsForRestoration(reason)) {
+    if (reason !== undefined && !isEarly && !isReading) {
       this.#shortfall = this.#findShortfall(reason, nowMs);
       if (reason !== "in_sync") this.#joiners = [...peers.up()].filter(isJoining);
       // Other joining nodes may have pulled from the donor that this node has lost.
@@ -264,12 +289,14 @@ export class Join {
 
   /** Starts comparing once the disk is read. Gives up if peers have far more, or on timeout. */
   #compares(peers: PeerTable, nowMs: number): boolean {
-    const { isCache } = this.#parts.store;
-    if (this.#parts.restoration.deltas === 0 || this.#isPulling || isCache) return false;
+    const { restoration, store } = this.#parts;
+    if (restoration.deltas === 0 || this.#isPulling || store.isCache) return false;
+    // Such digests would not show the aged tombstones that an old disk lacks.
+    const isOld = this.#startedWallMs > restoration.untilMs + store.tombstoneRetentionMs;
     const up = [...peers.up()];
     const most = Math.max(0, ...up.map(({ count }) => count));
     const hasTimedOut = nowMs > this.#comparesSinceMs + limits.joinCompareMsMax;
-    if (this.#parts.store.recordCount * 2 < most || hasTimedOut) {
+    if (store.recordCount * 2 < most || hasTimedOut || (isOld && store.trie.omitsAged)) {
       this.#isPulling = true;
       this.#isComparing = false;
     } else if (!this.#isComparing) {
@@ -328,13 +355,6 @@ export class Join {
     if (this.#missing.isDone || matchesDonor) return "in_sync";
     if (this.#transfers.size > 0 || mayHaveSources) return undefined;
     return this.#partialQueues.size + partial.length > 0 ? "together" : "alone";
-  }
-
-  /** Outdated files on disk are restored only if no better source exists. */
-  #waitsForRestoration(reason: ReadyReason): boolean {
-    const { restoration, store } = this.#parts;
-    restoration.decideOnOutdated(reason !== "in_sync" && !store.isCache);
-    return restoration.isOpen;
   }
 
   /** The next time to check for readiness. Transfers cause their own ticks; see `Puller.dueMs`. */

@@ -34,7 +34,6 @@ export class Restoration {
   #lastMs = 0;
   #deltas = 0;
   #withoutRoom = 0;
-  #useOutdated: ((isWanted: boolean) => void) | undefined;
 
   constructor(parts: Parts) {
     this.#parts = parts;
@@ -43,18 +42,6 @@ export class Restoration {
   /** The number of live sessions that were dropped because the store was full. */
   get withoutRoom(): number {
     return this.#withoutRoom;
-  }
-
-  /** Offers outdated files, which are restored only if no peer has a newer state. */
-  offerOutdated(use: (isWanted: boolean) => void): void {
-    this.#useOutdated = use;
-  }
-
-  /** Called once the join knows whether the outdated files are needed. */
-  decideOnOutdated(isWanted: boolean): void {
-    const use = this.#useOutdated;
-    this.#useOutdated = undefined;
-    use?.(isWanted);
   }
 
   /** Keeps the node from becoming ready until `end`. The cluster time is unchanged. */
@@ -96,9 +83,10 @@ export class Restoration {
     return Math.max(this.#lastMs, this.#untilMs);
   }
 
-  /** Merges a block that was written at this time. Returns false if the block is invalid. */
-  take(block: Uint8Array, writtenMs: number, now: Now): boolean {
-    const deltas = this.#parts.codec.open(block);
+  /** Merges a block that was written at this time, or only its deletions. Returns false if it is invalid. */
+  take(block: Uint8Array, writtenMs: number, now: Now, onlyEnds = false): boolean {
+    const all = this.#parts.codec.open(block);
+    const deltas = onlyEnds ? all?.filter(({ life }) => life?.alive === false) : all;
     if (deltas === undefined) return false;
     // The end of a file may have been damaged, so that `resumeTime` was told of an earlier time.
     if (now.wallMs < writtenMs) this.#parts.time.move(writtenMs - now.wallMs);

@@ -21,8 +21,6 @@ export const doubts = {
   behind: "this node may have missed writes, and its peers have not answered in time",
   /** Ready peers, until one has answered for the id. */
   restored: "this node has yet to compare the sessions of its disk with its peers",
-  /** A peer of the prevailing side (see `Reunion`), until it has answered for the id. */
-  too_old: "this node has been away for too long, and no peer has confirmed the session in time",
   /** All peers, in waves, until one has the record or none does. */
   evicted: "this node does not hold all of the session, and no peer has given it in time",
   /** Ready peers, until one has the record, or a complete one says that there is none. */

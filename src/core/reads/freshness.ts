@@ -10,7 +10,6 @@ import {
   readDutyIfUnreachable,
 } from "../peer-view.ts";
 import type { Separations } from "../reconcile/separations.ts";
-import type { Reunion } from "../reunion/reunion.ts";
 import { limits } from "./limits.ts";
 import { ReadQuorum } from "./read-quorum.ts";
 import { chooseSources } from "./read-sources.ts";
@@ -20,7 +19,6 @@ interface Parts extends Uses<"nodesMin" | "peers" | "phase"> {
   readonly receipts: Receipts;
   readonly evidence: Pick<Evidence, "introducedMs" | "hasMinimum">;
   readonly separations: Pick<Separations, "isMerging">;
-  readonly reunion: Pick<Reunion, "standingWith">;
 }
 
 /**
@@ -88,7 +86,6 @@ export class Freshness {
     let asksOthers = newcomers.length > 0;
     let isUnsure = isJoining && nowMs < this.#parts.evidence.introducedMs(limits.meetingMs);
     isUnsure ||= nowMs < this.#absentMs + limits.meetingMs && newcomers.some(owesCommit);
-    isUnsure ||= nowMs < this.#absentMs + protocolLimits.cautionMs && this.#mayBeTooOld();
     for (const peer of this.#parts.peers.all()) {
       const duty = receipts.reaches(peer)
         ? readDutyIfReachable(peer, isJoining)
@@ -105,11 +102,6 @@ export class Freshness {
     this.#behindMs = isBehind ? Math.min(this.#behindMs, nowMs) : Number.POSITIVE_INFINITY;
     const isMerging = !isJoining && this.#parts.separations.isMerging;
     this.#mergingMs = isMerging ? Math.min(this.#mergingMs, nowMs) : Number.POSITIVE_INFINITY;
-  }
-
-  #mayBeTooOld(): boolean {
-    const { receipts, reunion } = this.#parts;
-    return receipts.inReach().some((peer) => reunion.standingWith(peer) === "unknown");
   }
 
   /** The peers that this node has heard since a long pause, and had not verified before. */

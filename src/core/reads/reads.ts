@@ -3,7 +3,6 @@ import type { Join } from "../lifecycle/join.ts";
 import type { Evidence } from "../membership/evidence.ts";
 import type { Uses } from "../membership/uses.ts";
 import type { Puller } from "../reconcile/puller.ts";
-import type { Reunion } from "../reunion/reunion.ts";
 import type { Store } from "../store/store.ts";
 import type { Doubt, Need, Resolved } from "./doubts.ts";
 import { anyMayKnowMore, type Fetcher } from "./fetcher.ts";
@@ -23,7 +22,6 @@ interface Parts extends Uses<"peers" | "counters"> {
   readonly receipts: Receipts;
   readonly fetcher: Fetcher;
   readonly loader: Loader;
-  readonly reunion: Pick<Reunion, "revalidation">;
 }
 
 /**
@@ -114,7 +112,6 @@ export class Reads {
   #doubtOfRecord(id: string, need: Need): Doubt | undefined {
     const { store, peers, join, fetcher, tag } = this.#parts;
     if (!this.hasMinimum) return "below_minimum";
-    if (this.#parts.reunion.revalidation?.doubts(id)) return "too_old";
     if (join.isDoubtful) return "restored";
     if (store.needsFetch(id)) return "evicted";
     if (need === "linked" && !store.isCache && !store.knows(id)) return "evicted";
@@ -165,16 +162,9 @@ export class Reads {
     const doubt = this.#doubtOfRecord(id, need);
     if (doubt === "below_minimum") this.#parts.counters.membership.belowMinimum += 1;
     // The doubt is checked again, since a silent peer may have been replaced meanwhile.
-    const ended = (isKnown: boolean) => {
-      const left = this.#doubtOfRecord(id, need);
-      if (left === "too_old") this.#fetch(id, need, done);
-      else done(isKnown ? undefined : left);
-    };
-    const compared = (isValid: boolean) => (isValid ? this.#fetch(id, need, done) : done(doubt));
+    const ended = (isKnown: boolean) => done(isKnown ? undefined : this.#doubtOfRecord(id, need));
     const write = typeof need === "string" ? undefined : need;
     if (doubt === undefined || doubt === "below_minimum") done(doubt);
-    else if (doubt === "too_old")
-      this.#parts.reunion.revalidation?.hurry(id, this.#nowMs, compared);
     else this.#parts.fetcher.start(id, write, this.#nowMs, ended);
   }
 

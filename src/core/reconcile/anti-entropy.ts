@@ -263,13 +263,17 @@ export class AntiEntropy {
     offered: readonly TrieRange[],
     nowMs: number,
   ): void {
+    this.offer(peer, offered);
+    roundsOf(peer).stalledPulls.note(wanted, this.#parts.store, nowMs);
+    this.pull(peer, wanted, nowMs);
+  }
+
+  offer(peer: Peer, offered: readonly TrieRange[]): void {
     const perFrame = rangesOf(peer.path.datagramBytes);
     for (let index = 0; index < offered.length; index += perFrame) {
       const ranges = offered.slice(index, index + perFrame);
       this.#parts.outbox.unicast(peer.address, [{ tag: Tag.offer, ranges }]);
     }
-    roundsOf(peer).stalledPulls.note(wanted, this.#parts.store, nowMs);
-    this.pull(peer, wanted, nowMs);
   }
 
   /**

@@ -7,20 +7,13 @@ import { limits } from "./limits.ts";
 /** How many transfers of a join the peer refused or failed in a row, and when to ask it again. */
 export const failuresOf = perPeer(() => ({ count: 0, pauseUntilMs: 0 }));
 
-/** `isTooOld`: the peer has been away for too long, and waits for this node's state; see `Reunion`. */
-export const ageOf = perPeer(() => ({ isTooOld: false }));
-
-function donorsOf(peers: PeerTable): Peer[] {
-  return [...peers.up()].filter((peer) => canDonate(peer) && !ageOf(peer).isTooOld);
-}
-
 /**
  * Returns the peers that can supply the whole state, those with most records first. A peer with far
  * fewer records than another is incomplete, whatever it claims: it has evicted some, or was
  * partitioned for a time. If every full donor failed last time, smaller ones are used.
  */
 export function fullDonors(peers: PeerTable): Peer[] {
-  const donors = donorsOf(peers).filter(({ phase }) => phase === "ready");
+  const donors = [...peers.up()].filter((peer) => canDonate(peer) && peer.phase === "ready");
   donors.sort((left, right) => right.count - left.count);
   const fullest = donors.find((peer) => failuresOf(peer).count === 0) ?? donors[0];
   const enough = ((fullest?.count ?? 0) * limits.donorSharePercent) / 100;
@@ -29,7 +22,7 @@ export function fullDonors(peers: PeerTable): Peer[] {
 
 /** Peers that have a part of the state, or that had all of it and are about to leave. */
 export function partialDonors(peers: PeerTable): Peer[] {
-  return donorsOf(peers).filter(({ phase }) => phase !== "ready");
+  return [...peers.up()].filter((peer) => canDonate(peer) && peer.phase !== "ready");
 }
 
 /**

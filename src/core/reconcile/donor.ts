@@ -23,10 +23,6 @@ interface Parts extends Uses<"outbox" | "counters"> {
   isDispensable(): boolean;
   /** Whether this node lacks acknowledged writes, which a joining peer would then miss too. */
   isCatchingUp(asker: Peer, nowMs: number): boolean;
-  /** Whether this node may be too old for the peer, which then has to repeat its request. */
-  withholds(peer: Peer, isRead: boolean): boolean;
-  /** If not 0, this node's sessions up to this stamp time are too old for the peer; see `Reunion`. */
-  hiddenTime(peer: Peer): number;
 }
 
 /** Serves a bounded number of transfers to peers, each as fast as its receiver grants credit. */
@@ -48,13 +44,11 @@ export class Donor {
     if (transfer === undefined) {
       // A node that reads single records asks several peers, and does not rely on one.
       const isRead = want.ranges.every(({ level }) => level > leafLevel);
-      if (this.#parts.withholds(peer, isRead)) return;
       this.#dropSilent(nowMs);
       const isFull =
         this.transferCount >= limits.transferOutgoingMax ||
         this.#transfers.size >= limits.transfersKeptMax;
-      const isPartial = this.#wouldMislead(peer, nowMs) || this.#parts.hiddenTime(peer) > 0;
-      if (this.#isEarly(isRead) || isFull || (!isRead && isPartial)) {
+      if (this.#isEarly(isRead) || isFull || (!isRead && this.#wouldMislead(peer, nowMs))) {
         this.#parts.counters.reconcile.transfersRefused += 1;
         this.#parts.outbox.unicast(peer.address, [endOfTransfer(want.transfer)]);
         return;
@@ -77,13 +71,12 @@ export class Donor {
 
   /** Answers for one session, with the whole record if it fits a datagram. */
   onFetch(peer: Peer, fetch: Fetch, nowMs: number): void {
-    if (this.#wouldMislead(peer, nowMs) || this.#parts.withholds(peer, true)) return;
+    if (this.#wouldMislead(peer, nowMs)) return;
     const { nonce } = fetch;
     const held = this.#parts.store.find(fetch.id);
     const record = held ?? this.#parts.store.backing.backlog.spilled(fetch.id);
-    const isHidden = record?.life.alive && record.life.stamp.time <= this.#parts.hiddenTime(peer);
     // Without its create or destroy, a record shows only that the session existed, like a stub.
-    if (record === undefined || !hasLife(record) || isHidden) {
+    if (record === undefined || !hasLife(record)) {
       const tag = this.#parts.store.needsFetch(fetch.id) ? Tag.evicted : Tag.absent;
       this.#parts.outbox.unicast(peer.address, [{ tag, nonce }]);
       return;
@@ -132,8 +125,8 @@ export class Donor {
     // A restored session is not sent, since its logout may still be unread on disk.
     const untilMs = this.#parts.restoringUntilMs();
     const sinceTime = untilMs === undefined ? 0 : stampTimeOf(untilMs + 1);
-    const hiddenTime = this.#parts.hiddenTime(peer);
-    const source = { store: this.#parts.store, packer, sinceTime, hiddenTime, onRecord, onStub };
+    const omitsAged = this.#parts.store.trie.omitsAged && peer.phase !== "joining";
+    const source = { store: this.#parts.store, packer, sinceTime, omitsAged, onRecord, onStub };
     return new OutgoingTransfer(want.transfer, want.ranges, source, monotonicMs);
   }
 

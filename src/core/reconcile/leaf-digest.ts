@@ -10,7 +10,9 @@ const recordBytes = 10;
 
 /** Lists the records and stubs of a leaf. Returns undefined if it has none, or too many to list. */
 export function digestOfLeaf(store: Store, leaf: number): LeafDigest | undefined {
-  const known = [...store.records.ofLeaf(leaf), ...store.stubs.ofLeaf(leaf)];
+  const held = store.records.ofLeaf(leaf);
+  const counted = store.trie.omitsAged ? held.filter(({ place }) => place !== "aged") : held;
+  const known = [...counted, ...store.stubs.ofLeaf(leaf)];
   if (known.length === 0 || known.length > limits.leafRecordsMax) return undefined;
   const records: RecordDigest[] = known.map(({ idHash, fingerprint }) => ({
     key: idHash.high & 0xffff,

@@ -4,7 +4,7 @@ import { type Chunk, type Credit, Tag, type TrieRange } from "../../protocol/fra
 import { limits as protocolLimits } from "../../protocol/limits.ts";
 import { wholeDelta } from "../../session/record.ts";
 import type { Path } from "../membership/path.ts";
-import { isWithin, leavesOf } from "../store/digest/digest-trie.ts";
+import { isWithin, leavesOf, recordLevel } from "../store/digest/digest-trie.ts";
 import type { Stub } from "../store/digest/stubs.ts";
 import type { Store } from "../store/store.ts";
 import { framed } from "./block-assembler.ts";
@@ -137,8 +137,8 @@ export interface TransferSource {
   readonly packer: DeltaPacker;
   /** Records without a stamp of this time or later are skipped. */
   readonly sinceTime?: number;
-  /** Live records that began up to this stamp time are skipped. */
-  readonly hiddenTime?: number;
+  /** Whether aged tombstones are skipped, unless a range names one. */
+  readonly omitsAged?: boolean;
   onRecord(record: RecordReader): void;
   onStub(): void;
 }
@@ -179,18 +179,15 @@ function* framedBlocks(
 }
 
 function recordsOf(source: TransferSource, leaf: number, range: TrieRange) {
-  const all = source.store.records.inPlace(leaf, range);
-  return source.sinceTime || source.hiddenTime ? notSkipped(source, all) : all;
+  const omitsAged = source.omitsAged && range.level !== recordLevel;
+  const all = source.store.records.inPlace(leaf, range, omitsAged);
+  return source.sinceTime ? changedSince(source.sinceTime, all) : all;
 }
 
-function* notSkipped(
-  { sinceTime = 0, hiddenTime = 0 }: TransferSource,
-  all: Iterable<RecordReader>,
-): Generator<RecordReader> {
+function* changedSince(sinceTime: number, all: Iterable<RecordReader>): Generator<RecordReader> {
   for (const record of all) {
     for (let left = record.count; left > 0; left--) record.next();
-    if (record.latestTime < sinceTime || (record.isAlive && record.lifeTime <= hiddenTime))
-      continue;
+    if (record.latestTime < sinceTime) continue;
     record.rewind();
     yield record;
   }

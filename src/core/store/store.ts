@@ -26,6 +26,7 @@ import type { Segment } from "./eviction/segments.ts";
 import { StubPolicy } from "./eviction/stub-policy.ts";
 import { ExpiryQueue } from "./expiry/expiry-queue.ts";
 import { currentSlot, isPast, slotOf } from "./expiry/expiry-wheel.ts";
+import { Horizon } from "./expiry/horizon.ts";
 import { latestEndMs } from "./expiry/lifetime.ts";
 import { Journal } from "./journal.ts";
 import { limits } from "./limits.ts";
@@ -86,6 +87,7 @@ export class Store {
   readonly isCache: boolean;
   readonly eviction: EvictionPolicy;
   readonly trie = new DigestTrie();
+  readonly horizon = new Horizon();
   readonly stubs: Stubs;
   readonly live: LiveSessions;
   readonly #counters: Counters;
@@ -101,11 +103,13 @@ export class Store {
   #isLoading = false;
   #changedTime = Number.POSITIVE_INFINITY;
   #forgottenTime = 0;
+  /** The time of the last merge or sweep. */
+  #wallMs = 0;
 
   constructor(options: StoreOptions, codec: DeltaCodec, counters: Counters, hooks: StoreHooks) {
     this.#hooks = hooks;
     this.#counters = counters;
-    this.records = new Records(codec, options.hashKey);
+    this.records = new Records(codec, options.hashKey, this.trie);
     const { sessions, tombstones } = this.records;
     this.live = new LiveSessions(sessions);
     this.#expiryQueue = new ExpiryQueue(this.records, options.tombstoneRetentionMs);
@@ -125,6 +129,7 @@ export class Store {
           stubs: this.stubs,
           capacity: this.#capacity,
           expiryQueue: this.#expiryQueue,
+          horizon: this.horizon,
           counters: counters.store,
         });
   }
@@ -141,7 +146,7 @@ export class Store {
         isNote(id) ? observer(id, "touched") : observer(id, change, state, end));
   }
 
-  /** How long a destroyed session is remembered. */
+  /** How long clients see a tombstone. It may be kept for longer; see `Tombstones`. */
   get tombstoneRetentionMs(): number {
     return this.#expiryQueue.retentionMs;
   }
@@ -151,6 +156,22 @@ export class Store {
     const isLess = retentionMs < this.#expiryQueue.retentionMs;
     this.#expiryQueue.retentionMs = retentionMs;
     if (isLess) this.stubs.endDeadBy(slotOf(wallMs + retentionMs));
+    else this.#reviewAged(wallMs);
+  }
+
+  /** Makes aged tombstones young again, after the retention has grown or the time has gone back. */
+  #reviewAged(wallMs: number): void {
+    if (this.records.tombstones.agedSize === 0) return;
+    for (const record of this.records.tombstones.all()) {
+      if (record.place !== "aged" || this.#expiryQueue.isAged(record, wallMs)) continue;
+      this.#repackTombstone(this.records.current(record), wallMs);
+    }
+  }
+
+  #repackTombstone(record: StoredRecord, wallMs: number): void {
+    record.detach();
+    this.records.mergeWhole(record);
+    this.records.packTombstone(record, this.#expiryQueue.isAged(record, wallMs));
   }
 
   /** The latest stamp time in any record that has left this store, and that peers may still have. */
@@ -196,7 +217,7 @@ export class Store {
     return this.records.has(id);
   }
 
-  /** Whether there is only an expired record, which a peer may have renewed. */
+  /** Whether there is only an expired record or aged tombstone. A peer may have a live record. */
   hasExpired(id: string): boolean {
     return this.records.tombstones.hasExpired(id, this.records.hashOf(id));
   }
@@ -224,7 +245,7 @@ export class Store {
   /** Whether a tombstone has attributes that were written after the deletion. */
   isUpdatedAfterEnd(id: string): boolean {
     const ended = this.records.tombstones.find(id, this.records.hashOf(id));
-    if (ended?.place !== "tombstones" || ended.count === 0) return false;
+    if (ended?.life.alive !== false || ended.count === 0) return false;
     // Removal marks that the deletion itself wrote do not count.
     return ended.some((each) => valueBytesOf(each) >= 0 || each.stamp.time > ended.life.stamp.time);
   }
@@ -273,6 +294,7 @@ export class Store {
     found?: StoredRecord,
     isWrite = false,
   ): { record: StoredRecord; changed: boolean } | undefined {
+    this.#wallMs = wallMs;
     const isCurrent = found !== undefined && this.records.isCurrent(found);
     const held = isCurrent ? found : this.find(delta.id);
     const record = held ?? new StoredRecord(delta.id, this.records.hashOf(delta.id));
@@ -371,7 +393,7 @@ export class Store {
     if (alive || !hasLife(record)) this.records.packSession(record);
     else {
       if (record.row > 0) this.#freeRow(record);
-      this.records.packTombstone(record);
+      this.records.packTombstone(record, this.#expiryQueue.isAged(record, this.#wallMs));
     }
     if (alive && !wasAlive) this.live.add(record);
     else if (hasNewOwner) this.live.own(record);
@@ -411,6 +433,7 @@ export class Store {
         revived.push(record.id);
     }
     for (const id of revived) this.#unexpire(id, wallMs);
+    this.#reviewAged(wallMs);
     this.#forgottenTime = Math.min(this.#forgottenTime, stampTimeOf(wallMs));
     return { records, latestTime: latest };
   }
@@ -428,8 +451,9 @@ export class Store {
       this.records.packExpired(record, this.#capacity.isSession(record));
       return;
     }
+    // The iteration would meet a tombstone again if it moved to a later table.
     this.records.mergeWhole(record);
-    if (record.place === "tombstones") this.records.packTombstone(record);
+    if (record.hasEnded) this.records.packTombstone(record, record.place === "aged");
     else {
       this.records.packSession(record);
       this.#expiryQueue.schedule(record.row, this.#expiryQueue.dueAtMs(record), wallMs);
@@ -447,18 +471,6 @@ export class Store {
     this.#expiryQueue.schedule(record.row, this.#expiryQueue.dueAtMs(record), wallMs);
     this.#observer?.(id, "created", record);
     this.#capacity.put(record);
-  }
-
-  /** Whether a record is a session or belongs to sessions, unlike a lock or cache key. */
-  isSession(record: StoredRecord): boolean {
-    return this.#capacity.isSession(record);
-  }
-
-  /** Removes a cached session that the backing store has to supply again. */
-  dropCopy(record: StoredRecord): void {
-    this.#hooks.evicted(record.id);
-    this.#observer?.(record.id, "evicted");
-    this.#unlink(record);
   }
 
   /** The free capacity; see `StoreCapacity.room`. */
@@ -488,6 +500,7 @@ export class Store {
 
   /** Removes one batch of expired records. Call it again while `isSweeping`. */
   sweep(wallMs: number): void {
+    this.#wallMs = wallMs;
     this.stubs.sweep(currentSlot(wallMs));
     for (const record of this.#expiryQueue.past(wallMs)) this.#forget(record, wallMs);
     this.#capacity.enforceLimits();
@@ -513,8 +526,10 @@ export class Store {
     return this.records.hashOf(id).high >>> 16;
   }
 
+  /** The number of records in the digest. */
   get recordCount(): number {
-    return this.#capacity.sessions + this.#capacity.tombstones;
+    const omitted = this.trie.omitsAged ? this.records.tombstones.agedSize : 0;
+    return this.#capacity.sessions + this.#capacity.tombstones - omitted;
   }
 
   get tombstoneCount(): number {
@@ -539,8 +554,8 @@ export class Store {
       if (!isNote(record.id)) this.#counters.store.expired += 1;
       this.#observer?.(record.id, "expired", record);
     }
-    if (record.hasEnded || isPast(this.#expiryQueue.forgetAtMs(record), wallMs))
-      this.#unlink(record);
+    if (isPast(this.#expiryQueue.forgetAtMs(record), wallMs)) this.#unlink(record);
+    else if (record.hasEnded) this.#repackTombstone(record, wallMs);
     else this.#keepExpired(record);
   }
 
@@ -553,9 +568,9 @@ export class Store {
   }
 
   #removeEarly(record: StoredRecord): void {
-    const isExpired = record.place === "expired";
+    const { place } = record;
     this.#unlink(record);
-    this.eviction.removed(record, isExpired);
+    this.eviction.removed(record, place, this.#wallMs);
   }
 
   #unlink(record: StoredRecord): void {

@@ -38,8 +38,8 @@ export class StoredRecord implements SessionState, MergeTarget {
   life: Life = unborn;
   floor: Stamp = zeroStamp;
   expiry: Expiry = neverUsed;
-  /** `none`: not in the store. `expired`: among the tombstones only for its keep mark. */
-  place: "none" | "sessions" | "tombstones" | "expired" = "none";
+  /** `none`: not in the store. `expired`, `aged`: a session or tombstone kept for older copies. */
+  place: "none" | "sessions" | "tombstones" | "expired" | "aged" = "none";
   /** The row of the record while it is in `sessions`. */
   row = 0;
   /** The store's change and removal counts at the lookup, to detect a stale copy or row. */
@@ -309,7 +309,7 @@ export class StoredRecord implements SessionState, MergeTarget {
   }
 
   get hasEnded(): boolean {
-    return this.place === "tombstones" || this.place === "expired";
+    return this.place !== "sessions" && this.place !== "none";
   }
 
   /** Whether the record was evicted. A dropped tombstone does not count: it hides no session. */

@@ -2,6 +2,7 @@ import type { Content, DeltaCodec, RecordReader } from "../../protocol/delta-cod
 import type { TrieRange } from "../../protocol/frames.ts";
 import type { Hash64, HashKey } from "../../session/fingerprint.ts";
 import { briefTermOf, briefTerms, isMinorEnd } from "../../session/tombstone.ts";
+import type { DigestTrie } from "./digest/digest-trie.ts";
 import { limits } from "./limits.ts";
 import { PackedTombstones } from "./packed/packed-tombstones.ts";
 import type { StoredRecord } from "./stored-record.ts";
@@ -10,6 +11,9 @@ import type { StoredRecord } from "./stored-record.ts";
  * All tombstones. Locks and cache keys are deleted far more often than users log out, and their
  * "minor" tombstones must not displace those of logouts. So they have separate tables, one for each
  * term. Expired records with a keep mark are kept here too, and displace no logout either.
+ *
+ * A tombstone is aged from the end of the retention until no older copy can be alive. It still ends
+ * such copies, but clients no longer see it, and it is dropped before younger ones of its kind.
  */
 export class Tombstones {
   readonly #logouts: PackedTombstones;
@@ -17,14 +21,23 @@ export class Tombstones {
   readonly #minor: readonly PackedTombstones[];
   readonly #expiredSessions: PackedTombstones;
   readonly #expiredKeys: PackedTombstones;
+  readonly #agedLogouts: PackedTombstones;
+  readonly #agedKeys: PackedTombstones;
+  /** The tables of expired records and aged tombstones. */
+  readonly #kept: readonly PackedTombstones[];
   readonly #tables: readonly PackedTombstones[];
+  readonly #trie: DigestTrie;
 
-  constructor(codec: DeltaCodec, hashKey: HashKey) {
+  constructor(codec: DeltaCodec, hashKey: HashKey, trie: DigestTrie) {
+    this.#trie = trie;
     this.#logouts = new PackedTombstones(codec, hashKey);
     this.#minor = [0, ...briefTerms].map(() => new PackedTombstones(codec, hashKey));
-    this.#expiredSessions = new PackedTombstones(codec, hashKey);
-    this.#expiredKeys = new PackedTombstones(codec, hashKey);
-    this.#tables = [this.#logouts, ...this.#minor, this.#expiredSessions, this.#expiredKeys];
+    this.#expiredSessions = new PackedTombstones(codec, hashKey, "expired");
+    this.#expiredKeys = new PackedTombstones(codec, hashKey, "expired");
+    this.#agedLogouts = new PackedTombstones(codec, hashKey, "aged");
+    this.#agedKeys = new PackedTombstones(codec, hashKey, "aged");
+    this.#kept = [this.#expiredSessions, this.#expiredKeys, this.#agedLogouts, this.#agedKeys];
+    this.#tables = [this.#logouts, ...this.#minor, ...this.#kept];
   }
 
   get size(): number {
@@ -40,7 +53,11 @@ export class Tombstones {
   }
 
   get logoutBytes(): number {
-    return this.#logouts.bytes;
+    return this.#logouts.bytes + this.#agedLogouts.bytes;
+  }
+
+  get agedSize(): number {
+    return this.#agedLogouts.size + this.#agedKeys.size;
   }
 
   /** The number of expired records, which are included in `size`. */
@@ -69,12 +86,14 @@ export class Tombstones {
     const { size } = this;
     const full = this.#tables.find((table) => table.isFull);
     if (full !== undefined) return full.oldest;
+    if (this.#agedKeys.size > 0) return this.#agedKeys.oldest;
     // An expired key still has its value, and may be as large as thousands of tombstones.
     const keys = this.#expiredKeys;
     if (keys.bytes > this.bytes * limits.probationShare) return keys.oldest;
-    const minorSize = size - this.#logouts.size - this.#expiredSessions.size - keys.size;
+    const minorSize = size - this.#logouts.size - this.expiredSize - this.agedSize;
     if (minorSize <= size * limits.probationShare) {
-      return keys.oldest ?? this.#expiredSessions.oldest ?? this.#logouts.oldest;
+      const order = [keys, this.#agedLogouts, this.#expiredSessions, this.#logouts];
+      return order.find((table) => table.size > 0)?.oldest;
     }
     // Dropping by age makes all nodes drop the same ones, whatever the order of arrival.
     const times = this.#minor.map((table) => table.oldestTime);
@@ -93,16 +112,25 @@ export class Tombstones {
     (minor ?? this.#logouts).add(record, content);
   }
 
+  addAged(record: StoredRecord, content: Content): void {
+    (isMinorEnd(record.life) ? this.#agedKeys : this.#agedLogouts).add(record, content);
+    this.#trie.toggleAged(record.leaf, record.fingerprint);
+  }
+
   addExpired(record: StoredRecord, content: Content, isSession: boolean): void {
     (isSession ? this.#expiredSessions : this.#expiredKeys).add(record, content);
   }
 
   hasExpired(id: string, hash: Readonly<Hash64>): boolean {
-    return this.#expiredSessions.has(id, hash) || this.#expiredKeys.has(id, hash);
+    return this.#kept.some((table) => table.has(id, hash));
   }
 
   remove(record: StoredRecord): void {
-    (this.#tableOf(record.id, record.idHash) ?? this.#logouts).remove(record);
+    const table = this.#tableOf(record.id, record.idHash) ?? this.#logouts;
+    // The caller may have merged a delta into its copy already.
+    const aged = table.place === "aged" && table.find(record.id, record.idHash);
+    if (aged) this.#trie.toggleAged(aged.leaf, aged.fingerprint);
+    table.remove(record);
   }
 
   has(id: string, hash: Readonly<Hash64>): boolean {
@@ -121,6 +149,10 @@ export class Tombstones {
     return this.#tables.some((table) => table.holds(hash));
   }
 
+  holdsAged(hash: Readonly<Hash64>): boolean {
+    return this.#agedLogouts.holds(hash) || this.#agedKeys.holds(hash);
+  }
+
   hasLeaf(leaf: number): boolean {
     return this.#tables.some((table) => table.hasLeaf(leaf));
   }
@@ -129,8 +161,11 @@ export class Tombstones {
     return this.#tables.flatMap((table) => table.ofLeaf(leaf));
   }
 
-  *inPlace(leaf: number, range: TrieRange): Generator<RecordReader> {
-    for (const table of this.#tables) if (table.size > 0) yield* table.inPlace(leaf, range);
+  *inPlace(leaf: number, range: TrieRange, omitsAged: boolean): Generator<RecordReader> {
+    for (const table of this.#tables) {
+      const isOmitted = table.size === 0 || (omitsAged && table.place === "aged");
+      if (!isOmitted) yield* table.inPlace(leaf, range);
+    }
   }
 
   *all(): Generator<StoredRecord> {
@@ -147,9 +182,7 @@ export class Tombstones {
     for (const [term, table] of this.#minor.entries()) {
       found.push(...table.past((time) => isPast(time, term), countMax - found.length));
     }
-    for (const table of [this.#expiredSessions, this.#expiredKeys]) {
-      found.push(...table.past(isMarkOver, countMax - found.length));
-    }
+    for (const table of this.#kept) found.push(...table.past(isMarkOver, countMax - found.length));
     return found;
   }
 

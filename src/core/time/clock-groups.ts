@@ -9,6 +9,8 @@ export interface Voter {
   readonly hasJoined: boolean;
   /** The number of records and stubs that it has. */
   readonly records: number;
+  /** In a start of all nodes: whether its time and its host's clock are past the last write on any disk. */
+  readonly isCredible: boolean;
   readonly clock: PeerClock | undefined;
 }
 
@@ -47,13 +49,17 @@ function groupOf(members: readonly Voter[]): ClockGroup {
 }
 
 /**
- * Orders groups by their number of joined nodes, then of all nodes. On a tie, a group with far more
- * sessions comes first, since those would have to be restamped; otherwise the one with the later
- * time, since hosts without a hardware clock are behind.
+ * Orders groups by their number of joined nodes, then of all nodes. A tie in a start of all nodes
+ * goes to the earliest credible time, since an expiry cannot be taken back. Any other goes to a group
+ * with far more sessions, which would have to be restamped, or else to the later time, since hosts
+ * without a hardware clock are behind.
  */
 function compareGroups(left: ClockGroup, right: ClockGroup): number {
   const bySize = right.joined - left.joined || right.members.length - left.members.length;
   if (bySize !== 0) return bySize;
+  const credible = [left, right].filter(({ members }) => members.some((each) => each.isCredible));
+  if (credible.length === 2) return left.aheadMs - right.aheadMs;
+  if (credible.length === 1) return credible[0] === left ? -1 : 1;
   if (left.records > 2 * right.records) return -1;
   if (right.records > 2 * left.records) return 1;
   return right.aheadMs - left.aheadMs;

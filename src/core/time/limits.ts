@@ -11,4 +11,12 @@ export const limits = {
   runShareMin: 0.75,
   /** A woken node steps when its peers' time has not jumped further for this long. */
   standstillSettleMs: 50,
+  /** How many boots a history remembers, and how many of the latest ones each frame has. */
+  contactsMax: 1_024,
+  latestContactsTold: 8,
+  /** The first and the longest interval at which a peer is asked for its history. */
+  historyRetryMs: 25,
+  historyRetryMsMax: 500,
+  /** How often a node that has dropped aged tombstones tells its peers again. */
+  historyRepeatMs: 60_000,
 } as const;

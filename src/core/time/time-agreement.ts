@@ -1,11 +1,13 @@
 import { medianOf } from "../../base/median.ts";
 import type { Now } from "../../base/now.ts";
-import type { Datagram } from "../../protocol/frames.ts";
+import { Feature } from "../../protocol/features.ts";
+import type { Datagram, Phase } from "../../protocol/frames.ts";
 import { limits as protocolLimits } from "../../protocol/limits.ts";
 import type { HybridClock } from "../../session/hybrid-clock.ts";
 import { stampTimeOf } from "../../session/stamp.ts";
 import type { HeartbeatSchedule } from "../membership/heartbeat-schedule.ts";
 import type { Peer } from "../membership/peer.ts";
+import type { PeerClock } from "../membership/peer-clock.ts";
 import type { Uses } from "../membership/uses.ts";
 import { sharesTime } from "../peer-view.ts";
 import { roundsOf } from "../reconcile/rounds.ts";
@@ -13,6 +15,7 @@ import type { Store } from "../store/store.ts";
 import { acceptStampsOf, syncEventsOf } from "../stream/peer-stream.ts";
 import { type ClockGroup, clockGroupsOf, type Voter } from "./clock-groups.ts";
 import { type ClusterTime, isAdoptable } from "./cluster-time.ts";
+import { type Histories, toldBy } from "./histories.ts";
 import { limits } from "./limits.ts";
 import { forgetLead, isStrangerAhead, standstillMs } from "./time-jumps.ts";
 
@@ -26,12 +29,8 @@ interface Parts extends Uses<"peers" | "outbox" | "counters" | "phase" | "heartb
   readonly heartbeats: HeartbeatSchedule;
   readonly restoration: { readonly isOpen: boolean; readonly untilMs: number };
   readonly renewals: { flush(wallMs: number): void };
-  readonly join: { notBefore(atMs: number): void };
-  readonly reunion: {
-    timeMoved(keptMs: number, byMs: number): void;
-    /** Returns the length of the peer's own recent pause. Asks for it if not told since `sinceMs`. */
-    pauseOf(peer: Peer, sinceMs: number): number | undefined;
-  };
+  readonly join: { notBefore(atMs: number): void; awaitsMembers(nowMs: number): boolean };
+  readonly histories: Histories;
   /** This much time has passed that the monotonic clock has not counted. */
   missed(ms: number): void;
   /** Reports a pause that only the peers have shown. */
@@ -117,7 +116,7 @@ export class TimeAgreement {
     if (known !== undefined) return;
     this.#parts.paused(ms, now);
     this.#askTime(peer);
-    this.#parts.reunion.pauseOf(peer, monotonicMs);
+    this.#parts.histories.pauseOf(peer, monotonicMs, now);
   }
 
   /** Handles a verified peer's datagram. A joining node adopts the time before it merges data. */
@@ -170,7 +169,7 @@ export class TimeAgreement {
     const { monotonicMs } = now;
     if (monotonicMs < standstill.dueMs) return now;
     const aheadMs = witness.clock.aheadMs(now) ?? 0;
-    const ownPauseMs = this.#parts.reunion.pauseOf(witness, noticedMs);
+    const ownPauseMs = this.#parts.histories.pauseOf(witness, noticedMs, now);
     const hasTime =
       witness.heartbeatMs >= noticedMs && aheadMs >= ms - protocolLimits.clockDriftMsMax;
     const isKnown = hasTime && ownPauseMs !== undefined;
@@ -220,7 +219,10 @@ export class TimeAgreement {
   #adjust(now: Now): Now {
     // The time must not step during a restore, since all its records get the same correction.
     if (this.#parts.restoration.isOpen) return now;
-    const voters = this.#voters(now);
+    const writtenMs = this.#coldStartMs();
+    // The members that are yet to start may outvote a clock that would expire all sessions.
+    if (writtenMs > 0 && this.#parts.join.awaitsMembers(now.monotonicMs)) return now;
+    const voters = this.#voters(writtenMs, now);
     const groups = clockGroupsOf(voters);
     const [best] = groups;
     if (best === undefined) return now;
@@ -229,10 +231,10 @@ export class TimeAgreement {
     // The other group may be unable to adopt our time. If it has as many joined nodes as ours, we
     // adopt its time after a while.
     const rival = groups.find((group) => group !== home && group.joined === home?.joined);
-    const other = isOutvoted ? best : rival;
+    const other = isOutvoted ? best : writtenMs > 0 ? undefined : rival;
     if (other === undefined) {
       this.#disagreedSinceMs = Number.POSITIVE_INFINITY;
-      this.#parts.time.slew(this.#correctionMs(voters));
+      if (rival === undefined) this.#parts.time.slew(this.#correctionMs(voters));
       return now;
     }
     this.#disagreedSinceMs = Math.min(this.#disagreedSinceMs, now.monotonicMs);
@@ -255,17 +257,29 @@ export class TimeAgreement {
     return joined > 0 ? 0 : Math.max(...protocolLimits.helloMs);
   }
 
-  #voters(now: Now): Voter[] {
-    const { phase, store } = this.#parts;
-    const records = store.recordCount + store.stubs.size;
-    const voters: Voter[] = [
-      { aheadMs: 0, hasJoined: phase() !== "joining", records, clock: undefined },
-    ];
+  /** The latest write on any disk while all nodes are starting, or 0. Nodes of 0.6.0 tell none. */
+  #coldStartMs(): number {
+    const { phase, peers, restoration } = this.#parts;
+    const up = [...peers.up()];
+    const isLegacy = (peer: Peer) => peer.hasAnnounced && !peer.supports(Feature.agedTombstones);
+    if (phase() !== "joining" || up.some((peer) => peer.phase !== "joining" || isLegacy(peer)))
+      return 0;
+    return Math.max(restoration.untilMs, ...up.map((peer) => toldBy(peer).storage?.writtenMs ?? 0));
+  }
+
+  #voters(writtenMs: number, now: Now): Voter[] {
+    const { phase, store, time } = this.#parts;
+    const voterOf = (aheadMs: number, its: Phase, records: number, clock?: PeerClock): Voter => {
+      const leastMs = now.wallMs + aheadMs + Math.min(0, (clock ?? time).machineAheadMs);
+      const isCredible = writtenMs > 0 && leastMs >= writtenMs;
+      return { aheadMs, hasJoined: its !== "joining", records, isCredible, clock };
+    };
+    const voters = [voterOf(0, phase(), store.recordCount + store.stubs.size)];
     for (const { clock, heartbeatMs, phase: theirs, count, stubs } of this.#parts.peers.up()) {
       const aheadMs = clock.aheadMs(now);
       if (aheadMs === undefined || !isAdoptable(now.wallMs + aheadMs)) continue;
       if (now.monotonicMs > heartbeatMs + protocolLimits.freshMs) continue;
-      voters.push({ aheadMs, hasJoined: theirs !== "joining", records: count + stubs, clock });
+      voters.push(voterOf(aheadMs, theirs, count + stubs, clock));
     }
     return voters;
   }
@@ -316,7 +330,7 @@ export class TimeAgreement {
       byMs > 0 && this.#parts.clock.time <= keptTime
         ? { records: 0, latestTime: this.#parts.clock.time }
         : this.#parts.store.restamp({ keptTime, byMs }, moved.wallMs);
-    this.#parts.reunion.timeMoved(keptMs, byMs);
+    this.#parts.histories.timeMoved(keptMs, byMs);
     this.#parts.clock.setRight(Math.max(latestTime, stampTimeOf(moved.wallMs)));
     const { clock } = this.#parts.counters;
     clock.recoveries += 1;

@@ -19,7 +19,6 @@ import { membershipWarnings } from "./peer-liveness.ts";
 import { narrowWarnings, pathWarnings, unheardWarnings } from "./peer-reachability.ts";
 import { peerWarnings } from "./peer-warnings.ts";
 import { Restarts } from "./restarts.ts";
-import { splitWarnings } from "./split-warnings.ts";
 import { fullnessWarnings, storeWarnings, tombstoneWarnings } from "./store-warnings.ts";
 import { Strangers } from "./strangers.ts";
 import type { Condition, Warning, Warnings } from "./warnings.ts";
@@ -46,7 +45,6 @@ export function watchConditions(
   conditions.push(() => missedWarnings(replica, gossip.nodesExpected));
   conditions.push(() => storeWarnings(replica, evictedKeys.patterns));
   conditions.push(() => tombstoneWarnings(replica, driver.now().wallMs));
-  conditions.push((nowMs) => splitWarnings(replica.reunion.lastSplit, nowMs));
   if (link === undefined) conditions.push(() => fullnessWarnings(replica, sessions));
   const ofBacking = new BackingWarnings();
   conditions.push((nowMs) => ofBacking.look(replica, link, backing.url, nowMs));

@@ -1,4 +1,5 @@
 import type { OperatorError } from "../../base/operator-error.ts";
+import { shellWord } from "../../base/shell-word.ts";
 import type { DiskLog } from "../../disk/disk-log.ts";
 import type { FileReport } from "../../disk/restore.ts";
 import { showFingerprint } from "../../keys/key-file-text.ts";
@@ -12,8 +13,8 @@ export interface DiskTrouble {
   readonly reports: readonly FileReport[];
   /** Whether some files are missing. */
   readonly isPartial: boolean;
-  /** Files that were skipped because they are too old and newer ones exist. */
-  readonly outdated: readonly string[];
+  /** The folder with files that could undo logouts, if there is one. */
+  readonly outdatedIn?: string | undefined;
 }
 
 const remedies: Readonly<Record<string, string>> = {
@@ -29,7 +30,7 @@ const remedies: Readonly<Record<string, string>> = {
 export function diskWarnings(
   path: string,
   { fault, lateMs = 0 }: Pick<DiskLog, "fault"> & { readonly lateMs?: number },
-  { refused, reports, outdated, isPartial }: DiskTrouble,
+  { refused, reports, outdatedIn, isPartial }: DiskTrouble,
 ): Warning[] {
   const warnings: Warning[] = [];
   const lost = "if all nodes stop now, sessions are lost";
@@ -52,21 +53,24 @@ export function diskWarnings(
       "them: find out who removes files";
     warnings.push({ code: "disk_damaged", text, about: ["snapshots"] });
   }
+  if (outdatedIn !== undefined) {
+    const text =
+      `the old files in ${outdatedIn} were not loaded, since they may undo logouts that the ` +
+      "cluster has forgotten: remove them. If users lack their sessions, first run " +
+      `sessioncast import --even-old ${shellWord(outdatedIn)}`;
+    warnings.push({ code: "disk_too_old", text });
+  }
   const damaged = reports.filter((report) => !isUnread(report) && isDamaged(report));
   return [
     ...warnings,
-    ...unreadWarnings(path, reports, outdated),
+    ...unreadWarnings(path, reports),
     ...damaged.map((report) => damageWarning(path, report)),
   ];
 }
 
 /** Makes one warning for each group of unread files that have the same remedy. */
-function unreadWarnings(
-  path: string,
-  reports: readonly FileReport[],
-  outdated: readonly string[],
-): Warning[] {
-  const files = new Map<string, string[]>(outdated.length === 0 ? [] : [[tooOld, [...outdated]]]);
+function unreadWarnings(path: string, reports: readonly FileReport[]): Warning[] {
+  const files = new Map<string, string[]>();
   for (const report of reports) {
     const reason = unreadReason(report);
     if (reason !== undefined) files.set(reason, [...(files.get(reason) ?? []), report.name]);
@@ -85,10 +89,6 @@ function damageWarning(path: string, { name, faults }: FileReport): Warning {
     "if no other node has them: look at the device";
   return { code: "disk_damaged", text, about: [name] };
 }
-
-const tooOld =
-  "they are older than sessions.tombstoneRetentionMs and than other files there, so some may " +
-  "have been destroyed since; import them with sessioncast import --even-old, and remove the files";
 
 /** Whether the file holds data that this node cannot read, so that it must be kept. */
 export function isUnread(report: FileReport): boolean {
@@ -121,7 +121,7 @@ function isDamaged({ name, faults, isWhole }: FileReport): boolean {
   return name.endsWith(".snapshot") && !isWhole;
 }
 
-export function isIntact(report: FileReport): boolean {
+function isIntact(report: FileReport): boolean {
   return report.code === undefined && !isDamaged(report);
 }
 

@@ -36,17 +36,17 @@ export function storeWarnings(
 
 /** Warns while a logout whose tombstone was dropped would still be remembered otherwise. */
 export function tombstoneWarnings({ store }: Pick<Replica, "store">, wallMs: number): Warning[] {
-  const { tombstoneRetentionMs } = store;
-  const { logoutDroppedMs } = store.eviction;
+  const { logoutDroppedMs, logoutMissedUntilMs } = store.eviction;
   const keptMs = Math.max(0, wallMs - logoutDroppedMs);
-  if (logoutDroppedMs === 0 || keptMs >= tombstoneRetentionMs) return [];
+  if (wallMs >= logoutMissedUntilMs) return [];
+  const wantedMs = logoutMissedUntilMs - logoutDroppedMs;
   const minutes = (ms: number) => Math.floor(ms / 60_000);
   const text =
-    `this node remembers logouts for only ${minutes(keptMs)} of ${minutes(tombstoneRetentionMs)} minutes, ` +
-    "so an older disk or a longer partition may undo some: raise sessions.tombstonesMax, or the " +
+    `this node remembers logouts for only ${minutes(keptMs)} of ${minutes(wantedMs)} minutes, ` +
+    "so it refuses older disks, and a longer partition may undo some: raise sessions.tombstonesMax, or the " +
     `node's memory if that is above its ${store.tombstoneCount} tombstones` +
     (store.records.tombstones.expiredSize > 0 ? ", or sessions.bytesMax for expired sessions" : "");
-  return [{ code: "tombstones_dropped", text }];
+  return [{ code: "tombstones_dropped", text, isRemark: keptMs >= store.tombstoneRetentionMs }];
 }
 
 function describeEvicted(

@@ -40,6 +40,7 @@ const lesser = [
   "sockets_differ",
   "disk_unread",
   "disk_damaged",
+  "disk_too_old",
   "backing_too_old",
   "long_split",
   "tombstones_dropped",

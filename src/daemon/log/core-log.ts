@@ -56,9 +56,6 @@ export function logCoreEvent(log: Log, event: CoreEvent, isOnDisk = false): void
     case "writes_left_behind":
       log.warn(event.event, { for: membersOf(event), remedy: writesRemedy });
       return;
-    case "long_split_ended":
-      log.warn(event.event, { peer: event.other, apartMs: event.apartMs, ended: event.ended ?? 0 });
-      return;
     default:
       unreachable(event);
   }

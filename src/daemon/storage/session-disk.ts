@@ -1,15 +1,13 @@
-import { randomBytes } from "node:crypto";
 import { existsSync } from "node:fs";
 import { join } from "node:path";
 import { OperatorError } from "../../base/operator-error.ts";
 import type { Configuration } from "../../configuration/configuration.ts";
-import { saltBytes } from "../../disk/block-head.ts";
 import type { ScannedBlock } from "../../disk/block-scanner.ts";
-import { BlockOpener, BlockSealer } from "../../disk/block-seal.ts";
+import { BlockOpener, BlockSealer, newSalt } from "../../disk/block-seal.ts";
 import { Directory } from "../../disk/directory.ts";
 import { DiskKeeper } from "../../disk/disk-keeper.ts";
 import { DiskLog } from "../../disk/disk-log.ts";
-import { lacksRanges, withoutOutdated } from "../../disk/file-names.ts";
+import { asideName, lacksRanges, replacedFiles } from "../../disk/file-names.ts";
 import { HistoryFile } from "../../disk/history-file.ts";
 import { limits } from "../../disk/limits.ts";
 import { MemberFile } from "../../disk/member-file.ts";
@@ -19,8 +17,7 @@ import type { SocketAccess } from "../../local/socket/socket-access.ts";
 import type { SocketPath } from "../../local/socket/socket-file.ts";
 import { holdSocketLock } from "../../local/socket/socket-lock.ts";
 import type { Driver } from "../../net/driver.ts";
-import type { Past } from "../../protocol/frames.ts";
-import { limits as protocolLimits } from "../../protocol/limits.ts";
+import type { EndTimes, Past } from "../../protocol/frames.ts";
 import {
   type ClusterIdentity,
   clusterIdentity,
@@ -30,7 +27,6 @@ import {
 import {
   type DiskTrouble,
   diskWarnings,
-  isIntact,
   isUnread,
   needsRewriting,
 } from "../health/disk-warnings.ts";
@@ -48,16 +44,6 @@ export interface SessionDiskOptions {
   readonly log: Log;
 }
 
-interface FilesFound {
-  readonly names: readonly string[];
-  /** Files that are neither read nor removed; see `withoutOutdated`. */
-  readonly outdated: readonly string[];
-  readonly opener: BlockOpener;
-  /** The block that was written last. */
-  readonly last: ScannedBlock | undefined;
-  readonly past: Past | undefined;
-}
-
 /**
  * Keeps this node's sessions in a directory, and restores them at startup. A problem with the
  * directory is only a warning: the node keeps serving its clients, and retries.
@@ -70,18 +56,19 @@ export class SessionDisk {
   readonly #members: MemberFile;
   readonly #history: HistoryFile;
   #historyDueMs = Number.NEGATIVE_INFINITY;
+  #writtenEnds: EndTimes | undefined;
   #ring: Keyring;
   #lock: SocketPath | undefined;
   #hasRead = false;
   /** Whether this node has run without the directory, so that the files lack some of its data. */
   #isLate = false;
   #isClosed = false;
-  #trouble: DiskTrouble = {
-    refused: undefined,
-    reports: [],
-    outdated: [],
-    isPartial: false,
-  };
+  #trouble: DiskTrouble = { refused: undefined, reports: [], isPartial: false };
+  /** Outdated files that could not be moved. */
+  #stuck: string[] = [];
+  /** Nothing is written until the files are judged, since a new block would make them look recent. */
+  #isJudged = false;
+  #abortCheck = (): void => {};
   #retry: NodeJS.Timeout | undefined;
   #working: Promise<void> = Promise.resolve();
 
@@ -92,8 +79,8 @@ export class SessionDisk {
     this.#ring = new Keyring(keys);
     this.#directory = new Directory(path);
     const newSealer = () =>
-      new BlockSealer(this.#ring.use, cluster, randomBytes(saltBytes), driver.replica.time);
-    const wake = () => this.#keeper.wake();
+      new BlockSealer(this.#ring.use, cluster, newSalt(), driver.replica.time);
+    const wake = () => this.#isJudged && this.#keeper.wake();
     this.#diskLog = new DiskLog({ store, flushMs, newSealer, wake });
     this.#keeper = new DiskKeeper(this.#diskLog, this.#directory, () => driver.now());
     const seal = (content: Buffer) => newSealer().seal(content, driver.now().wallMs, true);
@@ -139,13 +126,13 @@ export class SessionDisk {
   /** The file of an earlier run stays until the join has decided on its sessions. */
   async #writeHistory(): Promise<void> {
     const { driver } = this.#options;
-    const { reunion, join, ownRetentionMs } = driver.replica;
-    const { monotonicMs } = driver.now();
-    if (this.#lock === undefined || !this.#hasRead || join.phase === "joining") return;
-    if (monotonicMs < this.#historyDueMs) return;
-    const everyMs = ownRetentionMs / protocolLimits.historyUsesMax;
-    this.#historyDueMs = monotonicMs + Math.min(everyMs, limits.diskKeepAliveMs);
-    await this.#history.write(reunion.past);
+    const { histories, join, store } = driver.replica;
+    const { monotonicMs, wallMs } = driver.now();
+    if (this.#lock === undefined || !this.#isJudged || join.phase === "joining") return;
+    if (monotonicMs < this.#historyDueMs && store.horizon.times === this.#writtenEnds) return;
+    this.#historyDueMs = monotonicMs + limits.diskKeepAliveMs;
+    this.#writtenEnds = store.horizon.times;
+    await this.#history.write(histories.excerpt(wallMs));
   }
 
   /** Call it when the members may have changed. */
@@ -184,10 +171,12 @@ export class SessionDisk {
     if (!this.#isClosed) void this.#writeHistory();
     this.#options.driver.replica.keys = this.keys;
     const { path } = this.#options;
-    const { reports, outdated } = this.#trouble;
+    const { reports } = this.#trouble;
     const isThere = (name: string) => existsSync(join(path, name));
     const left = reports.filter((report) => !isUnread(report) || isThere(report.name));
-    const trouble = { ...this.#trouble, reports: left, outdated: outdated.filter(isThere) };
+    const aside = isThere(asideName) ? join(path, asideName) : undefined;
+    const outdatedIn = this.#stuck.some(isThere) ? path : aside;
+    const trouble = { ...this.#trouble, reports: left, outdatedIn };
     return diskWarnings(path, { fault: this.#diskLog.fault, lateMs: this.#lateMs() }, trouble);
   }
 
@@ -212,11 +201,12 @@ export class SessionDisk {
   async close(): Promise<void> {
     this.#isClosed = true;
     clearTimeout(this.#retry);
+    this.#abortCheck();
     await this.#working;
     await this.#writeMembers();
     this.noteHistory();
     await this.#writeHistory();
-    await this.#keeper.close();
+    if (this.#isJudged) await this.#keeper.close();
     const { evidence, join } = this.#options.driver.replica;
     const hasAll = join.phase === "ready" && this.isKeeping && this.#diskLog.pendingBytes === 0;
     if (hasAll && evidence.isLast) await this.#members.writeStoppedLast();
@@ -263,68 +253,73 @@ export class SessionDisk {
     if (stoppedLastMs !== undefined) await this.#writeMembers();
     const isPartial = lacksRanges(found.map(({ name }) => name));
     this.#trouble = { ...this.#trouble, isPartial };
-    const { time, ownRetentionMs, phase, restoration } = driver.replica;
+    const { time, phase, restoration, diskCheck } = driver.replica;
     if (phase === "joining") restoration.begin();
     const blocks = await lastBlocks(this.#directory, found, opener);
-    const isOld = (block: ScannedBlock | undefined) =>
-      block !== undefined && time.since(block, driver.now()) - block.wallMs > ownRetentionMs;
-    const names = withoutOutdated(found, (name) => isOld(blocks.get(name)));
     const [last] = [...blocks.values()].sort((left, right) => right.wallMs - left.wallMs);
-    const outdated = found.map(({ name }) => name).filter((name) => !names.includes(name));
-    const files = { names, outdated, opener, last, past };
-    if (isOld(last)) this.#offerOldFiles(files);
-    else await this.#read(files, true);
+    const isOld = (block: ScannedBlock | undefined) =>
+      block !== undefined &&
+      diskCheck.isOutdated(block, time.since(block, driver.now()) - block.wallMs);
+    const isOutdated = last && restoration.isOpen ? await this.#check(last, past) : isOld(last);
+    if (isOutdated === undefined) return;
+    // A replaced file remains if it was unreadable at the time, so it may be far older than the rest.
+    const all = found.map(({ name }) => name);
+    const outdated = isOutdated
+      ? all
+      : replacedFiles(all).filter((name) => isOld(blocks.get(name)));
+    if (outdated.length > 0) await this.#setAside(outdated, opener);
+    this.#isJudged = true;
+    this.#keeper.wake();
+    await this.#read(
+      all.filter((name) => !outdated.includes(name)),
+      opener,
+    );
     // A node that has lost a file needs its peers.
     if (stoppedLastMs !== undefined && last !== undefined && this.isKeeping)
       driver.replica.evidence.stoppedLast(Date.now() - stoppedLastMs);
   }
 
-  /**
-   * Handles files so old that peers may have forgotten which of their sessions were destroyed. They
-   * are restored only if no other node has any sessions.
-   */
-  #offerOldFiles(files: FilesFound): void {
-    const { driver, log } = this.#options;
-    const { restoration } = driver.replica;
-    const use = (isWanted: boolean) => {
-      if (isWanted) restoration.begin();
-      else log.warn("disk_too_old", { directory: this.#options.path });
-      this.#working = this.#read(files, isWanted).then(() => {
-        restoration.end();
-        driver.wake();
-      });
-    };
-    if (driver.replica.phase === "joining") restoration.offerOutdated(use);
-    else use(false);
+  /** Returns whether the files could undo a logout, or undefined if the node stops first. */
+  #check(last: ScannedBlock, past: Past | undefined): Promise<boolean | undefined> {
+    const { driver } = this.#options;
+    driver.replica.restoration.resumeTime(last, driver.now());
+    return new Promise((decided) => {
+      this.#abortCheck = () => decided(undefined);
+      driver.replica.diskCheck.begin({ ...last, past, decided }, driver.now());
+      if (this.#isClosed) this.#abortCheck();
+      driver.wake();
+    });
   }
 
-  /** Reads the files. Without `shouldRestore`, it only finds out which files to keep. */
-  async #read(
-    { names, outdated, opener, last, past }: FilesFound,
-    shouldRestore: boolean,
-  ): Promise<void> {
-    const { driver, log } = this.#options;
-    const { restoration, store, reunion } = driver.replica;
-    const beganMs = performance.now();
-    if (shouldRestore && restoration.isOpen && last !== undefined) {
-      restoration.resumeTime(last, driver.now());
-      // After a rollback, an earlier release has written the sessions but not their history.
-      const sinceMs = last.wallMs - driver.replica.ownRetentionMs / 2;
-      if (past?.contacts.some(({ atMs }) => atMs >= sinceMs)) reunion.adopt(past, driver.now());
+  /** Moves outdated files away. Their deletions are merged, since no other node may have them. */
+  async #setAside(names: readonly string[], opener: BlockOpener): Promise<void> {
+    const { driver, log, path } = this.#options;
+    log.warn("disk_too_old", { directory: path });
+    await readFiles(this.#directory, names, opener, ({ content, wallMs }) => {
+      const { restoration } = driver.replica;
+      if (restoration.isOpen) restoration.take(content, wallMs, driver.now(), true);
+    });
+    for (const name of names) {
+      this.#diskLog.files.keep(name);
+      await this.#directory.setAside(name).catch(() => this.#stuck.push(name));
     }
+    this.#isLate = true;
+  }
+
+  async #read(names: readonly string[], opener: BlockOpener): Promise<void> {
+    const { driver, log } = this.#options;
+    const { restoration, store } = driver.replica;
+    const beganMs = performance.now();
     const reports = await readFiles(this.#directory, names, opener, ({ content, wallMs }) => {
-      if (!shouldRestore) return;
       if (restoration.isOpen) restoration.take(content, wallMs, driver.now());
       else this.#mergeLate(content, wallMs);
     });
     const ms = Math.round(performance.now() - beganMs);
-    if (shouldRestore)
-      log.info("disk_read", { files: names.length, sessions: store.live.size, ms });
-    this.#report(reports, outdated);
+    log.info("disk_read", { files: names.length, sessions: store.live.size, ms });
+    this.#report(reports);
     const isSound = !reports.some((report) => needsRewriting(report, this.#ring.use));
-    if (this.#trouble.isPartial || !reports.every(isIntact)) reunion.resign();
     const isWhole = !this.#isLate && !this.#trouble.isPartial;
-    if (this.#lock !== undefined) this.#diskLog.begin(shouldRestore && isSound && isWhole);
+    if (this.#lock !== undefined) this.#diskLog.begin(isSound && isWhole);
   }
 
   /** Merges a block that was read late. The next snapshot has it, so it bypasses the journal. */
@@ -334,15 +329,14 @@ export class SessionDisk {
     store.journal.without(() => restoration.bring(content, wallMs, driver.now()));
   }
 
-  #report(reports: readonly FileReport[], outdated: readonly string[]): void {
+  #report(reports: readonly FileReport[]): void {
     const { files } = this.#diskLog;
-    for (const name of outdated) files.keep(name);
     for (const { name, keys, blocks, faults, code } of reports) {
       for (const key of keys) files.grow(name, 0, key);
       const isForeign = faults.keylessBytes + faults.foreignBytes + faults.newerBytes > 0;
       if ((blocks === 0 && isForeign) || code !== undefined) files.keep(name);
     }
-    this.#trouble = { ...this.#trouble, reports, outdated };
+    this.#trouble = { ...this.#trouble, reports };
   }
 
   /** Reopens the directory after it, or its content, was removed. */

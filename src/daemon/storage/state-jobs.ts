@@ -1,8 +1,6 @@
-import { randomBytes } from "node:crypto";
 import { type Lru, lru } from "../../base/lru.ts";
-import { saltBytes } from "../../disk/block-head.ts";
 import { BlockScanner, type ScannedBlock } from "../../disk/block-scanner.ts";
-import { BlockOpener, BlockSealer } from "../../disk/block-seal.ts";
+import { BlockOpener, BlockSealer, newSalt } from "../../disk/block-seal.ts";
 import { walkState } from "../../disk/state-walk.ts";
 import { showFingerprint } from "../../keys/key-file-text.ts";
 import type { StatePiece } from "../../local/protocol/reply-codec.ts";
@@ -111,7 +109,7 @@ export class StateJobs implements Pick<SessionService, "exportState" | "importSt
     const cluster = clusterIdentity(this.#cluster, material.identity);
     const { store, time } = this.#driver.replica;
     const { use } = new Keyring(material);
-    const sealer = new BlockSealer(use, cluster, randomBytes(saltBytes), time);
+    const sealer = new BlockSealer(use, cluster, newSalt(), time);
     return { sealer, blocks: walkState(store), isOver: false };
   }
 
@@ -125,13 +123,13 @@ export class StateJobs implements Pick<SessionService, "exportState" | "importSt
   }
 
   #tooOld(block: ScannedBlock): string | undefined {
-    const { time, store } = this.#driver.replica;
+    const { time, diskCheck } = this.#driver.replica;
     const ageMs = time.since(block, this.#driver.now()) - block.wallMs;
-    if (ageMs <= store.tombstoneRetentionMs) return undefined;
+    if (!diskCheck.isOutdated(block, ageMs)) return undefined;
     const days = Math.round(ageMs / 86_400_000);
     return (
-      `the file is ${days} days old, which is longer than nodes remember logouts: ` +
-      "sessions that were destroyed since would come back. To import it anyway, add --even-old"
+      `the file is ${days} days old, and nodes may have forgotten later logouts: ` +
+      "those sessions would come back. To import it anyway, add --even-old"
     );
   }
 }

@@ -32,7 +32,7 @@ import { withoutRedis } from "../../support/redis/redis-process.ts";
 import type { RedisReply } from "../../support/redis/redis-replies.ts";
 import { RedisSite } from "../../support/redis/redis-site.ts";
 
-const previous = { commit: "15e6bd2f", version: "0.5.0+15e6bd2f" };
+const previous = { commit: "38175b00", version: "0.6.0+38175b00" };
 /** Its nodes do not share a cluster with these, but its clients and directories have to work. */
 const oldest = { commit: "7bb69f0" };
 const skip = withoutCommit(previous.commit) || withoutCommit(oldest.commit);
@@ -334,4 +334,70 @@ test("a backing store is fully readable after an upgrade and after its rollback"
     await site.stored();
     await site.killAll();
   }
+});
+
+const shortRetention = {
+  SESSIONCAST_SESSIONS_TOMBSTONE_RETENTION_MS: "1s",
+  SESSIONCAST_GOSSIP_DISCOVERY_MS: "3s",
+};
+
+/** Waits until all that has happened so far is older than the retention. */
+async function outlastRetention(client: Client): Promise<void> {
+  await client.set("control", {});
+  await client.destroy("control");
+  await eventually(async () => (await client.set("control", {})).applied, "the retention is over");
+}
+
+test("old logouts end the copies of the previous release, and the digests agree", {
+  skip,
+}, async (context) => {
+  const site = await DiskSite.open();
+  context.after(() => site.close());
+  const [older, newer] = [site.add("app-1", shortRetention), site.add("app-2", shortRetention)];
+  older.bin = previousBin;
+  await Promise.all([older.start(), newer.start()]);
+  const client = await newer.client();
+  for (const id of ["kept", "ended"]) await client.create(id, {});
+  await site.cluster.converged(2);
+  await older.kill();
+  await client.destroy("ended");
+  await outlastRetention(client);
+  // It loads its old disk while it is alone, and this release then returns with the logout.
+  await newer.kill();
+  await older.start();
+  assert.notEqual(await (await older.client()).get("ended"), undefined);
+  await newer.start();
+  const reader = await older.client();
+  await eventually(async () => (await reader.get("ended")) === undefined, "the logout holds");
+  await outlastRetention(reader);
+  await site.cluster.converged(2);
+  assert.equal((await newer.stats()).sessions.tombstones, 1);
+  await Promise.all([older.kill(), newer.kill()]);
+  newer.bin = previousBin;
+  const rolledBack = await (await newer.start()).client();
+  assert.deepEqual([await rolledBack.count(), await rolledBack.get("ended")], [2, undefined]);
+});
+
+test("of two old disks of the previous release, only the newer is loaded", {
+  skip,
+}, async (context) => {
+  const site = await DiskSite.open();
+  context.after(() => site.close());
+  const [early, last] = [site.add("app-1", shortRetention), site.add("app-2", shortRetention)];
+  for (const node of [early, last]) node.bin = previousBin;
+  await Promise.all([early.start(), last.start()]);
+  const client = await last.client();
+  for (const id of ["kept", "ended"]) await client.create(id, {});
+  await site.cluster.converged(2);
+  await early.kill();
+  await client.destroy("ended");
+  await outlastRetention(client);
+  await last.kill();
+  for (const node of [early, last]) node.bin = binPath;
+  await (await (await early.start()).client()).create("visitor", {});
+  await last.start();
+  await site.cluster.converged(3);
+  assert.equal(await (await early.client()).get("ended"), undefined);
+  const isAside = ({ node }: SidecarProcess) => site.filesOf(node).includes("set-aside");
+  assert.deepEqual([early, last].map(isAside), [true, false]);
 });

@@ -1,6 +1,6 @@
 /** Sessions that survive on disk, with real sidecars that are killed. */
 import assert from "node:assert/strict";
-import { readFileSync, writeFileSync } from "node:fs";
+import { rmSync } from "node:fs";
 import { join } from "node:path";
 import { test } from "node:test";
 import { Prng } from "../../../src/base/prng.ts";
@@ -72,36 +72,36 @@ test("after power cuts under load, every acknowledged write is on all nodes", as
   }
 });
 
-test("files older than the tombstone retention are used only if there are no peers", async () => {
+test("files from before a dropped logout are set aside, and doctor's command loads them", async () => {
   const site = await DiskSite.open();
   try {
-    const retentionMs = 1_000;
-    const short = { SESSIONCAST_SESSIONS_TOMBSTONE_RETENTION_MS: String(retentionMs) };
-    const old = await site
-      .add("app-1", { ...short, SESSIONCAST_GOSSIP_DISCOVERY_MS: "3s" })
-      .start();
-    const other = await site.add("app-2", short).start();
+    const small = {
+      SESSIONCAST_SESSIONS_TOMBSTONE_RETENTION_MS: "1s",
+      SESSIONCAST_SESSIONS_TOMBSTONES_MAX: "1",
+    };
+    const old = await site.add("app-1", small).start();
+    const other = await site.add("app-2", small).start();
     const client = await other.client();
-    for (const id of ["kept", "ended"]) await client.create(id, {});
-    await site.cluster.converged(2);
+    for (const id of ["kept", "dropped", "ended"]) await client.create(id, {});
+    await site.cluster.converged(3);
     await site.written(old);
     await old.kill("SIGKILL");
-    const killedMs = Date.now();
-    await client.destroy("ended");
-    const isOld = async () => {
-      const { sessions } = await other.stats();
-      return sessions.tombstones === 0 && Date.now() > killedMs + 2 * retentionMs;
-    };
-    await eventually(isOld, "nobody remembers the logout");
+    await eventually(
+      () => other.log.includes("peer_down"),
+      "the files are older than the retention",
+    );
+    for (const id of ["dropped", "ended"]) await client.destroy(id);
     await old.start();
-    assert.match(old.log, /disk_too_old/);
-    assert.equal(await (await old.client()).get("ended"), undefined);
     await site.cluster.converged(1);
-    await site.written(old);
-    await Promise.all([old.kill("SIGKILL"), other.kill("SIGKILL")]);
-    const againMs = Date.now();
-    await eventually(() => Date.now() > againMs + 2 * retentionMs, "the files are old");
-    assert.equal(await (await (await old.start()).client()).count(), 1);
+    const aside = join(site.directoryOf("app-1"), "set-aside");
+    const run = (...words: string[]) => runCommand([...words, "--socket", old.socket]);
+    const advice = async () => (await run("doctor")).stdout.replace(/\s+/g, " ");
+    await eventually(async () => (await advice()).includes(`import --even-old ${aside}`), "doctor");
+    assert.match((await run("import", aside)).stderr, /add --even-old/);
+    assert.equal((await run("import", "--even-old", aside)).code, 0);
+    await eventually(async () => (await client.get("dropped")) !== undefined, "they are loaded");
+    rmSync(aside, { recursive: true });
+    await eventually(async () => !(await advice()).includes("--even-old"), "the warning ends");
   } finally {
     await site.close();
   }
@@ -125,21 +125,19 @@ test("the recent files of a node that has long been cut off undo no logout", asy
     const cutOff = site.add("app-1", { ...short, SESSIONCAST_GOSSIP_PORT: `${elsewhere.port}` });
     const cutOffClient = await (await cutOff.start()).client();
     await (await other.client()).destroy("ended");
+    await client.create("control", {});
+    await client.destroy("control");
     await other.kill();
     await other.start();
-    const isForgotten = async () => {
+    const isRetentionOver = async () => {
       await client.set("new here", { at: Date.now() });
       await cutOffClient.set("new there", { at: Date.now() });
-      return (await stays.stats()).sessions.tombstones === 0;
+      return (await client.set("control", {})).applied;
     };
-    await eventually(isForgotten, "nobody remembers the logout");
+    await eventually(isRetentionOver, "the retention is over");
     await cutOff.kill();
     await away.start();
-    // On a very slow machine the files are too old by now, and are not read at all.
-    if (!away.log.includes("disk_too_old")) {
-      await eventually(() => / long_split /.test(stays.log), "the side that prevails warns");
-      await eventually(async () => (await client.get("new there")) !== undefined, "it merges");
-    }
+    await eventually(async () => (await client.get("new there")) !== undefined, "it merges");
     for (const reader of [client, await away.client()]) {
       assert.equal(await reader.get("ended"), undefined);
       assert.notEqual(await reader.get("kept"), undefined);
@@ -149,7 +147,7 @@ test("the recent files of a node that has long been cut off undo no logout", asy
   }
 });
 
-test("outdated files beside newer ones are kept, and reported", async () => {
+test("old files beside the newer ones of another cluster are loaded", async () => {
   const site = await DiskSite.open();
   try {
     const retentionMs = 1_000;
@@ -171,15 +169,6 @@ test("outdated files beside newer ones are kept, and reported", async () => {
     await site.written(other);
     await other.kill("SIGKILL");
     await node.start();
-    const isNamed = async () =>
-      /older than .*--even-old/.test((await node.stats()).warnings.join());
-    await eventually(isNamed, "the files are named");
-    await site.written(node);
-    const files = site.filesOf("app");
-    const pieces = files.map((name) => readFileSync(join(site.directoryOf("app"), name)));
-    const file = join(site.cluster.directory, "all");
-    writeFileSync(file, Buffer.concat(pieces));
-    await runCommand(["import", "--even-old", "--socket", node.socket, file]);
     assert.equal(await (await node.client()).count(), 40);
   } finally {
     await site.close();

@@ -21,6 +21,7 @@ const releases = [
   { version: "0.3.0", commit: "533158f", hasBackingStore: true },
   { version: "0.4.0", commit: "d461297b", hasBackingStore: true },
   { version: "0.5.0", commit: "15e6bd2f", hasBackingStore: true },
+  { version: "0.6.0", commit: "38175b00", hasBackingStore: true },
 ];
 
 const users = Array.from({ length: 60 }, (_, user) => user);

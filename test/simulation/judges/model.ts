@@ -155,14 +155,22 @@ export class ModelSession {
   forgetAtMs(tombstoneRetentionMs: number): number {
     const endMs = this.endMs(tombstoneRetentionMs);
     const marks = [...this.cells.keys()].filter(isMarkKey);
-    if (!this.alive || marks.length === 0) return endMs;
-    const seconds = Math.max(...marks.map((key) => Number.parseInt(key.slice(-6), 36)));
+    if (!this.cells.has(lifeKey)) return endMs;
+    const seconds = Math.max(0, ...marks.map((key) => Number.parseInt(key.slice(-6), 36)));
     const times = [lifeKey, expiryKey].map((key) => this.cells.get(key)?.time ?? 0);
-    const keptMs = wallOf(Math.max(...times)) + 1_000 * seconds;
+    const keepMs = Math.max(1_000 * seconds, this.#deletedLifetimeMs());
+    const keptMs = keepMs && wallOf(Math.max(...times)) + keepMs;
     return keptMs > endMs + limits.expirySlotMs ? keptMs : endMs;
   }
 
-  /** The same without keep marks. No client sees a session from then on. */
+  /** The TTL that a tombstone's session was last given, unless the tombstone has a term. */
+  #deletedLifetimeMs(): number {
+    const { idleMs, deadlineMs } = this.idle;
+    if (this.alive || deadlineMs === 0 || this.absoluteDeadlineMs % 16 >= 4) return 0;
+    return deadlineMs + grantedMs(idleMs) - wallOf(this.cells.get(expiryKey)?.time ?? 0);
+  }
+
+  /** The same without older copies. No client sees a session from then on. */
   endMs(tombstoneRetentionMs: number): number {
     const life = this.cells.get(lifeKey);
     if (life === undefined) {

@@ -824,9 +824,9 @@ const stubs: readonly PlantedBug[] = [
   {
     name: "an eviction leaves no stub",
     file: "core/store/store.js",
-    find: `const isExpired = record.place === "expired";
+    find: `const { place } = record;
         this.#unlink(record);`,
-    replace: `const isExpired = record.place === "expired";
+    replace: `const { place } = record;
         this.#unlink(record);
         return;`,
     why: "a node without room says that there is no session while a peer has it",
@@ -1769,6 +1769,7 @@ const logins: readonly PlantedBug[] = [
   },
 ];
 
+const oldCopies = "simulation/scenarios/replication/old-copies";
 const away = "simulation/scenarios/time/absences";
 const absences: readonly PlantedBug[] = [
   {
@@ -1796,28 +1797,92 @@ const absences: readonly PlantedBug[] = [
     test: away,
   },
   {
-    name: "no absence is too long",
-    file: "core/reunion/reunion.js",
-    find: "return apartMs > Math.max(",
-    replace: "return false && Math.max(",
-    why: "a node that returns after the retention undoes logouts",
-    test: away,
+    name: "old copies: a tombstone ends with the retention",
+    file: "core/store/expiry/lifetime.js",
+    find: "dueMs > 0 && hasLife(state)",
+    replace: "dueMs > 0 && state.life.alive",
+    why: "an old disk undoes logouts",
+    test: oldCopies,
   },
   {
-    name: "both of two equal sides yield",
-    file: "core/reunion/sides.js",
-    find: "own.eldest < other.eldest",
-    replace: "false",
-    why: "neither side shows its old sessions to the other, and they never merge",
-    test: away,
+    name: "old copies: a keep mark ends with the retention",
+    file: "core/store/expiry/older-copies.js",
+    find: "wallMs + protocolLimits.durationMsMax",
+    replace: "wallMs + this.#store.tombstoneRetentionMs",
+    why: "an old disk undoes a shorter TTL",
+    test: oldCopies,
   },
   {
-    name: "nodes that never met count as long apart",
-    file: "core/reunion/history.js",
-    find: "Math.max(0, ...shared) || undefined",
-    replace: "Math.max(wallMs - 30_000, ...shared)",
-    why: "new servers that started without the old ones end their sessions",
-    test: away,
+    name: "old copies: a tombstone ignores the absolute deadline",
+    file: "core/store/expiry/older-copies.js",
+    find: "const life = capped(next.life);",
+    replace: "const life = next.life;",
+    why: "short sessions leave tombstones for weeks",
+    test: oldCopies,
+  },
+  {
+    name: "old copies: clients see an aged tombstone",
+    file: "core/commands/sessions.js",
+    find: 'held !== undefined && held.place === "tombstones"',
+    replace: "held?.hasEnded && !held.life.alive",
+    why: "an id is refused for weeks",
+    test: oldCopies,
+  },
+  {
+    name: "old copies: no disk is outdated",
+    file: "core/store/expiry/horizon.js",
+    find: "ends[kind] > writtenMs &&",
+    replace: "false &&",
+    why: "a disk undoes a dropped logout",
+    test: oldCopies,
+  },
+  {
+    name: "old copies: every old disk is outdated",
+    file: "core/store/expiry/horizon.js",
+    find: "ends[kind] > writtenMs &&",
+    replace: 'kind !== "dropped" &&',
+    why: "a weekend costs all sessions",
+    test: oldCopies,
+  },
+  {
+    name: "old copies: digests always include aged tombstones",
+    file: "core/time/histories.js",
+    find: "store.trie.omitsAged = omitsAged;",
+    replace: "",
+    why: "nodes never fall quiet beside a full one",
+    test: oldCopies,
+  },
+  {
+    name: "old copies: an omitted tombstone is not offered",
+    file: "core/intake.js",
+    find: "this.#hooks.offer(peer, ended);",
+    replace: "",
+    why: "a returning node keeps a session that has ended",
+    test: oldCopies,
+  },
+  {
+    name: "old copies: a tie of starting nodes goes to the later time",
+    file: "core/time/clock-groups.js",
+    find: "return left.aheadMs - right.aheadMs;",
+    replace: "return right.aheadMs - left.aheadMs;",
+    why: "one clock that is ahead ends all sessions",
+    test: oldCopies,
+  },
+  {
+    name: "old copies: a time before the last write is credible",
+    file: "core/time/time-agreement.js",
+    find: " && leastMs >= writtenMs",
+    replace: "",
+    why: "a clock that is behind revives sessions",
+    test: oldCopies,
+  },
+  {
+    name: "old copies: a starting node sweeps by its own clock",
+    file: "core/sweep.js",
+    find: " && !join.doubtsTime(monotonicMs)",
+    replace: "",
+    why: "sessions that only its disk has are lost",
+    test: oldCopies,
   },
   {
     name: "a stopping node always takes its writes for the only copies",

@@ -1,7 +1,8 @@
 import assert from "node:assert/strict";
 import type { Socket } from "node:net";
 import { setImmediate as turn } from "node:timers/promises";
-import { BlockScanner } from "../../../src/disk/block-scanner.ts";
+import { saltMark } from "../../../src/disk/block-head.ts";
+import { BlockScanner, type ScannedBlock } from "../../../src/disk/block-scanner.ts";
 import { BlockOpener, BlockSealer } from "../../../src/disk/block-seal.ts";
 import { DiskLog, type DiskWork } from "../../../src/disk/disk-log.ts";
 import { inReadingOrder } from "../../../src/disk/file-names.ts";
@@ -26,7 +27,10 @@ export class SoakHost {
   #socket = new FakeSocket(true, () => {});
   #log: DiskLog | undefined;
   #past: Past | undefined;
+  #survivors: string[] = [];
   #salts = 0;
+  /** How often the files were set aside. */
+  setAside = 0;
 
   constructor(cluster: VirtualCluster, node: VirtualNode, hasDisk: boolean) {
     this.#cluster = cluster;
@@ -42,6 +46,17 @@ export class SoakHost {
     return this.#server?.databases.garbage;
   }
 
+  /** Copies the directory of the stopped node. The returned function puts that copy back. */
+  image(): () => void {
+    const copy = [...(this.#files ?? [])].map(([name, parts]) => [name, [...parts]] as const);
+    const small = [this.#past, this.#survivors] as const;
+    return () => {
+      this.#files?.clear();
+      for (const [name, parts] of copy) this.#files?.set(name, [...parts]);
+      [this.#past, this.#survivors] = small;
+    };
+  }
+
   start(): void {
     this.node.start();
     if (this.#files !== undefined) this.#openDisk(this.#files);
@@ -53,7 +68,8 @@ export class SoakHost {
   async stop(how: "kill" | "leave"): Promise<void> {
     this.flushDisk();
     this.#log = undefined;
-    this.#past = this.node.replica.reunion.past;
+    this.#past = this.node.replica.histories.excerpt(this.node.now.wallMs);
+    this.#survivors = this.node.replica.evidence.membersToRecall();
     this.#socket.destroy();
     await this.#server?.close();
     this.node[how]();
@@ -91,29 +107,44 @@ export class SoakHost {
   }
 
   #openDisk(files: Map<string, Buffer[]>): void {
-    const { store, restoration, time } = this.node.replica;
+    const { store, restoration, time, diskCheck } = this.node.replica;
     const newSealer = () => {
       const salt = Buffer.alloc(16);
-      salt.writeUInt32BE(++this.#salts);
+      saltMark.copy(salt);
+      salt.writeUInt32BE(++this.#salts, saltMark.length);
       return new BlockSealer(ring.use, sealed, salt, time);
     };
-    this.#log = new DiskLog({ store, flushMs: 0, newSealer, wake: () => {} });
-    this.#log.open(this.#listFiles());
+    const log = new DiskLog({ store, flushMs: 0, newSealer, wake: () => {} });
+    log.open(this.#listFiles());
     restoration.begin();
-    if (this.#past !== undefined) this.node.replica.reunion.adopt(this.#past, this.node.now);
-    for (const name of inReadingOrder([...files.keys()])) {
-      const scanner = new BlockScanner(new BlockOpener(ring, sealed));
-      for (const part of [...(files.get(name) ?? []), undefined]) {
-        scanner.feed(part);
-        for (let block = scanner.next(); block !== undefined; block = scanner.next()) {
-          if (block.content.length > 0)
-            restoration.take(block.content, block.wallMs, this.node.now);
-        }
-      }
+    let last: ScannedBlock | undefined;
+    for (const block of blocksOf(files)) if (block.wallMs >= (last?.wallMs ?? 0)) last = block;
+    const read = (isOutdated: boolean) => {
+      for (const { content, wallMs } of blocksOf(files))
+        restoration.take(content, wallMs, this.node.now, isOutdated);
+      if (isOutdated) files.clear();
+      this.setAside += Number(isOutdated);
+      restoration.end();
+      log.begin(!isOutdated);
+      this.#log = log;
+      this.node.wake();
+    };
+    if (last === undefined) return void read(false);
+    restoration.resumeTime(last, this.node.now);
+    this.node.replica.evidence.recall(this.#survivors);
+    const decided = (isOutdated: boolean) =>
+      this.#cluster.at(this.#cluster.nowMs, () => read(isOutdated));
+    diskCheck.begin({ ...last, past: this.#past, decided }, this.node.now);
+  }
+}
+
+function* blocksOf(files: Map<string, Buffer[]>): Generator<ScannedBlock> {
+  for (const name of inReadingOrder([...files.keys()])) {
+    const scanner = new BlockScanner(new BlockOpener(ring, sealed));
+    for (const part of [...(files.get(name) ?? []), undefined]) {
+      scanner.feed(part);
+      for (let block = scanner.next(); block !== undefined; block = scanner.next()) yield block;
     }
-    restoration.end();
-    this.#log.begin(true);
-    this.node.wake();
   }
 }
 

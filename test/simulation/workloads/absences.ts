@@ -1,7 +1,8 @@
 /**
  * Users log in, save and log out while some nodes are away: paused with any of their clocks stopped,
- * restarted behind a partition, or gone for longer than the retention. Afterwards every node has to
- * show what one server would.
+ * restarted behind a partition, split up, switched off, or put back to an old disk. Absences and
+ * lifetimes lie on both sides of the retention. Afterwards every node has to show what one server
+ * that saw all writes would.
  */
 import { Prng } from "../../../src/base/prng.ts";
 import { classifier } from "../../../src/local/eviction-classes.ts";
@@ -13,7 +14,13 @@ import { hold } from "../judges/violation.ts";
 import { SoakHost } from "../soak/soak-host.ts";
 import { oneOf, prngFor, scaled } from "../world/chance.ts";
 
-const stories = ["pause", "restart in a partition", "long pause", "long split"] as const;
+const stories = [
+  "pause",
+  "restart in a partition",
+  "long pause",
+  "long split",
+  "long history",
+] as const;
 
 export interface AbsenceOptions {
   readonly seed: number;
@@ -26,11 +33,15 @@ export interface AbsenceOptions {
 
 export function drawAbsences(seed: number, nodes?: number): AbsenceOptions {
   const prng = prngFor(seed, "absences");
+  const story = stories[seed % stories.length] as AbsenceOptions["story"];
   return {
     seed,
     nodes: nodes ?? oneOf(prng, [2, 2, 3, 3, 3, 4, 5, 8]),
-    story: stories[seed % stories.length] as AbsenceOptions["story"],
-    storage: oneOf(prng, ["none", "none", "disks", "backing"] as const),
+    story,
+    storage:
+      story === "long history"
+        ? "disks"
+        : oneOf(prng, ["none", "none", "disks", "backing"] as const),
     isUnicast: prng.chance(0.4),
     loss: oneOf(prng, [0, 0, 0.02]),
   };
@@ -38,6 +49,7 @@ export function drawAbsences(seed: number, nodes?: number): AbsenceOptions {
 
 const shortRetentionMs = 40_000;
 const dayMs = 86_400_000;
+const lifetimesMs = [20_000, 100_000, 300_000, 14 * dayMs, 14 * dayMs, 60 * dayMs, Infinity];
 
 export class Absences {
   readonly model = new LifetimeModel();
@@ -46,6 +58,7 @@ export class Absences {
   readonly #cluster: VirtualCluster;
   readonly #hosts: readonly SoakHost[];
   readonly #keys: string[] = [];
+  readonly #images = new Map<SoakHost, () => void>();
   #values = 0;
 
   constructor(options: AbsenceOptions) {
@@ -71,8 +84,9 @@ export class Absences {
     useLimits({ repairRingDatagramsMax: 16 });
     try {
       for (const host of this.#hosts) this.#start(host);
+      if (this.#options.storage === "disks") this.#keepFlushing();
       this.#settle();
-      for (let round = 0; round < 2; round++) {
+      for (let round = 0; round < (this.#options.story === "long history" ? 5 : 2); round++) {
         await this.#logIn(this.#hosts, 30);
         this.#cluster.advance(limits.cautionMs);
         await this.#tell();
@@ -85,12 +99,19 @@ export class Absences {
     }
   }
 
+  #keepFlushing(): void {
+    for (const host of this.#hosts) if (!host.node.isPaused) host.flushDisk();
+    this.#cluster.at(this.#cluster.nowMs + 500, () => this.#keepFlushing());
+  }
+
   #tell(): Promise<void> {
     const prng = this.#prng;
     const { story } = this.#options;
     if (story === "pause") return this.#pause(scaled(prng, 300, 60_000));
     if (story === "long pause") return this.#pause(shortRetentionMs + 20_000);
-    return story === "long split" ? this.#splitForLong() : this.#restartInPartition();
+    if (story === "restart in a partition") return this.#restartInPartition();
+    if (story === "long split" || prng.chance(0.2)) return this.#split();
+    return this.#images.size > 0 && prng.chance(0.5) ? this.#bootOldImage() : this.#startCold();
   }
 
   /** Returns a random part of the hosts, and the rest. */
@@ -141,34 +162,73 @@ export class Absences {
     cluster.advance(60_000);
   }
 
-  /** The smaller side, or of two equal ones the one that serves far less, has to give way. */
-  async #splitForLong(): Promise<void> {
+  /** Two or three sides serve their own users, or nobody. */
+  async #split(): Promise<void> {
     const [prng, cluster] = [this.#prng, this.#cluster];
-    const [small, large] = this.#divide(1 + prng.below(this.#hosts.length >> 1));
+    const [small, rest] = this.#divide(1 + prng.below(this.#hosts.length >> 1));
+    const sides =
+      rest.length > 1 && prng.chance(0.5) ? [small, rest.splice(1), rest] : [small, rest];
+    const sideOf = (index: number) =>
+      sides.find((side) => side.some(({ node }) => node.index === index));
     const old = this.#alive();
-    const [ofSmall, ofLarge] = [old.slice(0, 5), old.slice(5)];
-    this.#cut(small);
+    cluster.linked = (from, to) => sideOf(from) === sideOf(to);
     cluster.advance(2_000);
-    for (let left = 15; left > 0; left--) {
-      await this.#change(oneOf(prng, large), ofLarge.pop() as string);
-      cluster.advance(1_000);
+    const serving = sides.filter((side) => side === rest || prng.chance(0.7));
+    for (const key of old.slice(0, 20)) {
+      await this.#change(oneOf(prng, oneOf(prng, serving)), key);
+      cluster.advance(500);
     }
-    const isBusy = small.length < large.length && prng.chance(0.7);
-    for (let step = 0; step < 12; step++) {
-      await this.#logIn(large, 1);
-      if (isBusy || step === 11) await this.#logIn(small, 1);
-      if (step === 11) for (const key of ofSmall) await this.#change(oneOf(prng, small), key);
+    for (let steps = oneOf(prng, [2, 12, 12, 30]); steps > 0; steps--) {
+      for (const side of serving) await this.#logIn(side, 1);
       cluster.advance(5_000);
     }
     const hasDisks = this.#options.storage === "disks";
-    if ((large.length > 1 || hasDisks) && prng.chance(0.5)) await this.#restart(large);
-    if ((small.length > 1 || hasDisks) && prng.chance(0.5)) await this.#restart(small);
+    for (const side of sides) {
+      if ((side.length > 1 || hasDisks) && prng.chance(0.5)) await this.#restart(side);
+    }
     // A reboot may be what mends the network.
     const rebooted = hasDisks && prng.chance(0.5) ? oneOf(prng, this.#hosts) : undefined;
     await rebooted?.stop("kill");
     this.#cut([]);
     if (rebooted !== undefined) this.#start(rebooted);
     cluster.advance(25_000);
+  }
+
+  /** The nodes stop one by one while users go on. They start in any order, one maybe with a wrong clock. */
+  async #startCold(): Promise<void> {
+    const [prng, cluster, { length }] = [this.#prng, this.#cluster, this.#hosts];
+    const [stopping] = this.#divide(length);
+    for (const host of stopping) {
+      for (let left = 4; left > 0; left--) await this.#change(host, oneOf(prng, this.#alive()));
+      await this.#logIn([host], 3);
+      cluster.advance(scaled(prng, 1_000, 2 * shortRetentionMs));
+      await host.stop(oneOf(prng, ["kill", "leave"] as const));
+      if (!this.#images.has(host)) this.#images.set(host, host.image());
+      cluster.advance(limits.cautionMs);
+    }
+    cluster.advance(scaled(prng, 1_000, 10 * shortRetentionMs));
+    // Without a list of peers, the node that stopped last waits for no other, and trusts its clock.
+    const { node } = oneOf(prng, this.#options.isUnicast ? stopping : stopping.slice(0, -1));
+    node.machineAheadMs = oneOf(prng, [0, 0, 7_200_000, -7_200_000]);
+    for (const host of this.#divide(length)[0]) {
+      this.#start(host);
+      cluster.advance(prng.below(2_000 / length));
+    }
+    this.#settle();
+    node.machineAheadMs = 0;
+  }
+
+  /** A host gets an old copy of its disk, with which it may first run alone. */
+  async #bootOldImage(): Promise<void> {
+    const [host, putBack] = oneOf(this.#prng, [...this.#images]);
+    await host.stop("leave");
+    putBack();
+    if (this.#prng.chance(0.5)) this.#cut([host]);
+    this.#start(host);
+    this.#cluster.advance(10_000);
+    if (this.#prng.chance(0.5)) await this.#restart([host]);
+    this.#cut([]);
+    this.#cluster.advance(25_000);
   }
 
   /** With `isOneWay`, the side still hears the others. */
@@ -208,7 +268,9 @@ export class Absences {
 
   async #logIn(hosts: readonly SoakHost[], count: number): Promise<void> {
     for (let left = count; left > 0; left--) {
-      const key = `sess:${String(this.#keys.length).padStart(32, "a")}`;
+      // The deletion of other keys needs a coordinator, which a mute node does not reach.
+      const isOther = this.#options.story.startsWith("long") && this.#prng.chance(0.3);
+      const key = `${isOther ? "other" : "sess"}:${String(this.#keys.length).padStart(32, "a")}`;
       this.#keys.push(key);
       await this.#change(oneOf(this.#prng, hosts), key, "save");
     }
@@ -221,9 +283,9 @@ export class Absences {
   ): Promise<string> {
     const sentMs = this.#cluster.nowMs;
     const value = kind === "save" ? `v${this.#values++}` : this.model.at(key, sentMs)?.value;
-    const ttlMs = kind === "save" ? 30 * dayMs : 3_000;
+    const ttlMs = kind === "save" ? oneOf(this.#prng, lifetimesMs) : 3_000;
     const command = {
-      save: ["SET", key, `${value}`, "PX", `${ttlMs}`],
+      save: ["SET", key, `${value}`, ...(ttlMs < Infinity ? ["PX", `${ttlMs}`] : [])],
       delete: ["DEL", key],
       shorten: ["PEXPIRE", key, `${ttlMs}`],
     }[kind];

@@ -235,7 +235,11 @@ export class CheckedClient {
     }
     const { wallMs } = now;
     const { may, must } = life.stores.visibility(id, wallMs);
-    const dead = life.stores.known(id)?.dead === true;
+    const known = life.stores.known(id);
+    // An ended id is free again with the first sweep after the retention.
+    const isFree =
+      known && isOver(known.endMs(node.retentionMs), wallMs) && life.replica.store.hasExpired(id);
+    const dead = known?.dead === true && !isFree;
     this.#shell.waits.forgetIfLost(id);
     const { outcome, written } = life.stores.writing([id], () => command(life.replica, now));
     const [delta] = written;

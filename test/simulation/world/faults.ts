@@ -49,6 +49,9 @@ export class Faults {
     else this.#recur("narrow", network.narrow, (_prng, forMs) => this.#narrowFor(forMs));
     this.#recur("move", network.move, (prng) => this.#move(prng));
     this.#recur("crash", node.crash, (prng, forMs) => this.#crash(prng, forMs));
+    this.#recur("outage", this.#shell.options.outage ?? null, (prng, forMs) =>
+      this.#cutPower(prng, forMs),
+    );
     this.#recur("pause", node.pause, (prng, forMs) => this.#pause(prng, forMs));
     this.#recur("step", clocks.step, (prng, forMs) => this.#step(prng, forMs));
     if (network.replay !== null) {
@@ -134,14 +137,15 @@ export class Faults {
 
   #partition(prng: Prng, forMs: number): void {
     const { nodes, network, options } = this.#shell;
-    const side = nodes.map(() => prng.chance(0.5));
+    const side = nodes.map(() => Number(prng.chance(0.5)));
+    if (options.splitsInThree) for (const { index } of nodes) side[index] = prng.below(3);
     const alone = prng.chance(0.3) ? prng.below(nodes.length) : -1;
-    if (alone >= 0) for (const node of nodes) side[node.index] = node.index === alone;
+    if (alone >= 0) for (const node of nodes) side[node.index] = Number(node.index === alone);
     const links = new Set<number>();
     for (const from of nodes) {
       for (const to of nodes) {
         if (side[from.index] === side[to.index]) continue;
-        if (options.network.partition?.symmetric === true || side[from.index] === true) {
+        if (options.network.partition?.symmetric === true || side[from.index] === 1) {
           links.add(network.linkOf(from.index, to.index));
         }
       }
@@ -217,6 +221,15 @@ export class Faults {
       node.crash();
     }
     this.#later(forMs, () => this.#start(node));
+  }
+
+  /** All nodes die, and start again in any order. */
+  #cutPower(prng: Prng, forMs: number): void {
+    for (const node of this.#shell.nodes.filter(({ running }) => running)) {
+      this.lose(node);
+      node.crash();
+      this.#later(forMs + between(prng, 0, 4_000), () => this.#start(node));
+    }
   }
 
   /** A rolling restart: whenever all are ready, the oldest node is next, which is the coordinator. */

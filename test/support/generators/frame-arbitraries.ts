@@ -208,6 +208,13 @@ export const frames: fc.Arbitrary<Frame> = fc.oneof(
     eldest: bootIds,
     contacts: fc.array(fields({ tag: u32, atMs: u48, isLost: fc.boolean() }), { minLength: 1 }),
     uses: fc.array(fields({ atMs: u48, changes: u32 }), { maxLength: limits.historyUsesMax }),
+  }).chain((frame) => {
+    const ends = fields({ dropped: u48, unaged: u48, endless: u48 });
+    const storage = fields({ ends, writtenMs: u48, hasDroppedAged: fc.boolean() });
+    return fc.oneof(
+      fc.constant(frame),
+      storage.map((storage) => ({ ...frame, storage })),
+    );
   }),
   fields({
     tag: fc.constant(Tag.missed),

@@ -7,7 +7,6 @@ import type { Address } from "../../../src/core/outbox.ts";
 import type { Need, Resolved } from "../../../src/core/reads/doubts.ts";
 import type { ReplicaOptions } from "../../../src/core/replica.ts";
 import { Replica } from "../../../src/core/replica.ts";
-import { announcement, Feature } from "../../../src/protocol/features.ts";
 import { type BootId, type Frame, type Heartbeat, Tag } from "../../../src/protocol/frames.ts";
 import type { SessionDelta } from "../../../src/session/record.ts";
 import { stampTimeOf } from "../../../src/session/stamp.ts";
@@ -184,12 +183,6 @@ export function withReadyPeer(options: Partial<ReplicaOptions> = {}): LoneReplic
   lone.outbox.takeSent();
   lone.outbox.takeEvents();
   return lone;
-}
-
-/** The peer announces the features of 0.5.0, so it is served without an exchange of histories. */
-export function announceWithoutHistory(lone: LoneReplica): void {
-  lone.receive({ ...announcement(), index: announcement().index & ~Feature.history });
-  lone.outbox.takeSent();
 }
 
 export function blockOf(deltas: readonly SessionDelta[]): Uint8Array {

@@ -7,7 +7,7 @@ import { isPast } from "../../../src/core/store/expiry/expiry-wheel.ts";
 import { forgetAtMs, isVisible } from "../../../src/core/store/expiry/lifetime.ts";
 import { Store, type StoreOptions } from "../../../src/core/store/store.ts";
 import { measureBytes, type StoredRecord } from "../../../src/core/store/stored-record.ts";
-import { fingerprintOf } from "../../../src/session/fingerprint.ts";
+import { fingerprintOf, xorInto } from "../../../src/session/fingerprint.ts";
 import {
   findAttribute,
   hasLife,
@@ -102,6 +102,13 @@ export function recordsOf(store: Store, level = 0, prefix = 0): StoredRecord[] {
 /** Everything that holds of a store whatever was done to it. */
 export function assertSound(store: Store): void {
   const records = recordsOf(store);
+  const young = { ...store.trie.root };
+  for (const { place, fingerprint } of records) if (place === "aged") xorInto(young, fingerprint);
+  if (store.tombstoneCount > 0) {
+    store.trie.omitsAged = true;
+    assert.deepEqual(store.trie.root, young, "the digest can omit exactly the aged tombstones");
+    store.trie.omitsAged = false;
+  }
   const digest = { high: 0, low: 0 };
   let alive = 0;
   let bytes = 0;
@@ -120,7 +127,7 @@ export function assertSound(store: Store): void {
     assert(store.has(record.id) && found !== undefined, "what hangs in a leaf is found by its id");
     assert.equal(canonical(found), canonical(record));
     const dead = !record.life.alive && record.life.stamp.time > 0;
-    assert.equal(record.place, dead ? "tombstones" : "sessions");
+    assert.match(record.place, dead ? /tombstones|aged/ : /sessions/);
     if (dead) continue;
     assert.equal(record.bytes, measureBytes(record));
     bytes += record.bytes;

@@ -8,7 +8,6 @@ import type { SessionDelta } from "../../../src/session/record.ts";
 import { limits } from "../../support/limits.ts";
 import { hashKey } from "../../support/replica/hash-key.ts";
 import {
-  announceWithoutHistory,
   blockOf,
   created,
   LoneReplica,
@@ -47,7 +46,7 @@ function ended(lone: LoneReplica): boolean | undefined {
 
 /** What a peer that asks for it is told. */
 function answerOf(lone: LoneReplica): number | undefined {
-  announceWithoutHistory(lone);
+  lone.outbox.takeSent();
   lone.receive({ tag: Tag.fetch, nonce: 1, id: "s" });
   return onlyOf(lone.outbox.takeSent()).frames[0]?.tag;
 }

@@ -38,8 +38,6 @@ test("a donor sends at most one window, whatever a credit claims", () => {
     restoringUntilMs: () => undefined,
     isDispensable: () => true,
     isCatchingUp: () => false,
-    withholds: () => false,
-    hiddenTime: () => 0,
   });
   const peer = new PeerEntry("e".repeat(24), "p:1", 0, new Prng(1));
   const want = { tag: Tag.want, transfer: 1, ranges: [{ level: 0, prefix: 0 }] };

@@ -6,7 +6,7 @@ import { limits } from "../../support/limits.ts";
 import { peerBoot, peerHeartbeat, withReadyPeer } from "../../support/replica/lone-replica.ts";
 import { VirtualCluster, type VirtualNode } from "../../support/virtual-cluster.ts";
 
-const byDefault = { idleMs: undefined, absoluteMs: undefined };
+const brief = { idleMs: 1_000, absoluteMs: undefined };
 const [shortMs, longMs] = [4_000, 120_000];
 const awayMs = limits.downAfterMs + limits.retentionFallsAfterMs;
 
@@ -20,7 +20,7 @@ function cluster(): VirtualCluster {
 }
 
 function destroyOn(node: VirtualNode, nodes: VirtualCluster): void {
-  node.replica.sessions.create("s", [], byDefault, nodes.now);
+  node.replica.sessions.create("s", [], brief, nodes.now);
   node.replica.sessions.destroy("s", nodes.now);
   node.wake();
 }

@@ -4,7 +4,6 @@ import { framed } from "../../../src/core/reconcile/block-assembler.ts";
 import { type Chunk, type Credit, type Frame, Tag } from "../../../src/protocol/frames.ts";
 import { limits } from "../../../src/protocol/limits.ts";
 import {
-  announceWithoutHistory,
   blockOf,
   created,
   LoneReplica,
@@ -204,7 +203,6 @@ test("a donor's refusal is expected once per request", () => {
 
 test("credits are expected only for sent chunks, until the transfer ends", () => {
   const lone = withReadyPeer();
-  announceWithoutHistory(lone);
   const transfer = 5;
   lone.receive({ tag: Tag.want, transfer, ranges: [all] });
   const sent = lone.outbox.framesOf(Tag.chunk).length;

@@ -1,11 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import {
-  journalName,
-  lacksRanges,
-  snapshotName,
-  withoutOutdated,
-} from "../../../src/disk/file-names.ts";
+import { journalName, lacksRanges, snapshotName } from "../../../src/disk/file-names.ts";
 import { clusterIdentity, Keyring } from "../../../src/wire/keyring.ts";
 import { testKey } from "../../support/generators/test-keys.ts";
 import { limits } from "../../support/limits.ts";
@@ -64,14 +59,6 @@ test("equal contents encrypt differently, within a file and across files", () =>
   const bodies = [sealer.seal(content, 1), sealer.seal(content, 1), sealerOf(2).seal(content, 1)];
   const seen = new Set(bodies.map((block) => block.subarray(48, 56).toString("hex")));
   assert.equal(seen.size, 3);
-});
-
-test("old files that a newer snapshot has replaced are not read, and their successors are", () => {
-  const names = ["0000000002.snapshot", "0000000003.journal", "0000000005.snapshot"];
-  const files = [...names, "0000000006.journal"].map((name) => ({ name }));
-  const isOld = (name: string) => name !== "0000000006.journal";
-  assert.deepEqual(withoutOutdated(files, isOld), ["0000000005.snapshot", "0000000006.journal"]);
-  assert.equal(withoutOutdated(files, () => false).length, 4);
 });
 
 test("missing snapshots are noticed, unless journals go back to the beginning", () => {

@@ -1,7 +1,8 @@
-import { createReadStream } from "node:fs";
+import { createReadStream, type Stats } from "node:fs";
 import { stat } from "node:fs/promises";
 import { codeOf } from "../../../base/error-code.ts";
 import { OperatorError } from "../../../base/operator-error.ts";
+import { Directory } from "../../../disk/directory.ts";
 import { isUrl } from "../../../redis-connector/engine-url.ts";
 import { type Command, UsageError } from "../../arguments/command.ts";
 import { socketOption } from "../../arguments/shared-options.ts";
@@ -20,7 +21,7 @@ const options = {
   "even-old": {
     type: "boolean",
     default: false,
-    describe: "Accept a file older than the tombstone retention; this may undo logouts",
+    describe: "Accept a file that is older than forgotten logouts; this may undo them",
   },
 } as const;
 
@@ -33,7 +34,8 @@ export const importCommand: Command<typeof options, { file: string }> = {
       .positional("file", {
         type: "string",
         demandOption: true,
-        describe: "File from sessioncast export, - for stdin, or redis://host:port",
+        describe:
+          "File from sessioncast export, folder of set-aside files, - for stdin, or redis://host:port",
       })
       .example("$0 import backup.sessions", "restore a backup; newer changes are kept")
       .example(
@@ -48,12 +50,18 @@ export const importCommand: Command<typeof options, { file: string }> = {
     }
     if (given.check) throw new UsageError("--check needs a URL such as redis://host:6379");
     const { StateStream } = await import("../../../client/state-stream.ts");
-    const size = file === "-" ? undefined : await sizeOf(file);
+    const found = file === "-" ? undefined : await statOf(file);
+    const isFolder = found?.isDirectory() === true;
+    const size = isFolder ? undefined : found?.size;
     const stream = new StateStream(socket);
     const progress = new Progress();
     let read = 0;
     const pieces = async function* (): AsyncGenerator<Uint8Array> {
-      const source = file === "-" ? process.stdin : createReadStream(file);
+      const source = isFolder
+        ? new Directory(file).readAll()
+        : found
+          ? createReadStream(file)
+          : process.stdin;
       for await (const piece of source as AsyncIterable<Uint8Array>) {
         read += piece.length;
         yield piece;
@@ -76,7 +84,8 @@ export const importCommand: Command<typeof options, { file: string }> = {
         );
       }
       // A journal from sessions.directory has no end marker.
-      if ((isWhole || file.endsWith(".journal")) && damagedBytes === 0) return;
+      if ((isWhole || (isFolder && read > 0) || file.endsWith(".journal")) && damagedBytes === 0)
+        return;
       process.exitCode = 1;
       printError(
         `sessioncast: the file is incomplete (${damagedBytes} damaged bytes): sessions may be ` +
@@ -89,9 +98,9 @@ export const importCommand: Command<typeof options, { file: string }> = {
   },
 };
 
-async function sizeOf(path: string): Promise<number> {
+async function statOf(path: string): Promise<Stats> {
   try {
-    return (await stat(path)).size;
+    return await stat(path);
   } catch (cause) {
     const code = codeOf(cause) ?? "unknown error";
     throw new OperatorError(

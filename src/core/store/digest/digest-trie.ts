@@ -28,6 +28,29 @@ export class DigestTrie {
   /** Changes that are not in the sums yet: leaf, high, low, leaf, … */
   readonly #pending = new Int32Array(3 * pendingMax);
   #pendingEnd = 0;
+  /** The share of aged tombstones in the sum of each leaf. */
+  readonly #aged = new Int32Array(2 * leafCount);
+  #omitsAged = false;
+
+  /** Whether the sums leave aged tombstones out, because some node does not keep them all. */
+  get omitsAged(): boolean {
+    return this.#omitsAged;
+  }
+
+  set omitsAged(omits: boolean) {
+    for (let at = 0; omits !== this.#omitsAged && at < this.#aged.length; at += 2) {
+      const [high, low] = [this.#aged[at] as number, this.#aged[at + 1] as number];
+      if ((high | low) !== 0) this.toggle(at / 2, { high, low });
+    }
+    this.#omitsAged = omits;
+  }
+
+  /** Notes that a record has become an aged tombstone, or has ceased to be one. */
+  toggleAged(leaf: number, fingerprint: Hash64): void {
+    (this.#aged[2 * leaf] as number) ^= fingerprint.high;
+    (this.#aged[2 * leaf + 1] as number) ^= fingerprint.low;
+    if (this.#omitsAged) this.toggle(leaf, fingerprint);
+  }
 
   /** Adds a fingerprint that was absent, or removes one that was present: XOR does both. */
   toggle(leaf: number, fingerprint: Hash64): void {

@@ -1,5 +1,4 @@
 import { assert } from "../../../base/assert.ts";
-import { hasLife } from "../../../session/record.ts";
 import { limits } from "../limits.ts";
 import type { PackedSessions } from "../packed/packed-sessions.ts";
 import { type StoredRecord, tombstoneBytesMax } from "../stored-record.ts";
@@ -43,7 +42,7 @@ export interface EvictionHooks {
 
 type TombstoneSizes = Pick<
   Tombstones,
-  "size" | "bytes" | "logoutBytes" | "expiredBytes" | "expiredSessionBytes" | "isFull"
+  "size" | "agedSize" | "bytes" | "logoutBytes" | "expiredBytes" | "expiredSessionBytes" | "isFull"
 >;
 
 /** Records that no local client asks for are admitted up to this share of the limits... */
@@ -167,7 +166,6 @@ export class StoreCapacity implements StoreMemory {
 
   /** Charges for a record that was just packed, and evicts to fit. `isLoaded`: see `Shortage`. */
   put(record: StoredRecord, isLoaded = false): void {
-    if (!record.life.alive && hasLife(record)) record.place = "tombstones";
     if (record.hasEnded) {
       this.enforceLimits(record);
       return;
@@ -235,9 +233,11 @@ export class StoreCapacity implements StoreMemory {
     return this.#bounds.countMax * fullShare - this.sessions;
   }
 
+  /** Aged tombstones make room for younger ones. */
   #tombstonesLeft(): number {
-    const bytesLeft = this.#tombstoneBytesMax() - this.#tombstones.bytes;
-    return Math.min(this.#bounds.tombstonesMax - this.tombstones, bytesLeft / tombstoneBytesMax);
+    const { size, agedSize, bytes } = this.#tombstones;
+    const bytesLeft = this.#tombstoneBytesMax() - bytes;
+    return Math.min(this.#bounds.tombstonesMax - size, bytesLeft / tombstoneBytesMax) + agedSize;
   }
 
   #tombstoneBytesMax(): number {

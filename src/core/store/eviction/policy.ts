@@ -13,6 +13,10 @@ export interface EvictionPolicy {
   readonly hasEvicted: boolean;
   /** The time of the latest logout that was forgotten for lack of capacity, or 0. */
   readonly logoutDroppedMs: number;
+  /** Until when the forgotten logouts should have been remembered. */
+  readonly logoutMissedUntilMs: number;
+  /** Whether this node has ever dropped an aged tombstone, which leaves no stub. */
+  readonly hasDroppedAged: boolean;
   /** Whether to store a whole record that no client waits for. */
   admits(whole: SessionDelta, wallMs: number): boolean;
   /**
@@ -29,8 +33,8 @@ export interface EvictionPolicy {
   evicting(record: StoredRecord, from: Segment): void;
   /** A tombstone or an expired record is about to be dropped before its time. */
   dropping(ended: StoredRecord): void;
-  /** One of these has left the store. */
-  removed(record: StoredRecord, wasExpired: boolean): void;
+  /** One of these has left its place in the store. */
+  removed(record: StoredRecord, from: StoredRecord["place"], wallMs: number): void;
 }
 
 /** A cache takes every record, loses nothing by evicting one, and keeps no stubs. */
@@ -38,6 +42,8 @@ export function cachePolicy(counters: Counters): EvictionPolicy {
   return {
     hasEvicted: false,
     logoutDroppedMs: 0,
+    logoutMissedUntilMs: 0,
+    hasDroppedAged: false,
     admits: () => true,
     storeAsStub: () => false,
     mergeStub: () => false,

@@ -1,4 +1,5 @@
-import { isKeepMark } from "../../../session/keep-mark.ts";
+import { limits } from "../../../protocol/limits.ts";
+import { isKeepMark, keptFromMs } from "../../../session/keep-mark.ts";
 import { merge } from "../../../session/merge.ts";
 import { isNote, type SessionDelta } from "../../../session/record.ts";
 import { isMinorEnd } from "../../../session/tombstone.ts";
@@ -13,6 +14,7 @@ import {
 } from "../digest/stubs.ts";
 import type { ExpiryQueue } from "../expiry/expiry-queue.ts";
 import { currentSlot, isPast, slotOf } from "../expiry/expiry-wheel.ts";
+import type { Horizon } from "../expiry/horizon.ts";
 import type { Records } from "../packed/records.ts";
 import { measureBytes, StoredRecord } from "../stored-record.ts";
 import type { StoreCapacity } from "./capacity.ts";
@@ -24,6 +26,7 @@ interface Parts {
   readonly stubs: Stubs;
   readonly capacity: StoreCapacity;
   readonly expiryQueue: ExpiryQueue;
+  readonly horizon: Horizon;
   readonly counters: Counters["store"];
 }
 
@@ -31,6 +34,8 @@ interface Parts {
 export class StubPolicy implements EvictionPolicy {
   hasEvicted = false;
   logoutDroppedMs = 0;
+  logoutMissedUntilMs = 0;
+  hasDroppedAged = false;
   readonly #parts: Parts;
 
   constructor(parts: Parts) {
@@ -47,14 +52,16 @@ export class StubPolicy implements EvictionPolicy {
       return capacity.fitsExpired(measureBytes(whole));
     }
     if (capacity.fits(whole.life?.alive === false ? 0 : measureBytes(whole))) return true;
-    return whole.life?.alive === true && capacity.outranks(this.#recordOf(whole));
+    // An aged tombstone has no stub, so the limits decide on it once it is stored.
+    if (whole.life?.alive === false) return expiryQueue.isAged(this.#recordOf(whole), wallMs);
+    return whole.life !== undefined && capacity.outranks(this.#recordOf(whole));
   }
 
   storeAsStub(whole: SessionDelta, wallMs: number): boolean | undefined {
     const { stubs, expiryQueue } = this.#parts;
     const record = this.#recordOf(whole);
     if (isPast(expiryQueue.forgetAtMs(record), wallMs)) return false;
-    const stub = this.#stubOf(record, expiryQueue.isKeptExpired(record, wallMs));
+    const stub = this.#stubOf(record, expiryQueue.isKeptExpired(record, wallMs), wallMs);
     if (isDead(stub)) this.#noteDropped(record);
     else if (stubs.full && !stubs.has(record.idHash)) {
       stubs.markIncomplete(stub.endSlot);
@@ -88,8 +95,9 @@ export class StubPolicy implements EvictionPolicy {
     this.#noteDropped(ended);
   }
 
-  removed(record: StoredRecord, wasExpired: boolean): void {
-    this.#parts.stubs.put(this.#stubOf(record, wasExpired));
+  removed(record: StoredRecord, from: StoredRecord["place"], wallMs: number): void {
+    if (from === "aged") this.hasDroppedAged = true;
+    else this.#parts.stubs.put(this.#stubOf(record, from === "expired", wallMs));
   }
 
   /** Builds a record without storing it. */
@@ -99,10 +107,11 @@ export class StubPolicy implements EvictionPolicy {
     return record;
   }
 
-  /** A live record's stub ignores keep marks, since it means that the session may still exist. */
-  #stubOf(record: StoredRecord, isExpired: boolean): Stub {
+  /** Clients see the effect of a stub, so it ends with its session, or within the retention. */
+  #stubOf(record: StoredRecord, isExpired: boolean, wallMs: number): Stub {
     const queue = this.#parts.expiryQueue;
-    return stubOf(record, isExpired ? queue.forgetAtMs(record) : queue.dueAtMs(record), isExpired);
+    if (!isExpired) return stubOf(record, queue.dueAtMs(record), false);
+    return stubOf(record, Math.min(queue.forgetAtMs(record), wallMs + queue.retentionMs), true);
   }
 
   #isMinor(ended: StoredRecord): boolean {
@@ -110,10 +119,15 @@ export class StubPolicy implements EvictionPolicy {
   }
 
   #noteDropped(ended: StoredRecord): void {
+    const { expiryQueue: queue, horizon } = this.#parts;
+    const [endedMs, untilMs] = [keptFromMs(ended), queue.forgetAtMs(ended)];
+    if (untilMs > endedMs + queue.retentionMs + limits.expirySlotMs)
+      horizon.note("unaged", endedMs);
     if (this.#isMinor(ended)) return;
-    const queue = this.#parts.expiryQueue;
-    // An expired record counts like a logout that would have been kept until the same time.
-    const endedMs = queue.forgetAtMs(ended) - queue.retentionMs;
-    this.logoutDroppedMs = Math.max(this.logoutDroppedMs, endedMs);
+    if (!ended.life.alive) horizon.note("dropped", endedMs);
+    // A short keep mark counts like a logout that would have been kept until the same time.
+    const logoutMs = Math.min(endedMs, untilMs - queue.retentionMs);
+    this.logoutDroppedMs = Math.max(this.logoutDroppedMs, logoutMs);
+    this.logoutMissedUntilMs = Math.max(this.logoutMissedUntilMs, untilMs);
   }
 }

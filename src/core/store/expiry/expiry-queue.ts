@@ -4,7 +4,7 @@ import { limits } from "../limits.ts";
 import type { Records } from "../packed/records.ts";
 import type { StoredRecord } from "../stored-record.ts";
 import { ExpiryWheel, isPast } from "./expiry-wheel.ts";
-import { deadlinesOf, forgetAtMs, tombstoneEndMs, visibleUntilMs } from "./lifetime.ts";
+import { dueAtMs, forgetAtMs, tombstoneEndMs } from "./lifetime.ts";
 
 /**
  * Schedules the removal of expired records. A million sessions created together also expire
@@ -29,10 +29,14 @@ export class ExpiryQueue {
     return forgetAtMs(state, this.retentionMs);
   }
 
-  /** Like `forgetAtMs`, but ignores keep marks. At this time a session's row is freed. */
   dueAtMs(state: SessionState): number {
-    if (state.life.alive) return visibleUntilMs(deadlinesOf(state));
-    return forgetAtMs(state, this.retentionMs);
+    return dueAtMs(state, this.retentionMs);
+  }
+
+  /** Whether a tombstone is past the retention, but has to be kept for older copies. */
+  isAged(ended: StoredRecord, wallMs: number): boolean {
+    const dueMs = this.dueAtMs(ended);
+    return isPast(dueMs, wallMs) && this.forgetAtMs(ended) > dueMs;
   }
 
   /** Whether a record has expired, but has to be kept for its keep mark. */

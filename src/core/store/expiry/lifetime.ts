@@ -1,8 +1,14 @@
 import { limits } from "../../../protocol/limits.ts";
-import { keptUntilMs, longestKeepMs } from "../../../session/keep-mark.ts";
-import type { Expiry, SessionDelta, SessionHead, SessionState } from "../../../session/record.ts";
+import { keptFromMs, keptUntilMs, longestKeepMs } from "../../../session/keep-mark.ts";
+import {
+  type Expiry,
+  hasLife,
+  type SessionDelta,
+  type SessionHead,
+  type SessionState,
+} from "../../../session/record.ts";
 import { stampWallMs } from "../../../session/stamp.ts";
-import { briefTermOf } from "../../../session/tombstone.ts";
+import { briefTermOf, lastsByExpiry } from "../../../session/tombstone.ts";
 
 /**
  * Returns the touch window: how far a session's replicated deadline may lag. A touch is replicated
@@ -63,8 +69,15 @@ export function deadlinesOf({ life, expiry }: SessionHead): Deadlines {
  * equal.
  */
 export function forgetAtMs(state: SessionState, retentionMs: number): number {
+  const dueMs = dueAtMs(state, retentionMs);
+  const keptMs = dueMs > 0 && hasLife(state) ? copiesEndMs(state) : 0;
+  return keptMs > dueMs + limits.expirySlotMs ? keptMs : dueMs;
+}
+
+/** When clients stop seeing a session or its tombstone, or 0 for never. */
+export function dueAtMs(state: SessionState, retentionMs: number): number {
   const { life } = state;
-  if (life.alive) return keptEndMs(state);
+  if (life.alive) return visibleUntilMs(deadlinesOf(state));
   if (life.stamp.time > 0) {
     return tombstoneEndMs(life.stamp.time, briefTermOf(life), retentionMs);
   }
@@ -73,14 +86,25 @@ export function forgetAtMs(state: SessionState, retentionMs: number): number {
   return stampWallMs(newest) + limits.unbornRetentionMs;
 }
 
-/** `forgetAtMs` of a record that was not destroyed: its expiry, or its keep mark if later. */
-export function keptEndMs(state: SessionState): number {
-  const endMs = visibleUntilMs(deadlinesOf(state));
-  const keptMs = keptUntilMs(state, state.keepMs ?? longestKeepMs(state.attributes));
-  return endMs > 0 && keptMs > endMs + limits.expirySlotMs ? keptMs : endMs;
+/** Until when an older copy of the record could be alive, or 0 if none outlives it. */
+export function copiesEndMs(state: SessionState): number {
+  const markedMs = keptUntilMs(state, state.keepMs ?? longestKeepMs(state.attributes));
+  return Math.max(markedMs, deletedEndMs(state));
 }
 
-/** `forgetAtMs` of a session destroyed at this stamp time. For `term`, see `briefTermOf`. */
+/** When a tombstone's session would expire if it had been renewed instead, or 0 if that is unknown. */
+export function deletedEndMs(head: SessionHead): number {
+  const isKnown = !head.life.alive && lastsByExpiry(head.life);
+  return isKnown ? renewedEndMs(head.expiry, keptFromMs(head)) : 0;
+}
+
+/** When a record would expire if its TTL were renewed at `wallMs`, or 0 if it has none. */
+export function renewedEndMs(expiry: Expiry, wallMs: number): number {
+  const endMs = idleEndMs(expiry);
+  return endMs && wallMs + Math.min(endMs - stampWallMs(expiry.stamp.time), limits.durationMsMax);
+}
+
+/** `dueAtMs` of a session destroyed at this stamp time. For `term`, see `briefTermOf`. */
 export function tombstoneEndMs(time: number, term: number, retentionMs: number): number {
   return stampWallMs(time) + (term === 0 ? retentionMs : Math.min(termMs(term), retentionMs));
 }

@@ -12,6 +12,8 @@ import { compareStamps, stampWallMs } from "../../../session/stamp.ts";
 import {
   briefTermOf,
   briefTerms,
+  capped,
+  isMinorEnd,
   isYielding,
   type Term,
   tombstone,
@@ -22,8 +24,10 @@ import type { Store } from "../store.ts";
 import type { StoredRecord } from "../stored-record.ts";
 import {
   deadlinesOf,
+  deletedEndMs,
   expiresAtMs,
   isBefore,
+  renewedEndMs,
   termMs,
   tombstoneEndMs,
   touchWindowMs,
@@ -39,10 +43,11 @@ interface LateTtl extends SessionHead {
 }
 
 /**
- * Decides how long a deletion or expiry is remembered: while an older copy could be alive, up to
- * the tombstone retention. Such a copy may be on a disk, in a backing store or behind a partition.
+ * Decides how long a deletion or expiry is remembered: while an older copy could be alive, or for
+ * `endlessKeptMs` if that has no expiry. The copy may be on a disk, in a backing store or behind a
+ * partition. Most tombstones need nothing for this, since they keep their session's expiry.
  *
- * A change that lets a record expire before its older copies gets a keep mark. The store keeps a
+ * Any other change that ends a record before its older copies gets a keep mark. The store keeps a
  * marked record after it has expired, so an older copy that is merged into it expires too. It does
  * not become a tombstone: a node that has missed renewals would then log an active user out.
  *
@@ -74,9 +79,16 @@ export class OlderCopies {
   markWrite(held: StoredRecord | undefined, delta: SessionDelta, wallMs: number): SessionDelta {
     const next = held && changedHead(held, delta);
     if (held === undefined || next === undefined) return delta;
-    const ownMs = this.#isExempt(held, next, wallMs) ? 0 : this.#endOf(held);
-    const isShortened = held.life.alive && ownMs > deadlineOf(next) + slackMs;
-    const copiesMs = isShortened && this.#mayBeBehind() ? never : ownMs;
+    const retainedMs = wallMs + this.#store.tombstoneRetentionMs;
+    const capMs = (held.life.alive && held.life.absoluteDeadlineMs) || never;
+    if (!isMinorEnd(next.life) && deletedEndMs(next) > Math.max(capMs, retainedMs)) {
+      const life = capped(next.life);
+      return this.#mark(held, { ...delta, life }, { ...next, life }, capMs, wallMs);
+    }
+    let copiesMs = this.#isExempt(held, next, wallMs) ? 0 : this.#endOf(held);
+    const isShortened = held.life.alive && copiesMs > deadlineOf(next) + slackMs;
+    if (isShortened && this.#mayBeBehind())
+      copiesMs = Math.max(copiesMs, retainedMs, Math.min(capMs, renewedEndMs(held.expiry, wallMs)));
     return this.#mark(held, delta, next, copiesMs, wallMs);
   }
 
@@ -87,6 +99,8 @@ export class OlderCopies {
   markArrival(held: StoredRecord | undefined, delta: SessionDelta, wallMs: number): SessionDelta {
     const next = held && changedHead(held, delta);
     if (held === undefined || next === undefined) return delta;
+    if (!next.life.alive && briefTermOf(next.life) === 0)
+      return this.#mark(held, delta, next, this.#endOf(held), keptFromMs(next));
     // Locks and keys without an expiry get no mark here. Marks that their writer has not set would
     // keep anti-entropy busy.
     if (briefTermOf(held.life) === 1 || deadlineOf(next) === never) return delta;
@@ -99,28 +113,37 @@ export class OlderCopies {
   }
 
   /** A peer that was last heard at `heardMs` is gone, and may return with keys that lack their TTL. */
-  peerLost(heardMs: number, wallMs: number): void {
+  peerLost(heardMs: number, hasLeft: boolean, wallMs: number): void {
     if (heardMs < wallMs - limits.lateTtlNotedMs) return;
     for (const noted of this.#lateTtls.splice(0)) {
-      if (Math.abs(keptFromMs(noted) - heardMs) > limits.lateTtlLostMs) this.#lateTtls.push(noted);
-      else this.#remember(noted, wallMs);
+      const apartMs = Math.abs(keptFromMs(noted) - heardMs);
+      // Restarts are frequent, and a peer that has left has saved all that it received.
+      const isUnlikely = hasLeft && apartMs > protocolLimits.barrierMsMax;
+      const keepMs = isUnlikely ? this.#store.tombstoneRetentionMs : this.#endlessMs();
+      if (apartMs > limits.lateTtlLostMs) this.#lateTtls.push(noted);
+      else this.#remember(noted, keepMs, wallMs);
     }
   }
 
-  /** Keeps a key for the full retention. Every node that tracked its late TTL does the same. */
-  #remember(noted: LateTtl, wallMs: number): void {
+  #endlessMs(): number {
+    return Math.max(protocolLimits.endlessKeptMs, this.#store.tombstoneRetentionMs);
+  }
+
+  /** Keeps a key for this long. Every node that tracked its late TTL does the same. */
+  #remember(noted: LateTtl, keepMs: number, wallMs: number): void {
     const [store, { id }] = [this.#store, noted];
     const held = store.peek(id);
     const isExpired = !isBefore(wallMs, deadlinesOf(noted)) && !store.hasStub(id);
-    if (held === undefined ? isExpired : held.life.alive) {
-      const attributes = [keepMark(held ?? noted, store.tombstoneRetentionMs)];
+    const attributes = [keepMark(held ?? noted, keepMs)];
+    store.horizon.note("endless", keptFromMs(noted));
+    if (held === undefined ? isExpired : held.life.alive)
       store.apply({ ...noted, attributes }, wallMs);
-    } else if (held !== undefined && mayBeRevived(held, wallMs)) this.#lateTtls.push(noted);
-    else if (held !== undefined && briefTermOf(held.life) > 0) {
+    else if (held !== undefined && mayBeRevived(held, wallMs)) this.#lateTtls.push(noted);
+    else if (held?.hasEnded) {
       // The next holder of a lock may have a write in flight, so keep the floor and stamp time.
-      const stamp = successorStamp(held.life.stamp);
-      if (stamp)
-        store.apply({ ...tombstone(id, stamp, { isMinor: true }), floor: undefined }, wallMs);
+      const stamp = briefTermOf(held.life) > 0 ? successorStamp(held.life.stamp) : undefined;
+      const life = stamp && tombstone(id, stamp, { isMinor: true }).life;
+      store.apply({ id, life, floor: undefined, attributes, expiry: undefined }, wallMs);
     }
   }
 
@@ -138,12 +161,12 @@ export class OlderCopies {
   }
 
   /** When the record's value expires; for a tombstone, when the deleted value would have. */
-  #endOf(held: StoredRecord): number {
+  #endOf(held: SessionHead): number {
     const { life } = held;
     if (life.alive) return deadlineOf(held);
     const term = briefTermOf(life);
     const endMs = tombstoneEndMs(life.stamp.time, term, this.#store.tombstoneRetentionMs);
-    return term === 0 ? endMs : Math.min(endMs, deadlineOf(held));
+    return term === 0 ? Math.max(endMs, deletedEndMs(held)) : Math.min(endMs, deadlineOf(held));
   }
 
   /** Adds a keep mark, unless the changed record outlasts `copiesMs` and its previous marks. */
@@ -154,14 +177,16 @@ export class OlderCopies {
     copiesMs: number,
     wallMs: number,
   ): SessionDelta {
-    const lastMs = wallMs + this.#store.tombstoneRetentionMs;
-    const neededMs = Math.min(Math.max(copiesMs, keptUntilMs(held, held.keepMs)), lastMs);
-    const endMs = awaitsTtl(next, wallMs) ? 0 : deadlineOf(next);
-    if (neededMs <= Math.max(wallMs, endMs) + slackMs) return delta;
+    const lastMs = wallMs + protocolLimits.durationMsMax;
+    const wantedMs = copiesMs === never ? wallMs + this.#endlessMs() : copiesMs;
+    const neededMs = Math.min(Math.max(wantedMs, keptUntilMs(held, held.keepMs)), lastMs);
+    const endMs = this.#endOf(next);
+    if (copiesMs === never && endMs < never) this.#store.horizon.note("endless", wallMs);
+    if (neededMs <= Math.max(wallMs, awaitsTtl(next, wallMs) ? 0 : endMs) + slackMs) return delta;
     const keepMs = keepMsAfter(held, delta, next);
     if (neededMs <= keptUntilMs(next, keepMs) + slackMs) return delta;
     const fromMs = keptFromMs(next);
-    const shownMs = copiesMs + touchWindowMs(held.expiry.idleMs);
+    const shownMs = wantedMs + touchWindowMs(held.expiry.idleMs);
     const untilMs = Math.max(neededMs, shownMs, fromMs + keepMs * limits.keepGrowthFactor);
     const mark = keepMark(next, Math.min(untilMs, lastMs) - fromMs);
     const { id, life, floor, expiry } = delta;
@@ -172,7 +197,7 @@ export class OlderCopies {
 /** Returns the head after a change, or undefined if the change cannot need a mark. */
 function changedHead(held: StoredRecord, delta: SessionDelta): SessionHead | undefined {
   const next = hasLife(held) ? headAfter(held, delta) : held;
-  return next !== held && (next.life.alive || briefTermOf(next.life) > 0) ? next : undefined;
+  return next !== held ? next : undefined;
 }
 
 /** The longest mark that is left after a change. A new floor removes the old ones. */

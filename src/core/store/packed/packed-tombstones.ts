@@ -3,7 +3,7 @@ import type { TrieRange } from "../../../protocol/frames.ts";
 import { type Hash64, type HashKey, hashId } from "../../../session/fingerprint.ts";
 import { stampTimeOf } from "../../../session/stamp.ts";
 import { isWithin } from "../digest/digest-trie.ts";
-import { keptEndMs } from "../expiry/lifetime.ts";
+import { copiesEndMs, forgetAtMs } from "../expiry/lifetime.ts";
 import { TombstoneAges } from "../expiry/tombstone-ages.ts";
 import { type RecordSource, StoredRecord } from "../stored-record.ts";
 import { LeafTable } from "./leaf-table.ts";
@@ -14,10 +14,11 @@ import { contentAt, entriesOf, RecordPages } from "./record-pages.ts";
 const tableBytes = 6;
 
 /**
- * The records of ended sessions, packed outside the heap. They may be a whole day's logouts of
+ * The records of ended sessions, packed outside the heap. They may be weeks of logouts of
  * a busy site, so they have no rows: they are only looked up by id, and removed by age.
  */
 export class PackedTombstones implements RecordSource {
+  readonly place: StoredRecord["place"];
   readonly #pages: RecordPages;
   readonly #table: LeafTable;
   readonly #ages: TombstoneAges;
@@ -29,7 +30,8 @@ export class PackedTombstones implements RecordSource {
   #size = 0;
   #behind = false;
 
-  constructor(codec: DeltaCodec, hashKey: HashKey) {
+  constructor(codec: DeltaCodec, hashKey: HashKey, place: StoredRecord["place"] = "tombstones") {
+    this.place = place;
     const pages = new RecordPages(codec);
     this.#pages = pages;
     this.#codec = codec;
@@ -65,6 +67,7 @@ export class PackedTombstones implements RecordSource {
   add(record: StoredRecord, content: Content): void {
     const entry = this.#pages.add(0, record.gaveUp, content);
     record.attach(this);
+    record.place = this.place;
     this.#ages.note(entry, timeOf(record));
     this.#table.link(entry, record.idHash.high);
     this.#size += 1;
@@ -184,14 +187,13 @@ export class PackedTombstones implements RecordSource {
     const id = reader.id();
     const record = new StoredRecord(id, hashId(this.#hashKey, id));
     record.read(this, reader);
-    record.place = record.life.alive ? "expired" : "tombstones";
+    record.place = this.place;
     record.gaveUp = this.#pages.hasFlag(entry);
     return record;
   }
 
   #timeOf(entry: number): number {
-    const { isAlive, lifeTime } = this.#open(entry);
-    return isAlive ? timeOf(this.#read(entry)) : lifeTime;
+    return this.place === "tombstones" ? this.#open(entry).lifeTime : timeOf(this.#read(entry));
   }
 
   #hashOf(entry: number): Hash64 {
@@ -204,7 +206,8 @@ export class PackedTombstones implements RecordSource {
   }
 }
 
-/** A destroyed record is ordered by the time of its destroy, and an expired one by that of its mark. */
+/** Tombstones are ordered by the time of their destroy, and all others by the end of their copies. */
 function timeOf(record: StoredRecord): number {
-  return record.life.alive ? stampTimeOf(keptEndMs(record)) : record.life.stamp.time;
+  if (record.place === "tombstones") return record.life.stamp.time;
+  return stampTimeOf(record.life.alive ? forgetAtMs(record, 0) : copiesEndMs(record));
 }

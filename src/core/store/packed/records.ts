@@ -3,7 +3,7 @@ import type { DeltaCodec, RecordMerger, RecordReader } from "../../../protocol/d
 import type { TrieRange } from "../../../protocol/frames.ts";
 import { type Hash64, type HashKey, hashId } from "../../../session/fingerprint.ts";
 import type { Attribute } from "../../../session/record.ts";
-import { leafCount } from "../digest/digest-trie.ts";
+import { type DigestTrie, leafCount } from "../digest/digest-trie.ts";
 import { compareHashes } from "../digest/stubs.ts";
 import { limits } from "../limits.ts";
 import type { StoredRecord } from "../stored-record.ts";
@@ -42,9 +42,9 @@ export class Records {
   /** Incremented by each change, so that stale `StoredRecord` copies can be detected. */
   #changes = 1;
 
-  constructor(codec: DeltaCodec, hashKey: HashKey) {
+  constructor(codec: DeltaCodec, hashKey: HashKey, trie: DigestTrie) {
     this.sessions = new PackedSessions(codec, hashKey);
-    this.tombstones = new Tombstones(codec, hashKey);
+    this.tombstones = new Tombstones(codec, hashKey, trie);
     this.#merger = codec.merger();
     this.#hashKey = hashKey;
     this.#idHash = hashId(hashKey, this.#hashedId);
@@ -130,10 +130,11 @@ export class Records {
   }
 
   /** Stores the result of the last merge as a tombstone. The session's row must be freed first. */
-  packTombstone(record: StoredRecord): void {
+  packTombstone(record: StoredRecord, isAged: boolean): void {
     this.#changes += 1;
     if (record.hasEnded) this.tombstones.remove(record);
-    this.tombstones.add(record, this.#merger);
+    if (isAged) this.tombstones.addAged(record, this.#merger);
+    else this.tombstones.add(record, this.#merger);
   }
 
   /** Stores an expired record among the tombstones. It must be detached, and its row freed. */
@@ -141,7 +142,6 @@ export class Records {
     this.#changes += 1;
     this.mergeWhole(record);
     this.tombstones.addExpired(record, this.#merger, isSession);
-    record.place = "expired";
   }
 
   /** Must be called after a record was removed from its table. */
@@ -255,9 +255,9 @@ export class Records {
   }
 
   /** Reads a leaf's records within the range in place. */
-  *inPlace(leaf: number, range: TrieRange): Generator<RecordReader> {
+  *inPlace(leaf: number, range: TrieRange, omitsAged = false): Generator<RecordReader> {
     yield* this.sessions.inPlace(leaf, range);
-    yield* this.tombstones.inPlace(leaf, range);
+    yield* this.tombstones.inPlace(leaf, range, omitsAged);
   }
 
   /** The caller may change the current record during the iteration. */

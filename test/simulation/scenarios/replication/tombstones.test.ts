@@ -75,13 +75,13 @@ test("a dropped tombstone does not pass for an evicted session on a node that ha
   );
 });
 
-test("the operator is told how long logouts are remembered, until that is a day again", () => {
+test("the operator is told how long logouts are remembered, until the dropped ones would have ended", () => {
   const warningsOf = ({ replica, now }: VirtualNode, laterMs: number) =>
     tombstoneWarnings(replica, now.wallMs + laterMs).map(({ text }) => text);
   assert.deepEqual(warningsOf(aged(60, true).nodes[1], 0), []);
   const [, node] = aged(60, false).nodes;
-  assert.match(warningsOf(node, 5 * minuteMs).join(), /only 5 of 1440 minutes/);
-  assert.deepEqual(warningsOf(node, 1_440 * minuteMs), []);
+  assert.match(warningsOf(node, 5 * minuteMs).join(), /only 5 of 43200 minutes/);
+  assert.deepEqual(warningsOf(node, 43_201 * minuteMs), []);
 });
 
 test("a node that has joined drops the oldest logouts first", () => {

@@ -10,8 +10,8 @@ import type { ClusterOptions, VirtualNode } from "../../../support/virtual-clust
 import { Absences, drawAbsences } from "../../workloads/absences.ts";
 
 // In seed 2256 seven of eight nodes sleep, and some first hear one of those that has stepped.
-for (const seed of [...Array.from({ length: 16 }, (_, at) => at + 1), 2_256]) {
-  const options = drawAbsences(seed);
+for (const seed of [...Array.from({ length: 20 }, (_, at) => at + 1), 2_256]) {
+  const options = { ...drawAbsences(seed), ...(seed === 2_256 && { story: "pause" as const }) };
   test(`a ${options.story} undoes no logout and loses no save, seed ${seed}`, () =>
     new Absences(options).run());
 }
@@ -119,41 +119,29 @@ test("a woken node asks the peers that it knows if it first hears a new one", as
   assert.equal(await asks[0]("GET", keyOf(0)), null);
 });
 
-test("of two equal sides exactly one ends its old sessions, and all new ones stay", async (t) => {
+test("the logins and logouts of both sides of a long split stay", async (t) => {
   const { cluster, asks, cut, serveForLong, merged } = await site(t, 2);
   cut(0);
   cluster.advance(2_000);
   await asks[0]("DEL", keyOf(0));
   await asks[1]("DEL", keyOf(1));
   await serveForLong(asks[0], asks[1]);
-  assert.equal((await merged()).length, 3);
-  const ended = cluster.nodes.map(({ replica }) => replica.counters.reconcile.endedAsTooOld);
-  assert.deepEqual(ended.sort(), [0, 1]);
-  assert.equal(await asks[0]("DBSIZE"), ":43");
+  assert.deepEqual(await merged(), [2, 3]);
+  assert.equal(await asks[0]("DBSIZE"), ":42");
 });
 
-test("one node that served prevails over two that served nobody", async (t) => {
+test("spare nodes with a few visitors end no session that has expired only there", async (t) => {
   const { cluster, asks, cut, serveForLong, merged } = await site(t, 3);
+  await asks[2]("EXPIRE", keyOf(1), 10);
   cut(2);
   cluster.advance(2_000);
   await asks[2]("DEL", keyOf(0));
-  await serveForLong(asks[2]);
+  await asks[2]("EXPIRE", keyOf(1), 3_600);
+  await serveForLong(asks[0], asks[2]);
   assert.deepEqual(await merged(), [1, 2, 3]);
 });
 
-for (const busy of [0, 1]) {
-  test(`of two equal sides the far busier one prevails, here node ${busy}`, async (t) => {
-    const { cluster, asks, cut, serveForLong, merged } = await site(t, 2);
-    const [active, drained] = [asks[busy] as Ask, asks[1 - busy] as Ask];
-    cut(0);
-    cluster.advance(2_000);
-    await active("DEL", keyOf(0));
-    await serveForLong(drained, ...Array<Ask>(6).fill(active));
-    assert.deepEqual(await merged(), [1, 2, 3]);
-  });
-}
-
-test("a session in use on the side that yields stays, although it has expired on the other", async (t) => {
+test("a session in use on one side stays, although it has expired on the other", async (t) => {
   const { cluster, asks, cut, serveForLong, merged } = await site(t, 3);
   await asks[0]("EXPIRE", keyOf(0), 15);
   cut(2);
@@ -164,46 +152,6 @@ test("a session in use on the side that yields stays, although it has expired on
   assert.deepEqual(await merged(), [0, 1, 2, 3]);
 });
 
-test("a contact that is too brief for a merge does not make the logins before it old", async (t) => {
-  const { cluster, asks, cut, serveForLong, merged } = await site(t, 3);
-  cut(2);
-  cluster.advance(11_000);
-  await logIn(asks[2], 50);
-  for (let user = 60; user < 70; user++) await logIn(asks[2], user);
-  cut();
-  while (!cluster.node(0).knows(cluster.node(2))) cluster.advance(0.1);
-  cluster.advance(1.5);
-  cut(2);
-  await serveForLong(asks[0]);
-  assert.equal(await asks[0]("GET", keyOf(50)), null, "they have not merged");
-  await merged();
-  assert.equal(await asks[0]("GET", keyOf(50)), "ada");
-});
-
-test("a node is recognized after the others have restarted a hundred times", async (t) => {
-  const { cluster, asks, connect, cut, merged } = await site(t, 3);
-  cut(2);
-  cluster.advance(2_000);
-  await asks[0]("DEL", keyOf(0));
-  for (let start = 0; start < 100; start++) {
-    cluster.node(start % 2).start();
-    cluster.advance(4_000);
-    await logIn(connect(start % 2), 100 + start);
-  }
-  assert.deepEqual(await merged(), [1, 2, 3]);
-});
-
-test("no side yields after all nodes have slept together", async (t) => {
-  const { cluster, merged } = await site(t, 3);
-  for (const node of cluster.nodes) node.pause(2 * retentionMs, "both");
-  cluster.advance(2 * retentionMs);
-  assert.deepEqual(await merged(), [0, 1, 2, 3]);
-  assert.deepEqual(
-    cluster.nodes.flatMap((node) => eventsOf(node, "long_split_ended")),
-    [],
-  );
-});
-
 test("caches that have all slept refill a backing store that has lost its content", async (t) => {
   const backing = new MemoryBacking();
   const { cluster, merged } = await site(t, 3, {}, { backing });
@@ -212,18 +160,6 @@ test("caches that have all slept refill a backing store that has lost its conten
   backing.id += 1;
   cluster.advance(2 * retentionMs);
   assert.deepEqual(await merged(), [0, 1, 2, 3]);
-});
-
-test("queued writes do not make a node that slept seem to have served", async (t) => {
-  const { cluster, asks, merged } = await site(t, 2);
-  cluster.node(0).pause(3 * retentionMs, "wall", 4);
-  for (let user = 10; user < 20; user++) {
-    await logIn(asks[1], user);
-    cluster.advance(150);
-  }
-  await asks[1]("DEL", keyOf(0));
-  cluster.advance(3 * retentionMs);
-  assert.deepEqual(await merged(), [1, 2, 3]);
 });
 
 test("a larger cluster that never shared these sessions does not end them", async (t) => {

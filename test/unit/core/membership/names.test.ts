@@ -4,12 +4,7 @@ import { test } from "node:test";
 import { loadConfiguration, resolveNodeName } from "../../../../src/configuration/configuration.ts";
 import { Tag } from "../../../../src/protocol/frames.ts";
 import { served } from "../../../support/client/served-client.ts";
-import {
-  announceWithoutHistory,
-  created,
-  peerHeartbeat,
-  withReadyPeer,
-} from "../../../support/replica/lone-replica.ts";
+import { created, peerHeartbeat, withReadyPeer } from "../../../support/replica/lone-replica.ts";
 
 const names = ["constructor", "toString", "hasOwnProperty", "valueOf", "prototype", "__proto__"];
 const shared = [Object.prototype, Array.prototype, Function.prototype];
@@ -106,7 +101,6 @@ test("nodes and clusters may have unusual names, in the configuration and as pee
 
 test("peers' writes with unusual names are merged and passed on", () => {
   const lone = withReadyPeer();
-  announceWithoutHistory(lone);
   for (const [index, id] of names.entries()) {
     const delta = created(id, lone.peerTime);
     const stamp = { time: lone.peerTime, tag: 2 };

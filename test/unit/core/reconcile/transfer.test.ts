@@ -36,8 +36,6 @@ class Link {
     restoringUntilMs: () => undefined,
     isDispensable: () => true,
     isCatchingUp: () => false,
-    withholds: () => false,
-    hiddenTime: () => 0,
   });
   /** The donor as the puller sees it, and the other way round. */
   readonly donorPeer = peerUp("d".repeat(24), "donor:1");

@@ -10,7 +10,6 @@ import { tagOf } from "../../../../src/session/stamp.ts";
 import { limits } from "../../../support/limits.ts";
 import { hashKey } from "../../../support/replica/hash-key.ts";
 import {
-  announceWithoutHistory,
   blockOf,
   created,
   LoneReplica,
@@ -213,7 +212,6 @@ test("a session too large for this node is not reported as absent", () => {
 
 test("a fetch is answered with the session, 'evicted' or 'absent'", () => {
   const lone = withStub();
-  announceWithoutHistory(lone);
   for (const [nonce, id] of ["a", "old", "never heard of"].entries()) {
     lone.receive({ tag: Tag.fetch, nonce, id });
   }

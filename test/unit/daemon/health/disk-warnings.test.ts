@@ -11,16 +11,11 @@ function foreign(name: string): FileReport {
 
 test("files that need the same remedy share one warning", () => {
   const reports = ["1", "2", "3"].map((number) => foreign(`${number}.journal`));
-  const outdated = ["4.snapshot"];
-  const trouble = { refused: undefined, reports, outdated, isPartial: false };
+  const trouble = { refused: undefined, reports, isPartial: false };
   const warnings = diskWarnings("/sessions", { fault: undefined }, trouble);
   assert.deepEqual(
     warnings.map(({ code, about }) => [code, about]),
-    [
-      ["disk_unread", ["4.snapshot"]],
-      ["disk_unread", ["1.journal", "2.journal", "3.journal"]],
-    ],
+    [["disk_unread", ["1.journal", "2.journal", "3.journal"]]],
   );
-  assert.match(warnings[0]?.text ?? "", /in \/sessions\/4\.snapshot: they are older than/);
-  assert.match(warnings[1]?.text ?? "", /1\.journal and 2 more of its files: .*another cluster/);
+  assert.match(warnings[0]?.text ?? "", /1\.journal and 2 more of its files: .*another cluster/);
 });
