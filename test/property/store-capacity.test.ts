@@ -102,6 +102,7 @@ class Subject {
       evicted: ({ id, place }) => this.left.push(place === "none" ? `evicted ${id}` : "too early"),
       isPinned: () => false,
       isRetained: () => false,
+      hasOldExpired: () => false,
       dropTombstone: () => {
         const [oldest] = tombstones.keys();
         assert(oldest !== undefined);

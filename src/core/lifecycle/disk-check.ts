@@ -66,11 +66,13 @@ export class DiskCheck {
     // Missing members and a backing store cannot be asked. They may have gone on as this disk did.
     const isLeftBehind = up.length === 0 && Boolean(evidence.doubts()?.survivors.length);
     const [unaged, endless] = [disk.isLegacy ? wallMs : 0, horizon.times.endless && wallMs];
-    if (isLeftBehind || store.isCache) known.push({ dropped: 0, unaged, endless });
-    const isOutdated = known.some((ends) => outdates(ends, disk.wallMs, ageMs, retentionMs));
-    // A node that starts empty must not outdate other disks.
-    if (isOutdated && isLeftBehind) horizon.times = noEnds;
-    else if (ageMs < retentionMs) horizon.note("unaged", unaged);
+    if (isLeftBehind) known.push({ ...noEnds, unaged });
+    if (store.isCache) known.push({ ...noEnds, unaged, endless });
+    // A restart must not lose the sessions that all peers have evicted.
+    const isNeeded = ageMs < retentionMs && up.every(({ stubs }) => stubs > 0);
+    const isOutdated =
+      !isNeeded && known.some((ends) => outdates(ends, disk.wallMs, ageMs, retentionMs));
+    if (ageMs < retentionMs) horizon.note("unaged", unaged);
     this.#disk = undefined;
     disk.decided(isOutdated);
   }

@@ -3,6 +3,7 @@ import type { DeltaCodec, RecordReader } from "../../protocol/delta-codec.ts";
 import type { BootId } from "../../protocol/frames.ts";
 import { limits as protocolLimits } from "../../protocol/limits.ts";
 import type { Hash64, HashKey } from "../../session/fingerprint.ts";
+import { keptFromMs } from "../../session/keep-mark.ts";
 import { mergeHead } from "../../session/merge.ts";
 import {
   hasLife,
@@ -119,6 +120,11 @@ export class Store {
       evicted: (record, from) => this.#evicted(record, from),
       isPinned: (record) => this.backing.isPinned(record),
       isRetained: (record) => this.retained.has(record.id),
+      hasOldExpired: () =>
+        isPast(
+          keptFromMs(this.records.oldestTombstone("expired")) + this.tombstoneRetentionMs,
+          this.#wallMs,
+        ),
       dropTombstone: (among, put) => this.#dropTombstone(this.records.oldestTombstone(among), put),
     });
     this.isCache = options.isCache === true;
@@ -155,6 +161,7 @@ export class Store {
   retainTombstones(retentionMs: number, wallMs: number): void {
     const isLess = retentionMs < this.#expiryQueue.retentionMs;
     this.#expiryQueue.retentionMs = retentionMs;
+    if (isLess) this.#expiryQueue.loweredMs = wallMs;
     if (isLess) this.stubs.endDeadBy(slotOf(wallMs + retentionMs));
     else this.#reviewAged(wallMs);
   }
@@ -265,6 +272,8 @@ export class Store {
     const stub = this.stubs.dead > 0 ? this.stubs.find(this.records.hashOf(id)) : undefined;
     if (stub === undefined || !isDead(stub)) return undefined;
     const deletedMs = stub.endSlot * protocolLimits.expirySlotMs - this.tombstoneRetentionMs;
+    // A stub that outlasts the retention is that of an expired record.
+    if (deletedMs > this.#wallMs + 2 * protocolLimits.expirySlotMs) return undefined;
     return stampTimeOf(Math.max(0, deletedMs));
   }
 
@@ -279,6 +288,8 @@ export class Store {
   /** Records that no peer has the session. A partial record stays, but no longer causes fetches. */
   nobodyHas(id: string): void {
     this.records.settle(id);
+    // A disk may still have the session, but its logout will leave no tombstone.
+    if (this.needsFetch(id)) this.horizon.note("unaged", this.#wallMs);
     if (this.hasStub(id)) this.stubs.drop(this.records.hashOf(id));
   }
 
@@ -473,6 +484,10 @@ export class Store {
     this.#capacity.put(record);
   }
 
+  isLock(record: StoredRecord): boolean {
+    return this.#capacity.classify(record) === "lock";
+  }
+
   /** The free capacity; see `StoreCapacity.room`. */
   get room(): { takes(bytes: number): boolean } {
     return this.#capacity.room;
@@ -570,7 +585,7 @@ export class Store {
   #removeEarly(record: StoredRecord): void {
     const { place } = record;
     this.#unlink(record);
-    this.eviction.removed(record, place, this.#wallMs);
+    this.eviction.removed(record, place);
   }
 
   #unlink(record: StoredRecord): void {

@@ -53,7 +53,7 @@ export class Tombstones {
   }
 
   get logoutBytes(): number {
-    return this.#logouts.bytes + this.#agedLogouts.bytes;
+    return this.#logouts.bytes;
   }
 
   get agedSize(): number {

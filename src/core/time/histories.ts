@@ -120,9 +120,8 @@ export class Histories {
       const isSilent = peer.state === "down" || (peer.state === "up" && peer.suspicion.suspected);
       if (isSilent && !peer.replaced) this.#contacts.lost(peer.tag);
       const isLegacy = !peer.supports(Feature.agedTombstones);
-      const hasServed =
-        peer.phase !== "joining" && nowMs < peer.lastHeardMs + protocolLimits.cautionMs;
-      if (isLegacy && hasServed && peer.count > 0) store.horizon.note("unaged", now.wallMs);
+      const isRecent = nowMs < peer.lastHeardMs + protocolLimits.cautionMs;
+      if (isLegacy && isRecent && peer.count > 0) store.horizon.note("unaged", now.wallMs);
       if (peer.state !== "up") continue;
       omitsAged ||= isLegacy || toldBy(peer).storage?.hasDroppedAged === true;
       if (peer.supports(Feature.history)) this.#ask(peer, nowMs, now);

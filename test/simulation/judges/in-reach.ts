@@ -10,6 +10,8 @@ export interface InReachShell {
 
 /** A write that was answered after it had waited for all peers. */
 export interface Answered {
+  /** Whether the node has any record of the id. `isAt` cannot tell that after a step of its time. */
+  isKnownTo?(node: SimNode): boolean;
   readonly writer: SimNode;
   readonly writtenMs: number;
   /** Whether a node has this write, or a later one. */
@@ -86,7 +88,8 @@ export class InReach {
       reader.inbox.troubledMs >= writtenMs - meetMs ||
       writer.inbox.troubledMs >= writtenMs - meetMs ||
       this.wereCut(writer, reader, writtenMs);
-    const gives = (peer: SimNode) => this.answers(peer, reader, beganMs) && write.isAt(peer);
+    const gives = (peer: SimNode) =>
+      this.answers(peer, reader, beganMs) && write.isAt(peer) && write.isKnownTo?.(peer) !== false;
     return wasAway && !this.#shell.nodes.some((peer) => peer !== reader && gives(peer));
   }
 }

@@ -115,7 +115,8 @@ export class PeerWaits {
       // The promise needs room for all sessions on every node.
       if (!writer.serving || writer.foreign || this.#shell.options.node.tiny !== null) return;
       const isAt = (node: SimNode) => this.#holds(node, written);
-      this.#answered.set(id, { writer, writtenMs: atMs, isAt });
+      const isKnownTo = ({ life }: SimNode) => life?.replica.store.has(id) === true;
+      this.#answered.set(id, { writer, writtenMs: atMs, isAt, isKnownTo });
       this.#shell.at(this.#shell.nowMs, () => {
         for (const node of this.#shell.nodes) this.checkAnswered(node, id);
       });

@@ -36,6 +36,8 @@ export interface EvictionHooks {
   isPinned(record: StoredRecord): boolean;
   /** Whether the record should outlast even pinned ones; see `Retained`. */
   isRetained(record: StoredRecord): boolean;
+  /** Whether the next expired record to drop is older than the retention. */
+  hasOldExpired(): boolean;
   /** Drops the oldest tombstone. If that is `put`, it updates that object for its caller. */
   dropTombstone(among: "all" | "expired", put?: StoredRecord): void;
 }
@@ -65,7 +67,7 @@ export class StoreCapacity implements StoreMemory {
   readonly #hooks: EvictionHooks;
   readonly #packed: Pick<PackedSessions, "isFull">;
   readonly #segments: Segments;
-  readonly #classify: Classifier;
+  readonly classify: Classifier;
   readonly #tombstones: TombstoneSizes;
   #memoryMax = Number.POSITIVE_INFINITY;
 
@@ -78,7 +80,7 @@ export class StoreCapacity implements StoreMemory {
     this.#bounds = bounds;
     this.#packed = sessions;
     this.#segments = new Segments(sessions.rows);
-    this.#classify = bounds.classify ?? (() => "session");
+    this.classify = bounds.classify ?? (() => "session");
     this.#tombstones = tombstones;
     this.#hooks = hooks;
   }
@@ -182,7 +184,7 @@ export class StoreCapacity implements StoreMemory {
 
   /** Whether a record is a known session or belongs to sessions, unlike a lock or cache key. */
   isSession(record: StoredRecord): boolean {
-    const evictionClass = this.#classify(record);
+    const evictionClass = this.classify(record);
     return evictionClass === "session" || evictionClass === "kept";
   }
 
@@ -244,16 +246,13 @@ export class StoreCapacity implements StoreMemory {
     return this.#memoryMax - Math.min(this.bytes, this.#evictsAt());
   }
 
-  #expiredBytesMax(): number {
+  #expiredBytesMax(sessionBytes = Math.min(this.bytes, this.#evictsAt())): number {
     const { bytesMax } = this.#bounds;
-    return Math.max(
-      bytesMax - Math.min(this.bytes, this.#evictsAt()),
-      bytesMax * limits.tombstoneReserveShare,
-    );
+    return Math.max(bytesMax - sessionBytes, bytesMax * limits.tombstoneReserveShare);
   }
 
   #segmentFor(record: StoredRecord, before: Segment | undefined): Segment {
-    const first = this.#segments.firstOf(this.#classify(record));
+    const first = this.#segments.firstOf(this.classify(record));
     return before === first.promoted || record.hasReturned ? first.promoted : first;
   }
 
@@ -268,6 +267,7 @@ export class StoreCapacity implements StoreMemory {
 
   #putSession(record: StoredRecord, segment: Segment, isLoaded: boolean): void {
     const { bytes } = record;
+    this.#limitExpired(undefined, bytes);
     const bytesMax = this.#evictsAt(this.#segments.isEvictedLast(segment) ? bytes : 0);
     if (bytes > bytesMax) {
       this.#evict(record, segment);
@@ -286,8 +286,11 @@ export class StoreCapacity implements StoreMemory {
     while (this.#tombstones.bytes > this.#tombstoneBytesMax()) this.#hooks.dropTombstone("all");
   }
 
-  #limitExpired(put?: StoredRecord): void {
-    while (this.#tombstones.expiredBytes > this.#expiredBytesMax()) {
+  /** After the retention, an expired session no longer displaces others. */
+  #limitExpired(put?: StoredRecord, addedBytes = 0): void {
+    const ended = this.#tombstones;
+    while (ended.expiredBytes > this.#expiredBytesMax(this.bytes + addedBytes)) {
+      if (ended.expiredBytes <= this.#expiredBytesMax() && !this.#hooks.hasOldExpired()) return;
       this.#hooks.dropTombstone("expired", put);
     }
   }

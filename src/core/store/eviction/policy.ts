@@ -34,7 +34,7 @@ export interface EvictionPolicy {
   /** A tombstone or an expired record is about to be dropped before its time. */
   dropping(ended: StoredRecord): void;
   /** One of these has left its place in the store. */
-  removed(record: StoredRecord, from: StoredRecord["place"], wallMs: number): void;
+  removed(record: StoredRecord, from: StoredRecord["place"]): void;
 }
 
 /** A cache takes every record, loses nothing by evicting one, and keeps no stubs. */

@@ -61,7 +61,7 @@ export class StubPolicy implements EvictionPolicy {
     const { stubs, expiryQueue } = this.#parts;
     const record = this.#recordOf(whole);
     if (isPast(expiryQueue.forgetAtMs(record), wallMs)) return false;
-    const stub = this.#stubOf(record, expiryQueue.isKeptExpired(record, wallMs), wallMs);
+    const stub = this.#stubOf(record, expiryQueue.isKeptExpired(record, wallMs));
     if (isDead(stub)) this.#noteDropped(record);
     else if (stubs.full && !stubs.has(record.idHash)) {
       stubs.markIncomplete(stub.endSlot);
@@ -80,11 +80,14 @@ export class StubPolicy implements EvictionPolicy {
     if (isJoining) records.markIfDifferent(stub.idHash, stub.fingerprint);
     if (records.holds(stub.idHash)) return false;
     // The peer may not know yet that the tombstone retention was lowered.
+    const isCapped = isDead(stub) && wallMs < expiryQueue.loweredMs + limits.freshMs;
     const endSlot = Math.min(stub.endSlot, slotOf(wallMs + expiryQueue.retentionMs));
-    return stubs.merge(isDead(stub) ? { ...stub, endSlot } : stub);
+    return stubs.merge(isCapped ? { ...stub, endSlot } : stub);
   }
 
   evicting(record: StoredRecord, from: Segment): void {
+    const { expiryQueue, horizon } = this.#parts;
+    if (record.keepMs > expiryQueue.retentionMs) horizon.note("unaged", keptFromMs(record));
     this.hasEvicted = true;
     if (!isNote(record.id)) countEviction(this.#parts.counters, from);
   }
@@ -95,9 +98,9 @@ export class StubPolicy implements EvictionPolicy {
     this.#noteDropped(ended);
   }
 
-  removed(record: StoredRecord, from: StoredRecord["place"], wallMs: number): void {
+  removed(record: StoredRecord, from: StoredRecord["place"]): void {
     if (from === "aged") this.hasDroppedAged = true;
-    else this.#parts.stubs.put(this.#stubOf(record, from === "expired", wallMs));
+    else this.#parts.stubs.put(this.#stubOf(record, from === "expired"));
   }
 
   /** Builds a record without storing it. */
@@ -107,11 +110,10 @@ export class StubPolicy implements EvictionPolicy {
     return record;
   }
 
-  /** Clients see the effect of a stub, so it ends with its session, or within the retention. */
-  #stubOf(record: StoredRecord, isExpired: boolean, wallMs: number): Stub {
+  /** The stub of a session or a tombstone ends when clients would stop seeing that record. */
+  #stubOf(record: StoredRecord, isExpired: boolean): Stub {
     const queue = this.#parts.expiryQueue;
-    if (!isExpired) return stubOf(record, queue.dueAtMs(record), false);
-    return stubOf(record, Math.min(queue.forgetAtMs(record), wallMs + queue.retentionMs), true);
+    return stubOf(record, isExpired ? queue.forgetAtMs(record) : queue.dueAtMs(record), isExpired);
   }
 
   #isMinor(ended: StoredRecord): boolean {

@@ -17,6 +17,8 @@ export class ExpiryQueue {
   readonly #wheel: ExpiryWheel;
   /** How long tombstones are kept. A change also applies to existing ones. */
   retentionMs: number;
+  /** When the retention was last lowered. */
+  loweredMs = 0;
 
   constructor(records: Records, retentionMs: number) {
     this.#records = records;

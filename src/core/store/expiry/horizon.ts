@@ -3,8 +3,7 @@ import { limits } from "../../../protocol/limits.ts";
 
 /**
  * The times of the latest ends that the cluster forgets while older copies could be alive. Files
- * from before such an end could undo it. An empty state has no such ends, and an older state has
- * only older ones, so neither counts against newer files.
+ * from before such an end could undo it. Files that are newer than all of them are safe.
  */
 export class Horizon {
   times: EndTimes = noEnds;

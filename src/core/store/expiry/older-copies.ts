@@ -40,6 +40,8 @@ const slackMs = protocolLimits.expirySlotMs;
 
 interface LateTtl extends SessionHead {
   readonly id: string;
+  /** When the key was written without a TTL. */
+  readonly writtenMs: number;
 }
 
 /**
@@ -99,43 +101,42 @@ export class OlderCopies {
   markArrival(held: StoredRecord | undefined, delta: SessionDelta, wallMs: number): SessionDelta {
     const next = held && changedHead(held, delta);
     if (held === undefined || next === undefined) return delta;
-    if (!next.life.alive && briefTermOf(next.life) === 0)
-      return this.#mark(held, delta, next, this.#endOf(held), keptFromMs(next));
+    const isLasting = !next.life.alive && briefTermOf(next.life) === 0;
     // Locks and keys without an expiry get no mark here. Marks that their writer has not set would
     // keep anti-entropy busy.
-    if (briefTermOf(held.life) === 1 || deadlineOf(next) === never) return delta;
-    const ownMs = this.#isExempt(held, next, stampWallMs(latestTime(delta)))
-      ? 0
-      : this.#endOf(held);
+    if (!isLasting && (briefTermOf(held.life) === 1 || deadlineOf(next) === never)) return delta;
+    const isExempt = this.#isExempt(held, next, stampWallMs(latestTime(delta)));
     // Only its writer knows whether a record that expires at once is mere garbage.
-    if (deadlineOf(next) <= wallMs + protocolLimits.clockDriftMsMax) return delta;
-    return this.#mark(held, delta, next, ownMs, keptFromMs(next));
+    if (!isLasting && deadlineOf(next) <= wallMs + protocolLimits.clockDriftMsMax) return delta;
+    return this.#mark(held, delta, next, isExempt ? 0 : this.#endOf(held), keptFromMs(next));
   }
 
   /** A peer that was last heard at `heardMs` is gone, and may return with keys that lack their TTL. */
   peerLost(heardMs: number, hasLeft: boolean, wallMs: number): void {
     if (heardMs < wallMs - limits.lateTtlNotedMs) return;
     for (const noted of this.#lateTtls.splice(0)) {
-      const apartMs = Math.abs(keptFromMs(noted) - heardMs);
       // Restarts are frequent, and a peer that has left has saved all that it received.
-      const isUnlikely = hasLeft && apartMs > protocolLimits.barrierMsMax;
-      const keepMs = isUnlikely ? this.#store.tombstoneRetentionMs : this.#endlessMs();
-      if (apartMs > limits.lateTtlLostMs) this.#lateTtls.push(noted);
-      else this.#remember(noted, keepMs, wallMs);
+      const apartMs = Math.max(noted.writtenMs - heardMs, heardMs - keptFromMs(noted));
+      if (Math.abs(keptFromMs(noted) - heardMs) > limits.lateTtlLostMs) this.#lateTtls.push(noted);
+      else this.#remember(noted, !hasLeft || apartMs <= protocolLimits.barrierMsMax, wallMs);
     }
   }
 
-  #endlessMs(): number {
-    return Math.max(protocolLimits.endlessKeptMs, this.#store.tombstoneRetentionMs);
+  /** Until when the end of a copy without an expiry is kept. The horizon notes that it is not for ever. */
+  #endlessUntilMs(wallMs: number): number {
+    this.#store.horizon.note("endless", wallMs);
+    return wallMs + Math.max(protocolLimits.endlessKeptMs, this.#store.tombstoneRetentionMs);
   }
 
-  /** Keeps a key for this long. Every node that tracked its late TTL does the same. */
-  #remember(noted: LateTtl, keepMs: number, wallMs: number): void {
+  /** Keeps a key for the retention at least. Every node that tracked its late TTL does the same. */
+  #remember(noted: LateTtl, isLikely: boolean, wallMs: number): void {
     const [store, { id }] = [this.#store, noted];
     const held = store.peek(id);
-    const isExpired = !isBefore(wallMs, deadlinesOf(noted)) && !store.hasStub(id);
+    const isExpired =
+      !(noted.life.alive && isBefore(wallMs, deadlinesOf(noted))) && !store.hasStub(id);
+    const fromMs = keptFromMs(noted);
+    const keepMs = isLikely ? this.#endlessUntilMs(fromMs) - fromMs : store.tombstoneRetentionMs;
     const attributes = [keepMark(held ?? noted, keepMs)];
-    store.horizon.note("endless", keptFromMs(noted));
     if (held === undefined ? isExpired : held.life.alive)
       store.apply({ ...noted, attributes }, wallMs);
     else if (held !== undefined && mayBeRevived(held, wallMs)) this.#lateTtls.push(noted);
@@ -147,14 +148,16 @@ export class OlderCopies {
     }
   }
 
-  /** Whether the key was just written without a TTL, and this change sets or does not touch it. */
+  /** Whether the key was just written without a TTL, and this change sets it, leaves it or releases a lock. */
   #isExempt(held: StoredRecord, next: SessionHead, wallMs: number): boolean {
-    if (!awaitsTtl(held, wallMs) || !next.life.alive) return false;
-    if (!isFixed(next.expiry)) return next.expiry === held.expiry;
+    if (!awaitsTtl(held, wallMs)) return false;
+    if (!next.life.alive && !this.#store.isLock(held)) return false;
+    if (next.life.alive && !isFixed(next.expiry)) return next.expiry === held.expiry;
     // The commands of one turn are sent and stored together.
     if (held.expiry.stamp.time >= (held.backdated?.time ?? held.dirtySince ?? never)) return true;
     const noted = this.#lateTtls;
-    noted.push({ id: held.id, life: next.life, floor: next.floor, expiry: next.expiry });
+    const writtenMs = stampWallMs(held.expiry.stamp.time);
+    noted.push({ id: held.id, writtenMs, life: next.life, floor: next.floor, expiry: next.expiry });
     if (noted.length > limits.lateTtlsMax) noted.shift();
     while (noted[0] && keptFromMs(noted[0]) < wallMs - limits.lateTtlNotedMs) noted.shift();
     return true;
@@ -177,12 +180,12 @@ export class OlderCopies {
     copiesMs: number,
     wallMs: number,
   ): SessionDelta {
+    const endMs = awaitsTtl(next, wallMs) ? 0 : this.#endOf(next);
+    if (endMs === never) return delta;
     const lastMs = wallMs + protocolLimits.durationMsMax;
-    const wantedMs = copiesMs === never ? wallMs + this.#endlessMs() : copiesMs;
+    const wantedMs = copiesMs === never ? this.#endlessUntilMs(wallMs) : copiesMs;
     const neededMs = Math.min(Math.max(wantedMs, keptUntilMs(held, held.keepMs)), lastMs);
-    const endMs = this.#endOf(next);
-    if (copiesMs === never && endMs < never) this.#store.horizon.note("endless", wallMs);
-    if (neededMs <= Math.max(wallMs, awaitsTtl(next, wallMs) ? 0 : endMs) + slackMs) return delta;
+    if (neededMs <= Math.max(wallMs, endMs) + slackMs) return delta;
     const keepMs = keepMsAfter(held, delta, next);
     if (neededMs <= keptUntilMs(next, keepMs) + slackMs) return delta;
     const fromMs = keptFromMs(next);

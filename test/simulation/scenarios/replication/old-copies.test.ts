@@ -238,3 +238,57 @@ test("an old disk under a clock that is behind revives nothing", async (t) => {
   start(old, last);
   assert.deepEqual(await ask(old, "KEYS *"), { type: "*", items: ["stays"] });
 });
+
+test("the logout of an evicted session holds against the disk that has it", async (t) => {
+  const { cluster, hosts, start } = site(t, {}, { nodes: 2, each: [{}, { countMax: 2 }] });
+  const [large, small] = hosts;
+  for (let user = 0; user < 5; user++) await ask(large, `SET ${keyOf(user)} ada EX 3600`);
+  await large.stop("leave");
+  cluster.advance(limits.cautionMs);
+  assert(storeOf(small).hasStub(key));
+  await ask(small, `DEL ${key}`);
+  cluster.advance(3 * retentionMs);
+  await small.stop("kill");
+  start(small, large);
+  assert.equal(await ask(large, `GET ${key}`), null);
+});
+
+test("a restart beside a full peer keeps the sessions that only its disk has", async (t) => {
+  const each = [{}, { countMax: 2, tombstonesMax: 1 }];
+  const { cluster, hosts, start } = site(t, { tombstoneRetentionMs: hourMs }, { nodes: 2, each });
+  for (let user = 0; user < 5; user++) await ask(hosts[0], `SET ${keyOf(user)} ada EX 3600`);
+  await hosts[0].stop("kill");
+  cluster.advance(limits.cautionMs);
+  await logInAndOut(hosts[1], 10, 13);
+  start(hosts[0]);
+  assert.equal(await ask(hosts[0], `GET ${key}`), "ada");
+});
+
+test("a lock without a TTL is forgotten with the retention, unless a node left while it was held", async (t) => {
+  const { cluster, hosts, start } = site(t);
+  for (const line of ["SETNX lock:a 1", "DEL lock:a"]) await ask(hosts[1], line);
+  cluster.advance(2 * retentionMs);
+  assert.deepEqual(
+    hosts.map((host) => storeOf(host).tombstoneCount),
+    [0, 0, 0],
+  );
+  await ask(hosts[1], "SETNX lock:b 1");
+  await hosts[2].stop("leave");
+  cluster.advance(1_000);
+  await ask(hosts[1], "DEL lock:b");
+  cluster.advance(4 * retentionMs);
+  start(hosts[2]);
+  assert.equal(await ask(hosts[2], "GET lock:b"), null);
+});
+
+test("after the retention, expired sessions neither displace new ones nor block their ids", async (t) => {
+  const { cluster, hosts } = site(t, { bytesMax: 100_000 }, { nodes: 1 });
+  const logIn = (user: number) => ask(hosts[0], `SET ${keyOf(user)} ${"v".repeat(1_000)} EX 3600`);
+  for (let user = 0; user < 40; user++) {
+    await logIn(user);
+    await ask(hosts[0], `EXPIRE ${keyOf(user)} 1`);
+  }
+  cluster.advance(2 * retentionMs);
+  for (let user = 69; user >= 0; user--) await logIn(user === 0 ? 0 : 100 + user);
+  assert.equal(await ask(hosts[0], "DBSIZE"), ":70");
+});
