@@ -289,7 +289,8 @@ export class Store {
   nobodyHas(id: string): void {
     this.records.settle(id);
     // A disk may still have the session, but its logout will leave no tombstone.
-    if (this.needsFetch(id)) this.horizon.note("unaged", this.#wallMs);
+    if (this.needsFetch(id))
+      this.horizon.note("unaged", this.#wallMs + protocolLimits.expirySlotMs);
     if (this.hasStub(id)) this.stubs.drop(this.records.hashOf(id));
   }
 
