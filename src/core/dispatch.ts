@@ -320,7 +320,7 @@ export class Dispatch {
   }
 
   #onFound(peer: Peer, found: Found): void {
-    const { fetcher, intake, puller } = this.#to;
+    const { fetcher, intake } = this.#to;
     const { nonce, block, kept } = found;
     const fetch = fetcher.asked(nonce);
     this.#count(fetcher.census.onAnswer(peer, nonce, "held") || fetch !== undefined);
@@ -329,10 +329,7 @@ export class Dispatch {
       if (fetch === undefined) return;
       if (outcome === "partial") fetcher.onEvicted(peer, fetch);
       else if (outcome === "complete") fetcher.onFound(peer, fetch, kept);
-      return;
-    }
-    const leaf = fetch && fetcher.onTooLarge(peer, fetch, kept);
-    if (leaf !== undefined) puller.pull(peer, [leaf], this.#now.monotonicMs);
+    } else if (fetch !== undefined) fetcher.onTooLarge(peer, fetch, kept, this.#now.monotonicMs);
   }
 
   #onWithout(peer: Peer, { tag, nonce }: Absent | Evicted): void {

@@ -6,7 +6,7 @@ import { roundsOf } from "./reconcile/rounds.ts";
 
 /** Connects membership to the state that the other parts keep for each peer. */
 export const peerObserver: PeerObserver = {
-  peerUp: (peer) => latencyOf(peer).resetRoundTrips(),
+  peerUp: (peer) => latencyOf(peer).resetRoundTrips(peer.clock.proofMs),
   peerRestarted(peer, former) {
     latencyOf(peer).penalty = latencyOf(former).penalty;
   },

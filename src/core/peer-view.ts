@@ -66,7 +66,16 @@ export function readDutyIfUnreachable(peer: Peer, leftOutMs: number, nowMs: numb
 
 /** Whether a read of an id that this node does not know must ask the peer. */
 export function mustBeAskedOnMiss(peer: Peer): boolean {
-  return peer.state === "up" && mayKnowMore(peer) && !latencyOf(peer).isImpaired;
+  if (peer.state !== "up" || !mayKnowMore(peer)) return false;
+  return !latencyOf(peer).isImpaired || holdsMore(peer);
+}
+
+/**
+ * Whether the peer is known to hold records that this node lacks, so that a miss waits for it however
+ * slow it is. One that is cut off counts as partitioned, since it would stay ahead for good.
+ */
+export function holdsMore(peer: Peer): boolean {
+  return streamOf(peer).sync.holdsMore && takesPart(peer) && !isCutOff(peer);
 }
 
 /** Whether the peer has acknowledged writes that are known to be missing here. */
@@ -209,6 +218,15 @@ export function votesUntilMs(peer: Peer, reports: Reports): number {
 /** Whether a ready voter may be elected. The boot id may be that of this node. */
 export function canCoordinate(boot: BootId, reports: Reports): boolean {
   return !reports.isAgreed("slow", boot) && !reports.isAgreed("cutOff", boot);
+}
+
+export function baseRoundTripMs(peer: Peer): number {
+  return latencyOf(peer).baseMs;
+}
+
+/** How long the peer's last replies have waited in queues. */
+export function queuedMs(peer: Peer): number {
+  return latencyOf(peer).roundTrips.leastMs - baseRoundTripMs(peer);
 }
 
 /** The measurements of the link to a peer, for statistics and warnings. */

@@ -32,6 +32,7 @@ import type { Peer } from "./membership/peer.ts";
 import { Messages } from "./messages/messages.ts";
 import type { Outbox } from "./outbox.ts";
 import { peerObserver } from "./peer-observer.ts";
+import { queuedMs } from "./peer-view.ts";
 import { Fetcher } from "./reads/fetcher.ts";
 import { Freshness } from "./reads/freshness.ts";
 import { Reads } from "./reads/reads.ts";
@@ -172,6 +173,7 @@ export function wireParts(
   );
   const gaps = new Gaps({
     ...common,
+    queuedMs,
     onLost: lost,
   });
 
@@ -254,6 +256,7 @@ export function wireParts(
   // Anti-entropy finds what repair misses. Refill, join and reads also use transfers.
   const donor: Donor = new Donor({
     ...common,
+    isSlow: () => slowPeers.reports.isAgreed("slow", common.boot),
     store,
     codec,
     restoringUntilMs: () => (restoration.isOpen ? restoration.lastWrittenMs : undefined),
@@ -264,10 +267,11 @@ export function wireParts(
   const puller: Puller = new Puller({
     ...common,
     received: (peer, blocks) =>
-      intake.takeTransfer(peer, blocks, fetcher.transferListener(peer), now()),
+      antiEntropy.take(peer, () =>
+        intake.takeTransfer(peer, blocks, fetcher.transferListener(peer), now()),
+      ),
     ended: (transfer, completed) => {
       if (join.ended(transfer, completed, now().monotonicMs)) return;
-      fetcher.onTransferEnded(transfer, completed);
       antiEntropy.ended(transfer, completed);
       if (!completed || transfer.skipped > 0) refill.failed(transfer.peer);
     },
@@ -350,6 +354,7 @@ export function wireParts(
   const fetcher: Fetcher = new Fetcher({
     ...common,
     store,
+    puller,
     join,
     evidence,
     receipts,

@@ -8,6 +8,8 @@ import { RoundTrips } from "./round-trips.ts";
 class PeerLatency {
   roundTrips = new RoundTrips();
   penalty = new Penalty();
+  /** The round trip without queues: the fastest verification, which precedes all bulk traffic. */
+  baseMs = Number.POSITIVE_INFINITY;
   /** Set by `SlowPeers`: the peer is far slower than the others, or alive but not replying. */
   isSlow = false;
   isCutOff = false;
@@ -42,7 +44,8 @@ class PeerLatency {
     return this.isSlow || this.isCutOff;
   }
 
-  resetRoundTrips(): void {
+  resetRoundTrips(proofMs: number): void {
+    this.baseMs = Math.min(this.baseMs, proofMs);
     this.roundTrips = new RoundTrips();
     this.isCutOff = false;
   }

@@ -1,6 +1,6 @@
 import { backOffMs } from "../../base/back-off.ts";
 import { TokenBucket } from "../../base/token-bucket.ts";
-import { Tag, type TrieRange } from "../../protocol/frames.ts";
+import { Tag } from "../../protocol/frames.ts";
 import { limits as protocolLimits } from "../../protocol/limits.ts";
 import { type Stamp, tagOf } from "../../session/stamp.ts";
 import type { Join } from "../lifecycle/join.ts";
@@ -8,19 +8,17 @@ import type { Evidence } from "../membership/evidence.ts";
 import type { Peer } from "../membership/peer.ts";
 import type { PeerTable } from "../membership/peer-table.ts";
 import type { Uses } from "../membership/uses.ts";
-import { isUnlikelyToAnswer, mustBeAskedOnMiss } from "../peer-view.ts";
+import { holdsMore, isUnlikelyToAnswer, mayKnowMore, mustBeAskedOnMiss } from "../peer-view.ts";
 import { fullDonors } from "../reconcile/donor-selection.ts";
-import type { IncomingTransfer } from "../reconcile/incoming-transfer.ts";
-import { leafLevel } from "../store/digest/digest-trie.ts";
-import type { Store } from "../store/store.ts";
+import { type PullParts, RecordPull } from "../reconcile/record-pull.ts";
+import { syncEventsOf } from "../stream/peer-stream.ts";
 import { Census } from "./census.ts";
 import { limits } from "./limits.ts";
 import { NegativeCache } from "./negative-cache.ts";
 import type { Receipts } from "./receipts.ts";
 import { showsWrite } from "./shows-write.ts";
 
-interface Parts extends Uses<"peers" | "outbox" | "prng" | "counters"> {
-  readonly store: Store;
+interface Parts extends PullParts, Uses<"peers" | "outbox" | "prng" | "counters"> {
   readonly join: Join;
   readonly evidence: Evidence;
   readonly receipts: Receipts;
@@ -37,13 +35,8 @@ interface Fetch {
   readonly giveUpMs: number;
   askDueMs: number;
   tries: number;
-  /**
-   * The peers from which a session too large for a datagram is being pulled, each with the `kept`
-   * flag of its answer. There may be several, since one may be busy with a long transfer.
-   */
-  readonly pulledFrom: Map<Peer, boolean>;
-  /** The peers that have said that they hold such a session, whatever became of the pull. */
-  readonly holders: Set<Peer>;
+  /** The peers that hold a session too large for a datagram, each with its answer's `kept` flag. */
+  readonly holders: Map<Peer, boolean>;
   /** The peers whose transfer contained the record. Others may have evicted it meanwhile. */
   readonly broughtBy: Set<Peer>;
   /** The peers that said they do not hold the session, at a time when this node did not either. */
@@ -75,6 +68,9 @@ export class Fetcher {
     limits.fetchAsksPerSecondMax,
   );
   readonly #negativeCache = new NegativeCache();
+  /** The large sessions that wait for a transfer from each peer, or are in it. */
+  readonly #pulls = new Map<Peer, { readonly pull: RecordPull; readonly wanted: Set<Fetch> }>();
+  #wasJoining = true;
   readonly census: Census;
 
   constructor(parts: Parts) {
@@ -117,30 +113,31 @@ export class Fetcher {
     else if (isEnough || this.#isSettled(fetch)) this.#end(fetch, true);
   }
 
-  /** Returns the range to pull for a session that exceeds a datagram, unless already pulling. */
-  onTooLarge(peer: Peer, fetch: Fetch, kept: boolean): TrieRange | undefined {
-    if (fetch.pulledFrom.has(peer)) return undefined;
-    fetch.pulledFrom.set(peer, kept);
-    fetch.holders.add(peer);
-    fetch.broughtBy.delete(peer);
-    return { level: leafLevel, prefix: this.#parts.store.leafOf(fetch.id) };
+  /** The session exceeds a datagram, so it is pulled, ahead of all bulk transfers. */
+  onTooLarge(peer: Peer, fetch: Fetch, kept: boolean, nowMs: number): void {
+    const { pull = new RecordPull(this.#parts, peer, nowMs), wanted = new Set<Fetch>() } =
+      this.#pulls.get(peer) ?? {};
+    if (wanted.has(fetch)) return;
+    this.#pulls.set(peer, { pull, wanted: wanted.add(fetch) });
+    fetch.holders.set(peer, kept);
+    this.#pullLarge(nowMs);
   }
 
-  /** A transfer has ended, and what it brought has been merged. */
-  onTransferEnded(transfer: IncomingTransfer, completed: boolean): void {
-    const { peer, ranges, skipped, beganMs } = transfer;
-    for (const fetch of this.#byKey.values()) {
-      const kept = fetch.pulledFrom.get(peer);
-      if (kept === undefined) continue;
-      const leaf = this.#parts.store.leafOf(fetch.id);
-      const isAsked = ranges.some(({ level, prefix }) => level === leafLevel && prefix === leaf);
-      // A transfer older than the fetch may lack the requested write.
-      const isHere = isAsked && beganMs >= fetch.openedMs;
-      // A failed transfer also drops the ranges queued behind it.
-      if (isHere || !completed) fetch.pulledFrom.delete(peer);
-      if (!isHere) continue;
-      const isKept = kept && fetch.broughtBy.has(peer);
-      if (completed && skipped === 0) this.onFound(peer, fetch, isKept);
+  /** One transfer per peer runs at a time, since the chunks of many would overflow the socket. */
+  #pullLarge(nowMs: number): void {
+    for (const [peer, { pull, wanted }] of this.#pulls) {
+      if (nowMs < pull.dueMs) continue;
+      const asked = [...wanted];
+      // An earlier transfer may lack the requested write.
+      for (const { broughtBy } of asked) broughtBy.delete(peer);
+      const arrived = (count: number, isMerged: boolean) => {
+        for (const fetch of asked.slice(0, count)) {
+          if (!wanted.delete(fetch) || !isMerged || !fetch.broughtBy.has(peer)) continue;
+          this.onFound(peer, fetch, fetch.holders.get(peer) === true);
+        }
+      };
+      if (asked.length === 0 || peer.state !== "up") this.#pulls.delete(peer);
+      else pull.ask(asked, nowMs, arrived);
     }
   }
 
@@ -169,16 +166,20 @@ export class Fetcher {
   }
 
   /**
-   * Whether all peers report a session absent that this ready node does not know either. Once a ready
-   * peer has answered, slow and unreachable peers are skipped. Otherwise every new session would fail
-   * until a dead peer is marked down.
+   * Whether all peers report a session absent that this node does not know either. Once a ready
+   * peer has answered, slow and unreachable peers are skipped, unless they are known to hold more.
+   * Otherwise every new session would fail until a dead peer is marked down.
    */
   #isNowhere(fetch: Fetch, nowMs: number): boolean {
     const { id, write, without, openedMs, giveUpMs, askedMs } = fetch;
-    if (this.#isJoining() || write !== undefined || this.#parts.store.needsFetch(id)) return false;
+    if (write !== undefined || this.#parts.store.needsFetch(id)) return false;
     // The silence of a peer that holds the session must not log the user out.
-    if ([...fetch.holders].some((peer) => !without.has(peer))) return false;
-    const hasWitness = [...without].some(({ phase }) => phase === "ready");
+    if ([...fetch.holders.keys()].some((peer) => !without.has(peer))) return false;
+    const hasWitness = [...without].some(isReady);
+    const owing = [...this.#parts.peers.up()].filter((peer) => !without.has(peer));
+    // A joining node cannot tell which peer holds more, or what lies behind a peer's stubs.
+    if (this.#isJoining())
+      return this.#parts.join.hasBegun && owing.length === 0 && [...without].some(hasAll);
     // A node that started during the fetch may have missed its last request.
     const isNew = (peer: Peer) => peer.phase === "joining" && peer.listRequest.upSinceMs > openedMs;
     const listensMs = Math.max(openedMs, this.#parts.receipts.resumedMs);
@@ -189,9 +190,7 @@ export class Fetcher {
         Math.max(askedMs.get(peer) ?? nowMs, peer.lastHeardMs, listensMs) + limits.fetchSilenceMs;
     const isExempt = (peer: Peer) =>
       isUnlikelyToAnswer(peer, listensMs, nowMs) || hasIgnored(peer) || isNew(peer);
-    return [...this.#parts.peers.up()].every(
-      (peer) => without.has(peer) || (hasWitness && isExempt(peer)),
-    );
+    return owing.every((peer) => hasWitness && !holdsMore(peer) && isExempt(peer));
   }
 
   /** Whether the session is held, and not only a part of it. */
@@ -230,6 +229,8 @@ export class Fetcher {
 
   tick(nowMs: number): void {
     const isJoining = this.#isJoining();
+    if (this.#wasJoining && !isJoining) this.#noteFuller(nowMs);
+    this.#wasJoining = isJoining;
     if (!isJoining && !anyMayKnowMore(this.#parts.peers)) this.#negativeCache.clear();
     else this.#negativeCache.tick(nowMs);
     for (const fetch of this.#byKey.values()) {
@@ -252,6 +253,17 @@ export class Fetcher {
         // The first request was charged to the rate limit when the fetch was opened.
         if (fetch.tries === 1 || this.#isAllowed(nowMs)) this.#ask(fetch, nowMs);
       }
+    }
+    if (this.#pulls.size > 0) this.#pullLarge(nowMs);
+  }
+
+  /** A join takes most ranges from fast donors, which may lack what a slow one holds. */
+  #noteFuller(nowMs: number): void {
+    const { recordCount, stubs } = this.#parts.store;
+    for (const peer of this.#parts.peers.up()) {
+      const isFuller = !peer.isBacked && peer.count > recordCount + stubs.size + stubs.dead;
+      const isHeard = nowMs < peer.lastHeardMs + protocolLimits.heartbeatMs;
+      if (isFuller && isHeard && mayKnowMore(peer)) syncEventsOf(peer).showedMore();
     }
   }
 
@@ -293,8 +305,7 @@ export class Fetcher {
       giveUpMs,
       askDueMs: nowMs,
       tries: 0,
-      pulledFrom: new Map(),
-      holders: new Set(),
+      holders: new Map(),
       broughtBy: new Set(),
       without: new Set(),
       askedMs: new Map(),
@@ -338,7 +349,7 @@ export class Fetcher {
     const asked = new Set<Peer>();
     // The writer is always asked, since its state includes the write.
     for (const peer of up) if (write !== undefined && wrote(peer, write)) asked.add(peer);
-    const count = this.#parts.store.needsFetch(id) || !this.#isJoining() ? 2 ** fetch.tries : 2;
+    const count = this.#asksAll(fetch) || !this.#isJoining() ? 2 ** fetch.tries : 2;
     let more = 0;
     for (const peer of this.#candidates(up, fullDonors(this.#parts.peers), fetch)) {
       if (asked.size >= count) break;
@@ -355,22 +366,25 @@ export class Fetcher {
     }
   }
 
+  /** A joining node asks everybody only after a ready peer could not settle the fetch. */
+  #asksAll({ id, write, without }: Fetch): boolean {
+    if (this.#parts.store.needsFetch(id)) return true;
+    return write === undefined && (!this.#isJoining() || [...without].some(isReady));
+  }
+
   /**
-   * The peers to ask, best first. For a session with a stub that is everybody, peers without stubs
-   * before the others, and twice as many at each try. Otherwise it is the ready peers, full donors
-   * first.
+   * The peers to ask, best first. If that is everybody, those that hold more lead, then those without
+   * stubs. Otherwise it is the ready peers, full donors first.
    */
   #candidates(up: readonly Peer[], donors: readonly Peer[], fetch: Fetch): Peer[] {
-    if (
-      this.#parts.store.needsFetch(fetch.id) ||
-      (!this.#isJoining() && fetch.write === undefined)
-    ) {
+    if (this.#asksAll(fetch)) {
       const open = up.filter((peer) => !fetch.without.has(peer));
       const [full, short] = [open.filter(hasAll), open.filter((peer) => !hasAll(peer))];
-      return [...this.#rotateRandomly(full), ...this.#rotateRandomly(short)];
+      const all = [...this.#rotateRandomly(full), ...this.#rotateRandomly(short)];
+      return all.sort((one, other) => Number(holdsMore(other)) - Number(holdsMore(one)));
     }
     const named = up.filter(({ name }) => name !== "");
-    const ready = named.filter(({ phase }) => phase === "ready");
+    const ready = named.filter(isReady);
     if (ready.length === 0) return this.#rotateRandomly(named);
     const sure = ready.filter((peer) => isFullDonor(donors, peer));
     return [
@@ -387,6 +401,7 @@ export class Fetcher {
   #end(fetch: Fetch, known: boolean, isGone = false): void {
     this.#byNonce.delete(fetch.nonce);
     this.#byKey.delete(fetch.key);
+    for (const { wanted } of this.#pulls.values()) wanted.delete(fetch);
     if (!known) this.#parts.counters.reconcile.fetchesFailed += 1;
     for (const done of fetch.waiters) {
       // The command of one client may have evicted the session before the turn of the next.
@@ -400,6 +415,8 @@ export class Fetcher {
 function isFullDonor(donors: readonly Peer[], peer: Peer): boolean {
   return donors.length === 0 || donors.includes(peer);
 }
+
+const isReady = ({ phase }: Peer) => phase === "ready";
 
 function hasAll(peer: Peer): boolean {
   return peer.phase === "ready" && peer.stubs === 0;

@@ -10,7 +10,7 @@ import {
 } from "../../protocol/frames.ts";
 import type { Peer } from "../membership/peer.ts";
 import type { Uses } from "../membership/uses.ts";
-import { mayKnowMore } from "../peer-view.ts";
+import { holdsMore, mayKnowMore } from "../peer-view.ts";
 import { leafLevel } from "../store/digest/digest-trie.ts";
 import type { Store } from "../store/store.ts";
 import { limits as streamLimits } from "../stream/limits.ts";
@@ -74,6 +74,7 @@ export class AntiEntropy {
       rounds.roundPauseMs = limits.roundEveryMs;
       rounds.stalledPulls.clear();
     } else if (rounds.mismatchSinceMs === Number.POSITIVE_INFINITY) rounds.mismatchSinceMs = nowMs;
+    if (!equal) syncEventsOf(peer).differs(false);
     // After evictions, equal digests show only that both know the same records.
     return equal && !this.#parts.store.eviction.hasEvicted && peer.stubs === 0;
   }
@@ -83,6 +84,7 @@ export class AntiEntropy {
     const hasNothing = peer.phase === "joining" && peer.count === 0;
     if (hasNothing || this.#isEqual(peer)) syncEventsOf(peer).converged();
     else roundsOf(peer).doubt();
+    syncEventsOf(peer).differs(true);
   }
 
   /** Starts a round without delay after repair has failed, unless the digests are equal. */
@@ -205,6 +207,9 @@ export class AntiEntropy {
         }
       }
     }
+    // Only an answered round ends the doubts of a peer that gets this node's heartbeats late.
+    if (digest.level === 0 && next.length + wanted.length + offered.length === 0)
+      next.push({ prefix: 0, children: this.#parts.store.trie.children(1, 0) });
     this.#sendDigests(peer, digest.level + 1, next);
     for (const some of framesOfLeaves(leaves, peer.path.datagramBytes)) {
       this.#parts.counters.reconcile.digestsSent += 1;
@@ -285,13 +290,26 @@ export class AntiEntropy {
     if (!isLeavingCache || peer.phase === "leaving") this.#parts.puller.pull(peer, ranges, nowMs);
   }
 
-  /** Backs off the rounds with a peer while its transfers change nothing. */
+  /** Runs the merge of transferred records, and notes whether some were unknown here. */
+  take<Result>(peer: Peer, merge: () => Result): Result {
+    const { live, stubs } = this.#parts.store;
+    const count = () => live.size + (mayKnowMore(peer) ? stubs.size : 0);
+    const known = count();
+    const result = merge();
+    if (count() > known && this.#parts.phase() !== "joining") syncEventsOf(peer).tookUnknown();
+    return result;
+  }
+
+  /** Backs off the rounds with a peer while its transfers change nothing, unless misses wait for it. */
   ended(transfer: IncomingTransfer, completed: boolean): void {
     const { peer, changes } = transfer;
     if (!completed) syncEventsOf(peer).tookOld();
+    if (!completed && holdsMore(peer)) syncEventsOf(peer).showedMore();
     const rounds = roundsOf(peer);
     rounds.roundPauseMs =
-      changes > 0 ? limits.roundEveryMs : backOffMs(rounds.roundPauseMs, 1, limits.roundEveryMsMax);
+      changes > 0 || holdsMore(peer)
+        ? limits.roundEveryMs
+        : backOffMs(rounds.roundPauseMs, 1, limits.roundEveryMsMax);
   }
 
   /** The peer whose round has been due for longest. */

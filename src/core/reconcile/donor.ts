@@ -7,16 +7,20 @@ import { hasLife, wholeDelta } from "../../session/record.ts";
 import { stampTimeOf } from "../../session/stamp.ts";
 import type { Peer } from "../membership/peer.ts";
 import type { Uses } from "../membership/uses.ts";
+import { holdsMore } from "../peer-view.ts";
 import { leafLevel } from "../store/digest/digest-trie.ts";
 import type { Store } from "../store/store.ts";
 import { syncEventsOf } from "../stream/peer-stream.ts";
-import { endOfTransfer } from "./incoming-transfer.ts";
+import { endOfTransfer, firstWindow } from "./incoming-transfer.ts";
 import { limits } from "./limits.ts";
 import { OutgoingTransfer } from "./outgoing-transfer.ts";
 
 interface Parts extends Uses<"outbox" | "counters"> {
+  readonly peers: { up(): Iterable<Peer> };
   readonly store: Store;
   readonly codec: DeltaCodec;
+  /** Whether most peers report this node as slow. */
+  isSlow(): boolean;
   /** While this node restores from disk: the time of the last write on that disk. */
   restoringUntilMs(): number | undefined;
   /** Whether the ready peers make up `nodesMin` without this node. */
@@ -46,7 +50,8 @@ export class Donor {
       const isRead = want.ranges.every(({ level }) => level > leafLevel);
       this.#dropSilent(nowMs);
       const isFull =
-        this.transferCount >= limits.transferOutgoingMax ||
+        this.#count(isRead) >= (isRead ? limits.transferReadsMax : limits.transferOutgoingMax) ||
+        (!isRead && this.#isLinkTaken(peer)) ||
         this.#transfers.size >= limits.transfersKeptMax;
       if (this.#isEarly(isRead) || isFull || (!isRead && this.#wouldMislead(peer, nowMs))) {
         this.#parts.counters.reconcile.transfersRefused += 1;
@@ -54,11 +59,10 @@ export class Donor {
         return;
       }
       transfer = this.#open(peer, want, now);
+      transfer.isRead = isRead;
       this.#transfers.set(key, transfer);
     }
-    const window = Math.min(limits.transferCreditEveryChunks, protocolLimits.transferWindowChunks);
-    const first = { ...endOfTransfer(want.transfer), window };
-    this.#serve(peer, transfer, first, nowMs);
+    this.#serve(peer, transfer, { ...endOfTransfer(want.transfer), window: firstWindow() }, nowMs);
   }
 
   /** Returns false if the transfer is unknown, or the credit is for unsent chunks. */
@@ -77,7 +81,9 @@ export class Donor {
     const record = held ?? this.#parts.store.backing.backlog.spilled(fetch.id);
     // Without its create or destroy, a record shows only that the session existed, like a stub.
     if (record === undefined || !hasLife(record)) {
-      const tag = this.#parts.store.needsFetch(fetch.id) ? Tag.evicted : Tag.absent;
+      // A joining node takes "absent" as final.
+      const mayExist = peer.phase === "joining" && [...this.#parts.peers.up()].some(holdsMore);
+      const tag = mayExist || this.#parts.store.needsFetch(fetch.id) ? Tag.evicted : Tag.absent;
       this.#parts.outbox.unicast(peer.address, [{ tag, nonce }]);
       return;
     }
@@ -92,9 +98,20 @@ export class Donor {
     this.#parts.outbox.unicast(peer.address, [{ tag: Tag.found, nonce, kept, block }]);
   }
 
-  /** Short transfers are excluded, since each stays for seconds if its last credit is lost. */
   get transferCount(): number {
-    return [...this.#transfers.values()].filter(({ isShort }) => !isShort).length;
+    return this.#count(false);
+  }
+
+  /** One bulk transfer fills a narrow link. Ready peers can get its records from each other. */
+  #isLinkTaken({ phase }: Peer, own?: OutgoingTransfer): boolean {
+    const isTaken = [...this.#transfers.values()].some((one) => one !== own && one.isNarrow);
+    return isTaken && phase === "ready" && this.#parts.isSlow();
+  }
+
+  /** Short transfers are excluded, since each stays for seconds if its last credit is lost. */
+  #count(isRead: boolean): number {
+    return [...this.#transfers.values()].filter((one) => !one.isShort && one.isRead === isRead)
+      .length;
   }
 
   /**
@@ -134,7 +151,8 @@ export class Donor {
   #serve(peer: Peer, transfer: OutgoingTransfer, credit: Credit, nowMs: number): boolean {
     const chunks = transfer.credited(credit, peer.path, nowMs);
     if (chunks === "unasked") return false;
-    if (chunks === "outgrown") {
+    const isSurplus = transfer.isNarrow && this.#isLinkTaken(peer, transfer);
+    if (chunks === "outgrown" || isSurplus) {
       // The receiver keeps what it has, and asks again for the rest.
       this.#transfers.delete(keyOf(peer, transfer.id));
       this.#parts.outbox.unicast(peer.address, [endOfTransfer(transfer.id)]);

@@ -1,7 +1,9 @@
+import { middlesOf } from "../../base/median.ts";
 import { type Chunk, type Credit, Tag, type TrieRange } from "../../protocol/frames.ts";
 import { limits as protocolLimits } from "../../protocol/limits.ts";
 import { inquiryOf } from "../latency/inquiry.ts";
 import type { Peer } from "../membership/peer.ts";
+import { baseRoundTripMs } from "../peer-view.ts";
 import { BlockAssembler, type TransferBlock } from "./block-assembler.ts";
 import { limits } from "./limits.ts";
 
@@ -35,6 +37,9 @@ export class IncomingTransfer {
   #highest = -1;
   #lastIndex = Number.POSITIVE_INFINITY;
   #sinceCredit = 0;
+  #window = Number.POSITIVE_INFINITY;
+  /** The times between the last chunks. */
+  readonly #gapsMs = new Array<number>(limits.transferGapSamples).fill(0);
   /** When a frame was last sent or received, and the earliest time for a repeat after that. */
   #activeMs: number;
   #notBeforeMs = Number.NEGATIVE_INFINITY;
@@ -55,6 +60,11 @@ export class IncomingTransfer {
       return { state: "surplus" };
     }
     if (chunk.last) this.#lastIndex = chunk.index;
+    // A longer gap is a stall or a loss, and says nothing about the bandwidth.
+    if (nowMs - this.#progressMs < limits.transferCreditMs) {
+      this.#gapsMs.shift();
+      this.#gapsMs.push(nowMs - this.#progressMs);
+    }
     this.#highest = Math.max(this.#highest, chunk.index);
     this.#progressMs = nowMs;
     this.#sinceCredit += 1;
@@ -67,12 +77,27 @@ export class IncomingTransfer {
   }
 
   #retryMs(nowMs: number): number {
-    return Math.max(limits.transferCreditMs, inquiryOf(this.peer).patienceMs(nowMs));
+    const leastMs = isNarrow(this.#window)
+      ? limits.transferCreditNarrowMs
+      : limits.transferCreditMs;
+    return Math.max(leastMs, inquiryOf(this.peer).patienceMs(nowMs));
   }
 
   /** Whether enough chunks have arrived to send a credit before `dueMs`. */
-  get creditDue(): boolean {
-    return this.#sinceCredit >= limits.transferCreditEveryChunks;
+  isCreditDue(isSpared: boolean): boolean {
+    if (isSpared && !isNarrow(this.#window)) return false;
+    return this.#sinceCredit >= Math.min(limits.transferCreditEveryChunks, this.#window / 2);
+  }
+
+  /**
+   * The window that keeps the link busy: twice its bandwidth-delay product, as in BBR, and a short
+   * queue. More would only delay the donor's answers to clients. Chunks leave the donor in bursts, so
+   * their usual gap shows the bandwidth, however distant it is.
+   */
+  get linkChunks(): number {
+    const [gapMs] = middlesOf(this.#gapsMs);
+    const flightMs = 2 * baseRoundTripMs(this.peer) + limits.transferQueueMs;
+    return Math.max(limits.transferWindowChunksMin, Math.ceil(flightMs / gapMs));
   }
 
   /** The number of chunks buffered out of order. */
@@ -101,6 +126,7 @@ export class IncomingTransfer {
   /** `window`: how many chunks the donor may send beyond those that have arrived in order. */
   credit(nowMs: number, window: number): Credit {
     this.#sinceCredit = 0;
+    this.#window = window;
     // Retries back off, so that they do not overload a slow donor.
     this.#notBeforeMs = nowMs + this.silentMs(nowMs) / 3;
     this.#activeMs = nowMs;
@@ -131,6 +157,11 @@ export class IncomingTransfer {
     return this.#assembler.empty ? { state: "done", blocks } : { state: "broken" };
   }
 }
+
+/** The window that a WANT grants. Only a narrow link gets a smaller one. */
+export const firstWindow = () =>
+  Math.min(limits.transferCreditEveryChunks, protocolLimits.transferWindowChunks);
+export const isNarrow = (window: number) => window < firstWindow();
 
 /** Tells a donor that a transfer is over: it succeeded, it failed, or it is not known here. */
 export function endOfTransfer(id: number): Credit {

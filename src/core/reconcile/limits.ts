@@ -11,6 +11,8 @@ export const limits = {
   /** The most rows of the stub table that one refill step scans. */
   refillRowsMax: 65_536,
   transferOutgoingMax: 8,
+  /** Transfers of single records have slots of their own, since clients wait for them. */
+  transferReadsMax: 16,
   /** The most outgoing transfers, including short ones that are kept only for resending. */
   transfersKeptMax: 128,
   /** How long a transfer of one chunk is kept without a credit once that many are open. */
@@ -23,6 +25,12 @@ export const limits = {
   rangesWaitingMax: 8_192,
   transferCreditMs: 30,
   transferCreditEveryChunks: 16,
+  /** A bulk transfer on a narrow link: the queue it may cause, its least window, the gaps it times. */
+  transferQueueMs: 30,
+  transferWindowChunksMin: 4,
+  transferGapSamples: 16,
+  /** Replaces `transferCreditMs` there, since each early credit puts a duplicate in the queue. */
+  transferCreditNarrowMs: 200,
   /** Replaces `mismatchMs` for a peer that was already writing when this ready node met it. */
   lateMismatchMs: 250,
   roundEveryMs: 1_000,

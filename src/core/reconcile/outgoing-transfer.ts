@@ -8,6 +8,7 @@ import { isWithin, leavesOf, recordLevel } from "../store/digest/digest-trie.ts"
 import type { Stub } from "../store/digest/stubs.ts";
 import type { Store } from "../store/store.ts";
 import { framed } from "./block-assembler.ts";
+import { isNarrow } from "./incoming-transfer.ts";
 import { limits } from "./limits.ts";
 import { packStubs, stubsPerBlock } from "./stub-block.ts";
 
@@ -34,6 +35,8 @@ export type Credited = readonly Chunk[] | "unasked" | "outgrown";
 export class OutgoingTransfer {
   readonly id: number;
   lastCreditMs: number;
+  isRead = false;
+  isNarrow = false;
   readonly #blocks: Iterator<Uint8Array>;
   readonly #sent = new Map<number, SentChunk>();
   #rest: Uint8Array = new Uint8Array(0);
@@ -61,6 +64,7 @@ export class OutgoingTransfer {
   credited(credit: Credit, path: Path, nowMs: number): Credited {
     if (credit.next > this.#nextIndex) return "unasked";
     this.lastCreditMs = nowMs;
+    this.isNarrow = isNarrow(credit.window);
     for (const index of this.#sent.keys()) if (index < credit.next) this.#sent.delete(index);
     this.#windowEnd = Math.max(this.#windowEnd, credit.next + credit.window);
     const chunks = this.#resend(credit, path, nowMs);

@@ -5,7 +5,7 @@ import { inquiryOf } from "../latency/inquiry.ts";
 import type { Peer } from "../membership/peer.ts";
 import type { Uses } from "../membership/uses.ts";
 import type { TransferBlock } from "./block-assembler.ts";
-import { endOfTransfer, IncomingTransfer } from "./incoming-transfer.ts";
+import { endOfTransfer, firstWindow, IncomingTransfer } from "./incoming-transfer.ts";
 import { limits } from "./limits.ts";
 
 /** Counts what happened to the records of a transfer; see `Intake.takeTransfer`. */
@@ -15,6 +15,8 @@ export interface Taken {
   /** Skipped records whose stamps are further in the future than this node accepts. */
   readonly skewed: number;
 }
+
+type ReadEnded = (isComplete: boolean, skipped: number) => void;
 
 interface Parts extends Uses<"outbox" | "budget" | "prng" | "counters"> {
   /** Merges blocks. Returns undefined if one is invalid, or the peer is in another clock group. */
@@ -32,7 +34,7 @@ export class Puller {
   readonly #transfers = new Map<number, IncomingTransfer>();
   readonly #joins = new Set<IncomingTransfer>();
   /** The transfers that clients wait for, with their callbacks. */
-  readonly #reads = new Map<IncomingTransfer, (isComplete: boolean) => void>();
+  readonly #reads = new Map<IncomingTransfer, ReadEnded>();
   /** The ranges that wait, by `keyOf`, in the order in which they were found. */
   readonly #waiting = new Map<Peer, Map<number, TrieRange>>();
 
@@ -81,12 +83,7 @@ export class Puller {
   }
 
   /** Starts a short transfer for clients immediately, regardless of the limits. */
-  read(
-    peer: Peer,
-    ranges: readonly TrieRange[],
-    nowMs: number,
-    ended: (isComplete: boolean) => void,
-  ): void {
+  read(peer: Peer, ranges: readonly TrieRange[], nowMs: number, ended: ReadEnded): void {
     this.#reads.set(this.#begin(peer, ranges, nowMs), ended);
   }
 
@@ -138,8 +135,8 @@ export class Puller {
     // A slow donor has clients of its own to serve, so a join gives it credit only by the timer.
     const isSpared = this.#joins.has(transfer) && inquiryOf(peer).patienceMs(nowMs) > 0;
     if (progress.state === "done") this.#end(transfer, true, nowMs);
-    else if (transfer.creditDue && !isSpared) {
-      this.#parts.outbox.unicast(peer.address, [transfer.credit(nowMs, this.#window())]);
+    else if (transfer.isCreditDue(isSpared)) {
+      this.#parts.outbox.unicast(peer.address, [transfer.credit(nowMs, this.#window(transfer))]);
     }
     return true;
   }
@@ -159,7 +156,7 @@ export class Puller {
       if (isGone || transfer.silentMs(nowMs) >= limits.transferSilenceMs) {
         this.#end(transfer, false, nowMs);
       } else if (nowMs >= transfer.dueMs) {
-        const credit = transfer.credit(nowMs, this.#window());
+        const credit = transfer.credit(nowMs, this.#window(transfer));
         transfer.pauseUntil(this.#parts.budget.spend(1, nowMs));
         if (transfer.started) this.#parts.outbox.unicast(transfer.peer.address, [credit]);
         else {
@@ -177,12 +174,12 @@ export class Puller {
   }
 
   /** All transfers share one window, since the chunks in flight must fit the socket buffer. */
-  #window(): number {
+  #window(transfer: IncomingTransfer): number {
     const share = Math.floor(
       protocolLimits.transferWindowChunks / Math.max(1, this.#transfers.size),
     );
-    const least = Math.min(limits.transferCreditEveryChunks, protocolLimits.transferWindowChunks);
-    return Math.max(least, share);
+    const window = Math.max(firstWindow(), share);
+    return this.#reads.has(transfer) ? window : Math.min(window, transfer.linkChunks);
   }
 
   #startWaiting(nowMs: number): void {
@@ -220,7 +217,7 @@ export class Puller {
   #end(transfer: IncomingTransfer, completed: boolean, nowMs: number): void {
     this.#transfers.delete(transfer.id);
     this.#parts.outbox.unicast(transfer.peer.address, [endOfTransfer(transfer.id)]);
-    this.#reads.get(transfer)?.(completed);
+    this.#reads.get(transfer)?.(completed, transfer.skipped);
     if (this.#reads.delete(transfer)) return;
     const isJoins = this.#joins.delete(transfer);
     if (!completed) {

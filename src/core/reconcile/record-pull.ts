@@ -26,7 +26,7 @@ export class RecordPull {
   ask(
     wanted: readonly { readonly id: string }[],
     nowMs: number,
-    arrived: (count: number) => void,
+    arrived: (count: number, isMerged: boolean) => void,
   ): void {
     const { store, puller } = this.#parts;
     const prefixes = new Set<number>();
@@ -38,9 +38,9 @@ export class RecordPull {
     }
     const ranges = [...prefixes].map((prefix) => ({ level: 8, prefix }));
     this.dueMs = Number.POSITIVE_INFINITY;
-    puller.read(this.#peer, ranges, nowMs, (isComplete) => {
+    puller.read(this.#peer, ranges, nowMs, (isComplete, skipped) => {
       this.dueMs = isComplete ? nowMs : nowMs + latencyLimits.questionRetryMs;
-      if (isComplete) arrived(count);
+      if (isComplete) arrived(count, skipped === 0);
     });
   }
 }

@@ -1,11 +1,13 @@
 import { Tag } from "../../protocol/frames.ts";
 import type { Peer } from "../membership/peer.ts";
 import type { Uses } from "../membership/uses.ts";
+import { limits } from "./limits.ts";
 import { streamOf } from "./peer-stream.ts";
 
 interface Parts extends Uses<"peers" | "outbox" | "budget" | "counters"> {
   /** Called when part of the peer's stream is given up. */
   onLost(peer: Peer): void;
+  queuedMs(peer: Peer): number;
 }
 
 /** Sends NAKs for gaps in the peers' streams, and reports the gaps that are given up. */
@@ -50,6 +52,9 @@ export class Gaps {
 
   #ask(peer: Peer, nowMs: number): void {
     const { incoming, reassembly, sync } = streamOf(peer);
+    // Repairs in bulk keep a narrow link flooded, while a transfer is paced by its receiver.
+    const isLarge = incoming.missingCount > limits.floodedGapMax;
+    if (isLarge && this.#parts.queuedMs(peer) > limits.floodedQueueMs) incoming.abandon();
     // A peer that has left meanwhile, or is unverified, is not asked.
     const abandoned = peer.trusted ? 0 : incoming.abandon();
     const ranges = incoming.takeDue(nowMs);

@@ -12,6 +12,9 @@ export const limits = {
   /** While no peer is in trouble, a frame is kept for this long, or for up to twice as long. */
   repairKeptMs: 10_000,
   gapAheadMax: 32_768,
+  /** A larger gap is left to anti-entropy while the peer's replies are queued for this long. */
+  floodedGapMax: 1_024,
+  floodedQueueMs: 200,
   /** The most ranges in a NAK, chosen to fit the smallest datagram. */
   nakRangesSent: 60,
   /** The pause between two NAKs to one peer, if one could not name all that is missing. */

@@ -52,6 +52,9 @@ type SyncEvent =
   | "roundBegun"
   | "roundAnswered"
   | "tookOld"
+  | "tookUnknown"
+  | "showedMore"
+  | "differs"
   | "gaveOld";
 
 /** Other folders report events here, and ask `peer-view.ts` what follows from them. */

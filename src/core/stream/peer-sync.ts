@@ -2,6 +2,8 @@ import type { Commit, Receipt } from "../../protocol/frames.ts";
 import { limits } from "../../protocol/limits.ts";
 import type { IncomingStream } from "./incoming-stream.ts";
 
+const newRound = () => ({ isAnswered: false, hasTaken: false, hasFound: false, hasGiven: false });
+
 /**
  * Tracks how far this node is in sync with one peer. Other parts report events to it, and ask:
  * - `isAhead`: the peer may have acknowledged writes that this node lacks, as its COMMIT frames
@@ -13,11 +15,13 @@ import type { IncomingStream } from "./incoming-stream.ts";
 export class PeerSync {
   readonly #incoming: IncomingStream;
   #mayKnowMore = true;
+  #holdsMore = false;
   #mayLack = true;
   #hasGap = false;
   #losses = 0;
+  #lossesJudged = 0;
   /** The last round: whether the peer took part, and whether old records went each way. */
-  #round = { isAnswered: false, hasTaken: false, hasGiven: false };
+  #round = newRound();
   /** Whether the peer's writes wait for this node. */
   #isAwaited = true;
   #isSynchronous = false;
@@ -48,6 +52,11 @@ export class PeerSync {
 
   get mayKnowMore(): boolean {
     return this.#mayKnowMore;
+  }
+
+  /** Whether `mayKnowMore` rests on evidence, and not only on a silence. */
+  get holdsMore(): boolean {
+    return this.#holdsMore;
   }
 
   get mayLack(): boolean {
@@ -111,23 +120,25 @@ export class PeerSync {
   separated(): void {
     this.#mayKnowMore = true;
     this.#mayLack = true;
-    this.#round = { isAnswered: false, hasTaken: false, hasGiven: false };
+    this.#round = newRound();
   }
 
   /** Records that both nodes hold the same, apart from writes in flight. */
   converged(): void {
     this.#hasGap = false;
     this.#mayKnowMore = false;
+    this.#holdsMore = false;
     this.#mayLack = false;
   }
 
   /** A round of anti-entropy begins, so the one before it is complete. */
   roundBegun(): void {
-    const { isAnswered, hasTaken, hasGiven } = this.#round;
+    const { isAnswered, hasTaken, hasFound, hasGiven } = this.#round;
     this.#mayKnowMore &&= !isAnswered || hasTaken;
+    this.#holdsMore &&= !isAnswered || (hasTaken && hasFound);
     this.#hasGap &&= !isAnswered || hasTaken;
     this.#mayLack &&= !isAnswered || hasGiven;
-    this.#round = { isAnswered: false, hasTaken: false, hasGiven: false };
+    this.#round = newRound();
   }
 
   roundAnswered(): void {
@@ -137,6 +148,26 @@ export class PeerSync {
   /** This round cannot prove both in sync, since it brought an old record or a transfer failed. */
   tookOld(): void {
     this.#round.hasTaken = true;
+  }
+
+  /** Without old records in the round, an unknown session was merely in flight. */
+  tookUnknown(): void {
+    if (this.#round.hasTaken) this.showedMore();
+  }
+
+  /** This refutes earlier rounds too, which may have lost digests. */
+  showedMore(): void {
+    this.#round.hasFound = true;
+    this.#mayKnowMore = true;
+    this.#holdsMore = true;
+  }
+
+  /** The peer's digest differs. Lost writes count only now, or a dead peer's would fail new visitors. */
+  differs(hasReturned: boolean): void {
+    const hasLost = this.#hasGap && this.#losses > this.#lossesJudged;
+    this.#lossesJudged = this.#losses;
+    const isMissed = hasLost || (hasReturned && this.#incoming.missingCount > 0);
+    this.#holdsMore ||= this.#mayKnowMore && isMissed;
   }
 
   gaveOld(): void {

@@ -45,6 +45,6 @@ export function checkDenied({ nodes, waits }: TruthShell, node: SimNode, id: str
 
 function isHeard({ replica }: Life, other: Life, nowMs: number): boolean {
   const peer = replica.peers.get(other.boot);
-  // The manual says that a slow node is not asked for unknown ids.
+  // The manual says that a slow node is asked for unknown ids only once it is known to hold more.
   return peer?.state === "up" && !latencyOf(peer).isImpaired && nowMs < peer.heartbeatMs + heardMs;
 }

@@ -39,6 +39,13 @@ export const lateMs = 3;
 /** A link is cut if so many datagrams in a row are lost, or take longer than this. */
 const cutAfter = { datagrams: 4, ms: 60 };
 
+/** A bottleneck for all that one node sends. It drops what would wait for longer than `queueMs`. */
+interface Uplink {
+  readonly bytesPerMs: number;
+  readonly queueMs: number;
+  idleMs?: number;
+}
+
 /** Links from each node to each other one, with the faults of the run until they are healed. */
 export class Network {
   readonly #shell: NetworkShell;
@@ -64,6 +71,8 @@ export class Network {
   passedBytes = Number.POSITIVE_INFINITY;
   /** Links that pass only so large a datagram. */
   readonly narrow = new Map<number, number>();
+  /** By the index of the node. */
+  readonly uplinks = new Map<number, Uplink>();
   healed = false;
   datagrams = 0;
   lostNumbered = 0;
@@ -99,6 +108,7 @@ export class Network {
     this.blocked.clear();
     this.slow.clear();
     this.lossy.clear();
+    this.uplinks.clear();
     this.#cloggedUntilMs.clear();
     this.#badLinks.clear();
   }
@@ -106,20 +116,25 @@ export class Network {
   /** To all, and by unicast to each of `copies` once more. */
   multicast(packet: Packet, copies: readonly number[]): void {
     const lost = !this.healed && this.#prng.chance(this.#options.sharedLoss);
+    const queuedMs = this.#enqueue(packet);
     for (let to = 0; to < this.#shell.nodeCount; to++) {
       if (to === packet.from) continue;
       const link = this.linkOf(packet.from, to);
       const deaf = this.deaf.has(link);
-      if (!lost && !deaf) this.unicast(to, packet);
+      if (!lost && !deaf) this.unicast(to, packet, queuedMs);
       else if (!copies.includes(to)) this.lost(packet);
       if (deaf && !copies.includes(to)) this.#troubledMs.set(link, this.#shell.nowMs);
     }
   }
 
-  unicast(to: number, packet: Packet): void {
+  unicast(to: number, packet: Packet, queuedMs = this.#enqueue(packet)): void {
     if (to === packet.from || !(to >= 0 && to < this.#shell.nodeCount)) return;
     this.datagrams += 1;
-    if (this.#isTooLarge(to, packet) || this.#isLost(packet.from, to)) {
+    if (
+      queuedMs === Number.POSITIVE_INFINITY ||
+      this.#isTooLarge(to, packet) ||
+      this.#isLost(packet.from, to)
+    ) {
       this.#failed(this.linkOf(packet.from, to), this.#shell.nowMs);
       this.lost(packet);
       return;
@@ -127,7 +142,7 @@ export class Network {
     this.#record(to, packet);
     const { duplicate } = this.#options;
     const copies = !this.healed && this.#prng.chance(duplicate) ? 2 : 1;
-    for (let copy = 0; copy < copies; copy++) this.#deliver(to, packet);
+    for (let copy = 0; copy < copies; copy++) this.#deliver(to, packet, queuedMs);
   }
 
   /** Sends something again that went over the network long ago, maybe to somebody else. */
@@ -169,10 +184,21 @@ export class Network {
     if (packet.numbered) this.lateNumbered += 1;
   }
 
-  #deliver(to: number, packet: Packet): void {
+  /** Returns how long the datagram takes to leave its host, or Infinity if it is dropped there. */
+  #enqueue({ from, sealedBytes }: Packet): number {
+    const uplink = this.uplinks.get(from);
+    if (uplink === undefined) return 0;
+    const { nowMs } = this.#shell;
+    const queuedMs = Math.max(0, (uplink.idleMs ?? 0) - nowMs) + sealedBytes / uplink.bytesPerMs;
+    if (queuedMs > uplink.queueMs) return Number.POSITIVE_INFINITY;
+    uplink.idleMs = nowMs + queuedMs;
+    return queuedMs;
+  }
+
+  #deliver(to: number, packet: Packet, queuedMs: number): void {
     const { nowMs } = this.#shell;
     const link = this.linkOf(packet.from, to);
-    const delayMs = this.#delayMs() + (this.slow.get(link) ?? 0);
+    const delayMs = queuedMs + this.#delayMs() + (this.slow.get(link) ?? 0);
     const cloggedMs = this.#cloggedUntilMs.get(link) ?? 0;
     if (cloggedMs > nowMs) this.#troubledMs.set(link, cloggedMs);
     const atMs = Math.max(nowMs + delayMs, cloggedMs);

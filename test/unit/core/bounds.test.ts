@@ -31,6 +31,8 @@ test("a donor sends at most one window, whatever a credit claims", () => {
   const store = storeWith();
   for (let n = 0; n < 5_000; n++) store.apply(created(`s${n}`, time, "v".repeat(200)), 0);
   const donor = new Donor({
+    peers: { *up() {} },
+    isSlow: () => false,
     store,
     codec: deltaCodec,
     outbox,

@@ -367,3 +367,11 @@ test("fetches over the rate limit are refused at once, until the rate drops", ()
   lone.nowMs += 1;
   assert(ask(-1), "a few more every millisecond");
 });
+
+test("a large session is pulled by itself, while a bulk transfer from its holder runs", () => {
+  const { lone, nonce } = fetchBesideSilentPeer();
+  lone.receive({ tag: Tag.offer, ranges: [{ level: 1, prefix: 0 }] });
+  lone.receive({ tag: Tag.found, nonce, kept: true, block: new Uint8Array() });
+  const levels = lone.outbox.framesOf(Tag.want).map(({ ranges }) => onlyOf(ranges).level);
+  assert.deepEqual(levels, [1, 8]);
+});

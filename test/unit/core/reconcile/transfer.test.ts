@@ -29,6 +29,8 @@ class Link {
   readonly counters = new Counters();
   readonly store = storeWith();
   readonly donor = new Donor({
+    peers: { *up() {} },
+    isSlow: () => false,
     store: this.store,
     codec: deltaCodec,
     outbox: this.donorOutbox,
@@ -428,4 +430,22 @@ test("records that change during a transfer do not corrupt it", () => {
   link.run();
   assert.deepEqual(link.ends, [true]);
   assert(link.received.size >= 3_000);
+});
+
+test("reads have bounded slots of their own, which bulk transfers cannot take", () => {
+  const link = new Link();
+  link.fill(1, 100_000);
+  const record = { level: 8, prefix: link.store.records.hashOf("session-0").high >>> 0 };
+  let transfer = 0;
+  const want = (range: TrieRange) =>
+    link.donor.onWant(
+      link.pullerPeer,
+      { tag: Tag.want, transfer: ++transfer, ranges: [range] },
+      atStart,
+    );
+  for (let count = 0; count < limits.transferOutgoingMax; count++) want(wholeTrie);
+  want(record);
+  assert.equal(link.counters.reconcile.transfersRefused, 0);
+  for (let count = 0; count < limits.transferReadsMax; count++) want(record);
+  assert.equal(link.counters.reconcile.transfersRefused, 1);
 });
