@@ -304,7 +304,8 @@ export class Sessions {
       this.writes += 1;
       if (held.life.stamp.tag !== this.#options.tag) this.#hooks.changed(held, held.life.stamp);
     }
-    const isKnown = held === undefined ? this.#store.hasStub(id) : !held.hasEnded;
+    const isKnown =
+      held === undefined ? this.#store.hasStub(id) || this.#store.lostEnds.has(id) : !held.hasEnded;
     if (!isKnown) return nothingWritten;
     let stamp = this.stamp(wallMs);
     if (ending.isBackdated && visible) stamp = releaseStamp(latestOf(held), stamp.tag);

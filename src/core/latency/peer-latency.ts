@@ -8,7 +8,7 @@ import { RoundTrips } from "./round-trips.ts";
 class PeerLatency {
   roundTrips = new RoundTrips();
   penalty = new Penalty();
-  /** The round trip without queues: the fastest verification, which precedes all bulk traffic. */
+  /** The round trip without queues: the last verification, which precedes all bulk traffic. */
   baseMs = Number.POSITIVE_INFINITY;
   /** Set by `SlowPeers`: the peer is far slower than the others, or alive but not replying. */
   isSlow = false;
@@ -45,7 +45,7 @@ class PeerLatency {
   }
 
   resetRoundTrips(proofMs: number): void {
-    this.baseMs = Math.min(this.baseMs, proofMs);
+    this.baseMs = proofMs;
     this.roundTrips = new RoundTrips();
     this.isCutOff = false;
   }

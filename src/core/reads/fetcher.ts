@@ -176,7 +176,7 @@ export class Fetcher {
     // The silence of a peer that holds the session must not log the user out.
     if ([...fetch.holders.keys()].some((peer) => !without.has(peer))) return false;
     const hasWitness = [...without].some(isReady);
-    const owing = [...this.#parts.peers.up()].filter((peer) => !without.has(peer));
+    const owing = this.#owing(fetch);
     // A joining node cannot tell which peer holds more, or what lies behind a peer's stubs.
     if (this.#isJoining())
       return this.#parts.join.hasBegun && owing.length === 0 && [...without].some(hasAll);
@@ -366,6 +366,16 @@ export class Fetcher {
     }
   }
 
+  /** The peers whose answer is missing. If it is known who holds more, the others are spared. */
+  #owing({ id, without }: Fetch): Peer[] {
+    const up = [...this.#parts.peers.up()];
+    const ahead = up.filter(mustBeAskedOnMiss);
+    const isMiss = !this.#isJoining() && !this.#parts.store.needsFetch(id);
+    const isKnown =
+      isMiss && ahead.length > 0 && ahead.every((peer) => holdsMore(peer) && hasAll(peer));
+    return (isKnown ? ahead : up).filter((peer) => !without.has(peer));
+  }
+
   /** A joining node asks everybody only after a ready peer could not settle the fetch. */
   #asksAll({ id, write, without }: Fetch): boolean {
     if (this.#parts.store.needsFetch(id)) return true;
@@ -378,7 +388,7 @@ export class Fetcher {
    */
   #candidates(up: readonly Peer[], donors: readonly Peer[], fetch: Fetch): Peer[] {
     if (this.#asksAll(fetch)) {
-      const open = up.filter((peer) => !fetch.without.has(peer));
+      const open = this.#owing(fetch);
       const [full, short] = [open.filter(hasAll), open.filter((peer) => !hasAll(peer))];
       const all = [...this.#rotateRandomly(full), ...this.#rotateRandomly(short)];
       return all.sort((one, other) => Number(holdsMore(other)) - Number(holdsMore(one)));

@@ -15,6 +15,8 @@ export const limits = {
   /** `Store.expiredTime` tracks this many records that expired this soon after a write. */
   shortLivesMax: 16_384,
   shortLifeMs: sessionLimits.redisTogetherMs,
+  /** How many evicted records that no peer had can still get a tombstone. */
+  lostEndsMax: 4_096,
   /** Each new keep mark is longer by this factor, so a record collects at most a few dozen. */
   keepGrowthFactor: 1.25,
   /** How many keys that got their TTL in a second command are tracked, and for how long. */

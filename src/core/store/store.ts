@@ -97,6 +97,8 @@ export class Store {
   readonly #expiryQueue: ExpiryQueue;
   readonly journal = new Journal();
   readonly retained = new Retained();
+  /** When evicted records end that no peer had, or 0 for never. A disk may still have them. */
+  readonly lostEnds = lru<string, number>(limits.lostEndsMax);
   readonly #hooks: StoreHooks;
   readonly #expiredTimes = lru<string, number>(limits.shortLivesMax);
   /** Without an observer, reporting changes costs nothing. */
@@ -288,10 +290,10 @@ export class Store {
   /** Records that no peer has the session. A partial record stays, but no longer causes fetches. */
   nobodyHas(id: string): void {
     this.records.settle(id);
-    // A disk may still have the session, but its logout will leave no tombstone.
-    if (this.needsFetch(id))
-      this.horizon.note("unaged", this.#wallMs + protocolLimits.expirySlotMs);
-    if (this.hasStub(id)) this.stubs.drop(this.records.hashOf(id));
+    if (!this.hasStub(id)) return;
+    const idHash = this.records.hashOf(id);
+    this.lostEnds.set(id, (this.stubs.find(idHash)?.endSlot ?? 0) * protocolLimits.expirySlotMs);
+    this.stubs.drop(idHash);
   }
 
   /**

@@ -20,6 +20,8 @@ export class PeerSync {
   #hasGap = false;
   #losses = 0;
   #lossesJudged = 0;
+  /** Whether the peer has returned from an absence, and is not in sync yet. */
+  #isMerging = true;
   /** The last round: whether the peer took part, and whether old records went each way. */
   #round = newRound();
   /** Whether the peer's writes wait for this node. */
@@ -128,6 +130,7 @@ export class PeerSync {
     this.#hasGap = false;
     this.#mayKnowMore = false;
     this.#holdsMore = false;
+    this.#isMerging = false;
     this.#mayLack = false;
   }
 
@@ -164,10 +167,12 @@ export class PeerSync {
 
   /** The peer's digest differs. Lost writes count only now, or a dead peer's would fail new visitors. */
   differs(hasReturned: boolean): void {
+    // A lossy peer has new gaps all the time, and mostly of known sessions.
+    this.#isMerging = this.#mayKnowMore && (this.#isMerging || hasReturned);
     const hasLost = this.#hasGap && this.#losses > this.#lossesJudged;
     this.#lossesJudged = this.#losses;
     const isMissed = hasLost || (hasReturned && this.#incoming.missingCount > 0);
-    this.#holdsMore ||= this.#mayKnowMore && isMissed;
+    this.#holdsMore ||= this.#isMerging && isMissed;
   }
 
   gaveOld(): void {

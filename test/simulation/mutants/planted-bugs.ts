@@ -1520,9 +1520,9 @@ const tombstones: readonly PlantedBug[] = [
   {
     name: "ends: every first TTL gets a keep mark",
     file: "core/store/expiry/older-copies.js",
-    find: "!awaitsTtl(held, wallMs) ||",
-    replace: "true ||",
-    why: "each rate limit stays for a day",
+    find: "!awaitsTtl(held, wallMs)",
+    replace: "true",
+    why: "each rate limit stays for a month",
     test: "unit/core/store/older-copies",
   },
   {

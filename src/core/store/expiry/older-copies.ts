@@ -2,6 +2,7 @@ import { limits as protocolLimits } from "../../../protocol/limits.ts";
 import { keepMark, keepMsOf, keptFromMs, keptUntilMs } from "../../../session/keep-mark.ts";
 import { headAfter } from "../../../session/merge.ts";
 import {
+  emptyState,
   hasLife,
   isFixed,
   latestTime,
@@ -79,8 +80,10 @@ export class OlderCopies {
 
   /** Adds a keep mark to a local write if it needs one. */
   markWrite(held: StoredRecord | undefined, delta: SessionDelta, wallMs: number): SessionDelta {
-    const next = held && changedHead(held, delta);
-    if (held === undefined || next === undefined) return delta;
+    if (held === undefined)
+      return delta.life?.alive === false ? this.#markLost(delta, wallMs) : delta;
+    const next = changedHead(held, delta);
+    if (next === undefined) return delta;
     const retainedMs = wallMs + this.#store.tombstoneRetentionMs;
     const capMs = (held.life.alive && held.life.absoluteDeadlineMs) || never;
     if (!isMinorEnd(next.life) && deletedEndMs(next) > Math.max(capMs, retainedMs)) {
@@ -92,6 +95,14 @@ export class OlderCopies {
     if (isShortened && this.#mayBeBehind())
       copiesMs = Math.max(copiesMs, retainedMs, Math.min(capMs, renewedEndMs(held.expiry, wallMs)));
     return this.#mark(held, delta, next, copiesMs, wallMs);
+  }
+
+  /** No record gives this tombstone its expiry, so the end of the stub counts. */
+  #markLost(end: SessionDelta, wallMs: number): SessionDelta {
+    const lostMs = this.#store.lostEnds.peek(end.id) ?? wallMs;
+    const keepMs = (lostMs || this.#endlessUntilMs(wallMs)) - wallMs;
+    if (keepMs <= this.#store.tombstoneRetentionMs) return end;
+    return { ...end, attributes: [keepMark(headAfter(emptyState(end.id), end), keepMs)] };
   }
 
   /**

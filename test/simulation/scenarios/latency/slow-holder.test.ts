@@ -3,6 +3,8 @@ import { test } from "node:test";
 import { Prng } from "../../../../src/base/prng.ts";
 import { isSlow, mayKnowMore } from "../../../../src/core/peer-view.ts";
 import { roundsOf } from "../../../../src/core/reconcile/rounds.ts";
+import { syncEventsOf } from "../../../../src/core/stream/peer-stream.ts";
+import { Tag } from "../../../../src/protocol/frames.ts";
 import { CalmCluster } from "../calm-cluster.ts";
 
 /** The last node is the holder: it takes sessions in a partition, and returns over 2 Mbit/s. */
@@ -106,4 +108,27 @@ test("a slow peer that was only silent is not asked, and a round without differe
   assert.equal(site.node(0).life?.replica.reads.check("new"), undefined);
   site.busy(5_000);
   assert.equal(mayKnowMore(site.peer), false);
+});
+
+test("a gap in the stream of a slow peer that was never away holds up no new visitor", () => {
+  const site = new Site(3);
+  site.makeDistant();
+  assert(site.peer);
+  syncEventsOf(site.peer).lost();
+  roundsOf(site.peer).doubt();
+  syncEventsOf(site.peer).differs(false);
+  assert.equal(site.node(0).life?.replica.reads.check("new"), undefined);
+});
+
+test("a miss asks only the peer that holds more", (t) => {
+  const site = new Site(3);
+  site.makeDistant();
+  assert(site.peer);
+  syncEventsOf(site.peer).showedMore();
+  const spies = site.nodes.map(({ life }) => life && t.mock.method(life.replica, "receive"));
+  assert.equal(site.read(site.node(0), "new").reply, "done");
+  const wereAsked = spies.map((spy) =>
+    spy?.mock.calls.some((call) => call.arguments[0].frames.some(({ tag }) => tag === Tag.fetch)),
+  );
+  assert.deepEqual(wereAsked, [false, false, true]);
 });

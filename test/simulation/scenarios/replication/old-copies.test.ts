@@ -250,6 +250,7 @@ test("the logout of an evicted session holds against the disk that has it", asyn
   cluster.advance(3 * retentionMs);
   await small.stop("kill");
   start(small, large);
+  assert.equal(await ask(large, "DBSIZE"), ":4");
   assert.equal(await ask(large, `GET ${key}`), null);
 });
 
