@@ -19,7 +19,7 @@ export class HistoryFile {
     const block = await this.#file.read(opener);
     if (block === undefined) return undefined;
     const reader = new ByteReader(block.content);
-    const past = readPast(reader);
+    const past = readPast(reader, () => reader.remaining > 0);
     return reader.failed ? undefined : past;
   }
 

@@ -3,10 +3,12 @@ import { limits } from "../protocol/limits.ts";
 import type { ByteReader } from "./byte-reader.ts";
 import type { ByteWriter } from "./byte-writer.ts";
 
+const Flag = { isCache: 1, hasStorage: 2, all: 3 } as const;
+
 /** Writes the body of a history frame. PROTOCOL.md has the layout. */
 export function writeHistory(writer: ByteWriter, frame: HistoryFrame): void {
   writer.u8(Number(frame.isAsking));
-  writer.u8(Number(frame.isCache));
+  writer.u8((frame.isCache ? Flag.isCache : 0) | (frame.storage ? Flag.hasStorage : 0));
   writer.u48(frame.pausedMs);
   writer.u16(frame.nodes);
   writer.hex(frame.eldest);
@@ -15,9 +17,12 @@ export function writeHistory(writer: ByteWriter, frame: HistoryFrame): void {
 
 /** A malformed body sets `reader.failed`. */
 export function readHistory(reader: ByteReader): HistoryFrame {
-  const [isAsking, isCache, pausedMs] = [reader.flag(), reader.flag(), reader.u48()];
+  const [isAsking, flags, pausedMs] = [reader.flag(), reader.u8(), reader.u48()];
+  if (flags > Flag.all) reader.fail();
+  const isCache = (flags & Flag.isCache) !== 0;
   const [nodes, eldest] = [reader.u16(), reader.hex(12)];
-  return { tag: Tag.history, isAsking, isCache, pausedMs, nodes, eldest, ...readPast(reader) };
+  const past = readPast(reader, () => (flags & Flag.hasStorage) !== 0);
+  return { tag: Tag.history, isAsking, isCache, pausedMs, nodes, eldest, ...past };
 }
 
 /** Writes the part that a node also keeps on disk. */
@@ -39,12 +44,12 @@ export function writePast(writer: ByteWriter, { contacts, uses, storage }: Past)
   writer.u8(Number(storage.hasDroppedAged));
 }
 
-export function readPast(reader: ByteReader): Past {
+export function readPast(reader: ByteReader, hasStorage: () => boolean): Past {
   const readContact = () => ({ tag: reader.u32(), atMs: reader.u48(), isLost: reader.flag() });
   const readUse = () => ({ atMs: reader.u48(), changes: reader.u32() });
   const contacts = reader.list(1, limits.historyContactsMax, readContact);
   const past = { contacts, uses: reader.list(0, limits.historyUsesMax, readUse) };
-  if (reader.remaining === 0) return past;
+  if (!hasStorage()) return past;
   const ends = { dropped: reader.u48(), unaged: reader.u48(), endless: reader.u48() };
   return { ...past, storage: { ends, writtenMs: reader.u48(), hasDroppedAged: reader.flag() } };
 }

@@ -1,7 +1,7 @@
 import { strict as assert } from "node:assert";
 import { test } from "node:test";
 import { Prng } from "../../../../src/base/prng.ts";
-import { isSlow, mayKnowMore } from "../../../../src/core/peer-view.ts";
+import { holdsMore, isSlow, mayKnowMore } from "../../../../src/core/peer-view.ts";
 import { roundsOf } from "../../../../src/core/reconcile/rounds.ts";
 import { syncEventsOf } from "../../../../src/core/stream/peer-stream.ts";
 import { Tag } from "../../../../src/protocol/frames.ts";
@@ -120,11 +120,12 @@ test("a gap in the stream of a slow peer that was never away holds up no new vis
   assert.equal(site.node(0).life?.replica.reads.check("new"), undefined);
 });
 
-test("a miss asks only the peer that holds more", (t) => {
+test("a miss asks only the peer that holds more [slow]", (t) => {
   const site = new Site(3);
   site.makeDistant();
-  assert(site.peer);
-  syncEventsOf(site.peer).showedMore();
+  site.splitAndReturn(100, 20_000);
+  site.busy(2_000);
+  assert(site.peer && holdsMore(site.peer));
   const spies = site.nodes.map(({ life }) => life && t.mock.method(life.replica, "receive"));
   assert.equal(site.read(site.node(0), "new").reply, "done");
   const wereAsked = spies.map((spy) =>

@@ -133,11 +133,12 @@ test("a node that has dropped tombstones warns as long as they would matter", ()
     tombstoneWarnings(cluster.node(0).replica, cluster.now.wallMs),
   );
   const { replica } = cluster.node(0);
-  const lifetime = { idleMs: undefined, absoluteMs: undefined };
+  const lifetime = { idleMs: 15 * minute, absoluteMs: undefined };
   for (let at = 0; at < 20; at++) {
     replica.sessions.create(`s-${at}`, [], lifetime, cluster.now);
     replica.sessions.destroy(`s-${at}`, cluster.now);
   }
   assert.deepEqual(watched.pass(4 * minute), ["warn tombstones_dropped"]);
-  assert.deepEqual(watched.pass(5 * minute), ["info tombstones_dropped_over"]);
+  assert.deepEqual(watched.pass(10 * minute), ["info tombstones_dropped"]);
+  assert.deepEqual(watched.pass(15 * minute), ["info tombstones_dropped_over"]);
 });
