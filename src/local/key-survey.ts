@@ -7,6 +7,7 @@
  */
 import { lru } from "../base/lru.ts";
 import { Ring } from "../base/ring.ts";
+import type { Change } from "../core/store/change.ts";
 import type { StoredRecord } from "../core/store/stored-record.ts";
 import { isKey } from "./eviction-classes.ts";
 import { limits } from "./limits.ts";
@@ -46,6 +47,7 @@ export class KeySurvey {
   readonly #sources: SurveySources;
   readonly #logoutRules: readonly string[];
   readonly #changed = new Ring<string>(limits.surveySampleMax);
+  readonly #deleted = new Ring<string>(limits.surveySampleMax);
   /** Sessions have their own table, so that the many prefixes of a cache cannot displace theirs. */
   readonly #sessionPrefixes = lru<string, HasSessions>(limits.surveyPrefixesMax);
   readonly #otherPrefixes = lru<string, HasSessions>(limits.surveyPrefixesMax);
@@ -59,11 +61,25 @@ export class KeySurvey {
     this.rules = new LogoutRules(logoutRules);
   }
 
-  note(id: string): void {
+  note(id: string, change?: Change, state?: StoredRecord): void {
+    if (change === "destroyed" && state !== undefined) this.#noteDeletion(state);
     this.#changed.add(id);
   }
 
+  /** A late save may bring the key back before the next look, which would hide the logout. */
+  #noteDeletion(record: StoredRecord): void {
+    const key = keyOf(record.id);
+    if (key === undefined || !isProbableSession(key, record, this.rules)) return;
+    if ((key !== record.id || isKey(record)) && this.#doubtOf(key, record) === undefined)
+      this.#deleted.add(key);
+  }
+
   look(nowMs: number): void {
+    for (const key of this.#deleted.take()) {
+      const at = randomIdAt(key);
+      if (this.#needsRule(key, at)) this.#forms.renewed(key, at, nowMs);
+      this.#forms.deleted(key, at);
+    }
     for (const id of new Set(this.#changed.take())) this.#examine(id, nowMs);
     for (const [key, use] of this.#sources.uses()?.take() ?? []) this.#exclude(key, use, nowMs);
   }
@@ -94,7 +110,7 @@ export class KeySurvey {
     const isKnown = this.rules.belongsToSessions(key);
     if (isKnown && isLiveKey && this.#knownSeenMs < nowMs && !isNative(record))
       this.#knownSeenMs = nowMs;
-    const doubt = isLiveKey ? (this.#hasRule(key, record) ? "ruled" : useOf(record)) : undefined;
+    const doubt = isLiveKey ? this.#doubtOf(key, record) : undefined;
     if (doubt !== undefined) this.#exclude(key, doubt, nowMs);
     const at = randomIdAt(key);
     if (at < 0) return;
@@ -112,9 +128,11 @@ export class KeySurvey {
     if (!this.rules.isConfigured(key)) this.#forms.exclude(key, doubt, nowMs);
   }
 
-  #hasRule(key: string, record: StoredRecord): boolean {
+  #doubtOf(key: string, record: StoredRecord): Doubt | undefined {
     const { rules } = this;
-    return rules.ruleOf(key) !== "off" || (rules.isProtected(key) && kindOf(record) === "hash");
+    const isRuled =
+      rules.ruleOf(key) !== "off" || (rules.isProtected(key) && kindOf(record) === "hash");
+    return isRuled ? "ruled" : useOf(record);
   }
 
   /** A library's row may give a key no rule on purpose. Any app may use a prefix such as `session:`. */

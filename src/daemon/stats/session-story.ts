@@ -88,7 +88,7 @@ export class StoryTeller {
         this.expired.note(state, driver.now().wallMs, flush);
         if (flush !== undefined && survey.isSession(id)) this.#flushed.countSession(flush);
       }
-      survey.note(id);
+      survey.note(id, change, state);
       this.#observer?.(id, change, state, end);
     });
   }

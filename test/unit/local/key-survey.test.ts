@@ -15,7 +15,7 @@ const keysOf = (prefix: string) => [1, 2, 3].map((seed) => prefix + hex(seed));
 const anyId = "?".repeat(32);
 
 /** Sends each request for all keys to one node, and surveys the other. */
-async function surveyed(t: TestContext, keys: string[], requests: readonly string[]) {
+async function surveyed(t: TestContext, keys: string[], requests: readonly string[], looks = true) {
   const logoutRules = ["off=off:*", "never=ruled:*"];
   const { cluster, sides } = virtualRedis(t, { logoutRules });
   const { store } = sides[1].node.replica;
@@ -23,14 +23,14 @@ async function surveyed(t: TestContext, keys: string[], requests: readonly strin
     { peek: (id) => store.peek(id), uses: () => undefined },
     logoutRules,
   );
-  store.observe((id) => survey.note(id));
+  store.observe(survey.note.bind(survey));
   for (const request of requests) {
     const commands = request.split("; ").map((text) => text.split(" "));
     await sides[0].pipeline(
       keys.flatMap((key) => commands.map((words) => words.toSpliced(1, 0, key))),
     );
     cluster.advance(2_000);
-    survey.look(0);
+    if (looks) survey.look(0);
   }
   return survey;
 }
@@ -79,6 +79,11 @@ for (const [what, prefixes, requests] of [
     assert.deepEqual(survey.findings(0).forms, []);
   });
 }
+
+test("a logout counts even if a late save undoes it before the next look", async (t) => {
+  const survey = await surveyed(t, keysOf(""), [...ended, "SETEX 3600 late"], false);
+  assert.deepEqual(survey.findings(0).forms, [{ pattern: "[0-9a-f]".repeat(32) }]);
+});
 
 test("without a prefix, a pattern has the exact length, and hex digits if the ids do", async (t) => {
   const keys = [...keysOf(""), ...[1, 2, 3].map((seed) => `X${hex(seed)}`)];
