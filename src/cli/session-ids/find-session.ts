@@ -97,7 +97,18 @@ export async function findStory(
   const marker = best.id.replace(springKeys.session, (start) => `${start}expires:`);
   const markers = marker === best.id || best.prefix === "" ? [] : [{ ...best, id: marker }];
   const told = (await ask(sought, markers)).find(isKnown) ?? best;
-  return { ...told, advice: isClear ? undefined : choiceOf(live) };
+  const suffixes = libraries.flatMap(({ lockSuffix }) => lockSuffix ?? []);
+  const locks = await ask(
+    sought,
+    suffixes.map((suffix) => exactly(best.id + suffix)),
+  );
+  const held = locks.find(isLive)?.story;
+  const lock = held && { lock: { ...recordOf(held.created), endsMs: held.endsMs } };
+  return {
+    ...told,
+    story: { ...told.story, ...lock },
+    advice: isClear ? undefined : choiceOf(live),
+  };
 }
 
 /** A session that has ended is a rival too, or its cookie would lead to whatever else has its id. */

@@ -162,4 +162,16 @@ export const limits = {
   redisCounterBytesMax: 32,
   /** A connection's new session takes the place of one that it has deleted at most so long ago. */
   redisSuccessionMs: 2_000,
+
+  // PHP's session lock; see held-locks.ts and lock-waits.ts.
+  /** Its TTL while its holder is connected, which is PHP's default time limit. */
+  redisLockTtlMs: 30_000,
+  /** It is renewed when less than this is left. One that is taken for less is never renewed. */
+  redisLockLeftMsMin: 25_000,
+  redisLockCheckMs: 2_500,
+  /** Its longest TTL if no sidecar can tell whether its holder lives. */
+  redisLockUnwatchedMsMax: 600_000,
+  /** After so many tries of one request, each reply is delayed. A shutdown waits for longer. */
+  redisLockQuickTriesMax: 1_000,
+  redisLockSlowTryMs: 400,
 } as const;

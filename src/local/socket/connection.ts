@@ -81,6 +81,8 @@ export class Connection {
   #isClosed = false;
   #isShuttingDown = false;
   #mayHaveLostReply = false;
+  /** Whether the client has closed or reset the connection before the sidecar did. */
+  wasClosedByClient = false;
   /** True while requests wait for this connection's next turn. */
   #isYielding = false;
   /** True if the last requests were so costly that the next ones must queue for a turn. */
@@ -106,6 +108,7 @@ export class Connection {
     this.#protocol = speak(this);
     readChunks(socket, (chunk) => this.#receive(chunk));
     socket.on("end", () => {
+      this.wasClosedByClient ||= !this.hasEnded;
       this.#mayHaveLostReply ||= this.#isBusy();
       this.#withholdUndone();
       this.#inputEnded();
@@ -114,6 +117,7 @@ export class Connection {
     socket.on("timeout", () => this.#timedOut());
     socket.on("error", ({ syscall }: NodeJS.ErrnoException) => {
       context.counters.connectionsBroken += 1;
+      this.wasClosedByClient ||= !this.hasEnded;
       // A pool may reset an idle connection, whose replies it has long read.
       this.#mayHaveLostReply ||= syscall === "write" || this.#isBusy();
     });

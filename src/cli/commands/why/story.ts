@@ -36,6 +36,7 @@ export function formatStory(story: Fields, shown: ShownStory): string {
     ["written", mark(written)],
     ["used", numberOf(usedMs) === 0 ? undefined : time(usedMs)],
     ["ends", created === undefined ? undefined : end],
+    ["locked", story.lock ? `${mark(story.lock)}: other requests of this session wait` : undefined],
     ["held by", state === "alive" ? names("held") : undefined],
     ["backing store", storedWords[String(story.stored)]],
     ["evicted on", names("evicted")],

@@ -19,6 +19,8 @@ import type { Refusal } from "../execution/refusals.ts";
 import { refusalOfString, type StringWrite } from "../keyspace/keyspace.ts";
 import { type Entry, type Slot, stringOf } from "../keyspace/record-layout.ts";
 import { rawOf, storedValue } from "../keyspace/stored-value.ts";
+import { renewedUntilMs } from "../sessions/held-locks.ts";
+import { isPhpLock } from "../sessions/lock-keys.ts";
 import { expireAt } from "./expiry.ts";
 import { type ExpiryUnit, isExpiryUnit, pastMs, readExpiry } from "./expiry-option.ts";
 
@@ -35,19 +37,40 @@ function reading(run: (call: Call, found: Entry | undefined) => void): Run {
   };
 }
 
-function write({ client, keyspace }: Call, slot: Slot, string: StringWrite): Refusal | undefined {
-  const { key, id } = slot;
+function write(call: Call, slot: Slot, string: StringWrite): Refusal | undefined {
+  const { client, keyspace } = call;
+  const { key } = slot;
   if (string.expiresAtMs === pastMs) return void keyspace.delete(key, client.readSet);
   // A save whose client has gone is refused if its lock is lost. It may have waited through a
   // stall, while later requests have saved.
   const lock = client.connection.isInputOver ? client.takenLock : undefined;
   if (lock !== undefined && keyspace.hasLostLock(key, lock.key, lock.token)) return "lockLost";
-  const refusal = keyspace.setString(slot, string, client.readSet);
-  if (refusal === undefined && string.isNew && keyspace.isSessionLock(key)) {
-    const tag = keyspace.keys.lookUp(id, false, true)?.record.life.stamp.tag ?? 0;
-    client.takenLock = { keyspace, key, token: rawOf(string.value), tag, isTold: false };
-  }
-  return refusal;
+  const isLock =
+    string.isNew &&
+    string.expiresAtMs !== undefined &&
+    (keyspace.isSessionLock(key) || isPhpLock(key, rawOf(string.value)));
+  return isLock ? takeLock(call, slot, string) : keyspace.setString(slot, string, client.readSet);
+}
+
+function takeLock(
+  { client, keyspace, databases }: Call,
+  slot: Slot,
+  string: StringWrite,
+): Refusal | undefined {
+  const askedMs = string.expiresAtMs ?? 0;
+  const asked = { keyspace, key: slot.key, token: rawOf(string.value), askedMs };
+  const untilMs = renewedUntilMs(asked);
+  const refusal = keyspace.setString(
+    slot,
+    { ...string, expiresAtMs: untilMs ?? askedMs },
+    client.readSet,
+  );
+  if (refusal !== undefined) return refusal;
+  const tag = keyspace.keys.lookUp(slot.id, false, true)?.record.life.stamp.tag ?? 0;
+  const lock = { ...asked, tag, isRenewed: untilMs !== undefined, isTold: false };
+  databases.locks.add(lock, client.takenLock);
+  client.takenLock = lock;
+  return undefined;
 }
 
 /**
@@ -141,6 +164,7 @@ function setWith(call: Call, options: SetOptions): void {
   else if (returnsOld) replyValue(call, old);
   else if (isMet) reply.ok();
   else reply.null();
+  if (refusal === undefined) call.client.lockWait.answered(call, found);
 }
 
 function set(call: Call): void {

@@ -145,6 +145,8 @@ export class CommandRunner implements Runner {
     if (this.#isHeld(call)) return;
     const key = call.keys[0];
     if (key !== undefined) client.recentKeys.note(key, isWrite(command), client.connection.heardMs);
+    // A persistent connection outlives its request, also if the release is refused.
+    if (client.takenLock && releasesOwnLock(call)) client.takenLock.isRenewed = false;
     const { runStored } = command;
     const { backing } = this.#service;
     if (runStored === undefined || backing === undefined || !this.#service.knowsAll()) {

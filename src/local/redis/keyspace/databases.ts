@@ -8,6 +8,7 @@ import { limits } from "../limits.ts";
 import type { Channels } from "../pubsub/channels.ts";
 import { KeyEvents } from "../pubsub/key-events.ts";
 import { DroppedWrites } from "../sessions/dropped-writes.ts";
+import { HeldLocks } from "../sessions/held-locks.ts";
 import { KeyUses } from "../sessions/key-uses.ts";
 import { LogoutRules } from "../sessions/logout-rules.ts";
 import type { SharedReads } from "../sessions/read-set.ts";
@@ -37,6 +38,7 @@ export class Databases {
   readonly garbage: GarbageCollector;
   readonly indexes: Indexes;
   readonly dropped: DroppedWrites;
+  readonly locks: HeldLocks;
   readonly uses = new KeyUses();
   readonly #options: DatabaseOptions;
   readonly flushes: Flushes;
@@ -55,6 +57,7 @@ export class Databases {
     const dropped = new DroppedWrites(counters);
     const { uses } = this;
     const parts = { service, flushes, garbage, indexes, rules, dropped, uses, isLocal, isShared };
+    this.locks = new HeldLocks(service);
     this.dropped = dropped;
     this.#options = options;
     this.flushes = flushes;

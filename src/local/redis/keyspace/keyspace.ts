@@ -148,26 +148,41 @@ export class Keyspace {
     return this.#parts.rules.isSessionLock(key);
   }
 
-  /**
-   * Ends a session lock if memory has it with this token, and from the node with this tag if one is
-   * given. That is safe even if memory is stale, since the tombstone loses against a later holder.
-   */
+  /** Returns a lock if memory has it with this token, and from the node with this tag if one is given. */
+  heldLock(key: string, token: string, tag?: number): Held | undefined {
+    const held = this.keys.lookUp(idOf(this.database, key), false, true);
+    if (!held?.isVisible || rawOf(valueIn(held.record, stringName) ?? emptyText) !== token)
+      return undefined;
+    return tag === undefined || tag === held.record.life.stamp.tag ? held : undefined;
+  }
+
+  /** This is safe even if memory is stale, since the tombstone loses against a later holder. */
   releaseLock(key: string, token: string, tag?: number): boolean {
-    const id = idOf(this.database, key);
-    const held = this.keys.lookUp(id, false, true);
-    if (!held?.isVisible || !isLock(held.record) || !this.keys.mayBackdateEnd(held)) return false;
-    const { record } = held;
-    const isSame = rawOf(valueIn(record, stringName) ?? emptyText) === token;
-    if (!isSame || (tag !== undefined && tag !== record.life.stamp.tag)) return false;
-    this.#parts.service.destroy(id, { isConfirmed: true, isMinor: true, isBackdated: true });
+    const held = this.heldLock(key, token, tag);
+    if (held === undefined || !isLock(held.record) || !this.keys.mayBackdateEnd(held)) return false;
+    this.#parts.service.destroy(held.record.id, {
+      isConfirmed: true,
+      isMinor: true,
+      isBackdated: true,
+    });
     return true;
+  }
+
+  /** Unlike the renewal of a session, this is sent at once. */
+  expireLock(held: Held, ttlMs: number): void {
+    const expiresAtMs = this.keys.nowMs() + ttlMs;
+    this.keys.edit(held.record.id, held, {
+      begins: false,
+      keeps: "all",
+      attributes: [],
+      expiresAtMs,
+    });
   }
 
   /** Whether the key is the session of this lock, and the lock no longer has the token. */
   hasLostLock(key: string, lockKey: string, token: string): boolean {
     if (key === lockKey || key !== this.#parts.rules.sessionOfLock(lockKey)) return false;
-    const held = this.keys.lookUp(idOf(this.database, lockKey), false, true);
-    return !held?.isVisible || rawOf(valueIn(held.record, stringName) ?? emptyText) !== token;
+    return this.heldLock(lockKey, token) === undefined;
   }
 
   exists(slot: Slot): slot is Entry {

@@ -4,11 +4,12 @@ import type { Retention } from "../../../core/store/eviction/retained.ts";
 import type { Lease } from "../../service.ts";
 import type { Connection } from "../../socket/connection.ts";
 import type { RecentKeys } from "../../socket/recent-keys.ts";
+import type { LockWait } from "../execution/lock-waits.ts";
 import type { Keyspace } from "../keyspace/keyspace.ts";
 import type { Subscriber } from "../pubsub/channels.ts";
 import type { Arguments } from "../resp/arguments.ts";
+import type { TakenLock } from "../sessions/held-locks.ts";
 import type { ReadSet } from "../sessions/read-set.ts";
-import type { TakenLock } from "../sessions/taken-lock.ts";
 import type { Logins } from "./logins.ts";
 
 /** A long command; see slices.ts. Each slice yields the bytes that it keeps until the next one. */
@@ -57,6 +58,7 @@ export interface ClientState extends Subscriber {
   watchedBytes: number;
   readonly readSet: ReadSet;
   takenLock: TakenLock | undefined;
+  readonly lockWait: LockWait;
   readonly recentKeys: RecentKeys;
   readonly channels: Set<string>;
   readonly patterns: Set<string>;

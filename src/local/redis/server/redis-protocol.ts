@@ -5,6 +5,7 @@ import { type Drain, RecentKeys } from "../../socket/recent-keys.ts";
 import type { SocketCounters } from "../../socket/socket-counters.ts";
 import { endSubscriptions } from "../commands/connection.ts";
 import type { CommandRunner } from "../execution/command-runner.ts";
+import { LockWait } from "../execution/lock-waits.ts";
 import type { Refusal } from "../execution/refusals.ts";
 import type { Databases } from "../keyspace/databases.ts";
 import { limits } from "../limits.ts";
@@ -59,6 +60,7 @@ export class RedisProtocol implements Protocol, ClientState {
   watchedBytes = 0;
   readonly readSet: ReadSet;
   takenLock: ClientState["takenLock"];
+  readonly lockWait = new LockWait();
   readonly recentKeys = new RecentKeys();
   readonly channels = new Set<string>();
   readonly patterns = new Set<string>();
@@ -133,7 +135,9 @@ export class RedisProtocol implements Protocol, ClientState {
     this.#context.counters.requests += 1;
     if (this.takenLock?.isTold === false) this.takenLock.isTold = !this.connection.holdsReplies;
     this.#context.reply.command = args;
-    if (this.isAuthenticated) this.#context.runner.run(args, this);
+    if (this.transaction === undefined && this.lockWait.isHopeless(args))
+      this.connection.close("lockFailed");
+    else if (this.isAuthenticated) this.#context.runner.run(args, this);
     else this.#runUnauthenticated(args);
     this.#command = this.isBlocked || this.slices !== undefined ? args : undefined;
     if (this.slices !== undefined) return socketLimits.localRequestsPerTurnMax;
@@ -167,11 +171,7 @@ export class RedisProtocol implements Protocol, ClientState {
   }
 
   release(): void {
-    // This may run twice, and by then a retry of the client may hold the lock with the same token.
-    const lock = this.undoesLostReply ? this.takenLock : undefined;
-    if (lock !== undefined) this.takenLock = undefined;
-    if (this.connection.mayHaveLostReply)
-      lock?.keyspace.releaseLock(lock.key, lock.token, lock.tag);
+    if (this.takenLock) this.#context.databases.locks.closed(this.takenLock, this.connection);
     this.endWait?.();
     this.retention?.release();
     this.endLoan?.();

@@ -34,3 +34,13 @@ export function isLock(record: StoredRecord): boolean {
 export function isRenewedLock({ held }: Slot, value: Value): boolean {
   return held?.record.has(lockMark.name) === true && valueIn(held.record, stringName) === value;
 }
+
+/** Under a prefix of the site's own, the token shows phpredis: it is the host's name and a process id. */
+export function isPhpLock(key: string, token: string): boolean {
+  return key.endsWith("_LOCK") && (key.startsWith("PHPREDIS_SESSION:") || /\|\d+$/.test(token));
+}
+
+/** Whether one request uses the lock's connection. A pool may close one while its lock is in use. */
+export function isRequestLock(key: string, token: string): boolean {
+  return isPhpLock(key, token) || key.startsWith("ci_session:");
+}

@@ -15,7 +15,7 @@ const slowLock = `ci_session:${idOf(2)}:lock`;
 const take = ["SET", lock, "token", "NX", "PX", "30000"];
 
 /** The second node has written a lock, and its peer has yet to confirm that. */
-async function whileLocking(t: TestContext) {
+async function whileLocking(t: TestContext, command = take) {
   const site = virtualRedis(t, {}, { faults: { delayMs: 2 } });
   const { node, server } = site.sides[1];
   const socket = new FakeSocket(true, () => {});
@@ -26,11 +26,11 @@ async function whileLocking(t: TestContext) {
       site.cluster.advance(1);
     }
   };
-  socket.emit("data", encodeCommand(take));
-  await pass(1_000, () => node.replica.store.has(lock));
+  socket.emit("data", encodeCommand(command));
+  await pass(1_000, () => node.replica.store.has(command[1] ?? ""));
   const reply = () => Buffer.concat(socket.taken).toString();
   assert.equal(reply(), "");
-  return { ...site, node, socket, pass, reply };
+  return { ...site, server, node, socket, pass, reply };
 }
 
 test("a stall of 1.2 s does not fail the command that takes a lock", async (t) => {
@@ -51,29 +51,106 @@ test("a lock whose outcome is unknown after a longer stall is released", async (
   assert.equal(await one("GET", lock), null);
 });
 
-for (const [when, ms, left] of [
-  ["before the reply is released", 0, null],
-  ["after the reply stays", 100, "token"],
+const pooledLock = `sess:${idOf(3)}:lock`;
+
+for (const [name, key, ms, left] of [
+  ["a pool that disconnects before the reply is released", pooledLock, 0, null],
+  ["a pool that disconnects after the reply stays", pooledLock, 100, "app-1|42"],
+  ["a PHP worker that dies is released", lock, 100, null],
+  ["a PHP worker with its own prefix is released", "shop:1_LOCK", 100, null],
+  ["a worker of CodeIgniter is released", slowLock, 100, null],
 ] as const) {
-  test(`the lock of a client that disconnects ${when}`, async (t) => {
-    const { socket, pass, one, reply } = await whileLocking(t);
+  test(`the lock of ${name}`, async (t) => {
+    const { socket, pass, one, reply } = await whileLocking(
+      t,
+      take.with(1, key).with(2, "app-1|42"),
+    );
     await pass(ms);
     socket.emit("end");
     await pass(100);
-    assert.equal(reply(), left === null ? "" : "+OK\r\n", "a half-closed client still reads");
+    assert.equal(reply(), ms === 0 ? "" : "+OK\r\n", "a half-closed client still reads");
     socket.emit("close");
     await pass(100);
-    assert.equal(await one("GET", lock), left);
+    assert.equal(await one("GET", key), left);
   });
 }
 
-test("a lock stays if the connection is reset after its reply", async (t) => {
-  const { socket, pass, one } = await whileLocking(t);
+for (const [key, left] of [
+  [pooledLock, "token"],
+  [lock, null],
+] as const) {
+  test(`a reset after the reply ${left ? "leaves the lock of a pool" : "releases PHP's lock"}`, async (t) => {
+    const { socket, pass, one } = await whileLocking(t, take.with(1, key));
+    await pass(100);
+    socket.emit(
+      "error",
+      Object.assign(new Error("reset"), { code: "ECONNRESET", syscall: "read" }),
+    );
+    socket.emit("close");
+    await pass(100);
+    assert.equal(await one("GET", key), left);
+  });
+}
+
+test("a late close does not release the lock that the same worker has taken again", async (t) => {
+  const { socket, pass, one, two } = await whileLocking(t);
   await pass(100);
-  socket.emit("error", Object.assign(new Error("reset"), { code: "ECONNRESET", syscall: "read" }));
+  await two("DEL", lock);
+  assert.equal(await two(...take), "+OK");
+  socket.emit("end");
   socket.emit("close");
   await pass(100);
   assert.equal(await one("GET", lock), "token");
+});
+
+for (const [ttl, isRenewed, ttlAfterStop] of [
+  [["PX", "10000"], false, ":10"],
+  [["PX", "30000"], true, ":30"],
+  [["PX", "300000"], true, ":300"],
+  [[], true, ":600"],
+] as const) {
+  const command = [...take.slice(0, 4), ...ttl];
+  const name = `PHP's lock with ${ttl.join(" ") || "no TTL"}`;
+  test(`${name} ${isRenewed ? "lasts as long as its holder's server" : "expires"}`, async (t) => {
+    const { pass, one, server, cluster } = await whileLocking(t, command);
+    await pass(100);
+    for (let round = 0; round < 4; round++) {
+      server.databases.locks.renew();
+      cluster.advance(10_000);
+    }
+    assert.equal(await one("GET", lock), isRenewed ? "token" : null);
+    cluster.advance(21_000);
+    assert.equal(await one(...take), "+OK");
+  });
+
+  test(`${name} outlasts a sidecar that stops`, async (t) => {
+    const { pass, one, server, socket } = await whileLocking(t, command);
+    await pass(100);
+    await server.close();
+    socket.emit("close");
+    await pass(100);
+    assert.equal(await one("TTL", lock), ttlAfterStop);
+  });
+}
+
+test("a lock that has no TTL gets one from a request that waits for it", async (t) => {
+  const { one, two } = virtualRedis(t);
+  await two("SET", lock, "dead");
+  assert.equal(await one(...take), null);
+  assert.equal(await two("TTL", lock), ":600");
+});
+
+test("PHP's endless tries for a lock end after an error", async (t) => {
+  const { socket, pass } = await whileLocking(t);
+  for (const [command, isOpen] of [
+    [take, true],
+    [take.with(5, "no number"), true],
+    [take, false],
+  ] as const) {
+    socket.emit("data", encodeCommand(command));
+    await pass(100);
+    assert.equal(socket.writable, isOpen);
+  }
 });
 
 test("a lock is released by its token, and only by that, while the backing store is down", async (t) => {
