@@ -1,23 +1,31 @@
 <?php
-// While its sidecar is away, PHP takes every session id for unknown and sends a new cookie, which
-// logs the user out. As auto_prepend_file, this script answers 503 instead and leaves the cookie.
+// As auto_prepend_file, this script answers 503 while the sidecar is away, so that the balancer tries
+// another server. It also keeps the cookie, which PHP's strict mode would replace.
 // See manual/stacks/php.md.
 
 (static function (): void {
     if (PHP_SAPI === "cli" || ini_get("session.save_handler") !== "redis") {
         return;
     }
-    [$address, $query] = explode("?", ini_get("session.save_path"), 2) + ["", ""];
+    $path = ini_get("session.save_path");
+    [$address, $query] = explode("?", $path, 2) + ["", ""];
+    // A directory, another host or a list of servers is no sidecar.
+    $local = '#^(unix://.+|/.+\.sock(et)?|((tcp|redis)://)?(127[.\d]+|localhost|\[::1\])(:\d+)?/?)$#';
+    if (!preg_match($local, $address) || strpos($path, ",") || !function_exists("stream_socket_client")) {
+        return;
+    }
     parse_str($query, $options);
+    $hasPageRun = false;
 
     // Returns why the sidecar cannot serve this request, or "". phpredis would hide the reason, and
     // wait anew each time that it reconnects.
-    $probe = static function (callable $waits) use ($address, $options): string {
+    $probe = static function (callable $waits) use ($address, $options, &$hasPageRun): string {
         $url = preg_replace(['#^/#', '#^redis://#'], ["unix:///", "tcp://"], $address);
         $port = preg_match('#^unix:|:\d+/?$#', $url) ? "" : ":6379";
         $socket = stream_socket_client($url . $port, $code, $reason, 1);
         if ($socket === false) {
-            return $reason ?: "no connection";
+            // A pool that may not use the socket (EACCES) still serves its pages without a session.
+            return $code === 13 && !$hasPageRun ? "" : ($reason ?: "no connection");
         }
         stream_set_timeout($socket, 0, 500000);
         $ask = static function (string ...$words) use ($socket, $waits): string {
@@ -34,10 +42,10 @@
         try {
             if (isset($options["auth"])) {
                 $auth = (array) $options["auth"];
-                $ask("AUTH", $auth["pass"] ?? end($auth));
+                $ask("AUTH", ...(isset($auth["user"], $auth["pass"]) ? [$auth["user"], $auth["pass"]] : array_values($auth)));
             }
             // A sidecar that is loading serves the sessions that a peer can give it.
-            if (strpos($ask("INFO", "persistence"), "\nloading:0") === false) {
+            if ($hasPageRun || strpos($ask("INFO", "persistence"), "\nloading:0") === false) {
                 $id = $_COOKIE[session_name()] ?? "";
                 $id = is_string($id) && preg_match('/^[\w,-]{1,128}$/D', $id) ? $id : "";
                 $ask("SELECT", $options["database"] ?? "0");
@@ -113,11 +121,24 @@
         exit("Service Unavailable\n");
     }
 
-    // The sidecar may also go away after this check. A session_start() that has failed leaves
-    // $_SESSION without an id. So does a logout, but that succeeds and the sidecar still answers.
-    header_register_callback(static function () use ($isReady, $refuse): void {
-        if (isset($_SESSION) && session_id() === "" && (http_response_code() >= 500 || !$isReady())) {
+    // The sidecar may also fail after this check. A session_start() that has failed leaves $_SESSION
+    // without an id, but so does a logout.
+    header_register_callback(static function () use ($path, $isReady, $refuse, &$hasPageRun): void {
+        if (!isset($_SESSION) || session_id() !== "" || ini_get("session.save_path") !== $path) {
+            return;
+        }
+        $hasPageRun = true;
+        $failure = '/^Uncaught RedisException.*\nStack trace:\n#0 .*: session_start\(|^session_start\(\): Failed to read session data: redis/';
+        if (preg_match($failure, error_get_last()["message"] ?? "") || !$isReady()) {
             $refuse();
+        } elseif (http_response_code() >= 500) {
+            // The app may have caught a brief failure, and a cookie with a new id would log its user out.
+            $cookies = preg_grep('/^Set-Cookie:/i', headers_list());
+            $newId = '/^Set-Cookie: ' . preg_quote(session_name(), "/") . '=(?!deleted;)/';
+            header_remove("Set-Cookie");
+            foreach (preg_grep($newId, $cookies, PREG_GREP_INVERT) as $cookie) {
+                header($cookie, false);
+            }
         }
     });
 })();

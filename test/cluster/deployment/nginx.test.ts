@@ -1,7 +1,7 @@
 import { strict as assert } from "node:assert";
 import { once } from "node:events";
 import { readFileSync } from "node:fs";
-import { createServer } from "node:http";
+import { createServer, request } from "node:http";
 import type { AddressInfo } from "node:net";
 import { type TestContext, test } from "node:test";
 import { fileURLToPath } from "node:url";
@@ -68,9 +68,44 @@ for (const [name, example] of Object.entries({ "round robin": roundRobin, ip_has
   });
 }
 
+test("nginx passes on uploads, large cookies, event streams and WebSockets", {
+  skip,
+}, async (t) => {
+  const app = createServer(async (incoming, response) => {
+    if (incoming.url === "/events") return void response.write("data: 1\n\n");
+    response.setHeader("set-cookie", `token=${"x".repeat(6_000)}`);
+    response.end(`${Buffer.concat(await incoming.toArray()).length}`);
+  }).on("upgrade", (_, socket) => {
+    socket.end(
+      "HTTP/1.1 101 Switching Protocols\r\nConnection: upgrade\r\nUpgrade: websocket\r\n\r\n",
+    );
+  });
+  t.after(() => app.close().closeAllConnections());
+  await once(app.listen(0, "127.0.0.1"), "listening");
+  const nginx = await NginxProcess.start(roundRobin, [
+    `127.0.0.1:${(app.address() as AddressInfo).port}`,
+  ]);
+  t.after(() => nginx.close());
+  const upload = await fetch(nginx.origin, { method: "POST", body: "x".repeat(5_000_000) });
+  assert.equal(await upload.text(), "5000000");
+  const [events] = await once(request(`${nginx.origin}/events`).end(), "response");
+  assert.equal(`${await once(events, "data")}`, "data: 1\n\n");
+  events.destroy();
+  const upgrade = request(nginx.origin, {
+    headers: { connection: "Upgrade", upgrade: "websocket" },
+  }).end();
+  const [{ statusCode, socket }] = await Promise.race([
+    once(upgrade, "upgrade"),
+    once(upgrade, "response"),
+  ]);
+  socket.destroy();
+  assert.equal(statusCode, 101);
+});
+
 test("the examples on the page are the ones that are tested", () => {
   const text = readFileSync(page, "utf8");
-  assert(text.includes(readFileSync(roundRobin, "utf8").replace(/^ *#.*\n/gm, "")));
+  const lines = text.match(/^proxy_.*/gm) ?? assert.fail();
+  for (const line of lines) assert(readFileSync(roundRobin, "utf8").includes(line), line);
   const linesOf = (example: string) => readFileSync(example, "utf8").split("\n").slice(1);
   assert.deepEqual(linesOf(ipHash), linesOf(roundRobin).toSpliced(1, 0, "    ip_hash;"));
 });

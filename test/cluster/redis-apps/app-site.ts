@@ -86,7 +86,7 @@ export async function withSite(
 /** Returns the first code of a page in config/manual/stacks that has the text: a block, or a linked example. */
 export function manualBlock(page: string, text: string): string {
   const path = `config/manual/stacks/${page}.md`;
-  const pattern = /^```\w*\n(.*?)^```|\]\(\.\.\/\.\.\/(examples\/\S+\.(?:ini|java))\)/gms;
+  const pattern = /^```\w*\n(.*?)^```|\]\(\.\.\/\.\.\/(\S+\.(?:ini|java))\)/gms;
   const blocks = Array.from(
     readFileSync(path, "utf8").matchAll(pattern),
     ([, code, file]) => code ?? readFileSync(`config/${file}`, "utf8"),

@@ -20,12 +20,18 @@ import { Visitor } from "./visitor.ts";
 const skip = spawnSync("php", ["--ri", "redis"]).status !== 0 && "phpredis is not installed";
 
 /** PHP's own web server. By default no timeout strikes on a slow machine. */
-async function serve(site: AppSite, server: Server, ini: string, seconds = 60): Promise<number> {
+async function serve(
+  site: AppSite,
+  server: Server,
+  ini: string,
+  seconds = 60,
+  root = `${sources}/php`,
+): Promise<number> {
   const port = await freeTcpPort();
   const own = `display_errors = 0\nsys_temp_dir = ${server.home}\n`;
   const timed = ini.replaceAll("read_timeout=7", `read_timeout=${seconds}`);
   const file = site.write(server, "php.ini", own + timed);
-  const command = ["php", "-c", file, "-S", `127.0.0.1:${port}`, "-t", `${sources}/php`];
+  const command = ["php", "-c", file, "-S", `127.0.0.1:${port}`, "-t", root];
   return await site.start(server, port, command, { PHP_CLI_SERVER_WORKERS: "4" });
 }
 
@@ -57,6 +63,8 @@ test("with held sockets, PHP's requests finish or wait during a restart", { skip
     const idle = await site.connect(0);
     await idle.ask("SET", "pooled", "1");
     const finish = await begin(t, visitor, "late");
+    const why = ["bin/sessioncast.js", "why", lock.replace("_LOCK", ""), "--socket", node.socket];
+    assert.match(`${spawnSync(process.execPath, why).stdout}`, /locked .* on node-0/);
     const stopped = node.kill("SIGINT");
     await idle.ended();
     const finished = finish();
@@ -83,8 +91,13 @@ test("with php-prepend.php, a sidecar that is away means 503 and no new cookie",
   const { server: first, service } = await serveRedis(t, { port });
   const server = { index: 0, socket: first.path, port: port.port, home: site.cluster.directory };
   const visitors: Visitor[] = [];
-  for (const way of ["socket", "port"] as const) {
-    const visitor = new Visitor([await serve(site, server, phpIni(site, server, way))]);
+  for (const [way, strict] of [
+    ["socket", 1],
+    ["port", 1],
+    ["socket", 0],
+  ] as const) {
+    const ini = `${phpIni(site, server, way)}session.use_strict_mode = ${strict}`;
+    const visitor = new Visitor([await serve(site, server, ini)]);
     assert.equal(await visitor.read("/?login=bob"), "bob 0");
     assert.equal(await visitor.read("/?logout"), "nobody 0");
     assert.equal(await visitor.read("/?login=ada"), "ada 0");
@@ -151,4 +164,22 @@ test("with php-prepend.php, requests do not queue up behind a frozen sidecar", {
   const next = await startRedisServer({ path: first.path, service });
   t.after(() => next.close());
   await eventually(async () => (await patient.read("/")) === "ada 0", "it is asked again");
+});
+
+test("php-prepend.php answers 503 for nothing but the sidecar", { skip }, async (t) => {
+  const site = new AppSite(await ProcessCluster.open(), false, "socket");
+  t.after(() => site.close());
+  await site.gate.open();
+  const { path } = (await serveRedis(t)).server;
+  const server = { index: 0, socket: path, port: 0, home: site.cluster.directory };
+  for (const [ini, code, expected] of [
+    ["", "session_start(); session_destroy(); throw new Exception();", 500],
+    ["", "$_SESSION = []; throw new RedisException('of the cache');", 500],
+    [`session.save_path = ${server.home}`, "echo 'page';", "page"],
+    ["disable_functions = stream_socket_client", "session_start(); echo 'page';", "page"],
+  ] as const) {
+    site.write(server, "index.php", `<?php ${code}`);
+    const port = await serve(site, server, phpIni(site, server) + ini, 60, server.home);
+    assert.equal(await new Visitor([port]).read("/"), expected, ini + code);
+  }
 });

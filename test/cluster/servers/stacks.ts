@@ -35,7 +35,7 @@ export const php: Stack = {
     server.write(`/etc/systemd/system/${fpm}.service.d/override.conf`, order);
     // The server may have no package.
     return server.run(`cd /opt/checkout/config; cp examples/php/index.php /srv/
-      sed "s,/usr/share/sessioncast,$PWD," examples/php/php.ini > ${phpIni}
+      echo auto_prepend_file = $PWD/php-prepend.php | cat php-sessions.ini - > ${phpIni}
       systemctl enable --now nginx ${fpm}`);
   },
 };

@@ -7,7 +7,8 @@ import { programRoot } from "../../../files/program-files.ts";
 import { requirePath } from "../../../files/typed-path.ts";
 import { isPackaged, packaged } from "../../service/shipped-units.ts";
 import { joinFile } from "./join-file.ts";
-import { installedPhp, phpCommands } from "./php-block.ts";
+import { phpBlock } from "./php-block.ts";
+import { phpSites } from "./php-sites.ts";
 import type { Plan, Wishes } from "./plan.ts";
 import { redisAddress } from "./unit-steps.ts";
 
@@ -17,7 +18,8 @@ const config = isPackaged ? packaged.config : join(programRoot, "config");
 interface Block {
   readonly heading: string;
   readonly lines: readonly string[];
-  readonly isShell?: boolean;
+  /** The shell commands for each site. */
+  readonly sites?: readonly { readonly title: string; readonly commands: readonly string[] }[];
   readonly guide: string;
 }
 
@@ -25,17 +27,23 @@ export function nextSteps({ configuration, choices }: Plan, wishes: Wishes): str
   const access = choices.appUser
     ? `The group sessioncast has ${choices.appUser}. An app gets it when it is restarted.`
     : "The app's user must be in the group sessioncast; --app-user adds it.";
-  const { heading, lines, isShell, guide } = forApp(configuration.local, wishes);
+  const {
+    heading,
+    lines,
+    sites = [],
+    guide,
+  } = forApp(configuration.local, wishes, choices.appUser?.split(",") ?? []);
   const copy = copyOf(wishes);
   const removal = copy === undefined ? [] : [`rm -f ${shellWord(copy)}`];
   const paragraphs = [
     wishes.join === undefined && forServers(configuration),
     copy &&
-      `Delete your copy ${copy}, since it holds the key${isShell ? "; the block below does" : ""}.`,
+      `Delete your copy ${copy}, since it holds the key${sites.length > 0 ? "; the block below does" : ""}.`,
     access,
     heading,
+    lines.join("\n"),
     // As one command, a block stops at a failure, and apt cannot take the later lines for its input.
-    isShell ? [...removal, ...lines].join(" &&\n") : lines.join("\n"),
+    ...sites.flatMap(({ title, commands }) => [title, [...removal, ...commands].join(" &&\n")]),
     `Failover: ${config}/manual/${guide}\nOther stacks: ${config}/manual/README.md`,
   ];
   return `\n${paragraphs.filter(Boolean).join("\n\n")}`;
@@ -61,23 +69,36 @@ function forServers({ gossip }: Configuration): string {
  * Chooses the example by how apps connect. If both the socket and the port are on, the option that
  * was just given decides.
  */
-function forApp(local: Configuration["local"], wishes: Wishes): Block {
+function forApp(local: Configuration["local"], wishes: Wishes, appUsers: string[]): Block {
   const hasPort = local.redisPort !== "";
   const isPortMeant = wishes.redisPort !== undefined && wishes.redisSocket !== true;
-  if (local.redisSocket !== "" && !(hasPort && isPortMeant)) return forPhp(local.redisSocket);
+  if (local.redisSocket !== "" && !(hasPort && isPortMeant))
+    return forPhp(local.redisSocket, appUsers);
   return hasPort ? forSpring(local) : forExpress;
 }
 
-function forPhp(socket: string): Block {
+function forPhp(socket: string, appUsers: string[]): Block {
   const address = `Redis clients connect to unix://${socket}.`;
-  const all = installedPhp();
+  const all = phpSites();
   const guide = "stacks/php.md";
   if (all.length === 0) {
-    const heading = `${address} For PHP on Debian or Ubuntu, install php-fpm and repeat this command.`;
+    const heading = `${address} For PHP on Debian or Ubuntu, set up a pool of php-fpm without chroot, and repeat this command.`;
     return { heading, lines: [], guide };
   }
-  const heading = `${address} For PHP, paste this as root:`;
-  return { heading, lines: phpCommands(all, config, socket), isShell: true, guide };
+  const ofUser = all.filter(({ user }) => user === undefined || appUsers.includes(user));
+  const sites = (ofUser.length > 0 ? ofUser : all).map((site) => {
+    const { remarks, commands } = phpBlock(site, config, socket);
+    const { name, file, user } = site;
+    const access =
+      user && !appUsers.includes(user) ? [`usermod -aG sessioncast ${shellWord(user)}`] : [];
+    const title = [...remarks, `For the PHP site ${name} in ${file}, paste this as root:`].join(
+      "\n",
+    );
+    return { title, commands: [...access, ...commands] };
+  });
+  const choice =
+    " Paste only your site's block. A second site must add &database=1 to its session.save_path, or the two share their sessions.";
+  return { heading: address + (all.length > 1 ? choice : ""), lines: [], sites, guide };
 }
 
 function forSpring(local: Configuration["local"]): Block {

@@ -1,0 +1,93 @@
+import assert from "node:assert/strict";
+import { execFileSync } from "node:child_process";
+import { mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
+import { tmpdir } from "node:os";
+import { dirname, join } from "node:path";
+import { type TestContext, test } from "node:test";
+import { phpBlock } from "../../../src/cli/commands/setup/php-block.ts";
+import { phpSites } from "../../../src/cli/commands/setup/php-sites.ts";
+import { programRoot } from "../../../src/files/program-files.ts";
+import { settingOf, settingsOf } from "../../support/processes/unit-file.ts";
+
+const config = join(programRoot, "config");
+const fpm = "etc/php/8.2/fpm";
+const poolFile = `${fpm}/pool.d/all.conf`;
+const hostFile = "etc/apache2/sites-enabled/shop.conf";
+const pools = (lines: string) => ({
+  "usr/sbin/php-fpm8.2": "",
+  [poolFile]: `[blog]\nlisten = 1\n[shop]\nlisten = 2\n${lines}\n`,
+});
+const apache = {
+  "etc/php/8.2/apache2/php.ini": "",
+  "etc/apache2/mods-enabled/php8.2.load": "",
+  [hostFile]: "<VirtualHost *:80>\n</VirtualHost>\n",
+};
+
+/** Pastes the block of the site `shop` twice, on a server with these files. */
+function paste(t: TestContext, files: Record<string, string>) {
+  const root = mkdtempSync(join(tmpdir(), "php-sites-"));
+  t.after(() => rmSync(root, { recursive: true }));
+  for (const [path, text] of Object.entries(files)) {
+    mkdirSync(dirname(join(root, path)), { recursive: true });
+    writeFileSync(join(root, path), text);
+  }
+  const [remarks] = [1, 2].map(() => {
+    const site = phpSites(root).find(({ name }) => name === "shop") ?? assert.fail();
+    const { commands, remarks } = phpBlock(site, config, "/run/own.sock");
+    const script = commands.filter((line) => !/^(?:apt-get|systemctl)/.test(line)).join("\n");
+    execFileSync("sh", ["-ec", script.replaceAll("/etc/systemd/system", root)]);
+    return remarks.join();
+  });
+  const read = (path: string) => readFileSync(join(root, path), "utf8").replaceAll(root, "");
+  return { remarks: remarks ?? "", read };
+}
+
+for (const [unit, files] of Object.entries({ "php8.2-fpm": pools(""), apache2: apache })) {
+  test(`the block for PHP makes ${unit} stop before the sidecar`, (t) => {
+    const dropIn = paste(t, files).read(`${unit}.service.d/sessioncast.conf`);
+    assert.equal(settingOf(settingsOf(dropIn, "Unit"), "After"), "sessioncast.service");
+    assert(!settingOf(settingsOf(dropIn, "Unit"), "Before").includes(unit));
+  });
+}
+
+test("the block changes one pool, overrides its own path, and leaves strict mode alone", (t) => {
+  const own = "php_admin_value[session.save_path] = /srv/sessions";
+  const { read } = paste(t, pools(own));
+  const include = `include = /${fpm}/sessioncast-shop.conf`;
+  assert.equal(read(poolFile), `[blog]\nlisten = 1\n[shop]\n${include}\nlisten = 2\n${own}\n`);
+  const settings = read(`${fpm}/sessioncast-shop.conf`);
+  assert.match(settings, /^php_admin_value\[session.save_path\] = "unix:...run.own.sock/m);
+  assert.doesNotMatch(settings, /strict/);
+});
+
+test("the block changes one site of Apache", (t) => {
+  const include = "IncludeOptional /etc/php/8.2/apache2/sessioncast-shop.conf";
+  assert.equal(paste(t, apache).read(hostFile), `<VirtualHost *:80>\n${include}\n</VirtualHost>\n`);
+});
+
+for (const [place, files, isAllowed] of [
+  ["the pool", pools("php_admin_value[open_basedir] = /srv:/tmp"), false],
+  ["php.ini", { ...pools(""), [`${fpm}/php.ini`]: 'open_basedir = "/srv"' }, false],
+  [
+    "nginx",
+    {
+      ...pools(""),
+      "etc/nginx/fastcgi.conf": 'fastcgi_param PHP_ADMIN_VALUE "open_basedir=/srv";',
+    },
+    false,
+  ],
+  ["the pool", pools(`php_admin_value[open_basedir] = /srv:${config}/`), true],
+] as const) {
+  test(`the block ${isAllowed ? "has a script that" : "leaves out a script that no"} open_basedir in ${place} allows`, (t) => {
+    const { read, remarks } = paste(t, files);
+    assert.equal(read(`${fpm}/sessioncast-shop.conf`).includes("php-prepend.php"), isAllowed);
+    assert.equal(remarks.includes("Failover is lost"), !isAllowed);
+  });
+}
+
+test("the file that servers link has the block's settings, and keeps strict mode and the script", () => {
+  const linked = readFileSync(join(config, "examples/php/php.ini"), "utf8");
+  const lines = readFileSync(join(config, "php-sessions.ini"), "utf8").match(/^\w.*/gm) ?? [];
+  for (const line of [...lines, "session.use_strict_mode = 1", "auto_prepend_file = /usr"])
+    assert(linked.includes(`\n${line}`), line);
+});
