@@ -164,13 +164,14 @@ export const limits = {
   redisSuccessionMs: 2_000,
 
   // PHP's session lock; see held-locks.ts and lock-waits.ts.
-  /** Its TTL while its holder is connected, which is PHP's default time limit. */
-  redisLockTtlMs: 30_000,
-  /** It is renewed when less than this is left. One that is taken for less is never renewed. */
-  redisLockLeftMsMin: 25_000,
-  redisLockCheckMs: 2_500,
-  /** Its longest TTL if no sidecar can tell whether its holder lives. */
-  redisLockUnwatchedMsMax: 600_000,
+  /** A lock that is taken for less is never renewed. PHP's default time limit is 30 s. */
+  redisLockTtlMsMin: 25_000,
+  redisLockTtlMsMax: 600_000,
+  redisLockRenewMs: 3_000,
+  /** The `lock_retries` of php-sessions.ini must outlast this. */
+  redisLockRenewedMsMax: 3_600_000,
+  /** A request fails after this wait for a lock that nobody renews. One of 30 s expires first. */
+  redisLockOrphanWaitMs: 31_000,
   /** After so many tries of one request, each reply is delayed. A shutdown waits for longer. */
   redisLockQuickTriesMax: 1_000,
   redisLockSlowTryMs: 400,

@@ -29,7 +29,7 @@ function paste(t: TestContext, files: Record<string, string>) {
   t.after(() => rmSync(root, { recursive: true }));
   for (const [path, text] of Object.entries(files)) {
     mkdirSync(dirname(join(root, path)), { recursive: true });
-    writeFileSync(join(root, path), text);
+    writeFileSync(join(root, path), text.replace("{root}", root));
   }
   const [remarks] = [1, 2].map(() => {
     const site = phpSites(root).find(({ name }) => name === "shop") ?? assert.fail();
@@ -84,6 +84,25 @@ for (const [place, files, isAllowed] of [
     assert.equal(remarks.includes("Failover is lost"), !isAllowed);
   });
 }
+
+test("the block keeps a site's database and prefix, and the script of an included file", (t) => {
+  const own =
+    'php_value[session.save_path] = "tcp://redis?database=2&prefix=shop:"\nphp_value[auto_prepend_file] = /srv/own.php';
+  const { read } = paste(t, { ...pools("include = {root}/common/*.conf"), "common/own.conf": own });
+  assert.match(
+    read(`${fpm}/sessioncast-shop.conf`),
+    /sock\?database=2&prefix=shop:&read_timeout=7"/,
+  );
+  assert.match(read(`${fpm}/sessioncast-shop.php`), /require '.srv.own.php'/);
+});
+
+test("the block does not spread the script of one directory over a site of Apache", (t) => {
+  const host =
+    "<VirtualHost *:80>\n<Directory /admin>\nphp_value auto_prepend_file /own.php\n</Directory>\n</VirtualHost>";
+  const { read, remarks } = paste(t, { ...apache, [hostFile]: host });
+  assert.doesNotMatch(read("etc/php/8.2/apache2/sessioncast-shop.conf"), /prepend/);
+  assert.match(remarks, /Failover is lost/);
+});
 
 test("the file that servers link has the block's settings, and keeps strict mode and the script", () => {
   const linked = readFileSync(join(config, "examples/php/php.ini"), "utf8");

@@ -97,7 +97,7 @@ function forPhp(socket: string, appUsers: string[]): Block {
     return { title, commands: [...access, ...commands] };
   });
   const choice =
-    " Paste only your site's block. A second site must add &database=1 to its session.save_path, or the two share their sessions.";
+    " Paste only the blocks of your site; in Apache, HTTPS may have its own. A second site must add &database=1 to its session.save_path, or the two share their sessions.";
   return { heading: address + (all.length > 1 ? choice : ""), lines: [], sites, guide };
 }
 

@@ -2,7 +2,7 @@
 import { existsSync, readFileSync } from "node:fs";
 import { basename, join } from "node:path";
 import { shellWord } from "../../../base/shell-word.ts";
-import { type PhpSite, pairsIn } from "./php-sites.ts";
+import { type PhpSite, pairsIn, textOf } from "./php-sites.ts";
 
 export interface PhpBlock {
   readonly remarks: readonly string[];
@@ -15,7 +15,11 @@ export function phpBlock(site: PhpSite, config: string, socket: string): PhpBloc
   const unit = kind === "fpm" ? `php${version}-fpm` : kind;
   const stem = join(directory, `sessioncast-${site.name.replace(/[^\w.-]/g, "_")}`);
   const shipped = readFileSync(join(config, "php-sessions.ini"), "utf8");
-  const settings = pairsIn(shipped.replace("/run/sessioncast/redis.sock", () => socket));
+  // Another database or prefix would log the site's users out.
+  const before = textOf(`${stem}.conf`) || (site.settings.get("session.save_path") ?? "");
+  const kept = before.match(/(?<=[?&])(?:database|prefix)=[^&"'\s]*/g) ?? [];
+  const address = `${socket}?${[...kept, ""].join("&")}`;
+  const settings = pairsIn(shipped.replace("/run/sessioncast/redis.sock?", () => address));
   const commands = [`apt-get install -y php-redis php${version}-redis`];
   const remarks: string[] = [];
 
@@ -25,14 +29,18 @@ export function phpBlock(site: PhpSite, config: string, socket: string): PhpBloc
   const hasOwn = own !== "" && basename(own) !== basename(ours);
   const script = hasOwn ? `${stem}.php` : ours;
   const unreadable = [...new Set([ours, script])].filter((path) => !mayRead(site, path));
-  settings.push(["auto_prepend_file", unreadable.length > 0 ? own : script]);
-  if (unreadable.length > 0) {
+  if (site.hasScopedPrepend) {
+    remarks.push(`Failover is lost until each auto_prepend_file of this site requires ${ours}.`);
+  } else if (unreadable.length > 0) {
     remarks.push(
       "Failover is lost: open_basedir forbids our script, so this site answers 500 while its sidecar is away. " +
         `To get it, add ${unreadable.join(":")} to open_basedir, and repeat this command.`,
     );
-  } else if (hasOwn)
-    commands.push(writeCommand(["<?php", `require '${ours}';`, `require '${own}';`], script));
+  } else {
+    settings.push(["auto_prepend_file", script]);
+    if (hasOwn)
+      commands.push(writeCommand(["<?php", `require '${ours}';`, `require '${own}';`], script));
+  }
 
   if (existsSync(join(directory, "conf.d/90-sessioncast.ini"))) {
     remarks.push(
@@ -64,9 +72,7 @@ function includeCommands(
 ): string[] {
   const lines = settings.map(([key, value]) => {
     const directive = fixed.has(key) ? "php_admin_value" : "php_value";
-    return kind === "fpm"
-      ? `${directive}[${key}] = "${value}"`
-      : `${directive} ${key} "${value || "none"}"`;
+    return kind === "fpm" ? `${directive}[${key}] = "${value}"` : `${directive} ${key} "${value}"`;
   });
   const module = version.startsWith("7") ? "php7_module" : "php_module";
   const edit =

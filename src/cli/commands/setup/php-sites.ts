@@ -1,6 +1,7 @@
 /** Finds the PHP sites of a Debian or Ubuntu server: the pools of php-fpm, and the sites of Apache's module. */
 import { existsSync, readdirSync, readFileSync, statSync } from "node:fs";
-import { basename, join } from "node:path";
+import { basename, dirname, join, resolve } from "node:path";
+import { Glob } from "../../../local/redis/keyspace/glob.ts";
 
 export interface PhpSite {
   readonly kind: "fpm" | "apache2";
@@ -16,12 +17,15 @@ export interface PhpSite {
   readonly settings: ReadonlyMap<string, string>;
   /** The names that are set with `php_admin_value`, which a `php_value` does not override. */
   readonly fixed: ReadonlySet<string>;
-  /** The values of `open_basedir` that nginx passes with requests, to this pool or another. */
+  /** The values of `open_basedir` that the web server sets for some requests, perhaps of this site. */
   readonly passedBasedirs?: readonly string[];
+  /** Whether Apache sets an `auto_prepend_file`, which may concern only one host or directory. */
+  readonly hasScopedPrepend?: boolean;
 }
 
 const iniLines = /^[ \t]*([\w.[\]]+)[ \t]*=[ \t]*["']?([^"';\r\n]*)/gm;
 const passedLines = /^[^#\n]*open_basedir[ \t]*=[ \t]*([^"';\s\\]*)/gm;
+const includeLines = /^[ \t]*include(?:optional)?[ \t=]+["']?([^"';\s]+).*/gim;
 const apacheLines = /^[ \t]*(php_\w+[ \t]+[\w.]+)[ \t]+["']?([^"'\r\n]*)/gm;
 
 export function phpSites(root = "/"): PhpSite[] {
@@ -38,7 +42,7 @@ function poolsOf(root: string, home: string): PhpSite[] {
     .flatMap((folder) => pathsIn(join(root, "etc/nginx", folder)))
     .flatMap((path) => Array.from(textOf(path).matchAll(passedLines), ([, list = ""]) => list));
   return pathsIn(join(home, "fpm/pool.d"), ".conf").flatMap((file) =>
-    textOf(file)
+    withIncludes(file, "/usr")
       .split(/^(?=[ \t]*\[)/m)
       .flatMap((section) => {
         const name = /^\s*\[([^\]]+)\]/.exec(section)?.[1];
@@ -53,12 +57,32 @@ function poolsOf(root: string, home: string): PhpSite[] {
 }
 
 function hostsOf(root: string, home: string): PhpSite[] {
-  return pathsIn(join(root, "etc/apache2/sites-enabled"), ".conf").flatMap((file) => {
-    const text = textOf(file);
-    const site = { kind: "apache2", name: basename(file, ".conf"), file } as const;
-    return /^\s*<VirtualHost/im.test(text)
-      ? siteOf(site, home, new Map(pairsIn(text, apacheLines)))
-      : [];
+  const base = join(root, "etc/apache2");
+  const shared = [join(base, "apache2.conf"), ...pathsIn(join(base, "conf-enabled"), ".conf")].map(
+    textOf,
+  );
+  return pathsIn(join(base, "sites-enabled"), ".conf").flatMap((file) => {
+    if (!/^\s*<VirtualHost/im.test(textOf(file))) return [];
+    const lines = pairsIn([...shared, withIncludes(file, base)].join("\n"), apacheLines);
+    const valuesOf = (name: string) =>
+      lines.flatMap(([key, value]) => (key.endsWith(name) ? value : []));
+    return {
+      ...siteOf({ kind: "apache2", name: basename(file, ".conf"), file }, home, new Map(lines)),
+      passedBasedirs: valuesOf("open_basedir"),
+      hasScopedPrepend: valuesOf("auto_prepend_file").length > 0,
+    };
+  });
+}
+
+/** Returns a file's text with that of the operator's files which it includes. */
+function withIncludes(file: string, base: string, outer: readonly string[] = []): string {
+  if (outer.includes(file) || basename(file).startsWith("sessioncast-")) return "";
+  return textOf(file).replace(includeLines, (_, pattern: string) => {
+    const glob = new Glob(basename(pattern));
+    const paths = pathsIn(dirname(resolve(base, pattern))).filter((path) =>
+      glob.matches(basename(path)),
+    );
+    return paths.map((path) => withIncludes(path, base, [...outer, file])).join("\n");
   });
 }
 
@@ -95,6 +119,6 @@ function pathsIn(directory: string, end = ""): string[] {
   return names.filter((name) => name.endsWith(end)).map((name) => join(directory, name));
 }
 
-function textOf(path: string): string {
+export function textOf(path: string): string {
   return statSync(path, { throwIfNoEntry: false })?.isFile() ? readFileSync(path, "utf8") : "";
 }

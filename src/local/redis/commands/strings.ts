@@ -19,7 +19,7 @@ import type { Refusal } from "../execution/refusals.ts";
 import { refusalOfString, type StringWrite } from "../keyspace/keyspace.ts";
 import { type Entry, type Slot, stringOf } from "../keyspace/record-layout.ts";
 import { rawOf, storedValue } from "../keyspace/stored-value.ts";
-import { renewedUntilMs } from "../sessions/held-locks.ts";
+import { renewalOf } from "../sessions/held-locks.ts";
 import { isPhpLock } from "../sessions/lock-keys.ts";
 import { expireAt } from "./expiry.ts";
 import { type ExpiryUnit, isExpiryUnit, pastMs, readExpiry } from "./expiry-option.ts";
@@ -57,17 +57,13 @@ function takeLock(
   slot: Slot,
   string: StringWrite,
 ): Refusal | undefined {
-  const askedMs = string.expiresAtMs ?? 0;
-  const asked = { keyspace, key: slot.key, token: rawOf(string.value), askedMs };
-  const untilMs = renewedUntilMs(asked);
-  const refusal = keyspace.setString(
-    slot,
-    { ...string, expiresAtMs: untilMs ?? askedMs },
-    client.readSet,
-  );
+  const [{ key, id }, token, nowMs] = [slot, rawOf(string.value), keyspace.keys.nowMs()];
+  const renewal = isPhpLock(key, token) ? renewalOf(string.expiresAtMs ?? 0, nowMs) : undefined;
+  const expiresAtMs = renewal ? nowMs + renewal.ttlMs : string.expiresAtMs;
+  const refusal = keyspace.setString(slot, { ...string, expiresAtMs }, client.readSet);
   if (refusal !== undefined) return refusal;
-  const tag = keyspace.keys.lookUp(slot.id, false, true)?.record.life.stamp.tag ?? 0;
-  const lock = { ...asked, tag, isRenewed: untilMs !== undefined, isTold: false };
+  const tag = keyspace.keys.lookUp(id, false, true)?.record.life.stamp.tag ?? 0;
+  const lock = { keyspace, key, token, tag, renewal, isTold: false };
   databases.locks.add(lock, client.takenLock);
   client.takenLock = lock;
   return undefined;

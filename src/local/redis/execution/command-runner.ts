@@ -146,7 +146,7 @@ export class CommandRunner implements Runner {
     const key = call.keys[0];
     if (key !== undefined) client.recentKeys.note(key, isWrite(command), client.connection.heardMs);
     // A persistent connection outlives its request, also if the release is refused.
-    if (client.takenLock && releasesOwnLock(call)) client.takenLock.isRenewed = false;
+    if (client.takenLock && releasesOwnLock(call)) client.takenLock.renewal = undefined;
     const { runStored } = command;
     const { backing } = this.#service;
     if (runStored === undefined || backing === undefined || !this.#service.knowsAll()) {

@@ -6,9 +6,13 @@ import { isPhpLock } from "../sessions/lock-keys.ts";
 import type { Call } from "./command.ts";
 
 export class LockWait {
-  /** Whether the last try has ended with an error. */
+  /** A delayed reply would cross the close of a sidecar that stops. */
+  mayDelay = true;
+  /** Whether the last try has ended with an error, or has waited too long for an orphaned lock. */
   #hasFailed = false;
   #denials = 0;
+  /** The deadline of the awaited lock, and since when it has been the same. */
+  #seen = { deadlineMs: 0, sinceMs: 0 };
 
   /** Whether the command repeats a try that has failed. Only a lost connection ends that loop. */
   isHopeless(args: Arguments): boolean {
@@ -24,10 +28,13 @@ export class LockWait {
     this.#hasFailed = false;
     if (rival === undefined) return;
     // An earlier release stores a lock without a TTL, and its holder may be dead.
-    if (rival.held.expiresAtMs === 0)
-      keyspace.expireLock(rival.held, limits.redisLockUnwatchedMsMax);
+    if (rival.held.expiresAtMs === 0) keyspace.expireLock(rival.held, limits.redisLockTtlMsMax);
+    const [deadlineMs, nowMs] = [rival.held.record.expiry.idleDeadlineMs, keyspace.keys.nowMs()];
+    if (this.#denials === 0 || deadlineMs !== this.#seen.deadlineMs)
+      this.#seen = { deadlineMs, sinceMs: nowMs };
+    this.#hasFailed = nowMs > this.#seen.sinceMs + limits.redisLockOrphanWaitMs;
     // Slower replies make a limited number of tries outlast a long request.
-    if (++this.#denials > limits.redisLockQuickTriesMax)
+    if (++this.#denials > limits.redisLockQuickTriesMax && this.mayDelay)
       setTimeout(client.connection.holdReplies(), limits.redisLockSlowTryMs).unref();
   }
 }

@@ -136,7 +136,7 @@ export class RedisProtocol implements Protocol, ClientState {
     if (this.takenLock?.isTold === false) this.takenLock.isTold = !this.connection.holdsReplies;
     this.#context.reply.command = args;
     if (this.transaction === undefined && this.lockWait.isHopeless(args))
-      this.connection.close("lockFailed");
+      this.connection.drop("cannot get its session lock");
     else if (this.isAuthenticated) this.#context.runner.run(args, this);
     else this.#runUnauthenticated(args);
     this.#command = this.isBlocked || this.slices !== undefined ? args : undefined;
@@ -154,6 +154,7 @@ export class RedisProtocol implements Protocol, ClientState {
   }
 
   isMidRequest(drain: Drain): boolean {
+    this.lockWait.mayDelay = false;
     if (this.transaction !== undefined || this.watched.size > 0) return true;
     const { databases } = this.#context;
     const { rules } = databases.reads;

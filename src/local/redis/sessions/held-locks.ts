@@ -1,7 +1,7 @@
 /**
  * Makes the session lock of phpredis end with its holder, as the lock of a file does. A request of PHP
  * has a connection of its own, so the lock is renewed while that is open, and released when PHP closes
- * it. Its TTL then only bounds the wait after the whole server has died.
+ * it. The TTL counts when the sidecar has gone, since nobody knows then whether the request goes on.
  */
 import { ackOfAll } from "../../../core/consistency/write-barrier.ts";
 import type { SessionService } from "../../service.ts";
@@ -9,7 +9,7 @@ import type { Connection } from "../../socket/connection.ts";
 import { idOf } from "../keyspace/key-ids.ts";
 import type { Keyspace } from "../keyspace/keyspace.ts";
 import { limits } from "../limits.ts";
-import { isPhpLock, isRequestLock } from "./lock-keys.ts";
+import { isRequestLock } from "./lock-keys.ts";
 
 /** The last session lock that a client has taken. */
 export interface TakenLock {
@@ -18,23 +18,26 @@ export interface TakenLock {
   readonly token: string;
   /** The tag of this node, which tells the lock from another node's with the same token. */
   readonly tag: number;
-  /** The expiry that the client has asked for, or 0 for none. */
-  readonly askedMs: number;
-  isRenewed: boolean;
+  renewal: LockRenewal | undefined;
   /** Whether the client has got the reply. It releases only a lock that it was told about. */
   isTold: boolean;
 }
 
-/** Returns the first expiry of a lock that is to be renewed. A short TTL is the site's own choice. */
-export function renewedUntilMs({
-  keyspace,
-  key,
-  token,
-  askedMs,
-}: Pick<TakenLock, "keyspace" | "key" | "token" | "askedMs">): number | undefined {
-  const nowMs = keyspace.keys.nowMs();
-  const isShort = askedMs !== 0 && askedMs < nowMs + limits.redisLockLeftMsMin;
-  return isShort || !isPhpLock(key, token) ? undefined : nowMs + limits.redisLockTtlMs;
+interface LockRenewal {
+  readonly ttlMs: number;
+  /** A child of a dead worker may keep the connection open, so renewals end. */
+  readonly untilMs: number;
+}
+
+/** `askedMs` is the expiry that PHP asks for, or 0. A short TTL is the site's own choice, and stays. */
+export function renewalOf(askedMs: number, nowMs: number): LockRenewal | undefined {
+  const { redisLockTtlMsMin, redisLockTtlMsMax, redisLockRenewedMsMax } = limits;
+  const wantedMs = Math.min((askedMs || Number.POSITIVE_INFINITY) - nowMs, redisLockRenewedMsMax);
+  if (wantedMs < redisLockTtlMsMin) return undefined;
+  return {
+    ttlMs: Math.min(wantedMs, redisLockTtlMsMax),
+    untilMs: nowMs + Math.max(wantedMs, redisLockTtlMsMax),
+  };
 }
 
 export class HeldLocks {
@@ -51,33 +54,28 @@ export class HeldLocks {
   add(lock: TakenLock, previous: TakenLock | undefined): void {
     if (previous !== undefined) this.#delete(previous);
     this.#byId.set(idOfLock(lock), lock);
-    this.#timer ??= setTimeout(() => this.renew(), limits.redisLockCheckMs).unref();
+    this.#timer ??= setTimeout(() => this.renew(), limits.redisLockRenewMs).unref();
   }
 
-  /** If the sidecar has closed the connection, the request goes on, and nothing can renew its lock. */
+  /** If the sidecar has closed the connection, the request goes on and keeps its lock. */
   closed(lock: TakenLock, { wasClosedByClient, mayHaveLostReply }: Connection): void {
     if (!this.#delete(lock)) return;
-    const { keyspace, key, token, tag, askedMs } = lock;
+    const { keyspace, key, token, tag } = lock;
     if ((mayHaveLostReply && !lock.isTold) || (wasClosedByClient && isRequestLock(key, token))) {
       if (keyspace.releaseLock(key, token, tag)) this.#service.replicate(ackOfAll, () => {});
-    } else {
-      const leftMs = (askedMs || Number.POSITIVE_INFINITY) - keyspace.keys.nowMs();
-      this.#extend(lock, Math.min(leftMs, limits.redisLockUnwatchedMsMax));
     }
   }
 
   renew(): void {
-    for (const lock of this.#byId.values())
-      this.#extend(lock, limits.redisLockTtlMs, limits.redisLockLeftMsMin);
+    const nowMs = this.#service.keys.nowMs();
+    for (const { keyspace, key, token, tag, renewal } of this.#byId.values()) {
+      if (renewal === undefined || nowMs > renewal.untilMs) continue;
+      const held = keyspace.heldLock(key, token, tag);
+      if (held !== undefined && held.expiresAtMs < nowMs + renewal.ttlMs - limits.redisLockRenewMs)
+        keyspace.expireLock(held, renewal.ttlMs);
+    }
     if (this.#byId.size > 0) this.#timer?.refresh();
     else this.#timer = undefined;
-  }
-
-  #extend(lock: TakenLock, ttlMs: number, leftMsMin = ttlMs): void {
-    const { keyspace, key, token, tag, isRenewed } = lock;
-    const held = isRenewed ? keyspace.heldLock(key, token, tag) : undefined;
-    if (held !== undefined && held.expiresAtMs < keyspace.keys.nowMs() + leftMsMin)
-      keyspace.expireLock(held, ttlMs);
   }
 
   #delete(lock: TakenLock): boolean {

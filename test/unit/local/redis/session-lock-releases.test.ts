@@ -111,7 +111,7 @@ for (const [ttl, isRenewed, ttlAfterStop] of [
 ] as const) {
   const command = [...take.slice(0, 4), ...ttl];
   const name = `PHP's lock with ${ttl.join(" ") || "no TTL"}`;
-  test(`${name} ${isRenewed ? "lasts as long as its holder's server" : "expires"}`, async (t) => {
+  test(`${name} ${isRenewed ? "is renewed while its holder is connected" : "expires"} [slow]`, async (t) => {
     const { pass, one, server, cluster } = await whileLocking(t, command);
     await pass(100);
     for (let round = 0; round < 4; round++) {
@@ -119,8 +119,10 @@ for (const [ttl, isRenewed, ttlAfterStop] of [
       cluster.advance(10_000);
     }
     assert.equal(await one("GET", lock), isRenewed ? "token" : null);
-    cluster.advance(21_000);
-    assert.equal(await one(...take), "+OK");
+    assert.equal(
+      await one("TTL", lock),
+      isRenewed ? `:${Number(ttlAfterStop.slice(1)) - 10}` : ":-2",
+    );
   });
 
   test(`${name} outlasts a sidecar that stops`, async (t) => {
@@ -139,6 +141,19 @@ test("a lock that has no TTL gets one from a request that waits for it", async (
   assert.equal(await one(...take), null);
   assert.equal(await two("TTL", lock), ":600");
 });
+
+for (const isRenewed of [true, false]) {
+  test(`a request ${isRenewed ? "goes on waiting for a renewed" : "fails at an orphaned"} lock [slow]`, async (t) => {
+    const { socket, pass, server, cluster } = await whileLocking(t, take.with(5, "300000"));
+    for (let round = 0; round < 4; round++) {
+      socket.emit("data", encodeCommand(take));
+      await pass(100);
+      cluster.advance(16_000);
+      if (isRenewed) server.databases.locks.renew();
+    }
+    assert.equal(socket.writable, isRenewed);
+  });
+}
 
 test("PHP's endless tries for a lock end after an error", async (t) => {
   const { socket, pass } = await whileLocking(t);
