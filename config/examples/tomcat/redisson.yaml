@@ -1,4 +1,4 @@
 singleServerConfig:
-  address: "redis://127.0.0.1:6379"
-  password: "${REDIS_PASSWORD}"
+  address: "redis://:${REDIS_PASSWORD}@127.0.0.1:6379"
+  database: 0
 codec: !<org.redisson.codec.SerializationCodec> {}

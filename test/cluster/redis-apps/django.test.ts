@@ -1,6 +1,5 @@
 /** Django with its admin, its sessions in one database, and its cache in another. */
 import { strict as assert } from "node:assert";
-import { eventually } from "../../support/processes/sidecar-process.ts";
 import { appTest } from "./app-site.ts";
 import { preparePython, startDjango, submit } from "./django-app.ts";
 import { inParallel, Visitor } from "./visitor.ts";
@@ -37,22 +36,3 @@ appTest("Django", "socket", preparePython, async (site) => {
     assert.deepEqual(await readStolen("/me"), ["AnonymousUser", "AnonymousUser"]);
   }
 });
-
-appTest(
-  "Django keeps the cookie while its sidecar is down",
-  "socket",
-  preparePython,
-  async (site) => {
-    const [server = assert.fail()] = site.servers;
-    const visitor = new Visitor([await startDjango(site, server)]);
-    const user = { username: "ada", password: "secret" };
-    assert.equal(await submit(visitor, "/admin/login/", "/admin/login/", user), 302);
-    const [node] = site.cluster.nodes;
-    if (node !== undefined) {
-      await node.kill();
-      assert.equal(await visitor.read("/me"), 500);
-      await node.start();
-    }
-    await eventually(async () => (await visitor.read("/me")) === "ada", "the user is still there");
-  },
-);

@@ -15,6 +15,21 @@ export function linkModules({ home }: Server, ...names: readonly string[]): void
   for (const name of names) symlinkSync(resolve("node_modules", name), join(modules, name));
 }
 
+/** Runs a script that may import Express and its session libraries, and returns its port. */
+export async function startNode(
+  site: AppSite,
+  server: Server,
+  ...argv: readonly string[]
+): Promise<number> {
+  linkModules(server, "express", "express-session", "passport", "connect-redis", "redis");
+  const port = await freeTcpPort();
+  return await site.start(server, port, [process.execPath, ...argv], {
+    PORT: String(port),
+    SESSION_SECRET: site.password,
+    SESSIONCAST_SOCKET: site.nativeSocket(server),
+  });
+}
+
 async function start(site: AppSite, server: Server): Promise<number> {
   const port = await freeTcpPort();
   const [, example = ""] = /```js\n(.*?)```/s.exec(readFileSync("README.md", "utf8")) ?? [];

@@ -23,21 +23,31 @@ export function phpIni(site: AppSite, server: Server, way: Way = "socket"): stri
 }
 
 /** Returns the port of its nginx. */
-export async function startPhp(
+export function startPhp(
   site: AppSite,
   server: Server,
   way: Way,
   root = `${sources}/php`,
 ): Promise<number> {
+  return startFpm(site, server, phpIni(site, server, way), root);
+}
+
+/** Serves the index.php in `root` with these lines of php.ini, and returns the port of its nginx. */
+export async function startFpm(
+  site: AppSite,
+  server: Server,
+  lines: string,
+  root: string,
+): Promise<number> {
   const fpmPort = await freeTcpPort();
   // As in production. A page that displays a fatal error would have the status 200.
-  const settings = `display_errors = Off\n${phpIni(site, server, way)}`;
+  const settings = `display_errors = Off\n${lines}`;
   const ini = site.write(server, "php.ini", settings);
   const pool = `[global]\nerror_log = ${server.home}/fpm.log\n[shop]\nlisten = 127.0.0.1:${fpmPort}
     pm = static\npm.max_children = 6\nclear_env = no\n`;
   const pools = site.write(server, "fpm.conf", pool);
   await site.start(server, fpmPort, [fpm(), "-F", "-O", "-R", "-c", ini, "-y", pools]);
-  const location = `fastcgi_pass 127.0.0.1:${fpmPort};
+  const location = `fastcgi_pass 127.0.0.1:${fpmPort}; client_max_body_size 8m; fastcgi_read_timeout 1h;
     fastcgi_param SCRIPT_FILENAME ${root}/index.php; fastcgi_param SCRIPT_NAME /index.php;
     fastcgi_param CONTENT_TYPE $content_type; fastcgi_param CONTENT_LENGTH $content_length;
     fastcgi_param REQUEST_URI $request_uri; fastcgi_param REMOTE_ADDR $remote_addr;

@@ -8,7 +8,7 @@ export const prepareSpring = () => buildJava("spring-boot");
 export const toLogin = [302, 302];
 
 /** A word of the guide's block that has further properties. */
-export type SpringOption = "jedis" | "indexed" | "timeout";
+export type SpringOption = "jedis" | "indexed";
 
 /** Returns the port. */
 export function startSpring(

@@ -1,7 +1,6 @@
 /** Spring Boot with Spring Security and Spring Session, set up by properties alone. */
 import { strict as assert } from "node:assert";
 import { eventually } from "../../support/processes/sidecar-process.ts";
-import { addJavaClass, startJava } from "./app-builds.ts";
 import { type AppSite, appTest } from "./app-site.ts";
 import {
   logIn,
@@ -67,42 +66,6 @@ for (const [client, more] of [
     assert.doesNotMatch(site.logs, /Unable to publish SessionDestroyedEvent/);
   });
 }
-
-appTest(
-  "Spring Boot keeps a second connection for its queues",
-  "port",
-  prepareSpring,
-  async (site) => {
-    const [server = assert.fail()] = site.servers;
-    site.write(server, "application.properties", site.snippet(server, "spring-boot", "redis.url"));
-    const port = await startJava(site, server, "spring-boot", "queues=true");
-    assert.equal(await new Visitor([port]).read("/open/queues"), "localhost 127.0.0.1");
-    await logIn([port], "ada");
-  },
-);
-
-appTest(
-  "Spring Boot answers 503 while its sidecar is down",
-  "port",
-  prepareSpring,
-  async (site) => {
-    const [server = assert.fail()] = site.servers;
-    addJavaClass(
-      site,
-      server,
-      "spring-boot",
-      site.snippet(server, "spring-boot", "class Failover"),
-    );
-    const visitor = await logIn([await startSpring(site, server, "timeout")], "ada");
-    const [node] = site.cluster.nodes;
-    if (node !== undefined) {
-      await node.kill();
-      assert.equal(await visitor.read("/me"), 503);
-      await node.start();
-    }
-    await eventually(async () => (await visitor.read("/me")) === "ada", "the user is still there");
-  },
-);
 
 async function allHeard(ports: readonly number[], event: string, id: unknown): Promise<boolean> {
   const answers = await new Visitor(ports).readOnAll(`/open/heard?event=${event}&id=${id}`);

@@ -1,6 +1,6 @@
 /** Debian's Tomcat with the steps of the manual, and the app in `tomcat/`, which has a FORM login. */
 import { strict as assert } from "node:assert";
-import { cpSync, existsSync, mkdirSync, readFileSync } from "node:fs";
+import { cpSync, existsSync, mkdirSync, readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { freeTcpPort } from "../../support/processes/free-port.ts";
 import type { FinishedApp } from "./active-users.ts";
@@ -11,34 +11,55 @@ import { Visitor } from "./visitor.ts";
 const home = "/usr/share/tomcat10";
 export const catalina = `${home}/bin/catalina.sh`;
 export const javaOptions = "-Xmx400m -XX:+UseSerialGC -XX:TieredStopAtLevel=1 -XX:-UsePerfData";
-const jars = join(built, "tomcat");
+const jarsOf = (redisson = "") => join(built, `tomcat${redisson}`);
 /** Maven writes into the project, so it gets a copy. */
 export const tomcatExample = join(built, "tomcat-example");
 
-function prepare(): string | undefined {
+/** `redisson` replaces the example's version of the client, which reads redisson.yaml. */
+export function prepareTomcat(redisson?: string): string | undefined {
   if (!existsSync(`${home}/skel`)) return "tomcat10-user is not installed";
   const fetchJars = manualBlock("tomcat", "mvn package");
-  cpSync("config/examples/tomcat", tomcatExample, { recursive: true });
+  const project = tomcatExample + (redisson ?? "");
+  cpSync("config/examples/tomcat", project, { recursive: true });
+  const pom = readFileSync(`${project}/pom.xml`, "utf8");
+  writeFileSync(
+    `${project}/pom.xml`,
+    pom.replace(/(?<=>redisson<\/artifactId>\s*<version>)[^<]+/, redisson ?? "$&"),
+  );
   const script = `cd "$0"; CATALINA_BASE=$1\n${fetchJars}`;
-  return build(["mvn", "-v"], ["sh", "-ec", script, tomcatExample, jars]);
+  return build(["mvn", "-v"], ["sh", "-ec", script, project, jarsOf(redisson)]);
+}
+
+function editConf(site: AppSite, server: Server, name: string, from: string, to: string): void {
+  const text = readFileSync(join(server.home, "conf", name), "utf8");
+  assert(text.includes(from), `${name} has ${from}`);
+  site.write(server, `conf/${name}`, text.replace(from, to));
+}
+
+/** Makes the server's directory a stock base directory with the guide's jars. Returns its port. */
+export async function installTomcat(
+  site: AppSite,
+  server: Server,
+  redisson?: string,
+): Promise<number> {
+  const port = await freeTcpPort();
+  cpSync(`${home}/skel`, server.home, { recursive: true });
+  cpSync(`${jarsOf(redisson)}/lib`, `${server.home}/lib`, { recursive: true });
+  mkdirSync(`${server.home}/temp`, { recursive: true });
+  const address = `port="${port}" address="127.0.0.1" bindOnInit="false"`;
+  editConf(site, server, "server.xml", 'port="8080"', address);
+  return port;
 }
 
 /** With the class of a valve for single sign-on, it serves the app under /other too. */
 export async function startTomcat(site: AppSite, server: Server, signOn?: string): Promise<number> {
-  const port = await freeTcpPort();
+  const port = await installTomcat(site, server);
   const manager = site.snippet(server, "tomcat", "<Manager");
   const settings = site.snippet(server, "tomcat", "singleServerConfig");
-  cpSync(`${home}/skel`, server.home, { recursive: true });
-  cpSync(`${jars}/lib`, `${server.home}/lib`, { recursive: true });
-  cpSync(`${sources}/tomcat`, `${server.home}/webapps/ROOT`, { recursive: true });
-  mkdirSync(`${server.home}/temp`, { recursive: true });
-  const edit = (name: string, from: string, to: string) => {
-    const text = readFileSync(join(server.home, "conf", name), "utf8");
-    assert(text.includes(from), `${name} has ${from}`);
-    site.write(server, `conf/${name}`, text.replace(from, to));
-  };
-  edit("context.xml", "</Context>", `${manager}</Context>`);
-  edit("server.xml", 'port="8080"', `port="${port}" address="127.0.0.1" bindOnInit="false"`);
+  const root = `${server.home}/webapps/ROOT`;
+  cpSync(`${sources}/tomcat`, root, { recursive: true });
+  site.write(server, "webapps/ROOT/META-INF/context.xml", `<Context>${manager}</Context>`);
+  const edit = (name: string, from: string, to: string) => editConf(site, server, name, from, to);
   // The manual says that this setting of Tomcat's own cluster can stay.
   edit("server.xml", '"localhost">', `"localhost" jvmRoute="jvm${server.index}">`);
   const user = '<user username="ada" password="secret" roles="user"/>';
@@ -46,7 +67,7 @@ export async function startTomcat(site: AppSite, server: Server, signOn?: string
   site.write(server, "redisson.yaml", settings);
   if (signOn !== undefined) {
     edit("server.xml", "</Host>", `<Valve className="${signOn}"/></Host>`);
-    cpSync(`${sources}/tomcat`, `${server.home}/webapps/other`, { recursive: true });
+    cpSync(root, `${server.home}/webapps/other`, { recursive: true });
   }
   return await runTomcat(site, server, port);
 }
@@ -68,7 +89,7 @@ export async function submitForm(visitor: Visitor): Promise<number> {
 
 export const tomcat: FinishedApp = {
   way: "port",
-  prepare,
+  prepare: prepareTomcat,
   start: (site) => Promise.all(site.servers.map((server) => startTomcat(site, server))),
   async logIn(visitor, server) {
     // The login needs stickiness, and the pages after it do not.

@@ -7,6 +7,9 @@ from django.core.management import execute_from_command_line
 sys.path.insert(0, os.getcwd())
 from stores import *
 
+# This site has chosen to keep its small cache in the sidecar too.
+CACHES["default"] = CACHES["sessions"] | {"LOCATION": CACHES["sessions"]["LOCATION"].replace("db=0", "db=1")}
+
 SECRET_KEY = "the same on both servers"
 ALLOWED_HOSTS = ["shop.test"]
 ROOT_URLCONF = "shop_urls"

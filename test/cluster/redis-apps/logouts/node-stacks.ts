@@ -6,56 +6,23 @@ import { frameworks } from "../../../support/frameworks/framework-sites.ts";
 import { webFrameworks } from "../../../support/frameworks/web-sites.ts";
 import { freeTcpPort } from "../../../support/processes/free-port.ts";
 import { buildNode, built } from "../app-builds.ts";
-import type { AppSite, Server } from "../app-site.ts";
-import { linkModules } from "../express-app.ts";
+import { startNode } from "../express-app.ts";
+import { withSettings } from "../shops/shop.ts";
+import { connectRedis } from "../shops/stack-shops.ts";
 import type { Visitor } from "../visitor.ts";
-import { plainPages, type Stack, showsUser, withSettings } from "./scenario.ts";
+import { plainPages, type Stack, showsUser } from "./scenario.ts";
 
-async function startNode(
-  site: AppSite,
-  server: Server,
-  ...argv: readonly string[]
-): Promise<number> {
-  linkModules(
-    server,
-    "express",
-    "express-session",
-    "passport",
-    "connect-redis",
-    "redis",
-    "ioredis",
-  );
-  const port = await freeTcpPort();
-  return await site.start(server, port, [process.execPath, ...argv], {
-    PORT: String(port),
-    SESSION_SECRET: site.password,
-    SESSIONCAST_SOCKET: site.nativeSocket(server),
-  });
-}
-
-/** `codeOf` returns a program that makes an Express `app` with sessions. */
-const passport = (name: string, codeOf: (site: AppSite, server: Server) => string): Stack => ({
+const passport: Stack = {
   ...plainPages,
-  name: `Express with Passport and ${name}`,
+  name: "Express with Passport and our store",
   start(site, server) {
-    const code = withSettings("passport-shop.mjs", codeOf(site, server));
-    return startNode(site, server, site.write(server, "app.mjs", code));
+    const page = readFileSync("config/manual/node-frameworks.md", "utf8");
+    const [, app] =
+      /```js\n(.*?)app\.get\(/s.exec(page) ?? assert.fail("the page has an Express app");
+    const file = site.write(server, "app.mjs", withSettings("passport-shop.mjs", app));
+    return startNode(site, server, file);
   },
-});
-
-function withOwnStore(): string {
-  const page = readFileSync("config/manual/node-frameworks.md", "utf8");
-  return /```js\n(.*?)app\.get\(/s.exec(page)?.[1] ?? assert.fail("the page has an Express app");
-}
-
-const withConnectRedis = (site: AppSite, server: Server) => `
-  import { RedisStore } from "connect-redis";
-  import express from "express";
-  import session from "express-session";
-  import { Redis } from "ioredis";
-  import { createClient } from "redis";
-  const [app, secret] = [express(), process.env.SESSION_SECRET];
-  ${site.snippet(server, "others", "RedisStore")}`;
+};
 
 const ownStore = (name: string): Stack => ({
   name: `the store for ${name}`,
@@ -76,7 +43,7 @@ async function askBetterAuth(visitor: Visitor, path: string, body = {}): Promise
 /** Better Auth confirms a sign-out although its storage has failed. */
 const hidesFailure = { except: ["a logout whose own sidecar is down"] } as const;
 
-const betterAuth: Stack = {
+export const betterAuth: Stack = {
   ...hidesFailure,
   name: "Better Auth with ioredis",
   prepare: () => buildNode("better-auth"),
@@ -102,8 +69,8 @@ const betterAuth: Stack = {
 };
 
 export const nodeStacks: readonly Stack[] = [
-  passport("connect-redis", withConnectRedis),
-  passport("our store", withOwnStore),
+  { ...plainPages, ...connectRedis },
+  passport,
   betterAuth,
   ...[...frameworks, ...webFrameworks].map(({ name }) => ownStore(name)),
   ownStore("unstorage"),

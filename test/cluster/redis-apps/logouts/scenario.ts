@@ -1,11 +1,10 @@
 /** What might undo a logout. Users log in on the first server, and the second one is disturbed. */
 import { strict as assert } from "node:assert";
-import { readFileSync } from "node:fs";
 import type { TestContext } from "node:test";
 import { CookieJar } from "../../../support/frameworks/cookie-jar.ts";
 import { eventually, type SidecarProcess } from "../../../support/processes/sidecar-process.ts";
-import { sources } from "../app-builds.ts";
 import type { AppSite, Server } from "../app-site.ts";
+import type { Shop } from "../shops/shop.ts";
 import { Visitor } from "../visitor.ts";
 
 /** How a browser uses an app. Each function but `slow` throws if it gets an error page. */
@@ -17,16 +16,11 @@ export interface Pages {
   slow(visitor: Visitor, site: AppSite): Promise<unknown>;
 }
 
-export interface Stack extends Pages {
-  readonly name: string;
+export interface Stack extends Pages, Shop {
   /** What the guide sets for the sidecars. */
   readonly settings?: Readonly<Record<string, string>>;
   /** The cases for which the manual promises nothing. */
   readonly except?: readonly (keyof typeof cases)[];
-  /** Builds the app, and returns what is missing on this machine, if anything is. */
-  prepare?(): string | undefined;
-  /** Returns the app's port. */
-  start(site: AppSite, server: Server): Promise<number>;
 }
 
 interface User {
@@ -172,18 +166,10 @@ export function showsUser(page: string | number, user: RegExp, guest: string | n
   return page !== guest;
 }
 
-/** The routes of the apps in this folder. */
+/** The routes of the shops. */
 export const plainPages: Pages = {
   logIn: async (visitor, name) => assert.equal(await visitor.read(`/login?user=${name}`), name),
   logOut: async (visitor) => assert.equal((await visitor.visit("/logout")).status, 200),
   isLoggedIn: async (visitor) => showsUser(await visitor.read("/me"), /^user-/, "nobody"),
-  slow: (visitor) => visitor.read("/slow"),
+  slow: (visitor) => visitor.read("/put?key=cart&wait=1"),
 };
-
-/** Returns the text of an app in this folder, with the manual's code in place of its marker. */
-export function withSettings(file: string, code: string): string {
-  const text = readFileSync(`${sources}/logouts/${file}`, "utf8");
-  const marker = /(?:#|\/\/) The test puts the manual's code here\./;
-  assert.match(text, marker);
-  return text.replace(marker, () => code);
-}

@@ -7,15 +7,11 @@ import java.security.Principal;
 import java.util.Set;
 import java.util.concurrent.ConcurrentHashMap;
 import org.springframework.beans.factory.annotation.Autowired;
-import org.springframework.beans.factory.annotation.Qualifier;
 import org.springframework.boot.SpringApplication;
 import org.springframework.boot.autoconfigure.SpringBootApplication;
-import org.springframework.boot.autoconfigure.condition.ConditionalOnProperty;
 import org.springframework.context.annotation.Bean;
 import org.springframework.context.event.EventListener;
 import org.springframework.data.redis.connection.RedisConnectionFactory;
-import org.springframework.data.redis.connection.lettuce.LettuceConnectionFactory;
-import org.springframework.data.redis.core.StringRedisTemplate;
 import org.springframework.security.config.annotation.web.builders.HttpSecurity;
 import org.springframework.security.core.userdetails.User;
 import org.springframework.security.core.userdetails.UserDetailsService;
@@ -65,25 +61,6 @@ public class App {
       http.sessionManagement(sessions -> sessions.maximumSessions(1).sessionRegistry(registry));
     }
     return http.formLogin(form -> {}).build();
-  }
-
-  /** These two are the example of the manual. Nothing connects by them. */
-  @ConditionalOnProperty("queues")
-  @Bean(defaultCandidate = false) static LettuceConnectionFactory queueRedis() {
-    return new LettuceConnectionFactory("localhost", 1);
-  }
-
-  @ConditionalOnProperty("queues")
-  @Bean(defaultCandidate = false) static StringRedisTemplate queues(@Qualifier("queueRedis") RedisConnectionFactory redis) {
-    return new StringRedisTemplate(redis);
-  }
-
-  @Autowired(required = false) @Qualifier("queues") StringRedisTemplate queues;
-
-  @GetMapping("/open/queues")
-  String hosts() {
-    var ofQueues = (LettuceConnectionFactory) queues.getConnectionFactory();
-    return ofQueues.getHostName() + " " + ((LettuceConnectionFactory) redis).getHostName();
   }
 
   @EventListener

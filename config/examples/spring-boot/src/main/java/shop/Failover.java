@@ -1,15 +1,16 @@
 package shop;
 
-import io.lettuce.core.RedisException;
 import io.lettuce.core.resource.Delay;
 import jakarta.servlet.*;
 import jakarta.servlet.http.*;
 import java.io.IOException;
 import java.time.Duration;
+import java.util.Arrays;
 import org.springframework.boot.data.redis.autoconfigure.ClientResourcesBuilderCustomizer;
 import org.springframework.context.annotation.Bean;
 import org.springframework.core.Ordered;
 import org.springframework.core.annotation.Order;
+import org.springframework.dao.DataAccessException;
 import org.springframework.stereotype.Component;
 
 /** Answers 503 while the sidecar is down, so that the load balancer tries another server. */
@@ -24,14 +25,18 @@ class Failover extends HttpFilter {
     try {
       chain.doFilter(request, response);
     } catch (ServletException | RuntimeException error) {
-      if (response.isCommitted() || !isFromRedis(error)) throw error;
+      if (response.isCommitted() || !isFromSessionStore(error)) throw error;
       getServletContext().log("no session store: " + error);
       response.reset();
       response.setStatus(503);
     }
   }
 
-  static boolean isFromRedis(Throwable error) {
-    return error != null && (error instanceof RedisException || isFromRedis(error.getCause()));
+  /** A failure of the app's own Redis or database is no reason to run the page again. */
+  static boolean isFromSessionStore(Throwable error) {
+    if (error == null) return false;
+    boolean isInStore = Arrays.stream(error.getStackTrace())
+        .anyMatch(frame -> frame.getClassName().startsWith("org.springframework.session.data.redis."));
+    return (error instanceof DataAccessException && isInStore) || isFromSessionStore(error.getCause());
   }
 }

@@ -4,15 +4,21 @@ package main
 import (
 	"cmp"
 	"fmt"
+	"io"
 	"net/http"
 	"os"
 	"shop/gate"
+	"time"
 
 	"github.com/boj/redistore"
+	"github.com/gomodule/redigo/redis"
 	"github.com/gorilla/sessions"
 )
 
 const secret = "the same on both servers"
+
+// Only the manual's code needs these imports.
+var _, _, _ = redistore.NewRediStore, redis.Dial, time.Second
 
 func main() {
 	// The test puts the manual's code here.
@@ -21,14 +27,28 @@ func main() {
 	}
 	page := func(w http.ResponseWriter, r *http.Request) {
 		session, err := load(r, "shop")
+		if r.FormValue("wait") != "" {
+			gate.Wait()
+		}
 		switch r.URL.Path {
 		case "/login":
 			session.Values["user"] = r.FormValue("user")
 		case "/logout":
 			session.Options.MaxAge = -1
-		case "/slow":
-			gate.Wait()
-			session.Values["cart"] = "book"
+		case "/put":
+			session.Values[r.FormValue("key")] = "saved"
+		case "/get":
+			fmt.Fprint(w, cmp.Or[any](session.Values[r.FormValue("key")], "missing"))
+			return
+		case "/upload":
+			size, _ := io.Copy(io.Discard, r.Body)
+			fmt.Fprint(w, size)
+			return
+		case "/throw":
+			err = fmt.Errorf("a bug")
+		case "/":
+			fmt.Fprint(w, "welcome")
+			return
 		}
 		if err == nil && r.URL.Path != "/me" {
 			err = session.Save(r, w)

@@ -31,11 +31,17 @@ end
 
 Shop.routes.append do
   devise_for :users, skip: :all
-  %w[login logout slow me].each { |page| get page, to: "application##{page}" }
+  root to: proc { [200, {}, ["welcome"]] }
+  %w[login logout put get upload throw me].each { |page| match page, to: "application##{page}", via: :all }
 end
 Shop.initialize!
 
 class ApplicationController < ActionController::Base
+  before_action do
+    current_user
+    TCPSocket.open("127.0.0.1", ENV["GATE_PORT"], &:read) if params[:wait]
+  end
+
   def login
     sign_in User.new(name: params[:user])
     me
@@ -47,12 +53,14 @@ class ApplicationController < ActionController::Base
     me
   end
 
-  def slow
-    session[:cart] = "book"
-    TCPSocket.open("127.0.0.1", ENV["GATE_PORT"], &:read)
+  def put
+    session[params[:key]] = "saved"
     me
   end
 
+  def get = render(plain: session[params[:key]] || "missing")
+  def upload = render(plain: request.raw_post.size)
+  def throw = raise("a bug")
   def me = render(plain: current_user&.name || "nobody")
 end
 

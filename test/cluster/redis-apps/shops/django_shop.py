@@ -1,0 +1,47 @@
+"""Django in one file. The argument is the port."""
+import os
+import socket
+import sys
+
+from django.core.cache import cache
+from django.core.management import execute_from_command_line
+from django.http import HttpResponse
+from django.urls import re_path
+
+SECRET_KEY = "the same on both servers"
+ALLOWED_HOSTS = ["*"]
+ROOT_URLCONF = "__main__"
+DATABASES = {"default": {"ENGINE": "django.db.backends.sqlite3", "NAME": "shop.sqlite3"}}
+INSTALLED_APPS = ["django.contrib.sessions"]
+MIDDLEWARE = ["django.contrib.sessions.middleware.SessionMiddleware"]
+# The test puts the manual's code here.
+
+
+def show(request, page):
+    if page == "":
+        return "welcome"
+    user = request.session.get("user", "nobody")
+    if "wait" in request.GET:
+        with socket.create_connection(("127.0.0.1", os.environ["GATE_PORT"])) as gate:
+            gate.recv(1)
+    if page == "login":
+        request.session.cycle_key()
+        user = request.session["user"] = request.GET["user"]
+    elif page == "put":
+        request.session[request.GET["key"]] = "saved"
+    elif page == "get":
+        return request.session.get(request.GET["key"], "missing")
+    elif page == "upload":
+        return len(request.body)
+    elif page == "cache":
+        cache.set("feed", "x" * 2_000_000)
+        return len(cache.get("feed"))
+    elif page == "throw":
+        raise RuntimeError("a bug")
+    return user
+
+
+urlpatterns = [re_path("(.*)", lambda request, page: HttpResponse(show(request, page)))]
+os.environ["DJANGO_SETTINGS_MODULE"] = "__main__"
+execute_from_command_line(["shop", "migrate"])
+execute_from_command_line(["shop", "runserver", "--noreload", sys.argv[1]])
