@@ -109,6 +109,7 @@ function forSpring(local: Configuration["local"]): Block {
   return {
     heading: `Redis clients connect to ${address}, with the password in ${local.redisPasswordFile}. For Spring Boot, paste this into application.properties:`,
     lines: [
+      "# If the app uses Redis or @EnableCaching, read the guide first: these lines would move those too.",
       "# The app needs the dependency spring-boot-starter-session-data-redis. Its unit passes the password",
       `# with LoadCredential=REDIS_PASSWORD:${local.redisPasswordFile} and, after the jar's name,`,
       `# --spring.config.import=configtree:\${CREDENTIALS_DIRECTORY}/`,

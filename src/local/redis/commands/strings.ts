@@ -160,7 +160,7 @@ function setWith(call: Call, options: SetOptions): void {
   else if (returnsOld) replyValue(call, old);
   else if (isMet) reply.ok();
   else reply.null();
-  if (refusal === undefined) call.client.lockWait.answered(call, found);
+  if (refusal === undefined) call.client.lockWait.answered(call.client.connection, keyspace, found);
 }
 
 function set(call: Call): void {

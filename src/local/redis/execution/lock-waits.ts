@@ -1,9 +1,10 @@
 /** phpredis polls for its session lock, and goes on without it, and unable to save, after its last try. */
+import type { Connection } from "../../socket/connection.ts";
+import type { Keyspace } from "../keyspace/keyspace.ts";
 import type { Entry } from "../keyspace/record-layout.ts";
 import { limits } from "../limits.ts";
 import type { Arguments } from "../resp/arguments.ts";
 import { isPhpLock } from "../sessions/lock-keys.ts";
-import type { Call } from "./command.ts";
 
 export class LockWait {
   /** A delayed reply would cross the close of a sidecar that stops. */
@@ -23,7 +24,7 @@ export class LockWait {
   }
 
   /** Notes a reply to `SET` that is no error. `rival` is the lock, if another request has it. */
-  answered({ client, keyspace }: Call, rival: Entry | undefined): void {
+  answered(connection: Connection, keyspace: Keyspace, rival: Entry | undefined): void {
     if (!this.#hasFailed) return;
     this.#hasFailed = false;
     if (rival === undefined) return;
@@ -35,7 +36,7 @@ export class LockWait {
     this.#hasFailed = nowMs > this.#seen.sinceMs + limits.redisLockOrphanWaitMs;
     // Slower replies make a limited number of tries outlast a long request.
     if (++this.#denials > limits.redisLockQuickTriesMax && this.mayDelay)
-      setTimeout(client.connection.holdReplies(), limits.redisLockSlowTryMs).unref();
+      setTimeout(connection.holdReplies(), limits.redisLockSlowTryMs).unref();
   }
 }
 
