@@ -80,8 +80,7 @@ export class SessioncastStore extends Store {
   }
 
   #get<S>(id: string, callback: ResultCallback<S | null>): void {
-    const mayPeek = this.#visit === undefined && typeof id === "string" && id !== "";
-    const copy = mayPeek ? this.#engine.copyOf(id) : undefined;
+    const copy = this.#visit === undefined ? this.#engine.copyOf(id) : undefined;
     const give: ResultCallback<LoadedSession | "none" | "replaced"> = (error, loaded) => {
       if (loaded === undefined) return callback(error);
       if (typeof loaded === "object") return callback(null, this.#register(loaded) as S);
@@ -117,7 +116,8 @@ export class SessioncastStore extends Store {
   touch(id: string, session: object, callback?: Callback): Answer {
     return answer(callback, (done) => {
       if (this.#baselines.has(session) && HeldResponse.saveInstead(done)) return;
-      this.#write(() => this.#sessions.touch(this.#baselineOf(id, session), session), done);
+      const values = Object(session);
+      this.#write(() => this.#sessions.touch(this.#baselineOf(id, values), values), done);
     });
   }
 

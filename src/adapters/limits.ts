@@ -1,4 +1,6 @@
 export const limits = {
+  /** The longest id that the client accepts. A test checks that it equals the client's limit. */
+  idBytesMax: 255,
   /** After this time a held stream sends when a save is confirmed, even if a later one is not. */
   streamHoldMs: 1_000,
   /** How many writes of a stream per second check the session for changes. Each check serializes it. */

@@ -22,8 +22,6 @@ export interface SetOptions {
   readonly owner?: string | undefined;
 }
 
-/** The longest id that the client accepts. A test checks that it equals the client's limit. */
-const idBytesMax = 255;
 const digestMark = "#";
 
 /**
@@ -97,8 +95,7 @@ export class KeyValues {
   /** A key that is not a valid id, or that looks like a digest, is stored under its digest. */
   #idOf(key: string): string {
     if (typeof key !== "string") throw wrongOption("the key", key, "a string");
-    const fits = Buffer.byteLength(this.#engine.sessions.prefix + key) <= idBytesMax;
-    if (fits && key !== "" && key.isWellFormed() && !key.startsWith(digestMark)) return key;
+    if (this.#engine.sessions.canHold(key) && !key.startsWith(digestMark)) return key;
     return digestMark + createHash("sha256").update(key, "utf16le").digest("base64url");
   }
 }

@@ -4,7 +4,8 @@ import {
   type Session,
   SessioncastError,
 } from "../../client/connect.ts";
-import { invalid } from "../../client/errors.ts";
+import { warnOnce } from "../../client/option-values.ts";
+import { limits } from "../limits.ts";
 
 /**
  * The attribute that holds the prefix of the store that owns a session. The id alone is ambiguous:
@@ -19,6 +20,11 @@ export const notePrefix = "sessioncast.replaced:";
 export const ownCopy = { mutable: true } as const;
 /** How many sessions are read at once. Each may be large. */
 const pageMax = 100;
+
+/** Whether an app has passed nothing in place of an id. Zero is an id. */
+export function isMissing(id: unknown): boolean {
+  return !id && id !== 0 && id !== 0n;
+}
 
 /** Applies a store's prefix to session ids and owners, and finds the sessions of that store. */
 export class Namespace {
@@ -36,10 +42,23 @@ export class Namespace {
   }
 
   idOf(id: string): string {
-    // Apps also pass numbers, and objects such as an ObjectId.
-    const isId = ["string", "number", "bigint"].includes(typeof id) || "toJSON" in Object(id);
-    if (isId && id !== "") return this.prefix + id;
-    throw invalid(`a session id must be a string that is not empty: this is of type ${typeof id}`);
+    return this.prefix + id;
+  }
+
+  /** Apps pass whatever a cookie held. As with Redis, a value that is no string counts as its text. */
+  canHold(id: unknown): id is string {
+    if (Array.isArray(id)) warnOnce("a store takes an array as one id: call it once for each id");
+    try {
+      const text = this.prefix + id;
+      return (
+        !isMissing(id) &&
+        text !== "" &&
+        text.isWellFormed() &&
+        Buffer.byteLength(text) <= limits.idBytesMax
+      );
+    } catch {
+      return false;
+    }
   }
 
   /** Prefixes a user id, since two apps on one cluster may each have a user 1. */

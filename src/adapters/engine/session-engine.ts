@@ -16,8 +16,8 @@ import { type Attribute, type Attributes, valuesOf } from "./attributes.ts";
 import { Baseline, type Changes, type Owner } from "./baseline.ts";
 import { type CompanionCookie, Consistency, type Visit } from "./consistency.ts";
 import { isOver } from "./fixed-end.ts";
-import { markName, Namespace, notePrefix, ownCopy } from "./namespace.ts";
-import { type OwnerId, ownerIn, ownerTexts } from "./owner-id.ts";
+import { isMissing, markName, Namespace, notePrefix, ownCopy } from "./namespace.ts";
+import { isOwnerId, type OwnerId, ownerIn, ownerTexts } from "./owner-id.ts";
 import { isMixed, ownerMarkOf, ownerMarksIn } from "./owner-marks.ts";
 import { RecentOutages } from "./recent-outages.ts";
 import { RecentTouches } from "./recent-touches.ts";
@@ -114,6 +114,7 @@ export class SessionEngine {
 
   /** Returns the session from the near cache, or undefined if it must be loaded. */
   copyOf(id: string): Session | undefined {
+    if (!this.sessions.canHold(id)) return undefined;
     return this.client.peek(this.sessions.idOf(id), ownCopy);
   }
 
@@ -135,7 +136,7 @@ export class SessionEngine {
   }
 
   async #load<T>(id: string, read: () => Promise<T | undefined>): Promise<T | "none" | "lost"> {
-    if (this.sessions.idOf(id).startsWith(notePrefix)) return "none";
+    if (!this.sessions.canHold(id) || this.sessions.idOf(id).startsWith(notePrefix)) return "none";
     const startMs = performance.now();
     try {
       const session = await this.#turns.take(id, false, read);
@@ -193,6 +194,7 @@ export class SessionEngine {
     const { id, standing } = baseline;
     const { attributes, idleMs, owner } = wanted;
     baseline.wasSaved = true;
+    if (isMissing(id)) return warnOnce("a store's set() saves nothing without an id: pass one");
     if (baseline.isUnsaved) {
       if (standing === "lost" && attributes.size > 0) this.#events.emit("dropped");
       return;
@@ -292,6 +294,7 @@ export class SessionEngine {
   touch(baseline: Baseline, idleMs: number): Promise<void> | undefined {
     const { id } = baseline;
     if (baseline.isUnsaved || (idleMs > 0 && this.touches.skip(id, idleMs))) return undefined;
+    if (!this.sessions.canHold(id)) return undefined;
     const write = (): Promise<unknown> =>
       idleMs <= 0 ? this.#destroy(id) : this.#touch(baseline, idleMs);
     return this.#write(id, () => this.#turns.take(id, false, write), "dropped");
@@ -338,20 +341,21 @@ export class SessionEngine {
   /** Destroys all sessions of a user, apart from the one whose id is `except`. */
   async destroyAll(owner: OwnerId, except: string | undefined): Promise<DestroyAllResult> {
     if (this.#settings.owner === undefined) warnOnce(ownerMissingWarning);
-    const options = { except: except ? this.sessions.idOf(except) : undefined, ...this.ack };
+    const kept = this.sessions.canHold(except) ? this.sessions.idOf(except) : undefined;
     const results = await Promise.all(
       ownerTexts(owner).map((text) =>
-        this.client.destroyAll({ ...options, owner: this.sessions.ownerOf(text) }),
+        this.client.destroyAll({ except: kept, owner: this.sessions.ownerOf(text), ...this.ack }),
       ),
     );
-    return results.reduce((first, second) => ({
-      count: first.count + second.count,
-      stamp: second.stamp ?? first.stamp,
-      complete: first.complete && second.complete,
-    }));
+    const count = results.reduce((sum, each) => sum + each.count, 0);
+    const isUser = count > 0 || isOwnerId(owner);
+    if (!isUser) warnOnce("destroyAll() was given no id of a user: pass what owner() returns");
+    const { stamp } = results.findLast((each) => each.stamp) ?? {};
+    return { count, stamp, complete: isUser && results.every((each) => each.complete) };
   }
 
   async #destroy(id: string): Promise<boolean> {
+    if (!this.sessions.canHold(id)) return false;
     this.touches.forget(id);
     return this.#noteWrite(id, await this.client.destroy(this.sessions.idOf(id), this.ack));
   }
