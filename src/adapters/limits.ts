@@ -11,6 +11,8 @@ export const limits = {
   replacedIdMs: 30_000,
   /** The longest backoff while a double click's second login waits for the first one's user. */
   secondClickWaitMsMax: 128,
+  /** The longest backoff while a read waits for a login to overwrite a save that has crossed it. */
+  mixedWaitMsMax: 512,
   /** The most ids that one request follows from a replaced id. */
   relatedIdsMax: 32,
   /** A touch is skipped if it gains at most 1/20 of the idle timeout, and at most this time. */

@@ -1,6 +1,9 @@
 /** Keeps the saves of two users of one id apart; `core/commands/owner-marks.ts` says how. */
 import { createHash } from "node:crypto";
+import { setTimeout } from "node:timers/promises";
+import { lru } from "../../base/lru.ts";
 import type { Session } from "../../client/connect.ts";
+import { limits } from "../limits.ts";
 
 export const ownerMarkPrefix = "sessioncast.savedBy:";
 
@@ -16,4 +19,20 @@ export function ownerMarksIn({ attributes }: Session): string[] {
 /** Whether two nodes have accepted saves of different users at once, so that their values are mixed. */
 export function isMixed(session: Session): boolean {
   return ownerMarksIn(session).length > 1;
+}
+
+/** The stamps of sessions that have stayed mixed, as after a partition. Nobody waits for them again. */
+const unrepaired = lru<string, string>(limits.sessionsRemembered);
+
+/** Reads a session. If it is mixed, this waits for the login to overwrite it. */
+export async function readRepaired(
+  read: () => Promise<Session | undefined>,
+): Promise<Session | undefined> {
+  for (let waitMs = 2; ; waitMs *= 2) {
+    const session = await read();
+    if (session === undefined || !isMixed(session)) return session;
+    if (waitMs > limits.mixedWaitMsMax) unrepaired.set(session.id, session.stamp);
+    if (unrepaired.peek(session.id) === session.stamp) return session;
+    await setTimeout(waitMs);
+  }
 }

@@ -18,7 +18,7 @@ import { type CompanionCookie, Consistency, type Visit } from "./consistency.ts"
 import { isOver } from "./fixed-end.ts";
 import { isMissing, markName, Namespace, notePrefix, ownCopy } from "./namespace.ts";
 import { isOwnerId, type OwnerId, ownerIn, ownerTexts } from "./owner-id.ts";
-import { isMixed, ownerMarkOf, ownerMarksIn } from "./owner-marks.ts";
+import { isMixed, ownerMarkOf, ownerMarksIn, readRepaired } from "./owner-marks.ts";
 import { RecentOutages } from "./recent-outages.ts";
 import { RecentTouches } from "./recent-touches.ts";
 import { sharedClient } from "./shared-client.ts";
@@ -115,11 +115,13 @@ export class SessionEngine {
   /** Returns the session from the near cache, or undefined if it must be loaded. */
   copyOf(id: string): Session | undefined {
     if (!this.sessions.canHold(id)) return undefined;
-    return this.client.peek(this.sessions.idOf(id), ownCopy);
+    const copy = this.client.peek(this.sessions.idOf(id), ownCopy);
+    return copy && isMixed(copy) ? undefined : copy;
   }
 
   async load(id: string, visit: Visit | undefined): Promise<Loaded> {
-    const loaded = await this.#load(id, () => this.#read(this.sessions.idOf(id), visit));
+    const read = () => this.#read(this.sessions.idOf(id), visit);
+    const loaded = await this.#load(id, () => readRepaired(read));
     return typeof loaded === "object" && isOver(loaded) ? "none" : loaded;
   }
 
@@ -242,7 +244,7 @@ export class SessionEngine {
     const [from, to] = [sessions.idOf(id), sessions.idOf(newId)];
     let moved: Session | undefined;
     const write = async () => {
-      const stored = await client.get(from);
+      const stored = await readRepaired(() => client.get(from));
       if (stored === undefined) return;
       await this.rotations.begin(id, guestValuesOf(stored));
       // The copy and its link are written first, so that a logout always finds one of the two ids.
@@ -367,7 +369,8 @@ export class SessionEngine {
   }
 
   #read(id: string, visit: Visit | undefined): Promise<Session | undefined> {
-    const stamps = visit ? (this.consistency?.atLeast(visit, id, Date.now()) ?? []) : [];
+    const stamps =
+      visit && !visit.isBehind ? (this.consistency?.atLeast(visit, id, Date.now()) ?? []) : [];
     if (visit === undefined || stamps.length === 0) return this.client.get(id, ownCopy);
     return this.#readAll(id, stamps).catch((error: unknown) => {
       if (codeOf(error) !== "SESSIONCAST_BEHIND") throw error;
