@@ -113,8 +113,8 @@ export class SessioncastStore extends ClosableStore {
       Object.defineProperty(ctx.session, "externalKey", { value: key, configurable: true });
     }
     const baseline = this.#baselineOf(state, key);
-    const owner = this.engine.ownerOf(session);
-    const isWhole = inheritance?.handOver(ctx.session ?? {}, owner) === true;
+    const owner = this.engine.ownerToSave(baseline, session);
+    const isWhole = inheritance?.handOver(ctx.session ?? {}, this.engine.ownerOf(session)) === true;
     const attributes = attributesOf(session, sessionLike);
     attributes.delete(endName);
     for (const name of isWhole ? attributes.keys() : []) {

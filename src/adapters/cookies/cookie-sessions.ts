@@ -70,7 +70,7 @@ export class CookieSessions {
     if (isEmpty && baseline.standing === "absent" && this.#engine.outages.has(baseline.id)) return;
     if (baseline.standing === "lost") attributes.delete("cookie");
     const idleMs = this.#idleMsOf(baseline, session);
-    const owner = this.#engine.ownerOf(session);
+    const owner = this.#engine.ownerToSave(baseline, session);
     await this.#engine.save(baseline, { attributes, idleMs, owner, isWhole });
   }
 
@@ -80,7 +80,8 @@ export class CookieSessions {
     try {
       const attributes = this.#attributesOf(baseline, session);
       if (baseline.standing === "absent") return attributes.size > Number(attributes.has("cookie"));
-      const { set, unset, owner } = baseline.changesTo(attributes, this.#engine.ownerOf(session));
+      const wanted = this.#engine.ownerToSave(baseline, session);
+      const { set, unset, owner } = baseline.changesTo(attributes, wanted);
       return set.size > 0 || owner !== undefined || unset.some((name) => name !== markName);
     } catch {
       // The save will report what cannot be stored.
@@ -97,7 +98,7 @@ export class CookieSessions {
     if (baseline.standing !== "stored") return this.#engine.touch(baseline, idleMs);
     if (this.#isPoll(baseline, session)) return this.#saveWithoutRenewal(baseline, session);
     const cookie = attributeWithCookie("cookie", Reflect.get(session, "cookie"));
-    const owner = this.#engine.ownerOf(session);
+    const owner = this.#engine.ownerToSave(baseline, session);
     const isChanged = cookie instanceof Composite && !baseline.holds("cookie", cookie);
     if (!isChanged && !baseline.has(endName) && baseline.isOwnedBy(owner)) {
       return this.#engine.touch(baseline, idleMs);
@@ -141,7 +142,8 @@ export class CookieSessions {
       endNowMs <= loadedAtMs + idleMs + touchWindowMs(idleMs);
     const attributes = this.#attributesOf(baseline, session);
     attributes.set(endName, isOnlyOwnUse ? cookieEndMs : endNowMs);
-    await this.#engine.save(baseline, { attributes, idleMs, owner: this.#engine.ownerOf(session) });
+    const owner = this.#engine.ownerToSave(baseline, session);
+    await this.#engine.save(baseline, { attributes, idleMs, owner });
   }
 
   #idleMsOf({ idleMs }: Baseline, session: object): number {

@@ -226,8 +226,8 @@ export class RequestSession {
     if (this.#late !== undefined && !(await this.#admit(this.#late))) return false;
     this.#baseline ??= new Baseline(randomId(), "absent");
     const baseline = this.#baseline;
-    const owner = engine.ownerOf(this.data);
-    const isWhole = this.#inheritance.handOver(this.data, owner);
+    const owner = engine.ownerToSave(baseline, this.data);
+    const isWhole = this.#inheritance.handOver(this.data, engine.ownerOf(this.data));
     const attributes = withLifetime(
       attributesOf(this.data, reserved),
       baseline.isUnsaved ? {} : this.#lifetime,

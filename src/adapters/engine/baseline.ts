@@ -1,4 +1,4 @@
-import { type Attribute, type Attributes, Composite, Json } from "./attributes.ts";
+import { type Attribute, type Attributes, Composite, Json, valuesOf } from "./attributes.ts";
 
 /** The user that a session belongs to, or null for a guest. */
 export type Owner = string | null;
@@ -65,7 +65,7 @@ export class Baseline {
   hasEnded = false;
   /** The owner marks that the session is known to have. */
   ownerMarks: readonly string[] = [];
-  #owner: Owner;
+  owner: Owner;
   readonly #attributes: Map<string, Attribute>;
 
   /** Takes ownership of `known.attributes`, and modifies that map. */
@@ -81,7 +81,7 @@ export class Baseline {
     this.id = id;
     this.standing = standing;
     this.idleMs = known.idleMs;
-    this.#owner = known.owner ?? null;
+    this.owner = known.owner ?? null;
     this.#attributes = known.attributes ?? new Map();
   }
 
@@ -100,12 +100,17 @@ export class Baseline {
     return new Map(this.#attributes);
   }
 
+  /** The values that are known to be stored, as the next request would load them. */
+  get values(): object {
+    return valuesOf(new Map([...this.#attributes].filter(([, each]) => each !== unknownValue)));
+  }
+
   /** Returns a copy of this baseline for a session that has moved to `id`. */
   under(id: string): Baseline {
     const known = {
       attributes: this.attributes,
       idleMs: this.idleMs,
-      owner: this.#owner ?? undefined,
+      owner: this.owner ?? undefined,
     };
     const { isNew, ownerMarks } = this;
     return Object.assign(new Baseline(id, this.standing, known), { isNew, ownerMarks });
@@ -131,7 +136,7 @@ export class Baseline {
 
   /** Whether the owner is unchanged. Undefined means that the app does not name owners. */
   isOwnedBy(owner: Owner | undefined): boolean {
-    return owner === undefined || owner === this.#owner;
+    return owner === undefined || owner === this.owner;
   }
 
   changesTo(attributes: Attributes, owner?: Owner): Changes {
@@ -142,14 +147,14 @@ export class Baseline {
 
   /** Records changes as sent, so that a second save of this request does not repeat them. */
   sent({ set, unset, owner }: Changes): void {
-    if (owner !== undefined) this.#owner = owner;
+    if (owner !== undefined) this.owner = owner;
     for (const [name, attribute] of set) this.#attributes.set(name, attribute);
     for (const name of unset) this.#attributes.delete(name);
   }
 
   /** Records that the changes may not have arrived, so that the next save sends them again. */
   failed({ set, unset, owner }: Changes): void {
-    if (owner !== undefined) this.#owner = unknownOwner;
+    if (owner !== undefined) this.owner = unknownOwner;
     for (const name of [...set.keys(), ...unset]) this.#attributes.set(name, unknownValue);
   }
 }

@@ -33,7 +33,7 @@ export interface Wanted {
   readonly attributes: Map<string, Attribute>;
   /** The idle timeout. With 0 or less, the session has expired and is destroyed. */
   readonly idleMs: number;
-  /** The result of `SessionEngine.ownerOf`. */
+  /** The result of `SessionEngine.ownerToSave`. */
   readonly owner: Owner | undefined;
   /** Records whose values the session holds, while it has no user. */
   readonly inheritance?: Inheritance | undefined;
@@ -177,6 +177,27 @@ export class SessionEngine {
     if (this.#settings.owner === undefined) return undefined;
     const owner = ownerIn(session, this.#settings.owner);
     return owner === null ? null : this.sessions.ownerOf(owner);
+  }
+
+  /**
+   * Returns the owner to save a session with. JSON drops a getter such as Mongoose's `id`, so `owner`
+   * may find nothing in a loaded session, or make a text of `undefined`. That is no logout.
+   */
+  ownerToSave(baseline: Baseline, session: object): Owner | undefined {
+    const [owner, stored] = [this.ownerOf(session), baseline.owner];
+    const isLost = stored && owner !== stored && (owner === null || owner?.includes("undefined"));
+    if (!isLost || baseline.ownerMarks[0] !== ownerMarkOf(stored)) return owner;
+    try {
+      // The option may call a method, such as Fastify's `session.get`.
+      const loaded = Object.setPrototypeOf(baseline.values, Object.getPrototypeOf(session));
+      if (this.ownerOf(loaded) !== owner) return owner;
+    } catch {
+      return owner;
+    }
+    warnOnce(
+      "owner() misses the user of a loaded session: return a field that JSON keeps, such as _id",
+    );
+    return stored;
   }
 
   /** False also if the `owner` option throws, as `data.user.id` does for partial values. */
