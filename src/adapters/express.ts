@@ -22,6 +22,7 @@ import { ExpressExchange, type StoreParts } from "./express/express-exchange.ts"
 import type { HttpResponse, Middleware, SessionRequest } from "./express/express-requests.ts";
 import { HeldResponse } from "./express/held-response.ts";
 import { ResponseDraft } from "./express/response-draft.ts";
+import { ownLogouts, watchLogouts } from "./login/own-logouts.ts";
 
 export type { StoredSession } from "./cookies/cookie-session.ts";
 export type SessioncastStoreOptions = StoreOptions;
@@ -46,8 +47,6 @@ export class SessioncastStore extends Store {
   readonly #parts: StoreParts;
   readonly #exchanges = new WeakMap<object, ExpressExchange>();
   readonly #held = new WeakMap<object, HeldResponse>();
-  /** The ids whose next `destroy` is part of a regeneration, and so is no logout. */
-  readonly #retiring: string[] = [];
   /** The current request's state, set only during the synchronous call of express-session. */
   #visit: Visit | undefined;
   /** Set while `get` reports to express-session that this replaced id has no session. */
@@ -105,11 +104,8 @@ export class SessioncastStore extends Store {
 
   /** Ends the session on all nodes. */
   destroy(id: string, callback?: Callback): Answer {
-    const isRetired = removeOne(this.#retiring, id);
-    return this.#write(
-      () => (isRetired ? this.#engine.destroy(id) : this.#engine.logOut(id)),
-      callback,
-    );
+    const end = ownLogouts.delete(id) ? "logOut" : "destroy";
+    return this.#write(() => this.#engine[end](id), callback);
   }
 
   /** Renews the session's TTL without changing its data. Does nothing for a missing session. */
@@ -218,11 +214,7 @@ export class SessioncastStore extends Store {
     const baseline = this.#baselineOf(id, session ?? {});
     const release = this.#held.get(request)?.wait();
     // A subclass may store the session under another id, or do more when it ends.
-    const destroy = () => {
-      this.#retiring.push(id);
-      const destroyed = promisify((done: Callback) => void this.destroy(id, done))();
-      return destroyed.finally(() => removeOne(this.#retiring, id));
-    };
+    const destroy = promisify((done: Callback) => void this.destroy(id, done));
     const retire = () =>
       this.#engine.retire(baseline, this.#exchanges.get(request)?.response, destroy);
     return answer(callback, (done) =>
@@ -268,6 +260,7 @@ export class SessioncastStore extends Store {
    */
   #attach(request: SessionRequest, session: object, baseline: Baseline | undefined): void {
     if (baseline !== undefined) this.#baselines.set(session, baseline);
+    watchLogouts(session, "id");
     const known = this.#exchanges.get(request);
     const response = known?.response ?? (request.res as HttpResponse | undefined);
     if (typeof response?.getHeader !== "function") return;
@@ -329,10 +322,6 @@ export class SessioncastStore extends Store {
     }
     return all;
   }
-}
-
-function removeOne(ids: string[], id: string): boolean {
-  return ids.includes(id) && ids.splice(ids.indexOf(id), 1).length > 0;
 }
 
 /** Apps replace `session.touch` so that a request, such as a poll, does not prolong the session. */

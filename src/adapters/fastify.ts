@@ -18,6 +18,7 @@ import {
   sessionGone,
 } from "./login/fastify-generations.ts";
 import { cookiesExcept } from "./login/outdated-cookie.ts";
+import { ownLogouts, watchLogouts } from "./login/own-logouts.ts";
 import type { MissedId } from "./login/rotations.ts";
 
 export type { StoredSession } from "./cookies/cookie-session.ts";
@@ -66,8 +67,8 @@ interface Ending {
   readonly id: string;
   readonly error: unknown;
   readonly wasLive: boolean;
-  /** Whether the plugin created another session in its place, so that this was not a logout. */
-  isRenewed: boolean;
+  /** False if the app has called the store itself, or the plugin has created another session. */
+  isLogout: boolean;
 }
 
 /**
@@ -98,6 +99,8 @@ export class SessioncastStore extends ClosableStore {
   #state: RequestState | undefined;
   /** Set while `destroy` calls the plugin back with its result. */
   #ended: Ending | undefined;
+  /** Until the store has seen a session of the plugin, any `destroy` may be a logout. */
+  #seesLogouts = false;
 
   /** Calls back with the session, or `null` if there is none. `S` is the app's session type. */
   // biome-ignore lint/suspicious/noExplicitAny: the type that the plugin asks for is the app's
@@ -128,8 +131,9 @@ export class SessioncastStore extends ClosableStore {
 
   /** Ends the session on all nodes. */
   destroy(id: string, callback?: Callback): void {
+    const isLogout = ownLogouts.delete(id) || !this.#seesLogouts;
     settle(this.engine.destroy(id), (error, wasLive = false) =>
-      this.#reportDestroy({ id, error, wasLive, isRenewed: false }, callback),
+      this.#reportDestroy({ id, error, wasLive, isLogout }, callback),
     );
   }
 
@@ -222,7 +226,7 @@ export class SessioncastStore extends ClosableStore {
    * Before 11.2, the plugin regenerates by calling `set` from `destroy`'s callback, error or not.
    */
   async #renew(ended: Ending, newId: string, session: object): Promise<void> {
-    ended.isRenewed = true;
+    ended.isLogout = false;
     if (ended.error) {
       this.engine.outages.share(ended.id, newId);
       return this.#save(new Baseline(newId, "absent"), session);
@@ -236,8 +240,14 @@ export class SessioncastStore extends ClosableStore {
 
   #save(baseline: Baseline, session: object): Promise<void> {
     this.#baselines.set(session, baseline);
+    this.#watchLogouts(session);
     const isImplied = generationOf(session, "") === baseline.id;
     return this.#sessions.save(baseline, isImplied ? valuesIn(session) : session);
+  }
+
+  #watchLogouts(session: object): void {
+    const idName = "sessionStoreId" in session ? "sessionStoreId" : "sessionId";
+    if (watchLogouts(session, idName)) this.#seesLogouts = true;
   }
 
   #baselineOf(id: string, session: object): Baseline | undefined {
@@ -251,7 +261,7 @@ export class SessioncastStore extends ClosableStore {
       callback?.(ended.error);
     } finally {
       this.#ended = undefined;
-      if (!ended.isRenewed && !ended.error) this.engine.endRelatives(ended.id).catch(() => {});
+      if (ended.isLogout && !ended.error) this.engine.endRelatives(ended.id).catch(() => {});
     }
   }
 
@@ -269,6 +279,7 @@ export class SessioncastStore extends ClosableStore {
 
   #entered(request: Request, next: Done): void {
     const state = this.#rememberSession(request);
+    this.#watchLogouts(request.session ?? {});
     const { missed, id } = state ?? {};
     if (state && missed && id !== undefined && request.session) {
       const baseline = this.engine.rotations.insteadOf(missed, id);

@@ -134,7 +134,8 @@ export class SessioncastStore extends ClosableStore {
     if (ctx?.session) {
       await this.engine.retire(baseline, ctx.res);
       state.retired = baseline;
-    } else await this.engine.logOut(key);
+    } else if (ctx === undefined) await this.engine.destroy(key);
+    else await this.engine.logOut(key);
     // What this request stores under the same key from now on is a new session.
     state.baselines.set(key, new Baseline(key, "absent"));
     this.#setCompanionCookie(ctx, key);

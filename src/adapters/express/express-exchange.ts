@@ -4,6 +4,7 @@ import type { Callback } from "../engine/callback.ts";
 import type { Visit } from "../engine/consistency.ts";
 import type { SessionEngine } from "../engine/session-engine.ts";
 import { dropCookie, hasCookieWith } from "../login/outdated-cookie.ts";
+import { ownLogouts } from "../login/own-logouts.ts";
 import { Cookie } from "./express-base.ts";
 import type { HttpResponse, SessionRequest } from "./express-requests.ts";
 
@@ -56,7 +57,15 @@ export class ExpressExchange {
     };
     response.end = (...given) => {
       this.conclude();
-      return end.apply(response, given);
+      const { session, sessionID: id = "" } = request;
+      if (session || ownLogouts.has(id)) return end.apply(response, given);
+      // With `unset: "destroy"`, express-session logs out during this call.
+      ownLogouts.set(id, true);
+      try {
+        return end.apply(response, given);
+      } finally {
+        ownLogouts.delete(id);
+      }
     };
   }
 

@@ -1,0 +1,25 @@
+/**
+ * Only a request's own logout ends the successors of its id: an app may also destroy the old id of a
+ * login to clean up. express-session and @fastify/session make the same call to the store for both.
+ * So the `destroy` of their session class is wrapped, since Fastify does not show a store each object.
+ */
+import { lru } from "../../base/lru.ts";
+import { limits } from "../limits.ts";
+
+/** The ids whose next `destroy` in a store is a logout. The store removes them. */
+export const ownLogouts = lru<string, true>(limits.sessionsRemembered);
+const watched = new WeakSet<object>();
+
+/** `idName` is the property with the stored id. Returns false if this is no framework's session. */
+export function watchLogouts(session: object, idName: string): boolean {
+  const prototype = Object.getPrototypeOf(session);
+  if (watched.has(prototype)) return true;
+  const destroy: unknown = prototype?.destroy;
+  if (typeof destroy !== "function" || !(idName in session)) return false;
+  watched.add(prototype);
+  prototype.destroy = function (this: object, ...given: unknown[]) {
+    ownLogouts.set(Reflect.get(this, idName), true);
+    return destroy.apply(this, given);
+  };
+  return true;
+}
