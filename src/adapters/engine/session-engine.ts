@@ -52,6 +52,7 @@ export class SessionEngine {
   /** The option that every save and logout is sent with. A plain touch is sent without it. */
   readonly ack: { readonly ack?: "all" };
   readonly idleMs: number;
+  readonly merges: boolean;
   readonly sessions: Namespace;
   readonly rotations: Rotations;
   readonly touches = new RecentTouches();
@@ -82,6 +83,7 @@ export class SessionEngine {
     this.sessions = new Namespace(this.client, settings.prefix);
     this.rotations = new Rotations(this.client, this.sessions, this.ack, settings.loginGraceMs);
     this.idleMs = settings.idleMs;
+    this.merges = settings.merge;
     this.#settings = settings;
     this.#events = events;
     this.#onConnect = () => {
@@ -230,7 +232,7 @@ export class SessionEngine {
       if (baseline.standing !== "stored") return this.#saveNew(baseline, wanted);
       const changes = baseline.changesTo(attributes, owner);
       const isNewOwner = wanted.isWhole || this.#isNewOwner(baseline, owner);
-      return isNewOwner || (!this.#settings.merge && hasValues(changes))
+      return isNewOwner || (!this.merges && hasValues(changes))
         ? this.#overwrite(baseline, wanted, changes, isNewOwner)
         : this.#saveChanges(baseline, wanted, changes);
     };

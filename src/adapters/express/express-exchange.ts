@@ -21,6 +21,7 @@ export class ExpressExchange {
   readonly request: SessionRequest;
   readonly response: HttpResponse;
   readonly visit: Visit | undefined;
+  readonly merges: boolean;
   readonly #parts: StoreParts;
   /** The baseline of the response's session. It stays if the app replaces that after the headers. */
   baseline: Baseline | undefined;
@@ -33,6 +34,7 @@ export class ExpressExchange {
     this.request = request;
     this.response = response;
     this.visit = visit;
+    this.merges = parts.engine.merges;
   }
 
   /** Call this whenever the request gets a session. Only the first call hooks into the response. */
@@ -84,6 +86,9 @@ export class ExpressExchange {
     if (moment !== "draft" && this.#parts.engine.ack.ack === undefined) return false;
     // express-session destroys a session that the app has unset, and saves one that it has made.
     if (!session || baseline === undefined) return moment !== "write";
+    // A whole save from an open stream would undo all that has happened since, even a logout.
+    const isWhole = !this.merges && baseline.standing === "stored";
+    if (moment === "write" && isWhole && this.response.headersSent) return false;
     this.#isChanged = this.#parts.sessions.isChanged(baseline, session);
     // Even a renewal may write, and so change the companion cookie.
     const mayWrite = moment === "draft" && baseline.standing === "stored";

@@ -41,7 +41,9 @@ export class HeldResponse {
     this.#response = response;
     this.#exchange = exchange;
     this.#draft = draft;
-    for (const name of ["write", "flushHeaders"] as const) {
+    for (const name of ["writeHead", "write", "flushHeaders"] as const) {
+      // Only a whole save cannot wait for the first bytes; see `isDue`.
+      if (name === "writeHead" && exchange.merges) continue;
       const method = response[name];
       response[name] = (...given) => {
         if (!this.#isEnded) this.#beforeWrite();

@@ -47,6 +47,8 @@ export class ResponseDraft {
   #ownHeaders: Record<string, unknown> | undefined;
   #state: "passing" | "recording" | "discarded" = "passing";
   #hadHeaders = false;
+  /** Whether earlier middleware has kept the call of `writeHead`, to make it with the body. */
+  #isHeadDeferred = false;
   #calls: [keyof Methods, unknown[]][] = [];
   #status: Pick<HttpResponse, "statusCode" | "statusMessage"> | undefined;
   /** The properties of the response that are overridden while it is recorded. */
@@ -93,10 +95,12 @@ export class ResponseDraft {
     this.#stop("discarded");
     const [response, own] = [this.#response, this.#ownHeaders];
     // The error page bypasses earlier middleware that has begun to compress, since its
-    // Content-Encoding header is removed.
-    if (own && own["content-encoding"] !== response.getHeader("Content-Encoding")) {
-      const { write, end } = Object.getPrototypeOf(response) as Methods;
+    // Content-Encoding header is removed, or that would send the status which it has kept.
+    const isEncoded = own && own["content-encoding"] !== response.getHeader("Content-Encoding");
+    if (isEncoded || this.#isHeadDeferred) {
+      const { writeHead, write, end } = Object.getPrototypeOf(response) as Methods;
       Object.assign(this.#real, { write, end });
+      response.writeHead = writeHead;
     }
     const added = own ? Object.keys(response.getHeaders()).filter((name) => !(name in own)) : [];
     for (const name of [...pageHeaders, ...added]) response.removeHeader(name);
@@ -168,9 +172,13 @@ export class ResponseDraft {
     const { writeHead, _storeHeader } = Object.getPrototypeOf(response);
     if (this.#real.writeHead === writeHead || !_storeHeader || process.versions.bun) return given;
     this.#ownHeaders = response.getHeaders();
-    this.#override("_storeHeader", () => {});
+    this.#isHeadDeferred = true;
+    this.#override("_storeHeader", () => {
+      this.#isHeadDeferred = false;
+    });
     this.#override("_hasBody", Reflect.get(response, "_hasBody"));
     this.#real.writeHead.apply(response, given);
+    if (this.#isHeadDeferred) return given;
     this.#real.writeHead = writeHead;
     return [response.statusCode];
   }
