@@ -2,6 +2,7 @@ import "../client/supported-node.ts";
 import type { Client, Session } from "../client/connect.ts";
 import { checkNames, textOption, wrongOption } from "../client/option-values.ts";
 import { settle } from "./engine/callback.ts";
+import { withoutDetails } from "./engine/public-error.ts";
 
 /**
  * Options of the bearer middleware. It admits only requests whose `Authorization` header has a
@@ -68,7 +69,9 @@ export function fastifyBearer(client: Client, options: BearerOptions = {}) {
     request: { readonly headers: Headers } & Authorized,
     reply: FastifyReply,
   ): Promise<unknown> => {
-    const refusal = await gate.judge(request.headers, request);
+    const refusal = await gate
+      .judge(request.headers, request)
+      .catch((error) => Promise.reject(withoutDetails(error)));
     if (refusal === undefined) return undefined;
     return reply.code(refusal.status).header("WWW-Authenticate", refusal.challenge).send();
   };

@@ -3,8 +3,19 @@ import type { StoredSession } from "./cookies/cookie-session.ts";
 import { CookieSessions } from "./cookies/cookie-sessions.ts";
 import { reserving } from "./engine/attributes.ts";
 import { Baseline } from "./engine/baseline.ts";
-import { type Callback, type ResultCallback, settle, settleDone } from "./engine/callback.ts";
+import {
+  type Answer,
+  type AppSession,
+  answer,
+  type Callback,
+  type ResultCallback,
+  settle,
+  settleDone,
+} from "./engine/callback.ts";
 import type { Visit } from "./engine/consistency.ts";
+import { keepAlive } from "./engine/keep-alive.ts";
+import type { OwnerId } from "./engine/owner-id.ts";
+import { withoutDetails } from "./engine/public-error.ts";
 import { ClosableStore } from "./engine/store-base.ts";
 import type { StoreOptions } from "./engine/store-options.ts";
 import type { HttpResponse } from "./express/express-requests.ts";
@@ -35,7 +46,13 @@ interface App {
   after(act: () => void): unknown;
 }
 
+interface PluginOptions {
+  readonly cookieName?: string;
+  readonly rolling?: boolean | { readonly excluded?: readonly unknown[] };
+}
+
 interface Request {
+  readonly url: string;
   readonly headers: { readonly cookie?: string | undefined };
   readonly session?: { readonly sessionId?: string; readonly cookie?: object } | null;
 }
@@ -87,7 +104,7 @@ const sessionLike = reserving(
 /**
  * A store for `@fastify/session` that keeps sessions in the local sidecar. A request saves only the
  * top-level keys that it changed. With `rolling`, a request without changes only renews the TTL.
- * `StoreBase` lists its events.
+ * Without a callback, a method returns a promise. `StoreBase` lists its events.
  */
 export class SessioncastStore extends ClosableStore {
   readonly #sessions = new CookieSessions(this.engine, sessionLike);
@@ -103,17 +120,22 @@ export class SessioncastStore extends ClosableStore {
   #seesLogouts = false;
 
   /** Calls back with the session, or `null` if there is none. `S` is the app's session type. */
-  // biome-ignore lint/suspicious/noExplicitAny: the type that the plugin asks for is the app's
-  get<S = any>(id: string, callback: ResultCallback<S | null>): void {
-    settle(this.#get(id, this.#state) as Promise<S | null>, callback);
+  get<S = AppSession, P = Promise<S | null>>(id: string, ...none: never[]): P;
+  get<S = AppSession>(id: string, callback?: ResultCallback<S | null>): Answer;
+  get<S = AppSession>(id: string, callback?: ResultCallback<S | null>): Answer {
+    // The plugin always passes a callback, and nobody else needs a placeholder.
+    const state = callback ? this.#state : { visit: undefined };
+    return respond(callback, (done) => settle(this.#get(id, state) as Promise<S | null>, done));
   }
 
   /**
    * Saves the keys that changed since the session was loaded, unless it has been destroyed since.
    * An object that did not come from this store creates a session, replacing any with the same id.
    */
-  set(id: string, session: object, callback?: Callback): void {
-    settleDone(() => this.#set(id, session), callback);
+  set<P = Promise<void>>(id: string, session: object, ...none: never[]): P;
+  set(id: string, session: object, callback?: Callback): Answer;
+  set(id: string, session: object, callback?: Callback): Answer {
+    return respond(callback, (done) => settleDone(() => this.#set(id, session), done));
   }
 
   /**
@@ -125,16 +147,25 @@ export class SessioncastStore extends ClosableStore {
     generation: string | undefined,
     session: object,
     callback?: Callback,
-  ): void {
-    settleDone(() => this.#compareAndSet(id, generation, session), callback);
+  ): Answer {
+    const save = () => this.#compareAndSet(id, generation, session);
+    return respond(callback, (done) => settleDone(save, done));
   }
 
   /** Ends the session on all nodes. */
-  destroy(id: string, callback?: Callback): void {
+  destroy<P = Promise<void>>(id: string, ...none: never[]): P;
+  destroy(id: string, callback?: Callback): Answer;
+  destroy(id: string, callback?: Callback): Answer {
     const isLogout = ownLogouts.delete(id) || !this.#seesLogouts;
-    settle(this.engine.destroy(id), (error, wasLive = false) =>
-      this.#reportDestroy({ id, error, wasLive, isLogout }, callback),
+    return respond(callback, (done) =>
+      settle(this.engine.destroy(id), (error, wasLive = false) =>
+        this.#reportDestroy({ id, error, wasLive, isLogout }, done),
+      ),
     );
+  }
+
+  override destroyAll(owner: OwnerId, options?: { readonly except?: string | undefined }) {
+    return super.destroyAll(owner, options).catch((error) => Promise.reject(withoutDetails(error)));
   }
 
   /**
@@ -144,11 +175,15 @@ export class SessioncastStore extends ClosableStore {
    * store.
    */
   consistent<P extends (...given: never[]) => unknown>(plugin: P): P {
-    const outer = (app: App, options: { cookieName?: string }, done: Done) => {
+    const outer = (app: App, options: PluginOptions, done: Done) => {
       app.addHook("onRequest", (request, _reply, next) => this.#enter(request, next));
       app.register(plugin, options);
       app.after(() => {
-        app.addHook("onRequest", (request, _reply, next) => this.#entered(request, next));
+        app.addHook("onRequest", (request, reply, next) => {
+          const baseline = this.#states.get(request)?.baseline;
+          if (baseline) keepAlive(this.engine, baseline, reply.raw, () => rolls(request, options));
+          this.#entered(request, next);
+        });
         app.addHook("onSend", (request, reply, _payload, next) => {
           const firstId = this.#states.get(request)?.id;
           const { session } = request;
@@ -255,10 +290,10 @@ export class SessioncastStore extends ClosableStore {
     return found?.id === id ? found : undefined;
   }
 
-  #reportDestroy(ended: Ending, callback: Callback | undefined): void {
+  #reportDestroy(ended: Ending, callback: Callback): void {
     this.#ended = ended;
     try {
-      callback?.(ended.error);
+      callback(ended.error);
     } finally {
       this.#ended = undefined;
       if (ended.isLogout && !ended.error) this.engine.endRelatives(ended.id).catch(() => {});
@@ -317,6 +352,13 @@ export class SessioncastStore extends ClosableStore {
     const options = { ...sessionCookie, httpOnly: true, signed: false, expires, maxAge: undefined };
     reply.setCookie(cookie.name, cookie.value, options);
   }
+}
+
+const respond: typeof answer = (callback, work) =>
+  answer(callback, (done) => work((error, ...result) => done(withoutDetails(error), ...result)));
+
+function rolls({ url }: Request, { rolling = true }: PluginOptions): boolean {
+  return rolling && (rolling === true || !rolling.excluded?.includes(url.split("?")[0]));
 }
 
 function isRegenerated(session: object, id: string): boolean {

@@ -3,6 +3,7 @@ import { asDuration } from "./cookies/cookie-session.ts";
 import { attributesOf, reserving, withAttributes } from "./engine/attributes.ts";
 import { Baseline } from "./engine/baseline.ts";
 import type { Visit } from "./engine/consistency.ts";
+import { keepAlive } from "./engine/keep-alive.ts";
 import { ClosableStore } from "./engine/store-base.ts";
 import type { StoreOptions } from "./engine/store-options.ts";
 import { sendAfter } from "./express/socket-hold.ts";
@@ -87,6 +88,8 @@ export class SessioncastStore extends ClosableStore {
     const baseline = this.engine.baselineOf(key, loaded, attributes, this.#idleMsOf(session));
     baseline.repeatsCookie = state.isGuarded === true;
     state.baselines.set(key, baseline);
+    const { rolling, renew } = ctx?.sessionOptions ?? {};
+    if (rolling || renew) keepAlive(this.engine, baseline, ctx.res);
     this.#watch(ctx, state, baseline, loaded, session);
     return withEnd(session, loaded.expiresAt) as S;
   }

@@ -58,6 +58,8 @@ export class Baseline {
   wasSaved = false;
   /** The expiry of the cookie that the request was given, if it has one. */
   cookieEndMs: number | undefined;
+  /** When the session was going to expire as it was loaded. */
+  expiresAt: number | undefined;
   readonly loadedAtMs = Date.now();
   /** Whether the response would resend the cookie, so that a save must determine `hasEnded`. */
   repeatsCookie = false;

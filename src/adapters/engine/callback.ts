@@ -2,9 +2,15 @@ import { promisify } from "node:util";
 
 export type Callback = (error?: unknown) => void;
 export type ResultCallback<T> = (error: unknown, result?: T) => void;
-/** A promise if there was no callback. */
-// biome-ignore lint/suspicious/noExplicitAny: a subclass that returns nothing must compile too
+/**
+ * The result of a method that may have a callback. Each also has an overload without one, whose
+ * promise is a type parameter. TypeScript ignores those when it compares overloads, so a subclass that
+ * needs a callback and returns nothing still compiles.
+ */
+// biome-ignore lint/suspicious/noExplicitAny: a subclass may return anything
 export type Answer = any;
+// biome-ignore lint/suspicious/noExplicitAny: only the app knows its sessions
+export type AppSession = any;
 
 /** Runs `work` with the callback. Without one it returns a promise, which nobody has to await. */
 export function answer<T>(
@@ -21,14 +27,10 @@ export function answer<T>(
  * Passes a promise's result to a callback, exactly once. The call happens outside the promise
  * chain, so an exception in the callback reaches the app instead of causing a second call.
  */
-export function settle<T>(work: Promise<T>, callback: ResultCallback<T> | undefined): void {
+export function settle<T>(work: Promise<T>, callback: ResultCallback<T>): void {
   work.then(
-    (result) => {
-      if (callback) process.nextTick(callback, null, result);
-    },
-    (error: unknown) => {
-      if (callback) process.nextTick(callback, error);
-    },
+    (result) => process.nextTick(callback, null, result),
+    (error: unknown) => process.nextTick(callback, error),
   );
 }
 
@@ -37,18 +39,15 @@ export function settle<T>(work: Promise<T>, callback: ResultCallback<T> | undefi
  * callback runs in the next tick. A promise would be too late for Node to combine the two pieces in
  * which express-session ends a response into one write.
  */
-export function settleDone(
-  begin: () => Promise<unknown> | undefined,
-  callback: Callback | undefined,
-): void {
+export function settleDone(begin: () => Promise<unknown> | undefined, callback: Callback): void {
   let work: Promise<unknown> | undefined;
   try {
     work = begin();
   } catch (error) {
     work = Promise.reject(error);
   }
-  if (work !== undefined) settle(work, callback && ((error: unknown) => callback(error)));
-  else if (callback !== undefined) process.nextTick(callback);
+  if (work !== undefined) settle(work, (error) => callback(error));
+  else process.nextTick(callback);
 }
 
 /**

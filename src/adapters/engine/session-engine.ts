@@ -171,6 +171,7 @@ export class SessionEngine {
     }
     const baseline = new Baseline(id, "stored", { attributes, idleMs, owner });
     baseline.ownerMarks = ownerMarksIn(loaded);
+    baseline.expiresAt = loaded.expiresAt;
     return baseline;
   }
 

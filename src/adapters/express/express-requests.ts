@@ -27,7 +27,7 @@ export interface HttpResponse {
   flushHeaders: Method;
   cork(): void;
   once(event: "socket", listener: (socket: Outlet) => void): unknown;
-  once(event: "finish", listener: () => void): unknown;
+  once(event: "finish" | "close", listener: () => void): unknown;
   off(event: "socket", listener: (socket: Outlet) => void): unknown;
   destroy(): unknown;
   getHeader(name: string): unknown;

@@ -59,7 +59,7 @@ export class HeldResponse {
   }
 
   /** Wraps the callback of a store's method, so that a response that is ending waits for it. */
-  static waitFor(callback?: Callback): Callback | undefined {
+  static waitFor(callback: Callback): Callback {
     const held = HeldResponse.#ending;
     return held ? held.#waitFor(callback) : callback;
   }

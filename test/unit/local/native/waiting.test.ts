@@ -162,8 +162,8 @@ test("requests about all sessions are refused until the node knows all sessions"
   written.mock.restore();
   assert.match(String(written.mock.calls[0]?.arguments[0]), /is not ready\. Try again/);
   const store = new SessioncastStore({ client });
-  for (const ask of ["all", "length", "clear"] as const) {
-    const failure = await new Promise((resolve) => store[ask](resolve));
+  for (const ask of ["all", "ids", "length", "clear"] as const) {
+    const failure = await new Promise((resolve) => Reflect.apply(store[ask], store, [resolve]));
     assert.equal((failure as { code?: string } | null)?.code, unavailable.code, ask);
   }
   service.state = "ready";

@@ -1,0 +1,43 @@
+import { warnOnce } from "../../client/option-values.ts";
+import { asDuration } from "../cookies/cookie-session.ts";
+import { type StoreOptions, storeOptionNames } from "../engine/store-options.ts";
+
+/** The options of connect-redis, so that an app only has to change its import. */
+export interface ConnectRedisOptions extends Omit<StoreOptions, "client"> {
+  /** A client of Redis is ignored. */
+  readonly client?: StoreOptions["client"] | { readonly sendCommand: unknown };
+  /** `idleMs` in seconds. */
+  readonly ttl?: number | undefined;
+  /** With true, only a save renews a session. */
+  readonly disableTouch?: boolean | undefined;
+  /** Has no effect. */
+  readonly scanCount?: number | undefined;
+}
+
+const remedies = {
+  client: "sessions are in the sidecar and not in this Redis, so remove the option",
+  ttl: "give a number of seconds, or set req.session.cookie.maxAge for each session",
+  disableTTL: "use idleMs: 0, and a cookie without maxAge",
+  serializer: "sessions are JSON, so convert other values where the app reads them",
+};
+const foreignNames = [...Object.keys(remedies), "disableTouch", "scanCount"];
+
+/** Translates the options. Those without a counterpart only cause a warning, as unknown ones do. */
+export function fromConnectRedis(options: ConnectRedisOptions): StoreOptions {
+  if (typeof options !== "object" || options === null) return options;
+  const { client, ttl, disableTTL, serializer, idleMs } = Object(options);
+  const ttlMs = Number(ttl) > 0 ? asDuration(Number(ttl) * 1000) : undefined;
+  const ignored = { client: client?.sendCommand, ttl: ttl && !ttlMs, disableTTL, serializer };
+  for (const [name, remedy] of Object.entries(remedies)) {
+    if (Reflect.get(ignored, name)) warnOnce(`new SessioncastStore() ignores "${name}": ${remedy}`);
+  }
+  const own: Record<string, unknown> = {
+    client: ignored.client ? undefined : client,
+    idleMs: idleMs ?? ttlMs,
+  };
+  // Options may be inherited or getters, which a spread would lose.
+  for (const name of [...Object.keys(options), ...storeOptionNames]) {
+    if (!(name in own) && !foreignNames.includes(name)) own[name] = Reflect.get(options, name);
+  }
+  return own;
+}
