@@ -1,5 +1,6 @@
 import type { Redis } from "ioredis";
 import { OperatorError } from "../base/operator-error.ts";
+import { whyNoIoredis } from "../files/ioredis-version.ts";
 import { Connector, type EngineOptions, optional, reasonOf } from "../redis-connector/connector.ts";
 import { type Host, nameOf } from "../redis-connector/engine-url.ts";
 import { limits } from "./limits.ts";
@@ -88,13 +89,8 @@ export class Endpoint {
 
   failure(error: unknown): OperatorError {
     if (error instanceof OperatorError) return error;
-    if ((error as NodeJS.ErrnoException).code === "ERR_MODULE_NOT_FOUND") {
-      return new OperatorError(
-        "E_MIGRATION",
-        "moving keys from or to Redis needs the package ioredis",
-        "Run npm install ioredis beside sessioncast (with --global, if sessioncast is global)",
-      );
-    }
+    const lack = whyNoIoredis("moving keys from or to Redis");
+    if (lack) return new OperatorError("E_MIGRATION", ...lack);
     const reason = reasonOf(error);
     const remedy =
       remedies.find(([pattern]) => pattern.test(reason))?.[1] ??

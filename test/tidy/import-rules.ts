@@ -84,7 +84,14 @@ const allowedImports: Readonly<Record<string, Allowed>> = {
   },
   migration: {
     // A check before the move has to know the sidecar's commands and the size of its records.
-    folders: ["base", "protocol", "redis-connector", "local/redis", "core/store/stored-record.ts"],
+    folders: [
+      "base",
+      "files/ioredis-version.ts",
+      "protocol",
+      "redis-connector",
+      "local/redis",
+      "core/store/stored-record.ts",
+    ],
     packages: ["ioredis"],
     builtins: "any",
   },

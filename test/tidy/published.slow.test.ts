@@ -1,7 +1,7 @@
 /** The package as the compilers, loaders and bundlers of apps will find it. */
-import { deepEqual } from "node:assert/strict";
-import { readFileSync } from "node:fs";
-import { join } from "node:path";
+import { deepEqual, ok } from "node:assert/strict";
+import { readFileSync, statSync } from "node:fs";
+import { dirname, join } from "node:path";
 import { test } from "node:test";
 import { checkPackage, Package } from "@arethetypeswrong/core";
 import { publint } from "publint";
@@ -19,6 +19,22 @@ test("the published package has what it needs, the whole manual, and no tests", 
     .filter((path) => path.endsWith(".md"))
     .map((path) => ({ path, text: readText(path) }));
   deepEqual(linksLead(pages, files), []);
+});
+
+test("the package is small, and has each file that its modules name", options, () => {
+  const bytes = files.reduce((sum, path) => sum + statSync(join(repositoryRoot, path)).size, 0);
+  ok(files.length <= 1_200 && bytes <= 9e6, `${files.length} files, ${bytes} bytes`);
+  const targets = Object.values(parseManifest(readText("package.json")).exports);
+  const reached = new Set(
+    targets
+      .flatMap((each) => (typeof each === "string" ? each : Object.values(each)))
+      .map((path) => join(path)),
+  );
+  for (const path of reached) {
+    ok(files.includes(path), `add ${path} to "files" in package.json`);
+    const named = readText(path).matchAll(/"(\.[\w./-]+\.js)"\)?;|^\/\/# sourceMappingURL=(.+)/gm);
+    for (const [, module, map = ""] of named) reached.add(join(dirname(path), module ?? map));
+  }
 });
 
 test("the types resolve under every TypeScript module setting", options, async () => {

@@ -13,7 +13,8 @@ import type { Loss } from "../../backing/marks.ts";
 import { OperatorError } from "../../base/operator-error.ts";
 import type { Configuration } from "../../configuration/configuration.ts";
 import type { BackingStore } from "../../core/backing/backing-store.ts";
-import { packageFile, programFile } from "../../files/program-files.ts";
+import { whyNoIoredis } from "../../files/ioredis-version.ts";
+import { programFile } from "../../files/program-files.ts";
 import { readEnginePassword } from "../../keys/password-file.ts";
 import type { Driver } from "../../net/driver.ts";
 import type { BootId } from "../../protocol/frames.ts";
@@ -193,14 +194,8 @@ export function checkBacking({ backing, gossip }: Configuration): EngineOptions 
       "Make one with sessioncast keygen, and start the sidecar with --key-file",
     );
   }
-  try {
-    packageFile("ioredis");
-  } catch {
-    throw unusable(
-      "backing.url needs the package ioredis",
-      "Run npm install ioredis beside sessioncast (with --global, if sessioncast is global)",
-    );
-  }
+  const lack = whyNoIoredis("backing.url");
+  if (lack) throw unusable(...lack);
   if (backing.caFile !== "" && !address.hasTls) {
     throw unusable("backing.caFile is set, but backing.url has no TLS", "Begin it with rediss://");
   }
