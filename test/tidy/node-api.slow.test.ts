@@ -36,7 +36,7 @@ const preamble = `import { EventEmitter } from "node:events";
   type Differing<A, B> = keyof { [K in keyof A | keyof B as K extends keyof A & keyof B
     ? (Same<A[K], B[K]> extends true ? never : K) : K]: 0 };
   type ForFrameworks = "get" | "set" | "destroy" | "touch" | "compareAndSet" | "load" | "generate"
-    | "regenerate" | "createSession" | keyof EventEmitter;
+    | "regenerate" | "createSession" | "all" | "ids" | "length" | "clear" | keyof EventEmitter;
   type Holds<T extends true> = T;
   type None<T extends never> = T;
   type Open = Parameters<real_web.SessioncastStore["open"]>;
