@@ -13,7 +13,7 @@ import { limits } from "../../../src/adapters/limits.ts";
 import { serveFake, socketPathFor } from "../../support/client/local-server.ts";
 import { CookieJar } from "../../support/frameworks/cookie-jar.ts";
 import { Gate, listen } from "../../support/frameworks/framework-sites.ts";
-import { headerListener } from "../../support/frameworks/generated-handlers.ts";
+import { deferringHead, headerListener } from "../../support/frameworks/generated-handlers.ts";
 import { HashingStore } from "../../support/frameworks/subclasses.ts";
 import { eventually } from "../../support/processes/sidecar-process.ts";
 
@@ -81,7 +81,7 @@ test("a promise rejects in an outage, and one that nobody awaits does not end th
   }
 });
 
-test("an argument that is no id is an error, also with a prefix and a near cache", async (t) => {
+test("an id that cannot exist has no session, also with a prefix and a near cache", async (t) => {
   const store = new SessioncastStore({
     socket: (await serveFake(t)).path,
     timeoutMs,
@@ -89,15 +89,18 @@ test("an argument that is no id is an error, also with a prefix and a near cache
     nearCache: { maxCount: 9, maxBytes: "1MB" },
   });
   t.after(() => store.close());
-  for (const id of [undefined, null, "", {}, ["a"]] as unknown as string[]) {
-    const calls = [store.get(id), store.set(id, { a: 1 }), store.touch(id, {}), store.destroy(id)];
-    for (const call of calls) await assert.rejects(call, { code: "SESSIONCAST_INVALID" });
-    assert.equal(
-      await new Promise((done) => store.get(id, (error) => done(Object(error).code))),
-      "SESSIONCAST_INVALID",
-    );
+  const odd = [undefined, null, false, "", { toString: 1 }, "\ud800", "x".repeat(252)];
+  for (const id of odd as string[]) {
+    if (!id) await store.set(id, { a: 1 });
+    assert.deepEqual([await store.get(id), await store.ids()], [null, []]);
+    await store.touch(id, {});
+    await store.destroy(id);
   }
-  assert.equal(await store.length(), 0);
+  await store.set("x".repeat(251), { a: 1 });
+  assert.equal((await store.get("x".repeat(251))).a, 1);
+  await assert.rejects(store.set("x".repeat(252), {}), { code: "SESSIONCAST_INVALID" });
+  // @ts-expect-error: the promise has a type.
+  void ((await store.length()) satisfies string);
 });
 
 test("an app without an error handler answers 503 while its sidecar is away", async (t) => {
@@ -288,6 +291,16 @@ test("the error page for a failed save is readable behind compression", async (t
       /^500 .*SessioncastError/s,
     );
   }
+});
+
+test("the error page has its own status behind middleware that defers the headers", async (t) => {
+  const { app, origin } = await open(t, { earlier: deferringHead });
+  app.get("/", (request, response) => {
+    valuesOf(request).large = "x".repeat(1_100_000);
+    response.send("page");
+  });
+  const response = await fetch(origin);
+  assert.match(`${response.status} ${await response.text()}`, /^500 .*SessioncastError/s);
 });
 
 test("a graceful shutdown does not cut a body that has waited for a logout", async (t) => {

@@ -20,6 +20,7 @@ const routes: Routes = async (path, session, gate) => {
   const [, action = "", value] = path.split("/");
   if (path.endsWith("/slowly")) await gate.pass();
   if (action === "password") Object.assign(session.data(), { user: value, hasCode: false });
+  if (action === "document") session.data().user = { id: value, toJSON: () => ({ _id: value }) };
   if (action === "code") session.data().hasCode = true;
   if (action === "put") session.data()[String(value)] = 1;
   if (action === "fail")
@@ -143,6 +144,32 @@ for (const framework of [...frameworks, ...webFrameworks]) {
     await visit(b, "/password/bob");
     assert.deepEqual(await show(), [bobWithoutCode, bobWithoutCode]);
   });
+
+  test(`${name}: a read waits until a login has overwritten the save that crossed it`, async (t) => {
+    const { a, visit, stores } = await open(t, framework);
+    await visit(a, "/password/bob");
+    const client = stores[0]?.client;
+    assert(client);
+    const [{ id = "" } = {}] = (await client.list({ owner: "bob" })).sessions;
+    const stored = await client.get(id);
+    const attributes = { ...stored?.attributes, hasCode: true, "sessioncast.savedBy:": true };
+    t.mock
+      .method(client, "get")
+      .mock.mockImplementationOnce(async () => ({ ...stored, attributes }) as never);
+    assert.deepEqual(await visit(a, "/show"), bobWithoutCode);
+  });
+
+  for (const form of [(id?: string) => id, String]) {
+    test(`${name}: a user keeps the session if JSON makes the owner ${typeof form(undefined)}`, async (t) => {
+      const { a, b, visit, stores } = await open(t, framework, {
+        owner: ({ user }) => user && form(user.id),
+      });
+      for (const path of ["/document/bob", "/document/ada", "/show", "/put/one"])
+        await visit(a, path);
+      assert.deepEqual(await visit(b, "/show"), { user: { _id: "ada" }, one: 1 });
+      assert.equal((await stores[0]?.destroyAll("ada"))?.count, 1);
+    });
+  }
 
   test(`${name}: the saves of one user are merged, also after a change of the user`, async (t) => {
     const { a, b, visit, begin, show } = await open(t, framework);

@@ -24,6 +24,7 @@ import { SessioncastStore as KoaStore } from "../../../src/adapters/koa.ts";
 import { Client } from "../../../src/client/connect.ts";
 import { serveFake } from "../../support/client/local-server.ts";
 import {
+  deferringHead,
   headerListener,
   large,
   type Play,
@@ -34,6 +35,7 @@ import {
 } from "../../support/frameworks/generated-handlers.ts";
 import { HashingStore } from "../../support/frameworks/subclasses.ts";
 import { fc, tries } from "../../support/generators/seeded-fast-check.ts";
+import { withoutLongTests } from "../../support/long-tests.ts";
 
 const require = createRequire(import.meta.url);
 const secret = "a secret of at least thirty-two characters";
@@ -136,9 +138,11 @@ const afterClientLeft = ["send", "end"].map((answer) => [
   "header",
 ]);
 
-function expressHandlers(isRolling: boolean) {
+function expressHandlers(isRolling: boolean, isDeferring: boolean) {
   // Ours does not repeat the cookie of a session that has ended, since it might replace a login's.
-  const after = `change header status head send end default next throw${isRolling ? "" : " logOutUnawaited"}`;
+  const late = `change header status head send end default next throw${isRolling ? "" : " logOutUnawaited"}`;
+  // A second answer would race with any store while the headers are deferred.
+  const after = isDeferring ? "change" : late;
   return fc.oneof(
     { weight: 3, arbitrary: handlers(beforeEnd, "send sendLarge redirect end endWithText", after) },
     { weight: 1, arbitrary: handlers(beforeEnd, "pipe pipe file throw", "change") },
@@ -148,10 +152,17 @@ function expressHandlers(isRolling: boolean) {
 for (const name of ["express-4", "express"]) {
   const rolling = name === "express";
   for (const wrapper of [undefined, "all", "session"] as const) {
-    for (const compression of ["no", "earlier", "later"]) {
+    for (const compression of ["no", "earlier", "later", "earlier deferring", "later deferring"]) {
+      const isDeferring = compression.endsWith("deferring");
+      const wrapping = isDeferring ? deferringHead : require("compression")();
       const appOf: AppOf = (play, client) => {
         const Store = compression === "later" ? HashingStore : ExpressStore;
-        const options = { consistency: wrapper, consistencySecret: secret, owner };
+        const options = {
+          consistency: wrapper,
+          consistencySecret: secret,
+          owner,
+          merge: rolling || !isDeferring,
+        };
         const store = client && new Store({ client, ...options });
         const sessions = expressSession({
           store: store ?? new expressSession.MemoryStore(),
@@ -162,10 +173,10 @@ for (const name of ["express-4", "express"]) {
           unset: "destroy",
         });
         const app: Express = require(name)().set("env", "test");
-        if (compression === "earlier") app.use(require("compression")());
+        if (compression.startsWith("earlier")) app.use(wrapping);
         app.use(headerListener("earlier"));
         app.use(store && wrapper ? store.consistent(sessions) : sessions, headerListener("later"));
-        if (compression === "later") app.use(require("compression")());
+        if (compression.startsWith("later")) app.use(wrapping);
         app.use((request, response, next) => {
           play(response, expressSteps(request, response, next)).catch((error) => {
             // Express would close the connection, which races with zlib.
@@ -177,8 +188,15 @@ for (const name of ["express-4", "express"]) {
         return app;
       };
       const how = wrapper ? `the wrapper for "${wrapper}"` : "no wrapper";
-      test(`${name} with ${how} and ${compression} compression`, (t) =>
-        compare(t, appOf, expressHandlers(rolling), [...afterClientLeft, ...unawaited]));
+      test(
+        `${name} with ${how} and ${compression} compression`,
+        { skip: isDeferring && wrapper !== "all" && withoutLongTests },
+        (t) =>
+          compare(t, appOf, expressHandlers(rolling, isDeferring), [
+            ...afterClientLeft,
+            ...unawaited,
+          ]),
+      );
     }
   }
 }

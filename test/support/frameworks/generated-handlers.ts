@@ -27,6 +27,7 @@ export const large = "x".repeat(100_000);
 export const pieces = () => Readable.from([...Array(30).fill("y".repeat(5_000)), large, "z"]);
 
 const listened = new WeakMap<object, string[]>();
+const deferring = new WeakSet<object>();
 
 /** Middleware that acts when the headers are written, as those for deadlines and timing do. */
 export function headerListener(name: string) {
@@ -39,6 +40,32 @@ export function headerListener(name: string) {
     });
     next();
   };
+}
+
+/** Middleware that puts off `writeHead` until the body begins, as @polka/compression does. */
+export function deferringHead(_request: unknown, response: ServerResponse, next: () => void) {
+  const { writeHead } = response;
+  deferring.add(response);
+  let head: unknown[] | undefined;
+  let isStarted = false;
+  response.writeHead = (...given: unknown[]) => {
+    head = given;
+    return response;
+  };
+  for (const name of ["write", "end", "flushHeaders"] as const) {
+    const method = response[name];
+    response[name] = (...given: unknown[]) => {
+      if (!isStarted) {
+        isStarted = true;
+        // Without this call, no store would get its cookie out.
+        if (head === undefined) response.writeHead(response.statusCode);
+        response.setHeader("X-Deferred", "1");
+        Reflect.apply(writeHead, response, head ?? []);
+      }
+      return Reflect.apply(method, response, given);
+    };
+  }
+  next();
 }
 
 async function pageOf(response: IncomingMessage) {
@@ -77,7 +104,8 @@ export async function serveScripts(
           seen.push(`${name}: ${Object(error).code}`);
           throw error;
         }
-        const { headersSent } = response;
+        // The deferred headers of an empty response count as sent whenever the store has answered.
+        const headersSent = deferring.has(response) ? undefined : response.headersSent;
         // `compression` adds `flush`, and ends the real response whenever zlib has finished.
         const writableEnded = "flush" in response ? undefined : response.writableEnded;
         seen.push(

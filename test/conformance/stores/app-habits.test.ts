@@ -1,0 +1,157 @@
+/** What apps do with a plain store, beyond what their framework asks of it. */
+import assert from "node:assert/strict";
+import { type TestContext, test } from "node:test";
+import { promisify } from "node:util";
+import express, { type Request, type Response } from "express";
+import expressSession from "express-session";
+import fastify from "fastify";
+import { fastifyBearer } from "../../../src/adapters/bearer.ts";
+import { SessioncastStore } from "../../../src/adapters/express.ts";
+import { SessioncastStore as FastifyStore } from "../../../src/adapters/fastify.ts";
+import { serveFake, socketPathFor } from "../../support/client/local-server.ts";
+import { warningsOf } from "../../support/client/warnings-of.ts";
+import { CookieJar } from "../../support/frameworks/cookie-jar.ts";
+import {
+  act,
+  type Framework,
+  frameworks,
+  listen,
+  onExpress,
+  unwrappedFastifies,
+} from "../../support/frameworks/framework-sites.ts";
+import { virtualSidecars } from "../../support/replica/virtual-service.ts";
+
+async function open(t: TestContext, framework: Framework, options: object = {}) {
+  const { sockets, pass } = await virtualSidecars(t);
+  const store = framework.openStore({ socket: sockets[0], timeoutMs: 60_000, ...options });
+  t.after(() => store.close());
+  return { store: store as SessioncastStore, pass, jar: new CookieJar() };
+}
+
+for (const framework of [...frameworks, ...unwrappedFastifies]) {
+  test(`${framework.name}: destroying the old id of a login leaves the new session`, async (t) => {
+    const { store, jar } = await open(t, framework);
+    const destroy = framework.name === "koa-session" ? store.destroy : promisify(store.destroy);
+    const { origin } = await framework.serve(t, store, {
+      async routes(path, session, gate) {
+        const oldId = session.id() ?? "";
+        const body = await act(path, session, gate);
+        if (path.startsWith("/login")) await Reflect.apply(destroy, store, [oldId]);
+        return body;
+      },
+    });
+    for (const path of ["/put/user/guest", "/login/ada"]) await jar.visit(origin + path);
+    assert.deepEqual((await jar.visit(`${origin}/show`)).body, { user: "ada" });
+  });
+}
+
+for (const framework of frameworks) {
+  for (const rolling of [true, false]) {
+    const isRenewed = rolling || framework === onExpress;
+    test(`${framework.name}: an upload ${isRenewed ? "renews" : "does not renew"} its session, with rolling: ${rolling}`, async (t) => {
+      const { store, jar, pass } = await open(t, framework);
+      const { origin, gate } = await framework.serve(t, store, { maxAge: 40_000, rolling });
+      await jar.visit(`${origin}/put/user/ada`);
+      pass(30_000);
+      const timers = t.mock.method(globalThis, "setTimeout");
+      const [arrival, upload] = [gate.arrival(), jar.visit(`${origin}/hold/file/one`)];
+      await arrival;
+      // With any store, Fastify counts the new cookie from the start of the request.
+      const rounds = framework.name.includes("fastify") ? 2 : 4;
+      for (let round = 0; round < rounds; round++) {
+        const timer = timers.mock.calls.findLast((call) => call.arguments[0]?.name === "renew");
+        const [renew, afterMs = 20_000] = timer?.arguments ?? [];
+        clearTimeout(timer?.result);
+        timers.mock.resetCalls();
+        pass(Math.ceil(afterMs));
+        renew?.();
+        await store.client.ping();
+      }
+      gate.release();
+      await upload;
+      const { body } = await jar.visit(`${origin}/show`);
+      assert.deepEqual(body, isRenewed ? { user: "ada", file: "one" } : {});
+    });
+  }
+}
+
+test("with merge: false, an open stream does not undo a logout that keeps the id", async (t) => {
+  const { store } = await open(t, onExpress, { merge: false });
+  const sessions = expressSession({ store, secret: "s", resave: false, saveUninitialized: false });
+  const streams: [Request, Response][] = [];
+  const app = express().use(store.consistent(sessions), (request, response) => {
+    Object.assign(request.session, request.query);
+    if (request.path !== "/events") return void response.end();
+    streams.push([request, response]);
+    response.writeHead(200).write("first");
+  });
+  const origin = await listen(t, app);
+  const [cookie = ""] = (await fetch(`${origin}/?user=ada`)).headers.getSetCookie();
+  const events = (
+    await fetch(`${origin}/events?early=1`, { headers: { cookie } })
+  ).body?.getReader();
+  await events?.read();
+  await fetch(`${origin}/?user=`, { headers: { cookie } });
+  for (const [request, response] of streams) {
+    Object.assign(request.session, { late: "1" });
+    response.write("second");
+  }
+  await events?.read();
+  const [{ user, early }] = await store.all();
+  assert.deepEqual({ user, early }, { user: "", early: "1" });
+});
+
+test("destroyAll is complete only for an id", async (t) => {
+  const { store } = await open(t, onExpress, { owner: () => undefined });
+  const isComplete = async (user: unknown) => (await store.destroyAll(user as string)).complete;
+  const row = { toJSON: () => ({ id: 7 }), toString: () => "ada" };
+  for (const user of [undefined, null, false, Number.NaN, row, [1, 2], Promise.resolve(7), () => 7])
+    assert.equal(await isComplete(user), false, String(user));
+  for (const user of [0, "7", 7n, { toJSON: () => "7" }, { toString: () => "7" }])
+    assert.equal(await isComplete(user), true, String(user));
+});
+
+test("the options of connect-redis work, or are named in a warning", async (t) => {
+  const warnings = await warningsOf(async () => {
+    const options = { client: { sendCommand() {} }, ttl: 10, disableTouch: true, scanCount: 9 };
+    const { store, pass } = await open(t, onExpress, options);
+    await store.set("a", { cookie: {} });
+    for (const ids of [["a"], []]) {
+      pass(7_000);
+      await store.touch("a", { cookie: {} });
+      assert.deepEqual(await store.ids(), ids);
+    }
+    await new SessioncastStore({
+      ttl: () => 1,
+      disableTTL: true,
+      serializer: JSON,
+    } as object).close();
+  });
+  const names = warnings.map((text) => /ignores "(\w+)": \w/.exec(text)?.[1]);
+  assert.deepEqual(names, ["client", "ttl", "disableTTL", "serializer"]);
+});
+
+test("without a callback, the methods of Fastify's store return promises", async (t) => {
+  const store = new FastifyStore({ socket: (await serveFake(t)).path, timeoutMs: 60_000 });
+  t.after(() => store.close());
+  await store.set("a", { user: "ada" });
+  assert.equal((await store.get("a")).user, "ada");
+  await store.destroy("a");
+  assert.equal(await store.get("a"), null);
+});
+
+test("Fastify's 503 does not show the socket", async (t) => {
+  const store = new FastifyStore({ socket: socketPathFor(t), timeoutMs: 50 });
+  t.after(() => store.close());
+  const app = fastify()
+    .get("/session", () => promisify(store.get).call(store, "a"))
+    .get("/logout", () => store.destroyAll("ada"))
+    .get("/token", { onRequest: fastifyBearer(store.client) }, () => "");
+  t.mock.method(store.client, "verify", () => store.client.get("a"));
+  for (const url of ["/session", "/logout", "/token"]) {
+    const { statusCode, message } = (
+      await app.inject({ url, headers: { authorization: "Bearer a" } })
+    ).json();
+    assert.deepEqual([statusCode, message], [503, "the session store is unavailable"]);
+  }
+});
