@@ -49,6 +49,8 @@ export class ResponseDraft {
   #hadHeaders = false;
   /** Whether earlier middleware has kept the call of `writeHead`, to make it with the body. */
   #isHeadDeferred = false;
+  /** The arguments of a `writeHead` from before the recording, which such middleware may have kept. */
+  #passedHead: unknown[] | undefined;
   #calls: [keyof Methods, unknown[]][] = [];
   #status: Pick<HttpResponse, "statusCode" | "statusMessage"> | undefined;
   /** The properties of the response that are overridden while it is recorded. */
@@ -127,10 +129,14 @@ export class ResponseDraft {
     this.onHeaders = undefined;
     if (name === "writeHead") onHeaders?.();
     if (!this.isRecording) {
-      if (name === "writeHead") this.#reviseOnce();
+      if (name === "writeHead") {
+        this.#reviseOnce();
+        this.#passedHead = given;
+      }
       return this.#real[name].apply(response, given);
     }
     if (name === "writeHead") return this.#recordHeaders(given);
+    if (!response.headersSent && this.#passedHead) this.#recordHeaders(this.#passedHead);
     if (!response.headersSent) {
       if (name === "end") this.#showLength(given);
       // The listeners for headers must run now. Node makes its own call, with the Content-Length.
