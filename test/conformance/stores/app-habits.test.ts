@@ -37,6 +37,8 @@ for (const framework of [...frameworks, ...unwrappedFastifies]) {
         const oldId = session.id() ?? "";
         const body = await act(path, session, gate);
         if (path.startsWith("/login")) await Reflect.apply(destroy, store, [oldId]);
+        // Fastify ends successors after its callback.
+        await Object(store).engine?.unconfirmed(oldId);
         return body;
       },
     });
