@@ -18,6 +18,7 @@ import {
   list,
   path,
   type Setting,
+  secret,
   size,
   text,
 } from "./setting-kinds.ts";
@@ -100,7 +101,8 @@ export const schema = {
   "local.insecureDirectory": flag({
     default: false,
     sameOnAllNodes: "no",
-    meaning: "Accepts a socket directory that [others can write to](../network-and-keys.md).",
+    meaning:
+      "Accepts [world-writable](files.md#unsafe-paths) directories for sockets and sessions.",
   }),
   "local.statsSocket": path({
     emptyMeans: "none",
@@ -132,6 +134,7 @@ export const schema = {
     sameOnAllNodes: "no",
     meaning: "File with the password for that port.",
   }),
+  "local.redisPassword": secret({ sameOnAllNodes: "no", meaning: "That password itself." }),
   "local.redisConsistency": choice({
     default: "all",
     choices: ["all", "local"],
@@ -228,12 +231,12 @@ export const schema = {
   }),
   "gossip.interface": text({
     default: "loopback",
-    allowed: '"loopback", "auto", the name of an interface or an address of this host',
+    allowed: '"loopback", "auto", the name of an interface, or an address or subnet of this host',
     accept: isInterfaceChoice,
-    forms: "`loopback`, `auto`, an interface name, an address of this host",
+    forms: "`loopback`, `auto`, an interface name, an address or subnet of this host",
     sameOnAllNodes: "no",
     meaning:
-      "Network to the peers. `loopback` is this machine only; `auto` picks the host's only network.",
+      "Network to the peers. `loopback` is this machine only; `auto` [picks one](../network-and-keys.md#the-interface).",
   }),
   "gossip.ttl": integer({
     default: 1,
@@ -278,6 +281,10 @@ export const schema = {
     sameOnAllNodes: "no",
     meaning:
       "File with the [encryption keys](../network-and-keys.md#keys); its content must match on all nodes. Without it no datagram leaves this host.",
+  }),
+  "gossip.key": secret({
+    sameOnAllNodes: "must",
+    meaning: "The [content of that file](../containers.md#secrets).",
   }),
   "gossip.insecurePlaintext": flag({
     default: false,
@@ -390,6 +397,7 @@ export const schema = {
     sameOnAllNodes: "no",
     meaning: "File with the backing store's password.",
   }),
+  "backing.password": secret({ sameOnAllNodes: "no", meaning: "That password itself." }),
   "backing.caFile": path({
     emptyMeans: "the system's",
     bytesMax: pathBytesMax,
@@ -445,6 +453,10 @@ function mode(
 
 /** Checks only the syntax, since the interface may appear later. */
 function isInterfaceChoice(interfaceChoice: string): boolean {
+  const [, base, bits] = /^([\d.]+|.*:.*)\/(\d+)$/.exec(interfaceChoice) ?? [];
+  if (base !== undefined) {
+    return isIpv4Address(base) ? Number(bits) <= 32 : isIpv6Address(base) && Number(bits) <= 128;
+  }
   if (/^[\d.]+$/.test(interfaceChoice)) return isIpv4Address(interfaceChoice);
   if (interfaceChoice.includes(":")) return isIpv6Address(interfaceChoice);
   return /^[^\p{C}\p{Z}](?:[^\p{C}]{0,62}[^\p{C}\p{Z}])?$/u.test(interfaceChoice);

@@ -40,7 +40,7 @@ export interface ConfigurationEntry {
 export interface LoadedConfiguration {
   readonly configuration: Configuration;
   readonly origins: Readonly<Record<ConfigurationKey, Origin>>;
-  /** The configuration as a flat list, in the order of the schema. */
+  /** The configuration as a flat list, in the order of the schema, with secrets masked. */
   readonly entries: readonly ConfigurationEntry[];
   /** Where the service manager has put credentials, if it has. */
   readonly credentialsDirectory: string | undefined;
@@ -62,10 +62,16 @@ export function loadConfiguration(sources: ConfigurationSources): LoadedConfigur
   return {
     configuration: inSections(entries),
     origins: origins as Record<ConfigurationKey, Origin>,
-    entries,
+    entries: entries.map((entry) =>
+      schema[entry.key].isSecret && entry.value !== "" ? { ...entry, value: "***" } : entry,
+    ),
     credentialsDirectory: sources.environment.CREDENTIALS_DIRECTORY || undefined,
     cacheDirectory: sources.environment.SIDECAR_CACHE_DIRECTORY || undefined,
   };
+}
+
+export function hasKey({ key, keyFile }: Configuration["gossip"]): boolean {
+  return key !== "" || keyFile !== "";
 }
 
 /** Returns the configured name, or else the host name, which may be invalid as a node name. */
@@ -90,11 +96,29 @@ function readSources(sources: ConfigurationSources): Map<ConfigurationKey, Confi
   const given = new Map<ConfigurationKey, ConfigurationEntry>();
   for (const [origin, candidates] of byPrecedence) {
     for (const [key, candidate] of candidates) {
+      refuseMisplacedSecret(key, candidate, origin);
       const value = readCandidate(key, candidate);
       if (!given.has(key)) given.set(key, { key, value, origin });
     }
   }
+  for (const { key, value } of given.values()) {
+    if (schema[key].isSecret && value && given.get(`${key}File` as ConfigurationKey)?.value) {
+      const fact = `${environmentName(key)} and ${key}File are both set`;
+      throw new OperatorError("E_CONFIG_VALUE", fact, "Keep one; setup needs the file");
+    }
+  }
   return given;
+}
+
+/** Anyone may be able to read the configuration file, and errors quote the other settings. */
+function refuseMisplacedSecret(key: ConfigurationKey, given: Candidate, origin: Origin): void {
+  const { isSecret } = schema[key];
+  const isMisplaced = isSecret
+    ? origin !== "environment" && given.value !== ""
+    : typeof given.value === "string" && /use\s+[0-9a-f]{64}/i.test(given.value);
+  if (!isMisplaced) return;
+  const remedy = `Move it to the variable ${environmentName(isSecret ? key : "gossip.key")}`;
+  throw new OperatorError("E_CONFIG_VALUE", `${key} holds a secret (${given.place})`, remedy);
 }
 
 /** The cast is safe, because the schema has a setting of the right type for each key. */

@@ -28,6 +28,8 @@ export interface Setting<V> extends Description {
   readonly max?: number;
   readonly bytesMax?: number;
   readonly choices?: readonly V[];
+  /** Whether only a variable may give the value, and no output may show it. */
+  readonly isSecret?: boolean;
   /** Completes the sentence "Set it to ...". */
   readonly allowed: string;
   /** Returns the parsed value, or undefined if it is not allowed. */
@@ -79,6 +81,13 @@ export function path(
     },
     fault: (given) => pathFault(expand(given)),
   };
+}
+
+/** The content of a secret file, for platforms that pass secrets as variables. */
+export function secret(options: Description): Setting<string> {
+  const read = (given: unknown) => (typeof given === "string" ? given : undefined);
+  const allowed = "a text, in its environment variable only";
+  return { ...options, default: "", emptyMeans: "none", allowed, isSecret: true, read };
 }
 
 /** A setting for a list. A single string is split at commas and spaces. */

@@ -2,6 +2,7 @@ import { readFileSync } from "node:fs";
 import { OperatorError } from "../base/operator-error.ts";
 import type { Configuration } from "../configuration/configuration.ts";
 import { readPortAddress } from "../configuration/loopback-address.ts";
+import { isInImage, isMountPoint } from "../files/container.ts";
 import { readPasswordFile } from "../keys/password-file.ts";
 import { limits as localLimits } from "../local/limits.ts";
 import { type LocalServer, startServer } from "../local/native/server.ts";
@@ -18,7 +19,7 @@ import type { InheritedSockets } from "../local/socket/inherited-sockets.ts";
 import { limits as socketLimits } from "../local/socket/limits.ts";
 import type { Drain } from "../local/socket/recent-keys.ts";
 import type { SocketAccess } from "../local/socket/socket-access.ts";
-import { daemonSocketPath } from "../local/socket/socket-path.ts";
+import { daemonSocketPath, systemDirectory, systemPath } from "../local/socket/socket-path.ts";
 import type { StartHold } from "../local/start-hold.ts";
 import type { Warning, Warnings } from "./health/warnings.ts";
 import { limits } from "./limits.ts";
@@ -96,7 +97,7 @@ async function open(
     service: hold?.around(shared(), localLimits.startHoldNativeMs) ?? shared(),
     opening: options.opening,
     trackedMax,
-    path: local.socket || daemonSocketPath(),
+    path: socketPathOf(local),
     access: accessOf(local, "socket"),
   });
   sockets.apps = apps;
@@ -135,12 +136,18 @@ async function open(
   };
 }
 
+/** A volume is mounted for an app to share, which would not find the socket anywhere else. */
+export function socketPathOf({ socket }: Configuration["local"]): string {
+  const hasVolume = isInImage() && !process.env.XDG_RUNTIME_DIR && isMountPoint(systemDirectory);
+  return socket || (hasVolume ? systemPath : daemonSocketPath());
+}
+
 /** Returns the TCP port with its password, or undefined if there is none. Throws OperatorError. */
 export function redisPortOf(local: Configuration["local"]): RedisPortOptions | undefined {
   const address = readPortAddress(local.redisPort);
   if (address === undefined) return undefined;
-  if (local.redisPasswordFile !== "") {
-    return { ...address, password: readPasswordFile(local.redisPasswordFile) };
+  if (local.redisPasswordFile || local.redisPassword) {
+    return { ...address, password: readPasswordFile(local.redisPasswordFile, local.redisPassword) };
   }
   throw new OperatorError(
     "E_PASSWORD_FILE",

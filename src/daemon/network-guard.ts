@@ -1,6 +1,6 @@
 import { OperatorError } from "../base/operator-error.ts";
 import { shellWord } from "../base/shell-word.ts";
-import type { Configuration } from "../configuration/configuration.ts";
+import { type Configuration, hasKey } from "../configuration/configuration.ts";
 import { defaultKeyFile } from "../keys/key-file.ts";
 import type { ChosenInterface } from "../net/interface-choice.ts";
 import type { Warning } from "./health/warnings.ts";
@@ -19,14 +19,15 @@ const keylessWarning: Warning = {
  */
 export function guardNetwork(gossip: Configuration["gossip"], chosen: ChosenInterface): Warning[] {
   const { keyFile, insecurePlaintext } = gossip;
-  if (keyFile !== "" && insecurePlaintext) {
+  if (hasKey(gossip) && insecurePlaintext) {
+    const source = keyFile ? `gossip.keyFile is ${keyFile}` : "gossip.key is set";
     throw new OperatorError(
       "E_PLAINTEXT",
-      `gossip.keyFile is ${keyFile} and gossip.insecurePlaintext is true, which conflict`,
+      `${source} and gossip.insecurePlaintext is true, which conflict`,
       "Leave out --insecure-plaintext to seal datagrams with the key",
     );
   }
-  if (keyFile !== "") return [];
+  if (hasKey(gossip)) return [];
   const asked = insecurePlaintext ? [plaintextWarning(chosen)] : [];
   if (chosen.loopback) return [keylessWarning, ...asked];
   if (insecurePlaintext) return asked;

@@ -1,21 +1,33 @@
+import { statSync } from "node:fs";
 import { OperatorError } from "../base/operator-error.ts";
+import type { Configuration } from "../configuration/configuration.ts";
+import { isMountPoint } from "../files/container.ts";
 import { readKeyFile } from "../keys/key-file.ts";
-import { type KeyFileContent, nameOfKey } from "../keys/key-file-text.ts";
+import {
+  type KeyFileContent,
+  keyVariable,
+  nameOfKey,
+  parseKeyVariable,
+} from "../keys/key-file-text.ts";
 import type { KeyNames } from "../local/protocol/reply-codec.ts";
 import type { KeyMaterial } from "../wire/keyring.ts";
 import type { Log } from "./log/log.ts";
 
-/** Holds this node's keys, as last read from the key file. */
+/** Holds this node's keys, as last read from the key file or the variable. */
 export class NodeKeys {
   readonly #file: string;
   readonly #credentialsDirectory: string | undefined;
   #content: KeyFileContent;
 
   /** Throws OperatorError; see `readKeyFile`. */
-  constructor(file: string, credentialsDirectory?: string) {
+  constructor(file: string, credentialsDirectory?: string, variable = "") {
     this.#file = file;
     this.#credentialsDirectory = credentialsDirectory;
-    this.#content = readKeyFile(file, credentialsDirectory);
+    this.#content = variable ? parseKeyVariable(variable) : readKeyFile(file, credentialsDirectory);
+  }
+
+  static of({ key, keyFile }: Configuration["gossip"], credentials?: string): NodeKeys | undefined {
+    return key || keyFile ? new NodeKeys(keyFile, credentials, key) : undefined;
   }
 
   get material(): KeyFileContent {
@@ -34,7 +46,15 @@ export class NodeKeys {
 
   /** Reads the file again. On an OperatorError the previous keys stay in effect. */
   reload(): void {
+    if (this.#file === "") {
+      const fact = `the keys come from ${keyVariable}, which cannot change while the sidecar runs`;
+      throw new OperatorError("E_KEY_FILE", fact, "Restart it with the new value");
+    }
     const content = readKeyFile(this.#file, this.#credentialsDirectory);
+    if (isMountPoint(this.#file) && statSync(this.#file).nlink === 0) {
+      const fact = `the key file was replaced, but the old one is still mounted at ${this.#file}`;
+      throw new OperatorError("E_KEY_FILE", fact, "Restart the container, or mount the directory");
+    }
     if (!content.identity.equals(this.#content.identity)) {
       throw new OperatorError(
         "E_KEY_IDENTITY",

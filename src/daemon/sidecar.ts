@@ -11,9 +11,7 @@ import { KeySurvey } from "../local/key-survey.ts";
 import type { Removal } from "../local/protocol/requests.ts";
 import type { InheritedSockets } from "../local/socket/inherited-sockets.ts";
 import { StartHold } from "../local/start-hold.ts";
-import { isIpv6 } from "../net/address.ts";
 import { Driver, type DriverOptions } from "../net/driver.ts";
-import type { ChosenInterface } from "../net/interface-choice.ts";
 import { systemLookup } from "../net/seed-resolver.ts";
 import type { BootId } from "../protocol/frames.ts";
 import { clusterIdentity, type KeyMaterial, Keyring } from "../wire/keyring.ts";
@@ -45,7 +43,7 @@ import { BackingLink } from "./storage/backing-link.ts";
 import { Preload } from "./storage/preload.ts";
 import { makeSessionDisk } from "./storage/session-disk.ts";
 import { StateJobs } from "./storage/state-jobs.ts";
-import { chooseUplink, uplinkOptions } from "./uplink.ts";
+import { chooseUplink } from "./uplink.ts";
 import { readVersion } from "./version.ts";
 
 export interface Sidecar extends LocalSocketPaths {
@@ -79,18 +77,18 @@ export async function startSidecar(options: SidecarOptions): Promise<Sidecar> {
   const { configuration, credentialsDirectory, log, inherited } = options;
   const node = resolveNodeName(configuration.node, hostname());
   const { gossip, cluster, local, sessions, backing } = configuration;
-  const keys = gossip.keyFile ? new NodeKeys(gossip.keyFile, credentialsDirectory) : undefined;
+  const keys = NodeKeys.of(gossip, credentialsDirectory);
   const memory = await NetworkMemory.read(configuration, options.cacheDirectory, keys);
-  const chosen = chooseUplink(gossip, memory);
+  const uplink = await chooseUplink(gossip, memory);
   const warnings = new Warnings(log);
-  const ofNetwork = guardNetwork(gossip, chosen);
+  const ofNetwork = guardNetwork(gossip, uplink.interface);
   const { failed, onCloned } = failureByClone();
   const boot = newBootId(Date.now());
   const link = backing.url ? new BackingLink(configuration, { boot, node, keys }, log) : undefined;
-  const settled = withEviction({ configuration, node, boot, chosen, keys: keys?.material, link });
+  const settled = withEviction({ configuration, node, boot, uplink, keys: keys?.material, link });
   const isOnDisk = (): boolean => disk?.isKeeping === true;
   const hooks = { onEvent: (event: CoreEvent): void => onEvent(event), onCloned, isOnDisk };
-  const driver: Driver = new Driver(driverOptions(settled, memory, log, hooks));
+  const driver: Driver = new Driver(driverOptions(settled, log, hooks));
   const disk = makeSessionDisk(configuration, driver, keys, log);
   const sockets: LocalSockets = { apps: undefined, stats: undefined, redis: undefined };
   const survey = makeSurvey(driver, sockets, local.redisLogoutRules);
@@ -145,7 +143,8 @@ export async function startSidecar(options: SidecarOptions): Promise<Sidecar> {
   memory.start({ node, port: gossip.port, driver, holdsLock: () => disk?.holdsLock === true });
   warnings.watch(() => [...budget.warnings, ...ofNetwork, ...faultWarnings(configuration)]);
   const looking = watchHealth(sources, settled, options, [survey, memory]);
-  log.info("started", { node, cluster, socket: paths.socketPath, interface: chosen.address });
+  const { address } = uplink.interface;
+  log.info("started", { node, cluster, socket: paths.socketPath, interface: address });
   const close = once((lingers) => stop(sources, options, memory, looking, lingers));
   return { ...paths, node, failed, reloadKeys, close };
 }
@@ -270,7 +269,7 @@ interface Settled {
   readonly configuration: Configuration;
   readonly node: string;
   readonly boot: BootId;
-  readonly chosen: ChosenInterface;
+  readonly uplink: DriverOptions["uplink"];
   readonly keys: KeyMaterial | undefined;
   readonly link: BackingLink | undefined;
   readonly classify: Classifier;
@@ -287,8 +286,7 @@ function withEviction(rest: Omit<Settled, "classify" | "evictedKeys">): Settled 
 }
 
 function driverOptions(
-  { configuration, node, boot, chosen, keys, link, classify, evictedKeys }: Settled,
-  memory: NetworkMemory,
+  { configuration, node, boot, uplink, keys, link, classify, evictedKeys }: Settled,
   log: Log,
   hooks: Pick<DriverOptions, "onEvent" | "onCloned"> & { isOnDisk(): boolean },
 ): DriverOptions {
@@ -322,10 +320,9 @@ function driverOptions(
       backingStore: link,
       isOnDisk,
     },
-    uplink: uplinkOptions(gossip, chosen, memory),
+    uplink,
     seeds: {
       portDefault: gossip.port,
-      family: isIpv6(chosen.address) ? "IPv6" : "IPv4",
       lookup: systemLookup,
       onFailure: (peer, reason) => log.warn("peer_not_resolved", { peer, reason }),
     },

@@ -1,6 +1,5 @@
-import { accessSync, constants, existsSync } from "node:fs";
 import { hostname } from "node:os";
-import { dirname, resolve } from "node:path";
+import { dirname } from "node:path";
 import { OperatorError } from "../base/operator-error.ts";
 import {
   type Configuration,
@@ -9,19 +8,18 @@ import {
 } from "../configuration/configuration.ts";
 import type { ConfigurationKey } from "../configuration/configuration-schema.ts";
 import { LoopbackPort } from "../local/socket/loopback-port.ts";
-import { type SocketAccess, unusable } from "../local/socket/socket-access.ts";
-import { prepareDirectory } from "../local/socket/socket-directory.ts";
+import type { SocketAccess } from "../local/socket/socket-access.ts";
+import { checkDirectory } from "../local/socket/socket-directory.ts";
 import { findStale } from "../local/socket/socket-file.ts";
-import { daemonSocketPath } from "../local/socket/socket-path.ts";
 import { openTransport } from "../net/udp-transport.ts";
 import type { Warning } from "./health/warnings.ts";
-import { accessOf, redisPortOf } from "./local-sockets.ts";
+import { accessOf, redisPortOf, socketPathOf } from "./local-sockets.ts";
 import { guardNetwork } from "./network-guard.ts";
 import { NetworkMemory } from "./network-memory.ts";
 import { NodeKeys } from "./node-keys.ts";
 import { checkBacking } from "./storage/backing-link.ts";
 import { guardDisk } from "./storage/session-disk.ts";
-import { chooseUplink, uplinkOptions, uplinkWarnings } from "./uplink.ts";
+import { chooseUplink, uplinkWarnings } from "./uplink.ts";
 
 /** A warning, or an error that keeps a sidecar from starting. */
 export interface Finding {
@@ -40,15 +38,15 @@ export async function checkStart(
   { configuration, credentialsDirectory, cacheDirectory }: LoadedConfiguration,
   provided: readonly ConfigurationKey[] = [],
 ): Promise<Finding[]> {
-  const { node, gossip, local, sessions } = configuration;
+  const { node, gossip, local } = configuration;
   const findings: Finding[] = [];
   let keys: NodeKeys | undefined;
   const steps: (() => unknown)[] = [
     () => resolveNodeName(node, hostname()),
     () => {
-      if (gossip.keyFile) keys = new NodeKeys(gossip.keyFile, credentialsDirectory);
+      keys = NodeKeys.of(gossip, credentialsDirectory);
     },
-    () => guardDisk(sessions, gossip),
+    () => guardDisk(configuration),
     () => configuration.backing.url && checkBacking(configuration),
     async () => {
       const memory = await NetworkMemory.read(configuration, cacheDirectory, keys);
@@ -56,7 +54,7 @@ export async function checkStart(
     },
     () =>
       provided.includes("local.socket") ||
-      checkSocket(local.socket || daemonSocketPath(), accessOf(local, "socket")),
+      checkSocket(socketPathOf(local), accessOf(local, "socket")),
     () =>
       provided.includes("local.statsSocket") ||
       checkSocket(local.statsSocket, accessOf(local, "statsSocket")),
@@ -81,10 +79,10 @@ async function checkNetwork(
   memory: NetworkMemory,
   isProvided: boolean,
 ): Promise<Warning[]> {
-  const chosen = chooseUplink(gossip, memory);
-  const ofNetwork = guardNetwork(gossip, chosen);
+  const uplink = await chooseUplink(gossip, memory);
+  const ofNetwork = guardNetwork(gossip, uplink.interface);
   if (isProvided) return ofNetwork;
-  const transport = await openTransport(uplinkOptions(gossip, chosen, memory), () => {});
+  const transport = await openTransport(uplink, () => {});
   const sockets = { transport, networkTrouble: undefined };
   const warnings = [...ofNetwork, ...uplinkWarnings(gossip, sockets)];
   await transport.close();
@@ -101,13 +99,6 @@ async function checkPort(local: Configuration["local"]): Promise<void> {
 /** Accepts a missing directory if the sidecar can create it. An empty path disables the socket. */
 async function checkSocket(path: string, access: SocketAccess): Promise<void> {
   if (path === "") return;
-  let there = dirname(resolve(path));
-  while (!existsSync(there)) there = dirname(there);
-  prepareDirectory(there, access);
-  try {
-    accessSync(there, constants.W_OK);
-  } catch (cause) {
-    throw unusable(there, cause, access);
-  }
+  checkDirectory(dirname(path), access);
   await findStale(path, access);
 }

@@ -1,10 +1,12 @@
 import { networkInterfaces } from "node:os";
+import { setTimeout as delay } from "node:timers/promises";
 import { OperatorError } from "../base/operator-error.ts";
 import type { Configuration } from "../configuration/configuration.ts";
 import { isIpv4Address } from "../configuration/numeric-address.ts";
 import { isIpv6, parseAddress } from "../net/address.ts";
 import type { Driver, DriverOptions } from "../net/driver.ts";
 import {
+  alongRoutes,
   type ChosenInterface,
   chooseInterface,
   type Family,
@@ -14,7 +16,11 @@ import {
   isLoopback,
   type Preference,
   preferring,
+  type Route,
+  routableAddresses,
 } from "../net/interface-choice.ts";
+import { limits } from "../net/limits.ts";
+import { routesTo } from "../net/routes.ts";
 import type { Warning } from "./health/warnings.ts";
 import { guardNetwork } from "./network-guard.ts";
 
@@ -22,19 +28,104 @@ type Gossip = Configuration["gossip"];
 type Memory = { readonly preference: Preference | undefined };
 type Sockets = Pick<Driver, "transport" | "networkTrouble">;
 
-/** Returns the configured interface, or throws an OperatorError if it does not exist. */
-export function chooseUplink(gossip: Gossip, { preference }: Memory): ChosenInterface {
-  const interfaces = offered(gossip, preference, networkInterfaces());
-  const family = familyOf(gossip, interfaces);
-  try {
-    return chooseInterface(gossip.interface, interfaces, family);
-  } catch (error) {
-    throw family === "IPv4" && isIpv6Only(gossip.interface, interfaces) ? lacksIpv4(gossip) : error;
-  }
+const thisHost = { interfaces: networkInterfaces, routesTo, nowMs: () => performance.now() };
+
+/** Returns the driver's network options, or throws an OperatorError if no interface fits. */
+export async function chooseUplink(
+  gossip: Gossip,
+  memory: Memory,
+  host = thisHost,
+): Promise<DriverOptions["uplink"]> {
+  const choice = new UplinkChoice(gossip, memory, host);
+  return {
+    ...gossip,
+    interface: await choice.first(),
+    interfaces: host.interfaces,
+    follow: (used, all, isAlone) => choice.next(used, all, isAlone),
+  };
 }
 
-function offered(gossip: Gossip, preference: Memory["preference"], all: Interfaces): Interfaces {
-  return gossip.interface === "auto" ? preferring(preference, all) : all;
+/**
+ * Chooses the interface by the setting, then by the node's memory, and then by the routes to its
+ * peers. A platform may publish their names late, so a node asks again until it has met one.
+ */
+class UplinkChoice {
+  readonly #gossip: Gossip;
+  readonly #memory: Memory;
+  readonly #host: typeof thisHost;
+  /** It is fixed at the start, so that a node which loses its address stays with its peers. */
+  readonly #usualFamily: Family;
+  #family: Family;
+  #routes: readonly Route[] = [];
+  #lookDueMs = Number.NEGATIVE_INFINITY;
+  #isSettled = false;
+
+  constructor(gossip: Gossip, memory: Memory, host: typeof thisHost) {
+    this.#gossip = gossip;
+    this.#memory = memory;
+    this.#host = host;
+    this.#usualFamily = familyOf(gossip, this.#offered());
+    this.#family = this.#usualFamily;
+  }
+
+  async first(): Promise<ChosenInterface> {
+    const looked = this.#look(this.#offered());
+    await Promise.race([looked, delay(limits.routeWaitMs, undefined, { ref: false })]);
+    try {
+      return this.#choose();
+    } catch {
+      await looked;
+      return this.#choose();
+    }
+  }
+
+  next(used: ChosenInterface, all: Interfaces, isAlone: boolean): ChosenInterface {
+    const offered = this.#offered(all);
+    // Names may get their IPv4 addresses last. Nodes that start then use those, so the others follow.
+    this.#isSettled ||= !isAlone && isIpv6(used.address) === (this.#usualFamily === "IPv6");
+    void this.#look(offered);
+    const next = followInterface(used, this.#gossip.interface, this.#routed(offered), this.#family);
+    // A node without a key must stay on loopback even when its interface changes.
+    guardNetwork(this.#gossip, next);
+    return next;
+  }
+
+  #choose(): ChosenInterface {
+    const { interface: setting } = this.#gossip;
+    const offered = this.#offered();
+    try {
+      return chooseInterface(setting, this.#routed(offered), this.#family);
+    } catch (error) {
+      throw this.#family === "IPv4" && isIpv6Only(setting, offered)
+        ? lacksIpv4(this.#gossip)
+        : error;
+    }
+  }
+
+  async #look(offered: Interfaces): Promise<void> {
+    const { interface: setting, mode, peers } = this.#gossip;
+    if (this.#isSettled || this.#host.nowMs() < this.#lookDueMs) return;
+    const own = routableAddresses(setting, offered);
+    if (own.length < 2) return;
+    this.#lookDueMs = Number.POSITIVE_INFINITY;
+    const routes = await this.#host.routesTo(peers);
+    this.#lookDueMs = this.#host.nowMs() + limits.routeLookMs;
+    if (routes.length === 0 || this.#isSettled) return;
+    const needsIpv6 =
+      routes.every(({ host }) => isIpv6(host)) &&
+      routes.some(({ source = "" }) => own.includes(source));
+    this.#routes = routes;
+    this.#family = mode === "unicast" && needsIpv6 ? "IPv6" : this.#usualFamily;
+  }
+
+  #offered(all: Interfaces = this.#host.interfaces()): Interfaces {
+    return this.#gossip.interface === "auto" ? preferring(this.#memory.preference, all) : all;
+  }
+
+  #routed(offered: Interfaces): Interfaces {
+    const { interface: setting, peers } = this.#gossip;
+    return peers.length === 0 ? offered : alongRoutes(this.#routes, setting, offered, this.#family);
+  }
 }
 
 function lacksIpv4(gossip: Gossip): OperatorError {
@@ -49,35 +140,8 @@ function lacksIpv4(gossip: Gossip): OperatorError {
   return new OperatorError("E_INTERFACE", fact, remedy);
 }
 
-/** Returns the driver's network options, starting on the chosen interface. */
-export function uplinkOptions(
-  gossip: Gossip,
-  chosen: ChosenInterface,
-  memory: Memory,
-): DriverOptions["uplink"] {
-  return {
-    mode: gossip.mode,
-    group: gossip.group,
-    port: gossip.port,
-    interface: chosen,
-    ttl: gossip.ttl,
-    receiveBufferBytes: gossip.receiveBufferBytes,
-    faultDropRate: gossip.faultDropRate,
-    interfaces: networkInterfaces,
-    follow: (used, all) => {
-      const interfaces = offered(gossip, memory.preference, all);
-      // A node that loses its address for a while must stay in the family of its peers.
-      const family = isIpv6(chosen.address) ? "IPv6" : "IPv4";
-      const next = followInterface(used, gossip.interface, interfaces, family);
-      // A node without a key must stay on loopback even when its interface changes.
-      guardNetwork(gossip, next);
-      return next;
-    },
-  };
-}
-
 /**
- * The address family with which a node starts: that of the multicast group, or else of the
+ * The address family, unless peers have only IPv6: that of the multicast group, or else of the
  * interface. IPv4 is preferred. It is required if peers are listed by IPv4 address, so that a host
  * whose DHCP lease is late does not start where it can reach nobody.
  */

@@ -2,7 +2,9 @@ import { accessSync, constants, realpathSync, type Stats } from "node:fs";
 import { basename, dirname, join } from "node:path";
 import { OperatorError } from "../base/operator-error.ts";
 import { shellWord } from "../base/shell-word.ts";
+import { isInImage, isMountPoint } from "../files/container.ts";
 import { isTrusted } from "../files/permissions.ts";
+import { keyVariable } from "./key-file-text.ts";
 
 /** Windows has no POSIX modes and owners, so neither is checked there. */
 const hasModes = process.platform !== "win32";
@@ -17,6 +19,7 @@ export interface OpenedKeyFile {
   readonly credential: boolean;
   /** Set if the file is in a secret volume of Kubernetes; see `isInSecretVolume`. */
   readonly secretVolume?: { readonly gid: number } | undefined;
+  readonly isPlatformSecret?: boolean;
 }
 
 /** Throws OperatorError: E_KEY_FILE (no file), E_KEY_MODE (not private). */
@@ -25,7 +28,7 @@ export function requirePrivate(file: OpenedKeyFile, accepts: (owner: number) => 
   if (!found.isFile()) {
     throw new OperatorError("E_KEY_FILE", `${path} is not a regular file`, "Name a key file");
   }
-  if (!hasModes) return;
+  if (!hasModes || file.isPlatformSecret) return;
   if (!accepts(found.uid)) {
     throw new OperatorError(
       "E_KEY_MODE",
@@ -37,12 +40,26 @@ export function requirePrivate(file: OpenedKeyFile, accepts: (owner: number) => 
   const mode = (found.mode & 0o777).toString(8).padStart(4, "0");
   const remedy = file.secretVolume
     ? "Set defaultMode: 0440 on the volume and fsGroup on the pod"
-    : `Run chmod 600 ${shellWord(path)}`;
+    : remedyOfMode("600", path, keyVariable);
   throw new OperatorError(
     "E_KEY_MODE",
     `the key file ${path} is open to others than its owner (mode ${mode})`,
     `${remedy}, and change the keys if somebody may have read them`,
   );
+}
+
+/** Nobody can change a mounted file from inside a container. */
+export function remedyOfMode(change: string, path: string, variable: string): string {
+  if (!isInImage() && !isMountPoint(path)) return `Run chmod ${change} ${shellWord(path)}`;
+  return `Mount it with owner ${userId()} and mode 0400, or pass its content in ${variable}`;
+}
+
+/**
+ * Swarm and Podman mount each secret as a file of its own, root's and of mode 0444. Only that
+ * container sees it. `real` is the path of the file without links.
+ */
+export function isPlatformSecret(real: string, { mode, uid }: Stats): boolean {
+  return isTrusted(uid) && (mode & 0o222) === 0 && isMountPoint(real);
 }
 
 /**

@@ -1,3 +1,4 @@
+import { bareText } from "../base/bare-text.ts";
 import { OperatorError } from "../base/operator-error.ts";
 import { limits } from "../protocol/limits.ts";
 import { fingerprintOfKey, type KeyMaterial, keyBytes } from "../wire/keyring.ts";
@@ -35,6 +36,19 @@ export function parseKeyFile(text: string, file: string): KeyFileContent {
     open: open.map(({ key }) => key),
     olderCount: open.filter(({ at }) => at < use.at).length,
   };
+}
+
+export const keyVariable = "SESSIONCAST_GOSSIP_KEY";
+
+/** Forms and files of variables often drop the line breaks of a value, or write them as `\n`. */
+export function parseKeyVariable(value: string): KeyFileContent {
+  const text = bareText(value).replace(/(?:\\r)?\\n/g, "\n");
+  const lineStarts = /(?<!^|#\s*)(?=(?:identity|use|open)\s+[0-9a-fA-F]{64})/g;
+  return parseKeyFile(text.includes("\n") ? text : text.replace(lineStarts, "\n"), keyVariable);
+}
+
+function sourceName(file: string): string {
+  return file === keyVariable ? file : `the key file ${file}`;
 }
 
 /** Validates the whole file, and returns the lines that hold keys, in order. */
@@ -76,7 +90,7 @@ function requireOne(word: KeyWord, lines: readonly KeyLine[], file: string, reme
 function requireDistinct(lines: readonly KeyLine[], file: string): void {
   for (const [index, line] of lines.entries()) {
     for (const earlier of lines.slice(0, index)) {
-      const both = `lines ${earlier.at} and ${line.at} of the key file ${file}`;
+      const both = `lines ${earlier.at} and ${line.at} of ${sourceName(file)}`;
       if (line.key.equals(earlier.key)) throw fault(`${both} hold the same key`, "Delete one");
       if (line.word === "identity" || earlier.word === "identity") continue;
       if (sameMark(line.key, earlier.key)) {
@@ -103,13 +117,13 @@ export function showFingerprint(fingerprint: number): string {
 
 function missing(word: KeyWord, file: string): never {
   throw fault(
-    `the key file ${file} has no line of ${word}`,
+    `${sourceName(file)} has no line of ${word}`,
     "Copy the file of another node, or make a new one: sessioncast keygen",
   );
 }
 
 function place(at: number, file: string): string {
-  return `line ${at} of the key file ${file}`;
+  return `line ${at} of ${sourceName(file)}`;
 }
 
 function fault(fact: string, remedy: string): OperatorError {

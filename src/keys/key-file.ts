@@ -26,6 +26,7 @@ import { readText } from "../files/text-file.ts";
 import {
   isCredential,
   isInSecretVolume,
+  isPlatformSecret,
   mayEdit,
   remedyOfDenied,
   requirePrivate,
@@ -115,7 +116,8 @@ function readSecret(
     const found = fstatSync(descriptor);
     const credential = isCredential(real, credentialsDirectory);
     const secretVolume = isInSecretVolume(real) ? { gid: found.gid } : undefined;
-    requirePrivate({ path, found, credential, secretVolume }, accepts);
+    const origin = { credential, secretVolume, isPlatformSecret: isPlatformSecret(real, found) };
+    requirePrivate({ path, found, ...origin }, accepts);
     return { path, real, text: readWhole(path, descriptor), found };
   } finally {
     closeSync(descriptor);

@@ -2,32 +2,42 @@ import { closeSync, constants, fstatSync, openSync, realpathSync } from "node:fs
 import { OperatorError } from "../base/operator-error.ts";
 import { shellWord } from "../base/shell-word.ts";
 import { readText } from "../files/text-file.ts";
-import { isInSecretVolume, remedyOfDenied } from "./key-file-access.ts";
+import {
+  isInSecretVolume,
+  isPlatformSecret,
+  remedyOfDenied,
+  remedyOfMode,
+} from "./key-file-access.ts";
 import { limits } from "./limits.ts";
 
 const othersMask = process.platform === "win32" ? 0 : 0o007;
 
 /**
- * Reads the password of the TCP port: the file's only line, without white space around it. Apps
- * need the password, too, so the file's group may read it. Throws OperatorError: E_PASSWORD_FILE.
+ * Returns the password of the TCP port: the variable's value, or else the file's only line, without
+ * white space around it. Apps need the password, too, so the file's group may read it. Throws
+ * OperatorError: E_PASSWORD_FILE.
  */
-export function readPasswordFile(path: string): string {
-  const password = readLine(path);
+export function readPasswordFile(path: string, value = ""): string {
+  const variable = "SESSIONCAST_LOCAL_REDIS_PASSWORD";
+  const password = value ? value.trim() : readLine(path, variable);
   const min = limits.redisPasswordLengthMin;
   if (password.length >= min) return password;
-  throw unusable(path, `has fewer than ${min} characters, so local users could guess it`);
+  const fact = `has fewer than ${min} characters, so local users could guess it`;
+  if (!value) throw unusable(path, fact);
+  throw new OperatorError("E_PASSWORD_FILE", `${variable} ${fact}`, "Use openssl rand -hex 32");
 }
 
-/** Reads the password of the backing store, which others have chosen, in the same way. */
-export function readEnginePassword(path: string): string {
+/** Returns the password of the backing store, which others have chosen, in the same way. */
+export function readEnginePassword(path: string, value = ""): string | undefined {
+  if (path === "") return value.trim() || undefined;
   const remedy = "Write the password of the backing store into that file";
-  const password = readLine(path, remedy);
+  const password = readLine(path, "SESSIONCAST_BACKING_PASSWORD", remedy);
   if (password === "") throw unusable(path, "is empty", remedy);
   return password;
 }
 
-function readLine(path: string, remedy?: string): string {
-  const password = readPrivate(path, remedy)?.trim();
+function readLine(path: string, variable: string, remedy?: string): string {
+  const password = readPrivate(path, variable, remedy)?.trim();
   const max = limits.redisPasswordFileBytesMax;
   if (password === undefined) throw unusable(path, `has more than ${max} bytes`, remedy);
   if (/[\r\n]/.test(password)) throw unusable(path, "has more than one line", remedy);
@@ -36,7 +46,7 @@ function readLine(path: string, remedy?: string): string {
 }
 
 /** Checks the open descriptor and not the path, since the file could be replaced in between. */
-function readPrivate(path: string, usualRemedy: string | undefined): string | undefined {
+function readPrivate(path: string, variable: string, usualRemedy?: string): string | undefined {
   let descriptor: number | undefined;
   try {
     const real = realpathSync(path);
@@ -44,9 +54,10 @@ function readPrivate(path: string, usualRemedy: string | undefined): string | un
     descriptor = openSync(real, constants.O_RDONLY | (constants.O_NONBLOCK ?? 0));
     const found = fstatSync(descriptor);
     if (!found.isFile()) throw unusable(path, "is not a regular file", "Name a file");
-    // Only the containers that mount a secret of Kubernetes see it, whatever its mode is.
-    if ((found.mode & othersMask) !== 0 && !isInSecretVolume(real)) {
-      throw unusable(path, "is open to all users of this host", `Run chmod o= ${shellWord(path)}`);
+    // Only the containers that mount a secret see it, whatever its mode is.
+    const isSecret = isInSecretVolume(real) || isPlatformSecret(real, found);
+    if ((found.mode & othersMask) !== 0 && !isSecret) {
+      throw unusable(path, "is open to all users of this host", remedyOfMode("o=", path, variable));
     }
     return readText(descriptor, limits.redisPasswordFileBytesMax);
   } catch (cause) {

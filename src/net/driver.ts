@@ -193,7 +193,10 @@ export class Driver implements Outbox {
   }
 
   unicast(address: Address, frames: readonly Frame[]): void {
-    this.#uplink?.unicast(address, this.#encode(frames));
+    const bytes = this.#encode(frames);
+    const first = frames[0];
+    if (first?.tag === Tag.heartbeat && first.hello) this.#watchGreeting(bytes, address);
+    this.#uplink?.unicast(address, bytes);
     this.#sent();
   }
 
@@ -220,6 +223,14 @@ export class Driver implements Outbox {
       this.wake();
     }).then(() => this.#uplink?.close());
     return this.#closing;
+  }
+
+  /** NAT rewrites the source, so only the greeting itself tells which address has led back here. */
+  #watchGreeting(bytes: Buffer, address: Address): void {
+    this.#gate.expectEcho(bytes, () => {
+      this.replica.discovery.seeds.noteOwn(address);
+      this.wake();
+    });
   }
 
   #lookUp(names: readonly string[]): void {

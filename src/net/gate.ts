@@ -1,3 +1,4 @@
+import { lru } from "../base/lru.ts";
 import type { Now } from "../base/now.ts";
 import type { Prng } from "../base/prng.ts";
 import { TokenBucket } from "../base/token-bucket.ts";
@@ -39,7 +40,7 @@ export type GateReject =
   | "twins_throttled";
 
 /**
- * The result of the checks. `own`: this node had sent the datagram to the group. `cloned`: another
+ * The result of the checks. `own`: this node had sent the datagram itself. `cloned`: another
  * process seals under this node's boot id. `twin`: another process seals under a peer's boot id.
  */
 export type Passage = "taken" | "own" | "cloned" | "twin" | GateReject;
@@ -65,6 +66,7 @@ export class Gate {
   readonly #receiver: Receiver;
   readonly #twins = new TokenBucket(limits.twinOpensPerSecond / 1_000, limits.twinOpensPerSecond);
   readonly #unproven: UnprovenThrottle;
+  readonly #echoes = lru<number, () => void>(limits.greetingsKeptMax);
 
   constructor(codec: DatagramCodec, receiver: Receiver, prng: Prng) {
     this.#codec = codec;
@@ -80,6 +82,12 @@ export class Gate {
   /** The process stood still. */
   resumed(): void {
     this.#unproven.resumed();
+  }
+
+  /** Calls `onEcho` if this datagram, which the node is about to send by unicast, comes back. */
+  expectEcho(bytes: Buffer, onEcho: () => void): void {
+    const header = this.#codec.readHeader(bytes);
+    if (typeof header !== "string") this.#echoes.set(header.counter, onEcho);
   }
 
   /** `source`: undefined if nobody can be answered there. */
@@ -120,7 +128,11 @@ export class Gate {
   #takeOwn(came: Came, via: Via): Passage {
     const echo = this.#codec.echo(came.header, came.bytes);
     if (echo === "other") return this.#suspect("cloned", came);
-    return echo === "echo" && via === "multicast" ? "own" : this.#refuse("replayed");
+    if (echo === "again") return this.#refuse("replayed");
+    if (via === "multicast") return "own";
+    const onEcho = this.#echoes.get(came.header.counter);
+    onEcho?.();
+    return onEcho ? "own" : this.#refuse("replayed");
   }
 
   /**

@@ -1,6 +1,6 @@
 import type { NetworkInterfaceInfo } from "node:os";
 import { OperatorError } from "../base/operator-error.ts";
-import { canonicalHost, isIpv6 } from "./address.ts";
+import { canonicalHost, isInSubnet, isIpv6 } from "./address.ts";
 
 export interface ChosenInterface {
   readonly name: string;
@@ -41,6 +41,54 @@ export function preferring(preference: Preference | undefined, interfaces: Inter
   return Object.fromEntries(all.filter(([name]) => linkOf(name) === preference.link));
 }
 
+/** A peer's address, and the address from which this host would send there, if it can. */
+export interface Route {
+  readonly host: string;
+  readonly source: string | undefined;
+}
+
+/**
+ * Hides the subnets that lead to no peer. If the list has this host itself, that entry decides,
+ * since peers will send there. Without a route, it hides the links that have no routable address.
+ */
+export function alongRoutes(
+  routes: readonly Route[],
+  setting: string,
+  interfaces: Interfaces,
+  family: Family,
+): Interfaces {
+  const meant = meantBy(setting, interfaces, family);
+  for (const some of [routes.filter(({ host, source }) => host === source), routes]) {
+    const sources = meant.filter(({ address }) => some.some(({ source }) => source === address));
+    if (sources.length === 0) continue;
+    const subnetsOf = (name: string) =>
+      interfaces[name]?.filter(({ cidr }) =>
+        sources.some(({ address }) => isInSubnet(address, cidr ?? "")),
+      );
+    const near = meant.filter(({ name }) =>
+      sources.some((each) => linkOf(each.name) === linkOf(name)),
+    );
+    return Object.fromEntries(near.map(({ name }) => [name, subnetsOf(name)]));
+  }
+  const routable = meant.filter(({ address }) => isRoutable(address));
+  if (routable.length === 0) return interfaces;
+  return Object.fromEntries(routable.map(({ name }) => [name, interfaces[name]]));
+}
+
+/** The addresses that `auto` or the name of an interface may stand for. */
+function meantBy(setting: string, interfaces: Interfaces, family: Family): Candidate[] {
+  const links = linksOf(interfaces);
+  return candidatesOf(interfaces, family).filter(({ name, internal }) =>
+    setting === "auto" ? !internal && links.includes(linkOf(name)) : name === setting,
+  );
+}
+
+/** Those of them, in both families, that are valid beyond their link. */
+export function routableAddresses(setting: string, interfaces: Interfaces): string[] {
+  const all = [...meantBy(setting, interfaces, "IPv4"), ...meantBy(setting, interfaces, "IPv6")];
+  return all.map(({ address }) => address).filter(isRoutable);
+}
+
 /** Whether `auto` could choose this interface. */
 export function isNetwork({ link, host }: Preference, interfaces: Interfaces): boolean {
   const choices = choicesOf(interfaces, isIpv6(host) ? "IPv6" : "IPv4");
@@ -57,8 +105,8 @@ export function linkAt(host: string, interfaces: Interfaces): string | undefined
 /**
  * Chooses the interface. Multicast always leaves through one. The kernel would take the one with
  * the default route, which on a host with several networks is often wrong, and nobody notices. The
- * choices are `loopback`, `auto` (the only network, or an error that lists them), a name or an
- * address. If an interface has several IPv6 addresses, one that is valid beyond its link goes
+ * choices are `loopback`, `auto` (the only network, or an error that lists them), a name, a subnet
+ * or an address. If an interface has several IPv6 addresses, one that is valid beyond its link goes
  * first.
  */
 export function chooseInterface(
@@ -68,7 +116,7 @@ export function chooseInterface(
 ): ChosenInterface {
   const candidates = candidatesOf(interfaces, family);
   const list = candidates.map(({ name, address }) => `${name} (${address})`).join(", ");
-  const remedy = "Name one of them in gossip.interface or with --interface";
+  const remedy = "Name one of them, or its subnet, in gossip.interface or with --interface";
   if (setting === "loopback") {
     const loopback = candidates.find((candidate) => candidate.loopback);
     const address = family === "IPv4" ? "127.0.0.1" : "::1";
@@ -86,7 +134,10 @@ export function chooseInterface(
   const host = canonicalHost(setting);
   const named =
     candidates.find(({ name }) => name === setting) ??
-    candidates.find(({ address }) => address === host || address.split("%")[0] === host);
+    candidates.find(({ address }) => address === host || address.split("%")[0] === host) ??
+    oldest(
+      candidates.filter(({ address }) => /\/\d+$/.test(setting) && isInSubnet(address, setting)),
+    );
   if (named !== undefined) return chosen(named);
   throw new OperatorError(
     "E_INTERFACE",
@@ -126,14 +177,8 @@ export function followInterface(
  * do not count: every interface has one of IPv6, and some IPv6 pods get one of IPv4 for egress.
  */
 export function isIpv6Only(setting: string, interfaces: Interfaces): boolean {
-  const links = linksOf(interfaces);
-  const has = (family: Family) =>
-    candidatesOf(interfaces, family).some(({ name, address, internal }) => {
-      const isMeant =
-        setting === "auto" ? !internal && links.includes(linkOf(name)) : name === setting;
-      return isMeant && isRoutable(address);
-    });
-  return has("IPv6") && !has("IPv4");
+  const all = routableAddresses(setting, interfaces);
+  return all.length > 0 && all.every(isIpv6);
 }
 
 /** The interface of an address. Linux shows further addresses of one interface as "eth0:1". */
@@ -161,7 +206,9 @@ function withoutAdded(interfaces: Interfaces): Interfaces {
 /** The addresses among which `auto` chooses, one for each interface. */
 function choicesOf(interfaces: Interfaces, family: Family): Candidate[] {
   const candidates = candidatesOf(interfaces, family);
-  return linksOf(interfaces).flatMap((link) => ownAddress(link, candidates) ?? []);
+  return linksOf(interfaces).flatMap(
+    (link) => oldest(candidates.filter(({ name }) => linkOf(name) === link)) ?? [],
+  );
 }
 
 /** The interfaces among which `auto` chooses. */
@@ -177,8 +224,7 @@ function linksOf(interfaces: Interfaces): string[] {
  * The oldest address of an interface, since a later one may float between hosts. Linux lists it
  * first for IPv4, and last for IPv6.
  */
-function ownAddress(link: string, candidates: readonly Candidate[]): Candidate | undefined {
-  const all = candidates.filter(({ name }) => linkOf(name) === link);
+function oldest(all: Candidate[]): Candidate | undefined {
   if (all.some(({ address }) => isIpv6(address))) all.reverse();
   return all.find(({ address }) => isRoutable(address)) ?? all[0];
 }

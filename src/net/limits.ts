@@ -15,6 +15,13 @@ export const limits = {
   neighbourPortsMax: 16,
   /** How often a node checks whether its interface has changed. */
   interfaceLookMs: 1_000,
+  /** For how many entries of `gossip.peers` a node looks up the route, and how often. */
+  routesMax: 16,
+  routeLookMs: 3_000,
+  /** How long a start waits for those routes, if it can choose an interface without them. */
+  routeWaitMs: 1_000,
+  /** How many of its last greetings a node recognises if they come back. */
+  greetingsKeptMax: 1_024,
   /** For how many addresses a node remembers whether they are on its network. */
   originsKeptMax: 1_024,
   /** How often the shell asks which names are due. */

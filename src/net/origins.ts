@@ -1,6 +1,6 @@
 import { lru } from "../base/lru.ts";
 import type { Address } from "../core/outbox.ts";
-import { isIpv6, parseAddress } from "./address.ts";
+import { isInSubnet, parseAddress } from "./address.ts";
 import { type ChosenInterface, type Interfaces, isLoopback, linkOf } from "./interface-choice.ts";
 import { limits } from "./limits.ts";
 
@@ -16,7 +16,6 @@ export class Origins {
   readonly #isLocal: boolean;
   readonly #link: string;
   readonly #hosts = new Set<string>();
-  /** The prefixes of the networks, as bits. */
   readonly #networks: string[] = [];
   readonly #otherNetworks: string[] = [];
   /** The answers for addresses that were asked about. */
@@ -29,10 +28,9 @@ export class Origins {
     for (const [name, addresses] of Object.entries(interfaces)) {
       for (const { address, cidr, internal } of addresses ?? []) {
         this.#hosts.add(address);
-        const length = Number(cidr?.split("/")[1] ?? 0);
-        if (length === 0 || internal) continue;
+        if (!cidr || cidr.endsWith("/0") || internal) continue;
         const networks = linkOf(name) === this.#link ? this.#networks : this.#otherNetworks;
-        networks.push(bitsOf(address).slice(0, familyMark + length));
+        networks.push(cidr);
       }
     }
   }
@@ -63,8 +61,7 @@ export class Origins {
     const [address = "", link] = host.split("%");
     // Every link has these addresses, and the system says which link it was.
     if (link !== undefined) return link !== this.#link;
-    const bits = bitsOf(address);
-    const isIn = (network: string) => bits.startsWith(network);
+    const isIn = (network: string) => isInSubnet(address, network);
     return !this.#networks.some(isIn) && this.#otherNetworks.some(isIn);
   }
 
@@ -72,23 +69,4 @@ export class Origins {
     const [address = ""] = host.split("%");
     return isLoopback(address) || this.#hosts.has(address);
   }
-}
-
-/** The characters of `bitsOf` that tell the family. */
-const familyMark = 2;
-
-/** The bits of an address as the system writes it, after the mark of its family. */
-function bitsOf(address: string): string {
-  if (!isIpv6(address)) {
-    const octets = address.split(".");
-    return `4 ${octets.map((octet) => binary(Number(octet), 8)).join("")}`;
-  }
-  const [head = [], tail = []] = address.split("::").map((part) => part.split(":").filter(Boolean));
-  const zeros = Array.from({ length: 8 - head.length - tail.length }, () => "0");
-  const groups = [...head, ...zeros, ...tail];
-  return `6 ${groups.map((group) => binary(Number.parseInt(group, 16), 16)).join("")}`;
-}
-
-function binary(value: number, bits: number): string {
-  return value.toString(2).padStart(bits, "0");
 }

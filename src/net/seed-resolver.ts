@@ -1,11 +1,10 @@
-import { lookup } from "node:dns";
+import { lookup } from "node:dns/promises";
 import type { Address } from "../core/outbox.ts";
 import { canonicalHost, formatAddress, isIpv6, parseAddress, readHostPort } from "./address.ts";
 import { type Family, isLoopback } from "./interface-choice.ts";
 
 export interface SeedResolverOptions {
   readonly portDefault: number;
-  readonly family: Family;
   /** Returns all addresses of a name; rejects if there are none. */
   readonly lookup: (name: string, family: Family) => Promise<readonly string[]>;
   /** Called once for each name that fails, until it has been resolved again. */
@@ -41,7 +40,9 @@ export class SeedResolver {
   }
 
   async #addressesOf(peer: string, own: Address): Promise<Address[]> {
-    const { family, portDefault } = this.#options;
+    const { portDefault } = this.#options;
+    const self = parseAddress(own);
+    const family = isIpv6(self.host) ? "IPv6" : "IPv4";
     const { host, port } = readHostPort(peer, portDefault) ?? { host: peer, port: portDefault };
     const literal = isIpv6(host) ? "IPv6" : /^[\d.]+$/.test(host) ? "IPv4" : undefined;
     if (literal === family) return [formatAddress(canonicalHost(host), port)];
@@ -49,19 +50,17 @@ export class SeedResolver {
     this.counters.lookups += 1;
     const hosts = await this.#options.lookup(host, family);
     // Debian and Ubuntu resolve a host's own name to 127.0.1.1, where this node does not listen.
-    const self = parseAddress(own);
     const isOwn = (found: string) =>
       isLoopback(found) && !isLoopback(self.host) && port === self.port;
     return hosts.map((found) => (isOwn(found) ? own : formatAddress(found, port)));
   }
 }
 
-/** Resolves names as the system does, /etc/hosts included. */
-export function systemLookup(name: string, family: Family): Promise<readonly string[]> {
-  return new Promise((resolve, reject) => {
-    lookup(name, { all: true, family: family === "IPv4" ? 4 : 6 }, (error, addresses) => {
-      if (error === null) resolve(addresses.map(({ address }) => address));
-      else reject(error);
-    });
+/** Resolves names as the system does, /etc/hosts included. The default is both families. */
+export async function systemLookup(name: string, family?: Family): Promise<readonly string[]> {
+  const found = await lookup(name, {
+    all: true,
+    family: family ? { IPv4: 4, IPv6: 6 }[family] : 0,
   });
+  return found.map(({ address }) => address);
 }

@@ -21,7 +21,11 @@ export interface UplinkOptions extends TransportOptions {
   /** Returns the interfaces that the host has at present. */
   readonly interfaces: () => Interfaces;
   /** Chooses the interface to use after the last one; throws an OperatorError if there is none. */
-  readonly follow: (used: ChosenInterface, interfaces: Interfaces) => ChosenInterface;
+  readonly follow: (
+    used: ChosenInterface,
+    interfaces: Interfaces,
+    isAlone: boolean,
+  ) => ChosenInterface;
   /** The sockets were opened anew, possibly at another address. */
   readonly onMoved: (address: Address) => void;
 }
@@ -139,7 +143,7 @@ export class Uplink implements Transport {
   async #look(isAlone: boolean): Promise<void> {
     try {
       const interfaces = this.#options.interfaces();
-      const next = this.#options.follow(this.#interface, interfaces);
+      const next = this.#options.follow(this.#interface, interfaces, isAlone);
       this.#origins = new Origins(next, interfaces, this.#options.ttl);
       const index = indexOf(next);
       const isOpen = this.#transport !== undefined && index === this.#index;

@@ -4,7 +4,7 @@ import { once } from "node:events";
 import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import type { LoadedConfiguration } from "../../configuration/configuration.ts";
+import { hasKey, type LoadedConfiguration } from "../../configuration/configuration.ts";
 import { daemonSocketPath } from "../../local/socket/socket-path.ts";
 import { probeState } from "../../local/socket/socket-probe.ts";
 
@@ -16,7 +16,7 @@ import { probeState } from "../../local/socket/socket-probe.ts";
 export async function isolated(loaded: LoadedConfiguration): Promise<LoadedConfiguration> {
   const { configuration, origins } = loaded;
   const { gossip, local } = configuration;
-  const joins = gossip.keyFile !== "" || gossip.peers.length > 0 || gossip.insecurePlaintext;
+  const joins = hasKey(gossip) || gossip.peers.length > 0 || gossip.insecurePlaintext;
   if (joins || origins.cluster !== "default") return loaded;
   const isTaken = origins["local.socket"] === "default" && (await probeState(daemonSocketPath()));
   const own = {

@@ -123,8 +123,8 @@ function describeGossip({ mode, group, port, peers }: Configuration["gossip"]): 
   return mode === "unicast" ? `port ${port}, ${count(peers.length, "peer")}` : `${group}:${port}`;
 }
 
-function describeSealing({ keyFile, insecurePlaintext }: Configuration["gossip"]): string {
-  if (keyFile !== "") return `sealed with the keys in ${keyFile}`;
+function describeSealing({ key, keyFile, insecurePlaintext }: Configuration["gossip"]): string {
+  if (key || keyFile) return `sealed with the keys in ${keyFile || "gossip.key"}`;
   return insecurePlaintext
     ? "NOT SEALED, not even on a network"
     : "not sealed, on this machine only";

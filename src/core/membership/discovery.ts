@@ -152,7 +152,7 @@ export class Discovery {
   /** The addresses that have been listed since `sinceMs`, and where no member is known. */
   unanswered(sinceMs = Number.POSITIVE_INFINITY): Address[] {
     const met = [...this.#parts.peers.all()].filter(({ wasUp }) => wasUp);
-    const answered = new Set(met.map(({ address }) => address));
+    const answered = new Set([...met.map(({ address }) => address), ...this.seeds.own]);
     return [...this.seeds.listed].flatMap(([address, listedMs]) =>
       listedMs <= sinceMs && !answered.has(address) ? [address] : [],
     );

@@ -16,6 +16,7 @@ interface Lookup {
 export class Seeds {
   readonly #lookups = new Map<string, Lookup>();
   #listed = new Map<Address, number>();
+  readonly #own = new Set<Address>();
 
   constructor(names: readonly string[]) {
     const startedMs = Number.NEGATIVE_INFINITY;
@@ -31,6 +32,18 @@ export class Seeds {
   /** The addresses of all names, each with the time since which it has been listed. */
   get listed(): ReadonlyMap<Address, number> {
     return this.#listed;
+  }
+
+  /**
+   * A greeting to this address has come back, as through a published port. The address stays listed
+   * and is still greeted, since a balancer there may lead to another node next time.
+   */
+  noteOwn(address: Address): void {
+    if (this.#listed.has(address)) this.#own.add(address);
+  }
+
+  get own(): ReadonlySet<Address> {
+    return this.#own;
   }
 
   /** The names whose last lookup failed, or whose first one has not ended. */
@@ -61,6 +74,7 @@ export class Seeds {
     const all = new Set([...this.#lookups.values()].flatMap((each) => each.addresses));
     const kept = [...all].slice(0, limits.seedsMax);
     this.#listed = new Map(kept.map((address) => [address, this.#listed.get(address) ?? nowMs]));
+    for (const address of this.#own) if (!this.#listed.has(address)) this.#own.delete(address);
     return true;
   }
 }

@@ -24,7 +24,7 @@ const remedies: Readonly<Record<Cause, string>> = {
     "be fetched: change the script, or keep that part of the app on Redis",
   password:
     "for a wrong or missing password: give apps the user default, and the password that " +
-    "local.redisPasswordFile had when this node started",
+    "local.redisPassword or local.redisPasswordFile had when this node started",
 };
 
 export class RefusalWarnings {

@@ -11,7 +11,7 @@ import {
 import { limits as bridgeLimits } from "../../backing/limits.ts";
 import type { Loss } from "../../backing/marks.ts";
 import { OperatorError } from "../../base/operator-error.ts";
-import type { Configuration } from "../../configuration/configuration.ts";
+import { type Configuration, hasKey } from "../../configuration/configuration.ts";
 import type { BackingStore } from "../../core/backing/backing-store.ts";
 import { whyNoIoredis } from "../../files/ioredis-version.ts";
 import { programFile } from "../../files/program-files.ts";
@@ -188,7 +188,7 @@ export class BackingLink implements BackingStore {
 export function checkBacking({ backing, gossip }: Configuration): EngineOptions {
   const address = readEngineUrl(backing.url);
   if (typeof address === "string") throw new Error("backing.url was checked when it was read");
-  if (gossip.keyFile === "") {
+  if (!hasKey(gossip)) {
     throw unusable(
       "a backing store needs a key to encrypt sessions, and there is none",
       "Make one with sessioncast keygen, and start the sidecar with --key-file",
@@ -199,7 +199,7 @@ export function checkBacking({ backing, gossip }: Configuration): EngineOptions 
   if (backing.caFile !== "" && !address.hasTls) {
     throw unusable("backing.caFile is set, but backing.url has no TLS", "Begin it with rediss://");
   }
-  const password = backing.passwordFile ? readEnginePassword(backing.passwordFile) : undefined;
+  const password = readEnginePassword(backing.passwordFile, backing.password);
   return { ...address, password, ca: backing.caFile ? readAuthorities(backing.caFile) : undefined };
 }
 

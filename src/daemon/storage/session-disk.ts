@@ -1,7 +1,7 @@
 import { existsSync } from "node:fs";
 import { join } from "node:path";
 import { OperatorError } from "../../base/operator-error.ts";
-import type { Configuration } from "../../configuration/configuration.ts";
+import { type Configuration, hasKey } from "../../configuration/configuration.ts";
 import type { ScannedBlock } from "../../disk/block-scanner.ts";
 import { BlockOpener, BlockSealer, newSalt } from "../../disk/block-seal.ts";
 import { Directory } from "../../disk/directory.ts";
@@ -12,8 +12,10 @@ import { HistoryFile } from "../../disk/history-file.ts";
 import { limits } from "../../disk/limits.ts";
 import { MemberFile } from "../../disk/member-file.ts";
 import { type FileReport, lastBlocks, readFiles } from "../../disk/restore.ts";
+import { isInImage } from "../../files/container.ts";
 import { defaultKeyFile } from "../../keys/key-file.ts";
 import type { SocketAccess } from "../../local/socket/socket-access.ts";
+import { checkDirectory } from "../../local/socket/socket-directory.ts";
 import type { SocketPath } from "../../local/socket/socket-file.ts";
 import { holdSocketLock } from "../../local/socket/socket-lock.ts";
 import type { Driver } from "../../net/driver.ts";
@@ -37,6 +39,7 @@ import type { NodeKeys } from "../node-keys.ts";
 
 export interface SessionDiskOptions {
   readonly path: string;
+  readonly access: SocketAccess;
   readonly flushMs: number;
   readonly driver: Driver;
   readonly cluster: ClusterIdentity;
@@ -214,7 +217,7 @@ export class SessionDisk {
   }
 
   async #open(): Promise<void> {
-    const { driver, path } = this.#options;
+    const { driver, path, access } = this.#options;
     let lock: SocketPath | undefined;
     let refused: OperatorError | undefined;
     try {
@@ -348,25 +351,24 @@ export class SessionDisk {
   }
 }
 
-const access: SocketAccess = {
-  mode: 0o600,
-  directoryMode: 0o700,
-  insecureDirectory: undefined,
-  key: "sessions.directory",
-};
+function accessOf({ local: { insecureDirectory } }: Configuration): SocketAccess {
+  return { mode: 0o600, directoryMode: 0o700, insecureDirectory, key: "sessions.directory" };
+}
 
-/** Returns undefined if sessions are not kept on disk. Throws OperatorError (E_DISK_KEY). */
+/** Returns undefined if sessions are not kept on disk. Throws as `guardDisk` does. */
 export function makeSessionDisk(
-  { cluster, sessions, gossip }: Configuration,
+  configuration: Configuration,
   driver: Driver,
   keys: NodeKeys | undefined,
   log: Log,
 ): SessionDisk | undefined {
-  guardDisk(sessions, gossip);
+  const { cluster, sessions } = configuration;
+  guardDisk(configuration);
   if (sessions.directory === "" || keys === undefined) return undefined;
   const { material } = keys;
   return new SessionDisk({
     path: sessions.directory,
+    access: accessOf(configuration),
     flushMs: sessions.flushMs,
     driver,
     cluster: clusterIdentity(cluster, material.identity),
@@ -375,12 +377,15 @@ export function makeSessionDisk(
   });
 }
 
-/** Refuses a directory without a key, since sessions are bearer secrets and must be encrypted. */
-export function guardDisk(
-  { directory }: Pick<Configuration["sessions"], "directory">,
-  { keyFile }: Pick<Configuration["gossip"], "keyFile">,
-): void {
-  if (directory === "" || keyFile !== "") return;
+/**
+ * Refuses a directory without a key, since sessions are bearer secrets and must be encrypted. The
+ * image also refuses one that it cannot use: unlike a server, a container gets no volume later.
+ */
+export function guardDisk(configuration: Configuration): void {
+  const { directory } = configuration.sessions;
+  if (directory === "") return;
+  if (isInImage()) checkDirectory(directory, accessOf(configuration));
+  if (hasKey(configuration.gossip)) return;
   throw new OperatorError(
     "E_DISK_KEY",
     `sessions.directory is ${directory}, and there is no key to seal its files with`,

@@ -1,6 +1,15 @@
-import { lstatSync, mkdirSync, readlinkSync, realpathSync, type Stats } from "node:fs";
+import {
+  accessSync,
+  constants,
+  existsSync,
+  lstatSync,
+  mkdirSync,
+  readlinkSync,
+  realpathSync,
+  type Stats,
+} from "node:fs";
 import { tmpdir } from "node:os";
-import { isAbsolute, join, resolve, sep } from "node:path";
+import { dirname, isAbsolute, join, resolve, sep } from "node:path";
 import { codeOf } from "../../base/error-code.ts";
 import { OperatorError } from "../../base/operator-error.ts";
 import { isTrusted, makeWithMode } from "../../files/permissions.ts";
@@ -38,6 +47,18 @@ export function prepareDirectory(directory: string, access: SocketAccess): void 
     }
     shared ||= isWorldWritable(found);
     at = part;
+  }
+}
+
+/** Throws unless this user can write to the directory, or create it. Nothing is created. */
+export function checkDirectory(directory: string, access: SocketAccess): void {
+  let there = resolve(directory);
+  while (!existsSync(there)) there = dirname(there);
+  prepareDirectory(there, access);
+  try {
+    accessSync(there, constants.W_OK);
+  } catch (cause) {
+    throw unusable(there, cause, access);
   }
 }
 
@@ -83,15 +104,12 @@ function requireOurs(part: string, found: Stats, shared: boolean, access: Socket
     if (!ours) throw refused(part, "is a symbolic link of another user", access);
   } else if (!found.isDirectory()) throw refused(part, "is not a directory", access);
   else if (shared && !ours) throw refused(part, "belongs to another user", access);
-  else if (isWorldWritable(found) && !isSticky(found) && access.insecureDirectory !== true) {
-    const { key, insecureDirectory } = access;
-    const choice =
-      ", or local.insecureDirectory where all who could do it may use the socket anyway";
+  else if (isWorldWritable(found) && !isSticky(found) && !access.insecureDirectory) {
     throw new OperatorError(
       "E_SOCKET_DIRECTORY",
       `everybody may replace what is in ${part}`,
-      `Take that right away (chmod o-w), or set ${key} to a path in a directory of your own` +
-        (insecureDirectory === undefined ? "" : choice),
+      `Take that right away (chmod o-w), or set ${access.key} to a path in a directory of your own` +
+        ", or local.insecureDirectory where all who could do it may use the socket anyway",
     );
   }
 }

@@ -15,21 +15,21 @@ export interface PathContext {
   readonly temporaryDirectory: string;
 }
 
-const systemDirectory = "/run/sessioncast";
+export const systemDirectory = "/run/sessioncast";
 const fileName = "sessioncast.sock";
+export const systemPath = join(systemDirectory, fileName);
 
 /** A sidecar's default path: the first candidate whose directory this user can own. */
 export function daemonSocketPath(context = processContext()): string {
   const { environment, userId } = context;
   const explicit = environment.SESSIONCAST_SOCKET;
   if (explicit) return expandPath(explicit);
-  const ofSystem = join(systemDirectory, fileName);
-  if (userId === 0) return ofSystem;
+  if (userId === 0) return systemPath;
   const ofSession = sessionPath(environment);
   if (ofSession !== undefined) return ofSession;
   // A service manager may have made the directory for the service's own user.
   const ownsSystem = userId !== undefined && ownerOf(systemDirectory) === userId;
-  return ownsSystem ? ofSystem : temporaryPath(context);
+  return ownsSystem ? systemPath : temporaryPath(context);
 }
 
 /**
@@ -46,12 +46,12 @@ export function clientSocketPath(context = processContext()): string {
   if (path !== temporaryPath(context) || isOwn(dirname(path), context)) return path;
   // Another user could create this temporary directory in order to receive sessions. Only root can
   // create the system's directory.
-  return join(systemDirectory, fileName);
+  return systemPath;
 }
 
 export function socketCandidates(context = processContext()): string[] {
   const ofSession = sessionPath(context.environment);
-  const others = [join(systemDirectory, fileName), temporaryPath(context)];
+  const others = [systemPath, temporaryPath(context)];
   return ofSession === undefined ? others : [ofSession, ...others];
 }
 

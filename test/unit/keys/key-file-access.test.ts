@@ -1,5 +1,13 @@
 import assert from "node:assert/strict";
-import { chmodSync, mkdirSync, mkdtempSync, rmSync, symlinkSync, writeFileSync } from "node:fs";
+import {
+  chmodSync,
+  mkdirSync,
+  mkdtempSync,
+  realpathSync,
+  rmSync,
+  symlinkSync,
+  writeFileSync,
+} from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { after, describe, test } from "node:test";
@@ -44,7 +52,7 @@ describe("permissions of systemd credentials", { skip: windows }, () => {
 });
 
 test("a credential must be directly in the directory that the environment names", () => {
-  const root = mkdtempSync(join(tmpdir(), "sessioncast-credentials-"));
+  const root = realpathSync(mkdtempSync(join(tmpdir(), "sessioncast-credentials-")));
   after(() => rmSync(root, { recursive: true, force: true }));
   const [directory, deeper, other] = ["d", "d/deeper", "other"].map((name) => join(root, name));
   assert(directory !== undefined && deeper !== undefined && other !== undefined);

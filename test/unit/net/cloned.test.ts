@@ -1,4 +1,6 @@
 import assert from "node:assert/strict";
+import { createSocket } from "node:dgram";
+import { once } from "node:events";
 import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
@@ -59,7 +61,6 @@ async function startDriver(t: TestContext, boot: BootId, greets: Address[]): Pro
     },
     seeds: {
       portDefault: 1,
-      family: "IPv4",
       lookup: async (name) => [name],
       onFailure: () => {},
     },
@@ -123,4 +124,21 @@ test("a clone exits with E_CLONED once it hears the original, which keeps runnin
   await until(() => witness.driver.rejects.too_short === 1);
   const { phase } = witness.driver.replica.peers.get(boot) ?? {};
   assert.equal(phase, "ready", "it does not even take its leave");
+});
+
+test("a node that gets its own greeting from another address waits for nobody at the greeted one", async (t) => {
+  const open = async () => {
+    const socket = createSocket("udp4");
+    t.after(() => socket.close());
+    await once(socket.bind(0, host), "listening");
+    return { socket, address: `${host}:${socket.address().port}` };
+  };
+  const [published, absent] = [await open(), await open()];
+  published.socket.on("message", (bytes, { port }) => absent.socket.send(bytes, port, host));
+  const greets = [published.address, absent.address];
+  const { driver, wasCloned } = await startDriver(t, "00000000bbbb00000000000b", greets);
+  await until(() => (driver.transport?.counters.received ?? 0) >= 2);
+  assert.deepEqual(driver.replica.discovery.unanswered(), [absent.address]);
+  assert.deepEqual(driver.rejects, {});
+  assert.equal(wasCloned(), false);
 });

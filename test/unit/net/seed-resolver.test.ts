@@ -1,6 +1,5 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import type { Family } from "../../../src/net/interface-choice.ts";
 import { SeedResolver, systemLookup } from "../../../src/net/seed-resolver.ts";
 
 const own = "10.0.0.9:7";
@@ -11,10 +10,9 @@ class Names {
   readonly asked: string[] = [];
   readonly failures: string[] = [];
 
-  resolver(family: Family = "IPv4"): SeedResolver {
+  resolver(): SeedResolver {
     return new SeedResolver({
       portDefault: 7,
-      family,
       lookup: async (name) => {
         this.asked.push(name);
         const addresses = this.records.get(name);
@@ -59,7 +57,7 @@ test("a name that fails is reported once, until it has been resolved again", asy
 
 test("an address of the other IP family fails without a lookup", async () => {
   const names = new Names();
-  const resolver = names.resolver("IPv6");
+  const resolver = names.resolver();
   const peers = ["10.0.0.1", "0::1", "[FD00::1]:9"];
   const found = await Promise.all(peers.map((peer) => resolver.resolve(peer, "[fd00::9]:7")));
   assert.deepEqual(found, [undefined, ["[::1]:7"], ["[fd00::1]:9"]]);

@@ -49,7 +49,8 @@ async function sidecarOf(given: Given): Promise<Endpoint> {
   const { Endpoint } = await import("../../../migration/endpoint.ts");
   if (!isUrl(place)) return new Endpoint(engineAt("redis://localhost"), place);
   const options = engineAt(place, file);
-  return new Endpoint(options, options.hosts[0]);
+  const password = process.env.SESSIONCAST_LOCAL_REDIS_PASSWORD?.trim() || options.password;
+  return new Endpoint({ ...options, password }, options.hosts[0]);
 }
 
 const onlyFirstDatabase =

@@ -54,7 +54,9 @@ export async function runApp(
 }
 
 function startApp([file = "", ...words]: readonly string[], socket: string): ChildProcess {
-  const env = { ...process.env, SESSIONCAST_SOCKET: socket };
+  // The app keeps the password of the Redis port, since it may connect there.
+  const withheld = { SESSIONCAST_GOSSIP_KEY: undefined, SESSIONCAST_BACKING_PASSWORD: undefined };
+  const env = { ...process.env, ...withheld, SESSIONCAST_SOCKET: socket };
   return spawn(file, words, { stdio: "inherit", env });
 }
 

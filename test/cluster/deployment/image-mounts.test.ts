@@ -1,0 +1,65 @@
+/** What the sidecar makes of a container's mounts and variables. */
+import assert from "node:assert/strict";
+import { spawnSync } from "node:child_process";
+import { test } from "node:test";
+import { newKeyFile } from "../../../src/keys/key-file-edit.ts";
+
+const namespaces = ["--mount", "--net", "--pid", "--kill-child", "--mount-proc"];
+const skip =
+  spawnSync("unshare", [...namespaces, "true"]).status !== 0 &&
+  "this machine cannot make namespaces";
+
+/** Runs a script with an empty /run, in which `sessioncast` runs as the image's user. */
+function inImage(script: string): string {
+  const prelude = `exec 2>&1; umask 022; ip link set lo up; mount -t tmpfs -o mode=755 none /run
+    mkdir /run/app /run/sessioncast /run/data; mkdir -m 1777 /run/tmp; touch /run/node
+    mount --bind . /run/app; mount --bind "$0" /run/node; cd /run/app
+    sessioncast() { setpriv --reuid 1000 --regid 1000 --clear-groups /run/node bin/sessioncast.js "$@"; }`;
+  const env = {
+    PATH: process.env.PATH,
+    TMPDIR: "/run/tmp",
+    SIDECAR_IN_IMAGE: "1",
+    KEY: newKeyFile().text,
+  };
+  const words = [...namespaces, "sh", "-ec", `${prelude}\n${script}`, process.execPath];
+  return spawnSync("unshare", words, {
+    env,
+    encoding: "utf8",
+    timeout: 60_000,
+    killSignal: "SIGKILL",
+  }).stdout;
+}
+
+test("a volume that root owns stops the start, with a remedy for containers", { skip }, () => {
+  for (const step of [
+    "mount --bind /run/data /run/sessioncast",
+    'export SESSIONCAST_SESSIONS_DIRECTORY=/run/data SESSIONCAST_GOSSIP_KEY="$KEY"',
+  ]) {
+    assert.match(
+      inImage(`${step}; sessioncast run -- true`),
+      /EACCES.*fsGroup.*app was not started/s,
+    );
+  }
+});
+
+test("run keeps sessions in an allowed open volume, and the key from its app", { skip }, () => {
+  const output = inImage(`chmod 777 /run/data
+    export SESSIONCAST_SESSIONS_DIRECTORY=/run/data SESSIONCAST_LOCAL_INSECURE_DIRECTORY=true
+    export SESSIONCAST_GOSSIP_KEY="$KEY" KEY=
+    sessioncast run -- sh -c 'env; ls /run/data'`);
+  assert.match(output, /^SESSIONCAST_SOCKET=.*^lock$/ms);
+  assert.doesNotMatch(output, /[0-9a-f]{64}/);
+});
+
+test("a secret that all may read has to be mounted, and writable for nobody", { skip }, () => {
+  const check = (mode: number, step: string) =>
+    inImage(`echo "$KEY" >/run/key; echo a-long-enough-password >/run/password
+      for each in /run/key /run/password; do chmod ${mode} $each; ${step} $each $each; done
+      export SESSIONCAST_LOCAL_REDIS_PORT=6379 SESSIONCAST_LOCAL_REDIS_PASSWORD_FILE=/run/password
+      sessioncast doctor --json --key-file /run/key`);
+  assert.match(check(444, "mount --bind"), /Nothing prevents/);
+  for (const output of [check(644, "mount --bind"), check(444, "true")]) {
+    assert.match(output, /in SESSIONCAST_GOSSIP_KEY.*in SESSIONCAST_LOCAL_REDIS_PASSWORD/s);
+    assert.doesNotMatch(output, /chmod/);
+  }
+});

@@ -1,0 +1,83 @@
+import assert from "node:assert/strict";
+import type { NetworkInterfaceInfo } from "node:os";
+import { test } from "node:test";
+import { setImmediate as turn } from "node:timers/promises";
+import { loadConfiguration } from "../../../src/configuration/configuration.ts";
+import { chooseUplink } from "../../../src/daemon/uplink.ts";
+import type { Interfaces, Preference, Route } from "../../../src/net/interface-choice.ts";
+import { limits } from "../../../src/net/limits.ts";
+
+const link = (...cidrs: string[]) =>
+  cidrs.map((cidr) => {
+    const family = cidr.includes(":") ? "IPv6" : "IPv4";
+    return { address: cidr.split("/")[0], cidr, family, internal: false } as NetworkInterfaceInfo;
+  });
+
+const twoLinks = { eth0: link("172.18.0.3/16"), eth1: link("10.0.1.5/24", "10.0.1.200/32") };
+const dualStack = { eth0: link("10.0.1.5/24", "fd00::5/112", "2001:db8::5/127") };
+const byIpv4 = { host: "10.0.1.6", source: "10.0.1.5" };
+const byIpv6 = { host: "fd00::1:6", source: "fd00::5" };
+
+async function start(
+  interfaces: Interfaces,
+  first: Route[],
+  setting = "auto",
+  preference?: Preference,
+) {
+  const flags = {
+    "gossip.mode": "unicast",
+    "gossip.peers": "all",
+    "gossip.interface": setting,
+    "gossip.keyFile": "/key",
+  };
+  const { gossip } = loadConfiguration({ environment: {}, flags }).configuration;
+  let [routes, nowMs] = [first, 0];
+  const host = { interfaces: () => interfaces, routesTo: async () => routes, nowMs: () => nowMs };
+  const uplink = await chooseUplink(gossip, { preference }, host);
+  let used = uplink.interface;
+  const later = async (next: Route[], { isAlone }: { isAlone: boolean }) => {
+    [routes, nowMs] = [next, nowMs + limits.routeLookMs];
+    uplink.follow(used, interfaces, isAlone);
+    await turn();
+    used = uplink.follow(used, interfaces, isAlone);
+    return used.address;
+  };
+  return { address: used.address, later };
+}
+
+const addressOf = async (...given: Parameters<typeof start>) => (await start(...given)).address;
+
+test("the routes to the peers choose among interfaces, unless they disagree", async () => {
+  const other = { host: "192.0.2.1", source: "172.18.0.3" };
+  assert.equal(await addressOf(twoLinks, [byIpv4]), "10.0.1.5");
+  assert.equal(await addressOf(twoLinks, [{ ...byIpv4, source: "10.0.1.200" }]), "10.0.1.5");
+  assert.equal(await addressOf(twoLinks, [other, { ...byIpv4, host: "10.0.1.5" }]), "10.0.1.5");
+  for (const routes of [[], [byIpv4, other]]) {
+    await assert.rejects(start(twoLinks, routes), { code: "E_INTERFACE", remedy: /subnet/ });
+  }
+  const remembered = { link: "eth0", host: "172.18.0.3" };
+  assert.equal(await addressOf(twoLinks, [byIpv4], "auto", remembered), "172.18.0.3");
+  assert.equal(await addressOf({ ...twoLinks, eth0: link("169.254.8.2/22") }, []), "10.0.1.5");
+});
+
+test("peers that have only IPv6 choose that family, and the subnet in it", async () => {
+  for (const setting of ["auto", "eth0"]) {
+    assert.equal(await addressOf(dualStack, [byIpv6], setting), "fd00::5");
+    assert.equal(await addressOf(dualStack, [byIpv6, byIpv4], setting), "10.0.1.5");
+  }
+});
+
+test("a node follows names that are published late, until it has a peer in its usual family", async () => {
+  const { later } = await start(dualStack, []);
+  assert.equal(await later([byIpv6], { isAlone: true }), "fd00::5");
+  assert.equal(await later([], { isAlone: false }), "fd00::5");
+  assert.equal(await later([byIpv6, byIpv4], { isAlone: false }), "10.0.1.5");
+  assert.equal(await later([byIpv6], { isAlone: false }), "10.0.1.5");
+});
+
+test("a subnet names an interface", async () => {
+  assert.equal(await addressOf(twoLinks, [], "10.0.0.0/8"), "10.0.1.5");
+  assert.equal(await addressOf(dualStack, [], "FD00::/16"), "fd00::5");
+  await assert.rejects(start(twoLinks, [], "10.0.2.0/24"), { code: "E_INTERFACE" });
+  await assert.rejects(start(twoLinks, [], "10.0.1.0/33"), { code: "E_CONFIG_VALUE" });
+});
