@@ -1,5 +1,5 @@
 # Build the sidecar's image with: docker build --file config/Dockerfile --tag sessioncast .
-# compose.yaml and kubernetes.yaml use it, and manual/deploying.md explains it.
+# compose.yaml and kubernetes.yaml use it, and manual/containers.md explains it.
 
 FROM node:24-slim AS package
 WORKDIR /package
@@ -11,13 +11,20 @@ COPY config config
 COPY src src
 RUN npm pack
 
+# This is the example app of compose.yaml.
+FROM package AS shop
+ENV SHOP_HOST=0.0.0.0 NODE_ENV=production
+CMD ["node", "config/examples/shop/app.mjs"]
+
 FROM node:24-slim
 # wasmoon runs the Lua scripts of Redis clients, and ioredis talks to a backing store.
 RUN --mount=from=package,source=/package,target=/package \
     npm install --global /package/sessioncast-*.tgz wasmoon@1.16.0 ioredis@6
-# The sidecar and apps look for the socket here by default. A new volume that is mounted here
-# inherits this owner.
-RUN install --directory --owner=node --group=node --mode=0750 /run/sessioncast
+# These are the places for the socket, the key and the sessions. A new volume inherits their owner.
+RUN install --directory --owner=node --group=node --mode=0750 /run/sessioncast && \
+    install --directory --owner=node --group=node /etc/sessioncast /var/lib/sessioncast
+# With this, a volume that the sidecar cannot use stops its start.
+ENV SIDECAR_IN_IMAGE=1
 # These save memory; sessioncast.service says how.
 ENV NODE_OPTIONS=--max-semi-space-size=2 MALLOC_MMAP_THRESHOLD_=32768 MALLOC_TOP_PAD_=1048576
 USER 1000:1000

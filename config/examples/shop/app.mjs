@@ -8,6 +8,7 @@ import { SessioncastStore } from "sessioncast/express";
 import { products, renderPage } from "./page.mjs";
 
 const { SESSION_SECRET, PORT = 3000, SERVER_NAME = hostname(), STATUS_URL } = process.env;
+const { SHOP_HOST = "127.0.0.1" } = process.env;
 
 // A real shop looks the user up, and compares a hash of the password.
 passport.use(
@@ -76,7 +77,9 @@ app.post("/logout-others", async (request, response) => {
   response.redirect(303, complete ? "/?notice=alone" : "/?notice=incomplete");
 });
 
-const listener = app.listen(PORT, "127.0.0.1", (error) => {
+const listener = app.listen(PORT, SHOP_HOST, (error) => {
   if (error) throw error;
   process.stdout.write(`http://127.0.0.1:${listener.address().port}\n`);
 });
+// As the first process of a container, Node would ignore this signal.
+process.once("SIGTERM", () => listener.close(() => process.exit()));

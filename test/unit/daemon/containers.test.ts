@@ -1,6 +1,8 @@
 /** The files for containers, against what the sidecar that they run would make of them. */
+
 import { deepEqual, equal, ok } from "node:assert/strict";
 import { existsSync, readFileSync } from "node:fs";
+import { dirname } from "node:path";
 import { test } from "node:test";
 import { parse } from "yaml";
 import { parseDuration } from "../../../src/base/duration.ts";
@@ -15,7 +17,6 @@ interface Service {
   readonly environment?: Readonly<Record<string, string>>;
   readonly hostname: string;
   readonly volumes: readonly string[];
-  readonly secrets?: readonly string[];
   readonly mem_limit?: string;
   readonly stop_grace_period?: string;
   readonly depends_on?: Readonly<Record<string, object>>;
@@ -24,22 +25,21 @@ interface Service {
 interface Compose {
   readonly services: Readonly<Record<string, Service>>;
   readonly volumes: Readonly<Record<string, object | null>>;
-  readonly secrets: Readonly<Record<string, object>>;
 }
 
 const root = new URL("../../../../", import.meta.url);
 const text = readFileSync(new URL("config/compose.yaml", root), "utf8");
-const { services, volumes, secrets } = parse(text, { merge: true, strict: true }) as Compose;
+const { services, volumes } = parse(text, { merge: true, strict: true }) as Compose;
 const sidecars = Object.values(services).filter(({ image }) => image === "sessioncast");
 
 test("sidecars in containers are configured as their file says", () => {
   equal(new Set(sidecars.map(({ hostname }) => hostname)).size, 2);
-  for (const { environment = {}, secrets: own = [], ...service } of sidecars) {
+  for (const { environment = {}, ...service } of sidecars) {
     // Refuses what it does not know.
     const { configuration } = loadConfiguration({ environment, flags: {} });
     const { gossip, sessions } = configuration;
-    deepEqual(own, Object.keys(secrets));
-    equal(gossip.keyFile, `/run/secrets/${own[0]}`);
+    const targets = service.volumes.map((volume) => volume.split(":")[1]);
+    deepEqual(targets, ["/run/sessioncast", sessions.directory, dirname(gossip.keyFile)]);
     const graceMs = parseDuration(service.stop_grace_period ?? "") ?? 0;
     ok(graceMs > gossip.handoverMs + 6_000, "it is killed before it has handed over");
     const [, heapMebi] = /^--max-old-space-size=(\d+) /.exec(environment.NODE_OPTIONS ?? "") ?? [];
@@ -53,17 +53,12 @@ test("sidecars in containers are configured as their file says", () => {
 });
 
 test("each app in a container has the socket of one sidecar, and outlives none", () => {
-  const apps = Object.values(services).filter((service) => !sidecars.includes(service));
-  equal(apps.length, 2);
-  for (const app of apps) {
-    const [name = ""] = Object.keys(app.depends_on ?? {});
-    deepEqual(app.volumes, services[name]?.volumes);
+  for (const app of [services["app-1"], services["app-2"]]) {
+    const [name = ""] = Object.keys(app?.depends_on ?? {});
+    deepEqual(app?.volumes, [services[name]?.volumes[0]]);
   }
-  const mounted = sidecars.flatMap((sidecar) => sidecar.volumes);
-  deepEqual(
-    mounted,
-    Object.keys(volumes).map((name) => `${name}:/run/sessioncast`),
-  );
+  const mounted = sidecars.flatMap((sidecar) => sidecar.volumes.map((each) => each.split(":")[0]));
+  deepEqual(mounted.sort(), ["key", ...Object.keys(volumes)].sort(), "only the key is shared");
 });
 
 test("the image is built once, and never pulled", () => {

@@ -89,7 +89,7 @@ test("the files and pages for the default settings follow the memory rule", () =
   for (const [path, pattern] of [
     ["compose.yaml", /mem_limit: (\S+)/],
     ["sessioncast.service", /^MemoryMax=(\S+)/m],
-    ["manual/deploying.md", /gives a memory limit of (\d+ .iB)/],
+    ["manual/containers.md", /gives a memory limit of (\d+ .iB)/],
     ["manual/sizing.md", /give each sidecar \*\*(\d+ .iB)/],
   ] as const) {
     const [size] = found(read(path), pattern);
