@@ -40,6 +40,10 @@ jobs:
     container:
       image: node:24-bookworm
       options: --init --privileged
+      # Booted servers keep an overlay there, which cannot lie on the container's own.
+      volumes: [/tmp]
+    env:
+      TEST_SKIPS: equipped
     steps:
       - uses: actions/checkout@v6
         with:
@@ -55,3 +59,16 @@ jobs:
           go-version: stable
           cache: false
       - run: .ci/run
+
+  containers:
+    runs-on: ubuntu-latest
+    timeout-minutes: 30
+    steps:
+      - uses: actions/checkout@v6
+        with:
+          fetch-depth: 0
+          persist-credentials: false
+      - uses: actions/setup-node@v6
+        with:
+          node-version-file: .nvmrc
+      - run: .ci/long containers

@@ -1,17 +1,21 @@
 /** The reasons for which `.ci/run` accepts a skipped test. Any other reason fails the run. */
 
 /** `.ci/long` runs these tests. */
-const onRequest = [/^it takes long: set TEST_LONG=1$/, /^TEST_APPS=1 runs whole apps$/];
+const onRequest = [
+  /^it takes long: set TEST_LONG=1$/,
+  /^TEST_APPS=1 runs whole apps$/,
+  /^\.ci\/long containers runs it$/,
+];
 
 const privileges = [
   /\bonly root\b|\bneeds? root$|\band so root$|\bbelong to root$/,
-  /^root (?:sees|may enter) all$/,
   /^this machine (?:cannot|lets nobody) /,
   /^only shared directories can be written to here$/,
   /^strace is missing or not permitted$/,
 ];
 
 const platform = [
+  /^root (?:sees|may enter) all$/,
   /\ba thing of Linux$|^only on Linux |^Windows has no modes$|\bas on macOS$|^no GNU tail$/,
   /^this machine has no IPv6 loopback address$/,
   /^systemd does not run here$|^services do not see |^this systemd-analyze cannot judge a file$/,
@@ -39,7 +43,8 @@ const programs = [
 /** `policy` is the value of TEST_SKIPS. Without one, every skip is accepted. */
 export function isAcceptedSkip(reason: string, policy: string | undefined): boolean {
   if (policy === undefined) return true;
-  const accepted = [...onRequest, ...privileges, ...platform, ...downloads];
+  const accepted = [...onRequest, ...platform];
+  if (policy !== "equipped") accepted.push(...privileges, ...downloads);
   if (policy === "expected-or-not-installed") accepted.push(...programs);
   return accepted.some((pattern) => pattern.test(reason));
 }
