@@ -27,7 +27,7 @@ const allowedImports: Readonly<Record<string, Allowed>> = {
   net: {
     folders: [...pureFolders, "core", "wire"],
     packages: [],
-    builtins: ["node:dgram", "node:dns", "node:os", "node:fs"],
+    builtins: ["node:dgram", "node:dns/promises", "node:events", "node:os", "node:fs"],
   },
   disk: { folders: [...pureFolders, "core", "wire"], packages: [], builtins: "any" },
   files: { folders: ["base"], packages: [], builtins: "any" },

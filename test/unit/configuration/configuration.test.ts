@@ -40,6 +40,8 @@ describe("defaults", () => {
 /** A valid value that no other key has, so that two mixed up keys are seen. */
 function otherValueOf(key: ConfigurationKey): string {
   const at = configurationKeys.indexOf(key);
+  // A secret excludes its file; secret-variables.test.ts has those.
+  if (schema[key].isSecret) return "";
   if (key === "gossip.group") return "224.0.1.9";
   if (key === "gossip.mode") return "unicast";
   if (key === "local.redisConsistency") return "local";
