@@ -17,9 +17,10 @@ ENV SHOP_HOST=0.0.0.0 NODE_ENV=production
 CMD ["node", "config/examples/shop/app.mjs"]
 
 FROM node:24-slim
+# With a mount instead of this copy, Podman would reuse the layer of an earlier package.
+COPY --from=package /package/sessioncast-*.tgz /opt/
 # wasmoon runs the Lua scripts of Redis clients, and ioredis talks to a backing store.
-RUN --mount=from=package,source=/package,target=/package \
-    npm install --global /package/sessioncast-*.tgz wasmoon@1.16.0 ioredis@6
+RUN npm install --global /opt/sessioncast-*.tgz wasmoon@1.16.0 ioredis@6
 # These are the places for the socket, the key and the sessions. A new volume inherits their owner.
 RUN install --directory --owner=node --group=node --mode=0750 /run/sessioncast && \
     install --directory --owner=node --group=node /etc/sessioncast /var/lib/sessioncast

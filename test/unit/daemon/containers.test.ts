@@ -69,7 +69,7 @@ test("the image is built once, and never pulled", () => {
 test("all source files of the image exist", () => {
   const lines = readFileSync(new URL("config/Dockerfile", root), "utf8").split("\n");
   const copied = lines
-    .filter((line) => line.startsWith("COPY "))
+    .filter((line) => /^COPY (?!--from)/.test(line))
     .flatMap((line) => line.split(" ").slice(1, -1));
   ok(copied.includes("src"));
   deepEqual(
