@@ -6,7 +6,6 @@ import { reserving } from "./engine/attributes.ts";
 import { Baseline } from "./engine/baseline.ts";
 import {
   type Answer,
-  type AppSession,
   answer,
   type Callback,
   type ResultCallback,
@@ -59,6 +58,8 @@ export class SessioncastStore extends Store {
   /** The events whose next listener is ignored; see `on`. */
   readonly #ignoredEvents = new Set<string | symbol>();
 
+  constructor(options?: ConnectRedisOptions);
+  constructor(options?: SessioncastStoreOptions);
   constructor(options: ConnectRedisOptions = {}) {
     super();
     this.#engine = new SessionEngine(fromConnectRedis(options), this);
@@ -79,8 +80,6 @@ export class SessioncastStore extends Store {
   }
 
   /** Calls back with the session, or `null` if there is none. `S` is the app's session type. */
-  get<S = AppSession, P = Promise<S | null>>(id: string, ...none: never[]): P;
-  get<S = StoredSession>(id: string, callback?: ResultCallback<S | null>): Answer;
   get<S = StoredSession>(id: string, callback?: ResultCallback<S | null>): Answer {
     return answer(callback, (done) => this.#get(id, done));
   }
@@ -105,23 +104,17 @@ export class SessioncastStore extends Store {
    * Saves the keys that changed since the session was loaded, unless it has been destroyed since.
    * An object that did not come from this store creates a session, replacing any with the same id.
    */
-  set<P = Promise<void>>(id: string, session: object, ...none: never[]): P;
-  set(id: string, session: object, callback?: Callback): Answer;
   set(id: string, session: object, callback?: Callback): Answer {
     return this.#write(() => this.#set(id, session), callback);
   }
 
   /** Ends the session on all nodes. */
-  destroy<P = Promise<void>>(id: string, ...none: never[]): P;
-  destroy(id: string, callback?: Callback): Answer;
   destroy(id: string, callback?: Callback): Answer {
     const end = ownLogouts.delete(id) ? "logOut" : "destroy";
     return this.#write(() => this.#engine[end](id), callback);
   }
 
   /** Renews the session's TTL without changing its data. Does nothing for a missing session. */
-  touch<P = Promise<void>>(id: string, session: object, ...none: never[]): P;
-  touch(id: string, session: object, callback?: Callback): Answer;
   touch(id: string, session: object, callback?: Callback): Answer {
     return answer(callback, (done) => {
       if (this.#baselines.has(session) && HeldResponse.saveInstead(done)) return;
@@ -132,37 +125,27 @@ export class SessioncastStore extends Store {
   }
 
   /** Calls back with all sessions under this store's prefix, each with its `id`. */
-  all<S = AppSession, P = Promise<(S & { id: string })[]>>(...none: never[]): P;
-  all<S = StoredSession>(callback?: ResultCallback<(S & { id: string })[]>): Answer;
   all<S = StoredSession>(callback?: ResultCallback<(S & { id: string })[]>): Answer {
     const all = this.#all((session, id) => ({ ...(session as S), id }));
     return answer(callback, (done) => settle(all, done));
   }
 
   /** Calls back with the ids of the sessions that `all` gives. */
-  ids<P extends Promise<string[]> = Promise<string[]>>(...none: never[]): P;
-  ids(callback?: ResultCallback<string[]>): Answer;
   ids(callback?: ResultCallback<string[]>): Answer {
     const ids = this.#all((_session, id) => id);
     return answer(callback, (done) => settle(ids, done));
   }
 
   /** Calls back with the number of sessions under this store's prefix. */
-  length<P extends Promise<number> = Promise<number>>(...none: never[]): P;
-  length(callback?: ResultCallback<number>): Answer;
   length(callback?: ResultCallback<number>): Answer {
     return answer(callback, (done) => settle(this.#engine.sessions.count(), done));
   }
 
   /** Destroys all sessions of this store's prefix, on all nodes. */
-  clear<P = Promise<void>>(...none: never[]): P;
-  clear(callback?: Callback): Answer;
   clear(callback?: Callback): Answer {
     return this.#write(() => this.#engine.sessions.clear(this.#engine.ack), callback);
   }
 
-  override load<S = AppSession, P = Promise<S | undefined>>(id: string, ...none: never[]): P;
-  override load<S>(id: string, callback?: ResultCallback<S>): Answer;
   override load<S>(id: string, callback?: ResultCallback<S>): Answer {
     return answer(callback, (done) => super.load<S>(id, done));
   }
@@ -240,8 +223,6 @@ export class SessioncastStore extends Store {
   }
 
   /** Gives the request a new session, which is saved even if destroying the old one failed. */
-  override regenerate<P = Promise<void>>(request: SessionRequest, ...none: never[]): P;
-  override regenerate(request: SessionRequest, callback?: Callback): Answer;
   override regenerate(request: SessionRequest, callback?: Callback): Answer {
     const { sessionID: id = "", session } = request;
     const baseline = this.#baselineOf(id, session ?? {});

@@ -5,7 +5,6 @@ import { reserving } from "./engine/attributes.ts";
 import { Baseline } from "./engine/baseline.ts";
 import {
   type Answer,
-  type AppSession,
   answer,
   type Callback,
   type ResultCallback,
@@ -120,9 +119,8 @@ export class SessioncastStore extends ClosableStore {
   #seesLogouts = false;
 
   /** Calls back with the session, or `null` if there is none. `S` is the app's session type. */
-  get<S = AppSession, P = Promise<S | null>>(id: string, ...none: never[]): P;
-  get<S = AppSession>(id: string, callback?: ResultCallback<S | null>): Answer;
-  get<S = AppSession>(id: string, callback?: ResultCallback<S | null>): Answer {
+  // biome-ignore lint/suspicious/noExplicitAny: the type that the plugin asks for is the app's
+  get<S = any>(id: string, callback?: ResultCallback<S | null>): Answer {
     // The plugin always passes a callback, and nobody else needs a placeholder.
     const state = callback ? this.#state : { visit: undefined };
     return respond(callback, (done) => settle(this.#get(id, state) as Promise<S | null>, done));
@@ -132,8 +130,6 @@ export class SessioncastStore extends ClosableStore {
    * Saves the keys that changed since the session was loaded, unless it has been destroyed since.
    * An object that did not come from this store creates a session, replacing any with the same id.
    */
-  set<P = Promise<void>>(id: string, session: object, ...none: never[]): P;
-  set(id: string, session: object, callback?: Callback): Answer;
   set(id: string, session: object, callback?: Callback): Answer {
     return respond(callback, (done) => settleDone(() => this.#set(id, session), done));
   }
@@ -153,8 +149,6 @@ export class SessioncastStore extends ClosableStore {
   }
 
   /** Ends the session on all nodes. */
-  destroy<P = Promise<void>>(id: string, ...none: never[]): P;
-  destroy(id: string, callback?: Callback): Answer;
   destroy(id: string, callback?: Callback): Answer {
     const isLogout = ownLogouts.delete(id) || !this.#seesLogouts;
     return respond(callback, (done) =>

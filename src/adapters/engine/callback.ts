@@ -2,15 +2,9 @@ import { promisify } from "node:util";
 
 export type Callback = (error?: unknown) => void;
 export type ResultCallback<T> = (error: unknown, result?: T) => void;
-/**
- * The result of a method that may have a callback. Each also has an overload without one, whose
- * promise is a type parameter. TypeScript ignores those when it compares overloads, so a subclass that
- * needs a callback and returns nothing still compiles.
- */
-// biome-ignore lint/suspicious/noExplicitAny: a subclass may return anything
+/** A promise if there was no callback. Overloads would break apps that pick or replace a method. */
+// biome-ignore lint/suspicious/noExplicitAny: a subclass that returns nothing must compile too
 export type Answer = any;
-// biome-ignore lint/suspicious/noExplicitAny: only the app knows its sessions
-export type AppSession = any;
 
 /** Runs `work` with the callback. Without one it returns a promise, which nobody has to await. */
 export function answer<T>(

@@ -99,8 +99,6 @@ test("an id that cannot exist has no session, also with a prefix and a near cach
   await store.set("x".repeat(251), { a: 1 });
   assert.equal((await store.get("x".repeat(251))).a, 1);
   await assert.rejects(store.set("x".repeat(252), {}), { code: "SESSIONCAST_INVALID" });
-  // @ts-expect-error: the promise has a type.
-  void ((await store.length()) satisfies string);
 });
 
 test("an app without an error handler answers 503 while its sidecar is away", async (t) => {
