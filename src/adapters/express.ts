@@ -280,7 +280,9 @@ export class SessioncastStore extends Store {
     if (typeof response?.getHeader !== "function") return;
     const exchange = known ?? new ExpressExchange(this.#parts, request, response);
     this.#exchanges.set(request, exchange);
-    if (baseline && !exchange.baseline && this.#touches)
+    // An app that has replaced `touch` decides by itself what renews a session.
+    const renews = this.#touches && this.touch === SessioncastStore.prototype.touch;
+    if (baseline && !exchange.baseline && renews)
       keepAlive(this.#engine, baseline, response, () => renewsCookie(request.session ?? session));
     exchange.attach(baseline);
     if (known || !this.#engine.ack.ack || typeof response.cork !== "function") return;

@@ -18,8 +18,8 @@ export const limits = {
   /** A touch is skipped if it gains at most 1/20 of the idle timeout, and at most this time. */
   touchWindowShare: 20,
   touchWindowMsMax: 10_000,
-  /** An unanswered request renews its session at least this often. */
-  keepAliveMsMax: 300_000,
+  /** The longest delay of a timer. An earlier renewal would keep Koa from renewing its cookie. */
+  keepAliveMsMax: 2 ** 31 - 1,
   /** How many sessions a store remembers its last touch, outage or predecessor for. */
   sessionsRemembered: 20_000,
   /** A browser has several cookies of one name after their domain or path has changed. */

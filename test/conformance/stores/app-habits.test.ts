@@ -17,6 +17,7 @@ import {
   frameworks,
   listen,
   onExpress,
+  onKoa,
   unwrappedFastifies,
 } from "../../support/frameworks/framework-sites.ts";
 import { virtualSidecars } from "../../support/replica/virtual-service.ts";
@@ -76,6 +77,27 @@ for (const framework of frameworks) {
     });
   }
 }
+
+/** Returns the delays of the renewals that a request schedules for a session of one hour. */
+async function renewalsOf(t: TestContext, store: SessioncastStore, framework: Framework) {
+  const jar = new CookieJar();
+  const site = await framework.serve(t, store, { maxAge: 3_600_000, cookie: { renew: true } });
+  await jar.visit(`${site.origin}/put/user/ada`);
+  const timers = t.mock.method(globalThis, "setTimeout");
+  await jar.visit(`${site.origin}/show`);
+  return timers.mock.calls.flatMap(({ arguments: [run, ms] }) => (run?.name === "renew" ? ms : []));
+}
+
+test("a request renews nothing if the app has replaced the store's touch", async (t) => {
+  const { store } = await open(t, onExpress);
+  store.touch = (_id, _session, done) => done?.();
+  assert.deepEqual(await renewalsOf(t, store, onExpress), []);
+});
+
+test("with Koa's renew, a session is not renewed before its cookie would be", async (t) => {
+  const { store } = await open(t, onKoa);
+  assert.deepEqual(await renewalsOf(t, store, onKoa), [1_800_000]);
+});
 
 test("with merge: false, an open stream does not undo a logout that keeps the id", async (t) => {
   const { store } = await open(t, onExpress, { merge: false });

@@ -263,7 +263,7 @@ function koaAccess(ctx: Koa.Context): SessionAccess {
   };
 }
 
-const onKoa: Framework = {
+export const onKoa: Framework = {
   name: "koa-session",
   cookieName: "koa.sess",
   openStore: (options) => new KoaStore(options),
