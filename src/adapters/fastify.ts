@@ -83,7 +83,7 @@ interface Ending {
   readonly id: string;
   readonly error: unknown;
   readonly wasLive: boolean;
-  /** False if the app has called the store itself, or the plugin has created another session. */
+  /** False for the cleanup after a login, or if the plugin has created another session. */
   isLogout: boolean;
 }
 
@@ -150,7 +150,8 @@ export class SessioncastStore extends ClosableStore {
 
   /** Ends the session on all nodes. */
   destroy(id: string, callback?: Callback): Answer {
-    const isLogout = ownLogouts.delete(id) || !this.#seesLogouts;
+    const isLogout =
+      ownLogouts.delete(id) || !this.#seesLogouts || this.engine.requests.isCurrent(id);
     return respond(callback, (done) =>
       settle(this.engine.destroy(id), (error, wasLive = false) =>
         this.#reportDestroy({ id, error, wasLive, isLogout }, done),
@@ -176,6 +177,12 @@ export class SessioncastStore extends ClosableStore {
         app.addHook("onRequest", (request, reply, next) => {
           const baseline = this.#states.get(request)?.baseline;
           if (baseline) keepAlive(this.engine, baseline, reply.raw, () => rolls(request, options));
+          const id = request.session?.sessionId;
+          this.engine.requests.watch(
+            id,
+            reply.raw,
+            () => (request.session?.sessionId ?? id) !== id,
+          );
           this.#entered(request, next);
         });
         app.addHook("onSend", (request, reply, _payload, next) => {

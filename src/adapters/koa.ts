@@ -40,6 +40,7 @@ interface RequestState {
   retired?: Baseline | undefined;
   inheritance?: Inheritance;
   isGuarded?: boolean;
+  hasNewKey?: boolean;
 }
 
 const graceMsMax = 1_000;
@@ -71,6 +72,7 @@ export class SessioncastStore extends ClosableStore {
     { ctx }: CallOptions = {},
   ): Promise<S | undefined> {
     const state = this.#stateOf(ctx);
+    this.engine.requests.watch(key, ctx?.res, () => state.hasNewKey === true);
     const loaded = await this.engine.loadNamed(key, state.visit);
     this.#setCompanionCookie(ctx, key);
     if (loaded !== "none" && loaded !== "lost") this.#guardCookie(ctx, state);
@@ -137,8 +139,9 @@ export class SessioncastStore extends ClosableStore {
     if (ctx?.session) {
       await this.engine.retire(baseline, ctx.res);
       state.retired = baseline;
-    } else if (ctx === undefined) await this.engine.destroy(key);
-    else await this.engine.logOut(key);
+      state.hasNewKey = true;
+    } else if (ctx || this.engine.requests.isCurrent(key)) await this.engine.logOut(key);
+    else await this.engine.destroy(key);
     // What this request stores under the same key from now on is a new session.
     state.baselines.set(key, new Baseline(key, "absent"));
     this.#setCompanionCookie(ctx, key);
