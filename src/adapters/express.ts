@@ -24,7 +24,7 @@ import { ExpressExchange, type StoreParts } from "./express/express-exchange.ts"
 import type { HttpResponse, Middleware, SessionRequest } from "./express/express-requests.ts";
 import { HeldResponse } from "./express/held-response.ts";
 import { ResponseDraft } from "./express/response-draft.ts";
-import { ownLogouts, watchLogouts } from "./login/own-logouts.ts";
+import { takeLogout, watchLogouts } from "./login/own-logouts.ts";
 
 export type { StoredSession } from "./cookies/cookie-session.ts";
 export type SessioncastStoreOptions = StoreOptions;
@@ -110,7 +110,7 @@ export class SessioncastStore extends Store {
 
   /** Ends the session on all nodes. */
   destroy(id: string, callback?: Callback): Answer {
-    const end = ownLogouts.delete(id) || this.#engine.requests.isCurrent(id) ? "logOut" : "destroy";
+    const end = takeLogout(id) || this.#engine.requests.isCurrent(id) ? "logOut" : "destroy";
     return this.#write(() => this.#engine[end](id), callback);
   }
 

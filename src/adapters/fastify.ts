@@ -28,7 +28,7 @@ import {
   sessionGone,
 } from "./login/fastify-generations.ts";
 import { cookiesExcept } from "./login/outdated-cookie.ts";
-import { ownLogouts, watchLogouts } from "./login/own-logouts.ts";
+import { takeLogout, watchLogouts } from "./login/own-logouts.ts";
 import type { MissedId } from "./login/rotations.ts";
 
 export type { StoredSession } from "./cookies/cookie-session.ts";
@@ -150,8 +150,7 @@ export class SessioncastStore extends ClosableStore {
 
   /** Ends the session on all nodes. */
   destroy(id: string, callback?: Callback): Answer {
-    const isLogout =
-      ownLogouts.delete(id) || !this.#seesLogouts || this.engine.requests.isCurrent(id);
+    const isLogout = takeLogout(id) || !this.#seesLogouts || this.engine.requests.isCurrent(id);
     return respond(callback, (done) =>
       settle(this.engine.destroy(id), (error, wasLive = false) =>
         this.#reportDestroy({ id, error, wasLive, isLogout }, done),

@@ -63,14 +63,12 @@ export class ExpressExchange {
     response.end = (...given) => {
       this.conclude();
       const { session, sessionID: id = "" } = request;
-      if (session || ownLogouts.has(id)) return end.apply(response, given);
-      // With `unset: "destroy"`, express-session logs out during this call.
-      ownLogouts.set(id, true);
-      try {
-        return end.apply(response, given);
-      } finally {
-        ownLogouts.delete(id);
+      if (!session && !ownLogouts.has(id)) {
+        // With `unset: "destroy"`, express-session logs out before the response finishes.
+        ownLogouts.set(id, true);
+        response.once?.("finish", () => ownLogouts.delete(id));
       }
+      return end.apply(response, given);
     };
   }
 

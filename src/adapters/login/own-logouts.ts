@@ -6,9 +6,16 @@
 import { lru } from "../../base/lru.ts";
 import { limits } from "../limits.ts";
 
-/** The ids whose next `destroy` in a store is a logout. The store removes them. */
+/** The ids whose next `destroy` in a store is a logout. */
 export const ownLogouts = lru<string, true>(limits.sessionsRemembered);
 const watched = new WeakSet<object>();
+/** Set during the synchronous part of a logout, in which a subclass may pass on another id. */
+let isLoggingOut = false;
+
+/** Whether a store's current call of `destroy` comes from a session's own. */
+export function takeLogout(id: string): boolean {
+  return ownLogouts.delete(id) || isLoggingOut;
+}
 
 /** `idName` is the property with the stored id. Returns false if this is no framework's session. */
 export function watchLogouts(session: object, idName: string): boolean {
@@ -19,7 +26,12 @@ export function watchLogouts(session: object, idName: string): boolean {
   watched.add(prototype);
   prototype.destroy = function (this: object, ...given: unknown[]) {
     ownLogouts.set(Reflect.get(this, idName), true);
-    return destroy.apply(this, given);
+    isLoggingOut = true;
+    try {
+      return destroy.apply(this, given);
+    } finally {
+      isLoggingOut = false;
+    }
   };
   return true;
 }

@@ -1,6 +1,8 @@
 /** Which calls of `destroy` are a logout, and so end the session of a parallel login. */
 import assert from "node:assert/strict";
 import { type TestContext, test } from "node:test";
+import express from "express";
+import expressSession from "express-session";
 import type { SessioncastStore } from "../../../src/adapters/express.ts";
 import { serveFake } from "../../support/client/local-server.ts";
 import { CookieJar } from "../../support/frameworks/cookie-jar.ts";
@@ -8,8 +10,11 @@ import {
   act,
   type Framework,
   frameworks,
-  type Gate,
+  Gate,
+  listen,
+  unwrappedFastifies,
 } from "../../support/frameworks/framework-sites.ts";
+import { AuditingStore } from "../../support/frameworks/subclasses.ts";
 
 const optionsFor = async (t: TestContext) => ({
   socket: (await serveFake(t)).path,
@@ -58,3 +63,26 @@ for (const framework of frameworks) {
     assert.deepEqual(seen, { user: "ada" });
   });
 }
+
+for (const framework of [...frameworks, ...unwrappedFastifies]) {
+  // Later versions compare the id with the one in the session.
+  if (!framework.name.includes("11.1")) continue;
+  test(`${framework.name}: a logout beats a login in a store that changes the ids`, async (t) => {
+    const site = await open(t, framework, "tenant:");
+    assert.deepEqual(await race(site, "/logout/me/late", "/login/ada"), {});
+  });
+}
+
+test('unset: "destroy" beats a login in a subclass that destroys later', async (t) => {
+  const [store, gate] = [new AuditingStore(await optionsFor(t)), new Gate()];
+  t.after(() => store.close());
+  const options = { store, secret: "s", resave: false, saveUninitialized: false };
+  const app = express().use(expressSession({ ...options, unset: "destroy" }));
+  app.use(async (request, response) => {
+    if (request.path === "/login") await store.regenerate(request);
+    if (request.path !== "/show") Object.assign(request.session, { user: "ada" });
+    if (request.path === "/logout") Object.assign(request, { session: await gate.pass() });
+    response.json({ user: Object(request.session).user });
+  });
+  assert.deepEqual(await race({ origin: await listen(t, app), gate }, "/logout", "/login"), {});
+});
