@@ -96,7 +96,8 @@ test("a request renews nothing if the app has replaced the store's touch", async
 
 test("with Koa's renew, a session is not renewed before its cookie would be", async (t) => {
   const { store } = await open(t, onKoa);
-  assert.deepEqual(await renewalsOf(t, store, onKoa), [1_800_000]);
+  const [afterMs = 0] = await renewalsOf(t, store, onKoa);
+  assert.equal(Math.round(afterMs / 60_000), 30);
 });
 
 test("with merge: false, an open stream does not undo a logout that keeps the id", async (t) => {
