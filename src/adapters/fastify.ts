@@ -119,8 +119,9 @@ export class SessioncastStore extends ClosableStore {
   #seesLogouts = false;
 
   /** Calls back with the session, or `null` if there is none. `S` is the app's session type. */
-  // biome-ignore lint/suspicious/noExplicitAny: the type that the plugin asks for is the app's
-  get<S = any>(id: string, callback?: ResultCallback<S | null>): Answer {
+  get<S = Answer>(id: string, ...none: never[]): Answer | S;
+  get<S = Answer>(id: string, callback: ResultCallback<S | null>): Answer;
+  get<S>(id: string, callback?: ResultCallback<S | null>): Answer {
     // The plugin always passes a callback, and nobody else needs a placeholder.
     const state = callback ? this.#state : { visit: undefined };
     return respond(callback, (done) => settle(this.#get(id, state) as Promise<S | null>, done));

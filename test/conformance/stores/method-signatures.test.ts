@@ -20,6 +20,7 @@ test("apps can choose a method by name, replace it, and use its result unchecked
     await new Promise((done) => other[name]("a", done));
   store.destroy = (id, done) => other.destroy(id, done);
   other.set = (id, session, done) => store.set(id, session, done);
+  other.get = (_id, done) => done(null, null);
   await other.set("a", { user: "ada" });
   assert.equal((await store.get<{ user: string }>("a")).user, "ada");
 });
