@@ -131,6 +131,8 @@ export class SessioncastStore extends Store {
   }
 
   /** Calls back with the ids of the sessions that `all` gives. */
+  ids(): Promise<string[]>;
+  ids(callback: ResultCallback<string[]>): void;
   ids(callback?: ResultCallback<string[]>): Answer {
     const ids = this.#all((_session, id) => id);
     return answer(callback, (done) => settle(ids, done));
