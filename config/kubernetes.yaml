@@ -111,7 +111,7 @@ spec:
             timeoutSeconds: 10
             failureThreshold: 3
           # Both memory figures follow from SESSIONCAST_SESSIONS_BYTES_MAX by the rules in manual/sizing.md.
-          # The CPU request covers about 100 saves per second in the whole cluster; see manual/kubernetes.md.
+          # The CPU request covers about 125 saves per second in the whole cluster; see manual/kubernetes.md.
           # A CPU limit would stall the sidecar, and with it each request of the app.
           resources:
             requests: { cpu: 100m, memory: 280Mi }

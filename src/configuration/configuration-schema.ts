@@ -88,7 +88,8 @@ export const schema = {
     pattern: socketModes,
     forms: socketModeForms,
     sameOnAllNodes: "no",
-    meaning: "File mode of the socket, which [controls access](../network-and-keys.md).",
+    meaning:
+      "File mode of the socket, which [controls access](../network-and-keys.md#who-may-use-the-socket).",
   }),
   "local.directoryMode": mode({
     default: "0750",
@@ -108,7 +109,8 @@ export const schema = {
     emptyMeans: "none",
     bytesMax: socketPathBytesMax,
     sameOnAllNodes: "no",
-    meaning: "A second socket, [for monitoring only](../network-and-keys.md).",
+    meaning:
+      "A second socket, [for monitoring only](../network-and-keys.md#who-may-use-the-socket).",
   }),
   "local.statsSocketMode": mode({
     default: "0660",
@@ -227,7 +229,7 @@ export const schema = {
     unit: "UDP port",
     sameOnAllNodes: "must",
     meaning:
-      "Port of the group and of this node. [Firewalls](../network-and-keys.md) must allow it.",
+      "Port of the group and of this node. [Firewalls](../network-and-keys.md#firewalls) must allow it.",
   }),
   "gossip.interface": text({
     default: "loopback",
@@ -362,7 +364,7 @@ export const schema = {
   "sessions.deferRenewals": flag({
     default: true,
     sameOnAllNodes: "no",
-    meaning: "Sends [TTL renewals](../guarantees.md) in batches, within a second.",
+    meaning: "Sends [TTL renewals](../guarantees.md#renewals) in batches, within a second.",
   }),
   "sessions.directory": path({
     emptyMeans: "none",
