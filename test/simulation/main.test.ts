@@ -12,5 +12,5 @@ test("the options of a seed are shown before it runs, since it may hang", () => 
   const options = JSON.stringify(drawOptions(1, { nodes: 1 }), null, 2);
   assert(output.startsWith(`${options}\n`), output.slice(0, 200));
   assert.equal(output.split('"profile"').length, 2, "and once");
-  assert.match(output, /^seed 1 .*\nPASSED 1 from seed 1\n$/m);
+  assert.match(output, /^seed 1 .*\n(\w+: \d+ judged, \d+ excused.*\n)+PASSED 1 from seed 1\n$/m);
 });

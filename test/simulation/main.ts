@@ -19,7 +19,7 @@
  */
 
 import { parseArgs } from "node:util";
-import { type Tally, whyUnproven } from "./judges/tally.ts";
+import { summaryOf, type Tally, whyUnproven } from "./judges/tally.ts";
 import { exitCodes } from "./judges/violation.ts";
 import { drawOptions, impairments, type SimulationOptions, type Wishes } from "./options.ts";
 import { failureOf, type Outcome, runSeed } from "./run.ts";
@@ -198,6 +198,7 @@ async function main(): Promise<number> {
     code = code === 0 ? exitCodes[failure.kind] : code;
     if (!wishes.keepGoing) break;
   }
+  if (!wishes.json) for (const line of summaryOf(tallies)) print(line);
   const unproven = code === 0 ? whyUnproven(tallies, wishes) : undefined;
   if (unproven !== undefined) {
     process.stderr.write(`FAILED: only ${unproven}\n`);

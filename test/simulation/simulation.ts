@@ -262,10 +262,11 @@ export class Simulation implements World {
     this.#backedApps?.onLeft(node);
   }
 
-  onEnd(boot: BootId): void {
+  onEnd(node: SimNode, boot: BootId): void {
     this.#members.onEnd(boot, this.nowMs);
-    this.#apps?.onEnd(boot);
-    this.#backedApps?.onEnd(boot);
+    this.logouts.onEnd(node);
+    this.#apps?.onEnd(node);
+    this.#backedApps?.onEnd(node);
     this.#dead.add(boot);
   }
 

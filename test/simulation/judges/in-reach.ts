@@ -1,6 +1,7 @@
 import { limits } from "../../../src/protocol/limits.ts";
 import type { Network } from "../world/network.ts";
 import type { Life, SimNode } from "../world/sim-node.ts";
+import type { Excuse } from "./excuses.ts";
 
 export interface InReachShell {
   readonly nowMs: number;
@@ -10,10 +11,12 @@ export interface InReachShell {
 
 /** A write that was answered after it had waited for all peers. */
 export interface Answered {
-  /** Whether the node has any record of the id. `isAt` cannot tell that after a step of its time. */
+  /** Whether the node has any record of the id. `isAt` also holds once that is evicted or over. */
   isKnownTo?(node: SimNode): boolean;
   readonly writer: SimNode;
   readonly writtenMs: number;
+  /** The processes that had it when it was answered. */
+  readonly holders: readonly Life[];
   /** Whether a node has this write, or a later one. */
   isAt(node: SimNode): boolean;
 }
@@ -42,9 +45,16 @@ export class InReach {
     return cutMs >= atMs - meetMs;
   }
 
+  wasCutFromAny(node: SimNode, atMs: number): boolean {
+    return this.#shell.nodes.some((other) => this.wereCut(node, other, atMs));
+  }
+
   wasAnyCut(atMs: number): boolean {
-    const { nodes } = this.#shell;
-    return nodes.some((one) => nodes.some((other) => this.wereCut(one, other, atMs)));
+    return this.#shell.nodes.some((node) => this.wasCutFromAny(node, atMs));
+  }
+
+  holdersOf(isAt: Answered["isAt"]): Life[] {
+    return this.#shell.nodes.filter(isAt).flatMap(({ life }) => life ?? []);
   }
 
   /** Whether the node has ever stood still, restarted or had a bad link. */
@@ -62,26 +72,37 @@ export class InReach {
     return isSteady && isKnownReady && !this.wereCut(peer, node, atMs);
   }
 
-  /** Whether a read that began at `beganMs` may miss the write. */
-  mayMiss(reader: SimNode, write: Answered, beganMs: number): boolean {
-    return (
-      this.wereCut(write.writer, reader, beganMs) ||
-      this.cannotGet(reader, write, beganMs) ||
-      this.#hadCutOffDonor(reader, write, beganMs)
-    );
+  /** Why a write may be lost with this node, which is about to end and is the last to have it. */
+  excuseLoss(node: SimNode, writtenMs: number): Excuse | undefined {
+    const peers = this.#shell.nodes.filter((peer) => peer !== node && !peer.foreign);
+    if (!peers.some(({ running }) => running)) return "all-stopped";
+    return peers.some((peer) => this.answers(peer, node, writtenMs)) ? undefined : "sole-holder";
   }
 
-  /** Whether the writer has died, and the reader has joined beside a node that may still miss the write. */
-  #hadCutOffDonor(reader: SimNode, { writer, writtenMs }: Answered, beganMs: number): boolean {
+  /** Why a read that began at `beganMs` may miss the write. */
+  excuseMiss(reader: SimNode, write: Answered, beganMs: number): Excuse | undefined {
+    if (this.wereCut(write.writer, reader, beganMs)) return "cut-off-reader";
+    if (this.cannotGet(reader, write, beganMs)) return "absent-holders";
+    return this.#hadStaleDonor(reader, write, beganMs) ? "stale-donor" : undefined;
+  }
+
+  /** Whether the writer has died, and the reader has joined beside a node that had missed the write. */
+  #hadStaleDonor(
+    reader: SimNode,
+    { writer, writtenMs, holders }: Answered,
+    beganMs: number,
+  ): boolean {
     const joinedMs = readyMsOf(reader.life);
     const hasDied = writer.life === undefined || writer.life.startedMs > writtenMs;
-    const isCutOff = (donor: SimNode) =>
-      readyMsOf(donor.life) < joinedMs && this.wereCut(writer, donor, beganMs);
-    return hasDied && joinedMs > writtenMs && this.#shell.nodes.some(isCutOff);
+    const isStale = (donor: SimNode) =>
+      readyMsOf(donor.life) < joinedMs &&
+      !holders.includes(donor.life as Life) &&
+      this.wereCut(writer, donor, beganMs);
+    return hasDied && joinedMs > writtenMs && this.#shell.nodes.some(isStale);
   }
 
   /** Whether the reader was away during the write, and nobody who has it could answer. */
-  cannotGet(reader: SimNode, write: Answered, beganMs: number): boolean {
+  cannotGet(reader: SimNode, write: Omit<Answered, "holders">, beganMs: number): boolean {
     const { writer, writtenMs } = write;
     const wasAway =
       readyMsOf(reader.life) >= writtenMs ||

@@ -1,5 +1,12 @@
-import { type Cell, lifeKey, ModelSession } from "./model.ts";
+import { attributePrefix, type Cell, floorKey, later, lifeKey, ModelSession } from "./model.ts";
 import { hold } from "./violation.ts";
+
+/** One written component, under whatever stamps steps of the time have given it. */
+interface Origin {
+  /** The place of its write among all writes, by the simulation's time. */
+  readonly order: number;
+  current: Cell;
+}
 
 /** All that clients ever wrote, on any node: the only components that may exist anywhere. */
 export class Issued {
@@ -7,9 +14,11 @@ export class Issued {
   readonly #joins = new Map<string, ModelSession>();
   readonly #ended = new Map<string, ModelSession[]>();
   readonly #writes = new Map<string, (readonly (readonly [string, Cell])[])[]>();
+  readonly #origins = new Map<string, Origin>();
 
   /** A client's write. Its stamp must be new for each component. */
   add(id: string, cells: readonly (readonly [string, Cell])[]): void {
+    const order = this.#origins.size;
     for (const [key, cell] of cells) {
       const name = nameOf(id, key, cell);
       hold(
@@ -18,6 +27,7 @@ export class Issued {
         () => `${id} ${key} was stamped twice`,
       );
       this.#contents.set(name, cell.content);
+      this.#origins.set(name, { order, current: cell });
     }
     this.#note(id, cells);
   }
@@ -28,9 +38,43 @@ export class Issued {
   }
 
   /** The clock that stamped this was wrong: its time and its end have been corrected. */
-  restamped(id: string, cells: readonly (readonly [string, Cell])[]): void {
-    for (const [key, cell] of cells) this.#contents.set(nameOf(id, key, cell), cell.content);
+  restamped(id: string, before: ModelSession, cells: readonly (readonly [string, Cell])[]): void {
+    for (const [key, cell] of cells) {
+      this.#contents.set(nameOf(id, key, cell), cell.content);
+      const old = before.cells.get(key);
+      const origin = this.#originOf(id, key, old);
+      if (origin === undefined || old?.time === cell.time) continue;
+      origin.current = cell;
+      this.#origins.set(nameOf(id, key, cell), origin);
+    }
     this.#note(id, cells);
+  }
+
+  /** The state with the stamps and ends that its components were given last. */
+  current(id: string, { cells }: ModelSession): ModelSession {
+    const model = new ModelSession();
+    for (const [key, cell] of cells)
+      model.cells.set(key, this.#originOf(id, key, cell)?.current ?? cell);
+    return model;
+  }
+
+  /** Whether a state has this component or what replaces it, although stamps have moved since. */
+  isIncluded(id: string, [key, cell]: readonly [string, Cell], { cells }: ModelSession): boolean {
+    const written = this.#originOf(id, key, cell);
+    // No client writes a keep mark.
+    if (written === undefined) return true;
+    return (key.startsWith(attributePrefix) ? [key, floorKey] : [key]).some((name) => {
+      const held = cells.get(name);
+      const origin = this.#originOf(id, name, held);
+      if (held === undefined || origin === undefined) return false;
+      // An earlier write of another node wins if its clock was ahead.
+      const wins = held.tag !== cell.tag && later(held, written.current);
+      return origin === written || origin.order > written.order || wins;
+    });
+  }
+
+  #originOf(id: string, key: string, cell: Cell | undefined): Origin | undefined {
+    return cell && this.#origins.get(nameOf(id, key, cell));
   }
 
   /** A node has held this, and forgotten it at its end. */

@@ -3,12 +3,14 @@ import type { Life, SimNode } from "../world/sim-node.ts";
 import type { Issued } from "./issued.ts";
 import { expiryKey, isOver, type ModelSession } from "./model.ts";
 import type { PeerWaits } from "./peer-waits.ts";
+import type { Tally } from "./tally.ts";
 import { checkDenied } from "./truth-watch.ts";
 import { hold } from "./violation.ts";
 
 export interface JoinShell {
   readonly nowMs: number;
   readonly issued: Issued;
+  readonly tally: Tally;
   readonly waits: PeerWaits;
   readonly nodes: readonly SimNode[];
 }
@@ -49,16 +51,19 @@ export class JoinWatch {
     const donors = this.#donorsOf(node).map(({ life }) => life);
     const changed = donors.some((life, index) => life !== owed.donors[index]);
     if (changed || donors.length !== owed.donors.length) return;
+    const { tally } = this.#shell;
     const { wallMs } = node.now;
     for (const [id, model] of owed.sessions) {
       // A later write may have ended the session meanwhile.
       const whole = this.#shell.issued.joinedWith(id, model);
       if (isOver(whole.forgetAtMs(node.retentionMs), wallMs, -2)) continue;
       if (isOver(model.forgetAtMs(node.retentionMs), wallMs, -2)) continue;
-      if (this.#isAskedFor(node, id) || this.#isGone(node, id)) continue;
+      if (this.#isAskedFor(node, id)) continue;
       const missing = this.#missing(node, id, model);
       const fact = () => `${node.label} lacks ${missing} of ${id} when it says it is in sync`;
-      hold(missing === undefined, "in-sync-is-complete", fact);
+      const excuse = this.#isGone(node, id) ? "evicted" : undefined;
+      if (missing === undefined) tally.count("copies");
+      else tally.failed("copies", excuse, "in-sync-is-complete", fact);
     }
   }
 
@@ -75,10 +80,7 @@ export class JoinWatch {
     return (!isHeld && node.tiny) || this.#wasEvicted(node, id);
   }
 
-  /**
-   * A donor had no room for it any more, and asked all others for it in vain: so it is lost, as the
-   * manual says of such a session ("When the host runs short").
-   */
+  /** Whether a donor had no room for it any more, and has asked all others for it in vain. */
   #isGone(node: SimNode, id: string): boolean {
     const isForgotten = this.#donorsOf(node).every(
       ({ life }) =>

@@ -8,11 +8,13 @@ import type { Network } from "../world/network.ts";
 import { handoverMs, type Life, type SimNode } from "../world/sim-node.ts";
 import type { Issued } from "./issued.ts";
 import { type Cell, expiryKey, isOver, type ModelSession } from "./model.ts";
+import type { Tally } from "./tally.ts";
 import { hold } from "./violation.ts";
 
 export interface LeaveShell extends ClientShell {
   readonly options: SimulationOptions;
   readonly network: Network;
+  readonly tally: Tally;
   readonly issued: Issued;
   at(atMs: number, run: () => void): void;
 }
@@ -74,7 +76,8 @@ export class LeaveWatch {
     if (!isRunning(node)) return;
     // What is on its disk comes back with it.
     const isKept = node.disk?.isKeeping === true;
-    if (!this.#withoutSuccessor.has(node.life) && !isKept) this.#checkHandedOver(node);
+    if (this.#withoutSuccessor.has(node.life)) this.#shell.tally.count("handovers", "all-stopped");
+    else if (!isKept) this.#checkHandedOver(node);
     if (!this.#isPunctual(node)) return;
     for (const other of this.#shell.nodes) {
       if (other === node || !isRunning(other) || !this.#isAttentive(node, other)) continue;
@@ -84,7 +87,7 @@ export class LeaveWatch {
 
   /** Each session that it has shown for a while somebody else has, who stays. */
   #checkHandedOver(leaver: Running): void {
-    const { nodes, issued } = this.#shell;
+    const { nodes, issued, tally } = this.#shell;
     const { wallMs } = leaver.now;
     const others = nodes.filter((node) => node !== leaver && isRunning(node) && !node.foreign);
     const stay = others.filter(({ life }) => life?.replica.phase !== "leaving");
@@ -94,7 +97,9 @@ export class LeaveWatch {
     const heardMs = leaver.now.monotonicMs - limits.successorSilentMs;
     const hasJustDied = ({ boot, phase, lastHeardMs }: Peer) =>
       phase === "ready" && !living.has(boot) && lastHeardMs >= heardMs;
-    if (peers.some(hasJustDied) || !peers.some(({ boot }) => living.has(boot))) return;
+    const isAlone = peers.some(hasJustDied) || !peers.some(({ boot }) => living.has(boot));
+    tally.count("handovers", isAlone ? "sole-holder" : undefined);
+    if (isAlone) return;
     for (const [id, model] of leaver.life.stores?.all() ?? []) {
       const whole = issued.joinedWith(id, model);
       const isNew = [...model.cells.values()].some(

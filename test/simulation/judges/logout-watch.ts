@@ -1,13 +1,25 @@
 import { deadlinesOf, isBefore } from "../../../src/core/store/expiry/lifetime.ts";
 import type { Life, SimNode } from "../world/sim-node.ts";
+import type { Excuse } from "./excuses.ts";
+import type { InReach } from "./in-reach.ts";
 import type { Issued } from "./issued.ts";
-import { type Cell, lifeKey } from "./model.ts";
+import { type Cell, later, lifeKey } from "./model.ts";
+import type { Tally } from "./tally.ts";
 import { correctNodes } from "./verdict.ts";
-import { hold } from "./violation.ts";
 
 export interface LogoutShell {
+  readonly nowMs: number;
+  readonly reach: InReach;
+  readonly tally: Tally;
   readonly issued: Issued;
   readonly nodes: readonly SimNode[];
+}
+
+/** One beginning of a session that a logout has ended. */
+interface Start {
+  readonly cell: Cell;
+  /** Why it may be alive all the same. */
+  excuse: Excuse | undefined;
 }
 
 /** A client was told that a session is ended, each time that it had been started by then. */
@@ -15,7 +27,8 @@ interface Logout {
   readonly node: SimNode;
   /** The start of the node: what it was told dies with it, if it dies before it can tell others. */
   readonly life: Life | undefined;
-  readonly starts: ReadonlySet<string>;
+  readonly starts: readonly Start[];
+  readonly atMs: number;
   readonly wallMs: number;
 }
 
@@ -34,16 +47,18 @@ export class LogoutWatch {
 
   /** A client has just been told that the session is ended. */
   ended(node: SimNode, id: string, wallMs: number): void {
-    // A node without room may get a stub only, which names no id, and end nothing for that.
-    if (node.foreign || node.tiny) return;
+    if (node.foreign) return;
     const end = node.life?.stores?.known(id)?.cells.get(lifeKey);
     // Where the id was started on two nodes at once, the end of one is not that of a later other.
     const ended = [...this.#shell.issued.startsOf(id)].filter(
       ({ time }) => end === undefined || time <= end.time,
     );
-    const starts = new Set(ended.map(nameOf));
+    // A node without room may get a stub only, which names no id, and end nothing for that.
+    const ifFull: Excuse = end === undefined ? "early-logout" : "dropped-tombstone";
+    const starts = ended.map((cell) => ({ cell, excuse: node.tiny ? ifFull : undefined }));
+    const atMs = this.#shell.nowMs;
     const logouts = this.#logouts.get(id) ?? [];
-    this.#logouts.set(id, [...logouts, { node, life: node.life, starts, wallMs }]);
+    this.#logouts.set(id, [...logouts, { node, life: node.life, starts, atMs, wallMs }]);
   }
 
   /** Where a session is started anew under the id of one that was ended, the later stamp wins. */
@@ -55,26 +70,50 @@ export class LogoutWatch {
     );
   }
 
-  check(): void {
-    for (const { label, life } of correctNodes(this.#shell.nodes)) {
-      for (const [id, model] of life.stores?.all() ?? []) {
-        const start = model.cells.get(lifeKey);
-        if (start === undefined || !model.alive) continue;
-        // A record that had expired before the logout may stay for its keep mark.
-        const record = life.replica.store.peek(id);
-        const hadExpired = (wallMs: number) =>
-          record?.place === "expired" && !isBefore(wallMs, deadlinesOf(record));
-        const logout = (this.#logouts.get(id) ?? []).find(
-          ({ node, life: then, starts, wallMs }) =>
-            node.life === then && starts.has(nameOf(start)) && !hadExpired(wallMs),
-        );
-        const fact = () => `${label} has ${id}, which was ended on ${logout?.node.label}`;
-        hold(logout === undefined, "a-logout-counts", fact);
+  /** Call it before a process ends. Only a logout that no peer has can be lost with it. */
+  onEnd(node: SimNode): void {
+    for (const [id, logouts] of this.#logouts) {
+      for (const logout of logouts) {
+        for (const start of logout.starts)
+          start.excuse ??= this.#excuseEnd(node, id, logout, start);
       }
     }
   }
-}
 
-function nameOf({ time, tag }: Cell): string {
-  return `${time}:${tag}`;
+  #excuseEnd(node: SimNode, id: string, logout: Logout, { cell }: Start): Excuse | undefined {
+    const { nodes, reach } = this.#shell;
+    const hasEnded = ({ life }: SimNode) =>
+      later(life?.stores?.known(id)?.cells.get(lifeKey) ?? cell, cell);
+    const isLast =
+      node.life === logout.life || (logout.node.life !== logout.life && hasEnded(node));
+    if (!isLast || node.foreign) return undefined;
+    const holders = nodes.filter((peer) => peer !== node && !peer.foreign && hasEnded(peer));
+    if (holders.length > 0)
+      return holders.every(({ tiny }) => tiny) ? "dropped-tombstone" : undefined;
+    if (!hasEnded(node)) return "early-logout";
+    // The logouts of these clients do not wait for peers.
+    return reach.excuseLoss(node, logout.atMs) ?? "unawaited-write";
+  }
+
+  check(): void {
+    for (const [id, logouts] of this.#logouts) {
+      for (const logout of logouts) this.#check(id, logout);
+    }
+  }
+
+  #check(id: string, { node, starts, wallMs }: Logout): void {
+    const { nodes, tally } = this.#shell;
+    for (const { label, life } of correctNodes(nodes)) {
+      const held = life.stores?.known(id)?.cells.get(lifeKey);
+      const start = starts.find(({ cell }) => cell.time === held?.time && cell.tag === held.tag);
+      if (start === undefined) continue;
+      // A record that had expired before the logout may stay for its keep mark.
+      const record = life.replica.store.peek(id);
+      if (record?.place === "expired" && !isBefore(wallMs, deadlinesOf(record))) continue;
+      const fact = () => `${label} has ${id}, which was ended on ${node.label}`;
+      tally.failed("logouts", start.excuse, "a-logout-counts", fact);
+      return;
+    }
+    if (starts.length > 0) tally.count("logouts");
+  }
 }

@@ -44,7 +44,7 @@ export function cellsOf(state: SessionState | SessionDelta): [string, Cell][] {
   return cells;
 }
 
-function later(left: Cell, right: Cell): boolean {
+export function later(left: Cell, right: Cell): boolean {
   return left.time !== right.time ? left.time > right.time : left.tag > right.tag;
 }
 

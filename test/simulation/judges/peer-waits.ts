@@ -73,8 +73,9 @@ export class PeerWaits {
     if (write === undefined) return;
     const { life } = write.writer;
     if (life !== undefined && life.startedMs <= write.writtenMs) return;
-    if (!this.#shell.nodes.some((node) => node.running && write.isAt(node)))
-      this.#answered.delete(id);
+    if (this.#shell.nodes.some((node) => node.running && write.isAt(node))) return;
+    this.#answered.delete(id);
+    this.#shell.tally.count("reads", "absent-holders");
   }
 
   /** A node that answers from its memory has the last write that has waited for all. */
@@ -83,11 +84,16 @@ export class PeerWaits {
     if (write === undefined || !reader.serving || reader.paused || !reader.correct) return;
     if (reader.life?.service.check(id) !== undefined) return;
     const { nowMs, reach, tally } = this.#shell;
-    const isRight = write.isAt(reader);
-    tally[isRight ? "reads" : "readsExcused"] += 1;
     const fact = () =>
       `${reader.label} answers for ${id} at ${nowMs} ms without what ${write.writer.label} wrote at ${write.writtenMs} ms`;
-    hold(isRight || reach.mayMiss(reader, write, nowMs), "reads-include-answered-writes", fact);
+    if (write.isAt(reader)) tally.count("reads");
+    else
+      tally.failed(
+        "reads",
+        reach.excuseMiss(reader, write, nowMs),
+        "reads-include-answered-writes",
+        fact,
+      );
   }
 
   /** Clients read, again and again, what nobody ever wrote. */
@@ -116,7 +122,8 @@ export class PeerWaits {
       if (!writer.serving || writer.foreign || this.#shell.options.node.tiny !== null) return;
       const isAt = (node: SimNode) => this.#holds(node, written);
       const isKnownTo = ({ life }: SimNode) => life?.replica.store.has(id) === true;
-      this.#answered.set(id, { writer, writtenMs: atMs, isAt, isKnownTo });
+      const holders = this.#shell.reach.holdersOf(isAt);
+      this.#answered.set(id, { writer, writtenMs: atMs, holders, isAt, isKnownTo });
       this.#shell.at(this.#shell.nowMs, () => {
         for (const node of this.#shell.nodes) this.checkAnswered(node, id);
       });
@@ -170,8 +177,9 @@ export class PeerWaits {
   }
 
   /** Whether the session's end has come by this node's clock, then or by what was written since. */
-  #isOver(node: SimNode, { id, state }: Written): boolean {
-    if (state === undefined) return false;
+  #isOver(node: SimNode, { id, state: then }: Written): boolean {
+    if (then === undefined) return false;
+    const state = this.#shell.issued.current(id, then);
     // A later life hides from the join that this one has ended.
     if (this.#shell.issued.hasEnded(id, state)) return true;
     const { wallMs } = node.now;
@@ -189,7 +197,7 @@ export class PeerWaits {
     const { id, cells, writer, atMs } = written;
     const { life } = node;
     // What a wrong clock stamped bears another stamp once the clock was set right.
-    if (Math.max(node.timeMovedMs, writer.timeMovedMs) >= atMs) return true;
+    const hasMoved = Math.max(node.timeMovedMs, writer.timeMovedMs) >= atMs;
     if (life?.stores === undefined) return true;
     const states = [life.stores.known(id), life.stores.evictedSince(id, atMs)];
     const known = states.filter((state) => state !== undefined);
@@ -197,6 +205,7 @@ export class PeerWaits {
     return known.some((state) => {
       // How long a dead session would have lived is nothing that a client can miss.
       const shown = state.dead ? cells.filter(([key]) => key !== expiryKey) : cells;
+      if (hasMoved) return shown.every((cell) => this.#shell.issued.isIncluded(id, cell, state));
       return !state.clone().joinCells(shown);
     });
   }

@@ -39,9 +39,8 @@ export interface WatchOptions {
 }
 
 /**
- * Stands at the door of one node's store: keeps the join of all that was let in, by the model's own
- * rules, and demands after every step that the store holds exactly that, forgets nothing early and
- * keeps nothing late.
+ * Wraps a node's store, and merges each delta into a model too. After every step the store has to
+ * hold exactly what the model does, forget nothing early and keep nothing late.
  */
 export class StoreWatch {
   readonly #store: Store;
@@ -295,7 +294,7 @@ export class StoreWatch {
       const hasMoved = timeOf(shadow.model, expiryKey) !== timeOf(model, expiryKey);
       const dueMs = shadow.model.idle.deadlineMs + (hasMoved && deadlineMs > 0 ? byMs : 0);
       hold(deadlineMs <= 1 || deadlineMs === dueMs, "ends-move-with-the-time", name);
-      this.#issued.restamped(id, cells);
+      this.#issued.restamped(id, shadow.model, cells);
       shadow.model = model;
     }
   }

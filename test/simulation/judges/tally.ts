@@ -1,18 +1,65 @@
 import type { Wishes } from "../options.ts";
+import type { Excuse } from "./excuses.ts";
+import { Violation } from "./violation.ts";
 
-/** How many answers a judge has checked, and how many the limits of the manual have excused. */
+const boundedChecks = ["reads", "commands", "renewals", "races"] as const;
+const checks = [...boundedChecks, "logouts", "expiries", "copies", "handovers"] as const;
+type Check = (typeof checks)[number];
+
+/** How many checks of each kind were judged, and how many each row of the manual has excused. */
 export class Tally {
   reads = 0;
-  readsExcused = 0;
-  /** Conditional commands, and with a backing store all writes. */
+  /** Conditional commands, and with a backing store all acknowledged writes. */
   commands = 0;
-  commandsExcused = 0;
   /** Sessions whose end is compared with their last request. */
   renewals = 0;
-  renewalsExcused = 0;
   /** Keys on which plain writes have raced with conditional commands. */
   races = 0;
-  racesExcused = 0;
+  logouts = 0;
+  /** Sessions that a node has hidden because they were idle. */
+  expiries = 0;
+  /** Sessions that a node has to hold once it has joined. */
+  copies = 0;
+  handovers = 0;
+  readonly excused: { [Name in Check]?: Partial<Record<Excuse, number>> } = {};
+
+  /** Counts a check as excused, or as judged if there is no excuse. */
+  count(check: Check, excuse?: Excuse): void {
+    if (excuse === undefined) this[check] += 1;
+    else {
+      const counts = this.excused[check];
+      this.excused[check] = { ...counts, [excuse]: (counts?.[excuse] ?? 0) + 1 };
+    }
+  }
+
+  /** Counts a check that has failed. Without an excuse, the rule is broken. */
+  failed(check: Check, excuse: Excuse | undefined, rule: string, detail: () => string): void {
+    if (excuse === undefined) throw new Violation(rule, detail());
+    this.count(check, excuse);
+  }
+}
+
+function sumOf(tallies: readonly Tally[], check: Check) {
+  const sum = { judged: 0, excused: 0, byName: new Map<string, number>() };
+  for (const tally of tallies) {
+    sum.judged += tally[check];
+    for (const [name, count] of Object.entries(tally.excused[check] ?? {})) {
+      sum.excused += count;
+      sum.byName.set(name, (sum.byName.get(name) ?? 0) + count);
+    }
+  }
+  return sum;
+}
+
+/** One line for each kind of check that these runs have made. */
+export function summaryOf(tallies: readonly Tally[]): string[] {
+  return checks.flatMap((check) => {
+    const { judged, excused, byName } = sumOf(tallies, check);
+    if (judged + excused === 0) return [];
+    const names = [...byName].map(([name, count]) => `${name} ${count}`).sort();
+    const reasons = excused > 0 ? ` (${names.join(", ")})` : "";
+    return `${check}: ${judged} judged, ${excused} excused${reasons}`;
+  });
 }
 
 /** The bounds below hold for so many seeds or more. */
@@ -25,7 +72,6 @@ interface Bound {
   readonly excusedMax: number;
 }
 
-const judgedNames = ["reads", "commands", "renewals", "races"] as const;
 const none: Bound = { judgedMin: 0, excusedMax: 0 };
 // A deaf, mute or distant node is out of reach for half of its run.
 const ofSlowNodes = { commands: { judgedMin: 50, excusedMax: 0.5 }, renewals: none, races: none };
@@ -60,7 +106,7 @@ const bounds = {
     renewals: none,
     races: { judgedMin: 25, excusedMax: 0.35 },
   },
-} satisfies Record<string, Record<(typeof judgedNames)[number], Bound>>;
+} satisfies Record<string, Record<(typeof boundedChecks)[number], Bound>>;
 
 function kindOf({ races, backing, slow, consistency }: Wishes): keyof typeof bounds {
   if (races) return backing ? "backedRaces" : "races";
@@ -87,12 +133,11 @@ export function whyUnproven(
   const kind = kindOf(wishes);
   // Many ordinary seeds draw no write that waits for all peers, and so have no read to judge.
   const mayBeEmpty = kind === "swarm" && seeds < seedsPerVerdict;
-  const sum = (name: keyof Tally) => tallies.reduce((total, tally) => total + tally[name], 0);
-  for (const name of judgedNames) {
+  for (const name of boundedChecks) {
     // A crash or partition excuses a race, and some seeds of other kinds are never without one.
     if (name === "races" && !wishes.races && seeds < seedsPerVerdict) continue;
     const { judgedMin, excusedMax } = bounds[kind][name];
-    const [judged, excused] = [sum(name), sum(`${name}Excused`)];
+    const { judged, excused } = sumOf(tallies, name);
     const fact = `${seeds} seeds have judged ${judged} ${name}, and excused ${excused}`;
     if (!mayBeEmpty && judged < (judgedMin * seeds) / slack) return fact;
     if (excused > Math.min(excusedMax * slack, excusedShareMax) * (judged + excused)) return fact;

@@ -3,12 +3,14 @@ import type { SessionDelta } from "../../../src/session/record.ts";
 import type { SimulationOptions } from "../options.ts";
 import type { SimNode } from "../world/sim-node.ts";
 import { type Cell, cellsOf, expiryKey, lifeKey, type ModelSession } from "./model.ts";
+import type { Tally } from "./tally.ts";
 import { hold, Violation } from "./violation.ts";
 
 export interface LedgerShell {
   readonly nowMs: number;
   readonly options: SimulationOptions;
   readonly nodes: readonly SimNode[];
+  readonly tally: Tally;
   at(atMs: number, run: () => void): void;
 }
 
@@ -61,11 +63,7 @@ export class WriteLedger {
    * that is not replicated is one that all peers grant anyway.
    */
   checkHidden(node: SimNode, id: string, wallMs: number): void {
-    const { nowMs, options } = this.#shell;
-    // The clocks of the hosts tell how long nodes were off that take back what is on their disks;
-    // the manual says what follows if they are set ("When all nodes are off").
-    const hasComeBack = ({ life }: SimNode) => (life?.replica.restoration.deltas ?? 0) > 0;
-    if (options.clocks.step !== null && this.#shell.nodes.some(hasComeBack)) return;
+    const { nowMs, tally } = this.#shell;
     const model = node.life?.stores?.known(id);
     const use = this.#uses.get(id);
     if (model === undefined || use === undefined || !model.alive || !node.correct) return;
@@ -73,20 +71,28 @@ export class WriteLedger {
     if (expiry?.time !== use.expiry.time || expiry.tag !== use.expiry.tag) return;
     const { absoluteDeadlineMs } = model;
     if (absoluteDeadlineMs > 0 && wallMs >= absoluteDeadlineMs) return;
-    const earlyMs = use.untilMs - nowMs - this.#agedByMoveMs(use, wallMs);
+    const earlyMs = use.untilMs - nowMs;
     const fact = () => `${node.label} hides ${id} ${earlyMs} ms early`;
-    hold(earlyMs <= slackMs, "uses-elsewhere-are-granted", fact);
+    const isAged = earlyMs <= slackMs + this.#agedByClockMs(use, wallMs);
+    if (earlyMs <= slackMs) tally.count("expiries");
+    else
+      tally.failed(
+        "expiries",
+        isAged ? "clock-changed" : undefined,
+        "uses-elsewhere-are-granted",
+        fact,
+      );
   }
 
   /**
-   * A directory that moves to a host whose clock is ahead ages its sessions by the difference (see
-   * "When all nodes are off" in the manual). That counts only for nodes that follow the resulting
-   * time, and only if no process is left that knew better.
+   * A node that reads its files by a clock that is ahead of the one that dated them ages its sessions
+   * by the difference. That counts only for nodes that follow the resulting time, and only if no
+   * process is left that knew better.
    */
-  #agedByMoveMs(use: Use, wallMs: number): number {
+  #agedByClockMs(use: Use, wallMs: number): number {
     const { nowMs, nodes } = this.#shell;
     const followed = nodes
-      .flatMap(({ disk }) => disk?.movedStarts ?? [])
+      .flatMap(({ disk }) => disk?.skewedStarts ?? [])
       .filter(({ atMs }) => atMs > use.atMs)
       .filter(({ offsetMs }) => Math.abs(nowMs + offsetMs - wallMs) <= slackMs)
       .filter(({ joined }) => !nodes.some(({ life }) => life && joined.includes(life)));

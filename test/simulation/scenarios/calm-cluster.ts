@@ -1,6 +1,6 @@
 import { strict as assert } from "node:assert";
 import { limits } from "../../support/limits.ts";
-import { calmOptions, type NetworkOptions } from "../options.ts";
+import { calmOptions, type NetworkOptions, type SimulationOptions } from "../options.ts";
 import { Simulation } from "../simulation.ts";
 import { type Reply, Request } from "../world/request.ts";
 import type { SimNode } from "../world/sim-node.ts";
@@ -15,8 +15,13 @@ export interface Answer {
 
 /** Settled nodes without faults or clients, for scripts. The first node is the coordinator. */
 export class CalmCluster extends Simulation {
-  constructor(nodes: number, network: Partial<NetworkOptions> = {}, nodesMin = 1) {
-    super(calmOptions(nodes, network, nodesMin), new Trace());
+  constructor(
+    nodes: number,
+    network: Partial<NetworkOptions> = {},
+    nodesMin = 1,
+    others: Partial<SimulationOptions> = {},
+  ) {
+    super({ ...calmOptions(nodes, network, nodesMin), ...others }, new Trace());
     for (const node of this.nodes) {
       node.start();
       this.pass(10);

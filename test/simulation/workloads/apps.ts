@@ -1,6 +1,5 @@
 import type { Prng } from "../../../src/base/prng.ts";
 import { anyMayKnowMore } from "../../../src/core/reads/fetcher.ts";
-import type { BootId } from "../../../src/protocol/frames.ts";
 import type { InReach, InReachShell } from "../judges/in-reach.ts";
 import type { Tally } from "../judges/tally.ts";
 import { hold } from "../judges/violation.ts";
@@ -83,9 +82,8 @@ export class Apps {
   }
 
   /** Call it before a process ends. */
-  onEnd(boot: BootId): void {
-    const node = this.nodes.find(({ life }) => life?.boot === boot);
-    if (node !== undefined) this.#renewed.onEnd(node);
+  onEnd(node: SimNode): void {
+    this.#renewed.onEnd(node);
   }
 
   /** Call it when the cluster has come to rest. */

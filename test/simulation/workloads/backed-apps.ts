@@ -2,9 +2,9 @@ import type { Prng } from "../../../src/base/prng.ts";
 import type { WriteOutcome } from "../../../src/core/commands/commands.ts";
 import type { CoreEvent } from "../../../src/core/outbox.ts";
 import type { SessionService } from "../../../src/local/service.ts";
-import type { BootId } from "../../../src/protocol/frames.ts";
 import { compareStamps, type Stamp } from "../../../src/session/stamp.ts";
 import { limits } from "../../support/limits.ts";
+import type { Excuse } from "../judges/excuses.ts";
 import { demandIdleTraffic } from "../judges/idle-traffic.ts";
 import { hold, Violation } from "../judges/violation.ts";
 import type { AppOptions } from "../options.ts";
@@ -115,10 +115,11 @@ export class BackedApps {
   }
 
   /** A node that stops in order loses nothing without a word, unless its successor is just gone. */
-  onLeft({ life, label }: SimNode): void {
+  onLeft(node: SimNode): void {
+    const { life, label } = node;
     const { faults, reach, nowMs } = this.#shell;
     const lost = this.#writes
-      .ending((life as Life).boot)
+      .ending(node)
       // A node notices a rollback only by asking the store, which it does once a second.
       .filter(({ wasRolledBack }) => !wasRolledBack || this.#backing.hasLooked(life as Life))
       .find(({ answeredMs }) => answeredMs <= nowMs);
@@ -128,13 +129,13 @@ export class BackedApps {
     hold(lost === undefined || mayLose, "leaving-loses-nothing", fact);
   }
 
-  onEnd(boot: BootId): void {
-    this.#writes.ending(boot);
+  onEnd(node: SimNode): void {
+    this.#writes.ending(node);
   }
 
   /** Call it when all faults have ended. */
   check(): void {
-    const { nodes } = this.#shell;
+    const { nodes, tally } = this.#shell;
     this.#pass(settleMs);
     this.#drain();
     this.#pass(throughStoreMs);
@@ -143,10 +144,12 @@ export class BackedApps {
       hold(false, "requests-are-answered", () => `${node.label} keeps one of ${sentMs} ms`);
     }
     for (const { id, writes } of this.#sessions) {
-      if (this.#backing.spoiled.has(id)) continue;
       const stored = this.#backing.memory.records.get(id);
-      const lost = writes.find((write) => isDemanded(write) && !includes(stored, write));
-      hold(lost === undefined, "all-is-stored", () => `it lacks ${show(lost as Write)}`);
+      for (const write of writes.filter(({ answeredMs }) => Number.isFinite(answeredMs))) {
+        const fact = () => `it lacks ${show(write)}`;
+        if (includes(stored, write)) tally.count("commands");
+        else tally.failed("commands", this.#writes.excuseLoss(write), "all-is-stored", fact);
+      }
     }
     const running = nodes.filter((node) => node.running);
     for (const node of running) this.#readAll(node, true);
@@ -229,7 +232,6 @@ export class BackedApps {
     this.#shell.trace.note(write.writtenMs, "write", node.index, `${id} ${written}`);
     writes.push(write);
     this.#writeOf.set(request, write);
-    this.#shell.tally.commands += 1;
   }
 
   /** A request whose write, once it is answered, is read on any node. */
@@ -273,14 +275,16 @@ export class BackedApps {
       return written.length > 0 && written.every((name) => later.some((at) => at.name === name));
     };
     const missed = writes.filter((write) => write.answeredMs < sentMs && !shows(write));
+    let excuse: Excuse | undefined;
     // Without its login nothing of a session shows.
     for (const write of view === undefined ? missed.slice(0, 1) : missed) {
       const rule = write.names.length === 0 ? "logouts-stay" : "reads-include-answered-writes";
       const fact = () => `${where} ${view ? "misses" : "has no session after"} ${show(write)}`;
       const needed = view === undefined ? (writes[0] as Write) : write;
-      hold(this.#writes.mayMiss(node, needed, sentMs), rule, fact);
+      excuse = this.#writes.excuseMiss(node, needed, sentMs);
+      hold(excuse !== undefined, rule, fact);
     }
-    this.#shell.tally[missed.length === 0 ? "reads" : "readsExcused"] += 1;
+    this.#shell.tally.count("reads", excuse);
     return view !== undefined;
   }
 
@@ -362,10 +366,6 @@ export class BackedApps {
     this.#open.add(request);
     return request;
   }
-}
-
-function isDemanded({ answeredMs, mayBeLost }: Write): boolean {
-  return answeredMs < Number.POSITIVE_INFINITY && !mayBeLost;
 }
 
 function cellOf(name: string, { time, tag }: Stamp): string {

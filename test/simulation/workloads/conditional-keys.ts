@@ -1,13 +1,15 @@
 import type { Prng } from "../../../src/base/prng.ts";
 import { hasLife } from "../../../src/session/record.ts";
 import { limits } from "../../support/limits.ts";
+import type { Excuse } from "../judges/excuses.ts";
 import type { Answered } from "../judges/in-reach.ts";
+import { ModelSession } from "../judges/model.ts";
 import type { Tally } from "../judges/tally.ts";
 import { hold } from "../judges/violation.ts";
 import { oneOf, prngFor } from "../world/chance.ts";
 import { failoverMsMax } from "../world/faults.ts";
 import type { Reply, Request } from "../world/request.ts";
-import type { Life, SimNode } from "../world/sim-node.ts";
+import type { SimNode } from "../world/sim-node.ts";
 import type { Apps } from "./apps.ts";
 
 /** What a key holds; undefined: there is no such key. */
@@ -18,8 +20,10 @@ interface Step {
   readonly where: string;
   readonly saw: State;
   readonly left: State;
-  /** Whether a limit of the manual applies, so that the key is judged no further. */
-  readonly isExcused: boolean;
+  /** Why it may have missed an earlier command. */
+  readonly excuse: Excuse | undefined;
+  /** Whether its node had all earlier writes to the key, so that none of them can turn up later. */
+  readonly hasAll: boolean;
   reply?: Reply;
 }
 
@@ -34,15 +38,15 @@ interface Ran {
 interface Key {
   readonly id: string;
   readonly steps: Step[];
+  readonly writes: { readonly writer: SimNode; readonly state: ModelSession }[];
   readonly beganMs: number;
   answered?: Answered & {
     readonly time: number;
-    readonly holders: readonly Life[];
     readonly isRefused: boolean;
   };
 }
 
-/** Keys are replaced after so many commands, so that an excuse does not last for the whole run. */
+/** Keys are replaced after so many commands, since each command is compared with all before it. */
 const stepsPerKey = 25;
 /** What is "at once" under loss. */
 const promptMsMax = 1_000;
@@ -74,7 +78,7 @@ export class ConditionalKeys {
       const kind = oneOf(this.#prng, ["count", "count two", "lock", "code"]);
       if (kind === "lock") this.#lock(again);
       else if (kind === "code") this.#code(again);
-      else this.#count(kind === "count" ? ["counter"] : ["counter", "total"], again);
+      else this.count(kind === "count" ? ["counter"] : ["counter", "total"], again);
     });
   }
 
@@ -83,15 +87,16 @@ export class ConditionalKeys {
     const { nowMs, tally } = this.#apps;
     for (const key of this.#all) {
       const saw = read(node, key.id);
-      const isExcused = this.#isExcused(key, { node, sentMs: nowMs });
-      key.steps.push({ where: "the end", saw, left: saw, isExcused, reply: "done" });
+      const standing = this.#standing(key, { node, sentMs: nowMs });
+      key.steps.push({ where: "the end", saw, left: saw, ...standing, reply: "done" });
       checkSteps(key, tally);
     }
   }
 
-  #count(names: readonly string[], done: () => void): void {
+  /** Increments these counters in one command, on any node unless a script names one. */
+  count(names: readonly string[], done: () => void, node?: SimNode): void {
     const keys = names.map((name) => this.#key(name));
-    this.#run(keys, (saw) => String(Number(saw ?? 0) + 1), done);
+    this.#run(keys, (saw) => String(Number(saw ?? 0) + 1), done, node);
   }
 
   /** Takes the lock if it is free, and then deletes it on any node if it is still this app's. */
@@ -121,18 +126,28 @@ export class ConditionalKeys {
   #key(name: string): Key {
     const present = this.#present.get(name);
     if (present !== undefined && present.steps.length < stepsPerKey) return present;
-    const key = { id: `${name}-${this.#all.length}`, steps: [], beganMs: this.#apps.nowMs };
+    const key = {
+      id: `${name}-${this.#all.length}`,
+      steps: [],
+      writes: [],
+      beganMs: this.#apps.nowMs,
+    };
     this.#all.push(key);
     this.#present.set(name, key);
     return key;
   }
 
-  #run(keys: readonly Key[], change: (saw: State) => State, done: () => void): void {
+  #run(
+    keys: readonly Key[],
+    change: (saw: State) => State,
+    done: () => void,
+    node = this.#apps.anyNode(),
+  ): void {
     const apps = this.#apps;
     const ran: Ran[] = [];
     const refused = apps.nodes.map(deltasRefusedBy);
     if (isContested(apps.nodes)) this.#contestedMs = apps.nowMs;
-    const request = apps.request(apps.anyNode(), (reply, sent) => {
+    const request = apps.request(node, (reply, sent) => {
       // A peer with a full backlog does not hold the write, which may leave too few that do.
       const holds = (peer: SimNode) => deltasRefusedBy(peer) === refused[peer.index];
       // A peer that the write has not waited for refuses it only later.
@@ -156,8 +171,11 @@ export class ConditionalKeys {
       for (const key of keys) {
         const saw = request.get(key.id);
         const where = `${request.node.label} at ${apps.nowMs} ms`;
-        const step = { where, saw, left: change(saw), isExcused: this.#isExcused(key, request) };
-        if (step.left !== saw) request.put(key.id, step.left);
+        const step = { where, saw, left: change(saw), ...this.#standing(key, request) };
+        if (step.left !== saw) {
+          request.put(key.id, step.left);
+          key.writes.push({ writer: request.node, state: stateOn(request.node, key.id) });
+        }
         key.steps.push(step);
         ran.push({ key, step, writtenMs: apps.nowMs, time: latestTime(request.node, key.id) });
       }
@@ -172,23 +190,36 @@ export class ConditionalKeys {
     // A command that changes nothing may still be the first answer to show an uncertain write.
     if (step.saw === step.left && time <= (key.answered?.time ?? 0)) return;
     const isAt = (node: SimNode) => latestTime(node, key.id) >= time;
-    const holders = this.#apps.nodes.filter(isAt).flatMap(({ life }) => life ?? []);
+    const holders = this.#apps.reach.holdersOf(isAt);
     const others = this.#apps.nodes.filter((node) => node.running && !isAt(node));
     const isRefused = others.length > 0 && others.every((node) => refusers.includes(node));
     key.answered = { writer, writtenMs, time, isAt, holders, isRefused };
   }
 
-  #isExcused(key: Key, { node, sentMs }: Pick<Request, "node" | "sentMs">): boolean {
+  #standing(
+    key: Key,
+    { node, sentMs }: Pick<Request, "node" | "sentMs">,
+  ): Pick<Step, "excuse" | "hasAll"> {
+    const { reach, hasMajority } = this.#apps;
+    const held = stateOn(node, key.id);
+    const missed = key.writes.filter(({ state }) => state.missingFrom(held) !== undefined);
+    if (missed.length === 0) return { hasAll: true, excuse: undefined };
+    // Two nodes that reach each other may follow different coordinators if one misses a third node.
+    const sides = [node, ...missed.map(({ writer }) => writer)];
+    const isSplit = !hasMajority && sides.some((side) => reach.wasCutFromAny(side, sentMs));
+    return { hasAll: false, excuse: isSplit ? "split-write" : this.#excuseLoss(key, node, sentMs) };
+  }
+
+  #excuseLoss({ answered, beganMs }: Key, node: SimNode, sentMs: number): Excuse | undefined {
     const { reach, hasMajority, nodes, rolledBackMs } = this.#apps;
-    const { answered } = key;
-    if (rolledBackMs >= key.beganMs && !answered?.isAt(node)) return true;
-    if (!hasMajority && reach.wasAnyCut(sentMs)) return true;
-    if (answered === undefined || answered.isAt(node)) return false;
+    if (rolledBackMs >= beganMs && !answered?.isAt(node)) return "store-loss";
+    if (answered === undefined || answered.isAt(node)) return undefined;
     // A majority helps only while the nodes that have confirmed a command keep their memory.
     const isKept = answered.holders.every((life) => nodes.some((one) => one.life === life));
     const isLost = !answered.holders.some((life) => nodes.some((one) => one.life === life));
-    if (answered.isRefused && isLost) return true;
-    return !(hasMajority && isKept) && reach.cannotGet(node, answered, sentMs);
+    if (answered.isRefused && isLost) return "full-backlog";
+    if (hasMajority && isKept) return undefined;
+    return reach.cannotGet(node, answered, sentMs) ? "absent-holders" : undefined;
   }
 
   #checkProgress(
@@ -219,15 +250,14 @@ export class ConditionalKeys {
   }
 }
 
+/** An excuse lasts until a command has succeeded on a node that had merged all earlier ones. */
 function checkSteps({ id, steps }: Key, tally: Tally): void {
   let certain: State;
   const uncertain = new Set<State>();
-  const excusedFrom = steps.findIndex(({ isExcused }) => isExcused);
-  const judged = excusedFrom < 0 ? steps : steps.slice(0, excusedFrom);
-  tally.commandsExcused += steps
-    .slice(judged.length)
-    .filter(({ reply }) => reply === "done").length;
-  for (const [index, { saw, left, reply }] of judged.entries()) {
+  let excuse: Excuse | undefined;
+  for (const [index, step] of steps.entries()) {
+    const { saw, left, reply, hasAll } = step;
+    excuse ??= step.excuse;
     const isPossible = saw === certain || uncertain.has(saw);
     if (reply !== "done") {
       if (isPossible) uncertain.add(left);
@@ -235,13 +265,14 @@ function checkSteps({ id, steps }: Key, tally: Tally): void {
     }
     const last = () => steps.slice(Math.max(0, index - 5), index + 1);
     hold(
-      isPossible,
+      isPossible || excuse !== undefined,
       "conditional-commands-are-atomic",
       () => `${id}: ${last().map(told).join("; ")}`,
     );
     certain = left;
     if (left !== saw) uncertain.clear();
-    tally.commands += 1;
+    tally.count("commands", excuse);
+    if (hasAll) excuse = undefined;
   }
 }
 
@@ -254,6 +285,13 @@ function isContested(nodes: readonly SimNode[]): boolean {
         leases.coordinator !== coordinator && slowPeers.reports.isAgreed("slow", coordinator),
     ),
   );
+}
+
+function stateOn({ life }: SimNode, id: string): ModelSession {
+  const state = new ModelSession();
+  const record = life?.replica.store.peek(id);
+  if (record !== undefined) state.join(record);
+  return state;
 }
 
 function deltasRefusedBy({ life }: SimNode): number | undefined {

@@ -69,7 +69,8 @@ export class PlainKeys {
       // Nobody knows what became of it, so the session has no certain version any more.
       if (reply !== "done" || writtenMs === undefined) return this.addVisitor();
       const isAt = (node: SimNode) => heldVersion(node, visit) >= version;
-      visit.answered = { writer: sent.node, writtenMs, version, isAt };
+      const holders = apps.reach.holdersOf(isAt);
+      visit.answered = { writer: sent.node, writtenMs, holders, version, isAt };
       this.#checkDelay(sent, writtenMs);
       this.#read(visit, apps.anyNode());
       if (version > visit.lastVersion) this.addVisitor();
@@ -104,16 +105,22 @@ export class PlainKeys {
     const fact = () =>
       `${node.label} shows ${value?.trim()} of ${visit.id} at ${this.#apps.nowMs} ms, asked at ${sentMs} ms; ` +
       `${write.writer.label} wrote ${write.version} at ${write.writtenMs} ms`;
-    const isExcused = () => this.#apps.reach.mayMiss(node, write, sentMs);
-    hold(isRight || isExcused(), "reads-include-answered-writes", fact);
-    this.#apps.tally[isRight ? "reads" : "readsExcused"] += 1;
+    const { reach, tally } = this.#apps;
+    if (isRight) tally.count("reads");
+    else
+      tally.failed(
+        "reads",
+        reach.excuseMiss(node, write, sentMs),
+        "reads-include-answered-writes",
+        fact,
+      );
     return isRight;
   }
 
   #checkRefusal(request: Request, visit: Visit): void {
     const fact = () => `${request.node.label} refuses a request of ${request.sentMs} ms`;
-    const isExcused = !this.#apps.mustServe(request) || this.#awaitsSilentPeer(request, visit);
-    hold(isExcused, "no-request-fails", fact);
+    const mayFail = !this.#apps.mustServe(request) || this.#awaitsSilentPeer(request, visit);
+    hold(mayFail, "no-request-fails", fact);
   }
 
   /** Whether the node has a part of the session, and only a silent peer could have the rest. */

@@ -1,5 +1,6 @@
 import type { Prng } from "../../../src/base/prng.ts";
 import { stampWallMs } from "../../../src/session/stamp.ts";
+import type { Excuse } from "../judges/excuses.ts";
 import { hold } from "../judges/violation.ts";
 import { integer, oneOf, prngFor } from "../world/chance.ts";
 import type { Request } from "../world/request.ts";
@@ -25,7 +26,7 @@ interface Race {
   readonly keeps: "none" | "all";
   readonly beganMs: number;
   readonly steps: Step[];
-  isExcused: boolean;
+  excuse?: Excuse;
 }
 
 /** The manual gives a plain write this time to arrive, less the difference between the clocks. */
@@ -54,7 +55,7 @@ export class RacedKeys {
       const prng = this.#prng;
       const keeps = oneOf(prng, ["none", "all"] as const);
       const id = `raced-${this.#count++}`;
-      const race = { id, keeps, beganMs: this.#apps.nowMs, steps: [], isExcused: false };
+      const race = { id, keeps, beganMs: this.#apps.nowMs, steps: [] };
       // A take that finds nothing is a read, which may see a plain deletion before its peers do.
       const actions = ["set", "append", oneOf(prng, ["delete", "take"] as const)] as const;
       const racing = Array.from({ length: integer(prng, 1, 3) }, () => oneOf(prng, actions));
@@ -87,7 +88,8 @@ export class RacedKeys {
       // A deletion that finds nothing is a plain read.
       if (ran !== undefined && (action !== "delete" || ran.saw !== undefined)) {
         const isLate = apps.nowMs - ran.atMs + this.#clockSpreadMs() >= arrivalMsMax;
-        race.isExcused ||= reply !== "done" || isLate;
+        if (reply !== "done") race.excuse ??= "unknown-outcome";
+        if (isLate) race.excuse ??= "plain-race";
         race.steps.push({ ...ran, action, where: node.label, sentMs, answeredMs: apps.nowMs });
       }
       done();
@@ -97,7 +99,8 @@ export class RacedKeys {
       // The sockets refuse a write for which the backlog has no room.
       if (request.life.service.backing?.refuses(false)) return;
       ran = { ...execute(race, action, token, request), atMs: apps.nowMs };
-      race.isExcused ||= !isPlain(action) && ran.saw === undefined && hasJustForgotten(request);
+      const creates = !isPlain(action) && ran.saw === undefined;
+      if (creates && hasJustForgotten(request)) race.excuse ??= "plain-race";
     };
     if (isPlain(action)) request.plain(race.id, command);
     else request.conditional([race.id], command);
@@ -108,18 +111,24 @@ export class RacedKeys {
     return Math.max(...times) - Math.min(...times);
   }
 
-  #judge({ id, steps, beganMs, isExcused }: Race): void {
-    const { reach, nodes, faults, tally, rolledBackMs } = this.#apps;
-    const troubledMs = Math.max(
-      faults.lostMs,
-      rolledBackMs,
-      ...nodes.flatMap(({ inbox, timeMovedMs }) => [inbox.troubledMs, timeMovedMs]),
+  #excuseFaults({ beganMs }: Race): Excuse | undefined {
+    const { reach, nodes, faults, rolledBackMs } = this.#apps;
+    const sinceMs = beganMs - meetMs;
+    if (reach.wasAnyCut(beganMs)) return "split-write";
+    if (rolledBackMs >= sinceMs) return "store-loss";
+    // A write reaches a node late if that stands still, or follows another time.
+    const isLate = nodes.some(
+      ({ inbox, timeMovedMs }) => Math.max(inbox.troubledMs, timeMovedMs) >= sinceMs,
     );
-    if (isExcused || reach.wasAnyCut(beganMs) || troubledMs >= beganMs - meetMs) {
-      tally.racesExcused += 1;
-      return;
-    }
-    tally.races += 1;
+    if (isLate) return "plain-race";
+    const hasWitness = nodes.some(({ life }) => life !== undefined && life.readyMs < sinceMs);
+    return faults.lostMs >= sinceMs && !hasWitness ? "absent-holders" : undefined;
+  }
+
+  #judge(race: Race): void {
+    const { id, steps, excuse = this.#excuseFaults(race) } = race;
+    this.#apps.tally.count("races", excuse);
+    if (excuse !== undefined) return;
     const fact = () => `${id}: ${steps.map(told).join("; ")}`;
     hold(hasOrder(steps, undefined), "racing-writes-have-an-order", fact);
   }

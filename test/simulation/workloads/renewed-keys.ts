@@ -1,11 +1,12 @@
 import type { Prng } from "../../../src/base/prng.ts";
 import { hasLife } from "../../../src/session/record.ts";
 import { limits } from "../../support/limits.ts";
+import type { Excuse } from "../judges/excuses.ts";
 import type { Answered } from "../judges/in-reach.ts";
 import { hold } from "../judges/violation.ts";
 import { integer, oneOf, prngFor } from "../world/chance.ts";
 import type { Request } from "../world/request.ts";
-import type { SimNode } from "../world/sim-node.ts";
+import type { Life, SimNode } from "../world/sim-node.ts";
 import type { Apps } from "./apps.ts";
 
 export type Action = "save" | "save again" | "renew" | "shorten" | "log out";
@@ -24,14 +25,17 @@ interface Step extends Answered {
   readonly endMs: number;
   /** Only the reply to a save waits for peers. The other two are renewals. */
   readonly way: "save" | "deferred" | "at once";
-  /** Whether a limit of the manual lets it be lost, or lose against an earlier request. */
-  isExcused: boolean;
+  holders: readonly Life[];
+  /** Why it may be lost, or lose against an earlier request. */
+  excuse?: Excuse | undefined;
 }
 
 /** A crash loses the renewals of this time. */
 const deferredMsMax = 1_000;
 const ttlMs = 600_000;
 const shortTtlMs = 200_000;
+/** The times of two nodes may differ by this much, both before and after a step. */
+const stepSlackMs = 2 * limits.clockDriftMsMax;
 
 /**
  * A user whose requests mostly renew a key of Redis, each on any node. The last request decides the
@@ -65,8 +69,8 @@ export class RenewedKeys {
     const peers = this.#apps.nodes.filter((peer) => peer !== node);
     for (const { steps } of this.#users) {
       const last = steps.at(-1);
-      if (last === undefined || last.isExcused || peers.some(last.isAt)) continue;
-      last.isExcused = this.#mayDieWith(node, last, peers);
+      if (last === undefined || peers.some(last.isAt)) continue;
+      last.excuse ??= this.#excuseEnd(node, last);
     }
   }
 
@@ -76,17 +80,18 @@ export class RenewedKeys {
       const last = steps.at(-1);
       if (last === undefined) continue;
       const { action, writer, writtenMs, endMs } = last;
-      // Ends move with the cluster's time, so those that were noted here mean nothing afterwards.
-      const hasMoved = this.#apps.nodes.some(({ timeMovedMs }) => timeMovedMs >= beganMs);
-      const isJudged = !last.isExcused && (action === "log out" || !hasMoved);
-      this.#apps.tally[isJudged ? "renewals" : "renewalsExcused"] += 1;
-      if (!isJudged) continue;
+      this.#apps.tally.count("renewals", last.excuse);
+      if (last.excuse !== undefined) continue;
       const heldMs = endOn(node, id);
       const fact = () =>
         `${id} ends at ${heldMs} on ${node.label}, and at ${endMs} after ` +
         `"${action}" on ${writer.name} at ${writtenMs} ms`;
       const rule = (heldMs ?? 0) < endMs ? "no-session-ends-early" : "renewals-undo-no-write";
-      hold(fits(last, heldMs ?? 0), rule, fact);
+      // Ends move with the cluster's time, so after a step only the time that is left can be compared.
+      const hasMoved = this.#apps.nodes.some(({ timeMovedMs }) => timeMovedMs >= beganMs);
+      const leftMs = writtenMs + ttlMsOf(action) - this.#apps.nowMs;
+      const isNear = Math.abs((heldMs ?? 0) - node.now.wallMs - leftMs) <= stepSlackMs;
+      hold(fits(last, heldMs ?? 0) || (hasMoved && action !== "log out" && isNear), rule, fact);
     }
   }
 
@@ -96,15 +101,16 @@ export class RenewedKeys {
     let step: Step | undefined;
     const request = apps.request(node, (reply) => {
       // A command that was not answered may take effect or not.
-      if (step !== undefined && reply !== "done") step.isExcused = true;
+      if (step !== undefined && reply !== "done") step.excuse = "unknown-outcome";
+      if (step !== undefined) step.holders = apps.reach.holdersOf(step.isAt);
       then(step !== undefined && reply === "done");
     });
     if (request === undefined) then(false);
     request?.plain(user.id, () => {
-      const mayLose = action !== "log out" && this.#missesAny(user, request);
+      const excuse = action === "log out" ? undefined : this.#excuseOrder(user, request);
       step = run(user, action, request, apps.nowMs);
       if (step === undefined) return;
-      step.isExcused = mayLose;
+      step.excuse = excuse;
       user.steps.push(step);
     });
   }
@@ -119,20 +125,25 @@ export class RenewedKeys {
   }
 
   /** A node that lacks an earlier request stamps by its own clock, which may be behind. */
-  #missesAny({ id, steps }: User, { node, sentMs }: Request): boolean {
+  #excuseOrder({ id, steps }: User, { node, sentMs }: Request): Excuse | undefined {
     const { reach } = this.#apps;
-    const mayMiss = (step: Step) => step.way === "at once" || reach.mayMiss(node, step, sentMs);
     const lacks = (step: Step) => step.writer !== node && (endOn(node, id) ?? 0) < step.endMs;
-    return steps.some((step) => lacks(step) && mayMiss(step));
+    const missed = steps.filter(lacks);
+    if (missed.some(({ way }) => way === "at once")) return "renewal-race";
+    return missed.some((step) => reach.excuseMiss(node, step, sentMs)) ? "split-write" : undefined;
   }
 
-  /** Whether the manual lets the write go with a process, if no other one has it. */
-  #mayDieWith(node: SimNode, { writer, writtenMs, way }: Step, peers: SimNode[]): boolean {
+  /** Why the write may go with a process, if no other one has it. */
+  #excuseEnd(node: SimNode, { writer, writtenMs, way }: Step): Excuse | undefined {
     const { nowMs, reach } = this.#apps;
     const isRecent = nowMs < writtenMs + deferredMsMax || node.inbox.troubledMs >= writtenMs;
-    if (way !== "save" && node === writer && !node.leaving && isRecent) return true;
-    return !peers.some((peer) => reach.answers(peer, node, writtenMs));
+    if (way !== "save" && node === writer && !node.leaving && isRecent) return "unsent-renewal";
+    return reach.excuseLoss(node, writtenMs);
   }
+}
+
+function ttlMsOf(action: Action): number {
+  return action === "shorten" ? shortTtlMs : ttlMs;
 }
 
 /** Returns 0 after a logout, and undefined if the node knows nothing of the session. */
@@ -162,7 +173,7 @@ function run(user: User, action: Action, request: Request, writtenMs: number): S
     if (action === "save") user.version += 1;
     const hasValue = action === "save" || action === "save again";
     const attributes = hasValue ? [{ name: "value", value: `${user.version}` }] : [];
-    const forMs = action === "shorten" ? shortTtlMs : ttlMs;
+    const forMs = ttlMsOf(action);
     const edit = { begins, attributes, expiresAtMs: keys.nowMs() + forMs, mayRenew: true };
     keys.edit(user.id, held, { ...edit, keeps: hasValue ? "none" : "all" });
     endMs = Math.floor(request.node.now.wallMs) + forMs;
@@ -170,5 +181,5 @@ function run(user: User, action: Action, request: Request, writtenMs: number): S
   const isAt = (node: SimNode) => fits({ action, endMs }, endOn(node, user.id));
   const renewal = replica.sessions.writes > writes ? "at once" : "deferred";
   const way = replica.sessions.saves > saves ? "save" : renewal;
-  return { action, endMs, way, writer: request.node, writtenMs, isAt, isExcused: false };
+  return { action, endMs, way, writer: request.node, writtenMs, isAt, holders: [] };
 }

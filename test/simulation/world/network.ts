@@ -36,8 +36,12 @@ const recordedMax = 300;
 /** What is not lost but comes later than this may be asked for again, as if it were lost. */
 export const lateMs = 3;
 
-/** A link is cut if so many datagrams in a row are lost, or take longer than this. */
-const cutAfter = { datagrams: 4, ms: 60 };
+/**
+ * A link is cut once all its datagrams have been lost or late for `forMs`. The manual says "about
+ * 200 ms": a writer's first and last try lie within that time, and a round trip has two ways. An
+ * idle link carries few datagrams, so there is a minimum of those too.
+ */
+const cutAfter = { datagrams: 4, forMs: 150, lateMs: 100 };
 
 /** A bottleneck for all that one node sends. It drops what would wait for longer than `queueMs`. */
 interface Uplink {
@@ -56,7 +60,7 @@ export class Network {
   readonly #cloggedUntilMs = new Map<number, number>();
   /** When a link last kept back for a while, or for good, what was to pass it. */
   readonly #troubledMs = new Map<number, number>();
-  readonly #failedInRow = new Map<number, number>();
+  readonly #failedInRow = new Map<number, { count: number; readonly sinceMs: number }>();
   readonly #cutMs = new Map<number, number>();
   readonly #recorded: { to: number; packet: Packet }[] = [];
   /** Links that pass nothing, by `linkOf`. */
@@ -205,15 +209,18 @@ export class Network {
     if (atMs - nowMs > lateMs) this.late(packet);
     const sent = this.#corrupted(packet);
     if (cloggedMs > nowMs || this.slow.has(link)) this.#cut(link, atMs);
-    else if (!sent.intact || atMs - nowMs > cutAfter.ms) this.#failed(link, atMs);
+    else if (!sent.intact || atMs - nowMs > cutAfter.lateMs) this.#failed(link, atMs);
     else this.#failedInRow.delete(link);
     this.#shell.at(atMs, () => this.#shell.arrive(to, sent));
   }
 
   #failed(link: number, atMs: number): void {
-    const inRow = (this.#failedInRow.get(link) ?? 0) + 1;
+    const { nowMs } = this.#shell;
+    const inRow = this.#failedInRow.get(link) ?? { count: 0, sinceMs: nowMs };
+    inRow.count += 1;
     this.#failedInRow.set(link, inRow);
-    if (inRow >= cutAfter.datagrams || this.blocked.has(link)) this.#cut(link, atMs);
+    const isLasting = inRow.count >= cutAfter.datagrams && nowMs >= inRow.sinceMs + cutAfter.forMs;
+    if (isLasting || this.blocked.has(link)) this.#cut(link, atMs);
   }
 
   #cut(link: number, untilMs: number): void {

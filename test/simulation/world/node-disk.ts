@@ -7,6 +7,7 @@ import { BlockOpener, BlockSealer } from "../../../src/disk/block-seal.ts";
 import { DiskLog, type DiskWork } from "../../../src/disk/disk-log.ts";
 import { inReadingOrder } from "../../../src/disk/file-names.ts";
 import { clusterIdentity, Keyring, keyBytes } from "../../../src/wire/keyring.ts";
+import { limits } from "../../support/limits.ts";
 import { MemoryDisk } from "../../support/replica/memory-disk.ts";
 import { isOver, type ModelSession } from "../judges/model.ts";
 import { hold } from "../judges/violation.ts";
@@ -27,8 +28,8 @@ export interface DiskShell {
   at(atMs: number, run: () => void): void;
 }
 
-/** A start from files that another host wrote, so that two clocks measure the downtime. */
-interface MovedStart {
+/** A start that mismeasures the downtime: another host wrote the files, or the clock was set since. */
+interface SkewedStart {
   readonly atMs: number;
   /** The cluster time that follows from the two clocks, less the simulation's time. */
   readonly offsetMs: number;
@@ -38,15 +39,15 @@ interface MovedStart {
 
 /** The disk of one host, which outlives its processes; the product's own code writes to it. */
 export class NodeDisk {
-  readonly movedStarts: MovedStart[] = [];
+  readonly skewedStarts: SkewedStart[] = [];
   #files = new MemoryDisk();
   readonly #options: DiskOptions;
   readonly #shell: DiskShell;
   readonly #node: SimNode;
   readonly #prng: Prng;
   readonly #seals = new Set<string>();
-  /** The times in the blocks that this host wrote. */
-  readonly #ownTimes = new Set<string>();
+  /** The times in the blocks that this host wrote, each with the simulation's time then. */
+  readonly #ownTimes = new Map<string, number>();
   #log: DiskLog | undefined;
   /** What the device had of all sessions when nothing was pending; undefined: that is not known. */
   #durable: ReadonlyMap<string, ModelSession> | undefined;
@@ -137,7 +138,7 @@ export class NodeDisk {
     const blocks = names.flatMap((name) => [...this.#blocksOf(name)]);
     const [last] = [...blocks].sort((left, right) => right.wallMs - left.wallMs);
     if (last !== undefined) {
-      if (!this.#ownTimes.has(timesOf(last))) this.#noteMovedStart(last);
+      if (!this.#hasSameClock(last)) this.#noteSkewedStart(last);
       restoration.resumeTime(last, this.#node.now);
     }
     for (const { content, wallMs } of blocks) {
@@ -146,14 +147,22 @@ export class NodeDisk {
     }
   }
 
-  #noteMovedStart({ wallMs, machineMs }: Written): void {
+  #hasSameClock(last: Written): boolean {
+    const { nowMs } = this.#shell;
+    const writtenMs = this.#ownTimes.get(timesOf(last));
+    if (writtenMs === undefined) return false;
+    const measuredMs = this.#node.clock.at(nowMs).wallMs - last.machineMs;
+    return Math.abs(measuredMs - (nowMs - writtenMs)) <= limits.timeApartMs;
+  }
+
+  #noteSkewedStart({ wallMs, machineMs }: Written): void {
     const { nowMs, nodes } = this.#shell;
     const shownMs = this.#node.clock.at(nowMs).wallMs;
     if (!isPlausible(machineMs) || !isPlausible(shownMs)) return;
     const offsetMs = wallMs + Math.max(0, shownMs - machineMs) - nowMs;
     const running = nodes.flatMap(({ life, foreign }) => (foreign ? [] : (life ?? [])));
     const joined = running.filter(({ replica }) => replica.phase !== "joining");
-    this.movedStarts.push({ atMs: nowMs, offsetMs, joined });
+    this.skewedStarts.push({ atMs: nowMs, offsetMs, joined });
   }
 
   *#blocksOf(name: string): Generator<ScannedBlock> {
@@ -210,7 +219,7 @@ export class NodeDisk {
       const fact = () => `${this.#node.label} seals two blocks alike`;
       hold(!this.#seals.has(seal), "no-nonce-comes-twice", fact);
       this.#seals.add(seal);
-      this.#ownTimes.add(timesOf(head));
+      this.#ownTimes.set(timesOf(head), this.#shell.nowMs);
     }
   }
 

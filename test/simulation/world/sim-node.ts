@@ -56,7 +56,7 @@ export interface World {
   /** It is about to be told to leave, and it has left. */
   onLeave(node: SimNode): void;
   onLeft(node: SimNode): void;
-  onEnd(boot: BootId): void;
+  onEnd(node: SimNode, boot: BootId): void;
   /** Tells boots that have ended by now from others, whenever it is asked. */
   deadNow(): (boot: BootId) => boolean;
   /** A datagram leaves under this boot id. */
@@ -423,7 +423,7 @@ export class SimNode implements Outbox {
   }
 
   #stop(): void {
-    if (this.#life !== undefined) this.#world.onEnd(this.#life.boot);
+    if (this.#life !== undefined) this.#world.onEnd(this, this.#life.boot);
     if (this.disk && this.#life) {
       this.#survivors = this.#life.replica.evidence.membersToRecall();
       this.#roster = this.#life.replica.roster.members();

@@ -19,14 +19,17 @@ test("seeds prove nothing if they judge too few answers, or excuse too many", ()
     );
     return whyUnproven(Array(seedsPerVerdict).fill(tally), { consistency: true });
   };
-  assert.equal(why({ readsExcused: 5, commandsExcused: 40 }), undefined);
+  assert.equal(why({ excused: { reads: { evicted: 5 }, commands: { evicted: 40 } } }), undefined);
   assert.match(String(why({ reads: 0 })), /judged 0 reads/);
   assert.match(String(why({ commands: 0 })), /judged 0 commands/);
   assert.match(String(why({ renewals: 0 })), /judged 0 renewals/);
   assert.match(String(why({ races: 0 })), /judged 0 races/);
-  assert.match(String(why({ readsExcused: 100 })), /reads, and excused 2000/);
-  assert.match(String(why({ commandsExcused: 400 })), /commands, and excused 8000/);
-  assert.match(String(why({ renewalsExcused: 2 })), /renewals, and excused 40/);
+  assert.match(String(why({ excused: { reads: { evicted: 100 } } })), /reads, and excused 2000/);
+  assert.match(
+    String(why({ excused: { commands: { evicted: 400 } } })),
+    /commands, and excused 8000/,
+  );
+  assert.match(String(why({ excused: { renewals: { evicted: 2 } } })), /renewals, and excused 40/);
 });
 
 test("a few seeds have wider bounds, and only a replay has none", () => {
@@ -38,10 +41,16 @@ test("a few seeds have wider bounds, and only a replay has none", () => {
     );
     return whyUnproven(Array(seeds).fill(tally), { consistency: true, single });
   };
-  assert.equal(why(5, { renewalsExcused: 2 }), undefined);
-  assert.match(String(why(5, { renewalsExcused: 5 })), /renewals, and excused 25/);
+  assert.equal(why(5, { excused: { renewals: { evicted: 2 } } }), undefined);
+  assert.match(
+    String(why(5, { excused: { renewals: { evicted: 5 } } })),
+    /renewals, and excused 25/,
+  );
   assert.match(String(why(1, { reads: 1 })), /judged 1 reads/);
-  assert.match(String(why(1, { commandsExcused: 4_000 })), /commands, and excused 4000/);
+  assert.match(
+    String(why(1, { excused: { commands: { evicted: 4_000 } } })),
+    /commands, and excused 4000/,
+  );
   assert.equal(why(1, { reads: 1 }, true), undefined);
 });
 
@@ -51,9 +60,12 @@ for (const backing of [false, true]) {
       const tally = Object.assign(new Tally(), { reads: 500, commands: 400, renewals: 5 }, counts);
       return whyUnproven(Array(seeds).fill(tally), { races: true, backing });
     };
-    assert.equal(why(seedsPerVerdict, { races: 50, racesExcused: 5 }), undefined);
+    assert.equal(
+      why(seedsPerVerdict, { races: 50, excused: { races: { evicted: 5 } } }),
+      undefined,
+    );
     assert.match(
-      String(why(seedsPerVerdict, { races: 50, racesExcused: 40 })),
+      String(why(seedsPerVerdict, { races: 50, excused: { races: { evicted: 40 } } })),
       /races, and excused/,
     );
     assert.match(String(why(4, { races: 5 })), /judged 20 races/);
@@ -120,7 +132,9 @@ function renewingUser() {
   const verdict = () => {
     cluster.pass(limits.cautionMs);
     judge.check(cluster.node(1));
-    return cluster.tally.renewals === 1 ? "judged" : "excused";
+    return cluster.tally.renewals === 1
+      ? "judged"
+      : Object.keys(cluster.tally.excused.renewals ?? {})[0];
   };
   return { cluster, writer, ask, crash, verdict };
 }
@@ -140,7 +154,7 @@ test("a crash excuses the renewals of its last second", () => {
   const { ask, crash, verdict } = renewingUser();
   ask("renew");
   crash();
-  assert.equal(verdict(), "excused");
+  assert.equal(verdict(), "unsent-renewal");
 });
 
 test("a crash does not excuse an older renewal that was never sent", () => {
@@ -157,5 +171,5 @@ test("a logout is excused if its writer dies while it is cut off from all others
   for (const peer of cluster.nodes.slice(1)) cluster.cut(writer, peer);
   ask("log out");
   crash();
-  assert.equal(verdict(), "excused");
+  assert.equal(verdict(), "sole-holder");
 });

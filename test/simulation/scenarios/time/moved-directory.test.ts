@@ -1,4 +1,4 @@
-/** What nodes do, and the ledger allows, if a directory moves to a host with another clock. */
+/** What nodes do, and the ledger allows, if a directory is read by another clock than wrote it. */
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { drawOptions, type SimulationOptions } from "../../options.ts";
@@ -14,13 +14,15 @@ const hiddenEarly = { rule: "uses-elsewhere-are-granted" };
 function options(): SimulationOptions {
   let drawn = drawOptions(1);
   for (let seed = 2; drawn.profile !== "gentle"; seed++) drawn = drawOptions(seed);
+  // That a run may step clocks excuses nothing by itself.
+  const step = { everyMs: 1e12, forMs: 0, stepMs: 0 };
   return {
     ...drawn,
     profile: "swarm",
     nodes: 2,
     chaosMs: 10_000,
     network: { ...drawn.network, loss: 0, sharedLoss: 0 },
-    clocks: { offsetMs: 0, driftPpm: 0, wrongMs: [0, aheadMs], step: null },
+    clocks: { offsetMs: 0, driftPpm: 0, wrongMs: [0, aheadMs], step },
     node: { ...drawn.node, crash: null },
     workload: { ...drawn.workload, operations: 1 },
     disks: { flushMs: 100, lies: 0, loses: 0, ages: 0, strays: 0 },
@@ -30,12 +32,14 @@ function options(): SimulationOptions {
 interface Restart {
   readonly moves: boolean;
   readonly allOff: boolean;
+  /** The clocks of the stopped nodes are set forward by this much. */
+  readonly setMs?: number;
   /** A planted fault: the time of the second node jumps by this much before it is asked. */
   readonly jumpMs?: number;
 }
 
 /** Returns the sessions that each node shows after the restart. */
-function shownAfter({ moves, allOff, jumpMs = 0 }: Restart): string[][] {
+function shownAfter({ moves, allOff, setMs = 0, jumpMs = 0 }: Restart): string[][] {
   const simulation = new Simulation(options(), new Trace());
   const client = new CheckedClient(simulation);
   const [first, second] = simulation.nodes;
@@ -51,6 +55,7 @@ function shownAfter({ moves, allOff, jumpMs = 0 }: Restart): string[][] {
   });
   simulation.at(4_000, () => {
     for (const node of restarted) node.crash();
+    for (const { clock } of restarted) clock.offsetMs += setMs;
     if (moves) second.disk?.copyFrom(disk);
     second.start();
   });
@@ -77,6 +82,12 @@ function shownAfter({ moves, allOff, jumpMs = 0 }: Restart): string[][] {
 test("moving directories while all nodes are off ages sessions by the clock difference", () => {
   assert.deepEqual(shownAfter({ moves: true, allOff: true }), [["long"], ["long"]]);
   assert.throws(() => shownAfter({ moves: true, allOff: true, jumpMs: aheadMs }), hiddenEarly);
+});
+
+test("setting clocks while all nodes are off ages sessions by that much, and no more", () => {
+  const restart = { moves: false, allOff: true, setMs: aheadMs };
+  assert.deepEqual(shownAfter(restart), [["long"], ["long"]]);
+  assert.throws(() => shownAfter({ ...restart, jumpMs: aheadMs }), hiddenEarly);
 });
 
 for (const [name, restart] of [
