@@ -13,7 +13,7 @@ export const peerObserver: PeerObserver = {
   peerGone(peer) {
     roundsOf(peer).mismatchSinceMs = Number.POSITIVE_INFINITY;
   },
-  peerWasSilent: (peer) => roundsOf(peer).doubt(),
+  peerWasSilent: (peer) => roundsOf(peer).markOutOfSync(),
   isEnrolled,
   patienceMs: (peer, nowMs) => inquiryOf(peer).patienceMs(nowMs),
 };

@@ -1,5 +1,5 @@
 import { parseJson } from "../base/parse-json.ts";
-import type { Whereabouts } from "../core/membership/roster.ts";
+import type { KnownMember } from "../core/membership/roster.ts";
 import type { BlockOpener } from "./block-seal.ts";
 import type { Directory } from "./directory.ts";
 import { type SealFile, SmallFile } from "./small-file.ts";
@@ -13,7 +13,7 @@ export interface Place {
   readonly port: number;
   /** The interface that `auto` prefers. */
   readonly link: string;
-  readonly members: readonly Whereabouts[];
+  readonly members: readonly KnownMember[];
 }
 
 export const networkFileName = "network";
@@ -44,7 +44,7 @@ export class NetworkFile {
   }
 }
 
-function isMember(member: Whereabouts | null): boolean {
+function isMember(member: KnownMember | null): boolean {
   return areTexts(member?.name, member?.address) && Number.isFinite(member?.goneMs ?? 0);
 }
 

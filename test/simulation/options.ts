@@ -11,7 +11,7 @@ import { settlesMsOf } from "./world/impair.ts";
 
 /**
  * `swarm` makes all demands. `gentle` has light loss only, and demands that repair alone delivers
- * every write in time. `unsealed` hands corrupt octets to the replica, as only a broken seal would,
+ * every write in time. `unsealed` hands corrupt bytes to the replica, as only a broken seal would,
  * and demands no more than that nothing throws, hangs or grows.
  */
 export type Profile = "swarm" | "gentle" | "unsealed";

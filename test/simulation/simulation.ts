@@ -223,7 +223,7 @@ export class Simulation implements World {
   afterTurn(node: SimNode): void {
     checkBounds(node);
     checkClock(node, node.now.wallMs);
-    // Foreign octets can put any name into the table.
+    // Foreign bytes can put any name into the table.
     if (this.options.profile !== "unsealed") this.#names[node.index]?.check(node);
     this.ledger.checkMoves(node);
     this.#backedApps?.afterTurn(node);
@@ -242,7 +242,7 @@ export class Simulation implements World {
     this.#backedApps?.onEvent(node, event);
     if (event.event === "time_followed") this.#heritage?.timeMoved(node);
     if (event.event === "sessions_left_behind") this.#heritage?.leftBehind(node);
-    // Foreign octets can answer for anybody.
+    // Foreign bytes can answer for anybody.
     if (this.options.profile !== "unsealed") this.#members.onEvent(node, event, this.nowMs);
     const { guard } = node.life ?? {};
     if (event.event === "peer_restarted") guard?.restarted(event.peer.boot);

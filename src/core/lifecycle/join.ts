@@ -303,7 +303,7 @@ export class Join {
       this.#isComparing = true;
       this.#comparesSinceMs = nowMs;
       // Equal digests meant nothing while this node was still reading its disk.
-      for (const peer of up) roundsOf(peer).doubt();
+      for (const peer of up) roundsOf(peer).markOutOfSync();
       for (const peer of up) roundsOf(peer).compareAtOnce();
     }
     return this.#isComparing;

@@ -120,7 +120,7 @@ export class Evidence {
     const open = [...this.#peers.up()].filter(
       (peer) => !peer.listRequest.isAnswered || !observer.isEnrolled(peer),
     );
-    const sinceMs = Math.max(...unmet, ...open.map(({ listRequest }) => listRequest.upSinceMs));
+    const sinceMs = Math.max(...unmet, ...open.map(({ upSinceMs }) => upSinceMs));
     return sinceMs + patienceMs;
   }
 

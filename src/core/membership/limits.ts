@@ -74,9 +74,9 @@ export const limits = {
   discoveryMsDefault: 45_000,
   /** How long a joining node waits for a member that it has just heard of. */
   introductionMs: 2_000,
-  /** The first retry delay of a request for a member list. It doubles... */
+  /** The first retry delay of a request for a member list. It doubles with each try. */
   membersRetryMs: 25,
-  /** ...up to this one, after which a peer that lists unmet members is also asked again. */
+  /** The longest such delay. Also how often a peer that lists unmet members is asked. */
   membersAgainMs: 1_000,
   /** When a peer is asked again about an unmet member that it does not reach either. */
   membersWatchMs: 15_000,

@@ -5,7 +5,6 @@ export const listStart: BootId = "0".repeat(24);
 
 /** The state of this node's requests for one peer's member list, since that peer came up. */
 export class ListRequest {
-  readonly upSinceMs: number;
   dueMs: number;
   tries = 0;
   /** The nonce of the pending request, if any. */
@@ -18,7 +17,6 @@ export class ListRequest {
   isSearching = false;
 
   constructor(nowMs: number) {
-    this.upSinceMs = nowMs;
     this.dueMs = nowMs;
   }
 }

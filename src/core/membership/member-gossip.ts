@@ -42,7 +42,7 @@ export class MemberGossip {
     this.#dueMs = Number.POSITIVE_INFINITY;
     for (const peer of this.#parts.peers.all()) {
       if (!peer.isActive) continue;
-      if (peer.listRequest.upSinceMs > this.#newestMs) this.#announce(peer, nowMs);
+      if (peer.upSinceMs > this.#newestMs) this.#announce(peer, nowMs);
       if (nowMs >= peer.listRequest.dueMs) this.#ask(peer, nowMs);
       this.#dueMs = Math.min(this.#dueMs, peer.listRequest.dueMs);
     }
@@ -57,7 +57,7 @@ export class MemberGossip {
   }
 
   #announce(newcomer: Peer, nowMs: number): void {
-    this.#newestMs = newcomer.listRequest.upSinceMs;
+    this.#newestMs = newcomer.upSinceMs;
     for (const peer of this.#parts.peers.up()) {
       const isDeaf = nowMs < peer.reachability.copiesUntilMs;
       if (isDeaf && peer !== newcomer) this.#parts.greeter.greet(peer.address);

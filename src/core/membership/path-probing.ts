@@ -49,7 +49,7 @@ export class PathProbing {
     if (isRaised || bytes === datagramBytesMax) this.#settle(peer, nowMs);
     // A path that has widened to the usual size may pass even more.
     if (isRaised && bytes === protocolLimits.datagramBytesUsual && bytes < datagramBytesMax) {
-      path.doubt(nowMs);
+      path.startProbing(nowMs);
     }
     return true;
   }
@@ -66,7 +66,7 @@ export class PathProbing {
         this.#settle(peer, nowMs);
         if (path.datagramBytes >= datagramBytes) continue;
         // The MTU may have shrunk on this node's own link, and so on the paths to all peers.
-        for (const other of this.#parts.peers.up()) other.path.doubt(nowMs);
+        for (const other of this.#parts.peers.up()) other.path.startProbing(nowMs);
       }
     }
   }

@@ -25,7 +25,7 @@ export class Path {
   }
 
   /** Starts a check, since datagrams of this size may be getting dropped. */
-  doubt(nowMs: number, datagramBytes: number = this.datagramBytes): void {
+  startProbing(nowMs: number, datagramBytes: number = this.datagramBytes): void {
     if (this.tries !== undefined || datagramBytes <= protocolLimits.datagramBytesMin) return;
     this.tries = 0;
     this.dueMs = Math.max(nowMs + limits.pathTryMs, this.checkedMs + limits.pathRestMs);

@@ -261,6 +261,7 @@ export class PeerTable {
     peer.state = "up";
     peer.address = peer.source;
     peer.wasUp = true;
+    peer.upSinceMs = nowMs;
     peer.heartbeatCounter = peer.replay.taken;
     peer.lingers = false;
     peer.proveDueMs = Number.POSITIVE_INFINITY;

@@ -62,6 +62,7 @@ export class PeerEntry {
   /** Since when the peer has sent heartbeats without answering pings, or Infinity. */
   unansweredSinceMs = Number.POSITIVE_INFINITY;
   wasUp = false;
+  upSinceMs = 0;
   /** Whether a newer boot has taken the peer's name, or another node its address. */
   replaced = false;
   /** Whether the peer is leaving but verified: it is not up, yet its frames are accepted. */

@@ -6,7 +6,7 @@ import type { Seeds } from "./seeds.ts";
 import type { Uses } from "./uses.ts";
 
 /** Where a member was last seen. */
-export interface Whereabouts {
+export interface KnownMember {
   readonly name: string;
   readonly address: Address;
   /** The cluster time since which it has not been up. */
@@ -19,7 +19,7 @@ export interface Whereabouts {
 }
 
 interface Entry {
-  member: Whereabouts;
+  member: KnownMember;
   greetMs: number;
   pauseMs: number;
 }
@@ -51,7 +51,7 @@ export class Roster {
   }
 
   /** Restores the `members` of this node's previous run. */
-  recall(members: readonly Whereabouts[]): void {
+  recall(members: readonly KnownMember[]): void {
     for (const member of members) {
       if (this.#entries.has(member.address)) continue;
       const pauseMs = member.isLeftRunning ? limits.seedGreetMs : limits.rosterAwayGreetMs;
@@ -60,13 +60,13 @@ export class Roster {
     }
   }
 
-  members(): Whereabouts[] {
+  members(): KnownMember[] {
     this.#review();
     return Array.from(this.#entries.values(), ({ member }) => member);
   }
 
   /** The members that this node left running, if it has met no member since. */
-  missed(): Whereabouts[] {
+  missed(): KnownMember[] {
     return this.members().filter(
       ({ goneMs, isLeftRunning }) => isLeftRunning && goneMs !== undefined,
     );
@@ -102,7 +102,7 @@ export class Roster {
     // A node that has names and a peer learns of all others by gossip.
     const keptMs =
       seeds.areConfigured && up.length > 0 ? limits.nodeMissingMs : limits.rosterKeptMs;
-    const away: Whereabouts[] = [];
+    const away: KnownMember[] = [];
     for (const [address, entry] of this.#entries) {
       const { name, goneMs, isLeftRunning } = entry.member;
       if (up.some((peer) => peer.address === address)) continue;

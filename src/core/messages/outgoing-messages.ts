@@ -91,7 +91,7 @@ export class OutgoingMessages {
       this.#retryMs = Number.POSITIVE_INFINITY;
       this.#retries += 1;
       if (this.#sent > this.acknowledged) this.#counters.retries += 1;
-      if (this.#retries > 1) path.doubt(nowMs);
+      if (this.#retries > 1) path.startProbing(nowMs);
       this.#sent = this.acknowledged;
     }
     let message = this.#oldest;

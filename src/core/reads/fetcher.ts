@@ -181,7 +181,7 @@ export class Fetcher {
     if (this.#isJoining())
       return this.#parts.join.hasBegun && owing.length === 0 && [...without].some(hasAll);
     // A node that started during the fetch may have missed its last request.
-    const isNew = (peer: Peer) => peer.phase === "joining" && peer.listRequest.upSinceMs > openedMs;
+    const isNew = (peer: Peer) => peer.phase === "joining" && peer.upSinceMs > openedMs;
     const listensMs = Math.max(openedMs, this.#parts.receipts.resumedMs);
     // The retry budget may delay the inquiry of a peer that has just died beyond the deadline.
     const hasIgnored = (peer: Peer) =>

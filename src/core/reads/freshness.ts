@@ -67,7 +67,7 @@ export class Freshness {
       sinceMs <= nowMs && nowMs < sinceMs + protocolLimits.cautionMs;
     // A node may acknowledge writes while it joins, before it has met this one.
     const isMissed = (peer: Peer) =>
-      peer !== asker && isRecent(peer.listRequest.upSinceMs) && hasMissedWritesOf(peer);
+      peer !== asker && isRecent(peer.upSinceMs) && hasMissedWritesOf(peer);
     const hasMissed = [...this.#parts.peers.up()].some(isMissed);
     return hasMissed || isRecent(this.#behindMs) || isRecent(this.#mergingMs);
   }
@@ -108,8 +108,8 @@ export class Freshness {
   #newcomers(nowMs: number): readonly Peer[] {
     const sinceMs = this.#absentMs;
     if (nowMs >= sinceMs + protocolLimits.cautionMs) return [];
-    return [...this.#parts.peers.all()].filter(({ state, lastHeardMs, listRequest }) =>
-      state === "up" ? listRequest.upSinceMs >= sinceMs : lastHeardMs >= sinceMs,
+    return [...this.#parts.peers.all()].filter(({ state, lastHeardMs, upSinceMs }) =>
+      state === "up" ? upSinceMs >= sinceMs : lastHeardMs >= sinceMs,
     );
   }
 }

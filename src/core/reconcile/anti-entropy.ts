@@ -83,7 +83,7 @@ export class AntiEntropy {
   meet(peer: Peer): void {
     const hasNothing = peer.phase === "joining" && peer.count === 0;
     if (hasNothing || this.#isEqual(peer)) syncEventsOf(peer).converged();
-    else roundsOf(peer).doubt();
+    else roundsOf(peer).markOutOfSync();
     syncEventsOf(peer).differs(true);
   }
 
@@ -91,7 +91,7 @@ export class AntiEntropy {
   suspect(peer: Peer, nowMs: number): void {
     const rounds = roundsOf(peer);
     if (this.#isEqual(peer)) return;
-    rounds.doubt();
+    rounds.markOutOfSync();
     rounds.mismatchSinceMs = Math.min(rounds.mismatchSinceMs, nowMs - streamLimits.mismatchMs);
     rounds.compareSoon();
   }
@@ -103,7 +103,7 @@ export class AntiEntropy {
   metLate(peer: Peer, nowMs: number): void {
     const rounds = roundsOf(peer);
     if (this.#isEqual(peer)) return;
-    rounds.doubt();
+    rounds.markOutOfSync();
     const sinceMs = nowMs + limits.lateMismatchMs - streamLimits.mismatchMs;
     rounds.mismatchSinceMs = Math.min(rounds.mismatchSinceMs, sinceMs);
   }
@@ -133,7 +133,7 @@ export class AntiEntropy {
     this.#parts.counters.reconcile.rounds += 1;
     syncEventsOf(peer).roundBegun();
     // The difference may come from datagrams that exceeded the path MTU.
-    peer.path.doubt(nowMs);
+    peer.path.startProbing(nowMs);
     this.#sendDigests(peer, 0, [{ prefix: 0, children: this.#parts.store.trie.children(0, 0) }]);
   }
 

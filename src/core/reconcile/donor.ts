@@ -93,7 +93,7 @@ export class Donor {
     const fits = whole.length <= foundBytesOf(peer.path.datagramBytes);
     const block = fits ? whole : whole.subarray(0, 0);
     // This datagram is not acknowledged, so a large one triggers a check of the path MTU.
-    if (whole.length > foundBytesOf(protocolLimits.datagramBytesMin)) peer.path.doubt(nowMs);
+    if (whole.length > foundBytesOf(protocolLimits.datagramBytesMin)) peer.path.startProbing(nowMs);
     const kept = held?.gaveUp === false;
     this.#parts.outbox.unicast(peer.address, [{ tag: Tag.found, nonce, kept, block }]);
   }

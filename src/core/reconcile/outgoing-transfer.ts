@@ -82,7 +82,7 @@ export class OutgoingTransfer {
       const sent = this.#sent.get(index);
       if (sent === undefined || nowMs - sent.sentMs < limits.transferLingerMs) continue;
       if (sent.datagramBytes > path.datagramBytes) return undefined;
-      path.doubt(nowMs, sent.datagramBytes);
+      path.startProbing(nowMs, sent.datagramBytes);
       sent.sentMs = nowMs;
       sent.isResent = true;
       chunks.push(sent.chunk);

@@ -160,7 +160,8 @@ export class Puller {
         transfer.pauseUntil(this.#parts.budget.spend(1, nowMs));
         if (transfer.started) this.#parts.outbox.unicast(transfer.peer.address, [credit]);
         else {
-          if (inquiryOf(transfer.peer).patienceMs(nowMs) === 0) transfer.peer.path.doubt(nowMs);
+          if (inquiryOf(transfer.peer).patienceMs(nowMs) === 0)
+            transfer.peer.path.startProbing(nowMs);
           this.#want(transfer);
         }
       }

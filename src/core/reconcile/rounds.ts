@@ -26,7 +26,7 @@ class Rounds {
   }
 
   /** Either side may lack what the other has, so they should compare soon. */
-  doubt(): void {
+  markOutOfSync(): void {
     syncEventsOf(this.#peer).separated();
     this.compareSoon();
   }

@@ -430,7 +430,7 @@ export class OutgoingStream {
       return true;
     }
     // This is not the first repair: the datagram may be too large for the path.
-    if (sent.repairedAtMs > Number.NEGATIVE_INFINITY) path.doubt(nowMs, bytes);
+    if (sent.repairedAtMs > Number.NEGATIVE_INFINITY) path.startProbing(nowMs, bytes);
     // With a large unicast fan-out, most copies of a group repair would be wasted.
     const isToGroup = isShared && this.#outbox.fanOut <= limits.repairFanOutMax;
     sent.requester = isToGroup ? "*" : address;

@@ -64,7 +64,7 @@ export class Histories {
 
   /** Whether a peer that has just come up has yet to tell of its storage. */
   isAwaited(nowMs: number): boolean {
-    const isNew = (peer: Peer) => nowMs < peer.listRequest.upSinceMs + protocolLimits.cautionMs;
+    const isNew = (peer: Peer) => nowMs < peer.upSinceMs + protocolLimits.cautionMs;
     return [...this.#parts.peers.up()].some((peer) => isNew(peer) && !hasTold(peer));
   }
 
@@ -131,7 +131,7 @@ export class Histories {
 
   #ask(peer: Peer, nowMs: number, now: Now): void {
     const told = toldBy(peer);
-    if (told.mergedMs >= peer.listRequest.upSinceMs && told.mergedMs > this.#changedMs) return;
+    if (told.mergedMs >= peer.upSinceMs && told.mergedMs > this.#changedMs) return;
     if (nowMs >= told.askDueMs) {
       const pauseMs = backOffMs(limits.historyRetryMs, told.tries, limits.historyRetryMsMax);
       const budgetMs = told.tries++ === 0 ? nowMs : this.#parts.budget.spend(1, nowMs);

@@ -31,7 +31,7 @@ const leadOf = perPeer(
 export function standstillMs(peer: Peer, { clock, counter }: Datagram, { wallMs }: Now): number {
   const lead = leadOf(peer);
   const leadMs = Math.max(0, stampWallMs(clock) - wallMs);
-  const { upSinceMs } = peer.listRequest;
+  const { upSinceMs } = peer;
   if (lead.upSinceMs !== upSinceMs) {
     Object.assign(lead, { upSinceMs, usualMs: leadMs, highestMs: leadMs, runMs: 0, counter });
   }

@@ -14,7 +14,7 @@ export class OldContentJudge {
   watch({ peers }: Replica, nowMs: number): void {
     const sinceMs = nowMs - limits.unbackedMs;
     this.#hasRunWithout ||= [...peers.up()].some(
-      (peer) => isUnbacked(peer) && peer.listRequest.upSinceMs < sinceMs,
+      (peer) => isUnbacked(peer) && peer.upSinceMs < sinceMs,
     );
   }
 

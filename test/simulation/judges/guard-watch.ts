@@ -15,7 +15,7 @@ export class GuardWatch {
   /** Whether this boot had ended when the watched one began. */
   readonly #wasDead: (boot: BootId) => boolean;
   readonly #taken = new Map<BootId, Set<number>>();
-  /** The latest start of each node, by the octets of the boot id that tell it. */
+  /** The latest start of each node, by the bytes of the boot id that tell it. */
   readonly #latest = new Map<string, string>();
   /** When something of a boot was last news. */
   readonly #heardMs = new Map<BootId, number>();
@@ -70,7 +70,7 @@ export class GuardWatch {
   }
 }
 
-/** The last two octets of a simulated boot id: the node, and twice the number of its start. */
+/** The last two bytes of a simulated boot id: the node, and twice the number of its start. */
 function nodeOf(boot: BootId): string {
   return boot.slice(-4, -2);
 }

@@ -47,7 +47,7 @@ export class PaceWatch {
     this.#bytes = Math.min(this.#burst, saved) - bytes * fanOut;
     // Repairs have saved up half as much of their own.
     const least = -this.#burst / 2 - this.#aheadBytes * this.#fanOutMax;
-    const fact = () => `${this.#label} is ${Math.round(-this.#bytes)} octets ahead of its rate`;
+    const fact = () => `${this.#label} is ${Math.round(-this.#bytes)} bytes ahead of its rate`;
     hold(this.#bytes >= least, "rate-is-kept", fact);
   }
 

@@ -19,7 +19,7 @@ export interface Demands {
   readonly issued: Issued;
 }
 
-/** Octets a second that an idle node may send; see the figures of the product. */
+/** Bytes a second that an idle node may send; see the figures of the product. */
 export const idleBytesPerSecondMax = 300;
 /** And to each peer that its multicast does not reach, or that it asks for copies itself. */
 const idleBytesPerSecondAndWay = 195;
@@ -274,7 +274,7 @@ export function checkMembership(demands: Demands): void {
 export function checkRest(demands: Demands): void {
   for (const { label, life } of correctNodes(demands.nodes)) {
     const { missingSequences = 0, reassemblyBytes = 0 } = life.replica.buffers;
-    const fact = () => `${label} waits for ${missingSequences} numbers, ${reassemblyBytes} octets`;
+    const fact = () => `${label} waits for ${missingSequences} numbers, ${reassemblyBytes} bytes`;
     hold(missingSequences === 0 && reassemblyBytes === 0, "gaps-are-closed", fact);
   }
 }
@@ -350,7 +350,7 @@ export function checkIdleTraffic(
     const then = before.get(node);
     if (then === undefined) continue;
     const bytes = ((node.bytesSent - then.bytes) * 1_000) / forMs;
-    const fact = () => `${node.label} sends ${Math.round(bytes)} octets a second`;
+    const fact = () => `${node.label} sends ${Math.round(bytes)} bytes a second`;
     // One that was needed at the start may have been given up since.
     const ways = Math.max(then.ways, waysOf(node));
     const narrow = Math.max(then.narrow, narrowOf(node));

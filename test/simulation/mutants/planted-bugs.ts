@@ -490,11 +490,11 @@ const stream: readonly PlantedBug[] = [
     why: "repair fails in every burst, and reconciliation has to do its work",
   },
   {
-    name: "the ring is bounded by octets alone",
+    name: "the ring is bounded by bytes alone",
     file: "core/stream/repair-ring.js",
     find: "this.#next - this.#oldest > limits.repairRingDatagramsMax ||",
     replace: "false ||",
-    why: "small datagrams cost more than their octets",
+    why: "small datagrams cost more than their bytes",
   },
   {
     name: "reassembly is not bounded",

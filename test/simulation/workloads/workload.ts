@@ -126,10 +126,10 @@ export class Workload {
 
   #value(name: string): string {
     const { large, largeBytes, edits, editedBytes } = this.#shell.options.workload;
-    const octet = String.fromCharCode(this.#prng.below(256));
+    const byte = String.fromCharCode(this.#prng.below(256));
     const size = this.#prng.chance(large) ? this.#prng.below(largeBytes) : this.#prng.below(150);
     const mark = this.#prng.uint32().toString(36);
-    if (!this.#edits.chance(edits)) return octet.repeat(size) + mark;
+    if (!this.#edits.chance(edits)) return byte.repeat(size) + mark;
     // Any two such values of an attribute differ in two places, so they are sent as differences.
     const words = prngFor(editedBytes, name);
     const text = Array.from({ length: editedBytes / 8 }, () => words.uint32().toString(16)).join(

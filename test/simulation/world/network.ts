@@ -14,9 +14,9 @@ export interface Packet {
   readonly bytes: Buffer;
   /** With the seal, also where the simulation is the seal. */
   readonly sealedBytes: number;
-  /** Of the octets as they were sent. */
+  /** Of the bytes as they were sent. */
   readonly checksum: number;
-  /** Whether the octets are still those. */
+  /** Whether the bytes are still those. */
   readonly intact: boolean;
   /** Carries numbered deltas, whose loss the sender is asked to repair. */
   readonly numbered: boolean;

@@ -1,7 +1,7 @@
 import type { Now } from "../../../src/base/now.ts";
 import { Prng } from "../../../src/base/prng.ts";
 import type { Via } from "../../../src/core/membership/reachability.ts";
-import type { Whereabouts } from "../../../src/core/membership/roster.ts";
+import type { KnownMember } from "../../../src/core/membership/roster.ts";
 import type { Address, CoreEvent, Outbox } from "../../../src/core/outbox.ts";
 import { Replica } from "../../../src/core/replica.ts";
 import type { EvictionClass } from "../../../src/core/store/eviction/eviction-class.ts";
@@ -115,7 +115,7 @@ export class SimNode implements Outbox {
   readonly #unread = new Set<() => void>();
   /** The members that its disk names. */
   #survivors: readonly string[] = [];
-  #roster: readonly Whereabouts[] = [];
+  #roster: readonly KnownMember[] = [];
   bytesSent = 0;
   datagramsSent = 0;
   /** When it last went over to the time of others, and what it had stamped with it. */
@@ -583,7 +583,7 @@ export class SimNode implements Outbox {
     hold(
       bytes.length + seal <= this.datagramBytesMax,
       "datagrams-keep-their-size",
-      () => `${this.label} sends ${bytes.length} octets`,
+      () => `${this.label} sends ${bytes.length} bytes`,
     );
     const sendsCopies = this.#isUnicast || life.replica.counters.paths.copiesGranted > 0;
     if (life.streams?.isProbe(life.replica.counters.consistency.probes) === false) {
@@ -606,7 +606,7 @@ export class SimNode implements Outbox {
     return packet;
   }
 
-  /** Start time, then chance; the last octets also tell the node, so that tags never collide. */
+  /** Start time, then chance; the last bytes also tell the node, so that tags never collide. */
   #bootId(): string {
     const { wallMs } = this.clock.at(this.#world.nowMs);
     const time = Math.max(0, Math.floor(wallMs)).toString(16).padStart(12, "0");

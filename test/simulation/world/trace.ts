@@ -41,7 +41,7 @@ export class Trace {
   }
 }
 
-/** Kept beside a datagram, as the seal's tag will be in it: FNV-1a over its octets. */
+/** Kept beside a datagram, as the seal's tag will be in it: FNV-1a over its bytes. */
 export function checksumOf(bytes: Uint8Array): number {
   let sum = 0x811c9dc5 | 0;
   for (let index = 0; index < bytes.length; index++) {

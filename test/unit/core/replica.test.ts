@@ -767,7 +767,7 @@ test("a reordered old heartbeat does not mark two nodes as in sync", () => {
   const counter = lone.nextCounter();
   lone.receive(peerHeartbeat({ sequence: 1, digest: { high: 1, low: 1 }, count: 2 }));
   const peer = lone.replica.peers.get(peerBoot) ?? assert.fail();
-  roundsOf(peer).doubt();
+  roundsOf(peer).markOutOfSync();
   const beat = {
     ...peerHeartbeat({ sequence: 1, digest: past, count: 1 }),
     wallMs: lone.now.wallMs,

@@ -94,7 +94,7 @@ test("a node that briefly doubts its peers finishes comparing soon, however busy
   for (const peer of replica.peers.up()) {
     // Rounds that bring nothing new get as rare as that.
     roundsOf(peer).nextRoundMs = cluster.nowMs + limits.roundEveryMsMax;
-    roundsOf(peer).doubt();
+    roundsOf(peer).markOutOfSync();
   }
   assert.equal(replica.reads.check("anything"), "maybe_elsewhere");
   busy(5_000);

@@ -103,7 +103,7 @@ test("a slow peer that was only silent is not asked, and a round without differe
   const site = new Site(3);
   site.makeDistant();
   assert(site.peer);
-  roundsOf(site.peer).doubt();
+  roundsOf(site.peer).markOutOfSync();
   site.busy(600);
   assert.equal(site.node(0).life?.replica.reads.check("new"), undefined);
   site.busy(5_000);
@@ -115,7 +115,7 @@ test("a gap in the stream of a slow peer that was never away holds up no new vis
   site.makeDistant();
   assert(site.peer);
   syncEventsOf(site.peer).lost();
-  roundsOf(site.peer).doubt();
+  roundsOf(site.peer).markOutOfSync();
   syncEventsOf(site.peer).differs(false);
   assert.equal(site.node(0).life?.replica.reads.check("new"), undefined);
 });

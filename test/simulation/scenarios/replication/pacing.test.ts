@@ -99,7 +99,7 @@ test("10 % datagram loss costs less than half of the goodput", () => {
   assert(writer);
   const { rateBytesPerSecond = 0 } = writer.replica.pacing(cluster.now.wallMs);
   const isKept = rateBytesPerSecond > 0.75 * rateBytesPerSecondMax;
-  assert(isKept, `loss at any rate leaves ${rateBytesPerSecond} octets/s`);
+  assert(isKept, `loss at any rate leaves ${rateBytesPerSecond} bytes/s`);
   assert(cluster.advanceUntil(() => cluster.converged, 30_000));
 });
 

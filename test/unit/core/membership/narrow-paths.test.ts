@@ -93,7 +93,7 @@ test("a node that finds one path narrower checks all its other paths", () => {
   const [node] = cluster.nodes;
   const peer = [...(node?.replica.peers.all() ?? [])].find(({ name }) => name === "node-1");
   assert(node && peer);
-  peer.path.doubt(cluster.now.monotonicMs);
+  peer.path.startProbing(cluster.now.monotonicMs);
   cluster.advance(5_000);
   assert.deepEqual([sizeTo(node, 1), sizeTo(node, 2)], [datagramBytesNarrow, datagramBytesNarrow]);
 });
@@ -154,7 +154,7 @@ function checkedUnderLoss(cluster: VirtualCluster, checks: number): (number | un
   cluster.faults.loss = 0.3;
   return Array.from({ length: checks }, () => {
     const { checkedMs } = path;
-    path.doubt(cluster.now.monotonicMs);
+    path.startProbing(cluster.now.monotonicMs);
     node.wake();
     assert(
       cluster.advanceUntil(() => path.checkedMs > checkedMs && path.tries === undefined, 60_000),

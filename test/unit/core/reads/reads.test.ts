@@ -31,7 +31,7 @@ test("each state of a node has its own doubt", () => {
   assert.equal(reads.check("s", { time: lone.peerTime, tag: 2 }), "write_missing");
   lone.receiveDeltas(1, created("old", lone.peerTime), created("new", lone.peerTime));
   assert.deepEqual([reads.check("old"), reads.check("new")], ["evicted", undefined]);
-  for (const peer of peers.all()) roundsOf(peer).doubt();
+  for (const peer of peers.all()) roundsOf(peer).markOutOfSync();
   assert.deepEqual([reads.check("s"), reads.check("new")], ["maybe_elsewhere", undefined]);
   lone.replica.resumed(limits.pauseMsMin, lone.now);
   assert.equal(reads.check("new"), "behind");
@@ -63,7 +63,7 @@ test("a keep mark that overtakes the write with its stamp does not stand for tha
 test("a full save asks a peer that may know more, but a create does not", () => {
   const lone = withReadyPeer();
   lone.receive(peerHeartbeat({ count: 1, digest: { high: 1, low: 1 } }));
-  for (const peer of lone.replica.peers.all()) roundsOf(peer).doubt();
+  for (const peer of lone.replica.peers.all()) roundsOf(peer).markOutOfSync();
   const { reads } = lone.replica;
   assert.deepEqual(
     [reads.check("s", "create"), reads.check("s", "save")],
@@ -134,7 +134,7 @@ test("peers that still read their disks do not keep a reader from a ready one", 
 
 test("a ready node with a silent peer tells a Redis client to try again, and why", async (t) => {
   const { cluster, one } = virtualRedis(t);
-  for (const peer of cluster.node(0).replica.peers.all()) roundsOf(peer).doubt();
+  for (const peer of cluster.node(0).replica.peers.all()) roundsOf(peer).markOutOfSync();
   cluster.node(1).kill();
   const reply =
     "-TRYAGAIN nothing was done: peers that may have the session have not answered in time";

@@ -167,7 +167,7 @@ test("a peer's earlier miss no longer counts once the session has arrived, even 
 test("a miss from all doubted peers settles a fetch, even if one may have evicted the session", () => {
   const lone = withReadyPeer();
   lone.receive(peerHeartbeat({ digest: { high: 1, low: 1 }, count: 1 }));
-  for (const peer of lone.replica.peers.all()) roundsOf(peer).doubt();
+  for (const peer of lone.replica.peers.all()) roundsOf(peer).markOutOfSync();
   assert.notEqual(lone.replica.reads.check("nobody's"), undefined);
   lone.resolve("nobody's");
   lone.tick();
