@@ -17,7 +17,7 @@ import { randomIdAt } from "./redis/sessions/key-patterns.ts";
 import type { KeyUses } from "./redis/sessions/key-uses.ts";
 import { springKeys } from "./redis/sessions/libraries.ts";
 import { LogoutRules } from "./redis/sessions/logout-rules.ts";
-import { type Doubt, type FoundForm, SessionForms } from "./redis/sessions/session-forms.ts";
+import { type Exclusion, type FoundForm, SessionForms } from "./redis/sessions/session-forms.ts";
 import { isProbableSession, useOf } from "./redis/sessions/session-signs.ts";
 
 export interface KeyFindings {
@@ -124,11 +124,11 @@ export class KeySurvey {
   }
 
   /** A proposal comes after the configured entries, so it cannot change their keys. */
-  #exclude(key: string, doubt: Doubt, nowMs: number): void {
+  #exclude(key: string, doubt: Exclusion, nowMs: number): void {
     if (!this.rules.isConfigured(key)) this.#forms.exclude(key, doubt, nowMs);
   }
 
-  #doubtOf(key: string, record: StoredRecord): Doubt | undefined {
+  #doubtOf(key: string, record: StoredRecord): Exclusion | undefined {
     const { rules } = this;
     const isRuled =
       rules.ruleOf(key) !== "off" || (rules.isProtected(key) && kindOf(record) === "hash");

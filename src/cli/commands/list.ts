@@ -28,7 +28,7 @@ export const listCommand: Command<typeof options> = {
   command: "list",
   synonyms: ["ls"],
   options,
-  describe: "List the sessions in the local sidecar's memory",
+  describe: "List the sessions in the local sidecar or its backing store",
   builder: (yargs) =>
     yargs
       .example("$0 list --limit 10", "show ten sessions")

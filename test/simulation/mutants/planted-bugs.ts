@@ -1894,9 +1894,9 @@ const absences: readonly PlantedBug[] = [
   },
   {
     name: "a disconnect releases every lock of the client",
-    file: "local/redis/server/redis-protocol.js",
-    find: "if (this.connection.mayHaveLostReply)",
-    replace: "if (true)",
+    file: "local/redis/sessions/held-locks.js",
+    find: "wasClosedByClient && isRequestLock(key, token)",
+    replace: "true",
     why: "phpredis reconnects and saves, while another request holds the lock",
     test: "unit/local/redis/session-lock-releases",
   },

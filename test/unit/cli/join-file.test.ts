@@ -27,26 +27,26 @@ SESSIONCAST_GOSSIP_TTL=1
 `;
 
 test("a join file of release 0.5.0 is read, chooses nothing, and is written as it was", () => {
-  const invitation = parseJoinFile(ofRelease5, "join");
-  assert.equal(invitation.keyText, first.text);
-  assert.equal(invitation.settings["gossip.peers"], "app-1,app-2");
-  assert.deepEqual(new Set(Object.values(invitation.choices)), new Set([undefined]));
-  assert.equal(joinText(invitation), ofRelease5);
+  const joinFile = parseJoinFile(ofRelease5, "join");
+  assert.equal(joinFile.keyText, first.text);
+  assert.equal(joinFile.settings["gossip.peers"], "app-1,app-2");
+  assert.deepEqual(new Set(Object.values(joinFile.choices)), new Set([undefined]));
+  assert.equal(joinText(joinFile), ofRelease5);
 });
 
 test("choices and retired keys add only lines that release 0.5.0 skips", () => {
   const choices = { appUser: "www-data,shop", redisSocket: true, redisPort: "6380", disk: false };
-  const invitation = { ...parseJoinFile(ofRelease5, "join"), choices, retired: ["1a2b3c4d"] };
-  const text = joinText(invitation);
-  assert.deepEqual(parseJoinFile(text, "join"), invitation);
+  const joinFile = { ...parseJoinFile(ofRelease5, "join"), choices, retired: ["1a2b3c4d"] };
+  const text = joinText(joinFile);
+  assert.deepEqual(parseJoinFile(text, "join"), joinFile);
   assert.equal(text.replace(/^SESSIONCAST_SETUP_.*\n/gm, ""), ofRelease5);
 });
 
 test("a comment in the key file, which the sidecar's user can write, chooses nothing", () => {
-  const invitation = parseJoinFile(ofRelease5, "join");
+  const joinFile = parseJoinFile(ofRelease5, "join");
   for (const end of ["\r", "\u2028", "\u2029"]) {
     const keyText = `${first.text}#${end}SESSIONCAST_SETUP_APP_USER=nobody\n`;
-    const { choices } = parseJoinFile(joinText({ ...invitation, keyText }), "join");
+    const { choices } = parseJoinFile(joinText({ ...joinFile, keyText }), "join");
     assert.equal(choices.appUser, undefined);
   }
 });

@@ -1,6 +1,6 @@
 import { limits } from "../../../configuration/limits.ts";
 import { settingOf } from "../../../local/redis/sessions/logout-rules.ts";
-import type { Doubt } from "../../../local/redis/sessions/session-forms.ts";
+import type { Exclusion } from "../../../local/redis/sessions/session-forms.ts";
 import { type Fields, listOf, recordOf, textsOf } from "../../../monitor/report-fields.ts";
 
 const reasons: Readonly<Record<string, string>> = {
@@ -9,7 +9,7 @@ const reasons: Readonly<Record<string, string>> = {
   locked: "cover locks",
   rewritten: "cover keys that were written again after their deletion, perhaps on purpose",
   vague: "have neither a prefix nor an exact length",
-} satisfies Record<Doubt, string>;
+} satisfies Record<Exclusion, string>;
 
 /**
  * Proposes logout rules. That is a remark and no problem, since only the operator knows the keys. The

@@ -17,7 +17,7 @@ import { parseKeyFile } from "../../../keys/key-file-text.ts";
 import { parseVariables } from "../../service/environment-file.ts";
 import { limits } from "./limits.ts";
 
-export const joinFile = "/etc/sessioncast/join";
+export const joinFilePath = "/etc/sessioncast/join";
 
 /** Nodes find each other by these. */
 const shared: readonly ConfigurationKey[] = [
@@ -37,7 +37,7 @@ export interface Choices {
   readonly disk?: boolean | undefined;
 }
 
-export interface Invitation {
+export interface JoinFile {
   readonly keyText: string;
   /** The fingerprints of the cluster's former keys, oldest first. They expose an outdated copy. */
   readonly retired: readonly string[];
@@ -50,7 +50,7 @@ export function sharedSettings({ entries }: LoadedConfiguration): ConfigurationF
   return Object.fromEntries(pairs.map(({ key, value }) => [key, String(value)]));
 }
 
-export function joinText({ keyText, retired, settings, choices }: Invitation): string {
+export function joinText({ keyText, retired, settings, choices }: JoinFile): string {
   const optional = Object.entries({
     SESSIONCAST_SETUP_APP_USER: choices.appUser,
     SESSIONCAST_SETUP_REDIS_SOCKET: choices.redisSocket && "yes",
@@ -65,7 +65,7 @@ export function joinText({ keyText, retired, settings, choices }: Invitation): s
   return `${keys}\n\n${pairs.map(([name, value]) => `${name}=${value}\n`).join("")}`;
 }
 
-export function parseJoinFile(content: string, path: string): Invitation {
+export function parseJoinFile(content: string, path: string): JoinFile {
   const text = content.replaceAll("\r\n", "\n");
   const variables = parseVariables(text);
   const missing = shared.map(environmentName).find((name) => !(name in variables));
@@ -85,16 +85,16 @@ export function parseJoinFile(content: string, path: string): Invitation {
   };
 }
 
-export function readJoinFile(typed: string): Invitation {
+export function readJoinFile(typed: string): JoinFile {
   if (/[0-9a-f]{64}/i.test(typed)) throw unusable("--join takes a file, and not a key");
   const path = requirePath(typed, "the join file");
   return parseJoinFile(read(path) ?? "", path);
 }
 
 /** Returns this server's own join file. One that is damaged counts as none, and `setup` replaces it. */
-export function ownJoinFile(): Invitation | undefined {
+export function ownJoinFile(): JoinFile | undefined {
   try {
-    return readJoinFile(joinFile);
+    return readJoinFile(joinFilePath);
   } catch (error) {
     if (error instanceof OperatorError) return undefined;
     throw error;
@@ -114,6 +114,6 @@ function read(path: string): string | undefined {
 }
 
 function unusable(fact: string): OperatorError {
-  const remedy = `Copy ${joinFile} from a server on which sessioncast setup has run`;
+  const remedy = `Copy ${joinFilePath} from a server on which sessioncast setup has run`;
   return new OperatorError("E_SETUP", fact, remedy);
 }

@@ -4,20 +4,22 @@
  */
 import { nameOfKey, parseKeyFile, readKeyLines } from "../../../keys/key-file-text.ts";
 import type { KeyHolder } from "../keys/key-rotation.ts";
-import { type Invitation, joinFile } from "./join-file.ts";
+import { type JoinFile, joinFilePath } from "./join-file.ts";
 import { limits } from "./limits.ts";
 
-type Keys = Pick<Invitation, "keyText" | "retired">;
+type Keys = Pick<JoinFile, "keyText" | "retired">;
 
 /** Returns the fingerprints in the order of the file, in which a new key comes last. */
 function namesOf(keyText: string): { held: string[]; uses: string } {
-  const lines = readKeyLines(keyText, joinFile).filter(({ word }) => word !== "identity");
-  const uses = nameOfKey(parseKeyFile(keyText, joinFile).use);
+  const lines = readKeyLines(keyText, joinFilePath).filter(({ word }) => word !== "identity");
+  const uses = nameOfKey(parseKeyFile(keyText, joinFilePath).use);
   return { held: lines.map(({ key }) => nameOfKey(key)), uses };
 }
 
 export function isSameCluster(left: string, right: string): boolean {
-  return parseKeyFile(left, joinFile).identity.equals(parseKeyFile(right, joinFile).identity);
+  return parseKeyFile(left, joinFilePath).identity.equals(
+    parseKeyFile(right, joinFilePath).identity,
+  );
 }
 
 export function hasSameKeys(left: string, right: string): boolean {

@@ -9,7 +9,7 @@ import { parseKeyFile } from "../../../keys/key-file-text.ts";
 import { readIfPresent, type Service } from "../../service/service.ts";
 import { readStats } from "../../sidecar-client.ts";
 import { heldKeys, type KeyHolder } from "../keys/key-rotation.ts";
-import { type Invitation, joinFile, ownJoinFile } from "./join-file.ts";
+import { type JoinFile, joinFilePath, ownJoinFile } from "./join-file.ts";
 import { hasSameKeys, isOutdated, isSameCluster, retiredKeys } from "./key-history.ts";
 import { accessOf, type Step } from "./steps.ts";
 
@@ -31,19 +31,19 @@ export function keyPathOf({ credentials }: Service, { gossip }: Configuration): 
 export async function planKey(
   service: Service,
   configuration: Configuration,
-  invitation: Invitation | undefined,
+  joinFile: JoinFile | undefined,
 ): Promise<KeyPlan> {
   const configured = configuration.gossip.keyFile;
   const path = keyPathOf(service, configuration);
   const [user = "sessioncast"] = service.unit("User");
   const bytes = readIfPresent(path);
   if (bytes === undefined) {
-    if (configured !== "" && invitation === undefined) {
+    if (configured !== "" && joinFile === undefined) {
       const fact = `the service's key ${path} is missing, and a new one would leave its cluster`;
       const remedy = "Use --join, or make the key of a new cluster with sessioncast keygen";
       throw new OperatorError("E_KEY_FILE", fact, remedy);
     }
-    const text = invitation?.keyText ?? newKeyFile().text;
+    const text = joinFile?.keyText ?? newKeyFile().text;
     return { text, steps: [{ write: path, content: text, mode: 0o600, owner: `${user}:` }] };
   }
   const text = decodeText(bytes);
@@ -52,8 +52,8 @@ export async function planKey(
   const isRoots =
     user !== "root" && !(configured in service.credentials) && statSync(path).uid === 0;
   const steps = isRoots ? [{ run: ["chown", `${user}:`, path] }] : [];
-  if (invitation === undefined) return { text, steps };
-  const offered = invitation.keyText;
+  if (joinFile === undefined) return { text, steps };
+  const offered = joinFile.keyText;
   if (!isSameCluster(offered, text)) {
     throw new OperatorError(
       "E_KEY_IDENTITY",
@@ -64,7 +64,7 @@ export async function planKey(
   if (hasSameKeys(offered, text)) return { text, steps };
   const own = { keyText: text, retired: retiredKeys(text, [ownJoinFile()]) };
   if (isOutdated(offered, own, await peersOf(service, configuration))) {
-    const remark = `This server keeps its keys, because those of the join file are older or do not fit its peers. For current ones, copy ${joinFile} again.`;
+    const remark = `This server keeps its keys, because those of the join file are older or do not fit its peers. For current ones, copy ${joinFilePath} again.`;
     return { text, steps, remark };
   }
   if (path.startsWith("/run/credentials/")) {

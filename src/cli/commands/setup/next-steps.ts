@@ -6,7 +6,7 @@ import type { Configuration } from "../../../configuration/configuration.ts";
 import { programRoot } from "../../../files/program-files.ts";
 import { requirePath } from "../../../files/typed-path.ts";
 import { isPackaged, packaged } from "../../service/shipped-units.ts";
-import { joinFile } from "./join-file.ts";
+import { joinFilePath } from "./join-file.ts";
 import { phpBlock } from "./php-block.ts";
 import { phpSites } from "./php-sites.ts";
 import type { Plan, Wishes } from "./plan.ts";
@@ -54,13 +54,13 @@ function copyOf({ join: typed }: Wishes): string | undefined {
   if (typed === undefined) return undefined;
   const path = resolve(requirePath(typed, "the join file"));
   const isFile = lstatSync(path, { throwIfNoEntry: false })?.isFile();
-  return isFile && realpathSync(path) !== realpathSync(joinFile) ? path : undefined;
+  return isFile && realpathSync(path) !== realpathSync(joinFilePath) ? path : undefined;
 }
 
 function forServers({ gossip }: Configuration): string {
   return [
     `To add a server, let UDP port ${gossip.port} pass, copy this private file, and run setup there:`,
-    `scp -p ${joinFile} SERVER:`,
+    `scp -p ${joinFilePath} SERVER:`,
     "sessioncast setup --join ~/join",
   ].join("\n  ");
 }

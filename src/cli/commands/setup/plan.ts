@@ -28,8 +28,8 @@ import {
 import { diskOffer, diskOfferSteps } from "./disk-offer.ts";
 import {
   type Choices,
-  type Invitation,
-  joinFile,
+  type JoinFile,
+  joinFilePath,
   joinText,
   ownJoinFile,
   readJoinFile,
@@ -71,12 +71,12 @@ export async function planSetup(asked: Wishes): Promise<Plan> {
     ...service.environment,
   };
   const before = presentSettings(environment);
-  const invitation = asked.join === undefined ? undefined : readJoinFile(asked.join);
+  const joinFile = asked.join === undefined ? undefined : readJoinFile(asked.join);
   const { wishes, remarks } = isNewServer(service, before)
-    ? withDefaults(asked, invitation?.choices ?? {}, before)
+    ? withDefaults(asked, joinFile?.choices ?? {}, before)
     : { wishes: asked, remarks: [] };
-  const key = await planKey(service, before.configuration, invitation);
-  const changes = changedSettings(environment, before, wishes, invitation?.settings, key.text);
+  const key = await planKey(service, before.configuration, joinFile);
+  const changes = changedSettings(environment, before, wishes, joinFile?.settings, key.text);
   const content = withVariables(bytes, changes);
   const files = new Map([[environmentFile, content]]);
   const next = { ...service, files, environment: { ...environment, ...changes } };
@@ -84,7 +84,7 @@ export async function planSetup(asked: Wishes): Promise<Plan> {
   const { configuration } = after;
   const secrets = [...key.steps, ...passwordSteps(configuration)];
   const shown = Object.entries(changes).map((pair) => pair.join("="));
-  const own = invitationOf(key.text, after, wishes, invitation);
+  const own = joinFileOf(key.text, after, wishes, joinFile);
   const ofOffer = configuration.sessions.directory === "" ? diskOfferSteps() : [];
   const access = accessOf(environmentFile) ?? forGroup;
   const steps = [
@@ -93,7 +93,7 @@ export async function planSetup(asked: Wishes): Promise<Plan> {
     { check: next },
     ...writeIfChanged({ write: environmentFile, content, shown, ...access }),
     // The join file comes first, so that the watch on the key file finds nothing to do.
-    ...writeIfChanged({ write: joinFile, content: joinText(own), mode: 0o600 }),
+    ...writeIfChanged({ write: joinFilePath, content: joinText(own), mode: 0o600 }),
     ...(key.update ? [key.update] : []),
     ...unitSteps(next, configuration, {
       hasNewSecret: secrets.some((step) => "write" in step),
@@ -135,12 +135,12 @@ function withDefaults(
 }
 
 /** Returns the content of this server's own join file. */
-function invitationOf(
+function joinFileOf(
   keyText: string,
   settings: LoadedConfiguration,
   wishes: Wishes,
-  received: Invitation | undefined,
-): Invitation {
+  received: JoinFile | undefined,
+): JoinFile {
   const { local, sessions } = settings.configuration;
   const earlier = ownJoinFile();
   const hadDeclined = earlier?.choices.disk === false && isSameCluster(earlier.keyText, keyText);
@@ -181,7 +181,7 @@ function changedSettings(
   environment: Variables,
   { configuration: { gossip, local, sessions }, origins, entries }: LoadedConfiguration,
   wishes: Wishes,
-  ofCluster: Invitation["settings"] | undefined,
+  ofCluster: JoinFile["settings"] | undefined,
   keyText: string,
 ): Variables {
   const isNew = gossip.keyFile === "" && origins.cluster === "default";

@@ -8,13 +8,13 @@ import { printError } from "../../output/output.ts";
 import { settingsOf } from "../../service/next-start.ts";
 import { readIfPresent, readService } from "../../service/service.ts";
 import { hasSystemd } from "../../service/systemd.ts";
-import { joinFile, joinText, parseJoinFile } from "./join-file.ts";
+import { joinFilePath, joinText, parseJoinFile } from "./join-file.ts";
 import { retiredKeys } from "./key-history.ts";
 import { keyPathOf } from "./key-plan.ts";
 
 /** Returns "no_join_file" also if this user is not root. */
 export function renewJoinFile(): "current" | "no_join_file" | "no_key_file" {
-  if (process.getuid?.() !== 0 || !hasSystemd() || !existsSync(joinFile)) return "no_join_file";
+  if (process.getuid?.() !== 0 || !hasSystemd() || !existsSync(joinFilePath)) return "no_join_file";
   const service = readService();
   const path = keyPathOf(service, settingsOf(service.environment).configuration);
   // systemd misses a change that comes while this runs, so the file is read until it stays the same.
@@ -30,8 +30,8 @@ export function renewJoinFile(): "current" | "no_join_file" | "no_key_file" {
 function copyKeys(keyText: string, path: string): boolean {
   parseKeyFile(keyText, path);
   try {
-    editKeyFile(joinFile, (text) => {
-      const old = parseJoinFile(text, joinFile);
+    editKeyFile(joinFilePath, (text) => {
+      const old = parseJoinFile(text, joinFilePath);
       return { text: joinText({ ...old, keyText, retired: retiredKeys(keyText, [old]) }) };
     });
     return true;
@@ -48,6 +48,6 @@ export function followKeyChange(): void {
   } catch (error) {
     if (!(error instanceof OperatorError)) throw error;
     const remedy = "Correct that, and run sessioncast setup";
-    printError(`sessioncast: ${joinFile} may have outdated keys: ${error.fact}. ${remedy}`);
+    printError(`sessioncast: ${joinFilePath} may have outdated keys: ${error.fact}. ${remedy}`);
   }
 }

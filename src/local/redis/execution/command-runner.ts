@@ -56,7 +56,7 @@ type Obstacle = PageMissing | IndexPending | LeaseNeeded | KeyTooLarge;
 /** The reason for a wait. A function is a wait of the command's own, which ends with its reply. */
 type Reason = "doubt" | "lease" | PageMissing | IndexPending | ((finish: Finish) => void);
 type Failure = Doubt | "no_lease";
-/** The refusals that end a command's tries. */
+/** Errors after which a command is not retried. */
 const limitRefusals = ["pageMissing", "keysDoNotFit", "keyTooLarge", "itemsTooMany"] as const;
 type Limit = (typeof limitRefusals)[number];
 

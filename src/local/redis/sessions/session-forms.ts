@@ -11,13 +11,13 @@ import { patternOf, patternOfHead, prefixOf } from "./key-patterns.ts";
 import type { KeyUse } from "./key-uses.ts";
 
 /** A `ruled` key has a default rule. A `vague` pattern has neither a literal prefix nor one length. */
-export type Doubt = KeyUse | "ruled" | "vague";
+export type Exclusion = KeyUse | "ruled" | "vague";
 
 export interface FoundForm {
   /** It reveals no id. */
   readonly pattern: string;
   /** Why a rule for it might do harm. */
-  readonly doubt?: Doubt;
+  readonly doubt?: Exclusion;
 }
 
 interface Form {
@@ -34,7 +34,7 @@ interface Form {
 
 interface Unfit {
   readonly key: string;
-  readonly doubt: Doubt;
+  readonly doubt: Exclusion;
   readonly seenMs: number;
 }
 
@@ -66,7 +66,7 @@ export class SessionForms {
   }
 
   /** Records a key that no rule may cover. */
-  exclude(key: string, doubt: Doubt, seenMs: number): void {
+  exclude(key: string, doubt: Exclusion, seenMs: number): void {
     const unfit = { key, doubt, seenMs };
     this.#unfit.set(`${key.length} ${patternOf(key)}`, unfit);
     for (const form of this.#forms()) if (form.glob.matches(key)) form.unfit = unfit;
@@ -119,7 +119,7 @@ function isSessions({ isLikely, keys }: Form): boolean {
   return isLikely && keys.size >= limits.surveyKeysMin;
 }
 
-function doubtOf({ head, glob, unfit }: Form, sinceMs: number): Doubt | undefined {
+function doubtOf({ head, glob, unfit }: Form, sinceMs: number): Exclusion | undefined {
   if (head.includes("*") && !/[A-Za-z]/.test(glob.prefix)) return "vague";
   return unfit !== undefined && unfit.seenMs >= sinceMs ? unfit.doubt : undefined;
 }
