@@ -152,8 +152,11 @@ export class Discovery {
   /** The addresses that have been listed since `sinceMs`, and where no member is known. */
   unanswered(sinceMs = Number.POSITIVE_INFINITY): Address[] {
     const met = [...this.#parts.peers.all()].filter(({ wasUp }) => wasUp);
-    const answered = new Set([...met.map(({ address }) => address), ...this.seeds.own]);
-    return [...this.seeds.listed].flatMap(([address, listedMs]) =>
+    const { listed, own } = this.seeds;
+    // A balancer returns greetings too, and hides other nodes. So the list must name single nodes.
+    const namesNodes = met.some(({ address }) => listed.has(address) && !own.has(address));
+    const answered = new Set([...met.map(({ address }) => address), ...(namesNodes ? own : [])]);
+    return [...listed].flatMap(([address, listedMs]) =>
       listedMs <= sinceMs && !answered.has(address) ? [address] : [],
     );
   }

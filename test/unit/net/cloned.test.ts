@@ -126,7 +126,7 @@ test("a clone exits with E_CLONED once it hears the original, which keeps runnin
   assert.equal(phase, "ready", "it does not even take its leave");
 });
 
-test("a node that gets its own greeting from another address waits for nobody at the greeted one", async (t) => {
+test("an address that returns a node's greeting may be a balancer, until another listed one answers", async (t) => {
   const open = async () => {
     const socket = createSocket("udp4");
     t.after(() => socket.close());
@@ -135,9 +135,13 @@ test("a node that gets its own greeting from another address waits for nobody at
   };
   const [published, absent] = [await open(), await open()];
   published.socket.on("message", (bytes, { port }) => absent.socket.send(bytes, port, host));
-  const greets = [published.address, absent.address];
+  const first = await startDriver(t, "00000000aaaa00000000000a", [published.address]);
+  await until(() => first.driver.replica.discovery.seeds.own.size > 0);
+  assert.deepEqual(first.driver.replica.discovery.unanswered(), [published.address]);
+
+  const greets = [published.address, absent.address, first.address];
   const { driver, wasCloned } = await startDriver(t, "00000000bbbb00000000000b", greets);
-  await until(() => (driver.transport?.counters.received ?? 0) >= 2);
+  await until(() => driver.replica.discovery.unanswered().length === 1);
   assert.deepEqual(driver.replica.discovery.unanswered(), [absent.address]);
   assert.deepEqual(driver.rejects, {});
   assert.equal(wasCloned(), false);
