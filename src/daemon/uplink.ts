@@ -14,6 +14,7 @@ import {
   type Interfaces,
   isIpv6Only,
   isLoopback,
+  linkAt,
   type Preference,
   preferring,
   type Route,
@@ -82,7 +83,12 @@ class UplinkChoice {
   next(used: ChosenInterface, all: Interfaces, isAlone: boolean): ChosenInterface {
     const offered = this.#offered(all);
     // Names may get their IPv4 addresses last. Nodes that start then use those, so the others follow.
-    this.#isSettled ||= !isAlone && isIpv6(used.address) === (this.#usualFamily === "IPv6");
+    if (!this.#isSettled && !isAlone && isIpv6(used.address) === (this.#usualFamily === "IPv6")) {
+      this.#isSettled = true;
+      // The peer overrules routes that were found since the last call.
+      this.#family = this.#usualFamily;
+      if (linkAt(used.address, this.#routed(offered)) === undefined) this.#routes = [];
+    }
     void this.#look(offered);
     const next = followInterface(used, this.#gossip.interface, this.#routed(offered), this.#family);
     // A node without a key must stay on loopback even when its interface changes.

@@ -35,14 +35,14 @@ async function start(
   const host = { interfaces: () => interfaces, routesTo: async () => routes, nowMs: () => nowMs };
   const uplink = await chooseUplink(gossip, { preference }, host);
   let used = uplink.interface;
-  const later = async (next: Route[], { isAlone }: { isAlone: boolean }) => {
+  const step = async (next: Route[], { isAlone }: { isAlone: boolean }) => {
     [routes, nowMs] = [next, nowMs + limits.routeLookMs];
-    uplink.follow(used, interfaces, isAlone);
-    await turn();
     used = uplink.follow(used, interfaces, isAlone);
+    await turn();
     return used.address;
   };
-  return { address: used.address, later };
+  const later: typeof step = (...given) => step(...given).then(() => step(...given));
+  return { address: used.address, step, later };
 }
 
 const addressOf = async (...given: Parameters<typeof start>) => (await start(...given)).address;
@@ -80,4 +80,15 @@ test("a subnet names an interface", async () => {
   assert.equal(await addressOf(dualStack, [], "FD00::/16"), "fd00::5");
   await assert.rejects(start(twoLinks, [], "10.0.2.0/24"), { code: "E_INTERFACE" });
   await assert.rejects(start(twoLinks, [], "10.0.1.0/33"), { code: "E_CONFIG_VALUE" });
+});
+
+test("a node stays with a peer that comes up just after other routes were found", async () => {
+  for (const [interfaces, other] of [
+    [dualStack, byIpv6],
+    [twoLinks, { host: "192.0.2.1", source: "172.18.0.3" }],
+  ] as const) {
+    const { step } = await start(interfaces, [byIpv4]);
+    await step([other], { isAlone: true });
+    assert.equal(await step([byIpv4], { isAlone: false }), "10.0.1.5");
+  }
 });
