@@ -61,14 +61,19 @@ export function alongRoutes(
   for (const some of [routes.filter(({ host, source }) => host === source), routes]) {
     const sources = meant.filter(({ address }) => some.some(({ source }) => source === address));
     if (sources.length === 0) continue;
-    const subnetsOf = (name: string) =>
-      interfaces[name]?.filter(({ cidr }) =>
-        sources.some(({ address }) => isInSubnet(address, cidr ?? "")),
-      );
+    // An address that is a subnet of its own may float between hosts, so it shows only the link.
+    const single = family === "IPv4" ? "/32" : "/128";
+    const leadsThere = ({ cidr }: NetworkInterfaceInfo) =>
+      cidr && !cidr.endsWith(single) && sources.some(({ address }) => isInSubnet(address, cidr));
     const near = meant.filter(({ name }) =>
       sources.some((each) => linkOf(each.name) === linkOf(name)),
     );
-    return Object.fromEntries(near.map(({ name }) => [name, subnetsOf(name)]));
+    const narrowed = near.flatMap(({ name }) =>
+      interfaces[name]?.some(leadsThere) ? linkOf(name) : [],
+    );
+    const kept = (name: string) =>
+      narrowed.includes(linkOf(name)) ? interfaces[name]?.filter(leadsThere) : interfaces[name];
+    return Object.fromEntries(near.map(({ name }) => [name, kept(name)]));
   }
   const routable = meant.filter(({ address }) => isRoutable(address));
   if (routable.length === 0) return interfaces;
@@ -136,7 +141,10 @@ export function chooseInterface(
     candidates.find(({ name }) => name === setting) ??
     candidates.find(({ address }) => address === host || address.split("%")[0] === host) ??
     oldest(
-      candidates.filter(({ address }) => /\/\d+$/.test(setting) && isInSubnet(address, setting)),
+      candidates.filter(
+        ({ address, internal, loopback }) =>
+          (!internal || loopback) && /\/\d+$/.test(setting) && isInSubnet(address, setting),
+      ),
     );
   if (named !== undefined) return chosen(named);
   throw new OperatorError(

@@ -92,3 +92,14 @@ test("a node stays with a peer that comes up just after other routes were found"
     assert.equal(await step([byIpv4], { isAlone: false }), "10.0.1.5");
   }
 });
+
+test("neither a route nor a subnet leads to an address that hosts share", async () => {
+  const floating = { eth0: link("10.0.1.5/24", "192.0.2.9/32") };
+  for (const host of ["192.0.2.9", "198.51.100.1"]) {
+    assert.equal(await addressOf(floating, [{ host, source: "192.0.2.9" }]), "10.0.1.5");
+  }
+  const ofIpv6 = { eth0: link("fd01::9/128", "fd00::5/64") };
+  assert.equal(await addressOf(ofIpv6, [{ ...byIpv6, source: "fd01::9" }]), "fd00::5");
+  const lo = link("10.0.1.100/32").map((each) => ({ ...each, internal: true }));
+  assert.equal(await addressOf({ lo, ...twoLinks }, [], "10.0.1.0/24"), "10.0.1.5");
+});
