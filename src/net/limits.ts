@@ -15,8 +15,7 @@ export const limits = {
   neighbourPortsMax: 16,
   /** How often a node checks whether its interface has changed. */
   interfaceLookMs: 1_000,
-  /** For how many entries of `gossip.peers` a node looks up the route, and how often. */
-  routesMax: 16,
+  /** How often a node looks up the routes to `gossip.peers`, and for how long it starts lookups. */
   routeLookMs: 3_000,
   /** How long a start waits for those routes, if it can choose an interface without them. */
   routeWaitMs: 1_000,

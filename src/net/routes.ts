@@ -5,13 +5,24 @@ import { isLoopback, type Route } from "./interface-choice.ts";
 import { limits } from "./limits.ts";
 import { systemLookup } from "./seed-resolver.ts";
 
-/** Asks the kernel for its routes to these peers. A name that does not resolve has none. */
+/**
+ * Asks the kernel for its routes to these peers. A name that does not resolve has none. Node runs
+ * only two lookups at a time, so this leaves one to the search for peers, and gives up if they are
+ * slow. It asks for IPv6 only if IPv4 leads nowhere, since some resolvers drop those queries.
+ */
 export async function routesTo(peers: readonly string[]): Promise<Route[]> {
-  const names = peers.slice(0, limits.routesMax).map((peer) => readHostPort(peer, 1)?.host ?? peer);
-  const found = await Promise.all(names.map((name) => systemLookup(name).catch(() => [])));
+  const names = new Set(peers.map((peer) => readHostPort(peer, 1)?.host ?? peer));
+  const endMs = performance.now() + limits.routeLookMs;
   const routes: Route[] = [];
-  for (const host of new Set(found.flat())) {
-    if (!isLoopback(host)) routes.push({ host, source: await sourceFor(host) });
+  for (const family of ["IPv4", "IPv6"] as const) {
+    for (const name of names) {
+      if (performance.now() >= endMs) return routes;
+      const hosts = await systemLookup(name, family).catch(() => []);
+      // /etc/hosts answers for this host's own name, and does not show what peers resolve it to.
+      if (hosts.some(isLoopback)) names.delete(name);
+      else for (const host of hosts) routes.push({ host, source: await sourceFor(host) });
+    }
+    if (routes.some(({ source }) => source !== undefined)) break;
   }
   return routes;
 }

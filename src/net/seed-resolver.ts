@@ -56,11 +56,8 @@ export class SeedResolver {
   }
 }
 
-/** Resolves names as the system does, /etc/hosts included. The default is both families. */
-export async function systemLookup(name: string, family?: Family): Promise<readonly string[]> {
-  const found = await lookup(name, {
-    all: true,
-    family: family ? { IPv4: 4, IPv6: 6 }[family] : 0,
-  });
+/** Resolves names as the system does, /etc/hosts included. */
+export async function systemLookup(name: string, family: Family): Promise<readonly string[]> {
+  const found = await lookup(name, { all: true, family: family === "IPv4" ? 4 : 6 });
   return found.map(({ address }) => address);
 }

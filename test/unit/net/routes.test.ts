@@ -1,11 +1,16 @@
 import assert from "node:assert/strict";
+import dgram from "node:dgram";
+import dns from "node:dns/promises";
+import { EventEmitter } from "node:events";
+import { syncBuiltinESMExports } from "node:module";
 import type { NetworkInterfaceInfo } from "node:os";
-import { test } from "node:test";
+import { type TestContext, test } from "node:test";
 import { setImmediate as turn } from "node:timers/promises";
 import { loadConfiguration } from "../../../src/configuration/configuration.ts";
 import { chooseUplink } from "../../../src/daemon/uplink.ts";
 import type { Interfaces, Preference, Route } from "../../../src/net/interface-choice.ts";
 import { limits } from "../../../src/net/limits.ts";
+import { routesTo } from "../../../src/net/routes.ts";
 
 const link = (...cidrs: string[]) =>
   cidrs.map((cidr) => {
@@ -102,4 +107,48 @@ test("neither a route nor a subnet leads to an address that hosts share", async 
   assert.equal(await addressOf(ofIpv6, [{ ...byIpv6, source: "fd01::9" }]), "fd00::5");
   const lo = link("10.0.1.100/32").map((each) => ({ ...each, internal: true }));
   assert.equal(await addressOf({ lo, ...twoLinks }, [], "10.0.1.0/24"), "10.0.1.5");
+});
+
+/** Replaces the resolver and the kernel of a host with `dualStack`, and records the lookups. */
+function resolving(t: TestContext, hosts: Record<string, string[]>, lookupMs = 0) {
+  const asked: string[] = [];
+  t.mock.method(performance, "now", () => asked.length * lookupMs);
+  t.mock.method(dns, "lookup", async (name: string, { family }: { family: number }) => {
+    asked.push(`${name} ${family}`);
+    const found = hosts[name]?.filter((host) => family !== (host.includes(":") ? 4 : 6));
+    return (found ?? []).map((address) => ({ address }));
+  });
+  t.mock.method(dgram, "createSocket", (type: string) => {
+    const socket = new EventEmitter();
+    return Object.assign(socket, {
+      connect: () => setImmediate(() => socket.emit("connect")),
+      address: () => ({ address: (type === "udp4" ? byIpv4 : byIpv6).source }),
+      close: () => {},
+    });
+  });
+  syncBuiltinESMExports();
+  t.after(() => {
+    t.mock.restoreAll();
+    syncBuiltinESMExports();
+  });
+  return asked;
+}
+
+test("peers that have IPv4 cost no lookups of IPv6", async (t) => {
+  const asked = resolving(t, { a: [byIpv4.host, byIpv6.host] });
+  await routesTo(["a", "b"]);
+  assert.deepEqual(asked, ["a 4", "b 4"]);
+});
+
+test("routes queue no lookups at a slow resolver", async (t) => {
+  const asked = resolving(t, {}, limits.routeLookMs);
+  await routesTo([..."abcdefghijklmnop"]);
+  assert.equal(asked.length, 1);
+});
+
+test("a host's own lines in /etc/hosts do not choose IPv6", async (t) => {
+  resolving(t, { own: ["127.0.1.1", "fd00::5"], other: [byIpv6.host], all: ["fd00::5"] });
+  assert.equal(await addressOf(dualStack, await routesTo(["own", "unknown"])), "10.0.1.5");
+  assert.equal(await addressOf(dualStack, await routesTo(["own", "other"])), "fd00::5");
+  assert.equal(await addressOf(dualStack, await routesTo(["all"])), "fd00::5");
 });
