@@ -6,9 +6,9 @@ import type { Configuration } from "../configuration/configuration.ts";
 import { BlockOpener, BlockSealer, newSalt } from "../disk/block-seal.ts";
 import { Directory } from "../disk/directory.ts";
 import { NetworkFile, networkFileName, type Place } from "../disk/network-file.ts";
-import { parseAddress } from "../net/address.ts";
+import { isIpv6, parseAddress } from "../net/address.ts";
 import type { Driver } from "../net/driver.ts";
-import { isNetwork, linkAt, type Preference } from "../net/interface-choice.ts";
+import { choicesOf, isNetwork, linkAt, type Preference } from "../net/interface-choice.ts";
 import { type ClusterIdentity, clusterIdentity, Keyring } from "../wire/keyring.ts";
 import { limits } from "./limits.ts";
 import type { NodeKeys } from "./node-keys.ts";
@@ -76,7 +76,9 @@ export class NetworkMemory {
       driver.replica.roster.recall(before.members.filter(({ address }) => address !== own));
       driver.wake();
     }
-    if (this.preference === undefined) this.met();
+    // Among several networks, `auto` has only guessed by the routes, until a peer confirms it.
+    const networks = choicesOf(listInterfaces(), isIpv6(this.#host()) ? "IPv6" : "IPv4");
+    if (this.preference === undefined && !(this.#isAuto && networks.length > 1)) this.met();
   }
 
   /**

@@ -212,7 +212,7 @@ function withoutAdded(interfaces: Interfaces): Interfaces {
 }
 
 /** The addresses among which `auto` chooses, one for each interface. */
-function choicesOf(interfaces: Interfaces, family: Family): Candidate[] {
+export function choicesOf(interfaces: Interfaces, family: Family): Candidate[] {
   const candidates = candidatesOf(interfaces, family);
   return linksOf(interfaces).flatMap(
     (link) => oldest(candidates.filter(({ name }) => linkOf(name) === link)) ?? [],

@@ -3,11 +3,13 @@ import dgram from "node:dgram";
 import dns from "node:dns/promises";
 import { EventEmitter } from "node:events";
 import { syncBuiltinESMExports } from "node:module";
-import type { NetworkInterfaceInfo } from "node:os";
+import os, { type NetworkInterfaceInfo } from "node:os";
 import { type TestContext, test } from "node:test";
 import { setImmediate as turn } from "node:timers/promises";
 import { loadConfiguration } from "../../../src/configuration/configuration.ts";
+import { NetworkMemory } from "../../../src/daemon/network-memory.ts";
 import { chooseUplink } from "../../../src/daemon/uplink.ts";
+import type { Driver } from "../../../src/net/driver.ts";
 import type { Interfaces, Preference, Route } from "../../../src/net/interface-choice.ts";
 import { limits } from "../../../src/net/limits.ts";
 import { routesTo } from "../../../src/net/routes.ts";
@@ -151,4 +153,17 @@ test("a host's own lines in /etc/hosts do not choose IPv6", async (t) => {
   assert.equal(await addressOf(dualStack, await routesTo(["own", "unknown"])), "10.0.1.5");
   assert.equal(await addressOf(dualStack, await routesTo(["own", "other"])), "fd00::5");
   assert.equal(await addressOf(dualStack, await routesTo(["all"])), "fd00::5");
+});
+
+test("a node remembers one of several networks only when it has met a peer there", async (t) => {
+  t.mock.method(os, "networkInterfaces", () => twoLinks);
+  resolving(t, {});
+  const flags = { "gossip.interface": "auto" };
+  const { configuration } = loadConfiguration({ environment: {}, flags });
+  const memory = await NetworkMemory.read(configuration, undefined, undefined);
+  const driver = { transport: { address: "10.0.1.5:1" } } as Driver;
+  memory.start({ node: "a", port: 1, driver, holdsLock: () => false });
+  assert.equal(memory.preference, undefined);
+  memory.met();
+  assert.deepEqual(memory.preference, { link: "eth1", host: "10.0.1.5" });
 });
