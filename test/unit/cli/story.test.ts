@@ -101,7 +101,8 @@ test("the command asks the sidecar", async (t) => {
   const { stdout, code } = await runCommand(["why", "s-1", "--full", "--socket", path]);
   assert.match(stdout, /^s-1 expired 2026-01-02T02:04:05Z/);
   assert.equal(code, 0);
-  assert.deepEqual([why.mock.callCount(), service.calls], [1, []]);
+  const asked = why.mock.calls.map((call) => call.arguments[0]);
+  assert.deepEqual([asked, service.calls], [["s-1", "s-1_LOCK", "s-1:lock"], []]);
 });
 
 test("for an unknown id, the command suggests checking prefixes", async (t) => {
