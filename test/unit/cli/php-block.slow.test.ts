@@ -66,13 +66,13 @@ test("the block changes one site of Apache", (t) => {
 });
 
 for (const [place, files, isAllowed] of [
-  ["the pool", pools("php_admin_value[open_basedir] = /srv:/tmp"), false],
-  ["php.ini", { ...pools(""), [`${fpm}/php.ini`]: 'open_basedir = "/srv"' }, false],
+  ["the pool", pools("php_admin_value[open_basedir] = /srv/shop:/srv/uploads"), false],
+  ["php.ini", { ...pools(""), [`${fpm}/php.ini`]: 'open_basedir = "/srv/shop"' }, false],
   [
     "nginx",
     {
       ...pools(""),
-      "etc/nginx/fastcgi.conf": 'fastcgi_param PHP_ADMIN_VALUE "open_basedir=/srv";',
+      "etc/nginx/fastcgi.conf": 'fastcgi_param PHP_ADMIN_VALUE "open_basedir=/srv/shop";',
     },
     false,
   ],
