@@ -86,7 +86,7 @@ export class Restoration {
   /** Merges a block that was written at this time, or only its deletions. Returns false if it is invalid. */
   take(block: Uint8Array, writtenMs: number, now: Now, onlyEnds = false): boolean {
     const all = this.#parts.codec.open(block);
-    const deltas = onlyEnds ? all?.filter(({ life }) => life?.alive === false) : all;
+    const deltas = onlyEnds ? all?.filter((delta) => this.#isOfEnd(delta)) : all;
     if (deltas === undefined) return false;
     // The end of a file may have been damaged, so that `resumeTime` was told of an earlier time.
     if (now.wallMs < writtenMs) this.#parts.time.move(writtenMs - now.wallMs);
@@ -102,6 +102,13 @@ export class Restoration {
     }
     this.#deltas += deltas.length;
     return true;
+  }
+
+  /** A tombstone learns from the writes before it how long their session could live. */
+  #isOfEnd(delta: SessionDelta): boolean {
+    if (delta.life?.alive === false) return true;
+    const life = this.#parts.store.peek(delta.id)?.life;
+    return life?.alive === false && latestTime(delta) < life.stamp.time;
   }
 
   /**

@@ -334,7 +334,12 @@ export class Store {
       record.gaveUp = wasStub || this.stubs.isIncomplete;
     }
     if (!changed) return { record, changed };
-    this.journal.changed(delta, isWrite);
+    // After a rollback, 0.6.0 would skip an aged tombstone and load the old copy that has renewed it.
+    const isOldCopy = delta.life?.alive && !record.life.alive;
+    this.journal.changed(
+      isOldCopy ? { ...delta, life: record.life, floor: record.floor } : delta,
+      isWrite,
+    );
     this.trie.toggle(record.leaf, difference);
     if (record.expiry !== expiry) record.ownDeadlineMs = undefined;
     // The sweep reports when a live record expires. One that arrives expired is never reported.

@@ -298,10 +298,13 @@ export class SessionDisk {
   async #setAside(names: readonly string[], opener: BlockOpener): Promise<void> {
     const { driver, log, path } = this.#options;
     log.warn("disk_too_old", { directory: path });
-    await readFiles(this.#directory, names, opener, ({ content, wallMs }) => {
-      const { restoration } = driver.replica;
-      if (restoration.isOpen) restoration.take(content, wallMs, driver.now(), true);
-    });
+    const { restoration } = driver.replica;
+    // The second pass finds the lifetimes of the sessions that the first has found deleted.
+    for (let pass = 0; pass < 2 && restoration.isOpen; pass++) {
+      await readFiles(this.#directory, names, opener, ({ content, wallMs }) => {
+        restoration.take(content, wallMs, driver.now(), true);
+      });
+    }
     for (const name of names) {
       this.#diskLog.files.keep(name);
       await this.#directory.setAside(name).catch(() => this.#stuck.push(name));

@@ -365,9 +365,11 @@ test("old logouts end the copies of the previous release, and the digests agree"
   // It loads its old disk while it is alone, and this release then returns with the logout.
   await newer.kill();
   await older.start();
-  assert.notEqual(await (await older.client()).get("ended"), undefined);
-  await newer.start();
   const reader = await older.client();
+  assert((await reader.touch("ended", { idleMs: 7_200_000 })).applied);
+  await outlastRetention(reader);
+  await newer.start();
+  assert(site.filesOf(newer.node).includes("set-aside"));
   await eventually(async () => (await reader.get("ended")) === undefined, "the logout holds");
   await outlastRetention(reader);
   await site.cluster.converged(2);

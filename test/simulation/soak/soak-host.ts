@@ -120,8 +120,9 @@ export class SoakHost {
     let last: ScannedBlock | undefined;
     for (const block of blocksOf(files)) if (block.wallMs >= (last?.wallMs ?? 0)) last = block;
     const read = (isOutdated: boolean) => {
-      for (const { content, wallMs } of blocksOf(files))
-        restoration.take(content, wallMs, this.node.now, isOutdated);
+      for (let passes = isOutdated ? 2 : 1; passes > 0; passes--)
+        for (const { content, wallMs } of blocksOf(files))
+          restoration.take(content, wallMs, this.node.now, isOutdated);
       if (isOutdated) files.clear();
       this.setAside += Number(isOutdated);
       restoration.end();

@@ -3,6 +3,8 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import type { Written } from "../../../../src/core/time/cluster-time.ts";
 import { walkState } from "../../../../src/disk/state-walk.ts";
+import { tombstone } from "../../../../src/session/tombstone.ts";
+import { deltaCodec } from "../../../../src/wire/delta-codec.ts";
 import { VirtualCluster, type VirtualNode } from "../../../support/virtual-cluster.ts";
 
 const sessions = 4_000;
@@ -247,4 +249,32 @@ test("a node that reads its disk does not make up the minimum for a lock", () =>
     cluster.advance(5_000);
     assert.equal(getsLease(cluster, cluster.node(1), "lock"), nodes === 3);
   }
+});
+
+test("a logout from a disk that is set aside lasts as long as its session could live", () => {
+  const cluster = new VirtualCluster({
+    seed: 1,
+    nodes: 1,
+    replica: { tombstoneRetentionMs: 1_000 },
+  });
+  cluster.startAll();
+  cluster.advance(3_000);
+  const node = cluster.node(0);
+  for (const id of ["kept", "ended"])
+    node.replica.sessions.create(id, [], { idleMs: 3_600_000, absoluteMs: 0 }, node.now);
+  const { blocks, written } = keep(node);
+  const packer = deltaCodec.packer();
+  packer.add(tombstone("ended", node.replica.sessions.stamp(node.now.wallMs)), 1_000);
+  const journal = [...blocks, packer.take()];
+  node.kill();
+  node.start();
+  const { restoration, store } = node.replica;
+  restoration.begin();
+  for (const block of [...journal, ...journal])
+    restoration.take(block, written.wallMs, node.now, true);
+  restoration.end();
+  assert(store.has("ended"));
+  node.wake();
+  cluster.advance(60_000);
+  assert.deepEqual([store.has("kept"), store.peek("ended")?.life.alive], [false, false]);
 });
