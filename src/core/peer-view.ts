@@ -72,10 +72,10 @@ export function mustBeAskedOnMiss(peer: Peer): boolean {
 
 /**
  * Whether the peer is known to hold records that this node lacks, so that a miss waits for it however
- * slow it is. One that is cut off counts as partitioned, since it would stay ahead for good.
+ * slow it is. One that stays cut off counts as partitioned, since it would be ahead for good.
  */
 export function holdsMore(peer: Peer): boolean {
-  return streamOf(peer).sync.holdsMore && takesPart(peer) && !isCutOff(peer);
+  return streamOf(peer).sync.holdsMore && takesPart(peer) && !latencyOf(peer).staysCutOff;
 }
 
 /** Whether the peer has acknowledged writes that are known to be missing here. */

@@ -53,6 +53,8 @@ export const limits = {
   holdMs: 10_000,
   holdMsMax: 80_000,
   relapseMs: 60_000,
+  /** A peer whose link is full of its own transfers may seem cut off for this long. */
+  congestedMsMax: 10_000,
   /** With this many boot ids per list, a report and a heartbeat fit the smallest datagram. */
   reportedWithHeartbeatMax: 12,
 

@@ -13,6 +13,8 @@ class PeerLatency {
   /** Set by `SlowPeers`: the peer is far slower than the others, or alive but not replying. */
   isSlow = false;
   isCutOff = false;
+  /** Whether it has been cut off for longer than congestion explains. */
+  staysCutOff = false;
   /** Whether most members report the peer as slow. */
   isAgreedSlow = false;
   /** The first and the last of an unbroken series of reports that call the peer slow. */
@@ -47,7 +49,7 @@ class PeerLatency {
   resetRoundTrips(proofMs: number): void {
     this.baseMs = proofMs;
     this.roundTrips = new RoundTrips();
-    this.isCutOff = false;
+    this.isCutOff = this.staysCutOff = false;
   }
 }
 

@@ -109,6 +109,7 @@ export class SlowPeers {
         this.#parts.counters.consistency.peersSlow += 1;
       latencyOf(peer).isSlow = slow.has(peer);
       latencyOf(peer).isCutOff = isCutOff(peer, nowMs);
+      latencyOf(peer).staysCutOff = isCutOff(peer, nowMs - limits.congestedMsMax);
     }
     const cutOff = all.filter((peer) => latencyOf(peer).isCutOff);
     // Only own measurements are reported, or nodes would echo each other's verdicts forever.

@@ -1,7 +1,7 @@
 import { strict as assert } from "node:assert";
 import { test } from "node:test";
 import { Prng } from "../../../../src/base/prng.ts";
-import { holdsMore, isSlow, mayKnowMore } from "../../../../src/core/peer-view.ts";
+import { holdsMore, isCutOff, isSlow, mayKnowMore } from "../../../../src/core/peer-view.ts";
 import { roundsOf } from "../../../../src/core/reconcile/rounds.ts";
 import { syncEventsOf } from "../../../../src/core/stream/peer-stream.ts";
 import { Tag } from "../../../../src/protocol/frames.ts";
@@ -132,4 +132,17 @@ test("a miss asks only the peer that holds more [slow]", (t) => {
     spy?.mock.calls.some((call) => call.arguments[0].frames.some(({ tag }) => tag === Tag.fetch)),
   );
   assert.deepEqual(wereAsked, [false, false, true]);
+});
+
+test("a holder that seems cut off is waited for, but not for good [slow]", () => {
+  const site = new Site(3);
+  site.splitAndReturn(300, 20_000);
+  site.busy(2_000);
+  for (const { index } of site.others)
+    site.network.blocked.add(site.network.linkOf(index, site.holder.index));
+  site.busy(4_000);
+  assert(site.peer && isCutOff(site.peer));
+  assert.notEqual(site.read(site.node(0), "held-299").reply, "done");
+  site.busy(10_000);
+  assert.equal(site.read(site.node(0), "new").reply, "done");
 });
