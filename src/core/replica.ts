@@ -1,7 +1,14 @@
 import { type Now, wholeMs } from "../base/now.ts";
 import type { Prng } from "../base/prng.ts";
 import type { DeltaCodec } from "../protocol/delta-codec.ts";
-import { type BootId, type Datagram, type Heartbeat, type Phase, Tag } from "../protocol/frames.ts";
+import {
+  type BootId,
+  type Datagram,
+  type Frame,
+  type Heartbeat,
+  type Phase,
+  Tag,
+} from "../protocol/frames.ts";
 import { stampWallMs } from "../session/stamp.ts";
 import type { Linger } from "./lifecycle/handover.ts";
 import { limits as lifecycleLimits } from "./lifecycle/limits.ts";
@@ -261,17 +268,17 @@ export class Replica {
     const { outgoing, heartbeats, rateControl, stability, backing, budget, soleWrites } =
       this.#parts;
     rateControl.tick(this.#receivers, monotonicMs);
-    const isBeat = monotonicMs >= heartbeats.dueMs;
-    const hasWrites = outgoing.pending;
-    if (isBeat || this.renewals.isFull) this.renewals.flush(now.wallMs);
+    const isQuietBeat = monotonicMs >= heartbeats.dueMs && !outgoing.pending;
+    if (heartbeats.takeRenewals(now) || this.renewals.isFull) this.renewals.flush(now.wallMs);
     stability.tick(monotonicMs);
     backing.share(outgoing.pending, now);
-    const hasSent = outgoing.flush(monotonicMs, this.barrier.confirmFrom);
+    const takeBeat = isQuietBeat ? this.#takeBeat : undefined;
+    const hasSent = outgoing.flush(monotonicMs, this.barrier.confirmFrom, takeBeat);
     if (hasSent) budget.earn();
     soleWrites.flushed(monotonicMs);
     this.store.journal.flush();
     // No extra heartbeat is needed if the barrier or this turn's heartbeat will reveal a loss.
-    const isWatched = this.barrier.awaitsAll || (isBeat && !hasWrites);
+    const isWatched = this.barrier.awaitsAll || isQuietBeat;
     if (hasSent && !isWatched) heartbeats.dataSent(monotonicMs);
   }
 
@@ -377,10 +384,15 @@ export class Replica {
       this.join.helloSent(nowMs);
       departure.helloSent(nowMs);
     }
-    heartbeats.sent(nowMs);
-    this.counters.membership.heartbeatsSent += 1;
-    group.multicast([this.#makeHeartbeat(hello), ...this.slowPeers.reports.take(nowMs)]);
+    group.multicast(this.#takeBeat(hello));
   }
+
+  /** Returns the frames of a heartbeat for the group, and counts it as sent. */
+  readonly #takeBeat = (hello = false): Frame[] => {
+    this.#parts.heartbeats.sent(this.#now);
+    this.counters.membership.heartbeatsSent += 1;
+    return [this.#makeHeartbeat(hello), ...this.slowPeers.reports.take(this.#now.monotonicMs)];
+  };
 
   #makeHeartbeat(hello: boolean): Heartbeat {
     const { wallMs } = this.#now;

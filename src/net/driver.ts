@@ -175,7 +175,8 @@ export class Driver implements Outbox {
   multicast(frames: readonly Frame[], copies: readonly Address[] = []): void {
     const bytes = this.#encode(frames);
     const tag = frames[0]?.tag;
-    this.#uplink?.multicast(bytes, tag !== Tag.delta && tag !== Tag.fragment);
+    const isData = tag === Tag.delta || tag === Tag.fragment;
+    this.#uplink?.multicast(bytes, !isData || frames[1]?.tag === Tag.heartbeat);
     for (const address of copies) this.#uplink?.unicast(address, bytes);
     this.#sent();
   }

@@ -73,7 +73,13 @@ test("renewals lose against later writes, and reach peers in time", () => {
     limits.stabilityStepsMax * limits.stabilityStepMs > limits.cautionMs,
     "old steps are over",
   );
-  assert(1.1 * limits.heartbeatMs < 1_000, "a batch leaves within a second");
+  const { heartbeatStepMs, heartbeatEarlyMs } = limits;
+  assert(2 * heartbeatStepMs + heartbeatEarlyMs < 1_000, "a batch leaves within a second");
+  assert(heartbeatStepMs + heartbeatEarlyMs <= limits.heartbeatMs, "peers expect no longer pause");
+  assert(
+    3 * heartbeatStepMs < limits.mismatchMs,
+    "one lost heartbeat between batches starts no round",
+  );
   assert(
     limits.barrierRetryLosslessMs >= limits.pauseLookMs,
     "the retry needs no timer of its own",

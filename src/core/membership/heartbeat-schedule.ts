@@ -1,4 +1,4 @@
-import type { Prng } from "../../base/prng.ts";
+import type { Now } from "../../base/now.ts";
 import { limits as protocolLimits } from "../../protocol/limits.ts";
 import { limits } from "./limits.ts";
 
@@ -7,16 +7,16 @@ import { limits } from "./limits.ts";
  * detects the loss of the last datagram only from the sequence number in the next heartbeat. So the
  * first heartbeat follows quickly, and later ones cover its own loss (the ambient and heartbeat
  * SPMs of PGM).
+ *
+ * All nodes send their regular heartbeats at the same cluster time, so that one wake-up of a
+ * receiver serves many. Batches of renewals then cross each other, and the digests that come with
+ * them differ. So only every second heartbeat takes a batch, and the one between shows equal digests.
  */
 export class HeartbeatSchedule {
-  readonly #prng: Prng;
   #regularMs = 0;
+  #renewalsMs = 0;
   #ladderMs = Number.POSITIVE_INFINITY;
   #rung = 0;
-
-  constructor(prng: Prng) {
-    this.#prng = prng;
-  }
 
   /** Resets the interval to its minimum. */
   dataSent(nowMs: number): void {
@@ -30,15 +30,30 @@ export class HeartbeatSchedule {
   }
 
   get dueMs(): number {
-    return Math.min(this.#regularMs, this.#ladderMs);
+    return Math.min(this.#regularMs, this.#renewalsMs, this.#ladderMs);
   }
 
-  sent(nowMs: number): void {
-    // A tenth of jitter keeps the nodes of a cluster from beating in step.
-    this.#regularMs = nowMs + protocolLimits.heartbeatMs * (0.9 + 0.2 * this.#prng.fraction());
+  /** Returns whether a heartbeat is due that takes the deferred renewals, and schedules the next such. */
+  takeRenewals(now: Now): boolean {
+    const nowMs = now.monotonicMs;
+    if (nowMs < Math.max(this.dueMs, this.#renewalsMs - limits.heartbeatEarlyMs)) return false;
+    this.#renewalsMs = nextMultipleMs(2 * limits.heartbeatStepMs, now);
+    this.hurry(nowMs);
+    return true;
+  }
+
+  sent(now: Now): void {
+    const nowMs = now.monotonicMs;
+    this.#regularMs = nextMultipleMs(limits.heartbeatStepMs, now);
     if (nowMs < this.#ladderMs) return;
     this.#rung += 1;
     const stepMs = limits.heartbeatLadderMs[this.#rung];
     this.#ladderMs = stepMs === undefined ? Number.POSITIVE_INFINITY : nowMs + stepMs;
   }
+}
+
+/** Returns the monotonic time at which the cluster time next is a multiple of the step. */
+function nextMultipleMs(stepMs: number, { monotonicMs, wallMs }: Now): number {
+  const steps = Math.floor((wallMs + limits.heartbeatEarlyMs) / stepMs) + 1;
+  return monotonicMs + (steps * stepMs - wallMs);
 }

@@ -2,6 +2,10 @@ export const limits = {
   /** How many datagram tails are kept per boot, to tell a replay from a cloned sender. */
   tailsKept: 1_024,
   heartbeatLadderMs: [4, 6, 20, 80, 240, 640] as readonly number[],
+  /** The interval of regular heartbeats. Two of them are less than the second that a renewal may wait. */
+  heartbeatStepMs: 490,
+  /** A heartbeat that is sent this shortly before a regular one replaces it. */
+  heartbeatEarlyMs: 10,
   pingEveryMs: 300,
   /** After this silence a peer is suspected, and others are asked about it this often... */
   suspectAfterMs: 1_500,

@@ -1,7 +1,7 @@
 export const limits = {
   /** A session with less time left than this, or than half of its new TTL, is renewed at once. */
   renewalLeftMsMin: 60_000,
-  /** A batch of this size is sent without waiting for the next heartbeat. */
+  /** A batch of this size is sent without waiting for its heartbeat. */
   renewalBatchMax: 1_024,
   /** The changes within this time become stable together. */
   stabilityStepMs: 100,

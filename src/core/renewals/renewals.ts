@@ -42,8 +42,8 @@ export function isFarFromEnd(leftMs: number, ttlMs: number): boolean {
 }
 
 /**
- * Batches renewals, the writes that only extend a session's lifetime, and sends them before the
- * next heartbeat, which wakes the peers anyway. Until then they stay outside the store. So the
+ * Batches renewals, the writes that only extend a session's lifetime, and sends them once a second
+ * with a heartbeat, which wakes the peers anyway. Until then they stay outside the store. So the
  * digests of all nodes stay equal, and the disk or backing store also gets them in one batch.
  *
  * A peer does not know of a deferred renewal, and its clock may be behind, yet its next write must

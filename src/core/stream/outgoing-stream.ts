@@ -5,6 +5,7 @@ import {
   type Confirm,
   type DeltaFrame,
   type Fragment,
+  type Frame,
   type Nak,
   Tag,
 } from "../../protocol/frames.ts";
@@ -105,6 +106,7 @@ export class OutgoingStream {
   #sending: OutgoingBlock | undefined;
   #sequence = 0;
   #confirmFrom: number | undefined;
+  #takeBeat: (() => Frame[]) | undefined;
   /** The group was asked to confirm the numbers up to this one. */
   #askedUpTo = 0;
   #resumeMs = Number.NEGATIVE_INFINITY;
@@ -203,9 +205,11 @@ export class OutgoingStream {
   /**
    * Sends the oldest changes as the rate allows, and returns whether any were sent. The datagrams per
    * call are limited, so that sending cannot starve receiving. With `confirmFrom`, the last datagram
-   * requests confirmation from that sequence number on.
+   * requests confirmation from that sequence number on. Otherwise it carries the heartbeat of
+   * `takeBeat`, if it has room.
    */
-  flush(nowMs: number, confirmFrom?: number): boolean {
+  flush(nowMs: number, confirmFrom?: number, takeBeat?: () => Frame[]): boolean {
+    this.#takeBeat = takeBeat;
     this.#confirmFrom = confirmFrom;
     const before = this.#sequence;
     const { fanOut, datagramBytes } = this.#outbox;
@@ -454,11 +458,21 @@ export class OutgoingStream {
     this.#counters.stream.datagramsSent += 1;
     this.#pacer.flushed(datagramBytesOf(frame) * this.#outbox.fanOut, nowMs);
     const isLast = frame.tag === Tag.delta || frame.index === frame.count - 1;
-    const fits = datagramBytesOf(frame) + confirmBytes <= this.#outbox.datagramBytes;
-    if (this.#confirmFrom !== undefined && isLast && fits && !this.#hasUnpacked()) {
+    this.#outbox.multicast(isLast && !this.#hasUnpacked() ? this.#piggyback(frame) : [frame]);
+  }
+
+  /** Adds to the last frame of a flush what would otherwise follow it in a datagram of its own. */
+  #piggyback(frame: DeltaFrame | Fragment): Frame[] {
+    const bytes = datagramBytesOf(frame);
+    const { datagramBytes } = this.#outbox;
+    if (this.#confirmFrom !== undefined && bytes + confirmBytes <= datagramBytes) {
       this.#askedUpTo = frame.sequence;
-      this.#outbox.multicast([frame, confirmOf(this.#confirmFrom, frame.sequence)]);
-    } else this.#outbox.multicast([frame]);
+      return [frame, confirmOf(this.#confirmFrom, frame.sequence)];
+    }
+    // A heartbeat fits the smallest datagram. It must also pass a path whose MTU has just shrunk.
+    const room = Math.min(datagramBytes, protocolLimits.datagramBytesNarrow) - bytes;
+    if (this.#takeBeat === undefined || room < protocolLimits.datagramBytesMin) return [frame];
+    return [frame, ...this.#takeBeat()];
   }
 }
 

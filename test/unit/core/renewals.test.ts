@@ -52,7 +52,7 @@ for (const command of [
     const renewed = await endOf(one);
     assert.notEqual(renewed, before);
     assert.equal(await endOf(two), before);
-    cluster.advance(900);
+    cluster.advance(990);
     assert.deepEqual([await endOf(one), await endOf(two)], [renewed, renewed]);
     assert(cluster.converged);
   });
@@ -74,7 +74,7 @@ test("an indexed Spring Session request that changes nothing sends nothing", asy
   assert.equal(cost, 0);
   const shown = await one("HGETALL", spring);
   assert.match(JSON.stringify(shown), /12000/);
-  cluster.advance(900);
+  cluster.advance(990);
   assert.deepEqual(await two("HGETALL", spring), shown);
 });
 
@@ -190,7 +190,7 @@ test("a page view in Tomcat sends nothing, and its times reach the peer within a
   ];
   assert.equal(await costOf(view), 0);
   assert.deepEqual(await timesOn(one), ["3", "2"]);
-  cluster.advance(900);
+  cluster.advance(990);
   assert.deepEqual(await timesOn(two), ["3", "2"]);
   assert.equal(await endOf(two, tomcat), await endOf(one, tomcat));
 });
@@ -268,7 +268,7 @@ test("the touch and the unchanged save of a native session are deferred, too", a
     passBeat();
     assert.equal(await costOf(async () => assert(use().applied)), 0);
     const endMs = service.get("native")?.expiresAtMs ?? 0;
-    cluster.advance(900);
+    cluster.advance(990);
     // A node notes its own uses with less precision.
     assert(Math.abs((peer.service.get("native")?.expiresAtMs ?? 0) - endMs) < 100);
   }
@@ -286,4 +286,35 @@ test("a backing store gets the renewals of a heartbeat as one write", async (t) 
   cluster.advance(1_000 + limits.backingRoundMs);
   assert.equal(counters.backing.writes, writes + 1);
   assert.equal(`:${backing.records.get("key")?.expiry.idleDeadlineMs}`, renewed);
+});
+
+test("steady renewals on all nodes cost no datagram beside the heartbeats, and start no round", async (t) => {
+  const { cluster, sides, one, two, costOf, counters } = await withSessions(t);
+  const cost = await costOf(async () => {
+    for (let step = 0; step < 200; step++) {
+      await one("EXPIRE", "key", 1800);
+      await two("EXPIRE", spring, 1800);
+      cluster.advance(50);
+    }
+  });
+  assert.equal(cost, 0);
+  assert(counters.stream.renewalsSent >= 10);
+  for (const { node } of sides) assert.equal(node.replica.counters.reconcile.rounds, 0);
+});
+
+test("batches of any size fit a narrow path, with or without their heartbeat", async (t) => {
+  const { cluster, one, two } = await withSessions(t);
+  const keys = Array.from({ length: 40 }, (_, index) => `key-${index}`);
+  for (const key of keys) await one("SET", key, "value", "EX", 1800);
+  cluster.passes = () => limits.datagramBytesMin;
+  await one("SET", "large", "v".repeat(2_000), "EX", 1800);
+  cluster.advance(20_000);
+  const { naks } = cluster.node(1).replica.counters;
+  const { sent } = naks;
+  for (let count = 1; count <= keys.length; count++) {
+    for (const key of keys.slice(0, count)) await one("EXPIRE", key, 1800);
+    cluster.advance(990);
+    assert.equal(await endOf(two, keys[count - 1]), await endOf(one, keys[count - 1]));
+  }
+  assert.equal(naks.sent, sent);
 });

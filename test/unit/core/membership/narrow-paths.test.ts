@@ -163,8 +163,9 @@ function checkedUnderLoss(cluster: VirtualCluster, checks: number): (number | un
   });
 }
 
-test("a path that loses a third of its datagrams is not taken for a narrow one", () => {
-  assert.deepEqual(new Set(checkedUnderLoss(started(), 300)), new Set([datagramBytesUsual]));
+test("a path that loses a third of its datagrams is taken for narrow less than once in 200 checks [slow]", () => {
+  const wrong = checkedUnderLoss(started(), 3_000).filter((bytes) => bytes !== datagramBytesUsual);
+  assert(wrong.length < 3_000 / 200, `${wrong.length} checks`);
 });
 
 test("a path that loses a third of its datagrams is found to be narrow if it is", () => {

@@ -38,6 +38,7 @@ test("users who have only read on one node survive eviction on all nodes, includ
   const before = service.get("user-0");
   for (const id of users) service.read(id);
   assert.deepEqual(service.get("user-0"), before);
+  assert(cluster.advanceUntil(() => !sides[0].node.replica.pending, 1_000));
   crawl(30 * room);
   assert.deepEqual([heldBy(0), heldBy(1)], [100, 100]);
   assert.equal(sides[0].node.replica.counters.store.returnsTold, 100);
