@@ -92,7 +92,7 @@ export class Histories {
   /** The length of the peer's own recent pause. If it has not told that since `sinceMs`, it is asked. */
   pauseOf(peer: Peer, sinceMs: number, now: Now): number | undefined {
     const { pausedMs, arrivedMs } = toldBy(peer);
-    if (arrivedMs >= sinceMs || !peer.supports(Feature.history)) return pausedMs;
+    if (arrivedMs >= sinceMs || !peer.hasAnnounced) return pausedMs;
     return void this.#tell(peer, true, now);
   }
 
@@ -124,7 +124,7 @@ export class Histories {
       if (isLegacy && isRecent && peer.count > 0) store.horizon.note("unaged", now.wallMs);
       if (peer.state !== "up") continue;
       omitsAged ||= isLegacy || toldBy(peer).storage?.hasDroppedAged === true;
-      if (peer.supports(Feature.history)) this.#ask(peer, nowMs, now);
+      this.#ask(peer, nowMs, now);
     }
     store.trie.omitsAged = omitsAged;
   }
