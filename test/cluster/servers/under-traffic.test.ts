@@ -28,7 +28,7 @@ import { blockOf, express, php, type Stack, spring } from "./stacks.ts";
 import { Traffic } from "./traffic.ts";
 
 const skip = !process.env.TEST_APPS && "TEST_APPS=1 runs whole apps";
-const previousCommit = "15e6bd2f";
+const previousCommit = "38175b00";
 const shared = { packages: join(built, "packages"), previous: join(built, "previous") };
 const manual = "config/manual/deploying.md";
 
@@ -50,11 +50,11 @@ function follow(server: BootedServer, text: string, options: string): Promise<st
   return server.run(`cp /opt/packages/*.deb .; scp() { :; }\n${lines}`);
 }
 
-/** Installs the package of the last release as its manual says, with its defaults. */
+/** Installs the package of the last release as its manual says. A disk is added later. */
 async function installPreviousPackage({ servers }: ServerSite, options: string): Promise<void> {
   const [first, second] = servers;
   const setup = `apt install -y /opt/previous/*.deb; sessioncast setup --app-user www-data ${options}`;
-  await first.run(setup);
+  await first.run(`${setup} --no-disk`);
   second.write("/srv/join", readFileSync(`${first.root}/etc/sessioncast/join`), 0o600);
   await second.run(`${setup} --join /srv/join`);
 }
