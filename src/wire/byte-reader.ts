@@ -115,11 +115,6 @@ export class ByteReader {
     return this.#buffer.latin1Slice(start, this.#position);
   }
 
-  binary(bytes: number): string {
-    if (!this.#take(bytes)) return "";
-    return this.#buffer.latin1Slice(this.#position - bytes, this.#position);
-  }
-
   hex(bytes: number): string {
     if (!this.#take(bytes)) return "";
     return this.#buffer.toString("hex", this.#position - bytes, this.#position);

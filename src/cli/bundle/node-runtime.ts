@@ -34,12 +34,10 @@ const licensePaths = [
   "share/licenses/nodejs/LICENSE",
 ];
 
-/** Describes a Node binary. Throws if a copy of it would not run sessioncast on another host. */
-export function portableRuntime(binary: string): NodeRuntime {
-  return runtimeFor(binary, false);
-}
-
-/** Like `portableRuntime`, but for a .deb the Node of Debian's package will do. */
+/**
+ * Describes a Node binary. Throws if a copy of it would not run sessioncast on another host. For a
+ * .deb, the Node of Debian's package will do.
+ */
 export function runtimeFor(binary: string, isForDeb: boolean): NodeRuntime {
   const runtime = ask(binary);
   const tooOld = whyNodeIsTooOld(runtime.version);

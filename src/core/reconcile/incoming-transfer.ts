@@ -24,8 +24,6 @@ export class IncomingTransfer {
   readonly id: number;
   readonly peer: Peer;
   readonly ranges: readonly TrieRange[];
-  /** When the donor was first asked. The state that it sends is no older. */
-  readonly beganMs: number;
   /** Records of this transfer that changed something here. */
   changes = 0;
   /** Records not merged, because the store was full or their stamps were in the future. */
@@ -49,7 +47,6 @@ export class IncomingTransfer {
     this.id = id;
     this.peer = peer;
     this.ranges = ranges;
-    this.beganMs = nowMs;
     this.#activeMs = nowMs;
     this.#progressMs = nowMs;
   }

@@ -6,7 +6,7 @@ import { tmpdir } from "node:os";
 import { basename, dirname, join } from "node:path";
 import { after, type TestContext, test } from "node:test";
 import { promisify } from "node:util";
-import { portableRuntime } from "../../../src/cli/bundle/node-runtime.ts";
+import { runtimeFor } from "../../../src/cli/bundle/node-runtime.ts";
 import { readVersion } from "../../../src/daemon/version.ts";
 import { withoutLongTests } from "../../support/long-tests.ts";
 import { Rack, withoutServers } from "../../support/servers/booted-server.ts";
@@ -19,7 +19,7 @@ const run = async (program: string, ...words: string[]) =>
 
 const node = [process.execPath, "/usr/bin/node"].find((path) => {
   try {
-    return portableRuntime(path);
+    return runtimeFor(path, false);
   } catch {
     return false;
   }

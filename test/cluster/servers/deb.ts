@@ -1,10 +1,10 @@
 import { existsSync } from "node:fs";
-import { portableRuntime } from "../../../src/cli/bundle/node-runtime.ts";
+import { runtimeFor } from "../../../src/cli/bundle/node-runtime.ts";
 import { build } from "../redis-apps/app-builds.ts";
 
 function isPortable(): boolean {
   try {
-    return Boolean(portableRuntime(process.execPath));
+    return Boolean(runtimeFor(process.execPath, false));
   } catch {
     return false;
   }

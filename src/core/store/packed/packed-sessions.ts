@@ -56,11 +56,6 @@ export class PackedSessions implements RecordSource {
     return this.#partialCount;
   }
 
-  /** The bytes of all pages, holes included. */
-  get pageBytes(): number {
-    return this.#pages.bytes;
-  }
-
   /** Whether no more records can be kept, however small they are. */
   get isFull(): boolean {
     return this.#pages.isFull;
