@@ -1,3 +1,4 @@
+import { hexWord } from "../base/hex-word.ts";
 import { derive, fingerprintOfKey, keyBytes } from "../wire/keyring.ts";
 import {
   formatVersion,
@@ -92,7 +93,7 @@ export class KeyChain {
     if (inUse !== this.#sealer.key.fingerprint) this.#sealWith(this.#inUse, this.#voidMs);
     const lacking: Record<string, Buffer> = {};
     for (const [fingerprint, secret] of keys) {
-      const field = `key:${hex(fingerprint)}:${hex(inUse)}`;
+      const field = `key:${hexWord(fingerprint)}:${hexWord(inUse)}`;
       if (fingerprint === inUse || this.#upcoming.has(fingerprint) || field in fields) continue;
       lacking[field] = this.#sealer.seal(field, secret);
     }
@@ -109,8 +110,4 @@ export function storageKeyOf(bytes: Uint8Array): StorageKey {
   const key = Buffer.from(bytes);
   const secret = derive(key, "sessioncast backing key", keyBytes);
   return { fingerprint: fingerprintOfKey(key), secret };
-}
-
-function hex(fingerprint: number): string {
-  return fingerprint.toString(16).padStart(8, "0");
 }

@@ -1,4 +1,5 @@
 import { closeSync, openSync } from "node:fs";
+import { codeOf } from "../base/error-code.ts";
 import { nameDistance, nearest } from "../base/nearest-name.ts";
 import { OperatorError } from "../base/operator-error.ts";
 import { showKey, showValue } from "../base/shown-text.ts";
@@ -55,7 +56,7 @@ function readWhole(file: string): string {
 }
 
 function unreadable(file: string, cause: unknown): OperatorError {
-  const code = cause instanceof Error && "code" in cause ? String(cause.code) : "unknown error";
+  const code = codeOf(cause) ?? "unknown error";
   const remedy =
     code === "EACCES"
       ? remedyOfDenied(file)

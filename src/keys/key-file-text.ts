@@ -1,4 +1,5 @@
 import { bareText } from "../base/bare-text.ts";
+import { hexWord } from "../base/hex-word.ts";
 import { OperatorError } from "../base/operator-error.ts";
 import { limits } from "../protocol/limits.ts";
 import { fingerprintOfKey, type KeyMaterial, keyBytes } from "../wire/keyring.ts";
@@ -108,11 +109,7 @@ export function sameMark(left: Buffer, right: Buffer): boolean {
 
 /** Returns the key's fingerprint as operators see it: `1a2b3c4d`. */
 export function nameOfKey(key: Buffer): string {
-  return showFingerprint(fingerprintOfKey(key));
-}
-
-export function showFingerprint(fingerprint: number): string {
-  return (fingerprint >>> 0).toString(16).padStart(8, "0");
+  return hexWord(fingerprintOfKey(key));
 }
 
 function missing(word: KeyWord, file: string): never {

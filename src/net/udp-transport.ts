@@ -1,4 +1,5 @@
 import { createSocket, type Socket, type SocketOptions } from "node:dgram";
+import { codeOf } from "../base/error-code.ts";
 import { OperatorError } from "../base/operator-error.ts";
 import type { GossipMode } from "../core/membership/group.ts";
 import type { Via } from "../core/membership/reachability.ts";
@@ -200,8 +201,7 @@ class UdpTransport implements Transport {
 
   #failed(error: unknown): void {
     this.counters.sendErrors += 1;
-    const hasCode = error instanceof Error && "code" in error;
-    this.counters.lastSendError = hasCode ? String(error.code) : "unknown error";
+    this.counters.lastSendError = codeOf(error) ?? "unknown error";
   }
 }
 
@@ -234,7 +234,7 @@ export async function canHavePort(
 
 function undefinedIfTaken(error: Error): undefined {
   const { cause } = error;
-  if (cause instanceof Error && "code" in cause && cause.code === "EADDRINUSE") return undefined;
+  if (codeOf(cause) === "EADDRINUSE") return undefined;
   throw error;
 }
 

@@ -1,8 +1,8 @@
+import { hexWord } from "../../base/hex-word.ts";
 import type { OperatorError } from "../../base/operator-error.ts";
 import { shellWord } from "../../base/shell-word.ts";
 import type { DiskLog } from "../../disk/disk-log.ts";
 import type { FileReport } from "../../disk/restore.ts";
-import { showFingerprint } from "../../keys/key-file-text.ts";
 import type { Key } from "../../wire/keyring.ts";
 import type { Warning } from "./warnings.ts";
 
@@ -104,7 +104,7 @@ function unreadReason({ blocks, faults, code }: FileReport): string | undefined 
   }
   if (blocks > 0) return undefined;
   if (faults.keylessBytes > 0) {
-    const key = showFingerprint(faults.missingKey);
+    const key = hexWord(faults.missingKey);
     const remedy = `add the key ${key} to the key file as open and restart the node`;
     return `${remedy}, or remove the files`;
   }

@@ -1,3 +1,4 @@
+import { codeOf } from "../../base/error-code.ts";
 import type { Warning } from "../health/warnings.ts";
 import { limits } from "../limits.ts";
 
@@ -59,7 +60,7 @@ export class LogOutput {
       this.#rest = bytes.subarray(this.#options.write(bytes));
       return true;
     } catch (error) {
-      this.#code = error instanceof Error && "code" in error ? String(error.code) : "unknown";
+      this.#code = codeOf(error) ?? "unknown";
       return false;
     }
   }

@@ -1,8 +1,8 @@
+import { hexWord } from "../../base/hex-word.ts";
 import type { Now } from "../../base/now.ts";
 import type { Peer } from "../../core/membership/peer.ts";
 import { isAwaited, isSlow, linkTo, mayKnowLess } from "../../core/peer-view.ts";
 import type { Store } from "../../core/store/store.ts";
-import { showFingerprint } from "../../keys/key-file-text.ts";
 import { limits as localLimits } from "../../local/limits.ts";
 import type { WaitHistogram, Waits } from "../../local/waits.ts";
 import type { Driver } from "../../net/driver.ts";
@@ -71,7 +71,7 @@ export function collectStats(sources: StatsSources) {
     unreachable: replica.discovery
       .unreachable()
       .map(({ name, address }) => ({ node: name, address })),
-    digest: hex(store.trie.root.high) + hex(store.trie.root.low),
+    digest: hexWord(store.trie.root.high) + hexWord(store.trie.root.low),
     ...describeWarnings(present),
     datagrams: {
       ...transport?.counters,
@@ -228,7 +228,7 @@ function describePeer(peer: Peer, now: Now) {
     /** Whether the peer holds everything, so that stopping this node cleanly loses nothing. */
     hasAll: hasAll(peer),
     ...(peer.isBacked && { isBacked: true }),
-    digest: hex(peer.digest.high) + hex(peer.digest.low),
+    digest: hexWord(peer.digest.high) + hexWord(peer.digest.low),
     /** The largest datagram that reaches the peer. */
     datagramBytes: peer.path.datagramBytes,
     missingSequences,
@@ -262,9 +262,5 @@ function hasAll(peer: Peer): boolean {
 /** Returns undefined if no keys are known. */
 function describeKeys({ keys: [use, ...open] }: Pick<Peer, "keys">) {
   if (use === undefined) return undefined;
-  return { uses: showFingerprint(use), opens: open.map(showFingerprint) };
-}
-
-function hex(half: number): string {
-  return (half >>> 0).toString(16).padStart(8, "0");
+  return { uses: hexWord(use), opens: open.map(hexWord) };
 }

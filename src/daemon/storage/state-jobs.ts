@@ -1,8 +1,8 @@
+import { hexWord } from "../../base/hex-word.ts";
 import { type Lru, lru } from "../../base/lru.ts";
 import { BlockScanner, type ScannedBlock } from "../../disk/block-scanner.ts";
 import { BlockOpener, BlockSealer, newSalt } from "../../disk/block-seal.ts";
 import { walkState } from "../../disk/state-walk.ts";
-import { showFingerprint } from "../../keys/key-file-text.ts";
 import type { StatePiece } from "../../local/protocol/reply-codec.ts";
 import type { SessionService, StateReport } from "../../local/service.ts";
 import type { Driver } from "../../net/driver.ts";
@@ -138,7 +138,7 @@ const nothing = Buffer.alloc(0);
 
 function unreadReason({ faults }: BlockScanner): string | undefined {
   if (faults.keylessBytes > 0) {
-    const key = showFingerprint(faults.missingKey);
+    const key = hexWord(faults.missingKey);
     return `the file needs the key ${key}: add it to the key file as open, and reload`;
   }
   if (faults.foreignBytes > 0) {

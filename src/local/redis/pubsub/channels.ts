@@ -1,3 +1,4 @@
+import { parseJson } from "../../../base/parse-json.ts";
 import type { SessionService } from "../../service.ts";
 import type { Connection } from "../../socket/connection.ts";
 import { Glob } from "../keyspace/glob.ts";
@@ -93,12 +94,8 @@ function packed(list: readonly unknown[]): Uint8Array {
 
 /** A node without the Redis socket answers with nothing. */
 function listIn(bytes: Uint8Array): unknown[] {
-  try {
-    const list: unknown = JSON.parse(rawOf(bytes));
-    return Array.isArray(list) ? list : [];
-  } catch {
-    return [];
-  }
+  const list = parseJson(rawOf(bytes));
+  return Array.isArray(list) ? list : [];
 }
 
 function countIn(value: unknown): number {
