@@ -61,7 +61,6 @@ function settingRows(): Row[] {
     assert(!isEmpty || setting.emptyMeans, `${key} is empty by default, so it needs emptyMeans`);
     const cells = {
       key: code(key),
-      unit: setting.unit ?? "",
       default: isEmpty ? `empty: ${setting.emptyMeans}` : code(setting.default),
       allowed: allowedValues(setting),
       meaning: setting.meaning,
@@ -82,15 +81,23 @@ function allowedValues(setting: Setting<SettingValue>): string {
 }
 
 function metricRows(): Row[] {
-  return metrics.map(({ name, type, topic, labels = [], help, see }) => ({
-    heading: headingOfTopic[topic],
-    cells: {
-      metric: code(sampleNameOf({ name, type })),
-      type,
+  return metrics.map(({ name, type, topic, labels = [], help, see }) => {
+    const sample = sampleNameOf({ name, type });
+    assert.equal(type, impliedType(sample, labels), `${sample} breaks the page's rule for types`);
+    const cells = {
+      metric: code(sample),
       labels: labels.map(code).join(", "),
       meaning: see === undefined ? help : `${help} See ${see}.`,
-    },
-  }));
+    };
+    return { heading: headingOfTopic[topic], cells };
+  });
+}
+
+/** The page states this rule once, in place of each metric's type. */
+function impliedType(sample: string, labels: readonly string[]): string {
+  if (labels.includes("le")) return "histogram";
+  if (labels.includes("quantile")) return "summary";
+  return sample.endsWith("_total") ? "counter" : "gauge";
 }
 
 /** Replaces the first table under each heading that has rows, and keeps the rest of the page. */
