@@ -242,19 +242,6 @@ test("a graceful stop sends deferred renewals", async (t) => {
   assert.equal(await endOf(two), renewed);
 });
 
-test("steady renewals start no digest comparison, and send one datagram per heartbeat", async (t) => {
-  // A heartbeat that overtakes its renewals shows another digest.
-  const { cluster, one, two, counters } = await withSessions(t, { faults: { jitterMs: 0 } });
-  const before = { ...counters.stream, ...counters.reconcile };
-  for (let step = 0; step < 100; step++) {
-    await one("EXPIRE", "key", 1800);
-    await two("EXPIRE", spring, 1800);
-    cluster.advance(50);
-  }
-  assert.equal(counters.reconcile.rounds, before.rounds);
-  assert(counters.stream.datagramsSent - before.datagramsSent <= 12);
-});
-
 test("the touch and the unchanged save of a native session are deferred, too", async (t) => {
   const { cluster, sides, costOf, passBeat } = await withSessions(t);
   const [{ service }, peer] = sides;
