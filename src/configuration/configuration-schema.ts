@@ -163,7 +163,6 @@ export const schema = {
     default: 50,
     min: 0,
     max: 10_000,
-    unit: "µs",
     sameOnAllNodes: "no",
     meaning: "How long to [poll](../sizing.md#busy-polling) for the next request; 0 disables it.",
   }),
@@ -184,7 +183,6 @@ export const schema = {
     itemsMax: membershipLimits.seedsMax,
     accept: (peer) => readHostPort(peer, 1) !== undefined,
     emptyMeans: "multicast finds them",
-    unit: "hosts",
     sameOnAllNodes: "no",
     meaning:
       "Addresses of the other nodes. See [without multicast](../network-and-keys.md#without-multicast).",
@@ -193,7 +191,6 @@ export const schema = {
     default: 0,
     min: 0,
     max: protocolLimits.peersMax + 1,
-    unit: "nodes",
     sameOnAllNodes: "should",
     meaning:
       "Intended cluster size, including this node. The node warns after a minute with fewer. With 0 it misses only nodes that it has met.",
@@ -202,7 +199,6 @@ export const schema = {
     default: 1,
     min: 0,
     max: protocolLimits.peersMax + 1,
-    unit: "nodes",
     sameOnAllNodes: "should",
     meaning:
       "With fewer reachable nodes, including this one, the node is not ready and apps get errors. See [partitions](../guarantees.md#partitions).",
@@ -218,7 +214,6 @@ export const schema = {
     allowed: "a multicast address (224.0.0.0 to 239.255.255.255, or of IPv6, such as ff15::5343)",
     accept: isMulticastAddress,
     forms: "`224.0.0.0` to `239.255.255.255`, or IPv6 such as `ff15::5343`",
-    unit: "address",
     sameOnAllNodes: "must",
     meaning: "Multicast group. Its address selects IPv4 or IPv6.",
   }),
@@ -226,7 +221,6 @@ export const schema = {
     default: 45_883,
     min: 1,
     max: 65_535,
-    unit: "UDP port",
     sameOnAllNodes: "must",
     meaning:
       "Port of the group and of this node. [Firewalls](../network-and-keys.md#firewalls) must allow it.",
@@ -244,7 +238,6 @@ export const schema = {
     default: 1,
     min: 0,
     max: 255,
-    unit: "hops",
     sameOnAllNodes: "should",
     meaning:
       "Multicast TTL: 0 stays on this host, 1 on the local network, and more crosses routers.",
@@ -260,7 +253,6 @@ export const schema = {
     default: streamLimits.rateBytesPerSecondDefault,
     min: streamLimits.rateBytesPerSecondMin,
     max: 1_099_511_627_776,
-    unit: "bytes/s",
     sameOnAllNodes: "no",
     meaning:
       "Send rate limit, including unicast copies. Changes that must wait are merged. A higher rate costs receivers CPU, and causes loss if they cannot keep up.",
@@ -314,7 +306,6 @@ export const schema = {
     default: entriesMax,
     min: 1,
     max: entriesMax,
-    unit: "sessions",
     sameOnAllNodes: "should",
     meaning: "The same limit as a number of sessions.",
   }),
@@ -339,7 +330,6 @@ export const schema = {
     default: 1_000_000,
     min: 1,
     max: entriesMax,
-    unit: "sessions",
     sameOnAllNodes: "should",
     meaning: "How many deleted sessions the node remembers, at up to 100 bytes each.",
   }),
@@ -347,7 +337,6 @@ export const schema = {
     default: 4_000_000,
     min: 1,
     max: entriesMax,
-    unit: "sessions",
     sameOnAllNodes: "no",
     meaning:
       "How many [evicted](../storage.md#eviction) sessions the node keeps track of, at 32 bytes each.",
@@ -388,7 +377,6 @@ export const schema = {
       return url === "" || (typeof address !== "string" && address.password === undefined);
     },
     emptyMeans: "no backing store",
-    unit: "URL",
     sameOnAllNodes: "must",
     meaning:
       "The Valkey or Redis that serves as the [backing store](../storage.md#backing-store). Needs a key.",
@@ -445,7 +433,6 @@ function mode(
 ): Setting<string> {
   return text({
     ...options,
-    unit: "octal",
     allowed:
       `"${options.default}" (owner and group), "${options.ownerOnly}" (owner) or another octal ` +
       "text that has nothing for others; who else is to use the socket belongs into its group",

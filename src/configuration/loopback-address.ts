@@ -23,7 +23,6 @@ export function loopbackAddress(description: Description): Setting<string> {
   return {
     ...text({
       ...description,
-      unit: "TCP port",
       default: "",
       emptyMeans: "none",
       forms: "`6379`, `localhost:6379`, `127.0.0.1:6379`, `[::1]:6379`",

@@ -11,7 +11,6 @@ export interface Description {
   /** Sentences in Markdown. Links are relative to the reference. */
   readonly meaning: string;
   readonly sameOnAllNodes: "must" | "should" | "no" | "must differ";
-  readonly unit?: string;
   /** What an empty text or list stands for, if one is allowed. */
   readonly emptyMeans?: string;
   /** The allowed values in Markdown, where neither their bounds nor `allowed` say it well. */
@@ -71,7 +70,6 @@ export function path(
   const expand = (given: unknown) => expandPath(textOf(given) ?? "");
   return {
     ...options,
-    unit: "path",
     default: "",
     allowed: `a path of at most ${options.bytesMax} bytes (empty: ${options.emptyMeans})`,
     read: (given) => {
@@ -133,7 +131,7 @@ export function fraction(options: NumberOptions): Setting<number> {
   const parse = (given: string) =>
     /^\d{1,3}(\.\d{1,16})?$/.test(given) ? Number(given) : undefined;
   const allowed = `a number from ${options.min} to ${options.max}`;
-  return number({ ...options, unit: "fraction", allowed, parse, isWhole: false });
+  return number({ ...options, allowed, parse, isWhole: false });
 }
 
 /** A setting for a duration. A number without a unit is in milliseconds. */
@@ -146,14 +144,14 @@ export function duration(
   const [min, max] = [options.min ?? 0, limits.durationMsMax];
   const allowed = `${min} to ${max} milliseconds, or a text such as "30m"`;
   const parse = (given: string) => parseInteger(given) ?? parseDuration(given);
-  return number({ ...options, unit: "ms", min, max, allowed, parse });
+  return number({ ...options, min, max, allowed, parse });
 }
 
 /** A setting for a size. A number without a unit is in bytes. */
 export function size(options: NumberOptions): Setting<number> {
   const allowed = `${options.min} to ${options.max} bytes, or a text such as "256MB"`;
   const parse = (given: string) => parseInteger(given) ?? parseSize(given);
-  return number({ unit: "bytes", ...options, allowed, parse });
+  return number({ ...options, allowed, parse });
 }
 
 function number(
