@@ -1,5 +1,5 @@
 /**
- * The octets of the protocol, frozen. A change that makes one of these tests fail is a change of
+ * The bytes of the protocol, frozen. A change that makes one of these tests fail is a change of
  * the protocol: it needs a new version, not new vectors.
  */
 

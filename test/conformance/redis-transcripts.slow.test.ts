@@ -1,5 +1,5 @@
 /**
- * What session libraries send, as recorded from them: each connection octet by octet, and compared
+ * What session libraries send, as recorded from them: each connection byte by byte, and compared
  * with what a real Redis replies.
  */
 import { strict as assert } from "node:assert";
@@ -158,13 +158,13 @@ function bytes(kind: string): string {
   return kind === "" ? "" : `\xac\xed\x00\xff\r\n${kind}`;
 }
 
-async function octetByOctet(commands: readonly (readonly string[])[]): Promise<RedisReply[]> {
+async function byteByByte(commands: readonly (readonly string[])[]): Promise<RedisReply[]> {
   const lone = new LoneReplica();
   lone.aheadMs = Date.now() - startWallMs;
   lone.settle();
   const { socket } = redisConnection(loneService(lone));
-  for (const octet of Buffer.concat(commands.map(encodeCommand))) {
-    socket.emit("data", Buffer.from([octet]));
+  for (const byte of Buffer.concat(commands.map(encodeCommand))) {
+    socket.emit("data", Buffer.from([byte]));
   }
   return allReplies(Buffer.concat(socket.taken));
 }
@@ -176,7 +176,7 @@ for (const [name, transcript] of Object.entries(transcripts)) {
     const model = await RedisClient.connect(redis.socket);
     t.after(() => model.close());
     const commands = commandsOf(transcript);
-    const replies = await octetByOctet(commands);
+    const replies = await byteByByte(commands);
     assert.equal(replies.length, commands.length);
     for (const [index, command] of commands.entries()) {
       const expected = await model.ask(...command);

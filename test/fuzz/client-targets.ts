@@ -68,7 +68,7 @@ function checkShared(): void {
 /** What is made of an input is in proportion to it; told by kinds. */
 function kindsOf(value: unknown, features: Set<string>, budget: { left: number }): void {
   budget.left -= 1;
-  assert(budget.left >= 0, "no more is made than there are octets");
+  assert(budget.left >= 0, "no more is made than there are bytes");
   const isObject = typeof value === "object" && value !== null;
   const prototype: unknown = isObject ? Object.getPrototypeOf(value) : undefined;
   features.add(isObject ? String(Object(prototype).constructor?.name) : typeof value);
@@ -87,7 +87,7 @@ const values: FuzzTarget = {
   executions: 10_000,
   corpus: () => samples.map(packed),
   run(input) {
-    // As in what a socket received: between the octets of others.
+    // As in what a socket received: between the bytes of others.
     const around = Buffer.concat([Buffer.from([0x92]), input, Buffer.from("a3616263", "hex")]);
     let value: unknown;
     try {
@@ -159,7 +159,7 @@ const view: SessionView = {
 const page: ListPage = { sessions: [{ id: "__proto__", expiresAtMs: 0 }], cursor: "s" };
 const wrote = { applied: true, stamp, refusal: undefined };
 
-/** By the first octet of an input: what was asked, and so how the reply is read. */
+/** By the first byte of an input: what was asked, and so how the reply is read. */
 const kinds: readonly ((reader: MsgpackReader) => unknown)[] = [
   (reader) => decodeSession("s", reader),
   (reader) => new NearCache({ maxCount: 2, maxBytes: 9_999 }).keep("s", reader, false),

@@ -42,13 +42,13 @@ const stubBlock: FuzzTarget = {
   },
 };
 
-/** Fragments, each as: block u8, index u16, count u16, octets u8 and whether time passes after. */
-function fragmentStep(block: number, index: number, count: number, octets: number): Buffer {
+/** Fragments, each as: block u8, index u16, count u16, bytes u8 and whether time passes after. */
+function fragmentStep(block: number, index: number, count: number, bytes: number): Buffer {
   const step = Buffer.alloc(7);
   step[0] = block;
   step.writeUInt16BE(index, 1);
   step.writeUInt16BE(count, 3);
-  step[5] = octets;
+  step[5] = bytes;
   return step;
 }
 
@@ -118,19 +118,19 @@ function plainBlocks(stream: Uint8Array): string[] | undefined {
 
 function transferStreams(): Buffer[] {
   const records = framed({ kind: "records", bytes: new Uint8Array(40).fill(7) });
-  const stubOctets = framed({ kind: "stubs", bytes: packStubs(stubs) });
+  const stubBytes = framed({ kind: "stubs", bytes: packStubs(stubs) });
   const large = framed({ kind: "records", bytes: new Uint8Array(15_000).fill(1) });
   const cuts = [Buffer.from([9]), Buffer.from([1]), Buffer.from([200])];
   return cuts.flatMap((cut) => [
     Buffer.concat([cut, records]),
-    Buffer.concat([cut, records, stubOctets, records]),
+    Buffer.concat([cut, records, stubBytes, records]),
     Buffer.concat([cut, large, records, large, large, records]),
   ]);
 }
 
 const transfer: FuzzTarget = {
   name: "transfer",
-  about: "the octets of a transfer, cut anywhere: the blocks that they hold, whatever the cuts",
+  about: "the bytes of a transfer, cut anywhere: the blocks that they hold, whatever the cuts",
   bytesMax: 65_536,
   executions: 1_000,
   corpus: transferStreams,
@@ -158,10 +158,10 @@ const transfer: FuzzTarget = {
   },
 };
 
-/** Chunks, each as: index u16, flags u8 (1: the last), octets u8 and the octets. */
-function chunkStep(index: number, isLast: boolean, octets: Uint8Array): Buffer {
-  const head = Buffer.from([index >> 8, index & 255, isLast ? 1 : 0, octets.length]);
-  return Buffer.concat([head, octets]);
+/** Chunks, each as: index u16, flags u8 (1: the last), bytes u8 and the bytes. */
+function chunkStep(index: number, isLast: boolean, bytes: Uint8Array): Buffer {
+  const head = Buffer.from([index >> 8, index & 255, isLast ? 1 : 0, bytes.length]);
+  return Buffer.concat([head, bytes]);
 }
 
 function chunkStreams(): Buffer[] {
@@ -190,8 +190,8 @@ function runChunks(input: Buffer): Features {
     features.add(progress.state);
     if (progress.state === "broken" || progress.state === "done") break;
     const blocks = progress.state === "surplus" ? [] : progress.blocks;
-    const octets = blocks.reduce((sum, block) => sum + block.bytes.length, 0);
-    assert(octets <= fed, "blocks are made of what came");
+    const total = blocks.reduce((sum, block) => sum + block.bytes.length, 0);
+    assert(total <= fed, "blocks are made of what came");
     const { next, missing } = incoming.credit(1, limits.transferWindowChunks);
     assert(missing.length < limits.transferWindowChunks);
     for (const each of missing) assert(each >= next && each - next <= 0xffff);

@@ -33,7 +33,7 @@ function emptySnapshotBytes(input: Buffer): number {
 
 const file: FuzzTarget = {
   name: "disk",
-  about: "files of sessions: every block that is read was sealed, and every octet is accounted for",
+  about: "files of sessions: every block that is read was sealed, and every byte is accounted for",
   bytesMax: 8_192,
   executions: 4_000,
   corpus: () => [fileOf(1), fileOf(2), fileOf(3).subarray(blockStep), Buffer.alloc(600)],
@@ -61,7 +61,7 @@ const file: FuzzTarget = {
     // The zeros behind the last block may be missing.
     assert(
       bytes + lostBytes >= input.length - emptySnapshotBytes(input),
-      "each octet was read, or is reported",
+      "each byte was read, or is reported",
     );
     assert(bytes + lostBytes < input.length + blockStep, "and none of them twice");
     const kinds = Object.entries(lost).map(([kind, size]) => sized(kind, size));

@@ -7,7 +7,7 @@ import { Mutator } from "./mutator.ts";
 import { breedSections, joinSections, splitSections } from "./sections.ts";
 import type { FuzzTarget } from "./target.ts";
 
-/** A parser of `kind, length, octets` with faults planted behind one another. */
+/** A parser of `kind, length, bytes` with faults planted behind one another. */
 function toy(fault: (input: Buffer) => boolean, features: (input: Buffer) => string[]): FuzzTarget {
   return {
     name: "toy",
@@ -25,10 +25,10 @@ function toy(fault: (input: Buffer) => boolean, features: (input: Buffer) => str
 const budget = 100_000;
 const isOver = (executions: number) => executions >= budget;
 
-/** Three right octets in a row: one step at a time, or all at once by a rare chance. */
+/** Three right bytes in a row: one step at a time, or all at once by a rare chance. */
 const door = [0xa7, 0x3c, 0x91];
 const stepsOf = (input: Buffer) => {
-  const wrong = door.findIndex((octet, index) => input[index] !== octet);
+  const wrong = door.findIndex((byte, index) => input[index] !== byte);
   return wrong < 0 ? door.length : wrong;
 };
 
@@ -90,15 +90,15 @@ test("inputs stay within the size limit, and every mutation is used", () => {
   const mutator = new Mutator(new Prng(3), 40);
   const [input, other] = [Buffer.alloc(30, 1), Buffer.alloc(40, 2)];
   const lengths = new Set<number>();
-  const octets = new Set<number>();
+  const bytes = new Set<number>();
   for (let round = 0; round < 5_000; round++) {
     const bred = mutator.mutate(input, other);
     assert(bred.length <= 40);
     lengths.add(bred.length);
-    for (const octet of bred) octets.add(octet);
+    for (const byte of bred) bytes.add(byte);
   }
   assert.equal(lengths.size, 41);
-  assert(octets.size > 250);
+  assert(bytes.size > 250);
   assert.deepEqual(input, Buffer.alloc(30, 1), "the parent is as it was");
 });
 

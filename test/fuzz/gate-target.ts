@@ -52,12 +52,12 @@ const lone = { tag: Tag.leave } as const;
 const Step = { send: 0, again: 1, change: 2, raw: 3, time: 4, keys: 5, answer: 6, own: 7 } as const;
 const stepKinds = 8;
 
-/** Where a datagram comes from, and by which way: one octet. */
-function wayOf(octet = 0): { readonly source: Address | undefined; readonly via: Via } {
-  return { source: places[octet & 3], via: (octet & 4) === 0 ? "unicast" : "multicast" };
+/** Where a datagram comes from, and by which way: one byte. */
+function wayOf(byte = 0): { readonly source: Address | undefined; readonly via: Via } {
+  return { source: places[byte & 3], via: (byte & 4) === 0 ? "unicast" : "multicast" };
 }
 
-/** Who has sealed these octets: this node, others who have the keys, or both the same. */
+/** Who has sealed these bytes: this node, others who have the keys, or both the same. */
 interface Makers {
   own: boolean;
   others: boolean;
@@ -89,7 +89,7 @@ class Script {
     this.#gate = new Gate(this.#node.codec, receiver, new Prng(1));
   }
 
-  /** Steps of an octet that says what and by whom, a u16 length and so much more. */
+  /** Steps of a byte that says what and by whom, a u16 length and so much more. */
   play(input: Buffer): Features {
     for (const member of [membersAre.first, membersAre.second]) this.#meet(member);
     let steps = 0;
@@ -243,12 +243,12 @@ class Script {
     const { lone } = this.#node;
     const sent = lone.outbox.takeSent();
     if (isProven(this.#peerOf(bytes))) return;
-    let octets = 0;
+    let replied = 0;
     for (const { to, frames } of sent) {
       const overhead = limits.headerBytes + limits.preambleBytes + limits.sealBytes;
-      if (to !== undefined) octets += overhead + encodedFrames(frames).length;
+      if (to !== undefined) replied += overhead + encodedFrames(frames).length;
     }
-    assert(octets <= bytes.length, `${octets} octets for ${bytes.length}`);
+    assert(replied <= bytes.length, `${replied} bytes for ${bytes.length}`);
   }
 
   /** What is let through is acted upon once, and only of who has shown that it lives. */
@@ -280,13 +280,13 @@ function isProven(peer: Peer | undefined): boolean {
 }
 
 /** What a sender says; it has to be something. */
-function framesIn(octets: Buffer): readonly Frame[] {
-  const frames = thatFit(readFrames(new ByteReader(octets)) ?? []);
+function framesIn(bytes: Buffer): readonly Frame[] {
+  const frames = thatFit(readFrames(new ByteReader(bytes)) ?? []);
   return frames.length > 0 ? frames : [lone];
 }
 
-function step(kind: number, who: number, ...octets: (number | Uint8Array)[]): Buffer {
-  const parts = octets.map((each) => (typeof each === "number" ? Buffer.from([each]) : each));
+function step(kind: number, who: number, ...bytes: (number | Uint8Array)[]): Buffer {
+  const parts = bytes.map((each) => (typeof each === "number" ? Buffer.from([each]) : each));
   return joinSections([{ kind: kind + stepKinds * who, body: Buffer.concat(parts) }]);
 }
 

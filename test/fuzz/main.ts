@@ -1,5 +1,5 @@
 /**
- * Tries inputs on the parsers of foreign octets:
+ * Tries inputs on the parsers of foreign bytes:
  *
  *     npm run fuzz -- --list                                  which targets there are
  *     npm run fuzz -- <target> [--seconds 60] [--seed 1]      until stopped, or for so long
@@ -20,7 +20,7 @@ interface Wishes {
 }
 
 const statusEveryMs = 10_000;
-/** Of an error: one that shows a difference of long octets fills the screen. */
+/** Of an error: one that shows a difference of long bytes fills the screen. */
 const toldCharactersMax = 4_000;
 
 function print(line: string): void {
@@ -68,7 +68,7 @@ async function run(target: FuzzTarget, { seconds, seed }: Wishes): Promise<Outco
 function describe(target: FuzzTarget, { input, error }: Find, seed: number): void {
   const told = String(error instanceof Error ? error.stack : error);
   print(`FIND in ${target.name}, seed ${seed}: ${told.slice(0, toldCharactersMax)}`);
-  print(`input: ${input.length} octets: ${input.toString("hex")}`);
+  print(`input: ${input.length} bytes: ${input.toString("hex")}`);
   print(`replay: ${replayCommand(target)}${input.toString("hex")}`);
 }
 

@@ -1,6 +1,6 @@
 import type { Prng } from "../../src/base/prng.ts";
 
-/** Numbers at which parsers go wrong, of one, two and four octets. */
+/** Numbers at which parsers go wrong, of one, two and four bytes. */
 const edges = [0, 1, 2, 0x0f, 0x10, 0x1f, 0x20, 0x7f, 0x80, 0xc0, 0xfe, 0xff];
 const wideEdges = [0, 1, 0x7f, 0x80, 0xff, 0x100, 0x7fff, 0x8000, 0xffff, 0x1_0000];
 const widestEdges = [...wideEdges, 0x7fff_ffff, 0x8000_0000, 0xffff_fffe, 0xffff_ffff];
@@ -8,7 +8,7 @@ const widestEdges = [...wideEdges, 0x7fff_ffff, 0x8000_0000, 0xffff_fffe, 0xffff
 const words = ["__proto__", "constructor", "toString", "\0", "é", "\ud83d\ude00"].map((word) =>
   Buffer.from(word),
 );
-/** The largest numbers of seven bits an octet, and one beyond. */
+/** The largest numbers of seven bits a byte, and one beyond. */
 const varints = ["ffffffffffffff0f", "8080808080808001", "ffffffffffffffff", "808001"].map((hex) =>
   Buffer.from(hex, "hex"),
 );
@@ -40,13 +40,13 @@ export class Mutator {
     if (input.length === 0) return this.#insert(input, this.#noise());
     switch (this.#prng.below(14)) {
       case 0:
-        return this.#set(input, (octet) => octet ^ (1 << this.#prng.below(8)));
+        return this.#set(input, (byte) => byte ^ (1 << this.#prng.below(8)));
       case 1:
         return this.#set(input, () => this.#prng.below(256));
       case 2:
         return this.#set(input, () => this.#prng.pick(edges) ?? 0);
       case 3:
-        return this.#set(input, (octet) => octet + this.#prng.below(9) - 4);
+        return this.#set(input, (byte) => byte + this.#prng.below(9) - 4);
       case 4:
         return this.#edge(input);
       case 5:
@@ -69,7 +69,7 @@ export class Mutator {
     }
   }
 
-  #set(input: Buffer, change: (octet: number) => number): Buffer {
+  #set(input: Buffer, change: (byte: number) => number): Buffer {
     const at = this.#prng.below(input.length);
     input[at] = change(input[at] ?? 0);
     return input;
@@ -116,7 +116,7 @@ export class Mutator {
     return Buffer.concat([input.subarray(0, at), part, input.subarray(at)]);
   }
 
-  /** In place of so few octets as a small number has, or of as many as it has itself. */
+  /** In place of so few bytes as a small number has, or of as many as it has itself. */
   #replace(input: Buffer, part: Uint8Array): Buffer {
     const at = this.#prng.below(input.length);
     const end = at + (this.#prng.chance(0.5) ? 1 + this.#prng.below(2) : part.length);

@@ -32,7 +32,7 @@ const bounds = { bytesMax: 1 << 22, countMax: 12, tombstonesMax: 8, stubsMax: 16
 const boots = ["00000000aaaa000000000002", "00000000bbbb000000000003", "00000000aaaa000000000009"];
 const ids = ["s-1", "s-2", "__proto__", "constructor", "0123456789abcdef", "x".repeat(255)];
 const stepsMax = 64;
-const idOf = (octet: number) => ids[octet % ids.length] ?? "";
+const idOf = (byte: number) => ids[byte % ids.length] ?? "";
 const value = "v".repeat(40);
 
 const Step = { frames: 0, datagram: 1, time: 2, command: 3, known: 4 } as const;
@@ -55,7 +55,7 @@ class Script {
   readonly #features = new Set<string>();
   #sent = 0;
 
-  /** Steps of an octet that says what (and by whom), a u16 length and so much more. */
+  /** Steps of a byte that says what (and by whom), a u16 length and so much more. */
   play(input: Buffer): Features {
     const lone = this.#lone;
     lone.settle();
@@ -78,9 +78,9 @@ class Script {
     this.#lone.receiveFrom(boot, `${name}:1`, "unicast", peerHeartbeat({ name, sequence: 1 }));
   }
 
-  #step(octet: number, body: Buffer): void {
-    const kind = octet % stepKinds;
-    const peer = Math.floor(octet / stepKinds);
+  #step(byte: number, body: Buffer): void {
+    const kind = byte % stepKinds;
+    const peer = Math.floor(byte / stepKinds);
     if (kind === Step.frames) this.#receive(peer, readFrames(new ByteReader(body)));
     else if (kind === Step.datagram) {
       const opened = codec.decode(body, 0);
@@ -90,7 +90,7 @@ class Script {
       this.#lone.pass((body.length > 1 ? body.readUInt16BE() : 1) % 9_000);
     else if (kind === Step.known) this.#introduce(boots[peer % boots.length] ?? "");
     else if (body.length > 1) this.#command(body);
-    if (octet & 64) this.#lone.tick();
+    if (byte & 64) this.#lone.tick();
   }
 
   #receive(number: number, frames: readonly Frame[] | undefined): void {

@@ -1,7 +1,7 @@
 import type { Prng } from "../../src/base/prng.ts";
 import type { Breed } from "./target.ts";
 
-/** A part of an input: an octet that says what it is, and octets with a u16 length before them. */
+/** A part of an input: a byte that says what it is, and bytes with a u16 length before them. */
 export interface Section {
   readonly kind: number;
   readonly body: Uint8Array;
@@ -18,12 +18,12 @@ export function joinSections(sections: readonly Section[]): Buffer {
 }
 
 /** As far as the lengths can be believed. */
-export function splitSections(octets: Uint8Array): Section[] {
+export function splitSections(bytes: Uint8Array): Section[] {
   const sections: Section[] = [];
-  for (let at = 0; at + 3 <= octets.length; ) {
-    const [kind = 0, high = 0, low = 0] = octets.subarray(at, at + 3);
-    const end = Math.min(octets.length, at + 3 + high * 256 + low);
-    sections.push({ kind, body: octets.subarray(at + 3, end) });
+  for (let at = 0; at + 3 <= bytes.length; ) {
+    const [kind = 0, high = 0, low = 0] = bytes.subarray(at, at + 3);
+    const end = Math.min(bytes.length, at + 3 + high * 256 + low);
+    sections.push({ kind, body: bytes.subarray(at + 3, end) });
     at = end;
   }
   return sections;

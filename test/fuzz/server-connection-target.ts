@@ -17,7 +17,7 @@ import { counted, type Features, type FuzzTarget } from "./target.ts";
 /** An input is how it is cut, how the client reads, and what it sends. */
 const headBytes = 2;
 
-/** How a client reads, by an octet: at once, now and then, or nothing ever. */
+/** How a client reads, by a byte: at once, now and then, or nothing ever. */
 interface Pace {
   readonly kind: "at once" | "slowly" | "never";
   readonly prng: Prng;
@@ -25,10 +25,10 @@ interface Pace {
   readonly unsentBytesMax: number;
 }
 
-function paceOf(octet: number): Pace {
-  const prng = new Prng(octet);
-  if (octet === 0) return { kind: "at once", prng, unsentBytesMax: limits.localUnsentBytesMax };
-  return { kind: octet < 192 ? "slowly" : "never", prng, unsentBytesMax: 1 << prng.below(11) };
+function paceOf(byte: number): Pace {
+  const prng = new Prng(byte);
+  if (byte === 0) return { kind: "at once", prng, unsentBytesMax: limits.localUnsentBytesMax };
+  return { kind: byte < 192 ? "slowly" : "never", prng, unsentBytesMax: 1 << prng.below(11) };
 }
 
 function streamOf(input: Uint8Array): Uint8Array {
@@ -46,7 +46,7 @@ class Scene {
   constructor(pace: Pace) {
     this.pace = pace;
     const { kind, unsentBytesMax } = pace;
-    this.socket = new FakeSocket(kind === "at once", (octets) => this.#checkWrite(octets));
+    this.socket = new FakeSocket(kind === "at once", (bytes) => this.#checkWrite(bytes));
     this.#lone.settle();
     this.#service = loneService(this.#lone);
     const server = new LocalServer({
@@ -124,15 +124,15 @@ class Scene {
   }
 
   /** Nothing for who has too much to read already; else as much as has room, and one reply more. */
-  #checkWrite(octets: Buffer): void {
+  #checkWrite(bytes: Buffer): void {
     const room = this.pace.unsentBytesMax - this.socket.writableLength;
     assert(room >= 0, "who has too much to read is told nothing");
-    const replies = plainFrames(octets, limits.localFrameBytesMax).filter(
+    const replies = plainFrames(bytes, limits.localFrameBytesMax).filter(
       (body) => body !== undefined && !headOf(body).isEvent,
     );
     const sizes = replies.slice(0, -1).map((body) => frameOf(body ?? Buffer.alloc(0)).length);
     const size = sizes.reduce((sum, bytes) => sum + bytes, 0);
-    assert(size <= room, `${size} octets and one reply more for room of ${room}`);
+    assert(size <= room, `${size} bytes and one reply more for room of ${room}`);
   }
 }
 
@@ -146,8 +146,8 @@ function headOf(body: Buffer | undefined): ReplyHead {
 }
 
 async function serve(input: Buffer): Promise<Features> {
-  const [cut = 0, octet = 0] = input;
-  const pace = paceOf(octet);
+  const [cut = 0, byte = 0] = input;
+  const pace = paceOf(byte);
   const scene = new Scene(pace);
   await scene.play(piecesOf(Buffer.concat([Buffer.from([cut]), streamOf(input)])));
   await scene.finish();

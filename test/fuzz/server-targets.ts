@@ -45,19 +45,19 @@ export function written(...writes: readonly Write[]): Buffer {
 
 /** Bodies of the frames that are whole; undefined in place of one that is too large. */
 export function plainFrames(stream: Uint8Array, bodyBytesMax: number): (Buffer | undefined)[] {
-  const octets = Buffer.from(stream);
+  const bytes = Buffer.from(stream);
   const bodies: (Buffer | undefined)[] = [];
-  for (let at = 0; at + 4 <= octets.length; ) {
-    const length = octets.readUInt32BE(at);
+  for (let at = 0; at + 4 <= bytes.length; ) {
+    const length = bytes.readUInt32BE(at);
     if (length > bodyBytesMax) return [...bodies, undefined];
-    if (at + 4 + length > octets.length) break;
-    bodies.push(octets.subarray(at + 4, at + 4 + length));
+    if (at + 4 + length > bytes.length) break;
+    bodies.push(bytes.subarray(at + 4, at + 4 + length));
     at += 4 + length;
   }
   return bodies;
 }
 
-/** Cut at places that the first octet decides. */
+/** Cut at places that the first byte decides. */
 export function* piecesOf(input: Buffer): Generator<Buffer> {
   const [cut = 0] = input;
   const prng = new Prng(cut);

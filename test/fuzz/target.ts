@@ -3,10 +3,10 @@ import type { Prng } from "../../src/base/prng.ts";
 /** Makes an input of another, maybe with parts of a third. */
 export type Breed = (input: Uint8Array, other: Uint8Array, prng: Prng) => Buffer;
 
-/** One parser of foreign octets, or a part of the product that has such parsers in it. */
+/** One parser of foreign bytes, or a part of the product that has such parsers in it. */
 export interface FuzzTarget {
   readonly name: string;
-  /** In one line: whose octets these are, and what must hold. */
+  /** In one line: whose bytes these are, and what must hold. */
   readonly about: string;
   /** What an input has at most. */
   readonly bytesMax: number;

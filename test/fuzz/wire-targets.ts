@@ -71,7 +71,7 @@ const header: FuzzTarget = {
   bytesMax: 64,
   executions: 20_000,
   corpus: () =>
-    [...goldenDatagrams(), ...fromHex(readVectors().seals)].map((octets) => octets.subarray(0, 56)),
+    [...goldenDatagrams(), ...fromHex(readVectors().seals)].map((bytes) => bytes.subarray(0, 56)),
   run(input) {
     const isSealed = ((input[3] ?? 0) & 1) === 1;
     const check = isSealed ? headerCheck : undefined;
@@ -98,7 +98,7 @@ const datagram: FuzzTarget = {
       .map((list) => codec.encode(list, 1)),
   ],
   breed(input, other, prng, anyhow) {
-    const bodies = [input, other].map((octets) => octets.subarray(clearBytes));
+    const bodies = [input, other].map((bytes) => bytes.subarray(clearBytes));
     const body = breedFrames(anyhow)(bodies[0] ?? input, bodies[1] ?? other, prng);
     return Buffer.concat([input.subarray(0, clearBytes), body]);
   },
@@ -122,7 +122,7 @@ function sizesIn(frame: object): string[] {
   return Object.entries(frame).flatMap(([name, value]) => {
     if (typeof value === "number") return [sized(name, value)];
     if (typeof value !== "object" || value === null) return [];
-    if (value instanceof Uint8Array) return [sized(`octets of ${name}`, value.length)];
+    if (value instanceof Uint8Array) return [sized(`bytes of ${name}`, value.length)];
     const inner = Array.isArray(value) ? value : [value];
     return [sized(`${name} many`, inner.length), ...inner.slice(0, 4).flatMap(sizesIn)];
   });
@@ -168,11 +168,11 @@ export const breedFrames = (anyhow: Breed): Breed => {
 
 const frames: FuzzTarget = {
   name: "frames",
-  about: "the frames of a datagram: none is larger than its octets, and all can be written again",
+  about: "the frames of a datagram: none is larger than its bytes, and all can be written again",
   bytesMax: limits.datagramBytesMax,
   executions: 10_000,
   corpus: () => [
-    ...goldenDatagrams().map((octets) => octets.subarray(clearBytes)),
+    ...goldenDatagrams().map((bytes) => bytes.subarray(clearBytes)),
     ...sampled(frameLists(4), 100).map(encodedFrames),
   ],
   breed: (input, other, prng, anyhow) => breedFrames(anyhow)(input, other, prng),
@@ -236,7 +236,7 @@ function checkAppend(bytes: Uint8Array, deltas: readonly SessionDelta[]): void {
 const block: FuzzTarget = {
   name: "block",
   about:
-    "blocks of deltas: no more is read than there are octets, and it can be merged and packed again",
+    "blocks of deltas: no more is read than there are bytes, and it can be merged and packed again",
   bytesMax: 4_096,
   executions: 6_000,
   corpus: () => [
@@ -249,8 +249,8 @@ const block: FuzzTarget = {
     assert(read.length > 0 && read.length * 3 <= input.length);
     const attributes = read.flatMap((delta) => delta.attributes);
     assert(attributes.length * 3 <= input.length);
-    const octets = attributes.reduce((sum, { value = "" }) => sum + value.length, 0);
-    assert(octets <= input.length, "values come from the octets of the block");
+    const bytes = attributes.reduce((sum, { value = "" }) => sum + value.length, 0);
+    assert(bytes <= input.length, "values come from the bytes of the block");
     for (const delta of read) checkDelta(delta);
     assert.deepEqual(deltaCodec.decode(encodedBlock(read)), read);
     checkAppend(input, read);
@@ -258,7 +258,7 @@ const block: FuzzTarget = {
     return [
       sized("deltas", read.length),
       sized("attributes", attributes.length),
-      sized("octets", octets),
+      sized("bytes", bytes),
       ...read.flatMap(({ life, floor, expiry }) => [
         `parts ${[life !== undefined, life?.alive, floor !== undefined, expiry !== undefined]}`,
         sized("floor", floor?.time ?? 0),

@@ -15,7 +15,7 @@ const sessions = 200;
 /** A million datagrams, or what the machine sends in that time; on a slow one, at least so many. */
 const flood = { rate: 50_000, seconds: 20, least: 200_000 };
 /**
- * By how many octets a node's objects, and the memory of its process, may be more after a flood:
+ * By how many bytes a node's objects, and the memory of its process, may be more after a flood:
  * one that kept of it what came would have some hundred millions more.
  */
 const growthMax = { held: 64 * 1024 * 1024, resident: 128 * 1024 * 1024 };
@@ -132,7 +132,7 @@ for (const [mode, reason] of reasons) {
       assert((await rejected(member, reason)) > 0, `${member.node} counts it as ${reason}`);
       const now = await memoryOf(member);
       const { held = 0, resident = 0 } = before[index] ?? {};
-      t.diagnostic(`${member.node} grew by ${now.resident - resident} octets`);
+      t.diagnostic(`${member.node} grew by ${now.resident - resident} bytes`);
       assert(now.held < held + growthMax.held, "what is held stays");
       assert(now.resident < resident + growthMax.resident, "and so does the memory");
     }

@@ -43,7 +43,7 @@ test("a hundred clients that read nothing stay within the shared buffer limit", 
     socket.write(Buffer.concat(gets));
     await client.touch("large");
     const { backlogBytes = 0 } = (await sidecar.stats()).local;
-    assert(backlogBytes <= limits.localHeldBytesMax, `${backlogBytes} octets wait`);
+    assert(backlogBytes <= limits.localHeldBytesMax, `${backlogBytes} bytes wait`);
   }
   await eventually(async () => {
     return Number((await sidecar.stats()).local.clientsCrowdedOut) > 50;
@@ -62,7 +62,7 @@ test("unread watches stay within the shared buffer limit", async (t) => {
     const writes = Array.from({ length: 256 }, (_, at) => client.set("s", { round, at }));
     await Promise.all(writes);
     const { backlogBytes = 0, clientsCrowdedOut = 0 } = (await sidecar.stats()).local;
-    assert(backlogBytes <= limits.localHeldBytesMax, `${backlogBytes} octets wait`);
+    assert(backlogBytes <= limits.localHeldBytesMax, `${backlogBytes} bytes wait`);
     if (clientsCrowdedOut > 0) break;
     assert(round < 1_000, "none is dropped");
   }

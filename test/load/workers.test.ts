@@ -76,7 +76,7 @@ test("thousands of connections, and one that does not read, disturb nobody", asy
     return local.clientsPaused === 1;
   }, "it is paused");
   assert(Number(local.backlogBytes) > limits.localUnsentBytesMax, "it has too much to read");
-  assert(Number(local.backlogBytes) <= unsentBytesMax, `${local.backlogBytes} octets wait`);
+  assert(Number(local.backlogBytes) <= unsentBytesMax, `${local.backlogBytes} bytes wait`);
   // Each of the others is answered while the one is waited for, and when it is gone.
   await Promise.all(sockets.slice(1).map(answer));
   for (let index = 0; index < 500; index++) {
@@ -109,7 +109,7 @@ test("a watcher that reads nothing is dropped, and another gets every event", as
     const results = await Promise.all(ids.map((id) => client.create(id, {})));
     assert(results.every(({ applied }) => applied));
     const { local } = await sidecar.stats();
-    assert(Number(local.backlogBytes) <= unsentBytesMax, `${local.backlogBytes} octets wait`);
+    assert(Number(local.backlogBytes) <= unsentBytesMax, `${local.backlogBytes} bytes wait`);
   };
   // What it does not read is more than fits its socket, by far.
   while (written.length < 50_000) await writeMore();

@@ -89,9 +89,9 @@ test("law 11: a truncated datagram is never read as complete", () => {
 });
 
 const valid = new DatagramCodec(boot, identity).encode([{ tag: Tag.ping, nonce: 1 }], 4096);
-const changedAt = (at: number, octet: number) => {
+const changedAt = (at: number, byte: number) => {
   const bytes = Buffer.from(valid);
-  bytes[at] = octet;
+  bytes[at] = byte;
   return bytes;
 };
 const refusals: readonly (readonly [string, Buffer])[] = [

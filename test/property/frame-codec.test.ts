@@ -57,7 +57,7 @@ test("law 12: damaged frames never throw, and any decoded frames can be encoded 
   fc.assert(law, tries(2_000));
 });
 
-const octets = (length: number) => new Uint8Array(length).fill(255);
+const bytes = (length: number) => new Uint8Array(length).fill(255);
 const range = { level: 4, prefix: 0xffff };
 const record = { key: 0xffff, high: -1, low: -1 };
 const leaf = { leaf: 0xffff, records: [record] };
@@ -76,13 +76,13 @@ const largest: readonly Frame[] = [
     stubs: 0xffff_ffff,
     tombstoneRetentionMs: limits.durationMsMax,
   },
-  { tag: Tag.delta, sequence: 2 ** 48 - 1, block: octets(framesBytesMax - 9) },
+  { tag: Tag.delta, sequence: 2 ** 48 - 1, block: bytes(framesBytesMax - 9) },
   {
     tag: Tag.fragment,
     sequence: 2 ** 48 - 1,
     index: limits.fragmentsPerMessageMax - 1,
     count: limits.fragmentsPerMessageMax,
-    bytes: octets(fragmentBytesMax),
+    bytes: bytes(fragmentBytesMax),
   },
   {
     tag: Tag.nak,
@@ -108,7 +108,7 @@ const largest: readonly Frame[] = [
     transfer: 0xffff_ffff,
     index: 0xffff_ffff,
     last: true,
-    bytes: octets(framesBytesMax - 12),
+    bytes: bytes(framesBytesMax - 12),
   },
   {
     tag: Tag.credit,
@@ -124,7 +124,7 @@ for (const frame of largest) {
   const name = Object.entries(Tag).find(([, tag]) => tag === frame.tag)?.[0];
   test(`the largest ${name} fits a datagram and round-trips`, () => {
     const bytes = encoded([frame]);
-    assert(bytes.length <= framesBytesMax, `${bytes.length} octets`);
+    assert(bytes.length <= framesBytesMax, `${bytes.length} bytes`);
     assert.deepEqual(decoded(bytes), [plain(frame)]);
   });
 }
@@ -180,19 +180,16 @@ const beyond: readonly (readonly [string, Frame])[] = [
     },
   ],
   ["a digest without nodes", { tag: Tag.digest, level: 0, nodes: [] }],
-  [
-    "a block in one piece",
-    { tag: Tag.fragment, sequence: 5, index: 0, count: 1, bytes: octets(1) },
-  ],
+  ["a block in one piece", { tag: Tag.fragment, sequence: 5, index: 0, count: 1, bytes: bytes(1) }],
   [
     "a piece beyond the last",
-    { tag: Tag.fragment, sequence: 5, index: 2, count: 2, bytes: octets(1) },
+    { tag: Tag.fragment, sequence: 5, index: 2, count: 2, bytes: bytes(1) },
   ],
   [
     "a piece of a block that began before the stream",
-    { tag: Tag.fragment, sequence: 1, index: 1, count: 2, bytes: octets(1) },
+    { tag: Tag.fragment, sequence: 1, index: 1, count: 2, bytes: bytes(1) },
   ],
-  ["an empty piece", { tag: Tag.fragment, sequence: 5, index: 0, count: 2, bytes: octets(0) }],
+  ["an empty piece", { tag: Tag.fragment, sequence: 5, index: 0, count: 2, bytes: bytes(0) }],
   [
     "too many pieces",
     {
@@ -200,7 +197,7 @@ const beyond: readonly (readonly [string, Frame])[] = [
       sequence: 5_000,
       index: 0,
       count: limits.fragmentsPerMessageMax + 1,
-      bytes: octets(1),
+      bytes: bytes(1),
     },
   ],
   [

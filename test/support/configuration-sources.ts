@@ -14,7 +14,7 @@ after(() => rmSync(directory, { recursive: true, force: true }));
 
 let files = 0;
 
-/** The path of a new file, of text or octets as they are, or of anything else as JSON. */
+/** The path of a new file, of text or bytes as they are, or of anything else as JSON. */
 export function fileOf(content: unknown): string {
   const file = join(directory, `${files++}.json`);
   const isWritten = typeof content === "string" || content instanceof Uint8Array;

@@ -5,7 +5,7 @@ import type { Hash64 } from "../../src/session/fingerprint.ts";
 import type { SessionDelta } from "../../src/session/record.ts";
 
 /**
- * How vectors.json writes what has no form in JSON: octets as hex digits, an absent part as null.
+ * How vectors.json writes what has no form in JSON: bytes as hex digits, an absent part as null.
  * Field names are those of the specification, so that it serves readers of any language.
  */
 export type Json =
@@ -52,10 +52,10 @@ export interface HashVector {
 
 export interface ClusterVector {
   readonly name: string;
-  /** 32 octets, or null: a cluster without keys. */
+  /** 32 bytes, or null: a cluster without keys. */
   readonly secret: string | null;
   readonly clusterTag: number;
-  /** Eight octets, or null. */
+  /** Eight bytes, or null. */
   readonly checkKey: string | null;
   readonly hashKey: { readonly high: number; readonly low: number };
 }
@@ -74,8 +74,8 @@ export function readVectors(): Vectors {
   return JSON.parse(readFileSync(path, "utf8")) as Vectors;
 }
 
-function hexOf(octets: Uint8Array): string {
-  return Buffer.from(octets).toString("hex");
+function hexOf(bytes: Uint8Array): string {
+  return Buffer.from(bytes).toString("hex");
 }
 
 export function hashHex({ high, low }: Hash64): string {
@@ -83,7 +83,7 @@ export function hashHex({ high, low }: Hash64): string {
 }
 
 export function frameToJson(frame: Frame): Json {
-  const octetsAsHex = (_key: string, value: unknown) =>
+  const bytesAsHex = (_key: string, value: unknown) =>
     value instanceof Uint8Array ? hexOf(value) : value;
   // A Buffer would turn itself into a list of numbers before it can be replaced.
   const plain = Object.fromEntries(
@@ -92,13 +92,13 @@ export function frameToJson(frame: Frame): Json {
       value instanceof Uint8Array ? Uint8Array.from(value) : value,
     ]),
   );
-  return JSON.parse(JSON.stringify(plain, octetsAsHex)) as Json;
+  return JSON.parse(JSON.stringify(plain, bytesAsHex)) as Json;
 }
 
 export function frameFromJson(json: { readonly [key: string]: Json }): Frame {
   const fields = Object.entries(json).map(([key, value]) => {
-    const octets = (key === "block" || key === "bytes") && typeof value === "string";
-    return [key, octets ? Buffer.from(value, "hex") : value] as const;
+    const isHex = (key === "block" || key === "bytes") && typeof value === "string";
+    return [key, isHex ? Buffer.from(value, "hex") : value] as const;
   });
   return Object.fromEntries(fields) as unknown as Frame;
 }

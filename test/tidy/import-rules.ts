@@ -173,7 +173,7 @@ function peerStateLeaks(path: string, text: string): Violation[] {
 }
 
 const packageOwners: ReadonlyMap<string, string> = new Map([
-  // A general decoder builds what octets name: nothing reaches it but by the file that guards it.
+  // A general decoder builds what bytes name: nothing reaches it but by the file that guards it.
   ["msgpackr", "src/client/values.ts"],
   // The app may not have it, and then has to be told.
   ["express-session", "src/adapters/express/express-base.ts"],

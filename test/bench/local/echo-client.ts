@@ -1,7 +1,7 @@
 import { once } from "node:events";
 import { connect, type Socket } from "node:net";
 
-/** Octets behind the length: those of a get, and of the answer to it, in the local protocol. */
+/** Bytes behind the length: those of a get, and of the answer to it, in the local protocol. */
 export const echoSizes = { requestBytes: 10, replyBytes: 320 };
 
 const request = Buffer.alloc(4 + echoSizes.requestBytes, "g");

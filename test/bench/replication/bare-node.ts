@@ -6,9 +6,9 @@ import { createServer, type Socket } from "node:net";
  * Nothing is checked, repaired, ordered, expired or told apart, so it is no product; it says what
  * this machine and this runtime could do at best, at the moment of the run.
  *
- * A frame on the socket is u16 length, u8 length of the id, id, value; its answer is one octet. An
+ * A frame on the socket is u16 length, u8 length of the id, id, value; its answer is one byte. An
  * empty id asks how many updates were applied and what they cost: a line of JSON. With any value it
- * asks for an octet at each update that arrives from now on.
+ * asks for a byte at each update that arrives from now on.
  */
 const [socketPath = "", portText = "0", group = ""] = process.argv.slice(2);
 const port = Number(portText);
@@ -16,7 +16,7 @@ const datagramBytesMax = 1_372;
 const bundle = Buffer.alloc(datagramBytesMax);
 const held = new Map<string, string>();
 const watchers: Socket[] = [];
-const oneOctet = Buffer.alloc(1, 1);
+const oneByte = Buffer.alloc(1, 1);
 let filled = 0;
 let flushing = false;
 let applied = 0;
@@ -32,7 +32,7 @@ incoming.on("message", (datagram, source) => {
   if (source.port === outgoing.address().port) return;
   for (let at = 0; at < datagram.length; ) {
     at = take(datagram, at);
-    for (const watcher of watchers) watcher.write(oneOctet);
+    for (const watcher of watchers) watcher.write(oneByte);
   }
 });
 incoming.bind({ port, address: group, exclusive: true }, () => {

@@ -107,7 +107,7 @@ export class BarePipeline {
   }
 }
 
-/** One frame for each session, with a value of 100 octets. */
+/** One frame for each session, with a value of 100 bytes. */
 const frames = ids.map((text) => {
   const id = Buffer.from(text);
   const body = Buffer.concat([Buffer.from([id.length]), id, Buffer.from(value)]);

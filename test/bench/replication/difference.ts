@@ -4,7 +4,7 @@ import { stampTimeOf } from "../../../src/session/stamp.ts";
 import { VirtualCluster, type VirtualNode } from "../../support/virtual-cluster.ts";
 
 export interface Difference {
-  /** Octets of all datagrams that both nodes sent for it: what comes in an idle cluster is out. */
+  /** Bytes of all datagrams that both nodes sent for it: what comes in an idle cluster is out. */
   readonly bytes: number;
   /** Of them, the digests. */
   readonly walkBytes: number;
@@ -15,8 +15,8 @@ const value = "v".repeat(200);
 const whenIdle: ReadonlySet<number> = new Set([Tag.heartbeat, Tag.ping, Tag.ack]);
 
 /**
- * In the virtual cluster, where a write can be kept from the stream and octets counted exactly: two
- * nodes with many sessions of 200 octets, of which one has a write that the other has not, many
+ * In the virtual cluster, where a write can be kept from the stream and bytes counted exactly: two
+ * nodes with many sessions of 200 bytes, of which one has a write that the other has not, many
  * times over, on either side. Datagrams are as they are on the network, without UDP's header.
  */
 export function repairDifferences(sessions: number, repairs: number): Difference[] {

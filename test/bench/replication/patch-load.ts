@@ -84,7 +84,7 @@ export class PatchLoad {
   }
 }
 
-/** Octets that an unsigned number of msgpack takes, by its first. */
+/** Bytes that an unsigned number of msgpack takes, by its first. */
 function widthOf(first: number): number {
   if (first < 0x80) return 1;
   return first === 0xcc ? 2 : first === 0xcd ? 3 : 5;

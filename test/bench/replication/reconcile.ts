@@ -54,7 +54,7 @@ export async function benchReconcile(
   const runs = await joins(options);
   const { joinSessions: sessions } = options;
   const of = (read: (run: JoinRun) => number) => runs.map(read);
-  print(`a node joins one with ${sessions} sessions of 200 octets`);
+  print(`a node joins one with ${sessions} sessions of 200 bytes`);
   print(
     `  seconds until ready and equal  ${withSpread(
       of(({ seconds }) => seconds),
@@ -77,14 +77,14 @@ export async function benchReconcile(
   const differences = repairDifferences(options.differenceSessions, options.differences);
   const bytes = differences.map((difference) => difference.bytes);
   const walkBytes = differences.map((difference) => difference.walkBytes);
-  print(`one session of ${options.differenceSessions} differs (virtual network, real octets)`);
-  print(`  octets until both are equal    ${withSpread(bytes)}`);
+  print(`one session of ${options.differenceSessions} differs (virtual network, real bytes)`);
+  print(`  bytes until both are equal    ${withSpread(bytes)}`);
   print(`  of them, walking the digests   ${withSpread(walkBytes)}`);
   const idle: IdleResult[] = [];
   for (const nodes of [2, 4]) {
     const perNode = await idleBytes(nodes, options.idleMs);
     print(`${nodes} idle nodes`);
-    print(`  octets/s that each sends       ${withSpread(perNode)}`);
+    print(`  bytes/s that each sends       ${withSpread(perNode)}`);
     idle.push({ nodes, bytesPerSecond: round(median(perNode)) });
   }
   const seconds = median(of((run) => run.seconds));
@@ -156,7 +156,7 @@ async function join(
   };
 }
 
-/** Octets a second that each of some real sidecars sends when nothing happens. */
+/** Bytes a second that each of some real sidecars sends when nothing happens. */
 async function idleBytes(nodes: number, idleMs: number): Promise<number[]> {
   const cluster = await ProcessCluster.sealed();
   try {

@@ -249,9 +249,9 @@ test("a new id has the data and lifetime of the old id, which becomes invalid", 
 
 test("any bytes round-trip, and a value one byte over the limit changes nothing", async () => {
   const key = "session:bytes";
-  const octets = Buffer.from(Array.from({ length: 256 }, (_, octet) => octet)).toString("latin1");
-  const largest = octets.repeat(4_096).slice(39);
-  for (const value of [octets, "", largest]) {
+  const bytes = Buffer.from(Array.from({ length: 256 }, (_, byte) => byte)).toString("latin1");
+  const largest = bytes.repeat(4_096).slice(39);
+  for (const value of [bytes, "", largest]) {
     await one.ask("SET", key, value, "EX", "1800");
     const isSame = (await site.settled("GET", key)).map((found) => found === value);
     assert.deepEqual(isSame, [true, true], `${value.length} bytes`);

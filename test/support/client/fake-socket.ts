@@ -3,7 +3,7 @@ import { EventEmitter } from "node:events";
 
 /**
  * What a connection of the server needs of a socket, in memory. Its other side reads at once, or
- * what a test says when it says so; until then octets wait where they are, uncopied.
+ * what a test says when it says so; until then bytes wait where they are, uncopied.
  */
 export class FakeSocket extends EventEmitter {
   /** What the other side has read. */
@@ -15,13 +15,13 @@ export class FakeSocket extends EventEmitter {
   ended = false;
   destroyed = false;
   readonly #readsAtOnce: boolean;
-  readonly #onWrite: (octets: Buffer) => void;
-  #waiting: { octets: Buffer; sent: (() => void) | undefined }[] = [];
+  readonly #onWrite: (bytes: Buffer) => void;
+  #waiting: { bytes: Buffer; sent: (() => void) | undefined }[] = [];
   #isPaused = false;
   #needsDrain = false;
   #timer: NodeJS.Timeout | undefined;
 
-  constructor(readsAtOnce: boolean, onWrite: (octets: Buffer) => void) {
+  constructor(readsAtOnce: boolean, onWrite: (bytes: Buffer) => void) {
     super();
     this.#readsAtOnce = readsAtOnce;
     this.#onWrite = onWrite;
@@ -31,28 +31,28 @@ export class FakeSocket extends EventEmitter {
     return !this.ended && !this.destroyed;
   }
 
-  write(octets: Buffer, sent?: () => void): boolean {
+  write(bytes: Buffer, sent?: () => void): boolean {
     assert(this.writable, "nothing is written after the end");
-    this.#onWrite(octets);
+    this.#onWrite(bytes);
     this.writes += 1;
-    this.#waiting.push({ octets, sent });
-    this.writableLength += octets.length;
+    this.#waiting.push({ bytes, sent });
+    this.writableLength += bytes.length;
     if (this.writableCorked === 0) this.#readAtOnce();
     this.#needsDrain ||= this.writableLength > 0;
     return !this.#needsDrain;
   }
 
-  /** The other side reads so many octets. */
+  /** The other side reads so many bytes. */
   read(bytes: number): void {
     for (let left = bytes; left > 0; ) {
       const [first] = this.#waiting;
       if (first === undefined) break;
-      const part = first.octets.subarray(0, left);
+      const part = first.bytes.subarray(0, left);
       this.taken.push(Buffer.from(part));
       left -= part.length;
       this.writableLength -= part.length;
-      first.octets = first.octets.subarray(part.length);
-      if (first.octets.length === 0) this.#waiting.shift()?.sent?.();
+      first.bytes = first.bytes.subarray(part.length);
+      if (first.bytes.length === 0) this.#waiting.shift()?.sent?.();
     }
     if (this.writableLength > 0 || !this.#needsDrain || this.destroyed) return;
     this.#needsDrain = false;

@@ -5,9 +5,9 @@ import { fields } from "./session-arbitraries.ts";
 /** A binary string that looks encrypted, or that has only so many different letters. */
 export function noise(seed: number, bytes: number, letters = 256): string {
   const prng = new Prng(seed);
-  const octets = Buffer.alloc(bytes);
-  for (let at = 0; at < bytes; at++) octets[at] = 97 + prng.below(letters);
-  return octets.toString("latin1");
+  const buffer = Buffer.alloc(bytes);
+  for (let at = 0; at < bytes; at++) buffer[at] = 97 + prng.below(letters);
+  return buffer.toString("latin1");
 }
 
 export interface Edit {

@@ -9,7 +9,7 @@ const u53 = fc.oneof(fc.nat(2 ** 53 - 1), fc.constantFrom(0, 2 ** 53 - 1));
 const u48 = fc.oneof(fc.nat(2 ** 48 - 1), fc.nat(9), fc.constant(2 ** 48 - 1));
 const half = fc.oneof(fc.integer(), fc.constantFrom(0, -1, 2 ** 31 - 1, -(2 ** 31)));
 const hash = fields({ high: half, low: half });
-const octets = (maxLength: number) => fc.uint8Array({ maxLength });
+const bytes = (maxLength: number) => fc.uint8Array({ maxLength });
 
 export const bootIds: fc.Arbitrary<BootId> = fc
   .uint8Array({ minLength: 12, maxLength: 12 })
@@ -117,7 +117,7 @@ const chunks = fields({
   transfer: u32,
   index: u32,
   last: fc.boolean(),
-  bytes: octets(1_300),
+  bytes: bytes(1_300),
 });
 
 /** Every kind of frame, with whatever its fields may hold. */
@@ -126,7 +126,7 @@ export const frames: fc.Arbitrary<Frame> = fc.oneof(
   fc.constant({ tag: Tag.leave }),
   fields({ tag: fc.constant(Tag.ping), nonce: u53 }),
   fields({ tag: fc.constant(Tag.ack), nonce: u53 }),
-  fields({ tag: fc.constant(Tag.delta), sequence: u48, block: octets(1_300) }),
+  fields({ tag: fc.constant(Tag.delta), sequence: u48, block: bytes(1_300) }),
   fragments,
   fields({ tag: fc.constant(Tag.nak), boot: bootIds, ranges: nakRanges }),
   fields({ tag: fc.constant(Tag.nakMiss), oldest: u48 }),
@@ -136,7 +136,7 @@ export const frames: fc.Arbitrary<Frame> = fc.oneof(
   chunks,
   credits,
   fields({ tag: fc.constant(Tag.fetch), nonce: u32, id: textOf(limits.sessionIdBytesMax) }),
-  fields({ tag: fc.constant(Tag.found), nonce: u32, kept: fc.boolean(), block: octets(1_300) }),
+  fields({ tag: fc.constant(Tag.found), nonce: u32, kept: fc.boolean(), block: bytes(1_300) }),
   fields({ tag: fc.constant(Tag.absent), nonce: u32 }),
   fields({ tag: fc.constant(Tag.evicted), nonce: u32 }),
   spans.map(([first, last]) => ({ tag: Tag.confirm, first, last })),
@@ -244,17 +244,17 @@ export function frameLists(maxLength: number): fc.Arbitrary<Frame[]> {
   return fc.uniqueArray(frames, { minLength: 1, maxLength, selector: ({ tag }) => tag });
 }
 
-/** One way to damage octets. */
+/** One way to damage bytes. */
 export type Damage =
-  | { readonly kind: "set"; readonly at: number; readonly octet: number }
+  | { readonly kind: "set"; readonly at: number; readonly byte: number }
   | { readonly kind: "cut"; readonly at: number }
-  | { readonly kind: "insert"; readonly at: number; readonly octets: Uint8Array };
+  | { readonly kind: "insert"; readonly at: number; readonly bytes: Uint8Array };
 
 export const damages: fc.Arbitrary<Damage[]> = fc.array(
   fc.oneof(
-    fields({ kind: fc.constant("set" as const), at: fc.nat(), octet: fc.nat(255) }),
+    fields({ kind: fc.constant("set" as const), at: fc.nat(), byte: fc.nat(255) }),
     fields({ kind: fc.constant("cut" as const), at: fc.nat() }),
-    fields({ kind: fc.constant("insert" as const), at: fc.nat(), octets: octets(8) }),
+    fields({ kind: fc.constant("insert" as const), at: fc.nat(), bytes: bytes(8) }),
   ),
   { minLength: 1, maxLength: 4 },
 );
@@ -265,16 +265,16 @@ export function damaged(bytes: Uint8Array, sequence: readonly Damage[]): Buffer 
     const at = damage.at % Math.max(1, result.length);
     if (damage.kind === "cut") result = result.subarray(0, at);
     else if (damage.kind === "set") {
-      if (at < result.length) result[at] = damage.octet;
+      if (at < result.length) result[at] = damage.byte;
     } else {
-      const parts = [result.subarray(0, at), damage.octets, result.subarray(at)];
+      const parts = [result.subarray(0, at), damage.bytes, result.subarray(at)];
       result = Buffer.concat(parts);
     }
   }
   return result;
 }
 
-/** Views into datagrams and buffers become plain octets, so that contents are compared. */
+/** Views into datagrams and buffers become plain bytes, so that contents are compared. */
 export function plain(frame: Frame): Frame {
   if (frame.tag === Tag.delta || frame.tag === Tag.found)
     return { ...frame, block: Uint8Array.from(frame.block) };

@@ -42,7 +42,7 @@ export const crowded: DeltaRanges = {
   attributesMax: 4,
 };
 
-/** A text whose UTF-8 has 1 to `bytesMax` octets, of characters of all lengths. */
+/** A text whose UTF-8 has 1 to `bytesMax` bytes, of characters of all lengths. */
 export function textOf(bytesMax: number): fc.Arbitrary<string> {
   const characters = fc.oneof(
     fc.string({ unit: "binary", minLength: 1, maxLength: bytesMax }),
@@ -77,8 +77,8 @@ export const everything: DeltaRanges = {
     tag: fc.oneof(fc.nat(3), fc.nat(0xffff_ffff), fc.constantFrom(0, 0xffff_ffff)),
   }),
   value: fc.oneof(
-    fc.uint8Array({ maxLength: 40 }).map((octets) => Buffer.from(octets).toString("latin1")),
-    fc.constant(Buffer.from(Array.from({ length: 256 }, (_, octet) => octet)).toString("latin1")),
+    fc.uint8Array({ maxLength: 40 }).map((bytes) => Buffer.from(bytes).toString("latin1")),
+    fc.constant(Buffer.from(Array.from({ length: 256 }, (_, byte) => byte)).toString("latin1")),
   ),
   deadlineMs: fc.oneof(fc.constantFrom(0, 1, Number.MAX_SAFE_INTEGER), fc.maxSafeNat()),
   attributesMax: 5,

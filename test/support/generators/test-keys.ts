@@ -2,7 +2,7 @@ import { strict as assert } from "node:assert";
 import { createHash } from "node:crypto";
 import { sameMark } from "../../../src/keys/key-file-text.ts";
 
-/** A key of 32 octets for each number, the same in every run. */
+/** A key of 32 bytes for each number, the same in every run. */
 export function testKey(n: number): Buffer {
   return createHash("sha256").update(`test key ${n}`).digest();
 }

@@ -160,7 +160,7 @@ export class NetworkLab {
     this.#drop(host, `udp dport ${port} drop`);
   }
 
-  /** Packets of more octets are lost on their way to this host and from it, and nobody is told. */
+  /** Packets of more bytes are lost on their way to this host and from it, and nobody is told. */
   narrow(host: LabHost, mtu: number): void {
     const port = `p${this.hosts.indexOf(host)}`;
     ip("-n", `${this.#name}b`, "link", "set", port, "mtu", String(mtu));

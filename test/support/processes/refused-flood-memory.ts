@@ -1,6 +1,6 @@
 /**
  * Run with --expose-gc and a number of milliseconds: what a node holds after a flood of that length
- * and after another, octets of the heap and of buffers outside of it, as JSON.
+ * and after another, bytes of the heap and of buffers outside of it, as JSON.
  */
 import { strict as assert } from "node:assert";
 import { RefusedFlood } from "./refused-flood.ts";

@@ -6,7 +6,7 @@
  *     segment-attacker.js --mode garbage|headers|recorded --group G --hear PORT --port PORT
  *                         --address A --rate PER_SECOND --seconds S [--least N]
  *
- * `garbage`: random octets; `headers`: headers of the cluster's own datagrams with random content
+ * `garbage`: random bytes; `headers`: headers of the cluster's own datagrams with random content
  * and counters to come; `recorded`: those datagrams as they are. It prints how many it has heard.
  * `--least`: it goes on beyond its time until it has sent so many.
  */

@@ -30,7 +30,7 @@ export function environmentOf(settings: Settings): Record<string, string> {
   );
 }
 
-/** `2G` and the like in octets, or the octets themselves. */
+/** `2G` and the like in bytes, or the bytes themselves. */
 export function bytesOf(size: string): number {
   const [, amount = "", unit = ""] = /^(\d+)([KMG]?)$/.exec(size) ?? [];
   const power = ["", "K", "M", "G"].indexOf(unit);

@@ -31,8 +31,8 @@ export class RedisClient {
     if (!this.#socket.destroyed) await new Promise((done) => this.#socket.once("close", done));
   }
 
-  write(octets: Buffer | string): void {
-    this.#socket.write(octets);
+  write(bytes: Buffer | string): void {
+    this.#socket.write(bytes);
   }
 
   async ask(...command: readonly string[]): Promise<RedisReply> {

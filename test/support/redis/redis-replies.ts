@@ -6,8 +6,8 @@ export class ReplyReader {
   #text = "";
   #position = 0;
 
-  feed(octets: Buffer): void {
-    this.#text = this.#text.slice(this.#position) + octets.toString("latin1");
+  feed(bytes: Buffer): void {
+    this.#text = this.#text.slice(this.#position) + bytes.toString("latin1");
     this.#position = 0;
   }
 
@@ -49,9 +49,9 @@ export class ReplyReader {
   }
 }
 
-export function allReplies(octets: Buffer): RedisReply[] {
+export function allReplies(bytes: Buffer): RedisReply[] {
   const reader = new ReplyReader();
-  reader.feed(octets);
+  reader.feed(bytes);
   const replies: RedisReply[] = [];
   for (let reply = reader.next(); reply !== undefined; reply = reader.next()) replies.push(reply);
   if (reader.rest !== "") throw new Error(`these are no replies: ${JSON.stringify(reader.rest)}`);

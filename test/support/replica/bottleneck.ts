@@ -78,7 +78,7 @@ export class PacedSender {
     }
   }
 
-  /** How many octets a second arrived at a link while so much time passed. */
+  /** How many bytes a second arrived at a link while so much time passed. */
   goodput(link: Link, ms: number): number {
     const before = link.arrived;
     this.run(ms);

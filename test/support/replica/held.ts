@@ -23,7 +23,7 @@ export function checkReplica(replica: Replica, capacity: Capacity, check: HeldCh
     const { incoming, reassembly } = streamOf(peer);
     peers += 1;
     check("missing numbers", incoming.missingCount, limits.gapAheadMax);
-    check("octets in reassembly", reassembly.bytes, limits.reassemblyBytesMax);
+    check("bytes in reassembly", reassembly.bytes, limits.reassemblyBytesMax);
     check("blocks in reassembly", reassembly.messages, limits.reassemblyMessagesMax);
     check("nodes that ask for a peer", suspicion.askers.size, limits.vouchAskersMax);
   }
@@ -42,7 +42,7 @@ export function checkReplica(replica: Replica, capacity: Capacity, check: HeldCh
     fetchWaiters = 0,
     absences = 0,
   } = buffers;
-  check("octets in the repair ring", repairRingBytes, limits.repairRingBytesMax);
+  check("bytes in the repair ring", repairRingBytes, limits.repairRingBytesMax);
   check("datagrams in the repair ring", repairRingDatagrams, limits.repairRingDatagramsMax);
   check("transfers out", outgoingTransfers, limits.transferOutgoingMax);
   // As many for a join as for all else.
@@ -50,7 +50,7 @@ export function checkReplica(replica: Replica, capacity: Capacity, check: HeldCh
   // Plain and conditional commands may each read from every peer, and so may differences.
   check("chunks ahead", chunksAhead, (incomingTransfers + 3 * peers) * limits.transferWindowChunks);
   check("ranges to be pulled", rangesWaiting, limits.rangesWaitingMax);
-  check("octets of replaced values", differenceBaseBytes, limits.differenceBasesBytesMax);
+  check("bytes of replaced values", differenceBaseBytes, limits.differenceBasesBytesMax);
   check("differences without their base", baseMisses, limits.baseMissesMax);
   check("writes that wait for peers", confirmations, limits.confirmationsMax);
   check("sessions asked for", fetches, limits.fetchesMax);
@@ -61,7 +61,7 @@ export function checkReplica(replica: Replica, capacity: Capacity, check: HeldCh
   const { dirtyRecords = 0 } = replica.pacing(0);
   const dirtyMax = Math.max(limits.dirtyRecordsMin, 2 * (count + tombstones));
   check("records to be sent", dirtyRecords, dirtyMax);
-  check("octets of sessions", store.bytes, bytes);
+  check("bytes of sessions", store.bytes, bytes);
   check("sessions", store.recordCount - store.tombstoneCount, count);
   check("stubs", store.stubs.size + store.stubs.dead, stubs);
   check("tombstones", store.tombstoneCount, tombstones);

@@ -33,7 +33,7 @@ export class RecordingOutbox implements GroupOutbox {
     this.#keep(address, frames);
   }
 
-  /** The sender's octets are its own: the next datagram is made in their place. */
+  /** The sender's bytes are its own: the next datagram is made in their place. */
   #keep(to: Address | undefined, frames: readonly Frame[]): void {
     const kept = frames.map((frame) => {
       if (frame.tag === Tag.delta) return { ...frame, block: Buffer.from(frame.block) };

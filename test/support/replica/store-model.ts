@@ -156,7 +156,7 @@ export function assertSound(store: Store): void {
   }
   assert.deepEqual([store.stubs.size, store.stubs.dead], [stubs, dead]);
   assert.equal(store.stubs.bytes, stubBytes);
-  assert.equal(store.bytes, bytes, "the octets charged are those of the records");
+  assert.equal(store.bytes, bytes, "the bytes charged are those of the records");
   assert.deepEqual(store.trie.root, digest, "the digest is that of records and stubs");
   assert.equal(store.recordCount, records.length);
   assert.equal(store.live.size, alive);

@@ -47,8 +47,8 @@ test("a trace omits the stack frames if the message was replaced later", () => {
 });
 
 test("an error never quotes undecodable data, even in its cause", () => {
-  const octets = Buffer.concat([pack({ card: secret }), Buffer.from([0])]);
-  const error = thrownBy(() => unpackValue("a", octets, 0, octets.length));
+  const bytes = Buffer.concat([pack({ card: secret }), Buffer.from([0])]);
+  const error = thrownBy(() => unpackValue("a", bytes, 0, bytes.length));
   assert.equal(error.name, "SessioncastError");
   assert.doesNotMatch(inspect(error, { depth: 9, showHidden: true }), /3kQz/);
 });

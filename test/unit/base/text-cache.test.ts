@@ -4,10 +4,10 @@ import { TextCache } from "../../../src/base/text-cache.ts";
 
 /** The text as the cache tells it, and kept when it was not. */
 function read(cache: TextCache, text: string): string | undefined {
-  const octets = Buffer.from(`<${text}>`);
-  const end = octets.length - 1;
-  const known = cache.find(octets, 1, end);
-  if (known === undefined) cache.keep(text, octets, 1, end);
+  const bytes = Buffer.from(`<${text}>`);
+  const end = bytes.length - 1;
+  const known = cache.find(bytes, 1, end);
+  if (known === undefined) cache.keep(text, bytes, 1, end);
   return known;
 }
 

@@ -10,7 +10,7 @@ function isInvalid(error: unknown): boolean {
   return error instanceof SessioncastError && error.code === "SESSIONCAST_INVALID";
 }
 
-/** As it lies in what a socket has received: between octets that are none of its own. */
+/** As it lies in what a socket has received: between bytes that are none of its own. */
 function unpack(hex: string): unknown {
   const buffer = Buffer.from(`91${hex}05a161`, "hex");
   return unpackValue("a", buffer, 1, buffer.length - 3);
@@ -21,8 +21,8 @@ function roundTrip(value: unknown): unknown {
   return unpack(Buffer.from(attribute?.bytes ?? []).toString("hex"));
 }
 
-function hexOf(octet: number): string {
-  return octet.toString(16).padStart(2, "0");
+function hexOf(byte: number): string {
+  return byte.toString(16).padStart(2, "0");
 }
 
 function nested(depth: number, wrap: (inner: unknown) => unknown): unknown {
@@ -63,7 +63,7 @@ test("values of every storable type round-trip", () => {
 test("encodings of anything but plain data are rejected", () => {
   const hostile = {
     "a record definition": "d47240 91a161 01",
-    "a record definition with two octets": "d5724001 91a161 01",
+    "a record definition with two bytes": "d5724001 91a161 01",
     "a record that is used again": "92 d47240 91a161 01 40 02",
     "a reference's target": "d66900000001 90",
     "a reference": "d67000000001",
@@ -76,14 +76,14 @@ test("encodings of anything but plain data are rejected", () => {
     "a set of a text": "d47300 a3616263",
     "a set of nothing": "d47300",
     "a longer absent value": "d5000000",
-    "a timestamp of two octets": "d5ff0000",
+    "a timestamp of two bytes": "d5ff0000",
     "a typed array of an unknown kind": "c7027450 00",
     "a typed array that ends in the middle of an element": "c7037405ff ff",
-    "an integer without octets": "c70042",
+    "an integer without bytes": "c70042",
     "an unknown extension": "d40100",
     "an object as a key": "81 80 01",
     "a list as a key": "81 9101 01",
-    "octets as a key": "81 c40161 01",
+    "bytes as a key": "81 c40161 01",
     "a date as a key": "81 d6ff00000001 01",
     "two values": "0101",
     "no value": "",
@@ -106,7 +106,7 @@ test("exactly five extension types are decoded, whatever their length and conten
       for (const head of [long, tagOf[length] ?? long]) {
         for (const first of ["00", "05", "90"]) {
           const body = first.padEnd(2 * length, "0").slice(0, 2 * length);
-          // A set is its octet and the list that follows.
+          // A set is its byte and the list that follows.
           for (const rest of ["", "90", "a161"]) {
             const bytes = Buffer.from(`${head}${hexOf(type)}${body}${rest}`, "hex");
             if (isValue(bytes, 0, bytes.length)) read.add(type);

@@ -23,7 +23,7 @@ test("the byte count matches the records, even after a session grew", () => {
   for (let n = 0; n < 10; n++) store.apply(created(`s${n}`, time + 1, "v".repeat(5_000)), 0);
   const held = recordsOf(store).reduce((sum, record) => sum + measureBytes(record), 0);
   assert.equal(store.bytes, held);
-  assert.equal(held <= 10_000, true, `${held} octets held`);
+  assert.equal(held <= 10_000, true, `${held} bytes held`);
 });
 
 test("a donor sends at most one window, whatever a credit claims", () => {

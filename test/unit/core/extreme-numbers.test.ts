@@ -1,4 +1,4 @@
-/** Numbers and sizes that the octets of the protocol can hold and no honest peer would send. */
+/** Numbers and sizes that the bytes of the protocol can hold and no honest peer would send. */
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { packStubs, readStubs } from "../../../src/core/reconcile/stub-block.ts";

@@ -14,8 +14,8 @@ test("boot ids of the same millisecond differ in each of six bytes", () => {
   const ids = Array.from({ length: 1_000 }, () => newBootId(startedMs));
   assert.equal(new Set(ids).size, ids.length);
   for (let at = 12; at < 24; at += 2) {
-    const octets = new Set(ids.map((id) => id.slice(at, at + 2)));
-    assert(octets.size > 100, `octet ${at / 2} is drawn`);
+    const bytes = new Set(ids.map((id) => id.slice(at, at + 2)));
+    assert(bytes.size > 100, `byte ${at / 2} is drawn`);
   }
 });
 

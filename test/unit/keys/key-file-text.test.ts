@@ -80,8 +80,8 @@ describe("an invalid key file is refused with the line number, without showing k
       assert.equal(error.code, "E_KEY_FILE");
       assert.match(error.fact, fact);
       assert.ok(error.fact.includes(file) && error.remedy !== "", error.message);
-      for (const octets of [1, 2, 3, 9].map((n) => testKey(n).toString("hex").slice(0, 12))) {
-        assert.ok(!error.message.includes(octets), error.message);
+      for (const bytes of [1, 2, 3, 9].map((n) => testKey(n).toString("hex").slice(0, 12))) {
+        assert.ok(!error.message.includes(bytes), error.message);
       }
     });
   }

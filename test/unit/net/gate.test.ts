@@ -26,7 +26,7 @@ function changedTail(bytes: Buffer): Buffer {
   return changed;
 }
 
-/** Nothing may come of these octets but this one count. */
+/** Nothing may come of these bytes but this one count. */
 function isRefused(node: GuardedReplica, bytes: Buffer, reason: string, address = peerAddress) {
   const { state } = node;
   const before = node.gate.rejects[reason as "bad_seal"] ?? 0;
@@ -71,7 +71,7 @@ test("no byte of a datagram can be changed, removed or added", () => {
     attempt(bytes, `bit ${bit}`);
   }
   for (let length = 0; length < valid.length; length++) {
-    attempt(valid.subarray(0, length), `${length} octets`);
+    attempt(valid.subarray(0, length), `${length} bytes`);
   }
   attempt(Buffer.concat([valid, Buffer.alloc(1)]), "one more");
   assert.deepEqual(node.state, state);
@@ -197,7 +197,7 @@ test("no reply to an unverified boot is longer than its request", () => {
     for (const { to, frames } of node.lone.outbox.takeSent()) {
       if (to !== undefined) answered += node.codec.encode(frames, node.lone.peerTime).length;
     }
-    assert(answered <= bytes.length, `${answered} octets for a ${bytes.length} of ${frame.tag}`);
+    assert(answered <= bytes.length, `${answered} bytes for a ${bytes.length} of ${frame.tag}`);
   }
 });
 
@@ -212,7 +212,7 @@ test("all replies to an unverified boot's heartbeat total at most twice its size
   for (const { to, frames } of node.lone.outbox.takeSent()) {
     if (to !== undefined) answered += node.codec.encode(frames, node.lone.peerTime).length;
   }
-  assert(answered > 0 && answered <= 2 * bytes.length, `${answered} octets for ${bytes.length}`);
+  assert(answered > 0 && answered <= 2 * bytes.length, `${answered} bytes for ${bytes.length}`);
 });
 
 test("a boot is ignored once its node has a newer boot", () => {
@@ -429,9 +429,9 @@ test("replays of a stream cost nothing before its sender is verified", () => {
 test("garbage is detected from the header alone", () => {
   const node = metBy(new Sender(peerBoot));
   const valid = new Sender(strangeBoot).seal(1, { tag: Tag.leave });
-  const changed = (at: number, octet: number) => {
+  const changed = (at: number, byte: number) => {
     const bytes = Buffer.from(valid);
-    bytes[at] = octet;
+    bytes[at] = byte;
     return bytes;
   };
   isRefused(node, Buffer.alloc(0), "too_short");

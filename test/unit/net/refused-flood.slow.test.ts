@@ -46,5 +46,5 @@ test("a second flood leaves no more memory in use than the first", () => {
   );
   const words = ["--expose-gc", program, String(floodMs)];
   const { first, second } = JSON.parse(execFileSync(process.execPath, words, { encoding: "utf8" }));
-  assert(second <= first + grownBytesMax, `${second - first} octets more than ${first}`);
+  assert(second <= first + grownBytesMax, `${second - first} bytes more than ${first}`);
 });

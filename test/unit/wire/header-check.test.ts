@@ -24,7 +24,7 @@ test("exactly the bytes from the version to the counter affect the check", () =>
   const before = check.of(header);
   for (let at = 0; at < header.length; at++) {
     header[at] = 8;
-    assert.equal(check.of(header) !== before, at >= 2 && at < 26, `octet ${at}`);
+    assert.equal(check.of(header) !== before, at >= 2 && at < 26, `byte ${at}`);
     header[at] = 7;
   }
   assert.notEqual(new HeaderCheck(Buffer.alloc(8)).of(header), before);

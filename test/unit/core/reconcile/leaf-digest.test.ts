@@ -77,7 +77,7 @@ for (const datagramBytes of [limits.datagramBytesMin, limits.datagramBytesMax]) 
       writeFrame(writer, { tag: Tag.leaves, leaves: some });
       return writer.position;
     });
-    assert(Math.max(...sizes) <= bytesMax, `${Math.max(...sizes)} octets`);
+    assert(Math.max(...sizes) <= bytesMax, `${Math.max(...sizes)} bytes`);
     const sum = sizes.reduce((left, right) => left + right);
     assert(frames.length <= Math.ceil(sum / (bytesMax - 330)), `${frames.length} frames`);
   });

@@ -74,7 +74,7 @@ class Paced {
     return blocks.flatMap(({ block }) => deltaCodec.decode(block) ?? []).map(({ id }) => id);
   }
 
-  /** Octets of numbered frames that have left. */
+  /** Bytes of numbered frames that have left. */
   get bytesSent(): number {
     return this.outbox.sent.reduce((sum, { frames }) => {
       const frame = onlyOf(frames);
@@ -214,9 +214,9 @@ test("repairs get half of the rate at most, deltas at least the other half", () 
     paced.outbox.takeSent();
   }
   const most = (rate + limits.rateBurstBytesMin) / 2;
-  assert(repaired > 0.9 * most && repaired < 1.1 * most, `${repaired} octets of repairs`);
+  assert(repaired > 0.9 * most && repaired < 1.1 * most, `${repaired} bytes of repairs`);
   const more = (paced.stream.sequence - sent) * 1_080;
-  assert(more > 0.4 * rate && more < 0.6 * rate, `${more} octets of deltas`);
+  assert(more > 0.4 * rate && more < 0.6 * rate, `${more} bytes of deltas`);
   assert(paced.counters.naks.repairsDeferred > 0);
 });
 

@@ -400,5 +400,5 @@ test("output buffered for a slow reader takes about its own size in memory", asy
     await nextTurn();
   }
   const grown = process.memoryUsage().arrayBuffers - before;
-  assert.ok(grown < 20_000_000, `${grown} octets for 2000 small frames`);
+  assert.ok(grown < 20_000_000, `${grown} bytes for 2000 small frames`);
 });

@@ -46,7 +46,7 @@ test("the last connection slots are granted only briefly", async (t) => {
   assert.equal(server.clients, 7);
 });
 
-/** Has the client ask for so many octets that it does not read. */
+/** Has the client ask for so many bytes that it does not read. */
 async function askUnread({ server }: ServedFake, client: RawClient, times: number): Promise<void> {
   const { requests } = server.counters;
   client.socket.pause();
@@ -73,7 +73,7 @@ test("the largest user of the shared buffer budget is dropped first, and reporte
   last.send(...[10, 11, 12].map((requestId) => frameOf([requestId, 2, "large"])));
   await until(() => server.counters.clientsDropped === 1);
   await until(() => server.clients === 3);
-  assert(server.heldBytes <= heldBytesMax, `${server.heldBytes} octets wait`);
+  assert(server.heldBytes <= heldBytesMax, `${server.heldBytes} bytes wait`);
   assert.equal(server.counters.clientsCrowdedOut, 1);
   const [[event, { backlogBytes = 0, ...fields }] = ["", {}]] = lines;
   assert.equal(event, "client_dropped");
