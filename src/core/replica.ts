@@ -269,7 +269,9 @@ export class Replica {
       this.#parts;
     rateControl.tick(this.#receivers, monotonicMs);
     const isQuietBeat = monotonicMs >= heartbeats.dueMs && !outgoing.pending;
-    if (heartbeats.takeRenewals(now) || this.renewals.isFull) this.renewals.flush(now.wallMs);
+    const hasWaitedLong = heartbeats.isInStep && this.renewals.size > 0;
+    const isBatchDue = heartbeats.takeRenewals(now, this.renewals.isBusy);
+    if (isBatchDue || this.renewals.isFull) this.renewals.flush(now.wallMs);
     stability.tick(monotonicMs);
     backing.share(outgoing.pending, now);
     const takeBeat = isQuietBeat ? this.#takeBeat : undefined;
@@ -277,7 +279,9 @@ export class Replica {
     if (hasSent) budget.earn();
     soleWrites.flushed(monotonicMs);
     this.store.journal.flush();
-    // No extra heartbeat is needed if the barrier or this turn's heartbeat will reveal a loss.
+    if (isBatchDue && hasWaitedLong)
+      this.store.journal.backdate(monotonicMs - limits.heartbeatStepMs);
+    // The barrier reveals the loss of its writes, and renewals can wait for a regular heartbeat.
     const isWatched = this.barrier.awaitsAll || isQuietBeat;
     if (hasSent && !isWatched) heartbeats.dataSent(monotonicMs);
   }

@@ -151,7 +151,7 @@ export function wireParts(
   });
 
   // Writes leave as numbered deltas, as fast as the pacer allows.
-  const heartbeats = new HeartbeatSchedule();
+  const heartbeats = new HeartbeatSchedule(prng);
   const pacer = new Pacer(options.rateBytesPerSecondMax ?? streamLimits.rateBytesPerSecondDefault);
   const rateControl = new RateControl(pacer, counters);
   const outgoing: OutgoingStream = new OutgoingStream(

@@ -95,6 +95,10 @@ export class DiskLog {
     this.#isRestored = false;
     this.#isJournaling = true;
     this.#options.store.journal.attach(this.#onChange);
+    this.#options.store.journal.backdate = (sinceMs) => {
+      this.notePending(sinceMs);
+      this.#options.wake();
+    };
   }
 
   /** Call this once the files are restored. Unless `isSound`, all snapshots are rewritten. */

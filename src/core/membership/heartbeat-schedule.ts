@@ -1,4 +1,5 @@
 import type { Now } from "../../base/now.ts";
+import type { Prng } from "../../base/prng.ts";
 import { limits as protocolLimits } from "../../protocol/limits.ts";
 import { limits } from "./limits.ts";
 
@@ -8,15 +9,27 @@ import { limits } from "./limits.ts";
  * first heartbeat follows quickly, and later ones cover its own loss (the ambient and heartbeat
  * SPMs of PGM).
  *
- * All nodes send their regular heartbeats at the same cluster time, so that one wake-up of a
+ * Quiet nodes send their regular heartbeats at the same cluster time, so that one wake-up of a
  * receiver serves many. Batches of renewals then cross each other, and the digests that come with
  * them differ. So only every second heartbeat takes a batch, and the one between shows equal digests.
+ * Large batches in step would overflow receive buffers, so a busy node sends one with each heartbeat,
+ * at jittered times.
  */
 export class HeartbeatSchedule {
+  readonly #prng: Prng;
+  #isInStep = true;
   #regularMs = 0;
   #renewalsMs = 0;
   #ladderMs = Number.POSITIVE_INFINITY;
   #rung = 0;
+
+  constructor(prng: Prng) {
+    this.#prng = prng;
+  }
+
+  get isInStep(): boolean {
+    return this.#isInStep;
+  }
 
   /** Resets the interval to its minimum. */
   dataSent(nowMs: number): void {
@@ -34,17 +47,23 @@ export class HeartbeatSchedule {
   }
 
   /** Returns whether a heartbeat is due that takes the deferred renewals, and schedules the next such. */
-  takeRenewals(now: Now): boolean {
+  takeRenewals(now: Now, isBusy: boolean): boolean {
     const nowMs = now.monotonicMs;
-    if (nowMs < Math.max(this.dueMs, this.#renewalsMs - limits.heartbeatEarlyMs)) return false;
-    this.#renewalsMs = nextMultipleMs(2 * limits.heartbeatStepMs, now);
+    if (nowMs < this.dueMs) return false;
+    if (!isBusy && nowMs < this.#renewalsMs - limits.heartbeatEarlyMs) return false;
+    this.#isInStep = !isBusy;
+    this.#renewalsMs = isBusy
+      ? nowMs + protocolLimits.heartbeatMs * (0.9 + 0.2 * this.#prng.fraction())
+      : nextMultipleMs(2 * limits.heartbeatStepMs, now);
     this.hurry(nowMs);
     return true;
   }
 
   sent(now: Now): void {
     const nowMs = now.monotonicMs;
-    this.#regularMs = nextMultipleMs(limits.heartbeatStepMs, now);
+    this.#regularMs = this.#isInStep
+      ? nextMultipleMs(limits.heartbeatStepMs, now)
+      : this.#renewalsMs;
     if (nowMs < this.#ladderMs) return;
     this.#rung += 1;
     const stepMs = limits.heartbeatLadderMs[this.#rung];

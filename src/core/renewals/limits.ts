@@ -3,6 +3,8 @@ export const limits = {
   renewalLeftMsMin: 60_000,
   /** A batch of this size is sent without waiting for its heartbeat. */
   renewalBatchMax: 1_024,
+  /** With more than these, about a datagram, a node sends its heartbeats out of step with others. */
+  renewalsInStepMax: 8,
   /** The changes within this time become stable together. */
   stabilityStepMs: 100,
   stabilityStepsMax: 128,

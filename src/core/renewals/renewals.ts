@@ -42,7 +42,7 @@ export function isFarFromEnd(leftMs: number, ttlMs: number): boolean {
 }
 
 /**
- * Batches renewals, the writes that only extend a session's lifetime, and sends them once a second
+ * Batches renewals, the writes that only extend a session's lifetime, and sends them within a second,
  * with a heartbeat, which wakes the peers anyway. Until then they stay outside the store. So the
  * digests of all nodes stay equal, and the disk or backing store also gets them in one batch.
  *
@@ -69,6 +69,11 @@ export class Renewals {
 
   get size(): number {
     return this.#deferred.size;
+  }
+
+  /** Whether the batch is large, or peers need it soon to tell returning users from those to evict. */
+  get isBusy(): boolean {
+    return this.size > (this.#parts.store.eviction.hasEvicted ? 0 : limits.renewalsInStepMax);
   }
 
   get isFull(): boolean {

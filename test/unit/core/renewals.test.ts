@@ -1,5 +1,6 @@
 import assert from "node:assert/strict";
 import { type TestContext, test } from "node:test";
+import { DiskLog } from "../../../src/disk/disk-log.ts";
 import { limits } from "../../support/limits.ts";
 import { type Ask, virtualRedis } from "../../support/redis/virtual-redis.ts";
 import { MemoryBacking } from "../../support/replica/memory-backing.ts";
@@ -304,4 +305,38 @@ test("batches of any size fit a narrow path, with or without their heartbeat", a
     assert.equal(await endOf(two, keys[count - 1]), await endOf(one, keys[count - 1]));
   }
   assert.equal(naks.sent, sent);
+});
+
+test("many renewals, or any after an eviction, go with the very next heartbeat", async (t) => {
+  for (const [count, countMax] of [
+    [limits.renewalsInStepMax + 1, 100],
+    [1, 2],
+  ] as const) {
+    const { cluster, sides, one, passBeat } = await withSessions(t, { replica: { countMax } });
+    const { renewals } = sides[0].node.replica;
+    for (let key = 0; key < count; key++) await one("SET", key, "value", "EX", 1800);
+    cluster.advance(5_000);
+    for (let beat = 0; beat < 3; beat++) {
+      for (let key = 0; key < count; key++) await one("EXPIRE", key, 1800);
+      assert.equal(renewals.size, count);
+      passBeat();
+      assert.equal(renewals.size, 0);
+    }
+  }
+});
+
+test("a renewal that waits for the second heartbeat is still written within a second", async (t) => {
+  const { cluster, sides, one } = await withSessions(t);
+  const { node } = sides[0];
+  const { store, renewals } = node.replica;
+  const log = new DiskLog({
+    store,
+    flushMs: 1_000,
+    wake: () => {},
+    newSealer: () => assert.fail(),
+  });
+  log.open([]);
+  await one("EXPIRE", "key", 1800);
+  assert(cluster.advanceUntil(() => renewals.size === 0, 1_000));
+  assert(log.pendingMs(node.now.monotonicMs) >= limits.heartbeatStepMs);
 });

@@ -1,15 +1,16 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
+import { Prng } from "../../../../src/base/prng.ts";
 import { HeartbeatSchedule } from "../../../../src/core/membership/heartbeat-schedule.ts";
 import { limits } from "../../../support/limits.ts";
 
 /** Runs a schedule for ten seconds, and returns the times of its heartbeats and of its batches. */
-function run(wallMsAt: (monotonicMs: number) => number, lateMs = 0) {
-  const schedule = new HeartbeatSchedule();
+function run(wallMsAt: (monotonicMs: number) => number, lateMs = 0, busyMs = 0) {
+  const schedule = new HeartbeatSchedule(new Prng(1));
   const [beats, batches]: [number[], number[]] = [[], []];
   for (let monotonicMs = 0; monotonicMs < 10_000; monotonicMs = schedule.dueMs + lateMs) {
     const now = { monotonicMs, wallMs: wallMsAt(monotonicMs) };
-    if (schedule.takeRenewals(now)) batches.push(monotonicMs);
+    if (schedule.takeRenewals(now, monotonicMs < busyMs)) batches.push(monotonicMs);
     assert(monotonicMs >= schedule.dueMs);
     schedule.sent(now);
     beats.push(monotonicMs);
@@ -42,4 +43,14 @@ test("a step of the clock delays no heartbeat and no batch", () => {
       assert(Math.max(...gapsOf(batches)) < 1_000);
     }
   }
+});
+
+test("a busy node sends a batch with each heartbeat, out of step, and returns when it is quiet", () => {
+  const { beats, batches } = run((ms) => ms, 0, 5_000);
+  const whileBusy = (times: number[]) => times.filter((ms) => ms > 0 && ms < 5_000);
+  const isInStep = (ms: number) => Math.round(ms) % limits.heartbeatStepMs === 0;
+  assert.deepEqual(whileBusy(batches), whileBusy(beats));
+  assert.deepEqual(whileBusy(beats).filter(isInStep), []);
+  assert(beats.filter((ms) => ms > 6_000).every(isInStep));
+  assert(Math.max(...gapsOf(beats)) <= 1.1 * limits.heartbeatMs);
 });
