@@ -110,7 +110,7 @@ export class SessioncastStore extends Store {
 
   /** Ends the session on all nodes. */
   destroy(id: string, callback?: Callback): Answer {
-    const end = takeLogout(id) || this.#engine.requests.isCurrent(id) ? "logOut" : "destroy";
+    const end = takeLogout(id) || !this.#engine.logins.has(id) ? "logOut" : "destroy";
     return this.#write(() => this.#engine[end](id), callback);
   }
 

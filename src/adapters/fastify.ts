@@ -71,6 +71,7 @@ type HookArguments = [request: Request, reply: Reply, done: Done];
 interface RequestState {
   /** Undefined unless `consistency` is "session". */
   readonly visit: Visit | undefined;
+  readonly response?: HttpResponse;
   missed?: MissedId;
   /** The baseline of the session that the request started with, unless that is new. */
   baseline?: Baseline;
@@ -115,8 +116,6 @@ export class SessioncastStore extends ClosableStore {
   #state: RequestState | undefined;
   /** Set while `destroy` calls the plugin back with its result. */
   #ended: Ending | undefined;
-  /** Until the store has seen a session of the plugin, any `destroy` may be a logout. */
-  #seesLogouts = false;
 
   /** Calls back with the session, or `null` if there is none. `S` is the app's session type. */
   get<S = Answer>(id: string, ...none: never[]): Answer | S;
@@ -151,7 +150,7 @@ export class SessioncastStore extends ClosableStore {
 
   /** Ends the session on all nodes. */
   destroy(id: string, callback?: Callback): Answer {
-    const isLogout = takeLogout(id) || !this.#seesLogouts || this.engine.requests.isCurrent(id);
+    const isLogout = takeLogout(id) || !this.engine.logins.has(id);
     return respond(callback, (done) =>
       settle(this.engine.destroy(id), (error, wasLive = false) =>
         this.#reportDestroy({ id, error, wasLive, isLogout }, done),
@@ -171,18 +170,12 @@ export class SessioncastStore extends ClosableStore {
    */
   consistent<P extends (...given: never[]) => unknown>(plugin: P): P {
     const outer = (app: App, options: PluginOptions, done: Done) => {
-      app.addHook("onRequest", (request, _reply, next) => this.#enter(request, next));
+      app.addHook("onRequest", (request, reply, next) => this.#enter(request, reply, next));
       app.register(plugin, options);
       app.after(() => {
         app.addHook("onRequest", (request, reply, next) => {
           const baseline = this.#states.get(request)?.baseline;
           if (baseline) keepAlive(this.engine, baseline, reply.raw, () => rolls(request, options));
-          const id = request.session?.sessionId;
-          this.engine.requests.watch(
-            id,
-            reply.raw,
-            () => (request.session?.sessionId ?? id) !== id,
-          );
           this.#entered(request, next);
         });
         app.addHook("onSend", (request, reply, _payload, next) => {
@@ -253,6 +246,7 @@ export class SessioncastStore extends ClosableStore {
   /** Since 11.2 the plugin regenerates by saving another generation. */
   async #regenerate(old: Baseline, session: object): Promise<void> {
     const newId = String(generationOf(session, old.id));
+    this.#noteLogin(old.id, session);
     await this.engine.retire(old);
     moveTo(session, newId);
     await this.#save(this.engine.rotations.successorOf(old, newId), session);
@@ -263,6 +257,7 @@ export class SessioncastStore extends ClosableStore {
    */
   async #renew(ended: Ending, newId: string, session: object): Promise<void> {
     ended.isLogout = false;
+    this.#noteLogin(ended.id, session);
     if (ended.error) {
       this.engine.outages.share(ended.id, newId);
       return this.#save(new Baseline(newId, "absent"), session);
@@ -276,14 +271,22 @@ export class SessioncastStore extends ClosableStore {
 
   #save(baseline: Baseline, session: object): Promise<void> {
     this.#baselines.set(session, baseline);
-    this.#watchLogouts(session);
     const isImplied = generationOf(session, "") === baseline.id;
     return this.#sessions.save(baseline, isImplied ? valuesIn(session) : session);
   }
 
-  #watchLogouts(session: object): void {
-    const idName = "sessionStoreId" in session ? "sessionStoreId" : "sessionId";
-    if (watchLogouts(session, idName)) this.#seesLogouts = true;
+  /** Without the wrapper, only the request's stream or socket leads to its response. */
+  #noteLogin(oldId: string, session: object): void {
+    watchLogouts(session, "sessionStoreId" in session ? "sessionStoreId" : "sessionId");
+    const key = Object.getOwnPropertySymbols(session).find(
+      (each) => each.description === "request",
+    );
+    const request = key && Reflect.get(session, key);
+    const { stream, socket } = request?.raw ?? {};
+    this.engine.logins.add(
+      oldId,
+      this.#states.get(request)?.response ?? stream ?? socket?._httpMessage,
+    );
   }
 
   #baselineOf(id: string, session: object): Baseline | undefined {
@@ -301,9 +304,9 @@ export class SessioncastStore extends ClosableStore {
     }
   }
 
-  #enter(request: Request, next: Done): void {
+  #enter(request: Request, reply: Reply, next: Done): void {
     const visit = this.engine.consistency?.visit(request.headers.cookie);
-    const state: RequestState = { visit };
+    const state: RequestState = { visit, response: reply.raw };
     this.#states.set(request, state);
     this.#state = state;
     try {
@@ -315,7 +318,6 @@ export class SessioncastStore extends ClosableStore {
 
   #entered(request: Request, next: Done): void {
     const state = this.#rememberSession(request);
-    this.#watchLogouts(request.session ?? {});
     const { missed, id } = state ?? {};
     if (state && missed && id !== undefined && request.session) {
       const baseline = this.engine.rotations.insteadOf(missed, id);

@@ -40,7 +40,6 @@ interface RequestState {
   retired?: Baseline | undefined;
   inheritance?: Inheritance;
   isGuarded?: boolean;
-  hasNewKey?: boolean;
 }
 
 const graceMsMax = 1_000;
@@ -72,7 +71,6 @@ export class SessioncastStore extends ClosableStore {
     { ctx }: CallOptions = {},
   ): Promise<S | undefined> {
     const state = this.#stateOf(ctx);
-    this.engine.requests.watch(key, ctx?.res, () => state.hasNewKey === true);
     const loaded = await this.engine.loadNamed(key, state.visit);
     this.#setCompanionCookie(ctx, key);
     if (loaded !== "none" && loaded !== "lost") this.#guardCookie(ctx, state);
@@ -139,8 +137,7 @@ export class SessioncastStore extends ClosableStore {
     if (ctx?.session) {
       await this.engine.retire(baseline, ctx.res);
       state.retired = baseline;
-      state.hasNewKey = true;
-    } else if (ctx || this.engine.requests.isCurrent(key)) await this.engine.logOut(key);
+    } else if (ctx || !this.engine.logins.has(key)) await this.engine.logOut(key);
     else await this.engine.destroy(key);
     // What this request stores under the same key from now on is a new session.
     state.baselines.set(key, new Baseline(key, "absent"));

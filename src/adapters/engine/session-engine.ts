@@ -11,7 +11,7 @@ import {
 } from "../../client/connect.ts";
 import { warnOnce } from "../../client/option-values.ts";
 import { formerOwnerName, guestValuesName, type Inheritance } from "../login/inheritance.ts";
-import { OpenRequests } from "../login/open-requests.ts";
+import { OpenLogins } from "../login/open-logins.ts";
 import { ignoreOutage, type ReplacedId, Rotations } from "../login/rotations.ts";
 import { type Attribute, type Attributes, valuesOf } from "./attributes.ts";
 import { Baseline, type Changes, type Owner } from "./baseline.ts";
@@ -56,7 +56,7 @@ export class SessionEngine {
   readonly merges: boolean;
   readonly sessions: Namespace;
   readonly rotations: Rotations;
-  readonly requests = new OpenRequests();
+  readonly logins = new OpenLogins();
   readonly touches = new RecentTouches();
   outages = new RecentOutages();
   readonly #ackAll: SessionEngine["ack"];
@@ -300,9 +300,10 @@ export class SessionEngine {
     let isOwnGrace = false;
     const begin = async () => (isOwnGrace = await this.rotations.begin(id));
     if (standing === "stored") await this.#write(id, begin);
-    // This is no logout, even if the browser has given up on the request.
-    const leave = this.requests.add(id, { hasNewId: () => true });
-    await destroy().finally(leave);
+    // This destroy is no logout, even without a response or after it.
+    const during = { headersSent: false };
+    for (const each of [response, during]) this.logins.add(id, each);
+    await destroy().finally(() => (during.headersSent = true));
     if (isOwnGrace && response?.headersSent) await this.rotations.cancel(id);
   }
 

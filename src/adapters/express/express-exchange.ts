@@ -45,9 +45,6 @@ export class ExpressExchange {
     if (baseline?.standing === "stored") baseline.repeatsCookie = !response.headersSent;
     if (this.#first !== undefined) return;
     this.#first = { id: baseline?.id ?? request.sessionID, cookie: request.session?.cookie };
-    const firstId = this.#first.id;
-    const hasNewId = () => (this.#current()?.id ?? request.sessionID) !== firstId;
-    this.#parts.engine.requests.watch(firstId, response, hasNewId);
     const { writeHead, end } = response;
     // An outdated id is hidden from express-session, so that its cookie cannot overwrite a login's.
     response.writeHead = (...given) => {

@@ -1,6 +1,6 @@
 /**
- * Only a request's own logout ends the successors of its id: an app may also destroy the old id of a
- * login to clean up. express-session and @fastify/session make the same call to the store for both.
+ * A session's own logout also beats an unanswered login, which may destroy the same id to clean up.
+ * express-session and @fastify/session make the same call to the store for both.
  * So the `destroy` of their session class is wrapped, since Fastify does not show a store each object.
  */
 import { lru } from "../../base/lru.ts";
@@ -17,12 +17,12 @@ export function takeLogout(id: string): boolean {
   return ownLogouts.delete(id) || isLoggingOut;
 }
 
-/** `idName` is the property with the stored id. Returns false if this is no framework's session. */
-export function watchLogouts(session: object, idName: string): boolean {
+/** `idName` is the property with the stored id. */
+export function watchLogouts(session: object, idName: string): void {
   const prototype = Object.getPrototypeOf(session);
-  if (watched.has(prototype)) return true;
+  if (watched.has(prototype)) return;
   const destroy: unknown = prototype?.destroy;
-  if (typeof destroy !== "function" || !(idName in session)) return false;
+  if (typeof destroy !== "function" || !(idName in session)) return;
   watched.add(prototype);
   prototype.destroy = function (this: object, ...given: unknown[]) {
     ownLogouts.set(Reflect.get(this, idName), true);
@@ -33,5 +33,4 @@ export function watchLogouts(session: object, idName: string): boolean {
       isLoggingOut = false;
     }
   };
-  return true;
 }

@@ -192,6 +192,7 @@ export class Rotations {
   }
 
   async #end(id: string, except: string | undefined): Promise<void> {
+    if (!this.#sessions.canHold(id)) return;
     const { heirs, records } = await this.#walk(this.#sessions.idOf(id));
     const spared = except === undefined ? undefined : this.#sessions.idOf(except);
     const ended = [...heirs, ...records].filter((each) => each.id !== spared);

@@ -21,15 +21,21 @@ const optionsFor = async (t: TestContext) => ({
   timeoutMs: 60_000,
 });
 
+/** Holds a login whose path ends in `/open` between its save and its answer. */
+const loginGate = new Gate();
+
 /** Logs in while a slow request has the old id, and returns what the browser sees after both. */
 async function race({ origin, gate }: { origin: string; gate: Gate }, slow: string, login: string) {
   const jar = new CookieJar();
   await jar.visit(`${origin}/put/user/guest`);
   const [arrival, answer] = [gate.arrival(), jar.copy().visit(origin + slow)];
   await arrival;
-  await jar.visit(origin + login);
+  const [saved, loggedIn] = [loginGate.arrival(), jar.visit(origin + login)];
+  await Promise.race([saved, loggedIn]);
   gate.release();
   await answer;
+  loginGate.release();
+  await loggedIn;
   return (await jar.visit(`${origin}/show`)).body;
 }
 
@@ -41,21 +47,41 @@ async function open(t: TestContext, framework: Framework, prefix = "") {
     store[name] = (id: string, ...rest: unknown[]) =>
       Reflect.apply(method, store, [prefix + id, ...rest]);
   }
-  return framework.serve(t, store, {
+  // Fastify ends successors after its callback.
+  const settled = (id: string) => Object(store).engine?.unconfirmed(prefix + id);
+  const site = await framework.serve(t, store, {
     async routes(path, session, gate) {
       const id = session.id() ?? "";
       const body = await act(path, session, gate);
+      if (path.endsWith("/open")) await loginGate.pass();
       if (path.endsWith("/destroy")) await store.destroy(id);
-      // Fastify ends successors after its callback.
-      await Object(store).engine?.unconfirmed(prefix + id);
-      return body;
+      await settled(id);
+      return path === "/id" ? { id } : body;
     },
   });
+  return { ...site, store, settled };
 }
 
-for (const framework of frameworks) {
+for (const framework of [...frameworks, ...unwrappedFastifies]) {
   test(`${framework.name}: a request that destroys its own id beats a parallel login`, async (t) => {
     assert.deepEqual(await race(await open(t, framework), "/wait/destroy", "/login/ada"), {});
+  });
+
+  test(`${framework.name}: a destroy outside any request ends the id's successor`, async (t) => {
+    const [{ origin, store, settled }, jar] = [await open(t, framework), new CookieJar()];
+    await jar.visit(`${origin}/put/user/guest`);
+    const { id } = Object((await jar.visit(`${origin}/id`)).body);
+    await jar.visit(`${origin}/login/ada`);
+    await store.destroy(id);
+    await settled(id);
+    assert.deepEqual((await jar.visit(`${origin}/show`)).body, {});
+  });
+
+  test(`${framework.name}: the session's own logout beats an unanswered login`, async (t) => {
+    assert.deepEqual(
+      await race(await open(t, framework), "/logout/me/late", "/login/ada/open"),
+      {},
+    );
   });
 
   test(`${framework.name}: a login can destroy its old id while a slow request has it`, async (t) => {
@@ -69,20 +95,31 @@ for (const framework of [...frameworks, ...unwrappedFastifies]) {
   if (!framework.name.includes("11.1")) continue;
   test(`${framework.name}: a logout beats a login in a store that changes the ids`, async (t) => {
     const site = await open(t, framework, "tenant:");
-    assert.deepEqual(await race(site, "/logout/me/late", "/login/ada"), {});
+    assert.deepEqual(await race(site, "/logout/me/late", "/login/ada/open"), {});
   });
 }
 
-test('unset: "destroy" beats a login in a subclass that destroys later', async (t) => {
-  const [store, gate] = [new AuditingStore(await optionsFor(t)), new Gate()];
-  t.after(() => store.close());
-  const options = { store, secret: "s", resave: false, saveUninitialized: false };
-  const app = express().use(expressSession({ ...options, unset: "destroy" }));
-  app.use(async (request, response) => {
-    if (request.path === "/login") await store.regenerate(request);
-    if (request.path !== "/show") Object.assign(request.session, { user: "ada" });
-    if (request.path === "/logout") Object.assign(request, { session: await gate.pass() });
-    response.json({ user: Object(request.session).user });
+for (const [name, logout, login] of [
+  ['unset: "destroy" beats a login in a subclass that destroys later', "/unset", "/login"],
+  ["destroying the old id beats a login that still streams its page", "/destroy", "/login/stream"],
+] as const) {
+  test(name, async (t) => {
+    const [store, gate] = [new AuditingStore(await optionsFor(t)), new Gate()];
+    t.after(() => store.close());
+    const options = { store, secret: "s", resave: false, saveUninitialized: false };
+    const app = express().use(expressSession({ ...options, unset: "destroy" }));
+    app.use(async (request, response) => {
+      const { path } = request;
+      if (path === login) await store.regenerate(request);
+      if (path !== "/show") Object.assign(request.session, { user: "ada" });
+      if (path === login) await store.set(request.sessionID, request.session);
+      if (path === "/login/stream") response.flushHeaders();
+      if (path === login) await loginGate.pass();
+      if (path === logout) await gate.pass();
+      if (path === "/unset") Object.assign(request, { session: undefined });
+      if (path === "/destroy") await new Promise((done) => store.destroy(request.sessionID, done));
+      response.end(JSON.stringify({ user: Object(request.session).user }));
+    });
+    assert.deepEqual(await race({ origin: await listen(t, app), gate }, logout, login), {});
   });
-  assert.deepEqual(await race({ origin: await listen(t, app), gate }, "/logout", "/login"), {});
-});
+}
