@@ -182,8 +182,11 @@ export class StoreWatch {
       hold(difference === undefined, "store-is-the-join", () => `${record.id}: ${difference}`);
     }
     const known = [...this.all()].length;
-    const fact = () => `${this.#options.label} holds ${count} records instead of ${known}`;
-    hold(count === known && count === this.#store.recordCount, "store-is-the-join", fact);
+    const { recordCount, trie, records } = this.#store;
+    const counted = recordCount + (trie.omitsAged ? records.tombstones.agedSize : 0);
+    const fact = () =>
+      `${this.#options.label} holds ${count} and counts ${counted} of ${known} records`;
+    hold(count === known && count === counted, "store-is-the-join", fact);
   }
 
   #certainUntilMs(id: string): number {

@@ -183,7 +183,7 @@ export function checkContents(demands: Demands, expected: Survivors): void {
       ) {
         continue;
       }
-      if (known === undefined && isStub(node, id)) continue;
+      if (known === undefined && mayLack(node, id, whole)) continue;
       const missing = known === undefined ? "all" : model.missingFrom(known);
       // Or by one whose later writes were lost with the only node that had them.
       const successors = missing === undefined ? [] : demands.issued.successors(id, model);
@@ -215,9 +215,14 @@ export function checkDestroyed(demands: Demands, expected: Survivors): void {
 
 type Running = SimNode & { readonly life: Life };
 
-/** Whether a node without room knows of it at least, or another has joined from such a node. */
-function isStub(node: Running, id: string): boolean {
-  const { stubs, records } = node.life.replica.store;
+/**
+ * Whether a node without room knows of it at least, or another has joined from such a node. A full
+ * node keeps no stub of a tombstone past the retention, but it has to tell its peers so.
+ */
+function mayLack(node: Running, id: string, model: ModelSession): boolean {
+  const { stubs, records, eviction } = node.life.replica.store;
+  const isAged = model.dead && isOver(model.endMs(node.retentionMs), node.now.wallMs);
+  if (isAged && node.tiny && eviction.hasDroppedAged) return true;
   const stub = stubs.find(records.hashOf(id));
   return stub !== undefined && (node.tiny || isDead(stub));
 }
@@ -228,9 +233,8 @@ function checkSame(first: Running, other: Running): void {
   for (const id of new Set([...left.keys(), ...right.keys()])) {
     const one = left.get(id);
     const two = right.get(id);
-    if ((one === undefined && isStub(first, id)) || (two === undefined && isStub(other, id))) {
-      continue;
-    }
+    if (two && !one && mayLack(first, id, two)) continue;
+    if (one && !two && mayLack(other, id, one)) continue;
     const why = one && two ? (one.missingFrom(two) ?? two.missingFrom(one)) : "all";
     const fact = () => `${first.label} and ${other.label} differ in ${why} of ${id}`;
     hold(why === undefined, "equal-digests-equal-contents", fact);
@@ -243,10 +247,11 @@ const nothing = { high: 0, low: 0 };
 function checkDigest({ label, life }: Running): void {
   const { hashKey } = clusterIdentity("simulated");
   const sum = { high: 0, low: 0 };
+  const { trie, stubs } = life.replica.store;
   for (const record of life.stores?.records() ?? []) {
+    if (trie.omitsAged && record.place === "aged") continue;
     xorInto(sum, fingerprintOf(record, hashId(hashKey, record.id)));
   }
-  const { trie, stubs } = life.replica.store;
   for (let row = 0; row < stubs.rows; row++) xorInto(sum, stubs.at(row)?.fingerprint ?? nothing);
   const { root } = trie;
   const equal = sum.high === root.high && sum.low === root.low;

@@ -233,7 +233,7 @@ export class ConditionalKeys {
     if (node.life !== life || !node.serving || !this.#apps.mustServe(request, counts)) return;
     const fact = () => `${node.label} replies ${reply} at ${nowMs} ms, asked at ${sentMs} ms`;
     const isCalm = faults.lostMs < sentMs - failoverMsMax && this.#contestedMs < sentMs;
-    const sinceMs = Math.max(sentMs, faults.lostMs);
+    const sinceMs = Math.max(sentMs, faults.lostMs, faults.lossyUntilMs);
     const mostMs = isCalm ? promptMsMax : failoverMsMax;
     hold(nowMs <= sinceMs + mostMs, "conditional-commands-go-on", fact);
     const isLate = nowMs >= sentMs + leaseWaitMs;

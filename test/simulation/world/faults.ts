@@ -33,6 +33,8 @@ export class Faults {
   changedMs = 0;
   /** When a node last died or began to stand still, or another one woke that had missed that. */
   lostMs = Number.NEGATIVE_INFINITY;
+  /** When a lossy node recovered. A command that has waited for its leases is timed from then. */
+  lossyUntilMs = Number.NEGATIVE_INFINITY;
   readonly #lossMs = new Map<SimNode, number>();
 
   constructor(shell: FaultShell) {
@@ -74,6 +76,7 @@ export class Faults {
     this.#healed = true;
     this.changedMs = this.#shell.nowMs;
     const { seed, network, apps } = this.#shell.options;
+    if (this.#shell.network.lossy.size > 0) this.lossyUntilMs = this.#shell.nowMs;
     this.#shell.network.heal();
     this.#shell.backing?.heal();
     if (network.deaf?.stays !== true) this.#shell.network.deaf.clear();

@@ -11,3 +11,5 @@ testSeeds(46_000_075, { disks: true }, 46_000_075);
 testSeeds(50_000_119, { disks: true }, 50_000_119);
 // A write dies with all its holders, and its restarted writer then writes the session again.
 testSeeds(6_400_063, { disks: true }, 6_400_063);
+// A node leaves aged tombstones out of its digest, and still holds them.
+testSeeds(7_200_059, { disks: true }, 7_200_059);

@@ -6,3 +6,5 @@ testSeeds(7, { slow: "any" });
 testSeeds(44_000_046, { slow: "any" }, 44_000_046);
 // With jitter on all links, the reports of a slow peer must not keep confirming each other.
 testSeeds(97, {}, 97);
+// A conditional command still waits when a lossy node recovers.
+testSeeds(7_200_063, { slow: "any" }, 7_200_063);
