@@ -17,7 +17,7 @@ appTest("a stock Tomcat with a FORM login", tomcat.way, tomcat.prepare, async (s
   t.after(() => nginx.close());
   const logIn = async (): Promise<Visitor> => {
     const sticky = new Visitor([nginx.port]);
-    assert.equal(await submitForm(sticky), 302);
+    assert.equal(await submitForm(sticky), 303);
     assert.equal(await sticky.read("/cart.jsp"), "ada 0\n");
     return new Visitor(ports, sticky.jar);
   };

@@ -377,7 +377,7 @@ const lifetimes: readonly PlantedBug[] = [
             const { since = wallMs, time } = this.idle.get(id) ?? {};
             this.idle.set(id, { since: time === newest.time ? since : wallMs, time: newest.time });
             if (time === newest.time && wallMs - since > 10_000)
-                this.#forget(record);
+                this.#unlink(record);
         }`,
     why: "a node that was away for longer than that brings the session back",
   },
