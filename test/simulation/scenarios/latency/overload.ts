@@ -30,7 +30,8 @@ export interface Phase {
 const savesPerSecond = 10;
 const causeMs = 20_000;
 const recoveryMs = 15_000;
-const measuredMs = 5_000;
+/** Heartbeats come in step, so any other window would hold one round more or less by chance. */
+const measuredMs = 10 * limits.heartbeatStepMs;
 
 export function drawOverload(seed: number, nodes?: number): OverloadOptions {
   const prng = prngFor(seed, "overload");
