@@ -323,7 +323,7 @@ test("decryption is rate-limited for unknown boots, but not for known ones", () 
   // From ever other hosts: one from which a seal did not hold has next to nothing of it.
   let hosts = 0;
   const elsewhere = () => `host-${hosts++}:1`;
-  node.lone.nowMs += 100;
+  node.lone.settle();
   for (let index = 0; index < limits.bootTrialsBurst; index++) {
     assert.equal(node.take(forged(index), "multicast", elsewhere()), "bad_seal");
   }
