@@ -25,6 +25,8 @@ export class Sweep {
   readonly #parts: Parts;
   readonly #retention: Retention;
   #dueMs = 0;
+  /** How many deltas had been restored from disk at the last sweep. */
+  #sweptDeltas = 0;
 
   constructor(parts: Parts) {
     this.#parts = parts;
@@ -39,13 +41,19 @@ export class Sweep {
   tick(monotonicMs: number, now: Now): void {
     const { wallMs } = now;
     const { store, restoration, join, peers, gaps, stream } = this.#parts;
+    const mayExpire = !restoration.isOpen && !join.doubtsTime(monotonicMs);
+    // The expired records of a disk would make most ranges differ when the join compares digests.
+    if (mayExpire && restoration.deltas > this.#sweptDeltas) {
+      this.#sweptDeltas = restoration.deltas;
+      this.#dueMs = monotonicMs;
+    }
     if (monotonicMs < this.#dueMs) {
       if (this.#hasMoreToSweep()) store.sweep(wallMs);
       return;
     }
     this.#dueMs = monotonicMs + limits.expirySlotMs - (wallMs % limits.expirySlotMs);
     this.#retention.check(now);
-    if (!restoration.isOpen && !join.doubtsTime(monotonicMs)) store.sweep(wallMs);
+    if (mayExpire) store.sweep(wallMs);
     gaps.sweep(monotonicMs);
     stream.sweep(![...peers.all()].some(mayAskLate), monotonicMs);
   }

@@ -293,3 +293,18 @@ test("after the retention, expired sessions neither displace new ones nor block 
   for (let user = 69; user >= 0; user--) await logIn(user === 0 ? 0 : 100 + user);
   assert.equal(await ask(hosts[0], "DBSIZE"), ":70");
 });
+
+test("a node drops the expired records of its disk before it compares digests", async (t) => {
+  const { cluster, hosts } = site(t);
+  const [restarted, peer] = hosts;
+  for (let user = 0; user < 200; user++)
+    await ask(peer, `SET ${keyOf(user)} ada EX ${user % 2 ? 1 : 3600}`);
+  restarted.flushDisk();
+  cluster.advance(10 * retentionMs);
+  await restarted.stop("leave");
+  cluster.advance(limits.expirySlotMs - (peer.node.now.wallMs % limits.expirySlotMs));
+  restarted.start();
+  const { join } = restarted.node.replica;
+  assert(cluster.advanceUntil(() => join.isComparing || join.phase === "ready", 10_000));
+  assert.equal(storeOf(restarted).recordCount, storeOf(peer).recordCount);
+});
