@@ -101,7 +101,8 @@ for (const nodesMin of [1, 2]) {
     cluster.pass(limits.isolatedDownAfterMs);
     cluster.cut(one, other);
     other.start();
-    cluster.pass(3 * limits.cautionMs);
+    cluster.pass(2 * limits.cautionMs);
+    assert.deepEqual(one.life?.replica.discovery.unmet(), [], "gossip has not told it yet");
     const found = [one, other, one, other].map((node) => cluster.increment(node, "count").value);
     assert.deepEqual(found, [undefined, "1", "2", "3"]);
   });
