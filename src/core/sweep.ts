@@ -25,8 +25,7 @@ export class Sweep {
   readonly #parts: Parts;
   readonly #retention: Retention;
   #dueMs = 0;
-  /** How many deltas had been restored from disk at the last sweep. */
-  #sweptDeltas = 0;
+  #isDiskSwept = false;
 
   constructor(parts: Parts) {
     this.#parts = parts;
@@ -42,10 +41,12 @@ export class Sweep {
     const { wallMs } = now;
     const { store, restoration, join, peers, gaps, stream } = this.#parts;
     const mayExpire = !restoration.isOpen && !join.doubtsTime(monotonicMs);
-    // The expired records of a disk would make most ranges differ when the join compares digests.
-    if (mayExpire && restoration.deltas > this.#sweptDeltas) {
-      this.#sweptDeltas = restoration.deltas;
-      this.#dueMs = monotonicMs;
+    if (mayExpire && restoration.deltas > 0 && !this.#isDiskSwept) {
+      // A journal brings back records that expired before the stop, which would make most digests
+      // differ. Those that expired since then stay for now, because a peer may have renewed them.
+      store.sweep(Math.min(restoration.untilMs, wallMs));
+      if (store.isSweeping) return;
+      this.#isDiskSwept = true;
     }
     if (monotonicMs < this.#dueMs) {
       if (this.#hasMoreToSweep()) store.sweep(wallMs);

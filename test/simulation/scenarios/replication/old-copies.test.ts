@@ -294,17 +294,35 @@ test("after the retention, expired sessions neither displace new ones nor block 
   assert.equal(await ask(hosts[0], "DBSIZE"), ":70");
 });
 
-test("a node drops the expired records of its disk before it compares digests", async (t) => {
+/** Starts a host just after a periodic sweep was due, so that none falls into its join. */
+function startBetweenSweeps(cluster: VirtualCluster, host: SoakHost, { node }: SoakHost): void {
+  cluster.advance(limits.expirySlotMs - (node.now.wallMs % limits.expirySlotMs));
+  host.start();
+}
+
+test("records that expired before a stop do not make digests differ after it", async (t) => {
   const { cluster, hosts } = site(t);
   const [restarted, peer] = hosts;
-  for (let user = 0; user < 200; user++)
-    await ask(peer, `SET ${keyOf(user)} ada EX ${user % 2 ? 1 : 3600}`);
+  const save = (_: unknown, at: number) => ["SETEX", keyOf(at), at % 2 ? "2" : "3600", "ada"];
+  await peer.send(Array.from({ length: 4 * limits.sweptPerTurnMax }, save));
   restarted.flushDisk();
   cluster.advance(10 * retentionMs);
+  await ask(peer, "SET last 1 EX 3600");
   await restarted.stop("leave");
-  cluster.advance(limits.expirySlotMs - (peer.node.now.wallMs % limits.expirySlotMs));
-  restarted.start();
-  const { join } = restarted.node.replica;
-  assert(cluster.advanceUntil(() => join.isComparing || join.phase === "ready", 10_000));
-  assert.equal(storeOf(restarted).recordCount, storeOf(peer).recordCount);
+  startBetweenSweeps(cluster, restarted, peer);
+  assert(cluster.advanceUntil(() => cluster.ready, 10_000));
+  const { digestsReceived } = restarted.node.replica.counters.reconcile;
+  assert(digestsReceived <= 1, `${digestsReceived} digests, though the root's should do`);
+});
+
+test("a session that peers renewed during a stop does not expire at the start", async (t) => {
+  const { cluster, hosts } = site(t);
+  const [restarted, peer] = hosts;
+  await ask(peer, `SET ${key} ada EX 5`);
+  await restarted.stop("kill");
+  await ask(peer, `EXPIRE ${key} 3600`);
+  cluster.advance(retentionMs);
+  startBetweenSweeps(cluster, restarted, peer);
+  assert(cluster.advanceUntil(() => cluster.ready, 10_000));
+  assert.equal(restarted.node.replica.counters.store.expired, 0);
 });
