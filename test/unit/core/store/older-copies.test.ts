@@ -4,6 +4,7 @@ import type { Classifier } from "../../../../src/core/store/eviction/eviction-cl
 import { tombstoneWarnings } from "../../../../src/daemon/health/store-warnings.ts";
 import { classifier } from "../../../../src/local/eviction-classes.ts";
 import { wholeDelta } from "../../../../src/session/record.ts";
+import { briefTermOf } from "../../../../src/session/tombstone.ts";
 import { idOf } from "../../../support/generators/session-id.ts";
 import { virtualRedis } from "../../../support/redis/virtual-redis.ts";
 import { MemoryBacking } from "../../../support/replica/memory-backing.ts";
@@ -78,10 +79,13 @@ test("a shortened key is kept unseen until its old end, and expires once", async
 });
 
 test("a lock that has replaced a lasting value leaves a tombstone that outlasts it", async (t) => {
-  const { run, copy, one } = site(t, `sess:${idOf(1)}_LOCK`);
+  const key = `sess:${idOf(1)}_LOCK`;
+  const { run, copy, one, store } = site(t, key);
   await run("SET k old EX 3600; 5");
   const restore = copy();
   await run("SET k new EX 10; 1; DEL k; 300");
+  // Nodes of 0.6.0 ignore a mark on a tombstone, so its term alone has to be long enough.
+  assert.notEqual(briefTermOf((store.peek(key) ?? assert.fail()).life), 1);
   restore();
   assert.equal(await one("DBSIZE"), ":0");
 });
