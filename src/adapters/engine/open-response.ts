@@ -4,6 +4,9 @@ export interface OpenResponse {
   readonly req?: { readonly upgrade?: boolean };
   readonly socket?: object | null;
   readonly destroyed?: boolean;
+  /** Only HTTP/2 has these two. Its stream may stand in for the response. */
+  readonly stream?: { readonly aborted?: boolean };
+  readonly aborted?: boolean;
   once?(event: "finish" | "close", listener: () => void): unknown;
 }
 

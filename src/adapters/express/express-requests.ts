@@ -3,6 +3,7 @@ import type { Callback } from "../engine/callback.ts";
 /** The parts of a socket, or of a stream of HTTP/2, that are used. */
 export interface Outlet {
   readonly writableCorked: number;
+  readonly aborted?: boolean;
   cork(): void;
   uncork(): void;
   write(): boolean;

@@ -18,6 +18,11 @@ export class OpenLogins {
   }
 
   #unanswered(oldId: string): WeakRef<OpenResponse>[] {
-    return this.#byOldId.peek(oldId)?.filter((each) => each.deref()?.headersSent === false) ?? [];
+    return this.#byOldId.peek(oldId)?.filter((each) => isUnanswered(each.deref())) ?? [];
   }
+}
+
+/** A cancelled stream of HTTP/2 never sends its headers, even when its handler ends. */
+function isUnanswered(response: OpenResponse | undefined): boolean {
+  return response?.headersSent === false && !(response.stream ?? response).aborted;
 }
