@@ -71,6 +71,8 @@ export class SoakHost {
     this.#past = this.node.replica.histories.excerpt(this.node.now.wallMs);
     this.#survivors = this.node.replica.evidence.membersToRecall();
     this.#socket.destroy();
+    // Without this event, the timer that renews the client's lock keeps the stopped node in memory.
+    this.#socket.emit("close");
     await this.#server?.close();
     this.node[how]();
     assert(this.#cluster.advanceUntil(() => !this.node.running, 120_000));
