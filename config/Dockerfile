@@ -24,7 +24,7 @@ RUN npm install --global /opt/sessioncast-*.tgz wasmoon@1.16.0 ioredis@6
 # These are the places for the socket, the key and the sessions. A new volume inherits their owner.
 RUN install --directory --owner=node --group=node --mode=0750 /run/sessioncast && \
     install --directory --owner=node --group=node /etc/sessioncast /var/lib/sessioncast
-# With this, a volume that the sidecar cannot use stops its start.
+# With this, the socket goes into a volume at /run/sessioncast, and errors give advice for containers.
 ENV SIDECAR_IN_IMAGE=1
 # These save memory; sessioncast.service says how.
 ENV NODE_OPTIONS=--max-semi-space-size=2 MALLOC_MMAP_THRESHOLD_=32768 MALLOC_TOP_PAD_=1048576

@@ -19,6 +19,7 @@ import type { InheritedSockets } from "../local/socket/inherited-sockets.ts";
 import { limits as socketLimits } from "../local/socket/limits.ts";
 import type { Drain } from "../local/socket/recent-keys.ts";
 import type { SocketAccess } from "../local/socket/socket-access.ts";
+import { checkDirectory } from "../local/socket/socket-directory.ts";
 import { daemonSocketPath, systemDirectory, systemPath } from "../local/socket/socket-path.ts";
 import type { StartHold } from "../local/start-hold.ts";
 import type { Warning, Warnings } from "./health/warnings.ts";
@@ -97,7 +98,7 @@ async function open(
     service: hold?.around(shared(), localLimits.startHoldNativeMs) ?? shared(),
     opening: options.opening,
     trackedMax,
-    path: socketPathOf(local),
+    path: socketPathOf(local, log),
     access: accessOf(local, "socket"),
   });
   sockets.apps = apps;
@@ -137,9 +138,19 @@ async function open(
 }
 
 /** A volume is mounted for an app to share, which would not find the socket anywhere else. */
-export function socketPathOf({ socket }: Configuration["local"]): string {
+export function socketPathOf(local: Configuration["local"], log?: Log): string {
   const hasVolume = isInImage() && !process.env.XDG_RUNTIME_DIR && isMountPoint(systemDirectory);
-  return socket || (hasVolume ? systemPath : daemonSocketPath());
+  if (local.socket || !hasVolume) return local.socket || daemonSocketPath();
+  try {
+    checkDirectory(systemDirectory, accessOf(local, "socket"));
+    return systemPath;
+  } catch (error) {
+    // Redis clients do not need the volume. Nor does `run`, which gets the path over IPC.
+    const isReachable = local.redisPort || local.redisSocket || process.connected;
+    if (!isReachable || !(error instanceof OperatorError)) throw error;
+    log?.error("volume_unusable", { text: error.message });
+    return daemonSocketPath();
+  }
 }
 
 /** Returns the TCP port with its password, or undefined if there is none. Throws OperatorError. */

@@ -12,10 +12,8 @@ import { HistoryFile } from "../../disk/history-file.ts";
 import { limits } from "../../disk/limits.ts";
 import { MemberFile } from "../../disk/member-file.ts";
 import { type FileReport, lastBlocks, readFiles } from "../../disk/restore.ts";
-import { isInImage } from "../../files/container.ts";
 import { defaultKeyFile } from "../../keys/key-file.ts";
 import type { SocketAccess } from "../../local/socket/socket-access.ts";
-import { checkDirectory } from "../../local/socket/socket-directory.ts";
 import type { SocketPath } from "../../local/socket/socket-file.ts";
 import { holdSocketLock } from "../../local/socket/socket-lock.ts";
 import type { Driver } from "../../net/driver.ts";
@@ -380,15 +378,10 @@ export function makeSessionDisk(
   });
 }
 
-/**
- * Refuses a directory without a key, since sessions are bearer secrets and must be encrypted. The
- * image also refuses one that it cannot use: unlike a server, a container gets no volume later.
- */
+/** Refuses a directory without a key, since sessions are bearer secrets and must be encrypted. */
 export function guardDisk(configuration: Configuration): void {
   const { directory } = configuration.sessions;
-  if (directory === "") return;
-  if (isInImage()) checkDirectory(directory, accessOf(configuration));
-  if (hasKey(configuration.gossip)) return;
+  if (directory === "" || hasKey(configuration.gossip)) return;
   throw new OperatorError(
     "E_DISK_KEY",
     `sessions.directory is ${directory}, and there is no key to seal its files with`,

@@ -30,16 +30,32 @@ function inImage(script: string): string {
   }).stdout;
 }
 
-test("a volume that root owns stops the start, with a remedy for containers", { skip }, () => {
+const socketVolume = "mount --bind /run/data /run/sessioncast";
+
+test("an unusable volume stops the start if apps have no other way in", { skip }, () => {
+  assert.match(inImage(`${socketVolume}; sessioncast start || echo ended`), /fsGroup.*^ended$/ms);
+});
+
+test("apps that do not need an unusable volume are served, and the log says so", { skip }, () => {
+  const untilReady = "sessioncast start & until sessioncast health --ready; do kill -0 $!; done";
   for (const step of [
-    "mount --bind /run/data /run/sessioncast",
-    'export SESSIONCAST_SESSIONS_DIRECTORY=/run/data SESSIONCAST_GOSSIP_KEY="$KEY"',
+    "sessioncast run -- true",
+    `export SESSIONCAST_LOCAL_REDIS_SOCKET=/run/tmp/redis/socket; ${untilReady}`,
+    `export SESSIONCAST_LOCAL_REDIS_PORT=6379 SESSIONCAST_LOCAL_REDIS_PASSWORD=a-long-enough-password
+      ${untilReady}`,
   ]) {
     assert.match(
-      inImage(`${step}; sessioncast run -- true`),
-      /EACCES.*fsGroup.*app was not started/s,
+      inImage(`${socketVolume}; ${step}; echo served`),
+      /volume_unusable.*fsGroup.*^served$/ms,
     );
   }
+});
+
+test("with an unusable disk the app runs, and doctor fails with a remedy", { skip }, () => {
+  const output =
+    inImage(`export SESSIONCAST_SESSIONS_DIRECTORY=/run/data SESSIONCAST_GOSSIP_KEY="$KEY"
+    sessioncast run -- sh -c 'while /run/node bin/sessioncast.js doctor --json; do :; done' 2>/dev/null`);
+  assert.match(output, /disk_failing.*EACCES.*fsGroup/s);
 });
 
 test("run keeps sessions in an allowed open volume, and the key from its app", { skip }, () => {
