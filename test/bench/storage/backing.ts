@@ -197,7 +197,7 @@ async function grow(site: Site, first: number, size: number, print: Print) {
   return { size, loginsPerSecond, residentMiB: median(resident) };
 }
 
-/** One read at a time, of sessions that were evicted long ago, in turns with plain GETs. */
+/** One read at a time, of sessions that no sidecar holds, in turns with plain GETs. */
 async function timeMisses(
   site: Site,
   redis: Redis,
@@ -205,10 +205,14 @@ async function timeMisses(
   options: BackingOptions,
   print: Print,
 ) {
-  const client = await (site.nodes[0] as SidecarProcess).client();
+  const node = site.nodes[0] as SidecarProcess;
+  const client = await node.client();
+  const missCount = async () => (await node.stats()).backing?.misses ?? 0;
+  const missesBefore = await missCount();
   await redis.set("direct", cart);
   const count = Math.min(1_000, size / 100);
-  let next = Math.floor(size / 2) - options.pairs * count;
+  // The sessions just before the last logins were put into the engine, and have hardly been read.
+  let next = Math.max(0, size - options.logins - options.pairs * count);
   const timed = async (run: () => Promise<unknown>) => {
     const times: number[] = [];
     for (let left = count; left > 0; left--) {
@@ -223,6 +227,7 @@ async function timeMisses(
     misses.push(await timed(() => check(client, next++)));
     gets.push(await timed(() => redis.get("direct")));
   }
+  print(`${(await missCount()) - missesBefore} of ${options.pairs * count} reads missed memory`);
   const ratios = misses.map((micros, at) => micros / (gets[at] as number));
   print(
     `a miss takes ${withSpread(misses)} µs, a GET ${withSpread(gets)} µs: ${withSpread(ratios, 1)} times`,
