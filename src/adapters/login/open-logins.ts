@@ -22,7 +22,8 @@ export class OpenLogins {
   }
 }
 
-/** A cancelled stream of HTTP/2 never sends its headers, even when its handler ends. */
+/** A cancelled response may never send its headers, even when its handler ends. */
 function isUnanswered(response: OpenResponse | undefined): boolean {
-  return response?.headersSent === false && !(response.stream ?? response).aborted;
+  if (response?.headersSent !== false) return false;
+  return !response.destroyed && !(response.stream ?? response).aborted;
 }

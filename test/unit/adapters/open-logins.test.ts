@@ -1,5 +1,6 @@
 import assert from "node:assert/strict";
 import { once } from "node:events";
+import http from "node:http";
 import { connect, constants, createServer } from "node:http2";
 import type { AddressInfo } from "node:net";
 import { test } from "node:test";
@@ -17,5 +18,17 @@ test("a login that is cancelled over HTTP/2 is no longer open", async (t) => {
   request.close(constants.NGHTTP2_CANCEL);
   await once(response, "close");
   response.end();
+  assert.equal(logins.has("old"), false);
+});
+
+test("a login whose HTTP/1.1 connection is lost is no longer open", async (t) => {
+  const server = http.createServer().listen(0, "127.0.0.1");
+  await once(server, "listening");
+  t.after(() => server.close());
+  const request = http.get(`http://127.0.0.1:${(server.address() as AddressInfo).port}`);
+  const [[, response], logins] = [await once(server, "request"), new OpenLogins()];
+  logins.add("old", response);
+  assert.equal(logins.has("old"), true);
+  await Promise.all([once(request.destroy(), "error"), once(response, "close")]);
   assert.equal(logins.has("old"), false);
 });
