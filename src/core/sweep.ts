@@ -25,7 +25,9 @@ export class Sweep {
   readonly #parts: Parts;
   readonly #retention: Retention;
   #dueMs = 0;
-  #isDiskSwept = false;
+  #hasSeenDisk = false;
+  /** The sweep under way leaves the records that expire after this time. */
+  #untilMs = Number.POSITIVE_INFINITY;
 
   constructor(parts: Parts) {
     this.#parts = parts;
@@ -41,20 +43,23 @@ export class Sweep {
     const { wallMs } = now;
     const { store, restoration, join, peers, gaps, stream } = this.#parts;
     const mayExpire = !restoration.isOpen && !join.doubtsTime(monotonicMs);
-    if (mayExpire && restoration.deltas > 0 && !this.#isDiskSwept) {
+    const isDiskNew = mayExpire && restoration.deltas > 0 && !this.#hasSeenDisk;
+    if (isDiskNew) {
       // A journal brings back records that expired before the stop, which would make most digests
-      // differ. Those that expired since then stay for now, because a peer may have renewed them.
-      store.sweep(Math.min(restoration.untilMs, wallMs));
-      if (store.isSweeping) return;
-      this.#isDiskSwept = true;
+      // differ. Those that expired since then wait for the next slot: a peer may have renewed them.
+      this.#untilMs = restoration.untilMs;
+      this.#hasSeenDisk = true;
     }
     if (monotonicMs < this.#dueMs) {
-      if (this.#hasMoreToSweep()) store.sweep(wallMs);
+      if (isDiskNew || this.#hasMoreToSweep()) store.sweep(wallMs, Math.min(this.#untilMs, wallMs));
       return;
     }
     this.#dueMs = monotonicMs + limits.expirySlotMs - (wallMs % limits.expirySlotMs);
     this.#retention.check(now);
-    if (mayExpire) store.sweep(wallMs);
+    if (mayExpire) {
+      this.#untilMs = Number.POSITIVE_INFINITY;
+      store.sweep(wallMs);
+    }
     gaps.sweep(monotonicMs);
     stream.sweep(![...peers.all()].some(mayAskLate), monotonicMs);
   }

@@ -521,11 +521,11 @@ export class Store {
     this.#observer?.(delta.id, isUse(delta) ? "touched" : "changed");
   }
 
-  /** Removes one batch of expired records. Call it again while `isSweeping`. */
-  sweep(wallMs: number): void {
+  /** Removes one batch of the records that expired by `untilMs`. Repeat it while `isSweeping`. */
+  sweep(wallMs: number, untilMs = wallMs): void {
     this.#wallMs = wallMs;
-    this.stubs.sweep(currentSlot(wallMs));
-    for (const record of this.#expiryQueue.past(wallMs)) this.#forget(record, wallMs);
+    this.stubs.sweep(currentSlot(untilMs));
+    for (const record of this.#expiryQueue.past(wallMs, untilMs)) this.#forget(record, untilMs);
     this.#capacity.enforceLimits();
     this.records.compact();
   }

@@ -367,8 +367,8 @@ const lifetimes: readonly PlantedBug[] = [
   {
     name: "tombstones go when they were idle for seconds",
     file: "core/store/store.js",
-    find: "this.stubs.sweep(currentSlot(wallMs));",
-    replace: `this.stubs.sweep(currentSlot(wallMs));
+    find: "this.stubs.sweep(currentSlot(untilMs));",
+    replace: `this.stubs.sweep(currentSlot(untilMs));
         this.idle ??= new Map();
         for (const record of this.records.all()) {
             const { id, life, newest } = record;
@@ -399,7 +399,7 @@ const lifetimes: readonly PlantedBug[] = [
   {
     name: "nothing is ever forgotten",
     file: "core/store/expiry/expiry-queue.js",
-    find: "if (isPast(atMs, wallMs))",
+    find: "if (isPast(atMs, untilMs))",
     replace: "if (false)",
     why: "memory fills with sessions that ended",
   },

@@ -59,19 +59,19 @@ export class ExpiryQueue {
     this.#wheel.remove(row);
   }
 
-  /** Returns one batch of expired records. `behind` tells whether more remain. */
-  past(wallMs: number): StoredRecord[] {
+  /** Returns one batch of the records that expired by `untilMs`. `behind` tells whether more remain. */
+  past(wallMs: number, untilMs: number): StoredRecord[] {
     const { sweptPerTurnMax } = limits;
     const past: StoredRecord[] = [];
-    for (const row of this.#wheel.due(wallMs, sweptPerTurnMax)) {
+    for (const row of this.#wheel.due(wallMs, sweptPerTurnMax, untilMs)) {
       const record = this.#records.read(row);
       const atMs = this.dueAtMs(record);
-      if (isPast(atMs, wallMs)) past.push(record);
-      else this.schedule(row, atMs, wallMs);
+      if (isPast(atMs, untilMs)) past.push(record);
+      else this.schedule(row, atMs, untilMs);
     }
     const isForgotten = (time: number, term: number) =>
-      isPast(tombstoneEndMs(time, term, this.retentionMs), wallMs);
-    const isMarkOver = (time: number) => isPast(stampWallMs(time), wallMs);
+      isPast(tombstoneEndMs(time, term, this.retentionMs), untilMs);
+    const isMarkOver = (time: number) => isPast(stampWallMs(time), untilMs);
     const left = sweptPerTurnMax - past.length;
     for (const record of this.#records.tombstones.past(isForgotten, isMarkOver, left)) {
       past.push(this.#records.current(record));

@@ -55,9 +55,13 @@ export class ExpiryWheel {
     rows.set(row, Field.slot, 0);
   }
 
-  /** Removes and returns up to `countMax` sessions of due slots. Some may have been renewed. */
-  due(wallMs: number, countMax: number): number[] {
-    this.#advanceTo(currentSlot(wallMs));
+  /**
+   * Removes and returns up to `countMax` sessions that were due by `untilMs`. Some may have been
+   * renewed. `wallMs` must be the present, since an earlier time means that the clock was set back.
+   */
+  due(wallMs: number, countMax: number, untilMs = wallMs): number[] {
+    this.#advanceTo(currentSlot(untilMs), currentSlot(wallMs) < this.#latest);
+    this.#latest = currentSlot(wallMs);
     const found: number[] = [];
     for (const first of this.#dueSlots.values()) {
       for (let row = first; row > 0; ) {
@@ -87,9 +91,9 @@ export class ExpiryWheel {
   }
 
   /** Moves due slots to `#dueSlots`, so that a session rescheduled into one is not taken twice. */
-  #advanceTo(now: number): void {
+  #advanceTo(now: number, isSetBack: boolean): void {
     let earliest = Number.POSITIVE_INFINITY;
-    for (const slot of this.#findDueSlots(now)) {
+    for (const slot of this.#findDueSlots(now, isSetBack)) {
       const first = this.#slots.get(slot);
       if (first === undefined) continue;
       if (this.#dueSlots.has(slot)) {
@@ -100,7 +104,6 @@ export class ExpiryWheel {
       this.#dueSlots.set(slot, first);
     }
     this.#swept = now;
-    this.#latest = now;
     this.#earliest = earliest;
     this.#isDueAgain = earliest <= now;
   }
@@ -109,8 +112,8 @@ export class ExpiryWheel {
    * Lists the due slots, by counting from the last sweep, or by a scan after a jump ahead. If the
    * clock was set back, all are due, since the wrong clock scheduled sessions too far ahead.
    */
-  #findDueSlots(now: number): number[] {
-    if (now < this.#latest) return [...this.#slots.keys()];
+  #findDueSlots(now: number, isSetBack: boolean): number[] {
+    if (isSetBack) return [...this.#slots.keys()];
     // `#earliest` precedes the last sweep if the clock went back briefly between two sweeps.
     const first = Math.min(this.#swept + 1, this.#earliest);
     if (now - first >= this.#slots.size) {

@@ -1,6 +1,8 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { Tag } from "../../../../src/protocol/frames.ts";
+import { stampTimeOf } from "../../../../src/session/stamp.ts";
+import { deltaCodec } from "../../../../src/wire/delta-codec.ts";
 import { limits } from "../../../support/limits.ts";
 import { LoneReplica, peerHeartbeat } from "../../../support/replica/lone-replica.ts";
 
@@ -71,3 +73,40 @@ test("a node compares no digests while it sweeps, since peers may be further alo
   lone.tick();
   assert.equal(reconcile.rounds, 1);
 });
+
+/** Restores `count` sessions each that expired before the stop, expired since, and still live. */
+function withDisk(): LoneReplica {
+  const lone = new LoneReplica();
+  const { restoration } = lone.replica;
+  const spanMs = count * expirySlotMs;
+  const createdMs = lone.now.wallMs - 2 * spanMs;
+  const stamp = { time: stampTimeOf(createdMs), tag: 1 };
+  const packer = deltaCodec.packer();
+  restoration.begin();
+  lone.settle();
+  for (let slot = 1; slot <= 3 * count; slot++) {
+    const life = { stamp, alive: true, absoluteDeadlineMs: createdMs + slot * expirySlotMs };
+    const delta = { id: `s${slot}`, life, floor: stamp, attributes: [], expiry: undefined };
+    packer.add(delta, Number.POSITIVE_INFINITY);
+    assert(restoration.take(packer.take(), createdMs + (slot > count ? spanMs : 0), lone.now));
+  }
+  restoration.end();
+  return lone;
+}
+
+for (const [node, turnMs, expiredMin] of [
+  ["a fast node", 0, count],
+  ["a node that is short of CPU", expirySlotMs, 2 * count],
+] as const) {
+  test(`${node} finishes the sweep of its disk while writes arrive`, () => {
+    const lone = withDisk();
+    const { store, sessions, counters } = lone.replica;
+    for (let turn = 0; turn < expiredMin / sweptPerTurnMax; turn++) {
+      sessions.create(`new${turn}`, [], unlimited, lone.now);
+      lone.tick();
+      lone.nowMs += turnMs;
+    }
+    assert.equal(store.isSweeping, false);
+    assert(counters.store.expired >= expiredMin, `only ${counters.store.expired} have expired`);
+  });
+}
