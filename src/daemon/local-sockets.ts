@@ -19,7 +19,6 @@ import type { InheritedSockets } from "../local/socket/inherited-sockets.ts";
 import { limits as socketLimits } from "../local/socket/limits.ts";
 import type { Drain } from "../local/socket/recent-keys.ts";
 import type { SocketAccess } from "../local/socket/socket-access.ts";
-import { checkDirectory } from "../local/socket/socket-directory.ts";
 import { daemonSocketPath, systemDirectory, systemPath } from "../local/socket/socket-path.ts";
 import type { StartHold } from "../local/start-hold.ts";
 import type { Warning, Warnings } from "./health/warnings.ts";
@@ -140,17 +139,13 @@ async function open(
 /** A volume is mounted for an app to share, which would not find the socket anywhere else. */
 export function socketPathOf(local: Configuration["local"], log?: Log): string {
   const hasVolume = isInImage() && !process.env.XDG_RUNTIME_DIR && isMountPoint(systemDirectory);
-  if (local.socket || !hasVolume) return local.socket || daemonSocketPath();
-  try {
-    checkDirectory(systemDirectory, accessOf(local, "socket"));
-    return systemPath;
-  } catch (error) {
-    // Redis clients do not need the volume. Nor does `run`, which gets the path over IPC.
-    const isReachable = local.redisPort || local.redisSocket || process.connected;
-    if (!isReachable || !(error instanceof OperatorError)) throw error;
-    log?.error("volume_unusable", { text: error.message });
-    return daemonSocketPath();
-  }
+  const path = local.socket || daemonSocketPath();
+  if (local.socket || !hasVolume || path === systemPath) return path;
+  // Redis clients do not need this socket, and `run` gets its path over IPC.
+  if (!local.redisPort && !local.redisSocket && !process.connected) return systemPath;
+  const text = `Node apps in other containers cannot reach ${path}: if they need to, set local.socket to ${systemPath}`;
+  log?.warn("socket_outside_volume", { text });
+  return path;
 }
 
 /** Returns the TCP port with its password, or undefined if there is none. Throws OperatorError. */

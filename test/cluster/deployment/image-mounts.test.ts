@@ -46,9 +46,14 @@ test("apps that do not need an unusable volume are served, and the log says so",
   ]) {
     assert.match(
       inImage(`${socketVolume}; ${step}; echo served`),
-      /volume_unusable.*fsGroup.*^served$/ms,
+      /socket_outside_volume.*local\.socket.*^served$/ms,
     );
   }
+});
+
+test("sidecars that do not need a shared volume do not compete for it", { skip }, () => {
+  const output = inImage(`chmod 1777 /run/data; ${socketVolume}; sessioncast run -- env`);
+  assert.match(output, /^SESSIONCAST_SOCKET=\/run\/tmp\//m);
 });
 
 test("with an unusable disk the app runs, and doctor fails with a remedy", { skip }, () => {
