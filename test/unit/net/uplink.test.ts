@@ -8,6 +8,7 @@ import type { Interfaces } from "../../../src/net/interface-choice.ts";
 import { followInterface } from "../../../src/net/interface-choice.ts";
 import { Uplink } from "../../../src/net/uplink.ts";
 import { limits } from "../../support/limits.ts";
+import { freeUdpPort } from "../../support/processes/free-port.ts";
 
 function on(address: string): Interfaces {
   const info: NetworkInterfaceInfo = {
@@ -60,9 +61,6 @@ class Host {
   }
 }
 
-/** Test files run at the same time, each in a process of its own. */
-const portOf = (offset: number) => 10_000 + (process.pid % 1_000) * 10 + offset;
-
 async function canBind(address: string): Promise<boolean> {
   const socket = createSocket("udp4").bind(0, address);
   const isBound = await once(socket, "listening").then(Boolean, () => false);
@@ -72,7 +70,7 @@ async function canBind(address: string): Promise<boolean> {
 
 test("the sockets are rebound only when the address changes", async (t) => {
   if (!(await canBind("127.0.0.2"))) return t.skip("loopback has one address only, as on macOS");
-  const host = new Host(portOf(0));
+  const host = new Host(await freeUdpPort());
   const uplink = await host.open(t);
   await host.look(uplink);
   assert.deepEqual(host.moved, []);
@@ -84,7 +82,7 @@ test("the sockets are rebound only when the address changes", async (t) => {
 });
 
 test("an address that works is not given up for one that cannot be bound", async (t) => {
-  const host = new Host(portOf(8));
+  const host = new Host(await freeUdpPort());
   const uplink = await host.open(t);
   host.interfaces = on("203.0.113.1");
   await host.look(uplink);
@@ -92,7 +90,7 @@ test("an address that works is not given up for one that cannot be bound", async
 });
 
 test("without an interface nothing is sent, and the reason is known meanwhile", async (t) => {
-  const host = new Host(portOf(2));
+  const host = new Host(await freeUdpPort());
   const uplink = await host.open(t);
   host.interfaces = {};
   await host.look(uplink);
@@ -108,7 +106,7 @@ test("without an interface nothing is sent, and the reason is known meanwhile", 
 });
 
 test("a failure to list the interfaces changes nothing", async (t) => {
-  const host = new Host(portOf(4));
+  const host = new Host(await freeUdpPort());
   const uplink = await host.open(t);
   Object.defineProperty(host, "interfaces", {
     get: () => {
@@ -120,7 +118,7 @@ test("a failure to list the interfaces changes nothing", async (t) => {
 });
 
 test("a node that nobody reaches takes the port of the group once it is free", async (t) => {
-  const host = new Host(portOf(6));
+  const host = new Host(await freeUdpPort());
   const other = createSocket("udp4").bind(host.port, "127.0.0.1");
   await once(other, "listening");
   const uplink = await host.open(t);
