@@ -2,11 +2,14 @@ import { assert } from "../base/assert.ts";
 import type { Native } from "../base/native-text.ts";
 
 /** Up to this many bytes, a loop copies faster than a native call. */
-const loopCopyBytesMax = 64;
+const loopCopyBytesMax = 24;
 /** The number of values that four bytes of a varint can have. */
 const halfVarintRange = 2 ** 28;
 
-/** Copies between two buffers. A short copy allocates no view. */
+/** It works on any Uint8Array, and unlike `set` it needs no view of the source. */
+const { copy } = Buffer.prototype as Buffer;
+
+/** Copies between two buffers. */
 export function copyBytes(
   source: Uint8Array,
   start: number,
@@ -15,9 +18,8 @@ export function copyBytes(
   at: number,
 ): void {
   const length = end - start;
-  if (length > loopCopyBytesMax) {
-    target.set(new Uint8Array(source.buffer, source.byteOffset + start, length), at);
-  } else
+  if (length > loopCopyBytesMax) copy.call(source, target, at, start, end);
+  else
     for (let index = 0; index < length; index++)
       target[at + index] = source[start + index] as number;
 }
@@ -25,7 +27,7 @@ export function copyBytes(
 /** Copies a binary string into a Buffer, one byte per character. */
 export function copyText(text: string, target: Uint8Array, at: number): void {
   const { length } = text;
-  if (length > loopCopyBytesMax / 2) (target as Native<Buffer>).latin1Write(text, at, length);
+  if (length > loopCopyBytesMax) (target as Native<Buffer>).latin1Write(text, at, length);
   else for (let index = 0; index < length; index++) target[at + index] = text.charCodeAt(index);
 }
 
@@ -58,7 +60,14 @@ export class ByteWriter {
 
   u32(value: number): void {
     this.#reserve(4);
-    this.position = this.#buffer.writeUInt32BE(value, this.position);
+    assert(value >>> 0 === value, "a u32 is in range");
+    const buffer = this.#buffer;
+    const at = this.position;
+    buffer[at] = value >>> 24;
+    buffer[at + 1] = value >>> 16;
+    buffer[at + 2] = value >>> 8;
+    buffer[at + 3] = value;
+    this.position = at + 4;
   }
 
   u48(value: number): void {
@@ -76,32 +85,33 @@ export class ByteWriter {
   varint(value: number): void {
     assert(value >= 0 && value <= Number.MAX_SAFE_INTEGER, "a varint is a safe natural number");
     this.#reserve(8);
-    let rest = value;
+    const buffer = this.#buffer;
+    let at = this.position;
+    let rest = value | 0;
     if (value >= halfVarintRange) {
       // A long varint is written in two halves, because 32-bit arithmetic is faster.
-      const low = value & (halfVarintRange - 1);
-      rest = Math.floor(value / halfVarintRange);
-      for (let shift = 0; shift < 28; shift += 7) {
-        this.#buffer[this.position++] = ((low >>> shift) & 127) | 128;
-      }
+      for (let shift = 0; shift < 28; shift += 7) buffer[at++] = (rest >>> shift) | 128;
+      rest = (value / halfVarintRange) | 0;
     }
-    for (; rest >= 128; rest >>>= 7) this.#buffer[this.position++] = (rest & 127) | 128;
-    this.#buffer[this.position++] = rest;
+    for (; rest >= 128; rest >>>= 7) buffer[at++] = rest | 128;
+    buffer[at] = rest;
+    this.position = at + 1;
   }
 
   /** UTF-8 of at most 255 bytes, after a byte with the length. */
   text(value: string): void {
     this.#reserve(1 + value.length * 3);
     const start = this.position + 1;
-    // Ids and names are short and nearly always ASCII, where this loop beats a native call.
+    // Names are short and nearly always ASCII, where this loop beats a native call.
     const buffer = this.#buffer;
     let index = 0;
-    for (; index < value.length; index++) {
+    const looped = value.length > loopCopyBytesMax ? 0 : value.length;
+    for (; index < looped; index++) {
       const unit = value.charCodeAt(index);
       if (unit >= 128) break;
       buffer[start + index] = unit;
     }
-    const bytes = index === value.length ? index : buffer.write(value, start, "utf8");
+    const bytes = index === value.length ? index : buffer.utf8Write(value, start, value.length * 3);
     assert(bytes <= 255, "text has at most 255 bytes");
     buffer[start - 1] = bytes;
     this.position = start + bytes;

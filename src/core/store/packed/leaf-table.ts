@@ -105,7 +105,10 @@ export class LeafTable {
     const heads = this.#shards[shard] as Uint32Array;
     // Doubling the buckets takes one more bit of the hash, so growth ends when all are used.
     if (shiftOf(heads) === 0) return heads;
-    const grown = new Uint32Array(heads === noHeads ? leavesPerShard : heads.length * 2);
+    // A snapshot or a join fills the shards in turn, and each gets about as many items as the last.
+    const expected = Math.max(leavesPerShard, this.#counts[Math.max(0, shard - 1)] as number);
+    const length = heads === noHeads ? 2 ** Math.ceil(Math.log2(expected)) : heads.length * 2;
+    const grown = new Uint32Array(length);
     this.#shards[shard] = grown;
     for (const head of heads) {
       for (let item = head; item > 0; ) {

@@ -1,5 +1,3 @@
-import { compareBytes } from "./packed-id.ts";
-
 /** A block that would have more rows is split in two. */
 const rowsMax = 512;
 /** A block's array grows by this many rows. */
@@ -108,7 +106,8 @@ export class OrderedRows {
     while (high - low > 1) {
       const middle = (low + high) >>> 1;
       const order = (this.#fenceKeys[middle] as number) - key;
-      const isAfter = order === 0 ? compareTexts(this.#at(middle).fence, text) > 0 : order > 0;
+      const isAfter =
+        order === 0 ? compareTexts(this.#at(middle).fence, text, prefixBytes) > 0 : order > 0;
       if (isAfter) high = middle;
       else low = middle;
     }
@@ -158,7 +157,9 @@ export class OrderedRows {
       const middle = (low + high) >>> 1;
       const order = (cells[middle * 2 + 1] as number) - key;
       const isBefore =
-        order === 0 ? compareTexts(this.#textOf(cells[middle * 2] as number), text) < 0 : order < 0;
+        order === 0
+          ? compareTexts(this.#textOf(cells[middle * 2] as number), text, shared) < 0
+          : order < 0;
       if (isBefore) low = middle + 1;
       else high = middle;
     }
@@ -232,8 +233,14 @@ function keyOf(text: Uint8Array, at: number): number {
   return key ^ (1 << 31);
 }
 
-function compareTexts(text: Uint8Array, other: Uint8Array): number {
-  return compareBytes(text, 0, text.length, other);
+/** Compares two texts that have the same first `shared` bytes. */
+function compareTexts(text: Uint8Array, other: Uint8Array, shared: number): number {
+  const shorter = Math.min(text.length, other.length);
+  for (let index = shared; index < shorter; index++) {
+    const difference = (text[index] as number) - (other[index] as number);
+    if (difference !== 0) return difference;
+  }
+  return text.length - other.length;
 }
 
 /** Compares the first `bytes` bytes of a fence and a text, which may be shorter. */

@@ -11,12 +11,19 @@ export function isPackedId(
   const length = bytes[at] as number;
   // A string has at least as many UTF-8 bytes as UTF-16 units.
   if (length < id.length) return false;
-  for (let index = 0; index < id.length; index++) {
+  if (length > id.length) return !isAscii(id) && comparePackedId(bytes, at, utf8(id)) === 0;
+  // Both are ASCII, or they differ. Ids share their prefix, so they differ sooner from the end.
+  for (let index = length - 1; index >= 0; index--) {
     const unit = id.charCodeAt(index);
-    if (unit >= 128) return comparePackedId(bytes, at, utf8(id)) === 0;
-    if (unit !== bytes[at + 1 + index]) return false;
+    if (unit >= 128 || unit !== bytes[at + 1 + index]) return false;
   }
-  return length === id.length;
+  return true;
+}
+
+function isAscii(text: string): boolean {
+  let bits = 0;
+  for (let index = 0; index < text.length; index++) bits |= text.charCodeAt(index);
+  return bits < 128;
 }
 
 /** Orders a packed id and a UTF-8 id bytewise. */
