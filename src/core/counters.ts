@@ -229,6 +229,8 @@ export class Counters {
     /** Reads that told peers that a session's user has returned. */
     returnsTold: 0,
     expired: 0,
+    /** Expiries that were never announced, since memory ran out before peers had confirmed them. */
+    expiriesUnannounced: 0,
     /** Tombstones of logouts that were dropped early, and those of locks and cache keys. */
     tombstonesDropped: 0,
     minorTombstonesDropped: 0,

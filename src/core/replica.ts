@@ -60,6 +60,7 @@ export class Replica {
   readonly fetcher: Parts["fetcher"];
   readonly leases: Parts["leases"];
   readonly reads: Parts["reads"];
+  readonly announcer: Parts["announcer"];
   readonly peers: Parts["membership"]["peers"];
   readonly discovery: Parts["membership"]["discovery"];
   readonly roster: Parts["membership"]["roster"];
@@ -104,6 +105,7 @@ export class Replica {
     this.fetcher = parts.fetcher;
     this.leases = parts.leases;
     this.reads = parts.reads;
+    this.announcer = parts.announcer;
     this.peers = parts.membership.peers;
     this.discovery = parts.membership.discovery;
     this.roster = parts.membership.roster;
@@ -131,6 +133,7 @@ export class Replica {
       parts.freshness,
       parts.barrier,
       parts.leases,
+      parts.announcer,
       parts.reads,
       parts.messages,
       parts.fetcher,

@@ -25,46 +25,35 @@ export class Sweep {
   readonly #parts: Parts;
   readonly #retention: Retention;
   #dueMs = 0;
-  #hasSeenDisk = false;
-  /** The sweep under way leaves the records that expire after this time. */
-  #untilMs = Number.POSITIVE_INFINITY;
+  /** A sweep waits while the disk is read or the time is in doubt, and then runs at once. */
+  #state: "done" | "waiting" | "running" = "done";
 
   constructor(parts: Parts) {
     this.#parts = parts;
     this.#retention = new Retention(parts.store, parts.peers, parts.olderCopies);
   }
 
-  /** The sweep is due immediately while the store has more expired records to remove. */
   get dueMs(): number {
-    return this.#hasMoreToSweep() ? Number.NEGATIVE_INFINITY : this.#dueMs;
+    return this.#state === "running" ? Number.NEGATIVE_INFINITY : this.#dueMs;
   }
 
   tick(monotonicMs: number, now: Now): void {
     const { wallMs } = now;
     const { store, restoration, join, peers, gaps, stream } = this.#parts;
-    const mayExpire = !restoration.isOpen && !join.doubtsTime(monotonicMs);
-    const isDiskNew = mayExpire && restoration.deltas > 0 && !this.#hasSeenDisk;
-    if (isDiskNew) {
-      // A journal brings back records that expired before the stop, which would make most digests
-      // differ. Those that expired since then wait for the next slot: a peer may have renewed them.
-      this.#untilMs = restoration.untilMs;
-      this.#hasSeenDisk = true;
+    const isDue = monotonicMs >= this.#dueMs;
+    if (isDue) {
+      this.#dueMs = monotonicMs + limits.expirySlotMs - (wallMs % limits.expirySlotMs);
+      this.#retention.check(now);
+      gaps.sweep(monotonicMs);
+      stream.sweep(![...peers.all()].some(mayAskLate), monotonicMs);
     }
-    if (monotonicMs < this.#dueMs) {
-      if (isDiskNew || this.#hasMoreToSweep()) store.sweep(wallMs, Math.min(this.#untilMs, wallMs));
-      return;
-    }
-    this.#dueMs = monotonicMs + limits.expirySlotMs - (wallMs % limits.expirySlotMs);
-    this.#retention.check(now);
-    if (mayExpire) {
-      this.#untilMs = Number.POSITIVE_INFINITY;
+    if (restoration.isOpen || join.doubtsTime(monotonicMs)) {
+      this.#state = "waiting";
+      restoration.makeRoom(wallMs);
+    } else if (isDue || this.#state !== "done" || store.isSweeping) {
       store.sweep(wallMs);
+      this.#state = store.isSweeping ? "running" : "done";
+      restoration.swept(wallMs);
     }
-    gaps.sweep(monotonicMs);
-    stream.sweep(![...peers.all()].some(mayAskLate), monotonicMs);
-  }
-
-  #hasMoreToSweep(): boolean {
-    return this.#parts.store.isSweeping && !this.#parts.restoration.isOpen;
   }
 }

@@ -7,6 +7,7 @@ import type { BootId, Heartbeat, Phase } from "../protocol/frames.ts";
 import { limits as protocolLimits } from "../protocol/limits.ts";
 import { HybridClock } from "../session/hybrid-clock.ts";
 import { tagOf } from "../session/stamp.ts";
+import { Announcer } from "./announcer.ts";
 import { Backing } from "./backing/backing.ts";
 import type { BackingStore } from "./backing/backing-store.ts";
 import { type BackingSeam, noBacking } from "./backing/seam.ts";
@@ -402,6 +403,8 @@ export function wireParts(
     fetcher,
     loader: backing,
   });
+  const announcing = { store, restoration, join, evidence, reads, counters };
+  const announcer = new Announcer(announcing, codec, options.hashKey);
   const dispatch: Dispatch = new Dispatch({
     ...common,
     slowPeers,
@@ -444,6 +447,7 @@ export function wireParts(
     fetcher,
     leases,
     reads,
+    announcer,
     budget,
     clock,
     group,

@@ -1,5 +1,6 @@
 import { backOffMs } from "../base/back-off.ts";
 import type { Now } from "../base/now.ts";
+import { isPast } from "../core/store/expiry/expiry-wheel.ts";
 import type { Store } from "../core/store/store.ts";
 import type { Block } from "../protocol/delta-codec.ts";
 import type { SessionDelta } from "../session/record.ts";
@@ -79,6 +80,8 @@ export class DiskLog {
   #retryAtMs = Number.NEGATIVE_INFINITY;
   #retries = 0;
   #keepAliveDueMs = Number.POSITIVE_INFINITY;
+  /** The time in the journal's last block. */
+  #journalWallMs = 0;
   #nowMs = 0;
 
   constructor(options: DiskLogOptions) {
@@ -97,6 +100,12 @@ export class DiskLog {
     this.#options.store.journal.attach(this.#onChange);
     this.#options.store.journal.backdate = (sinceMs) => {
       this.notePending(sinceMs);
+      this.#options.wake();
+    };
+    this.#options.store.journal.announced = (expiredMs) => {
+      const isDue = this.#keepAliveDueMs === Number.NEGATIVE_INFINITY;
+      if (!this.#isJournaling || isDue || isPast(expiredMs, this.#journalWallMs)) return;
+      this.#keepAliveDueMs = Number.NEGATIVE_INFINITY;
       this.#options.wake();
     };
   }
@@ -231,6 +240,7 @@ export class DiskLog {
     const { file, sealer } = this.#journal;
     const contents = hasPending ? this.#pending.take(limits.diskBlocksPerWrite) : [emptyContent];
     const bytes = Buffer.concat(contents.map((content) => sealer.seal(content, wallMs)));
+    this.#journalWallMs = wallMs;
     this.#writingSinceMs = this.#pendingSinceMs;
     if (this.#pending.bytes === 0) this.#pendingSinceMs = Number.POSITIVE_INFINITY;
     this.#isFlushing &&= this.#pending.bytes > 0;

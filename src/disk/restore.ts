@@ -5,6 +5,7 @@ import type { BlockOpener } from "./block-seal.ts";
 import type { Directory } from "./directory.ts";
 import { inReadingOrder } from "./file-names.ts";
 import { limits } from "./limits.ts";
+import { type FileToRead, restoreOrder } from "./restore-order.ts";
 
 export interface FileReport {
   readonly name: string;
@@ -33,6 +34,22 @@ export async function readFiles(
     reports.push(await readFile(directory, name, opener, take));
   }
   return reports;
+}
+
+/** Like `readFiles`, for a node that is starting; see `restoreOrder`. */
+export async function restoreFiles(
+  directory: Directory,
+  names: readonly string[],
+  opener: BlockOpener,
+  take: (block: ScannedBlock, file: FileToRead) => void,
+): Promise<FileReport[]> {
+  const reports = new Map<string, FileReport>();
+  for (const file of restoreOrder(names, (name) => reports.get(name)?.isWhole === true)) {
+    const report = await readFile(directory, file.name, opener, (block) => take(block, file));
+    // The first reading of a journal is the one that must have been complete.
+    if (!reports.has(file.name)) reports.set(file.name, report);
+  }
+  return [...reports.values()];
 }
 
 export async function readFile(
@@ -80,11 +97,15 @@ export async function lastBlocks(
 ): Promise<ReadonlyMap<string, ScannedBlock>> {
   const blocks = new Map<string, ScannedBlock>();
   for (const { name, bytes } of files) {
-    const start = Math.max(0, bytes - limits.diskReadBytes);
     const take = (block: ScannedBlock) => {
       if (block.wallMs >= (blocks.get(name)?.wallMs ?? 0)) blocks.set(name, block);
     };
-    await readFile(directory, name, opener, take, start - (start % blockStep));
+    // Most blocks are small, and a start waits for this.
+    for (const tailBytes of [2 * limits.diskBlockBytes, limits.diskReadBytes]) {
+      const start = Math.max(0, bytes - tailBytes);
+      await readFile(directory, name, opener, take, start - (start % blockStep));
+      if (blocks.has(name)) break;
+    }
   }
   return blocks;
 }

@@ -15,8 +15,13 @@ export interface DeltaCodec {
   /**
    * Parses a peer's block, or returns undefined if it is invalid. It never throws. Values are not
    * copied, so the deltas are valid only as long as the block is; see `Attribute.bytes`.
+   *
+   * `filter` gets each delta in place, with all its attributes read. If it returns false, the delta is
+   * left out, and no object is made for it. The id and later deltas may still turn out to be invalid.
    */
-  open(block: Uint8Array): SessionDelta[] | undefined;
+  open(block: Uint8Array, filter?: (reader: RecordReader) => boolean): SessionDelta[] | undefined;
+  /** The delta that a filter has got, as a stored record. It is valid until the next call. */
+  asRecord(reader: RecordReader, life: Stamp): Content;
   /** Like `open`, but copies the values. */
   decode(block: Uint8Array): SessionDelta[] | undefined;
   /** Allocates a buffer for records. Readers and mergers accept only such buffers. */
@@ -48,6 +53,8 @@ export interface RecordReader {
   readonly newestTag: number;
   /** The latest stamp time read so far. Unlike `newestTime`, it includes the expiry. */
   readonly latestTime: number;
+  /** The offset of the delta's flags, which its id follows: a length byte, and then UTF-8. */
+  readonly headAt: number;
   /** The offset of the current attribute's name: a length byte, followed by UTF-8. */
   readonly nameAt: number;
   /** The current attribute's stamp. `next` overwrites this object. */
@@ -66,6 +73,8 @@ export interface RecordReader {
   id(): string;
   /** Copies the record's life, floor and expiry. */
   readHead(into: SessionHead): void;
+  /** The current attribute's name. */
+  name(): string;
   /** Whether the current attribute has this name. */
   isNamed(name: string): boolean;
   /** Whether its name begins with this ASCII text. */

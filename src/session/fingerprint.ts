@@ -53,6 +53,26 @@ export function hashId(key: HashKey, id: string): Hash64 {
   return { high: finish(high ^ id.length), low: finish(low ^ high) };
 }
 
+/** Like `hashId`, for an id in UTF-8, which it need not decode. Returns undefined unless it is ASCII. */
+export function hashAsciiId(
+  key: HashKey,
+  bytes: Uint8Array,
+  start: number,
+  length: number,
+): Hash64 | undefined {
+  let high = key.high;
+  let low = key.low;
+  for (let at = start; at < start + length; at++) {
+    const unit = bytes[at] as number;
+    if (unit >= 128) return undefined;
+    high = Math.imul(high ^ unit, 0xcc9e2d51);
+    high = (high << 13) | (high >>> 19);
+    low = Math.imul(low ^ unit, 0x85ebca6b);
+    low = (low << 15) | (low >>> 17);
+  }
+  return { high: finish(high ^ length), low: finish(low ^ high) };
+}
+
 /**
  * One result for all calls, overwritten by the next: each replicated write updates a fingerprint
  * several times, and no caller keeps the result.

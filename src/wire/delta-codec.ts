@@ -6,9 +6,11 @@ import { blockAt, Flag } from "./delta-layout.ts";
 import { DeltaReader } from "./delta-reader.ts";
 import { DeltaWriter } from "./delta-writer.ts";
 import { differenceCodecOf } from "./difference-codec.ts";
+import { RecordCopy } from "./record-copy.ts";
 import { PackedMerger } from "./record-merger.ts";
 
 const blockReader = new DeltaReader();
+const recordCopy = new RecordCopy();
 
 /**
  * Packs deltas by hand, because they are nearly all of the traffic: this takes a third less than a
@@ -18,7 +20,8 @@ const blockCodec: Omit<DeltaCodec, "differences"> = {
   packer: () => new Packer(),
   reader: () => new DeltaReader(),
   merger: () => new PackedMerger(),
-  open: (block) => blockReader.all(block),
+  open: (block, filter) => blockReader.all(block, filter),
+  asRecord: (reader, life) => recordCopy.of(reader as DeltaReader, life),
   decode: (block) =>
     blockReader
       .all(block)

@@ -83,6 +83,8 @@ export class DeltaReader implements RecordReader {
   headAt = 0;
   countAt = 0;
   sizeAt = 0;
+  /** The offset behind the stamp of the life. */
+  lifeEndAt = 0;
   #lifeTag = 0;
   #floorTag = 0;
   #expiryTime = 0;
@@ -106,24 +108,35 @@ export class DeltaReader implements RecordReader {
     this.#head();
   }
 
-  /** Parses an untrusted block. Returns undefined if it is invalid. */
-  all(block: Uint8Array): SessionDelta[] | undefined {
+  /** Parses an untrusted block; see `DeltaCodec.open`. */
+  all(block: Uint8Array, filter?: (reader: this) => boolean): SessionDelta[] | undefined {
     const { length } = block;
+    // One read past the end of a buffer would make V8 use slower code for all later blocks.
+    if (length === 0) return undefined;
     const bytes = Buffer.isBuffer(block)
       ? block
       : Buffer.from(block.buffer, block.byteOffset, length);
     this.#isInvalid = false;
     this.#outOfLineAt = 0;
     this.#begin(bytes, 0);
+    if (this.at >= length) return undefined;
     const deltas: SessionDelta[] = [];
     while (this.at < length) {
       this.#head();
-      if (!this.#isValid(this.headAt + 1)) return undefined;
+      if (this.#isInvalid || this.at > length) return undefined;
+      if (filter !== undefined) {
+        for (let left = this.count; left > 0; left--) {
+          this.next();
+          if (this.#isInvalid || this.at > length) return undefined;
+        }
+        if (!filter(this)) continue;
+        this.rewind();
+      }
       const delta = this.delta();
       if (delta === undefined) return undefined;
       deltas.push(delta);
     }
-    return deltas.length === 0 || this.#isInvalid ? undefined : deltas;
+    return this.#isInvalid ? undefined : deltas;
   }
 
   /** Reads the attributes and returns the delta, or undefined if invalid. Values stay in place. */
@@ -139,7 +152,10 @@ export class DeltaReader implements RecordReader {
       if (!this.#isValid(this.nameAt)) return undefined;
       attributes[index] = this.attribute();
     }
-    return { id: this.id(), life, floor, attributes, expiry };
+    const id = this.id();
+    // Decoding replaces invalid UTF-8 with this character, which is far quicker to look for.
+    if (id.includes("\ufffd") && !this.#isValid(this.headAt + 1)) return undefined;
+    return { id, life, floor, attributes, expiry };
   }
 
   rewind(): void {
@@ -248,6 +264,7 @@ export class DeltaReader implements RecordReader {
     this.absoluteDeadlineMs = 0;
     if (flags & Flag.life) {
       this.#contentStamp();
+      this.lifeEndAt = this.at;
       this.isAlive = (flags & Flag.alive) > 0;
       this.lifeTime = stamp.time;
       this.#lifeTag = stamp.tag;

@@ -1,5 +1,6 @@
 import type { Content } from "../protocol/delta-codec.ts";
 import { type ByteWriter, copyBytes, copyText } from "./byte-writer.ts";
+import { OutOfLine } from "./delta-layout.ts";
 
 /** A range of source bytes that is not copied until `writeTo`. */
 class Piece {
@@ -27,6 +28,7 @@ export class Gather implements Content {
   /** Pieces that come before all else, and their bytes. */
   #front: Piece[] = [];
   #frontBytes = 0;
+  readonly #header = Buffer.alloc(OutOfLine.headerBytes);
   #pieceBytes = 0;
 
   constructor(writer: ByteWriter) {
@@ -35,10 +37,6 @@ export class Gather implements Content {
 
   get length(): number {
     return this.#frontBytes + this.#writer.position + this.#pieceBytes;
-  }
-
-  get frontBytes(): number {
-    return this.#frontBytes;
   }
 
   clear(): void {
@@ -64,8 +62,17 @@ export class Gather implements Content {
     return this.#count++;
   }
 
-  /** Appends a front piece, or extends the last one if the two are adjacent in their source. */
+  /**
+   * Appends a value out of line, behind the header that says where they end. It extends the last piece
+   * if the two are adjacent in their source.
+   */
   addFront(source: Uint8Array | string, start: number, length: number): void {
+    if (this.#frontBytes === 0) this.#pushFront(this.#header, 0, OutOfLine.headerBytes);
+    this.#pushFront(source, start, length);
+    this.#header.writeUInt32BE(this.#frontBytes, this.#header.writeUInt16BE(OutOfLine.mark));
+  }
+
+  #pushFront(source: Uint8Array | string, start: number, length: number): void {
     this.#frontBytes += length;
     const last = this.#front.length > 0 ? this.#front[this.#front.length - 1] : undefined;
     if (last !== undefined && last.start + last.length === start && last.source === source) {

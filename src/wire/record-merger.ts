@@ -26,8 +26,6 @@ export class PackedMerger implements RecordMerger {
   readonly #content = new Gather(this.#writer.out);
   /** The count precedes the attributes but is known only afterwards, so it has its own piece. */
   readonly #countWriter = new ByteWriter(8);
-  /** The same applies to the header of a record with out-of-line values. */
-  readonly #header = Buffer.alloc(OutOfLine.headerBytes);
   /** The index of the count's piece, or -1 until the head is written. */
   #countPiece = -1;
   #count = 0;
@@ -72,9 +70,6 @@ export class PackedMerger implements RecordMerger {
     this.#countWriter.position = 0;
     this.#countWriter.varint(this.#count);
     this.#content.grow(this.#countPiece, this.#countWriter.position);
-    const { frontBytes } = this.#content;
-    if (frontBytes > 0)
-      this.#header.writeUInt32BE(frontBytes, this.#header.writeUInt16BE(OutOfLine.mark));
     return this.#hasWinner;
   }
 
@@ -111,7 +106,7 @@ export class PackedMerger implements RecordMerger {
         this.#writer.follow(stamp);
       }
       if (held.valueBytes >= OutOfLine.bytesMin)
-        this.#putOutOfLine(bytes, held.valueAt, held.valueBytes);
+        this.#content.addFront(bytes, held.valueAt, held.valueBytes);
       this.#count += 1;
       record.tally(nameBytes, held.valueBytes, stamp, held.keepMs());
     }
@@ -150,17 +145,11 @@ export class PackedMerger implements RecordMerger {
     out.varint(size + 1);
     const { bytes, valueAt = 0 } = attribute;
     const source = bytes ?? attribute.value ?? "";
-    if (size >= OutOfLine.bytesMin) this.#putOutOfLine(source, valueAt, size);
+    if (size >= OutOfLine.bytesMin) this.#content.addFront(source, valueAt, size);
     else if (size > 0) this.#content.add(source, valueAt, size);
     if (name === ownerName) this.owner = attribute;
     this.#count += 1;
     this.#hasWinner ||= keepMs === 0;
-  }
-
-  #putOutOfLine(source: Uint8Array | string, start: number, length: number): void {
-    if (this.#content.frontBytes === 0)
-      this.#content.addFront(this.#header, 0, OutOfLine.headerBytes);
-    this.#content.addFront(source, start, length);
   }
 
   #keepHead(held: DeltaReader): void {

@@ -73,6 +73,10 @@ export class PendingDestroys {
     this.#note(this.#ofOwners, owner, { atMs: monotonicMs, except });
   }
 
+  get isEmpty(): boolean {
+    return this.#ofSessions.size + this.#ofOwners.size === 0;
+  }
+
   *ownersSince(sinceMs: number): Generator<Value> {
     for (const [owner, { atMs }] of [...this.#ofOwners].reverse()) if (atMs >= sinceMs) yield owner;
   }
@@ -84,7 +88,7 @@ export class PendingDestroys {
 
   /** Sessions with this id that were created up to this wall-clock time count as destroyed. */
   endedMs(id: string, now: Now): number | undefined {
-    const atMs = this.#ofSessions.peek(id);
+    const atMs = this.#ofSessions.size === 0 ? undefined : this.#ofSessions.peek(id);
     return atMs === undefined ? undefined : wallThen(atMs, now);
   }
 

@@ -343,6 +343,11 @@ export class Sessions {
     if (!isNote(session.id)) this.#counters.store.endedOnArrival += 1;
   }
 
+  /** Whether clients have destroyed sessions that may yet arrive. */
+  get hasPendingDestroys(): boolean {
+    return !this.#pendingDestroys.isEmpty;
+  }
+
   /**
    * Moves a session with all it holds to another id, so that an attacker who knows the old id
    * (session fixation) has nothing. Both ids change by one stamp and are sent together.

@@ -144,6 +144,10 @@ export class Join {
     return this.#shortfall;
   }
 
+  get startedWallMs(): number {
+    return this.#startedWallMs;
+  }
+
   get phase(): Phase {
     return this.#phase;
   }

@@ -7,6 +7,10 @@ export const limits = {
   joinAloneMs: 500,
   /** How long a node with a state from disk compares digests before it pulls everything. */
   joinCompareMsMax: 10_000,
+  /** A journal's block is taken to be dated at most this much later than its changes. */
+  replayLagMs: 60_000,
+  /** Until the journal has caught up with a snapshot, the store may hold so many times its limits. */
+  replayOverloadMax: 2,
   /** How often the log reports a join that makes no progress though peers have sessions. */
   joinStalledMs: 10_000,
   /** The approximate records per transfer, which are requested again if the donor dies. */

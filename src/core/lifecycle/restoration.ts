@@ -1,19 +1,31 @@
 import type { Now } from "../../base/now.ts";
-import type { DeltaCodec } from "../../protocol/delta-codec.ts";
+import type { DeltaCodec, RecordReader } from "../../protocol/delta-codec.ts";
 import { limits } from "../../protocol/limits.ts";
 import type { HybridClock } from "../../session/hybrid-clock.ts";
+import { joinDeltas } from "../../session/join-deltas.ts";
 import { isNote, latestTime, type SessionDelta } from "../../session/record.ts";
 import { restampDelta } from "../../session/restamp.ts";
 import type { Sessions } from "../commands/sessions.ts";
+import { RecordCopier } from "../store/record-copier.ts";
 import type { Store } from "../store/store.ts";
 import { type ClusterTime, isAdoptable, type Written } from "../time/cluster-time.ts";
+import { ReplayRoom } from "./replay-room.ts";
+
+/** The file that a block comes from. Of an `outdated` one, only the deletions count. */
+export interface DiskFile {
+  readonly kind: "journal" | "snapshot" | "outdated";
+  /** Selects the deltas to merge, by their leaf in the digest trie. By default all are. */
+  readonly takes?: (leaf: number) => boolean;
+}
+
+const wholeJournal: DiskFile = { kind: "journal" };
 
 interface Parts {
   readonly store: Store;
   readonly codec: DeltaCodec;
   readonly clock: HybridClock;
   readonly time: ClusterTime;
-  readonly sessions: Pick<Sessions, "arrived">;
+  readonly sessions: Pick<Sessions, "arrived" | "hasPendingDestroys">;
   /** Adopts the time of the restored sessions, which is `aheadMs` ahead of this node's. */
   followTime(aheadMs: number, now: Now): void;
 }
@@ -22,21 +34,38 @@ interface Parts {
  * Restores the state that this node had before its restart. The deltas are merged like a peer's, in
  * any order, but each as of the time when it was written: a session that seems expired may have
  * been extended by a delta that is yet to be read. So no record expires until everything has been
- * read.
+ * read, unless `ReplayRoom` needs its memory.
  *
  * Peers may have destroyed or changed these sessions in the meantime. So while this node is
  * joining, it asks a peer before it answers for any of them.
  */
 export class Restoration {
+  readonly copier: RecordCopier;
   readonly #parts: Parts;
+  readonly #room: ReplayRoom;
   #isOpen = false;
   #untilMs = 0;
   #lastMs = 0;
   #deltas = 0;
   #withoutRoom = 0;
+  #isReplaying = false;
+  #sweptUntilMs = 0;
+  #hasSwept = false;
 
   constructor(parts: Parts) {
     this.#parts = parts;
+    this.copier = new RecordCopier(parts.store, parts.codec);
+    this.#room = new ReplayRoom(parts.store);
+  }
+
+  /** Whether the store's present change comes from this node's disk. */
+  get isReplaying(): boolean {
+    return this.#isReplaying;
+  }
+
+  /** The last run has swept the records that expired by this time. It is 0 once this run has, too. */
+  get sweptUntilMs(): number {
+    return this.#sweptUntilMs;
   }
 
   /** The number of live sessions that were dropped because the store was full. */
@@ -83,25 +112,77 @@ export class Restoration {
     return Math.max(this.#lastMs, this.#untilMs);
   }
 
-  /** Merges a block that was written at this time, or only its deletions. Returns false if it is invalid. */
-  take(block: Uint8Array, writtenMs: number, now: Now, onlyEnds = false): boolean {
-    const all = this.#parts.codec.open(block);
-    const deltas = onlyEnds ? all?.filter((delta) => this.#isOfEnd(delta)) : all;
-    if (deltas === undefined) return false;
+  /** Merges a block that was written at this time. Returns false if it is invalid. */
+  take(block: Uint8Array, writtenMs: number, now: Now, file = wholeJournal): boolean {
     // The end of a file may have been damaged, so that `resumeTime` was told of an earlier time.
+    const at = { monotonicMs: now.monotonicMs, wallMs: Math.max(now.wallMs, writtenMs) };
+    this.#room.beforeBlock(writtenMs, file.kind === "journal");
+    const news = this.#replay(() =>
+      this.#open(block, file, writtenMs, at.wallMs)?.filter((delta) =>
+        this.#merge(delta, writtenMs, at.wallMs, true),
+      ),
+    );
+    if (news === undefined) return false;
     if (now.wallMs < writtenMs) this.#parts.time.move(writtenMs - now.wallMs);
-    const wallMs = Math.max(now.wallMs, writtenMs);
     this.#untilMs = Math.max(this.#untilMs, writtenMs);
-    this.#parts.store.prefetch(deltas);
-    for (const delta of deltas) {
-      const isNews = this.#parts.store.journal.without(() =>
-        this.#merge(delta, writtenMs, wallMs, true),
-      );
-      if (isNews)
-        this.#parts.sessions.arrived(delta, delta, { monotonicMs: now.monotonicMs, wallMs });
-    }
-    this.#deltas += deltas.length;
+    this.#sweptUntilMs = this.lastWrittenMs;
+    for (const delta of news) this.#parts.sessions.arrived(delta, delta, at);
+    this.makeRoom(at.wallMs);
     return true;
+  }
+
+  /** Returns the deltas that are to be merged. Most records of a snapshot are copied instead. */
+  #open(
+    block: Uint8Array,
+    { kind, takes }: DiskFile,
+    writtenMs: number,
+    wallMs: number,
+  ): SessionDelta[] | undefined {
+    const { codec, store, clock, sessions } = this.#parts;
+    const isLeft = (reader: RecordReader): boolean => {
+      if (kind === "snapshot") {
+        const mayCopy = !sessions.hasPendingDestroys && clock.observe(reader.latestTime, wallMs);
+        return !(mayCopy && this.copier.copy(reader, writtenMs));
+      }
+      const idHash = store.records.hashOfPacked(reader);
+      return idHash === undefined || takes?.(idHash.high >>> 16) === true;
+    };
+    const filter = (reader: RecordReader): boolean => {
+      const isKept = isLeft(reader);
+      if (!isKept) this.#deltas += 1;
+      return isKept;
+    };
+    const all = codec.open(block, kind === "snapshot" || takes ? filter : undefined);
+    const deltas = kind === "outdated" ? all?.filter((delta) => this.#isOfEnd(delta)) : all;
+    this.#deltas += deltas?.length ?? 0;
+    return kind === "journal" ? deltas && joinDeltas(deltas) : deltas;
+  }
+
+  /** Merges a block of a disk that has become readable after the start. The next snapshot has it. */
+  takeLate(block: Uint8Array, writtenMs: number, now: Now): void {
+    this.#sweptUntilMs = now.wallMs;
+    this.#replay(() => this.bring(block, writtenMs, now));
+  }
+
+  /** Enforces the store's limits. Call it in each tick in which the store may not be swept. */
+  makeRoom(wallMs: number): void {
+    this.#room.make(this.#untilMs, wallMs);
+  }
+
+  /** Call it after each batch of a sweep. */
+  swept(wallMs: number): void {
+    this.#room.swept(wallMs);
+    if (this.#parts.store.isSweeping) return;
+    // A record that the last block has shown to be expired is due only at the second sweep.
+    if (this.#hasSwept) this.#sweptUntilMs = 0;
+    this.#hasSwept = this.#sweptUntilMs > 0;
+  }
+
+  #replay<T>(merge: () => T): T {
+    this.#isReplaying = true;
+    const result = this.#parts.store.journal.without(merge);
+    this.#isReplaying = false;
+    return result;
   }
 
   /** A tombstone learns from the writes before it how long their session could live. */
@@ -128,8 +209,8 @@ export class Restoration {
   }
 
   /**
-   * Replaying a journal may evict, as the original writes did, since only a later delta shows that a
-   * user returned. Without `mayEvict`, a session that does not fit becomes a stub.
+   * A restore takes every record and evicts afterwards, since only a later delta shows that a user
+   * returned. Without `mayEvict`, a session that does not fit becomes a stub.
    */
   #merge(delta: SessionDelta, writtenMs: number, wallMs: number, mayEvict: boolean): boolean {
     const store = this.#parts.store;

@@ -19,6 +19,10 @@ export const limits = {
   fetchRetryMsMax: 150,
   /** At its deadline, a fetch skips a peer that it has asked and then not heard for this long. */
   fetchSilenceMs: 500,
+  /** How many expiries a turn confirms, and how many of them may ask others within a pause. */
+  expiriesPerTurnMax: 256,
+  expiriesAskedMax: 32,
+  expiriesAskPauseMs: 100,
   /** How many operators may ask all peers for a session at once. */
   censusesMax: 16,
 } as const;

@@ -4,6 +4,7 @@ import type { Evidence } from "../membership/evidence.ts";
 import type { Uses } from "../membership/uses.ts";
 import type { Puller } from "../reconcile/puller.ts";
 import type { Store } from "../store/store.ts";
+import type { StoredRecord } from "../store/stored-record.ts";
 import type { Doubt, Need, Resolved } from "./doubts.ts";
 import { anyMayKnowMore, type Fetcher } from "./fetcher.ts";
 import type { Freshness } from "./freshness.ts";
@@ -74,6 +75,13 @@ export class Reads {
     };
     for (const id of doubted) loader.lookUp(id, this.#lookupOf(id, need, ended));
     return open > 0;
+  }
+
+  /** Whether a peer or the backing store may have renewed this record, unknown to this node. */
+  mayLackRenewal(record: StoredRecord): boolean {
+    const { join, peers, store } = this.#parts;
+    if (join.phase === "joining" || anyMayKnowMore(peers)) return true;
+    return this.#doubtOfPeers(record.id, "read") !== undefined || store.backing.isStale(record);
   }
 
   /** Whether this node has all acknowledged writes, and no earlier command is still waiting. */

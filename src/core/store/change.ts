@@ -6,9 +6,17 @@ import type { StoredRecord } from "./stored-record.ts";
 
 /**
  * The kind of change to a session on this node. `touched`: it was used or restamped, and its
- * content is the same. `evicted`: it still exists elsewhere.
+ * content is the same. `evicted`: it still exists elsewhere. `expired_earlier`: a disk has brought
+ * it back, but it had expired before the node stopped; see `Announcer`.
  */
-export type Change = "created" | "changed" | "touched" | "destroyed" | "expired" | "evicted";
+export type Change =
+  | "created"
+  | "changed"
+  | "touched"
+  | "destroyed"
+  | "expired"
+  | "expired_earlier"
+  | "evicted";
 
 /**
  * Called for each change, in the same turn. It must not modify the store. `state` is the session as

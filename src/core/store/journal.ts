@@ -19,6 +19,8 @@ export class Journal {
   #append: Append | undefined;
   /** Tells the disk since when the last changes have waited, so that it writes them sooner. */
   backdate = (_sinceMs: number): void => {};
+  /** Has the disk show at once that this expiry time has passed, so that no restart announces it. */
+  announced = (_expiredMs: number): void => {};
   /** False until the network is open. Clients may write before that, but no tick flushes then. */
   hasStream = false;
   /** The writes of clients in this turn, in their order, and how many of them were appended. */

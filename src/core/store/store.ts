@@ -1,5 +1,5 @@
 import { lru } from "../../base/lru.ts";
-import type { DeltaCodec, RecordReader } from "../../protocol/delta-codec.ts";
+import type { Content, DeltaCodec, RecordReader } from "../../protocol/delta-codec.ts";
 import type { BootId } from "../../protocol/frames.ts";
 import { limits as protocolLimits } from "../../protocol/limits.ts";
 import type { Hash64, HashKey } from "../../session/fingerprint.ts";
@@ -91,7 +91,6 @@ export class Store {
   readonly horizon = new Horizon();
   readonly stubs: Stubs;
   readonly live: LiveSessions;
-  readonly #counters: Counters;
   readonly records: Records;
   readonly #capacity: StoreCapacity;
   readonly #expiryQueue: ExpiryQueue;
@@ -111,7 +110,6 @@ export class Store {
 
   constructor(options: StoreOptions, codec: DeltaCodec, counters: Counters, hooks: StoreHooks) {
     this.#hooks = hooks;
-    this.#counters = counters;
     this.records = new Records(codec, options.hashKey, this.trie);
     const { sessions, tombstones } = this.records;
     this.live = new LiveSessions(sessions);
@@ -369,6 +367,17 @@ export class Store {
     return { record, changed };
   }
 
+  /** Like `apply`, for a live session that is packed already, and of which nothing is here. */
+  insert(record: StoredRecord, content: Content, wallMs: number): void {
+    this.#wallMs = wallMs;
+    this.records.packSession(record, content);
+    this.live.add(record);
+    this.#changedTime = Math.min(this.#changedTime, record.newest.time);
+    this.#expiryQueue.schedule(record.row, this.#expiryQueue.dueAtMs(record), wallMs);
+    this.#observer?.(record.id, "created", record);
+    this.#capacity.put(record);
+  }
+
   /** A lower bound of `newest` over all records whose content changed since `takeChangedTime`. */
   get changedTime(): number {
     return this.#changedTime;
@@ -526,8 +535,18 @@ export class Store {
     this.#wallMs = wallMs;
     this.stubs.sweep(currentSlot(untilMs));
     for (const record of this.#expiryQueue.past(wallMs, untilMs)) this.#forget(record, untilMs);
-    this.#capacity.enforceLimits();
+    if (!this.#capacity.defersLimits) this.#capacity.enforceLimits();
     this.records.compact();
+  }
+
+  /** Like `sweep`, for tombstones and expired records only. Repeat it while `hasMoreEnded`. */
+  sweepEnded(untilMs: number): void {
+    for (const record of this.#expiryQueue.pastEnded(untilMs)) this.#forget(record, untilMs);
+    this.records.compact();
+  }
+
+  get hasMoreEnded(): boolean {
+    return this.records.tombstones.behind;
   }
 
   /** Whether expired records remain, which other nodes may have removed already. */
@@ -574,7 +593,6 @@ export class Store {
     if (record.life.alive && !record.hasEnded) {
       const { time } = record.newest;
       if (stampWallMs(time) > wallMs - limits.shortLifeMs) this.#expiredTimes.set(record.id, time);
-      if (!isNote(record.id)) this.#counters.store.expired += 1;
       this.#observer?.(record.id, "expired", record);
     }
     if (isPast(this.#expiryQueue.forgetAtMs(record), wallMs)) this.#unlink(record);

@@ -1,6 +1,7 @@
 import type { Content, DeltaCodec, RecordReader } from "../../protocol/delta-codec.ts";
 import type { TrieRange } from "../../protocol/frames.ts";
 import type { Hash64, HashKey } from "../../session/fingerprint.ts";
+import type { Life, SessionState } from "../../session/record.ts";
 import { briefTermOf, briefTerms, isMinorEnd } from "../../session/tombstone.ts";
 import type { DigestTrie } from "./digest/digest-trie.ts";
 import { limits } from "./limits.ts";
@@ -108,13 +109,24 @@ export class Tombstones {
   }
 
   add(record: StoredRecord, content: Content): void {
-    const minor = isMinorEnd(record.life) ? this.#minor[briefTermOf(record.life)] : undefined;
-    (minor ?? this.#logouts).add(record, content);
+    this.#tableFor(record.life, false).add(record, content);
   }
 
   addAged(record: StoredRecord, content: Content): void {
-    (isMinorEnd(record.life) ? this.#agedKeys : this.#agedLogouts).add(record, content);
+    this.#tableFor(record.life, true).add(record, content);
     this.#trie.toggleAged(record.leaf, record.fingerprint);
+  }
+
+  /** Like `add` or `addAged`, for a tombstone of which there is no `StoredRecord`. */
+  insert(
+    state: SessionState,
+    idHash: Hash64,
+    fingerprint: Hash64,
+    content: Content,
+    isAged: boolean,
+  ): void {
+    this.#tableFor(state.life, isAged).insert(state, idHash, content);
+    if (isAged) this.#trie.toggleAged(idHash.high >>> 16, fingerprint);
   }
 
   addExpired(record: StoredRecord, content: Content, isSession: boolean): void {
@@ -138,7 +150,11 @@ export class Tombstones {
   }
 
   find(id: string, hash: Readonly<Hash64>): StoredRecord | undefined {
-    return this.#tableOf(id, hash)?.find(id, hash);
+    for (const table of this.#tables) {
+      const record = table.find(id, hash);
+      if (record !== undefined) return record;
+    }
+    return undefined;
   }
 
   openRecord(record: StoredRecord): RecordReader | undefined {
@@ -188,6 +204,11 @@ export class Tombstones {
 
   compact(): void {
     for (const table of this.#tables) table.compact();
+  }
+
+  #tableFor(life: Life, isAged: boolean): PackedTombstones {
+    if (!isMinorEnd(life)) return isAged ? this.#agedLogouts : this.#logouts;
+    return isAged ? this.#agedKeys : (this.#minor[briefTermOf(life)] as PackedTombstones);
   }
 
   #tableOf(id: string, hash: Readonly<Hash64>): PackedTombstones | undefined {

@@ -68,7 +68,7 @@ export class StoryTeller {
   readonly #startedMs: number;
   /** Maps the boot tag in a stamp to the name of its node. */
   readonly #writers = lru<number, string>(limits.writersKnownMax);
-  /** The store allows one observer, so this class forwards changes to a second one. */
+  /** The announcer allows one observer, so this class forwards changes to a second one. */
   #observer: Observer | undefined;
 
   constructor(
@@ -80,10 +80,9 @@ export class StoryTeller {
     this.#node = self.name;
     this.#startedMs = driver.now().wallMs;
     this.met(self);
-    const { store } = driver.replica;
-    store.observe((id, change, state, end) => {
+    driver.replica.announcer.observe((id, change, state, end) => {
       if (id === flushesId) this.#flushed.changed(state);
-      if (change === "expired" && state) {
+      if ((change === "expired" || change === "expired_earlier") && state) {
         const flush = this.#flushed.flushOf(state);
         this.expired.note(state, driver.now().wallMs, flush);
         if (flush !== undefined && survey.isSession(id)) this.#flushed.countSession(flush);

@@ -11,7 +11,7 @@ import { asideName, lacksRanges, replacedFiles } from "../../disk/file-names.ts"
 import { HistoryFile } from "../../disk/history-file.ts";
 import { limits } from "../../disk/limits.ts";
 import { MemberFile } from "../../disk/member-file.ts";
-import { type FileReport, lastBlocks, readFiles } from "../../disk/restore.ts";
+import { type FileReport, lastBlocks, readFiles, restoreFiles } from "../../disk/restore.ts";
 import { defaultKeyFile } from "../../keys/key-file.ts";
 import type { SocketAccess } from "../../local/socket/socket-access.ts";
 import type { SocketPath } from "../../local/socket/socket-file.ts";
@@ -300,7 +300,7 @@ export class SessionDisk {
     // The second pass finds the lifetimes of the sessions that the first has found deleted.
     for (let pass = 0; pass < 2 && restoration.isOpen; pass++) {
       await readFiles(this.#directory, names, opener, ({ content, wallMs }) => {
-        restoration.take(content, wallMs, driver.now(), true);
+        restoration.take(content, wallMs, driver.now(), { kind: "outdated" });
       });
     }
     for (const name of names) {
@@ -314,23 +314,19 @@ export class SessionDisk {
     const { driver, log } = this.#options;
     const { restoration, store } = driver.replica;
     const beganMs = performance.now();
-    const reports = await readFiles(this.#directory, names, opener, ({ content, wallMs }) => {
-      if (restoration.isOpen) restoration.take(content, wallMs, driver.now());
-      else this.#mergeLate(content, wallMs);
-    });
+    const reports = restoration.isOpen
+      ? await restoreFiles(this.#directory, names, opener, ({ content, wallMs }, file) =>
+          restoration.take(content, wallMs, driver.now(), file),
+        )
+      : await readFiles(this.#directory, names, opener, ({ content, wallMs }) =>
+          restoration.takeLate(content, wallMs, driver.now()),
+        );
     const ms = Math.round(performance.now() - beganMs);
     log.info("disk_read", { files: names.length, sessions: store.live.size, ms });
     this.#report(reports);
     const isSound = !reports.some((report) => needsRewriting(report, this.#ring.use));
     const isWhole = !this.#isLate && !this.#trouble.isPartial;
     if (this.#lock !== undefined) this.#diskLog.begin(isSound && isWhole);
-  }
-
-  /** Merges a block that was read late. The next snapshot has it, so it bypasses the journal. */
-  #mergeLate(content: Uint8Array, wallMs: number): void {
-    const { driver } = this.#options;
-    const { store, restoration } = driver.replica;
-    store.journal.without(() => restoration.bring(content, wallMs, driver.now()));
   }
 
   #report(reports: readonly FileReport[]): void {

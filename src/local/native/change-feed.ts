@@ -15,6 +15,7 @@ const kindOf: Readonly<Record<Change, number | undefined>> = {
   changed: EventKind.changed,
   destroyed: EventKind.destroyed,
   expired: EventKind.expired,
+  expired_earlier: undefined,
   touched: undefined,
   evicted: undefined,
 };

@@ -35,8 +35,8 @@ const lifetime = { idleMs: 86_400_000 };
 /**
  * What it costs to keep sessions of 200 bytes on disk, and what it brings after a restart.
  *
- * Most of a restart goes into ordering ids, merging and writing records, and little into
- * decrypting. A save goes to the journal whole, even if it is a small difference on the network, so
+ * No part of a restart dominates: decrypting, parsing, hashing and ordering ids each take about a
+ * tenth. A save goes to the journal whole, even if it is a small difference on the network, so
  * that a damaged block costs only itself.
  */
 export async function benchDisk(

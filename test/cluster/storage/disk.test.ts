@@ -4,6 +4,7 @@ import { rmSync } from "node:fs";
 import { join } from "node:path";
 import { test } from "node:test";
 import { Prng } from "../../../src/base/prng.ts";
+import { limits } from "../../support/limits.ts";
 import { withoutLongTests } from "../../support/long-tests.ts";
 import { runCommand } from "../../support/processes/command-line.ts";
 import { DiskSite } from "../../support/processes/disk-site.ts";
@@ -28,6 +29,29 @@ test("a lone node that is killed has its sessions again, and no destroyed ones",
     assert.equal(await again.count(), 49);
     assert.deepEqual((await again.get("s-1"))?.attributes, { index: 1, more: "later" });
     assert.equal(await again.get("s-2"), undefined);
+  } finally {
+    await site.close();
+  }
+});
+
+test("a node that is killed announces no expiry again, but one that it has missed", async () => {
+  const site = await DiskSite.open();
+  try {
+    const node = site.add("app-1");
+    const client = await (await node.start()).client();
+    const expired = async () => (await node.stats()).store.expired ?? 0;
+    await client.create("before", {}, { absoluteMs: 1_000 });
+    await eventually(async () => (await expired()) === 1, "the first session expires");
+    await client.create("meanwhile", {}, { absoluteMs: 4_000 });
+    const endMs = Date.now() + 4_000 + limits.expirySlotMs;
+    await site.written(node);
+    await node.kill("SIGKILL");
+    // On a slow machine the second session may have expired before the kill.
+    const isMissed = Date.now() < endMs - 2 * limits.expirySlotMs;
+    await eventually(() => Date.now() > endMs, "the second session expires");
+    await node.start();
+    await eventually(async () => !isMissed || (await expired()) > 0, "the node announces that");
+    assert((await expired()) <= 1);
   } finally {
     await site.close();
   }

@@ -22,6 +22,7 @@ const releases = [
   { version: "0.4.0", commit: "d461297b", hasBackingStore: true },
   { version: "0.5.0", commit: "15e6bd2f", hasBackingStore: true },
   { version: "0.6.0", commit: "38175b00", hasBackingStore: true },
+  { version: "0.7.0", commit: "8b5434ca", hasBackingStore: true },
 ];
 
 const users = Array.from({ length: 60 }, (_, user) => user);
@@ -86,6 +87,17 @@ for (const { version, commit, hasBackingStore } of releases) {
       older.bin = binPath;
       await assertHeldBy(await older.start());
     });
+
+    if (commit === releases.at(-1)?.commit)
+      test("includes what this release has written, after a rollback", async (context) => {
+        const site = await DiskSite.open();
+        context.after(() => site.close());
+        const newer = await site.add("a", settings).start();
+        await fill(newer);
+        await site.written(newer);
+        await newer.kill("SIGKILL");
+        await assertHeldBy(await Object.assign(newer, { bin }).start());
+      });
 
     test("opens from its export", async (context) => {
       const site = await DiskSite.open();

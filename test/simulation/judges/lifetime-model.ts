@@ -10,7 +10,7 @@ export interface Expected {
 
 /** What one server would hold under each key. It knows nothing of stamps, marks or tombstones. */
 export class LifetimeModel {
-  readonly judged = { alive: 0, ended: 0 };
+  readonly judged = { alive: 0, ended: 0, events: 0 };
   readonly #keys = new Map<string, Expected>();
   readonly #histories = new Map<string, string[]>();
 

@@ -1,11 +1,13 @@
 import type { SessionView } from "../../../src/core/commands/commands.ts";
 import { isVisible } from "../../../src/core/store/expiry/lifetime.ts";
+import type { RecordCopier } from "../../../src/core/store/record-copier.ts";
 import type { Store } from "../../../src/core/store/store.ts";
 import type { StoredRecord } from "../../../src/core/store/stored-record.ts";
 import { limits } from "../../../src/protocol/limits.ts";
 import { type Hash64, hashId } from "../../../src/session/fingerprint.ts";
 import type { SessionDelta } from "../../../src/session/record.ts";
 import { stampsPerMs, stampTimeOf } from "../../../src/session/stamp.ts";
+import type { DeltaReader } from "../../../src/wire/delta-reader.ts";
 import { clusterIdentity } from "../../../src/wire/keyring.ts";
 import type { Issued } from "./issued.ts";
 import {
@@ -75,9 +77,27 @@ export class StoreWatch {
       if (shadow !== undefined) shadow.isGone = true;
     };
     const sweep = store.sweep.bind(store);
-    store.sweep = (wallMs) => {
-      sweep(wallMs);
-      this.#afterSweep(wallMs, store.isSweeping);
+    store.sweep = (wallMs, untilMs = wallMs) => {
+      sweep(wallMs, untilMs);
+      this.#afterSweep(untilMs, store.isSweeping);
+    };
+    const sweepEnded = store.sweepEnded.bind(store);
+    store.sweepEnded = (untilMs) => {
+      sweepEnded(untilMs);
+      this.#afterSweep(untilMs, true);
+    };
+  }
+
+  /** The records of a snapshot bypass `apply`. */
+  watchCopies(copier: RecordCopier): void {
+    const copy = copier.copy.bind(copier);
+    copier.copy = (reader, wallMs) => {
+      if (!copy(reader, wallMs)) return false;
+      reader.rewind();
+      const delta = (reader as DeltaReader).delta() as SessionDelta;
+      const record = this.#store.peek(delta.id) as StoredRecord;
+      this.#onApply(() => ({ record, changed: true }), delta, wallMs);
+      return true;
     };
   }
 

@@ -71,11 +71,52 @@ const disks: readonly PlantedBug[] = [
     file: "core/lifecycle/restoration.js",
     find: "this.#untilMs = Math.max(this.#untilMs, writtenMs);",
     replace: `this.#untilMs = Math.max(this.#untilMs, writtenMs);
-        for (const delta of deltas)
-            if (delta.life !== undefined)
-                delta.life.stamp.time += 4_096_000;`,
+        for (const delta of news) {
+            const life = delta.life && { ...delta.life, stamp: { ...delta.life.stamp, time: delta.life.stamp.time + 4_096_000 } };
+            this.#parts.store.apply({ ...delta, life }, writtenMs);
+        }`,
     why: "sessions that were ended come back from an old disk",
     seeds: "disks",
+  },
+  {
+    name: "restart: a journal's expired sessions evict live ones",
+    file: "core/lifecycle/replay-room.js",
+    find: 'return excess === "memory" ||',
+    replace: "return false ||",
+    why: "a node that was never full loses sessions in a restart",
+    test: "simulation/scenarios/time/absences",
+  },
+  {
+    name: "restart: a journal is swept further than it has to be",
+    file: "core/lifecycle/replay-room.js",
+    find: "store.sweep(wallMs, atMs);",
+    replace: "store.sweep(wallMs);",
+    why: "a session whose renewal is further on in the journal is lost",
+    test: "unit/disk/restart",
+  },
+  {
+    name: "restart: an expiry is announced without asking peers",
+    file: "core/announcer.js",
+    find: "if (!isUnsure)",
+    replace: "if (true)",
+    why: "apps end sessions that have gone on elsewhere",
+    test: "simulation/scenarios/time/absences",
+  },
+  {
+    name: "restart: a journal's deletions are announced",
+    file: "core/announcer.js",
+    find: "if (restoration.isReplaying) {",
+    replace: "if (false) {",
+    why: "apps hear of old logouts again",
+    test: "simulation/scenarios/time/absences",
+  },
+  {
+    name: "restart: the disk does not show which expiries were announced",
+    file: "disk/disk-log.js",
+    find: "isDue || isPast(expiredMs, this.#journalWallMs)",
+    replace: "true",
+    why: "after a crash, apps hear of the same expiries again",
+    test: "unit/disk/restart",
   },
 ];
 
@@ -1879,7 +1920,7 @@ const absences: readonly PlantedBug[] = [
   {
     name: "old copies: a starting node sweeps by its own clock",
     file: "core/sweep.js",
-    find: " && !join.doubtsTime(monotonicMs)",
+    find: " || join.doubtsTime(monotonicMs)",
     replace: "",
     why: "sessions that only its disk has are lost",
     test: oldCopies,

@@ -1,16 +1,19 @@
 import assert from "node:assert/strict";
 import type { Socket } from "node:net";
 import { setImmediate as turn } from "node:timers/promises";
+import type { Observer } from "../../../src/core/store/change.ts";
 import { saltMark } from "../../../src/disk/block-head.ts";
-import { BlockScanner, type ScannedBlock } from "../../../src/disk/block-scanner.ts";
+import type { ScannedBlock } from "../../../src/disk/block-scanner.ts";
 import { BlockOpener, BlockSealer } from "../../../src/disk/block-seal.ts";
 import { DiskLog, type DiskWork } from "../../../src/disk/disk-log.ts";
-import { inReadingOrder } from "../../../src/disk/file-names.ts";
 import { RedisServer } from "../../../src/local/redis/server/redis-server.ts";
+import type { SessionService } from "../../../src/local/service.ts";
+import { observedBySeveral } from "../../../src/local/shared-observer.ts";
 import type { Past } from "../../../src/protocol/frames.ts";
 import { clusterIdentity, Keyring, keyBytes } from "../../../src/wire/keyring.ts";
 import { FakeSocket } from "../../support/client/fake-socket.ts";
 import { encodeCommand, type RedisReply, ReplyReader } from "../../support/redis/redis-replies.ts";
+import { blocksToRestore } from "../../support/replica/restored-blocks.ts";
 import { virtualService } from "../../support/replica/virtual-service.ts";
 import type { VirtualCluster, VirtualNode } from "../../support/virtual-cluster.ts";
 
@@ -23,6 +26,7 @@ export class SoakHost {
   readonly node: VirtualNode;
   readonly #cluster: VirtualCluster;
   readonly #files: Map<string, Buffer[]> | undefined;
+  #observed: SessionService | undefined;
   #server: RedisServer | undefined;
   #socket = new FakeSocket(true, () => {});
   #log: DiskLog | undefined;
@@ -31,6 +35,8 @@ export class SoakHost {
   #salts = 0;
   /** How often the files were set aside. */
   setAside = 0;
+  /** Hears what the node tells its clients. */
+  observer: Observer | undefined;
 
   constructor(cluster: VirtualCluster, node: VirtualNode, hasDisk: boolean) {
     this.#cluster = cluster;
@@ -59,14 +65,18 @@ export class SoakHost {
 
   start(): void {
     this.node.start();
+    const shared = observedBySeveral(virtualService(this.#cluster, this.node));
+    this.#observed = shared();
+    this.#observed.observe(this.observer);
     if (this.#files !== undefined) this.#openDisk(this.#files);
-    this.#server = new RedisServer({ path: "", service: virtualService(this.#cluster, this.node) });
+    this.#server = new RedisServer({ path: "", service: shared() });
     this.#socket = new FakeSocket(true, () => {});
     this.#server.accept(this.#socket as unknown as Socket);
   }
 
   async stop(how: "kill" | "leave"): Promise<void> {
     this.flushDisk();
+    this.#observed?.observe(undefined);
     this.#log = undefined;
     this.#past = this.node.replica.histories.excerpt(this.node.now.wallMs);
     this.#survivors = this.node.replica.evidence.membersToRecall();
@@ -123,8 +133,13 @@ export class SoakHost {
     for (const block of blocksOf(files)) if (block.wallMs >= (last?.wallMs ?? 0)) last = block;
     const read = (isOutdated: boolean) => {
       for (let passes = isOutdated ? 2 : 1; passes > 0; passes--)
-        for (const { content, wallMs } of blocksOf(files))
-          restoration.take(content, wallMs, this.node.now, isOutdated);
+        for (const { content, wallMs, file } of blocksOf(files))
+          restoration.take(
+            content,
+            wallMs,
+            this.node.now,
+            isOutdated ? { kind: "outdated" } : file,
+          );
       if (isOutdated) files.clear();
       this.setAside += Number(isOutdated);
       restoration.end();
@@ -141,14 +156,9 @@ export class SoakHost {
   }
 }
 
-function* blocksOf(files: Map<string, Buffer[]>): Generator<ScannedBlock> {
-  for (const name of inReadingOrder([...files.keys()])) {
-    const scanner = new BlockScanner(new BlockOpener(ring, sealed));
-    for (const part of [...(files.get(name) ?? []), undefined]) {
-      scanner.feed(part);
-      for (let block = scanner.next(); block !== undefined; block = scanner.next()) yield block;
-    }
-  }
+function blocksOf(files: Map<string, Buffer[]>) {
+  const opener = new BlockOpener(ring, sealed);
+  return blocksToRestore([...files.keys()], (name) => files.get(name) ?? [], opener);
 }
 
 function perform(work: DiskWork, files: Map<string, Buffer[]>): void {

@@ -2,13 +2,14 @@
  * Users log in, save and log out while some nodes are away: paused with any of their clocks stopped,
  * restarted behind a partition, split up, switched off, or put back to an old disk. Absences and
  * lifetimes lie on both sides of the retention. Afterwards every node has to show what one server
- * that saw all writes would.
+ * that saw all writes would, and may announce no other ends.
  */
 import { Prng } from "../../../src/base/prng.ts";
 import { classifier } from "../../../src/local/eviction-classes.ts";
 import { limits, useLimits } from "../../support/limits.ts";
 import { MemoryBacking } from "../../support/replica/memory-backing.ts";
 import { VirtualCluster } from "../../support/virtual-cluster.ts";
+import { EventWatch } from "../judges/event-watch.ts";
 import { LifetimeModel } from "../judges/lifetime-model.ts";
 import { hold } from "../judges/violation.ts";
 import { SoakHost } from "../soak/soak-host.ts";
@@ -20,6 +21,7 @@ const stories = [
   "long pause",
   "long split",
   "long history",
+  "downtime",
 ] as const;
 
 export interface AbsenceOptions {
@@ -39,7 +41,7 @@ export function drawAbsences(seed: number, nodes?: number): AbsenceOptions {
     nodes: nodes ?? oneOf(prng, [2, 2, 3, 3, 3, 4, 5, 8]),
     story,
     storage:
-      story === "long history"
+      story === "long history" || story === "downtime"
         ? "disks"
         : oneOf(prng, ["none", "none", "disks", "backing"] as const),
     isUnicast: prng.chance(0.4),
@@ -48,6 +50,8 @@ export function drawAbsences(seed: number, nodes?: number): AbsenceOptions {
 }
 
 const shortRetentionMs = 40_000;
+const visitMs = 20_000;
+const downtimeCountMax = 140;
 const dayMs = 86_400_000;
 const lifetimesMs = [20_000, 100_000, 300_000, 14 * dayMs, 14 * dayMs, 60 * dayMs, Infinity];
 
@@ -59,6 +63,10 @@ export class Absences {
   readonly #hosts: readonly SoakHost[];
   readonly #keys: string[] = [];
   readonly #images = new Map<SoakHost, () => void>();
+  readonly #events: readonly EventWatch[];
+  /** The keys that are being written, or were written in a partition that is yet to be merged. */
+  readonly #inDoubt = new Set<string>();
+  #isSplit = false;
   #values = 0;
 
   constructor(options: AbsenceOptions) {
@@ -70,6 +78,7 @@ export class Absences {
       tombstoneRetentionMs: story.startsWith("long") ? shortRetentionMs : dayMs,
       discoveryMs: 3_000,
       isOnDisk: () => storage === "disks",
+      ...(story === "downtime" && { countMax: downtimeCountMax }),
       ...(isUnicast && { mode: "unicast" as const, seeds: ["all"] }),
     };
     const backing = storage === "backing" ? { backing: new MemoryBacking() } : {};
@@ -77,6 +86,12 @@ export class Absences {
     cluster.resolve = () => cluster.nodes.map(({ address }) => address);
     this.#cluster = cluster;
     this.#hosts = cluster.nodes.map((node) => new SoakHost(cluster, node, storage === "disks"));
+    this.#events = this.#hosts.map((host, index) => {
+      const events = new EventWatch(this.model, index);
+      host.observer = (key, change) =>
+        events.told(key, change, cluster.nowMs, this.#inDoubt.has(key));
+      return events;
+    });
   }
 
   async run(): Promise<void> {
@@ -91,6 +106,8 @@ export class Absences {
         this.#cluster.advance(limits.cautionMs);
         await this.#tell();
         this.#settle();
+        this.#isSplit = false;
+        this.#inDoubt.clear();
         for (const host of this.#hosts) for (const key of this.#keys) await this.#read(host, key);
       }
     } finally {
@@ -109,6 +126,7 @@ export class Absences {
     const { story } = this.#options;
     if (story === "pause") return this.#pause(scaled(prng, 300, 60_000));
     if (story === "long pause") return this.#pause(shortRetentionMs + 20_000);
+    if (story === "downtime") return this.#downtime();
     if (story === "restart in a partition") return this.#restartInPartition();
     if (story === "long split" || prng.chance(0.2)) return this.#split();
     return this.#images.size > 0 && prng.chance(0.5) ? this.#bootOldImage() : this.#startCold();
@@ -147,6 +165,40 @@ export class Absences {
     }
   }
 
+  /**
+   * Visitors come and go, more than would fit together. One node is then off for longer than the TTL
+   * of its users, who go on elsewhere, and joins slowly. At last all nodes restart.
+   */
+  async #downtime(): Promise<void> {
+    const [prng, cluster] = [this.#prng, this.#cluster];
+    const [[away], others] = this.#divide(1) as [[SoakHost], SoakHost[]];
+    const save = (key: string) => this.#change(oneOf(prng, others), key, "save", visitMs);
+    const visitors = (count: number) => Array.from({ length: count }, () => this.#newKey("sess"));
+    for (let wave = 0; wave < 4; wave++) {
+      for (const key of visitors(downtimeCountMax / 4)) await save(key);
+      cluster.advance(wave < 3 ? visitMs + limits.cautionMs : 1_000);
+    }
+    const users = this.#keys.slice(-10);
+    await away.stop(oneOf(prng, ["kill", "leave"] as const));
+    for (let left = 3; left > 0; left--) {
+      for (const key of users) await save(key);
+      cluster.advance(visitMs / 2);
+    }
+    for (const key of users) await save(key);
+    cluster.faults.delayMs = oneOf(prng, [0.2, 50, 400]);
+    this.#start(away);
+    cluster.advance(limits.cautionMs);
+    cluster.faults.delayMs = 0.2;
+    this.#settle();
+    for (const host of this.#hosts) await host.stop("kill");
+    for (const host of this.#hosts) this.#start(host);
+    this.#settle();
+    for (const { node } of this.#hosts) {
+      const { evicted } = node.replica.counters.store;
+      hold(evicted === 0, "what-fitted-fits-again", () => `node ${node.index} evicts ${evicted}`);
+    }
+  }
+
   async #restartInPartition(): Promise<void> {
     const [prng, cluster] = [this.#prng, this.#cluster];
     const [cut] = this.#divide(prng.chance(0.7) ? 1 : this.#hosts.length >> 1);
@@ -171,6 +223,7 @@ export class Absences {
     const sideOf = (index: number) =>
       sides.find((side) => side.some(({ node }) => node.index === index));
     const old = this.#alive();
+    this.#isSplit = true;
     cluster.linked = (from, to) => sideOf(from) === sideOf(to);
     cluster.advance(2_000);
     const serving = sides.filter((side) => side === rest || prng.chance(0.7));
@@ -223,7 +276,12 @@ export class Absences {
     const [host, putBack] = oneOf(this.#prng, [...this.#images]);
     await host.stop("leave");
     putBack();
-    if (this.#prng.chance(0.5)) this.#cut([host]);
+    this.#events[host.node.index]?.forget();
+    if (this.#prng.chance(0.5)) {
+      this.#cut([host]);
+      // A disk that was the last to stop names no member, so the node cannot know that it is cut off.
+      for (const key of this.#keys) this.#inDoubt.add(key);
+    }
     this.#start(host);
     this.#cluster.advance(10_000);
     if (this.#prng.chance(0.5)) await this.#restart([host]);
@@ -234,6 +292,7 @@ export class Absences {
   /** With `isOneWay`, the side still hears the others. */
   #cut(side: readonly SoakHost[], isOneWay = false): void {
     const has = (index: number) => side.some(({ node }) => node.index === index);
+    this.#isSplit ||= side.length > 0;
     this.#cluster.linked = (from, to) => has(from) === has(to) || (isOneWay && has(to));
   }
 
@@ -270,20 +329,30 @@ export class Absences {
     for (let left = count; left > 0; left--) {
       // The deletion of other keys needs a coordinator, which a mute node does not reach.
       const isOther = this.#options.story.startsWith("long") && this.#prng.chance(0.3);
-      const key = `${isOther ? "other" : "sess"}:${String(this.#keys.length).padStart(32, "a")}`;
-      this.#keys.push(key);
-      await this.#change(oneOf(this.#prng, hosts), key, "save");
+      await this.#change(
+        oneOf(this.#prng, hosts),
+        this.#newKey(isOther ? "other" : "sess"),
+        "save",
+      );
     }
+  }
+
+  #newKey(prefix: string): string {
+    const key = `${prefix}:${String(this.#keys.length).padStart(32, "a")}`;
+    this.#keys.push(key);
+    return key;
   }
 
   async #change(
     host: SoakHost,
     key: string,
     kind = oneOf(this.#prng, ["save", "delete", "delete", "shorten"] as const),
+    savedMs?: number,
   ): Promise<string> {
+    this.#inDoubt.add(key);
     const sentMs = this.#cluster.nowMs;
     const value = kind === "save" ? `v${this.#values++}` : this.model.at(key, sentMs)?.value;
-    const ttlMs = kind === "save" ? oneOf(this.#prng, lifetimesMs) : 3_000;
+    const ttlMs = kind === "save" ? (savedMs ?? oneOf(this.#prng, lifetimesMs)) : 3_000;
     const command = {
       save: ["SET", key, `${value}`, ...(ttlMs < Infinity ? ["PX", `${ttlMs}`] : [])],
       delete: ["DEL", key],
@@ -302,6 +371,7 @@ export class Absences {
     const end = { fromMs: sentMs + ttlMs - slackMs, toMs: this.#cluster.nowMs + ttlMs + slackMs };
     const isOver = kind === "delete" || value === undefined;
     this.model.wrote(key, what, sentMs, isOver ? null : { ...end, value });
+    if (!this.#isSplit) this.#inDoubt.delete(key);
     return key;
   }
 

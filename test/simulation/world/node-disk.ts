@@ -2,10 +2,8 @@ import type { Now } from "../../../src/base/now.ts";
 import type { Prng } from "../../../src/base/prng.ts";
 import { isPlausible, type Written } from "../../../src/core/time/cluster-time.ts";
 import { readHead } from "../../../src/disk/block-head.ts";
-import { BlockScanner, type ScannedBlock } from "../../../src/disk/block-scanner.ts";
 import { BlockOpener, BlockSealer } from "../../../src/disk/block-seal.ts";
 import { DiskLog, type DiskWork } from "../../../src/disk/disk-log.ts";
-import { inReadingOrder } from "../../../src/disk/file-names.ts";
 import { clusterIdentity, Keyring, keyBytes } from "../../../src/wire/keyring.ts";
 import { limits } from "../../support/limits.ts";
 import { MemoryDisk } from "../../support/replica/memory-disk.ts";
@@ -75,10 +73,11 @@ export class NodeDisk {
     this.#log = log;
     const found = this.#files.list();
     log.open(found);
+    life.stores?.watchCopies(restoration.copier);
     restoration.begin();
     this.#shell.at(this.#shell.nowMs + between(this.#prng, 0, readMsMax), () => {
       if (this.#log !== log) return;
-      this.#read(life, inReadingOrder(found.map(({ name }) => name)));
+      this.#read(life);
       restoration.end();
       log.begin(true);
       this.#checkRestored();
@@ -134,15 +133,16 @@ export class NodeDisk {
     harm();
   }
 
-  #read({ replica: { restoration } }: Life, names: readonly string[]): void {
-    const blocks = names.flatMap((name) => [...this.#blocksOf(name)]);
+  #read({ replica: { restoration } }: Life): void {
+    const blocks = this.#files.blocksToRestore(new BlockOpener(ring, cluster));
     const [last] = [...blocks].sort((left, right) => right.wallMs - left.wallMs);
     if (last !== undefined) {
       if (!this.#hasSameClock(last)) this.#noteSkewedStart(last);
       restoration.resumeTime(last, this.#node.now);
     }
-    for (const { content, wallMs } of blocks) {
-      const isRead = content.length === 0 || restoration.take(content, wallMs, this.#node.now);
+    for (const { content, wallMs, file } of blocks) {
+      const isRead =
+        content.length === 0 || restoration.take(content, wallMs, this.#node.now, file);
       hold(isRead, "blocks-are-valid", () => `${this.#node.label} cannot read its disk`);
     }
   }
@@ -163,13 +163,6 @@ export class NodeDisk {
     const running = nodes.flatMap(({ life, foreign }) => (foreign ? [] : (life ?? [])));
     const joined = running.filter(({ replica }) => replica.phase !== "joining");
     this.skewedStarts.push({ atMs: nowMs, offsetMs, joined });
-  }
-
-  *#blocksOf(name: string): Generator<ScannedBlock> {
-    const scanner = new BlockScanner(new BlockOpener(ring, cluster));
-    scanner.feed(this.#files.files.get(name)?.bytes);
-    scanner.feed();
-    for (let block = scanner.next(); block !== undefined; block = scanner.next()) yield block;
   }
 
   /** All that the device had, unless it has ended since. */

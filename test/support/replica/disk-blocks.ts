@@ -16,6 +16,10 @@ export function sealerOf(
   return new BlockSealer(ring.use, cluster, Buffer.alloc(16, salt), { machineAheadMs: 0 });
 }
 
+export function openerOf(): BlockOpener {
+  return new BlockOpener(diskRing, diskCluster);
+}
+
 export function scannerOf(
   ring: Keyring = diskRing,
   cluster: ClusterIdentity = diskCluster,

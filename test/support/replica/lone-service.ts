@@ -8,7 +8,7 @@ export function serviceOf(host: ServiceHost): SessionService {
   const { replica, now } = host;
   return sessionService(
     host,
-    { observe: (observer) => replica.store.observe(observer), tell: assert.fail },
+    { observe: (observer) => replica.announcer.observe(observer), tell: assert.fail },
     {
       hello: () => ({
         version: "0.1.0-test",

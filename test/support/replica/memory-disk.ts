@@ -1,5 +1,7 @@
 import type { Prng } from "../../../src/base/prng.ts";
+import type { BlockOpener } from "../../../src/disk/block-seal.ts";
 import type { DiskWork } from "../../../src/disk/disk-log.ts";
+import { blocksToRestore, type RestoredBlock } from "./restored-blocks.ts";
 
 interface StoredFile {
   /** What was written, and how much of that the device has. */
@@ -20,6 +22,11 @@ export class MemoryDisk {
 
   list(): { readonly name: string; readonly bytes: number }[] {
     return [...this.files].map(([name, { bytes }]) => ({ name, bytes: bytes.length }));
+  }
+
+  blocksToRestore(opener: BlockOpener): RestoredBlock[] {
+    const partsOf = (name: string) => [this.files.get(name)?.bytes ?? Buffer.alloc(0)];
+    return [...blocksToRestore([...this.files.keys()], partsOf, opener)];
   }
 
   /** Returns the code of what went wrong. */

@@ -98,6 +98,11 @@ export class Stubs {
     return this.#used - this.#dead;
   }
 
+  /** Whether no id has a stub, or would have one but for the limit. */
+  get isEmpty(): boolean {
+    return this.#used === 0 && !this.isIncomplete;
+  }
+
   /** The number of dead stubs; see `isDead`. */
   get dead(): number {
     return this.#dead;

@@ -25,6 +25,13 @@ export interface StoreMemory {
   /** The present limit for sessions. */
   readonly bytesMax: number;
   readonly countMax: number;
+  /** While this is set, merges and sweeps evict and drop nothing. Its setter enforces the limits. */
+  defersLimits: boolean;
+  /** The first limit that is exceeded: of memory or rows, of expired records, or of tombstones. */
+  readonly excess: "memory" | "expired" | "tombstones" | undefined;
+  /** Whether all records fit into `memoryMax`, and into this multiple of the other limits. */
+  fitsTimes(factor: number): boolean;
+  enforceLimits(): void;
 }
 
 /** The operations of the store that `StoreCapacity` needs for eviction. */
@@ -70,6 +77,7 @@ export class StoreCapacity implements StoreMemory {
   readonly classify: Classifier;
   readonly #tombstones: TombstoneSizes;
   #memoryMax = Number.POSITIVE_INFINITY;
+  defersLimits = false;
 
   constructor(
     bounds: CapacityBounds,
@@ -117,6 +125,25 @@ export class StoreCapacity implements StoreMemory {
 
   get bytesMax(): number {
     return Math.min(this.#bounds.bytesMax, this.#memoryMax * (1 - limits.tombstoneReserveShare));
+  }
+
+  get excess(): StoreMemory["excess"] {
+    const { bytes } = this.#tombstones;
+    const isOver = this.bytes > this.#evictsAt() || bytes > this.#tombstoneBytesMax();
+    if (isOver || this.sessions > this.#bounds.countMax) return "memory";
+    if (this.#hasExpiredExcess()) return "expired";
+    return this.#hasTooManyTombstones() ? "tombstones" : undefined;
+  }
+
+  fitsTimes(factor: number): boolean {
+    const { bytesMax, countMax, tombstonesMax } = this.#bounds;
+    const bytes = this.bytes + this.#tombstones.expiredBytes;
+    const most = Math.max(
+      bytes / bytesMax,
+      this.sessions / countMax,
+      this.tombstones / tombstonesMax,
+    );
+    return most <= factor && this.chargedBytes <= this.#memoryMax && !this.#tombstones.isFull;
   }
 
   /**
@@ -169,7 +196,7 @@ export class StoreCapacity implements StoreMemory {
   /** Charges for a record that was just packed, and evicts to fit. `isLoaded`: see `Shortage`. */
   put(record: StoredRecord, isLoaded = false): void {
     if (record.hasEnded) {
-      this.enforceLimits(record);
+      if (!this.defersLimits) this.enforceLimits(record);
       return;
     }
     const bytes = record.charge;
@@ -260,54 +287,63 @@ export class StoreCapacity implements StoreMemory {
     return { of: "bytes", max: this.#evictsAt(), target, added, isLoaded };
   }
 
-  #rowShortage(target: Segment, isLoaded = false): Shortage {
+  #rowShortage(target: Segment | undefined, isLoaded = false): Shortage {
     const max = Math.min(this.#bounds.countMax, this.sessions);
-    return { of: "size", max, target, added: 1, isLoaded };
+    return { of: "size", max, target, added: target ? 1 : 0, isLoaded };
   }
 
   #putSession(record: StoredRecord, segment: Segment, isLoaded: boolean): void {
     const { bytes } = record;
-    this.#limitExpired(undefined, bytes);
-    const bytesMax = this.#evictsAt(this.#segments.isEvictedLast(segment) ? bytes : 0);
-    if (bytes > bytesMax) {
+    // Evict before adding, or a record that is alone in its segment might evict itself.
+    const fits = this.defersLimits ? bytes <= this.bytesMax : this.#free(bytes, segment, isLoaded);
+    if (!fits) {
       this.#evict(record, segment);
       return;
     }
-    while (this.bytes + bytes > bytesMax)
-      this.#evictOldest({ ...this.#byteShortage(segment, bytes, isLoaded), max: bytesMax });
-    // Evict before adding, or a record that is alone in its segment might evict itself.
-    while (this.sessions >= this.#bounds.countMax)
-      this.#evictOldest(this.#rowShortage(segment, isLoaded));
     record.place = "sessions";
     this.#segments.add(record.row, bytes, segment);
     // Large sessions have pages of their own, and the number of pages is limited.
     while (this.#packed.isFull) this.#evictOldest(this.#rowShortage(segment, isLoaded), record);
+    if (this.defersLimits) return;
     this.#limitExpired();
     while (this.#tombstones.bytes > this.#tombstoneBytesMax()) this.#hooks.dropTombstone("all");
   }
 
-  /** After the retention, an expired session no longer displaces others. */
+  /** Evicts until a session of this charge fits. Returns false if it is too large for that. */
+  #free(bytes: number, segment: Segment, isLoaded: boolean): boolean {
+    this.#limitExpired(undefined, bytes);
+    const bytesMax = this.#evictsAt(this.#segments.isEvictedLast(segment) ? bytes : 0);
+    if (bytes > bytesMax) return false;
+    while (this.bytes + bytes > bytesMax)
+      this.#evictOldest({ ...this.#byteShortage(segment, bytes, isLoaded), max: bytesMax });
+    while (this.sessions >= this.#bounds.countMax)
+      this.#evictOldest(this.#rowShortage(segment, isLoaded));
+    return true;
+  }
+
   #limitExpired(put?: StoredRecord, addedBytes = 0): void {
-    const ended = this.#tombstones;
-    while (ended.expiredBytes > this.#expiredBytesMax(this.bytes + addedBytes)) {
-      if (ended.expiredBytes <= this.#expiredBytesMax() && !this.#hooks.hasOldExpired()) return;
-      this.#hooks.dropTombstone("expired", put);
-    }
+    while (this.#hasExpiredExcess(addedBytes)) this.#hooks.dropTombstone("expired", put);
+  }
+
+  /** After the retention, an expired session no longer displaces others. */
+  #hasExpiredExcess(addedBytes = 0): boolean {
+    const { expiredBytes } = this.#tombstones;
+    if (expiredBytes <= this.#expiredBytesMax(this.bytes + addedBytes)) return false;
+    return expiredBytes > this.#expiredBytesMax() || this.#hooks.hasOldExpired();
+  }
+
+  #hasTooManyTombstones(): boolean {
+    return this.tombstones > this.#bounds.tombstonesMax || this.#tombstones.isFull;
   }
 
   /** Drops tombstones and evicts sessions until both are within their current limits. */
   enforceLimits(put?: StoredRecord): void {
-    const { tombstonesMax } = this.#bounds;
     const deadBytesMax = this.#tombstoneBytesMax();
     this.#limitExpired(put);
-    while (
-      this.tombstones > tombstonesMax ||
-      this.#tombstones.bytes > deadBytesMax ||
-      this.#tombstones.isFull
-    ) {
+    while (this.#hasTooManyTombstones() || this.#tombstones.bytes > deadBytesMax)
       this.#hooks.dropTombstone("all", put);
-    }
     while (this.bytes > this.#evictsAt()) this.#evictOldest(this.#byteShortage(undefined, 0));
+    while (this.sessions > this.#bounds.countMax) this.#evictOldest(this.#rowShortage(undefined));
   }
 
   /**

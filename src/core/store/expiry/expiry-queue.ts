@@ -69,14 +69,16 @@ export class ExpiryQueue {
       if (isPast(atMs, untilMs)) past.push(record);
       else this.schedule(row, atMs, untilMs);
     }
+    return [...past, ...this.pastEnded(untilMs, sweptPerTurnMax - past.length)];
+  }
+
+  /** Like `past`, for the records that have ended already. */
+  pastEnded(untilMs: number, countMax: number = limits.sweptPerTurnMax): StoredRecord[] {
     const isForgotten = (time: number, term: number) =>
       isPast(tombstoneEndMs(time, term, this.retentionMs), untilMs);
     const isMarkOver = (time: number) => isPast(stampWallMs(time), untilMs);
-    const left = sweptPerTurnMax - past.length;
-    for (const record of this.#records.tombstones.past(isForgotten, isMarkOver, left)) {
-      past.push(this.#records.current(record));
-    }
-    return past;
+    const past = this.#records.tombstones.past(isForgotten, isMarkOver, countMax);
+    return past.map((record) => this.#records.current(record));
   }
 
   get behind(): boolean {

@@ -1,6 +1,7 @@
 import type { Content, DeltaCodec, RecordReader } from "../../../protocol/delta-codec.ts";
 import type { TrieRange } from "../../../protocol/frames.ts";
-import { type Hash64, type HashKey, hashId } from "../../../session/fingerprint.ts";
+import { type Hash64, type HashKey, hashAsciiId, hashId } from "../../../session/fingerprint.ts";
+import type { SessionState } from "../../../session/record.ts";
 import { stampTimeOf } from "../../../session/stamp.ts";
 import { isWithin } from "../digest/digest-trie.ts";
 import { copiesEndMs, forgetAtMs } from "../expiry/lifetime.ts";
@@ -65,11 +66,16 @@ export class PackedTombstones implements RecordSource {
 
   /** The session must have ended, and have no tombstone yet. */
   add(record: StoredRecord, content: Content): void {
-    const entry = this.#pages.add(0, record.gaveUp, content);
+    this.insert(record, record.idHash, content, record.gaveUp);
     record.attach(this);
     record.place = this.place;
-    this.#ages.note(entry, timeOf(record));
-    this.#table.link(entry, record.idHash.high);
+  }
+
+  /** Like `add`, without binding a `StoredRecord` to this table. */
+  insert(state: SessionState, { high }: Readonly<Hash64>, content: Content, gaveUp = false): void {
+    const entry = this.#pages.add(0, gaveUp, content);
+    this.#ages.note(entry, timeOf(state, this.place));
+    this.#table.link(entry, high);
     this.#size += 1;
   }
 
@@ -89,7 +95,7 @@ export class PackedTombstones implements RecordSource {
   find(id: string, hash: Readonly<Hash64>): StoredRecord | undefined {
     if (this.#size === 0) return undefined;
     const entry = this.#find(id, hash);
-    return entry === 0 ? undefined : this.#read(entry);
+    return entry === 0 ? undefined : this.#read(entry, id, hash);
   }
 
   openRecord({ id, idHash }: StoredRecord): RecordReader | undefined {
@@ -182,10 +188,11 @@ export class PackedTombstones implements RecordSource {
     return entry;
   }
 
-  #read(entry: number): StoredRecord {
+  /** Passing `id` and `hash` saves work. */
+  #read(entry: number, id?: string, hash?: Readonly<Hash64>): StoredRecord {
     const reader = this.#open(entry);
-    const id = reader.id();
-    const record = new StoredRecord(id, hashId(this.#hashKey, id));
+    const ownId = id ?? reader.id();
+    const record = new StoredRecord(ownId, hash ?? hashId(this.#hashKey, ownId));
     record.read(this, reader);
     record.place = this.place;
     record.gaveUp = this.#pages.hasFlag(entry);
@@ -193,11 +200,16 @@ export class PackedTombstones implements RecordSource {
   }
 
   #timeOf(entry: number): number {
-    return this.place === "tombstones" ? this.#open(entry).lifeTime : timeOf(this.#read(entry));
+    return this.place === "tombstones"
+      ? this.#open(entry).lifeTime
+      : timeOf(this.#read(entry), this.place);
   }
 
   #hashOf(entry: number): Hash64 {
-    return hashId(this.#hashKey, this.#open(entry).id());
+    const { bytes } = this.#pages.pageOf(entry);
+    const at = this.#codec.idAt(bytes, contentAt(entry));
+    const hash = hashAsciiId(this.#hashKey, bytes, at + 1, bytes[at] as number);
+    return hash ?? hashId(this.#hashKey, this.#open(entry).id());
   }
 
   #open(entry: number): RecordReader {
@@ -207,7 +219,7 @@ export class PackedTombstones implements RecordSource {
 }
 
 /** Tombstones are ordered by the time of their destroy, and all others by the end of their copies. */
-function timeOf(record: StoredRecord): number {
-  if (record.place === "tombstones") return record.life.stamp.time;
+function timeOf(record: SessionState, place: StoredRecord["place"]): number {
+  if (place === "tombstones") return record.life.stamp.time;
   return stampTimeOf(record.life.alive ? forgetAtMs(record, 0) : copiesEndMs(record));
 }

@@ -1,7 +1,12 @@
 import { assert } from "../../../base/assert.ts";
-import type { DeltaCodec, RecordMerger, RecordReader } from "../../../protocol/delta-codec.ts";
+import type {
+  Content,
+  DeltaCodec,
+  RecordMerger,
+  RecordReader,
+} from "../../../protocol/delta-codec.ts";
 import type { TrieRange } from "../../../protocol/frames.ts";
-import { type Hash64, type HashKey, hashId } from "../../../session/fingerprint.ts";
+import { type Hash64, type HashKey, hashAsciiId, hashId } from "../../../session/fingerprint.ts";
 import type { Attribute } from "../../../session/record.ts";
 import { type DigestTrie, leafCount } from "../digest/digest-trie.ts";
 import { compareHashes } from "../digest/stubs.ts";
@@ -65,6 +70,11 @@ export class Records {
     return this.#idHash;
   }
 
+  /** The hash of the id at which the reader is, or undefined if that id is not ASCII. */
+  hashOfPacked({ bytes, headAt }: RecordReader): Hash64 | undefined {
+    return hashAsciiId(this.#hashKey, bytes, headAt + 2, bytes[headAt + 1] as number);
+  }
+
   find(id: string): StoredRecord | undefined {
     const hash = this.hashOf(id);
     if (this.#absentAt === this.#changes) return undefined;
@@ -119,14 +129,14 @@ export class Records {
     return this.#merger.owner;
   }
 
-  /** Stores the result of the last merge as a session, replacing any tombstone. */
-  packSession(record: StoredRecord): void {
+  /** Stores a session, by default the result of the last merge. It replaces any tombstone. */
+  packSession(record: StoredRecord, content: Content = this.#merger): void {
     this.#changes += 1;
     if (record.hasEnded) {
       this.tombstones.remove(record);
       record.place = "none";
     }
-    this.sessions.write(record, this.#merger);
+    this.sessions.write(record, content);
   }
 
   /** Stores the result of the last merge as a tombstone. The session's row must be freed first. */
@@ -135,6 +145,12 @@ export class Records {
     if (record.hasEnded) this.tombstones.remove(record);
     if (isAged) this.tombstones.addAged(record, this.#merger);
     else this.tombstones.add(record, this.#merger);
+  }
+
+  /** Stores a tombstone that is packed already. The store must have no record of its id. */
+  insertTombstone(...tombstone: Parameters<Tombstones["insert"]>): void {
+    this.#changes += 1;
+    this.tombstones.insert(...tombstone);
   }
 
   /** Stores an expired record among the tombstones. It must be detached, and its row freed. */

@@ -271,7 +271,7 @@ test("a logout from a disk that is set aside lasts as long as its session could 
   const { restoration, store } = node.replica;
   restoration.begin();
   for (const block of [...journal, ...journal])
-    restoration.take(block, written.wallMs, node.now, true);
+    restoration.take(block, written.wallMs, node.now, { kind: "outdated" });
   restoration.end();
   assert(store.has("ended"));
   node.wake();

@@ -10,7 +10,7 @@ import type { ClusterOptions, VirtualNode } from "../../../support/virtual-clust
 import { Absences, drawAbsences } from "../../workloads/absences.ts";
 
 // In seed 2256 seven of eight nodes sleep, and some first hear one of those that has stepped.
-for (const seed of [...Array.from({ length: 20 }, (_, at) => at + 1), 2_256]) {
+for (const seed of [...Array.from({ length: 24 }, (_, at) => at + 1), 2_256]) {
   const options = { ...drawAbsences(seed), ...(seed === 2_256 && { story: "pause" as const }) };
   test(`a ${options.story} undoes no logout and loses no save, seed ${seed}`, () =>
     new Absences(options).run());

@@ -94,19 +94,21 @@ function withDisk(): LoneReplica {
   return lone;
 }
 
-for (const [node, turnMs, expiredMin] of [
-  ["a fast node", 0, count],
-  ["a node that is short of CPU", expirySlotMs, 2 * count],
+for (const [node, turnMs] of [
+  ["a fast node", 0],
+  ["a node that is short of CPU", expirySlotMs],
 ] as const) {
   test(`${node} finishes the sweep of its disk while writes arrive`, () => {
     const lone = withDisk();
     const { store, sessions, counters } = lone.replica;
-    for (let turn = 0; turn < expiredMin / sweptPerTurnMax; turn++) {
+    for (let turn = 0; turn < (2 * count) / sweptPerTurnMax; turn++) {
       sessions.create(`new${turn}`, [], unlimited, lone.now);
       lone.tick();
       lone.nowMs += turnMs;
     }
     assert.equal(store.isSweeping, false);
-    assert(counters.store.expired >= expiredMin, `only ${counters.store.expired} have expired`);
+    // Those that expired before the stop are not counted again.
+    const { expired } = counters.store;
+    assert(expired >= count && expired < count + 10, `${expired} have expired`);
   });
 }

@@ -1,0 +1,87 @@
+import { limits as protocolLimits } from "../../protocol/limits.ts";
+import { currentSlot } from "../store/expiry/expiry-wheel.ts";
+import type { Store } from "../store/store.ts";
+import { limits } from "./limits.ts";
+
+/**
+ * Keeps the store within its limits while a disk is restored, so that what fitted before fits again.
+ *
+ * A journal has the writes in their order, but not the expiries that made room for them. So the store
+ * evicts nothing while it merges a block. If it is then too full, it repeats the sweeps of that time,
+ * oldest first, and stops as soon as everything fits. The node had removed at least those records,
+ * so none of them is renewed by a later block. Only what is still too much is evicted.
+ */
+export class ReplayRoom {
+  readonly #store: Store;
+  /** The times of sweeps that the node has run, ascending, and how many of them were repeated. */
+  #sweepTimes: number[] = [];
+  #repeated = 0;
+  /** When the last snapshot was complete, or 0 once the journals have caught up with that. */
+  #aheadUntilMs = 0;
+
+  constructor(store: Store) {
+    this.#store = store;
+  }
+
+  /** Call this before a block is merged. */
+  beforeBlock(writtenMs: number, isJournal: boolean): void {
+    this.#store.memory.defersLimits = true;
+    if (!isJournal) {
+      this.#aheadUntilMs = Math.max(this.#aheadUntilMs, writtenMs);
+      return;
+    }
+    if (writtenMs > this.#aheadUntilMs) this.#aheadUntilMs = 0;
+    // A block is written a moment after its changes, which may be of the slot before.
+    for (const atMs of [writtenMs - protocolLimits.expirySlotMs, writtenMs]) {
+      if (currentSlot(atMs) > currentSlot(this.#sweepTimes.at(-1) ?? 0))
+        this.#sweepTimes.push(atMs);
+    }
+  }
+
+  /** Enforces the limits. `readUntilMs` is the time of the latest block so far. */
+  make(readUntilMs: number, wallMs: number): void {
+    const store = this.#store;
+    if (!store.memory.defersLimits || store.memory.excess === undefined) return;
+    // A snapshot has the writes that were made while it was taken, and the journal that follows it
+    // has the deletions that made room for them.
+    if (this.#aheadUntilMs > 0 && store.memory.fitsTimes(limits.replayOverloadMax)) return;
+    this.#sweepEnded(readUntilMs);
+    for (let atMs = this.#nextSweepMs(readUntilMs); atMs; atMs = this.#nextSweepMs(readUntilMs)) {
+      store.sweep(wallMs, atMs);
+      if (!store.isSweeping) this.#repeated += 1;
+      this.#sweepEnded(readUntilMs);
+    }
+    store.memory.enforceLimits();
+  }
+
+  /** Call this after each batch of a regular sweep. The first complete one ends the restore. */
+  swept(wallMs: number): void {
+    const store = this.#store;
+    if (!store.memory.defersLimits) return;
+    while (store.isSweeping && store.memory.excess === "memory") store.sweep(wallMs);
+    store.memory.enforceLimits();
+    store.memory.defersLimits = store.isSweeping;
+    this.#sweepTimes = [];
+    this.#repeated = 0;
+  }
+
+  /** Nothing renews a record that has ended, so those are swept as of the latest block. */
+  #sweepEnded(readUntilMs: number): void {
+    const store = this.#store;
+    for (
+      let isLeft = true;
+      isLeft && store.memory.excess !== undefined;
+      isLeft = store.hasMoreEnded
+    )
+      store.sweepEnded(readUntilMs);
+  }
+
+  #nextSweepMs(readUntilMs: number): number | undefined {
+    const atMs = this.#sweepTimes[this.#repeated];
+    const { excess } = this.#store.memory;
+    // Expired records may be at their limit for good, so that the sweeps never stop early. They
+    // must then stay behind the changes that a slow disk has written late.
+    const isSafe = atMs !== undefined && atMs <= readUntilMs - limits.replayLagMs;
+    return excess === "memory" || (excess === "expired" && isSafe) ? atMs : undefined;
+  }
+}

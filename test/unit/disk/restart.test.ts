@@ -1,0 +1,55 @@
+/** Examples of the law in property/restart.test.ts. */
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import { RestartingReplica } from "../../support/replica/restarting-replica.ts";
+
+const idleMs = 60_000;
+
+function create({ lone }: RestartingReplica, id: string, ms = idleMs): void {
+  lone.replica.sessions.create(id, [], { idleMs: ms, absoluteMs: 0 }, lone.now);
+}
+
+function pass(node: RestartingReplica, ms: number): void {
+  node.pass(0);
+  node.write();
+  node.pass(ms);
+  node.write();
+}
+
+test("sessions that had expired make room in a restart, and a renewed one stays", () => {
+  const node = new RestartingReplica({ countMax: 10, deferRenewals: false });
+  create(node, "remembered", 0);
+  create(node, "renewed");
+  for (let wave = 0; wave < 6; wave++) {
+    for (let index = 0; index < 7; index++) create(node, `visitor ${wave} ${index}`, 5_000);
+    pass(node, idleMs / 2);
+    node.lone.replica.sessions.touch("renewed", undefined, node.lone.now);
+  }
+  pass(node, 0);
+  node.restart(false, 1_000);
+  const { store, counters } = node.lone.replica;
+  assert.deepEqual([...store.live.ids("", "", undefined)], ["remembered", "renewed"]);
+  assert.deepEqual([counters.store.evicted, counters.store.expired], [0, 0]);
+});
+
+test("a disk that no longer fits is evicted down to the limit", () => {
+  const options = { countMax: 100 };
+  const node = new RestartingReplica(options);
+  for (let index = 0; index < 100; index++) create(node, `user ${index}`);
+  node.log.renew();
+  pass(node, 0);
+  options.countMax = 30;
+  node.restart(true, 1_000);
+  const { live, stubs } = node.lone.replica.store;
+  assert.deepEqual([live.size, stubs.size], [30, 70]);
+});
+
+test("an expiry is not announced again after a kill, although nothing was written since", () => {
+  const expired: string[] = [];
+  const node = new RestartingReplica({}, (id, change) => change === "expired" && expired.push(id));
+  create(node, "before");
+  create(node, "meanwhile", 3 * idleMs);
+  pass(node, 2 * idleMs);
+  node.restart(false, 2 * idleMs);
+  assert.deepEqual(expired, ["before", "meanwhile"]);
+});
