@@ -4,6 +4,7 @@ import { isOfNodes } from "../core/messages/messages.ts";
 import { Topic } from "../core/messages/questions.ts";
 import type { KeyService, Lease, SessionService } from "../local/service.ts";
 import type { Driver } from "../net/driver.ts";
+import { stampWallMs } from "../session/stamp.ts";
 import type { StoryTeller } from "./stats/session-story.ts";
 import { backingService } from "./storage/backing-service.ts";
 
@@ -132,6 +133,7 @@ export function keyService(
   const mayBeBehind = () => replica.state !== "ready" || keyCommands.mayBeBehind;
   return {
     nowMs: () => keyCommands.machineMs(clock.now()),
+    ageMs: (stampTime) => clock.now().wallMs - stampWallMs(stampTime),
     lookUp: (id, isUse, mayBeStale) =>
       written(keyCommands.lookUp(id, isUse, clock.now(), mayBeStale)),
     edit: (id, held, edit) => written(keyCommands.edit(id, held, edit, clock.now())),

@@ -178,6 +178,8 @@ export interface StoredPage extends Omit<ScanPage, "records"> {
 export interface KeyService {
   /** The time by which keys end, in milliseconds since 1970. */
   nowMs(): number;
+  /** How long ago a stamp with this time was made. */
+  ageMs(stampTime: number): number;
   /** With `mayBeStale`, it also returns a copy that the backing store has yet to confirm. */
   lookUp(id: string, isUse: boolean, mayBeStale?: boolean): Held | undefined;
   edit(id: string, held: Held | undefined, edit: Edit): Stamp;

@@ -164,10 +164,15 @@ export const limits = {
   redisSuccessionMs: 2_000,
 
   // PHP's session lock; see held-locks.ts and lock-waits.ts.
-  /** A lock that is taken for less is never renewed. PHP's default time limit is 30 s. */
+  /** A lock that is taken for less is never extended. PHP's default time limit is 30 s. */
   redisLockTtlMsMin: 25_000,
   redisLockTtlMsMax: 600_000,
-  redisLockRenewMs: 3_000,
+  /** A lock that nobody has renewed for so long goes to the next request. */
+  redisLockLeaseMs: 6_000,
+  redisLockRenewMs: 1_500,
+  /** A younger lease is not renewed, so that short requests cost no further write. */
+  redisLockYoungMs: 500,
+  redisLockThreadedTokensMax: 256,
   /** The `lock_retries` of php-sessions.ini must outlast this. */
   redisLockRenewedMsMax: 3_600_000,
   /** A request fails after this wait for a lock that nobody renews. One of 30 s expires first. */

@@ -1936,7 +1936,7 @@ const absences: readonly PlantedBug[] = [
   {
     name: "a disconnect releases every lock of the client",
     file: "local/redis/sessions/held-locks.js",
-    find: "wasClosedByClient && isRequestLock(key, token)",
+    find: "wasClosedByClient && lock.isOfRequest",
     replace: "true",
     why: "phpredis reconnects and saves, while another request holds the lock",
     test: "unit/local/redis/session-lock-releases",

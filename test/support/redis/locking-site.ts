@@ -13,12 +13,14 @@ import type { TestContext } from "node:test";
 import { setImmediate as turn } from "node:timers/promises";
 import { isAwaited } from "../../../src/core/peer-view.ts";
 import { limits as localLimits } from "../../../src/local/limits.ts";
+import { limits as redisLimits } from "../../../src/local/redis/limits.ts";
 import { RedisServer } from "../../../src/local/redis/server/redis-server.ts";
 import { FakeSocket } from "../client/fake-socket.ts";
 import { limits } from "../limits.ts";
 import { virtualService } from "../replica/virtual-service.ts";
 import { type ClusterOptions, type RunningClocks, VirtualCluster } from "../virtual-cluster.ts";
 import { encodeCommand, ReplyReader } from "./redis-replies.ts";
+import { takeOverRenewals } from "./virtual-redis.ts";
 
 const unlockSha = "b70c2384248f88e6b75b9f89241a180f856ad852";
 /** As in the manual's php.ini. */
@@ -35,6 +37,8 @@ interface Host {
   awayUntilMs: number;
   /** Since when the node runs without a fault. */
   backMs: number;
+  readonly renew: () => void;
+  renewedMs: number;
 }
 
 export class LockingSite {
@@ -77,10 +81,21 @@ export class LockingSite {
     for (const endMs = this.cluster.nowMs + 600_000; !isOver; await turn()) {
       assert(this.cluster.nowMs < endMs, "the story ends");
       this.cluster.advance(1);
+      this.#renewLeases();
       for (const look of this.#waits) look();
       if (Math.round(this.cluster.nowMs) % 50 === 0) this.#judgeLocks();
     }
     await told;
+  }
+
+  #renewLeases(): void {
+    const { nowMs } = this.cluster;
+    for (const host of this.hosts) {
+      if (nowMs < Math.max(host.awayUntilMs, host.renewedMs + redisLimits.redisLockRenewMs))
+        continue;
+      host.renewedMs = nowMs;
+      host.renew();
+    }
   }
 
   until(condition: () => boolean): Promise<void> {
@@ -135,10 +150,12 @@ export class LockingSite {
     const service = virtualService(this.cluster, node);
     const hello = () => ({ ...service.hello(), node: `node-${index}` });
     const server = new RedisServer({ path: "", service: { ...service, hello } });
-    // Its timer is real, and would make a seed depend on the speed of the machine.
+    // Their timers are real, and would make a seed depend on the speed of the machine.
     server.databases.garbage.stop();
+    const renew = takeOverRenewals(server);
     this.#t.after(() => server.close());
-    this.hosts[index] = { server, sockets: [], awayUntilMs: 0, backMs: this.cluster.nowMs };
+    const { nowMs } = this.cluster;
+    this.hosts[index] = { server, sockets: [], awayUntilMs: 0, backMs: nowMs, renew, renewedMs: 0 };
   }
 
   acknowledge(node: number, user: number, token: string): void {
@@ -172,6 +189,7 @@ export class LockingSite {
       );
     }
     for (const worker of this.#workers.values()) worker.hasDied ||= worker.node === node;
+    this.#interrupt(node);
     this.cluster.node(node).kill();
     this.#disconnect(node);
   }
@@ -188,8 +206,29 @@ export class LockingSite {
 
   freeze(node: number, ms: number, running: RunningClocks = "wall", queuedMax = 0): Promise<void> {
     this.host(node).awayUntilMs = this.cluster.nowMs + ms;
+    this.#interrupt(node);
     this.cluster.node(node).pause(ms, running, queuedMax);
     return this.pass(ms);
+  }
+
+  /**
+   * As the manual says, a request shares its session with others once a crash or a stall of its
+   * sidecar has outlasted its lease. This excuses the saves of requests that have overlapped with it.
+   */
+  #hasSharedLock(token: string): boolean {
+    const { user, lockedMs, savedMs } = this.#workers.get(token) as Worker;
+    return [...this.#workers.values()].some(
+      (other) =>
+        other.user === user &&
+        other.wasInterrupted &&
+        other.savedMs > other.lockedMs + redisLimits.redisLockLeaseMs &&
+        other.lockedMs <= savedMs &&
+        lockedMs <= other.savedMs,
+    );
+  }
+
+  #interrupt(node: number): void {
+    for (const worker of this.#workers.values()) worker.wasInterrupted ||= worker.node === node;
   }
 
   /** As the manual says, `nodesMin` does not protect the minority's saves in the first 3 s. */
@@ -211,7 +250,7 @@ export class LockingSite {
       for (const user of new Set(this.acknowledged.map(([user]) => user))) {
         const tokens = (await this.worker(index, user).ask("GET", sessionOf(user)))?.split(",");
         const lost = this.acknowledged.filter(
-          ([of, each]) => of === user && !tokens?.includes(each),
+          ([of, each]) => of === user && !tokens?.includes(each) && !this.#hasSharedLock(each),
         );
         assert.deepEqual(
           lost,
@@ -237,6 +276,10 @@ export class Worker {
   leftMs = Number.POSITIVE_INFINITY;
   /** Whether its server has crashed. */
   hasDied = false;
+  wasInterrupted = false;
+  /** When it last asked for its lock, and when its save was acknowledged. */
+  lockedMs = 0;
+  savedMs = 0;
   readonly #site: LockingSite;
   #socket: FakeSocket | undefined;
   #content = "";
@@ -283,6 +326,7 @@ export class Worker {
 
   async #askForLock(): Promise<string | null> {
     this.leftMs = Number.POSITIVE_INFINITY;
+    this.lockedMs = this.#site.cluster.nowMs;
     const reply = await this.ask("SET", lockOf(this.user), this.token, "NX", "PX", "30000");
     this.#isLocked = reply === "+OK";
     if (!this.#isLocked) this.leftMs = this.#site.cluster.nowMs;
@@ -309,6 +353,7 @@ export class Worker {
   async save(): Promise<boolean> {
     const content = `${this.#content},${this.token}`;
     const isSaved = (await this.ask("SETEX", sessionOf(this.user), "1800", content)) === "+OK";
+    if (isSaved) this.savedMs = this.#site.cluster.nowMs;
     if (isSaved && this.#site.isProtected(this.node))
       this.#site.acknowledge(this.node, this.user, this.token);
     return isSaved;

@@ -82,6 +82,13 @@ export function virtualRedis(
   };
 }
 
+/** Disables the real timer of the session locks, and returns a function that runs one of its rounds. */
+export function takeOverRenewals({ databases: { locks } }: RedisServer): () => void {
+  const renew = locks.renew.bind(locks);
+  locks.renew = () => {};
+  return renew;
+}
+
 /** A random id decides how a collection is split, and so how many pages a test has to hold. */
 function seedRandomBytes(t: TestContext): void {
   if ("mock" in crypto.randomBytes) return;

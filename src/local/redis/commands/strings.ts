@@ -19,8 +19,13 @@ import type { Refusal } from "../execution/refusals.ts";
 import { refusalOfString, type StringWrite } from "../keyspace/keyspace.ts";
 import { type Entry, type Slot, stringOf } from "../keyspace/record-layout.ts";
 import { rawOf, storedValue } from "../keyspace/stored-value.ts";
-import { renewalOf } from "../sessions/held-locks.ts";
-import { isPhpLock } from "../sessions/lock-keys.ts";
+import { type TakenLock, termsOf } from "../sessions/held-locks.ts";
+import {
+  isCodeIgniterLock,
+  mayBeLeased,
+  phpLockOf,
+  sessionOfPhpLock,
+} from "../sessions/lock-keys.ts";
 import { expireAt } from "./expiry.ts";
 import { type ExpiryUnit, isExpiryUnit, pastMs, readExpiry } from "./expiry-option.ts";
 
@@ -45,11 +50,8 @@ function write(call: Call, slot: Slot, string: StringWrite): Refusal | undefined
   // stall, while later requests have saved.
   const lock = client.connection.isInputOver ? client.takenLock : undefined;
   if (lock !== undefined && keyspace.hasLostLock(key, lock.key, lock.token)) return "lockLost";
-  const isLock =
-    string.isNew &&
-    string.expiresAtMs !== undefined &&
-    (keyspace.isSessionLock(key) || isPhpLock(key, rawOf(string.value)));
-  return isLock ? takeLock(call, slot, string) : keyspace.setString(slot, string, client.readSet);
+  const mayLock = string.isNew && string.expiresAtMs !== undefined && mayBeLeased(key);
+  return mayLock ? takeLock(call, slot, string) : keyspace.setString(slot, string, client.readSet);
 }
 
 function takeLock(
@@ -58,12 +60,26 @@ function takeLock(
   string: StringWrite,
 ): Refusal | undefined {
   const [{ key, id }, token, nowMs] = [slot, rawOf(string.value), keyspace.keys.nowMs()];
-  const renewal = isPhpLock(key, token) ? renewalOf(string.expiresAtMs ?? 0, nowMs) : undefined;
-  const expiresAtMs = renewal ? nowMs + renewal.ttlMs : string.expiresAtMs;
-  const refusal = keyspace.setString(slot, { ...string, expiresAtMs }, client.readSet);
+  const php = phpLockOf(keyspace, key, token);
+  if (php === undefined && !keyspace.isSessionLock(key))
+    return keyspace.setString(slot, string, client.readSet);
+  const isOfRequest = php === "certain" || isCodeIgniterLock(keyspace, key);
+  const terms = termsOf(string.expiresAtMs ?? 0, nowMs, php !== undefined);
+  const expiresAtMs = isOfRequest && terms.ttlMs ? nowMs + terms.ttlMs : string.expiresAtMs;
+  const write = { ...string, expiresAtMs, isLeased: isOfRequest };
+  const refusal = keyspace.setString(slot, write, client.readSet);
   if (refusal !== undefined) return refusal;
-  const tag = keyspace.keys.lookUp(id, false, true)?.record.life.stamp.tag ?? 0;
-  const lock = { keyspace, key, token, tag, renewal, isTold: false };
+  const lock: TakenLock = {
+    keyspace,
+    key,
+    token,
+    tag: keyspace.keys.lookUp(id, false, true)?.record.life.stamp.tag ?? 0,
+    terms,
+    isOfRequest,
+    sessionKey: php === "possible" ? sessionOfPhpLock(key) : undefined,
+    isTold: false,
+    state: "held",
+  };
   databases.locks.add(lock, client.takenLock);
   client.takenLock = lock;
   return undefined;
@@ -160,7 +176,7 @@ function setWith(call: Call, options: SetOptions): void {
   else if (returnsOld) replyValue(call, old);
   else if (isMet) reply.ok();
   else reply.null();
-  if (refusal === undefined) call.client.lockWait.answered(call.client.connection, keyspace, found);
+  if (refusal === undefined) call.client.lockWait.answered(call, found);
 }
 
 function set(call: Call): void {

@@ -145,8 +145,11 @@ export class CommandRunner implements Runner {
     if (this.#isHeld(call)) return;
     const key = call.keys[0];
     if (key !== undefined) client.recentKeys.note(key, isWrite(command), client.connection.heardMs);
-    // A persistent connection outlives its request, also if the release is refused.
-    if (client.takenLock && releasesOwnLock(call)) client.takenLock.renewal = undefined;
+    const lock = client.takenLock;
+    if (lock !== undefined) {
+      lock.isOfRequest ||= key !== undefined && key === lock.sessionKey;
+      if (releasesOwnLock(call)) this.#databases.locks.releasing(lock);
+    }
     const { runStored } = command;
     const { backing } = this.#service;
     if (runStored === undefined || backing === undefined || !this.#service.knowsAll()) {

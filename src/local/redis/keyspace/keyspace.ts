@@ -14,7 +14,13 @@ import { accessNamesOf } from "../sessions/access-times.ts";
 import type { DroppedWrites } from "../sessions/dropped-writes.ts";
 import type { KeyUses } from "../sessions/key-uses.ts";
 import { isKeyRing } from "../sessions/list-uses.ts";
-import { isLock, isLockLike, isRenewedLock } from "../sessions/lock-keys.ts";
+import {
+  hasLapsed,
+  isLock,
+  isLockLike,
+  isRenewedLock,
+  mayBeLeased,
+} from "../sessions/lock-keys.ts";
 import { isLockField, isPartialSpringSave, type LogoutRules } from "../sessions/logout-rules.ts";
 import type { ReadSet } from "../sessions/read-set.ts";
 import { isIndexName, isProbableSession } from "../sessions/session-signs.ts";
@@ -34,6 +40,7 @@ import {
   keyName,
   kindNames,
   kindOf,
+  leaseMark,
   lockMark,
   type Slot,
   stringName,
@@ -64,6 +71,8 @@ export interface StringWrite {
   readonly expiresAtMs: number | undefined;
   /** Whether it cannot be a save of an old session, as with NX. No logout rule applies then. */
   readonly isNew?: boolean;
+  /** Whether it takes the lock of a request; see held-locks.ts. */
+  readonly isLeased?: boolean;
 }
 
 export interface CollectionWrite {
@@ -169,14 +178,9 @@ export class Keyspace {
   }
 
   /** Unlike the renewal of a session, this is sent at once. */
-  expireLock(held: Held, ttlMs: number): void {
-    const expiresAtMs = this.keys.nowMs() + ttlMs;
-    this.keys.edit(held.record.id, held, {
-      begins: false,
-      keeps: "all",
-      attributes: [],
-      expiresAtMs,
-    });
+  renewLock(held: Held, ttlMs: number | undefined, attributes: readonly Change[] = []): void {
+    const expiresAtMs = ttlMs === undefined ? undefined : this.keys.nowMs() + ttlMs;
+    this.keys.edit(held.record.id, held, { begins: false, keeps: "all", attributes, expiresAtMs });
   }
 
   /** Whether the key is the session of this lock, and the lock no longer has the token. */
@@ -185,8 +189,10 @@ export class Keyspace {
     return this.heldLock(lockKey, token) === undefined;
   }
 
+  /** A lock whose lease has lapsed is free, but `GET` still shows its holder the token. */
   exists(slot: Slot): slot is Entry {
     if (slot.kind === undefined || slot.held === undefined) return false;
+    if (mayBeLeased(slot.key) && hasLapsed(slot.held.record, this.keys)) return false;
     return !isCollection(slot.kind) || this.indexes.hasItems(this.keys, slot.held, slot.kind);
   }
 
@@ -240,6 +246,7 @@ export class Keyspace {
       ? isSet && this.#takesLock(slot, attributes, write.isNew)
       : isRenewedLock(slot, write.value);
     if (takesLock) attributes.push(lockMark);
+    if (write.isLeased) attributes.push(leaseMark);
     if (write.isNew && write.expiresAtMs === undefined) this.#parts.uses.note(key, "counted");
     const isHeir = begins
       ? !isBlank && readSet.succession.begins(key, this.keys)
@@ -350,10 +357,12 @@ export class Keyspace {
   /** Returns whether the key existed. With `isRenamed`, subscribers get no event. */
   delete(key: string, readSet: ReadSet, isRenamed = false): boolean {
     const slot = this.locate(key);
-    const existed = this.exists(slot);
+    const isThere = this.exists(slot);
     readSet.deleted(key);
-    if (existed && isLock(slot.held.record)) this.#parts.uses.note(key, "locked");
-    if (existed && !isRenamed) this.#bequeath(slot, readSet);
+    if (isThere && isLock(slot.held.record)) this.#parts.uses.note(key, "locked");
+    if (isThere && !isRenamed) this.#bequeath(slot, readSet);
+    // The holder of a lapsed lock is told that it has released it.
+    const existed = isThere || slot.kind === "string";
     // A record that a flush hides may be a session of the native socket, and must stay.
     if (slot.kind !== undefined || !slot.held?.isVisible) this.#destroy(slot, isRenamed);
     if (slot.kind === undefined || this.database === 0) return existed;

@@ -63,6 +63,11 @@ export const databaseMark: Change = { name: "\0", value: undefined };
 /** Marks a key that was created like a lock, so that it is evicted last. No client sees it. */
 export const lockMark: Change = { name: `${reservedPrefix}lock`, value: undefined };
 
+/** The lock of a request lapses unless this mark is written again; see held-locks.ts. */
+export const leaseMark: Change = { name: `${reservedPrefix}lease`, value: undefined };
+/** With this mark as well, the lock lasts for its TTL. */
+export const unleasedMark: Change = { name: `${reservedPrefix}unleased`, value: undefined };
+
 export const memberPrefix = "=";
 /** A binary or long item is named by its hash, and its full name is stored before the value. */
 export const hashedPrefix = `${reservedPrefix}#`;

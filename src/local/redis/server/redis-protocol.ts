@@ -135,7 +135,8 @@ export class RedisProtocol implements Protocol, ClientState {
     this.#context.counters.requests += 1;
     if (this.takenLock?.isTold === false) this.takenLock.isTold = !this.connection.holdsReplies;
     this.#context.reply.command = args;
-    if (this.transaction === undefined && this.lockWait.isHopeless(args))
+    const keyspace = this.#context.databases.get(this.database);
+    if (this.isAuthenticated && !this.transaction && this.lockWait.isHopeless(args, keyspace))
       this.connection.drop("cannot get its session lock");
     else if (this.isAuthenticated) this.#context.runner.run(args, this);
     else this.#runUnauthenticated(args);
@@ -161,7 +162,7 @@ export class RedisProtocol implements Protocol, ClientState {
     const kinds = {
       isSession: (key: string) => rules.isSession(key) || mayNameSession(key),
       isHeldLock: (key: string) =>
-        rules.isSessionLock(key) && databases.get(this.database).find(key) !== undefined,
+        rules.isSessionLock(key) && databases.get(this.database).locate(key).kind !== undefined,
     };
     const firstUseMs = this.connection.openedMs + socketLimits.drainFirstUseMs;
     return this.recentKeys.isMidRequest(kinds, drain, firstUseMs);

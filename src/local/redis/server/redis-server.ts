@@ -105,6 +105,7 @@ export class RedisServer extends SocketServer<RedisCounters> {
   override close(): Promise<void> {
     this.#logins?.shutDown();
     this.databases.garbage.stop();
+    this.databases.locks.endLeases();
     return super.close();
   }
 

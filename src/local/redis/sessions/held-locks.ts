@@ -1,15 +1,22 @@
 /**
- * Makes the session lock of phpredis end with its holder, as the lock of a file does. A request of PHP
- * has a connection of its own, so the lock is renewed while that is open, and released when PHP closes
- * it. The TTL counts when the sidecar has gone, since nobody knows then whether the request goes on.
+ * Makes the session lock of a request end with its holder, as the lock of a file does. Such a request
+ * has a connection of its own, so the lock is released when the client closes that.
+ *
+ * The sidecar may die along with the holder, so the lock is also a lease, which it renews. The lease
+ * is not the key's TTL: phpredis may refuse to save once its lock has gone, and a crash of the sidecar
+ * alone must not cost a request its changes. So a lapsed lease only lets another request take the lock.
  */
+import { hostname } from "node:os";
+import { lru } from "../../../base/lru.ts";
+import type { Held } from "../../../core/commands/key-commands.ts";
 import { ackOfAll } from "../../../core/consistency/write-barrier.ts";
 import type { SessionService } from "../../service.ts";
 import type { Connection } from "../../socket/connection.ts";
 import { idOf } from "../keyspace/key-ids.ts";
 import type { Keyspace } from "../keyspace/keyspace.ts";
+import { type Change, leaseMark, unleasedMark } from "../keyspace/record-layout.ts";
 import { limits } from "../limits.ts";
-import { isRequestLock } from "./lock-keys.ts";
+import { hasLapsed, leaseAgeMs, workerOf } from "./lock-keys.ts";
 
 /** The last session lock that a client has taken. */
 export interface TakenLock {
@@ -18,24 +25,36 @@ export interface TakenLock {
   readonly token: string;
   /** The tag of this node, which tells the lock from another node's with the same token. */
   readonly tag: number;
-  renewal: LockRenewal | undefined;
+  readonly terms: LockTerms;
+  /** Whether one request uses the lock's connection. A pool may close one while its lock is in use. */
+  isOfRequest: boolean;
+  /** The key whose use shows that this is the lock of a request after all; see `phpLockOf`. */
+  readonly sessionKey: string | undefined;
   /** Whether the client has got the reply. It releases only a lock that it was told about. */
   isTold: boolean;
+  /** `awaitedBySelf` means that the holder's own process asks for it, as in `session_reset()`. */
+  state: "held" | "awaitedBySelf" | "released";
+  /** What the last round of renewals has found: that the holder's process runs, and that its lease has lapsed. */
+  isAlive?: boolean;
+  hasLapsed?: boolean;
 }
 
-interface LockRenewal {
-  readonly ttlMs: number;
-  /** A child of a dead worker may keep the connection open, so renewals end. */
+interface LockTerms {
+  /** The TTL that each renewal sets, if any. */
+  readonly ttlMs: number | undefined;
+  /** A child of a dead worker may keep the connection open, so only a live worker gets more than this. */
+  readonly askedUntilMs: number;
   readonly untilMs: number;
 }
 
-/** `askedMs` is the expiry that PHP asks for, or 0. A short TTL is the site's own choice, and stays. */
-export function renewalOf(askedMs: number, nowMs: number): LockRenewal | undefined {
+/** `askedMs` is the expiry that the client asks for, or 0. A short TTL is the site's own choice, and stays. */
+export function termsOf(askedMs: number, nowMs: number, isPhp: boolean): LockTerms {
   const { redisLockTtlMsMin, redisLockTtlMsMax, redisLockRenewedMsMax } = limits;
   const wantedMs = Math.min((askedMs || Number.POSITIVE_INFINITY) - nowMs, redisLockRenewedMsMax);
-  if (wantedMs < redisLockTtlMsMin) return undefined;
+  const isExtended = isPhp && wantedMs >= redisLockTtlMsMin;
   return {
-    ttlMs: Math.min(wantedMs, redisLockTtlMsMax),
+    ttlMs: isExtended ? Math.min(wantedMs, redisLockTtlMsMax) : undefined,
+    askedUntilMs: nowMs + wantedMs,
     untilMs: nowMs + Math.max(wantedMs, redisLockTtlMsMax),
   };
 }
@@ -44,6 +63,8 @@ export class HeldLocks {
   readonly #service: SessionService;
   /** A worker always uses the same token, so only its latest connection holds the lock. */
   readonly #byId = new Map<string, TakenLock>();
+  /** The tokens of processes that run requests in threads, where one rightly waits for another. */
+  readonly #threaded = lru<string, true>(limits.redisLockThreadedTokensMax);
   #timer: NodeJS.Timeout | undefined;
 
   constructor(service: SessionService) {
@@ -52,38 +73,99 @@ export class HeldLocks {
 
   /** `previous` is the lock that the same client has taken before. */
   add(lock: TakenLock, previous: TakenLock | undefined): void {
-    if (previous !== undefined) this.#delete(previous);
-    this.#byId.set(idOfLock(lock), lock);
+    if (previous !== undefined && this.#delete(previous) && previous.key !== lock.key)
+      this.#endLease(previous);
+    this.#byId.set(idOf(lock.keyspace.database, lock.key), lock);
     this.#timer ??= setTimeout(() => this.renew(), limits.redisLockRenewMs).unref();
+  }
+
+  /** Notes that a client has asked in vain for the lock in this record. */
+  denied(id: string, token: string): void {
+    const lock = this.#byId.get(id);
+    if (lock?.token !== token || lock.state !== "held" || this.#threaded.get(token)) return;
+    if (workerOf(token) !== undefined) lock.state = "awaitedBySelf";
+  }
+
+  /** A persistent connection outlives its request, also if the release is refused. */
+  releasing(lock: TakenLock): void {
+    if (lock.state === "awaitedBySelf") this.#threaded.set(lock.token, true);
+    lock.state = "released";
   }
 
   /** If the sidecar has closed the connection, the request goes on and keeps its lock. */
   closed(lock: TakenLock, { wasClosedByClient, mayHaveLostReply }: Connection): void {
     if (!this.#delete(lock)) return;
-    const { keyspace, key, token, tag } = lock;
-    if ((mayHaveLostReply && !lock.isTold) || (wasClosedByClient && isRequestLock(key, token))) {
-      if (keyspace.releaseLock(key, token, tag)) this.#service.replicate(ackOfAll, () => {});
-    }
+    const isUnknownToClient = mayHaveLostReply && !lock.isTold;
+    if (isUnknownToClient || (wasClosedByClient && lock.isOfRequest)) this.#release(lock);
+    else this.#endLease(lock);
+  }
+
+  /** The requests of a sidecar that stops as planned go on, so their locks fall back on their TTLs. */
+  endLeases(): void {
+    for (const lock of this.#byId.values()) this.#endLease(lock);
   }
 
   renew(): void {
-    const nowMs = this.#service.keys.nowMs();
-    for (const { keyspace, key, token, tag, renewal } of this.#byId.values()) {
-      if (renewal === undefined || nowMs > renewal.untilMs) continue;
-      const held = keyspace.heldLock(key, token, tag);
-      if (held !== undefined && held.expiresAtMs < nowMs + renewal.ttlMs - limits.redisLockRenewMs)
-        keyspace.expireLock(held, renewal.ttlMs);
+    for (const lock of this.#byId.values()) {
+      const held = this.#stillHeld(lock);
+      if (held === undefined) continue;
+      const wasAlive = lock.isAlive;
+      lock.isAlive = isRunningHere(lock.token);
+      if (wasAlive && !lock.isAlive) this.#release(lock);
+      else this.#renew(lock, held);
     }
     if (this.#byId.size > 0) this.#timer?.refresh();
     else this.#timer = undefined;
   }
 
+  #renew(lock: TakenLock, held: Held): void {
+    const { keys } = this.#service;
+    const { redisLockLeaseMs, redisLockRenewMs, redisLockYoungMs } = limits;
+    // A node that wakes from a stall may not know the next holder yet, so it waits for one round.
+    const hadLapsed = lock.hasLapsed;
+    lock.hasLapsed = hasLapsed(held.record, keys);
+    if (lock.hasLapsed && !hadLapsed) return;
+    if ((leaseAgeMs(held.record, keys) ?? redisLockYoungMs) < redisLockYoungMs) return;
+    const isNeeded = keys.nowMs() + redisLockLeaseMs - redisLockRenewMs < lock.terms.askedUntilMs;
+    const isVouchedFor = lock.state === "held" && (lock.isAlive || isNeeded);
+    this.#write(lock, held, isVouchedFor || !held.record.has(leaseMark.name) ? [leaseMark] : []);
+  }
+
+  #endLease(lock: TakenLock): void {
+    const held = this.#stillHeld(lock);
+    if (held === undefined || lock.state !== "held") return;
+    if (!hasLapsed(held.record, this.#service.keys)) this.#write(lock, held, [unleasedMark]);
+  }
+
+  #stillHeld({ keyspace, key, token, tag, ...lock }: TakenLock): Held | undefined {
+    if (!lock.isOfRequest || lock.state === "released") return undefined;
+    if (keyspace.keys.nowMs() > lock.terms.untilMs) return undefined;
+    const held = keyspace.heldLock(key, token, tag);
+    return held?.record.has(unleasedMark.name) ? undefined : held;
+  }
+
+  #write({ keyspace, terms }: TakenLock, held: Held, marks: readonly Change[]): void {
+    if (marks.length > 0 || terms.ttlMs !== undefined) keyspace.renewLock(held, terms.ttlMs, marks);
+  }
+
+  #release({ keyspace, key, token, tag }: TakenLock): void {
+    if (keyspace.releaseLock(key, token, tag)) this.#service.replicate(ackOfAll, () => {});
+  }
+
   #delete(lock: TakenLock): boolean {
-    const id = idOfLock(lock);
+    const id = idOf(lock.keyspace.database, lock.key);
     return this.#byId.get(id) === lock && this.#byId.delete(id);
   }
 }
 
-function idOfLock({ keyspace, key }: TakenLock): string {
-  return idOf(keyspace.database, key);
+/** Whether the token names a process that the sidecar can see. One in another container is not. */
+function isRunningHere(token: string): boolean {
+  const worker = workerOf(token);
+  if (worker?.host !== hostname()) return false;
+  try {
+    // Signal 0 is never delivered.
+    return process.kill(worker.pid, 0);
+  } catch (error) {
+    return (error as NodeJS.ErrnoException).code === "EPERM";
+  }
 }

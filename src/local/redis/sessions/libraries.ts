@@ -58,7 +58,7 @@ const noWords = /(?![a-z_-]*(?:[A-Z][a-z]{2,}[_-]?)*\d*$|[A-Z_-]*\d*$)/.source;
 const uuid = /[\dA-Fa-f]{8}(?:-[\dA-Fa-f]{4}){3}-[\dA-Fa-f]{12}/.source;
 /** Some libraries let the app make ids. Fewer than 32 hex digits are a user's id, as in MongoDB. */
 const randomId = `${uuid}|[\\da-f]{32,}|(?![\\da-f]*$)${noWords}[\\w+/=.-]{20,}`;
-const phpId = /[A-Za-z\d,-]{22,}/.source;
+export const phpId = /[A-Za-z\d,-]{22,}/.source;
 /** Laravel keeps its sessions in its cache, where an SHA-1 is not a session's id. */
 const laravelId = `(?![\\dA-Fa-f]*$)${noWords}[A-Za-z\\d]{40}`;
 const sha256Base64 = `${noWords}[\\w-]{42}[AEIMQUYcgkosw048]`;

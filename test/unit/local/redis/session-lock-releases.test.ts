@@ -57,7 +57,6 @@ for (const [name, key, ms, left] of [
   ["a pool that disconnects before the reply is released", pooledLock, 0, null],
   ["a pool that disconnects after the reply stays", pooledLock, 100, "app-1|42"],
   ["a PHP worker that dies is released", lock, 100, null],
-  ["a PHP worker with its own prefix is released", "shop:1_LOCK", 100, null],
   ["a worker of CodeIgniter is released", slowLock, 100, null],
 ] as const) {
   test(`the lock of ${name}`, async (t) => {
@@ -103,57 +102,12 @@ test("a late close does not release the lock that the same worker has taken agai
   assert.equal(await one("GET", lock), "token");
 });
 
-for (const [ttl, isRenewed, ttlAfterStop] of [
-  [["PX", "10000"], false, ":10"],
-  [["PX", "30000"], true, ":30"],
-  [["PX", "300000"], true, ":300"],
-  [[], true, ":600"],
-] as const) {
-  const command = [...take.slice(0, 4), ...ttl];
-  const name = `PHP's lock with ${ttl.join(" ") || "no TTL"}`;
-  test(`${name} ${isRenewed ? "is renewed while its holder is connected" : "expires"} [slow]`, async (t) => {
-    const { pass, one, server, cluster } = await whileLocking(t, command);
-    await pass(100);
-    for (let round = 0; round < 4; round++) {
-      server.databases.locks.renew();
-      cluster.advance(10_000);
-    }
-    assert.equal(await one("GET", lock), isRenewed ? "token" : null);
-    assert.equal(
-      await one("TTL", lock),
-      isRenewed ? `:${Number(ttlAfterStop.slice(1)) - 10}` : ":-2",
-    );
-  });
-
-  test(`${name} outlasts a sidecar that stops`, async (t) => {
-    const { pass, one, server, socket } = await whileLocking(t, command);
-    await pass(100);
-    await server.close();
-    socket.emit("close");
-    await pass(100);
-    assert.equal(await one("TTL", lock), ttlAfterStop);
-  });
-}
-
 test("a lock that has no TTL gets one from a request that waits for it", async (t) => {
   const { one, two } = virtualRedis(t);
   await two("SET", lock, "dead");
   assert.equal(await one(...take), null);
   assert.equal(await two("TTL", lock), ":600");
 });
-
-for (const isRenewed of [true, false]) {
-  test(`a request ${isRenewed ? "goes on waiting for a renewed" : "fails at an orphaned"} lock [slow]`, async (t) => {
-    const { socket, pass, server, cluster } = await whileLocking(t, take.with(5, "300000"));
-    for (let round = 0; round < 4; round++) {
-      socket.emit("data", encodeCommand(take));
-      await pass(100);
-      cluster.advance(16_000);
-      if (isRenewed) server.databases.locks.renew();
-    }
-    assert.equal(socket.writable, isRenewed);
-  });
-}
 
 test("PHP's endless tries for a lock end after an error", async (t) => {
   const { socket, pass } = await whileLocking(t);
