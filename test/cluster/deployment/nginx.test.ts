@@ -3,6 +3,7 @@ import { once } from "node:events";
 import { readFileSync } from "node:fs";
 import { createServer, request } from "node:http";
 import type { AddressInfo } from "node:net";
+import { text } from "node:stream/consumers";
 import { type TestContext, test } from "node:test";
 import { fileURLToPath } from "node:url";
 import { Browser, type Page, ShopProcess } from "../../support/frameworks/shop-process.ts";
@@ -72,7 +73,8 @@ test("nginx passes on uploads, large cookies, event streams and WebSockets", {
   skip,
 }, async (t) => {
   const app = createServer(async (incoming, response) => {
-    if (incoming.url === "/events") return void response.write("data: 1\n\n");
+    if (incoming.url === "/events")
+      return void response.setHeader("x-accel-buffering", "no").write("data: 1\n\n");
     response.setHeader("set-cookie", `token=${"x".repeat(6_000)}`);
     response.end(`${Buffer.concat(await incoming.toArray()).length}`);
   }).on("upgrade", (_, socket) => {
@@ -102,9 +104,35 @@ test("nginx passes on uploads, large cookies, event streams and WebSockets", {
   assert.equal(statusCode, 101);
 });
 
+test("nginx keeps slow clients away from the app, and gives it the length of a chunked body", {
+  skip,
+}, async (t) => {
+  const file = Buffer.alloc(20_000_000);
+  const app = createServer(({ headers, url }, response) => {
+    if (url === "/file") response.end(file, () => app.emit("sent"));
+    else response.end(headers["content-length"] ?? "none");
+  });
+  t.after(() => app.close().closeAllConnections());
+  await once(app.listen(0, "127.0.0.1"), "listening");
+  const nginx = await NginxProcess.start(roundRobin, [
+    `127.0.0.1:${(app.address() as AddressInfo).port}`,
+  ]);
+  t.after(() => nginx.close());
+  const upload = request(nginx.origin, { method: "POST" });
+  const answered = once(upload, "response");
+  upload.write("12345");
+  // Without buffering, the app would have answered the upload before this page.
+  await (await fetch(nginx.origin)).text();
+  upload.end("67890");
+  assert.equal(await text((await answered)[0]), "10");
+  const sent = once(app, "sent");
+  const [download] = await once(request(`${nginx.origin}/file`).end(), "response");
+  await sent;
+  assert.equal((await text(download)).length, file.length);
+});
+
 test("the examples on the page are the ones that are tested", () => {
-  const text = readFileSync(page, "utf8");
-  const lines = text.match(/^proxy_.*/gm) ?? assert.fail();
+  const lines = readFileSync(page, "utf8").match(/^proxy_.*/gm) ?? assert.fail();
   for (const line of lines) assert(readFileSync(roundRobin, "utf8").includes(line), line);
   const linesOf = (example: string) => readFileSync(example, "utf8").split("\n").slice(1);
   assert.deepEqual(linesOf(ipHash), linesOf(roundRobin).toSpliced(1, 0, "    ip_hash;"));
