@@ -32,7 +32,7 @@ appTest("the example for Spring Boot counts visits", "port", buildSpring, (site)
   countVisits(site, (server, port) => [
     ...["java", "-XX:TieredStopAtLevel=1", "-jar", `${spring}/target/app.jar`],
     `--server.port=${port}`,
-    `--spring.data.redis.url=redis://:\${REDIS_PASSWORD}@127.0.0.1:${server.port}`,
+    `--spring.data.redis.port=${server.port}`,
   ]),
 );
 

@@ -9,8 +9,22 @@ import { oauth2Proxy, saToken } from "./logouts/redis-stacks.ts";
 import { showsUser } from "./logouts/scenario.ts";
 import { behaviours, cacheLargeValue, races } from "./ordinary-use/behaviours.ts";
 import { outages } from "./ordinary-use/outages.ts";
-import { logIn, type RunningShop, type Stack } from "./ordinary-use/running-shop.ts";
-import { type Guide, manual, type Shop } from "./shops/shop.ts";
+import {
+  Bystander,
+  beside,
+  logIn,
+  plainNginx,
+  type RunningShop,
+  type Stack,
+  shippedNginx,
+} from "./ordinary-use/running-shop.ts";
+import {
+  addSecondSite,
+  restartUnderSecondSite,
+  settingsForSecondSite,
+} from "./ordinary-use/second-site.ts";
+import { serverLosses } from "./ordinary-use/server-losses.ts";
+import type { Shop } from "./shops/shop.ts";
 import * as shops from "./shops/stack-shops.ts";
 import { Visitor } from "./visitor.ts";
 
@@ -18,8 +32,8 @@ const stacks: readonly Stack[] = [
   { ...shops.php(0), failure: 503, locks: true },
   { ...shops.php(1), failure: 503, locks: true },
   { ...shops.laravel, failure: 500, caches: true },
-  { ...shops.django, failure: 500, caches: true },
-  { ...shops.flask, failure: 500 },
+  { ...shops.django, failure: 500, workers: 1, caches: true },
+  { ...shops.flask(), failure: 500, workers: 1 },
   { ...shops.rails, failure: 500 },
   { ...shops.scs, failure: 500 },
   { ...shops.gorilla, failure: 500 },
@@ -37,7 +51,7 @@ function testShop(shop: Shop, run: (site: AppSite, check: Check, t: TestContext)
   test(`ordinary use of ${shop.name}`, { skip: unlessWanted }, async (t) => {
     const missing = shop.prepare?.();
     if (missing !== undefined) return t.skip(missing);
-    await withSite(t, "held sidecars", "socket", (site) => {
+    const use = (site: AppSite) => {
       const check: Check = (name, body) =>
         t.test(name, { timeout: 180_000 }, async (step) => {
           await body(step).catch((error) => {
@@ -46,20 +60,21 @@ function testShop(shop: Shop, run: (site: AppSite, check: Check, t: TestContext)
           });
         });
       return run(site, check, t);
-    });
+    };
+    await withSite(t, "held sidecars", "socket", use, settingsForSecondSite);
   });
 }
 
 for (const stack of stacks) {
-  testShop(stack, async (site, check, t) => {
+  testShop(stack, async (site, plainCheck, t) => {
     const ports = await Promise.all(site.servers.map((server) => stack.start(site, server)));
-    const addresses = ports.map((port) => `127.0.0.1:${port}`);
-    const nginx = await NginxProcess.start("config/nginx-round-robin.conf", addresses);
-    t.after(() => nginx.close());
-    const shop = { site, stack, ports, front: nginx.port };
-    await compareWithDefaultStore(shop, check);
-    await check("a second site", () => addSecondSite(shop));
-    await check("a reload of the app server", () => reload(shop));
+    const shop = await behind(t, shippedNginx, { site, stack, ports });
+    const check = judging(shop, plainCheck);
+    await compareWithDefaultStore(shop, check, t);
+    await check("a second site", () => addSecondSite(site, stack, ports));
+    if (stack.locks)
+      await check("a restart under a second site", () => restartUnderSecondSite(site, stack));
+    for (const [name, run] of Object.entries(serverLosses)) await check(name, () => run(shop));
     for (const [name, disturb] of Object.entries(outages)) {
       await check(name, async () => {
         const visitor = await logIn(ports.slice(0, 1));
@@ -68,6 +83,7 @@ for (const stack of stacks) {
           isLoggedIn: async () => showsUser(await visitor.read("/me"), /^ada$/, "nobody"),
           async whileDown() {
             assert.equal(await visitor.read("/me"), stack.failure);
+            await shop.bystander.isServedBy(ports.slice(1));
             if (stack.neighbour === undefined) return;
             const guest = new Visitor(ports);
             assert.equal(await guest.read(`${stack.neighbour}/login?user=bob`), "bob");
@@ -98,20 +114,42 @@ for (const stack of [saToken, betterAuth, oauth2Proxy()]) {
   });
 }
 
-/** Returns the first server, with a directory for another app. */
-function besideFirst(site: AppSite, name: string): Server {
-  const first = site.servers[0] as Server;
-  return { ...first, home: `${first.home}-${name}` };
+testShop(shops.springBoot2, async (site, check) => {
+  const port = await shops.springBoot2.start(site, site.servers[0] as Server);
+  await check("a second site", () => addSecondSite(site, shops.springBoot2, [port]));
+});
+
+async function behind(
+  t: TestContext,
+  file: string,
+  shop: Pick<RunningShop, "site" | "stack" | "ports">,
+): Promise<RunningShop> {
+  const addresses = shop.ports.map((port) => `127.0.0.1:${port}`);
+  const nginx = await NginxProcess.start(file, addresses);
+  t.after(() => nginx.close());
+  return { ...shop, front: nginx.port, bystander: await new Bystander().logIn(nginx.port) };
 }
 
-async function compareWithDefaultStore(shop: RunningShop, check: Check): Promise<void> {
+/** Each step ends with the bystander's page from each server. */
+function judging({ bystander, ports }: RunningShop, check: Check): Check {
+  return (name, run) =>
+    check(name, async (t) => {
+      await run(t);
+      await bystander.isServedBy(ports);
+    });
+}
+
+async function compareWithDefaultStore(shop: RunningShop, check: Check, t: TestContext) {
   const { site, stack } = shop;
-  const server = besideFirst(site, "default");
-  const front = await stack.start(site, server, () => undefined);
-  const control = { site, stack: { ...stack, refusesOldId: false }, ports: [front], front };
+  const server = beside(site, 0, "default");
+  const start = () => stack.start(site, server, () => undefined);
+  // One worker alone would win every race, so two servers share the default store's directory.
+  const ports = stack.workers === 1 ? [await start(), await start()] : [await start()];
+  const plain = { ...stack, refusesOldId: false };
+  const control = await behind(t, plainNginx, { site, stack: plain, ports });
   const all = { ...behaviours, ...(stack.caches && { "a large cached value": cacheLargeValue }) };
   for (const [name, run] of Object.entries(all)) {
-    await check(`${name}, with the default store`, () => run(control));
+    await check(`${name}, with the default store and plain nginx`, () => run(control));
     await check(name, () => run(shop));
   }
   for (const [name, isKept] of Object.entries(races)) {
@@ -122,33 +160,4 @@ async function compareWithDefaultStore(shop: RunningShop, check: Check): Promise
     });
   }
   await site.stopApp(server);
-}
-
-/** The guides say to give each app its own database. */
-async function addSecondSite({ site, stack, ports }: RunningShop): Promise<void> {
-  const server = besideFirst(site, "second");
-  const guide: Guide = (...block) =>
-    manual(
-      site,
-      server,
-    )(...block)
-      ?.replace(/(?<=(?:db|database)\W+|:\d+\/)0/i, "1")
-      .replace("?read_timeout=7", "$&&database=1");
-  const second = [await stack.start(site, server, guide)];
-  const [visitor, other] = [await logIn(ports), await logIn(second)];
-  assert.equal(await new Visitor(second, visitor.jar.copy()).read("/me"), "nobody");
-  assert.deepEqual([await visitor.read("/me"), await other.read("/me")], ["ada", "ada"]);
-  await site.stopApp(server);
-}
-
-/** It kills a request in flight, as a reload of php-fpm does. The app comes back on a new port. */
-async function reload({ site, stack, ports }: RunningShop): Promise<void> {
-  const server = site.servers[1] as Server;
-  const visitor = await logIn(ports.slice(1));
-  const finish = await site.gate.hold(() => visitor.read("/me?wait=1").catch(() => "killed"));
-  await site.stopApp(server);
-  await finish();
-  const back = new Visitor(ports.with(1, await stack.start(site, server)), visitor.jar);
-  assert.equal(await back.read("/put?key=cart"), "ada");
-  assert.deepEqual(await back.readOnAll("/get?key=cart"), ["saved", "saved"]);
 }

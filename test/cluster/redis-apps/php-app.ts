@@ -7,10 +7,17 @@ import { startNginx } from "./app-nginx.ts";
 import type { AppSite, Server, Way } from "./app-site.ts";
 
 /** Debian has the version in the program's name. */
-function fpm(): string {
+export function fpm(): string {
   const { stdout } = spawnSync("php", ["-r", 'echo PHP_MAJOR_VERSION, ".", PHP_MINOR_VERSION;']);
   return build(["php-fpm", "-v"]) === undefined ? "php-fpm" : `php-fpm${stdout ?? ""}`;
 }
+
+/** These are the lines of Debian's www.conf. */
+export const debianPool = `pm = dynamic
+pm.max_children = 5
+pm.start_servers = 2
+pm.min_spare_servers = 1
+pm.max_spare_servers = 3`;
 
 export const preparePhp = () => build([fpm(), "-v"], ["nginx", "-v"]);
 
@@ -44,7 +51,7 @@ export async function startFpm(
   const settings = `display_errors = Off\n${lines}`;
   const ini = site.write(server, "php.ini", settings);
   const pool = `[global]\nerror_log = ${server.home}/fpm.log\n[shop]\nlisten = 127.0.0.1:${fpmPort}
-    pm = static\npm.max_children = 6\nclear_env = no\n`;
+    ${debianPool}\nclear_env = no\n`;
   const pools = site.write(server, "fpm.conf", pool);
   await site.start(server, fpmPort, [fpm(), "-F", "-O", "-R", "-c", ini, "-y", pools]);
   const location = `fastcgi_pass 127.0.0.1:${fpmPort}; client_max_body_size 8m; fastcgi_read_timeout 1h;

@@ -25,6 +25,13 @@ export class RequestGate {
     };
   }
 
+  /** Lets the requests pass that arrive until `run` has ended. */
+  async whileOpen(run: () => Promise<void>): Promise<void> {
+    const pass = (socket: Socket) => void socket.end();
+    this.#server.on("connection", pass);
+    await run().finally(() => this.#server.off("connection", pass));
+  }
+
   close(): void {
     this.#server.close();
   }

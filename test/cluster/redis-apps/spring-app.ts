@@ -16,7 +16,7 @@ export function startSpring(
   server: Server,
   ...more: readonly SpringOption[]
 ): Promise<number> {
-  const snippets = ["redis.url", ...more].map((text) => site.snippet(server, "spring-boot", text));
+  const snippets = ["redis.host", ...more].map((text) => site.snippet(server, "spring-boot", text));
   site.write(server, "application.properties", snippets.join(""));
   return startJava(site, server, "spring-boot");
 }

@@ -96,6 +96,28 @@ test("the block keeps a site's database and prefix, and the script of an include
   assert.match(read(`${fpm}/sessioncast-shop.php`), /require '.srv.own.php'/);
 });
 
+const fromRedis = "php_value[session.save_handler] = redis";
+const ourLock = 'php_value[redis.session.locking_enabled] = "1"';
+
+for (const [name, files, getsLock] of [
+  ["files", pools(""), true],
+  ["Redis in its pool", pools(fromRedis), false],
+  ["Redis in php.ini", { ...pools(""), [`${fpm}/php.ini`]: 'session.save_handler="redis"' }, false],
+  ["its earlier block", { ...pools(fromRedis), [`${fpm}/sessioncast-shop.conf`]: ourLock }, true],
+  [
+    "the earlier block for all sites",
+    { ...pools(fromRedis), [`${fpm}/conf.d/90-sessioncast.ini`]: ourLock },
+    true,
+  ],
+] as const) {
+  test(`the block ${getsLock ? "sets" : "leaves alone"} the lock of a site that comes from ${name}`, (t) => {
+    const lines = paste(t, files)
+      .read(`${fpm}/sessioncast-shop.conf`)
+      .match(/redis.session.lock/g);
+    assert.equal(lines?.length ?? 0, getsLock ? 3 : 0);
+  });
+}
+
 test("the block does not spread the script of one directory over a site of Apache", (t) => {
   const host =
     "<VirtualHost *:80>\n<Directory /admin>\nphp_value auto_prepend_file /own.php\n</Directory>\n</VirtualHost>";

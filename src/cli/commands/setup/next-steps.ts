@@ -97,12 +97,13 @@ function forPhp(socket: string, appUsers: string[]): Block {
     return { title, commands: [...access, ...commands] };
   });
   const choice =
-    " Paste only the blocks of your site; in Apache, HTTPS may have its own. A second site must add &database=1 to its session.save_path, or the two share their sessions.";
+    " Paste only the blocks of your site; in Apache, HTTPS may have its own. Two sites share their sessions, unless the second adds a prefix such as &prefix=blog: to its session.save_path. The sidecars then need SESSIONCAST_LOCAL_REDIS_LOGOUT_RULES='connection=blog:*'.";
   return { heading: address + (all.length > 1 ? choice : ""), lines: [], sites, guide };
 }
 
 function forSpring(local: Configuration["local"]): Block {
   const address = redisAddress(local);
+  const [, host, port] = /^\[?(.*?)\]?:(\d+)$/.exec(address) ?? [];
   const example = join(config, "examples/spring-boot/src/main/resources/application.properties");
   // The lines come from the example, because that is what the tests run.
   const properties = readFileSync(example, "utf8").match(/^spring\..*/gm) ?? [];
@@ -113,7 +114,9 @@ function forSpring(local: Configuration["local"]): Block {
       "# The app needs the dependency spring-boot-starter-session-data-redis. Its unit passes the password",
       `# with LoadCredential=REDIS_PASSWORD:${local.redisPasswordFile} and, after the jar's name,`,
       `# --spring.config.import=configtree:\${CREDENTIALS_DIRECTORY}/`,
-      ...properties.map((line) => line.replace("127.0.0.1:6379", address)),
+      ...properties.map((line) =>
+        line.replace("=127.0.0.1", `=${host}`).replace("=6379", `=${port}`),
+      ),
     ],
     guide: "stacks/spring-boot.md",
   };

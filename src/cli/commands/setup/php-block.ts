@@ -1,5 +1,5 @@
 /** The commands that make one PHP site use the sidecar. `setup` only prints them. */
-import { existsSync, readFileSync } from "node:fs";
+import { readFileSync } from "node:fs";
 import { basename, join } from "node:path";
 import { shellWord } from "../../../base/shell-word.ts";
 import { type PhpSite, pairsIn, textOf } from "./php-sites.ts";
@@ -15,13 +15,19 @@ export function phpBlock(site: PhpSite, config: string, socket: string): PhpBloc
   const unit = kind === "fpm" ? `php${version}-fpm` : kind;
   const stem = join(directory, `sessioncast-${site.name.replace(/[^\w.-]/g, "_")}`);
   const shipped = readFileSync(join(config, "php-sessions.ini"), "utf8");
+  const earlier = textOf(`${stem}.conf`);
+  const forAll = textOf(join(directory, "conf.d/90-sessioncast.ini"));
   // Another database or prefix would log the site's users out.
-  const before = textOf(`${stem}.conf`) || (site.settings.get("session.save_path") ?? "");
+  const before = earlier || (site.settings.get("session.save_path") ?? "");
   const kept = before.match(/(?<=[?&])(?:database|prefix)=[^&"'\s]*/g) ?? [];
   const address = `${socket}?${[...kept, ""].join("&")}`;
-  const settings = pairsIn(shipped.replace("/run/sessioncast/redis.sock?", () => address));
+  const getsLock = needsOurLock(site, earlier || forAll);
+  const settings = pairsIn(shipped.replace("/run/sessioncast/redis.sock?", () => address)).filter(
+    ([name]) => getsLock || !name.startsWith("redis.session.lock"),
+  );
   const commands = [`apt-get install -y php-redis php${version}-redis`];
   const remarks: string[] = [];
+  if (!getsLock) remarks.push("This site has used Redis, so its lock settings stay as they are.");
 
   const ours = join(config, "php-prepend.php");
   const own = site.settings.get("auto_prepend_file") ?? "";
@@ -42,7 +48,7 @@ export function phpBlock(site: PhpSite, config: string, socket: string): PhpBloc
       commands.push(writeCommand(["<?php", `require '${ours}';`, `require '${own}';`], script));
   }
 
-  if (existsSync(join(directory, "conf.d/90-sessioncast.ini"))) {
+  if (forAll !== "") {
     remarks.push(
       `${directory}/conf.d/*-sessioncast*.ini still give all sites the sidecar and session.use_strict_mode. ` +
         "Remove them once each site that needs the sidecar has its block, and strict mode if it wants that.",
@@ -55,6 +61,15 @@ export function phpBlock(site: PhpSite, config: string, socket: string): PhpBloc
     `systemctl restart ${unit}`,
   );
   return { remarks, commands };
+}
+
+/**
+ * A site keeps the locking that it had. Files are locked. Redis is not by default, and a page that
+ * keeps its session open, such as an event stream, would hold up its user under a new lock.
+ */
+function needsOurLock({ settings }: PhpSite, earlierBlock: string): boolean {
+  if (earlierBlock !== "") return earlierBlock.includes("redis.session.locking_enabled");
+  return !/^redis(?:cluster)?$/i.test(settings.get("session.save_handler") ?? "");
 }
 
 function mayRead({ settings, passedBasedirs = [] }: PhpSite, path: string): boolean {

@@ -133,7 +133,10 @@ export const redisStacks: readonly Stack[] = [
   php,
   laravel,
   django,
-  ...[shops.flask, shops.rails, shops.scs].map((shop) => ({ ...plainPages, ...shop })),
+  ...[shops.flask("--threads=8"), shops.rails, shops.scs].map((shop) => ({
+    ...plainPages,
+    ...shop,
+  })),
   { ...plainPages, ...shops.gorilla, settings: rulesWith("never=session_") },
   oauth2Proxy(),
 ];

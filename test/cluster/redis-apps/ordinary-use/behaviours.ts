@@ -1,5 +1,6 @@
 /** What a site does on an ordinary day, with any store. */
 import { strict as assert } from "node:assert";
+import { PassThrough, Readable } from "node:stream";
 import { setTimeout as pause } from "node:timers/promises";
 import { Visitor } from "../visitor.ts";
 import { logIn, type RunningShop } from "./running-shop.ts";
@@ -20,17 +21,37 @@ export const behaviours: Record<string, (shop: RunningShop) => Promise<void>> = 
     const { status, text } = await visitor.send("/upload", { method: "POST", headers, body });
     assert.deepEqual([status, text], [200, "1500000"]);
   },
+  async "slow clients"({ front, bystander }) {
+    const { jar } = await logIn([front]);
+    const headers = { "content-type": "application/octet-stream" };
+    // A body in chunks has no length. There are more of them than both servers have workers.
+    const bodies = Array.from({ length: 12 }, () => new PassThrough());
+    const uploads = bodies.map((body) => {
+      body.write("12345");
+      const init = { method: "POST", headers, body: Readable.toWeb(body), duplex: "half" };
+      return new Visitor([front], jar).send("/upload", init as RequestInit);
+    });
+    await bystander.isServedBy([front, front, front, front]);
+    for (const body of bodies) body.end("67890");
+    for (const { status, text } of await Promise.all(uploads))
+      assert.deepEqual([status, text], [200, "10"]);
+  },
   async "an exception"({ front }) {
     const visitor = await logIn([front]);
     assert.equal(await visitor.read("/throw"), 500, "a 503 would run the page again");
     assert.equal(await visitor.read("/me"), "ada");
   },
-  async "a long request"({ site, front, stack }) {
+  async "a long request"({ site, front, ports, stack, bystander }) {
     const visitor = await logIn([front]);
     const finish = await site.gate.hold(() => visitor.read("/put?key=export&wait=1"));
     const waiting = stack.locks && visitor.read("/put?key=cart");
+    // A page waits for a server whose only worker is busy, with any store.
+    const servers = stack.workers === 1 ? ports.map((port) => [port]) : [ports];
+    const pages = servers.map((each) => bystander.isServedBy(each));
+    await Promise.race(pages);
     await pause(longRequestMs);
     assert.equal(await finish(), "ada");
+    await Promise.all(pages);
     assert.equal(await visitor.read("/get?key=export"), "saved");
     if (!waiting) return;
     assert.deepEqual([await waiting, await visitor.read("/get?key=cart")], ["ada", "saved"]);
@@ -85,13 +106,16 @@ async function openLoginForm({ ports }: RunningShop): Promise<Visitor> {
 
 /** Sends the quick requests after the slow one has loaded the session, and returns the slow one's page. */
 async function overlap(
-  { site, stack }: RunningShop,
+  { site, stack, ports, bystander }: RunningShop,
   visitor: Visitor,
   slow: string,
   quick: readonly string[],
 ): Promise<string | number> {
-  const finish = await site.gate.hold(() => visitor.read(slow));
-  const pages = Promise.all(quick.map((path) => visitor.read(path)));
+  const free = stack.workers === 1 ? ports.slice(1) : ports.toReversed();
+  const finish = await site.gate.hold(() => new Visitor(ports, visitor.jar).read(slow));
+  await bystander.isServedBy(free);
+  const tabs = new Visitor(free, visitor.jar);
+  const pages = Promise.all(quick.map((path) => tabs.read(path)));
   if (!stack.locks) await pages;
   const last = await finish();
   for (const page of await pages) assert.equal(page, "ada");

@@ -1,16 +1,16 @@
-"""Django in one file. The argument is the port."""
+"""Django in one file."""
 import os
 import socket
-import sys
 
 from django.core.cache import cache
 from django.core.management import execute_from_command_line
+from django.core.wsgi import get_wsgi_application
 from django.http import HttpResponse
 from django.urls import re_path
 
 SECRET_KEY = "the same on both servers"
 ALLOWED_HOSTS = ["*"]
-ROOT_URLCONF = "__main__"
+ROOT_URLCONF = __name__
 DATABASES = {"default": {"ENGINE": "django.db.backends.sqlite3", "NAME": "shop.sqlite3"}}
 INSTALLED_APPS = ["django.contrib.sessions"]
 MIDDLEWARE = ["django.contrib.sessions.middleware.SessionMiddleware"]
@@ -42,6 +42,6 @@ def show(request, page):
 
 
 urlpatterns = [re_path("(.*)", lambda request, page: HttpResponse(show(request, page)))]
-os.environ["DJANGO_SETTINGS_MODULE"] = "__main__"
+os.environ["DJANGO_SETTINGS_MODULE"] = __name__
 execute_from_command_line(["shop", "migrate"])
-execute_from_command_line(["shop", "runserver", "--noreload", sys.argv[1]])
+application = get_wsgi_application()

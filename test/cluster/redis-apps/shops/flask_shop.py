@@ -1,7 +1,6 @@
-"""Flask with Flask-Session and Flask-Login. The argument is the port."""
+"""Flask with Flask-Session and Flask-Login."""
 import os
 import socket
-import sys
 
 import flask
 import flask_login
@@ -45,6 +44,3 @@ def show(page):
     elif page == "throw":
         raise RuntimeError("a bug")
     return flask_login.current_user.get_id() or "nobody"
-
-
-app.run("127.0.0.1", int(sys.argv[1]))

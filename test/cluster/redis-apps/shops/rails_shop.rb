@@ -4,6 +4,7 @@ require "rails"
 require "action_controller/railtie"
 require "active_model"
 require "devise"
+require "rack/handler/puma"
 require "redis-actionpack"
 
 class Shop < Rails::Application
@@ -64,4 +65,4 @@ class ApplicationController < ActionController::Base
   def me = render(plain: current_user&.name || "nobody")
 end
 
-Rack::Handler::WEBrick.run(Shop, Host: "127.0.0.1", Port: ARGV[0], AccessLog: [])
+Rack::Handler::Puma.run(Shop, Host: "127.0.0.1", Port: ARGV[0], Silent: true)

@@ -51,13 +51,26 @@ export const laravel: Shop = {
 };
 
 /** Starts an app of one file, with the blocks of a page that have these texts. */
-function script(program: string, file: string, page: string, ...texts: string[]): Shop["start"] {
+function script(
+  command: (port: number) => readonly string[],
+  file: string,
+  page: string,
+  ...texts: string[]
+): Shop["start"] {
   return async (site, server, guide = manual(site, server)) => {
     const port = await freeTcpPort();
-    const path = site.write(server, file, withSettings(file, guide(page, ...texts)));
-    return await site.start(server, port, [program, path, `${port}`]);
+    site.write(server, file, withSettings(file, guide(page, ...texts)));
+    return await site.start(server, port, command(port), { HOME: server.home });
   };
 }
+
+/** Its default is one worker without threads. Its timeout would end the tests' long request. */
+const gunicorn =
+  (app: string, ...options: string[]) =>
+  (port: number) => [
+    ...[python, "-B", "-m", "gunicorn", "--preload", "--timeout=120", ...options],
+    ...[`--bind=127.0.0.1:${port}`, app],
+  ];
 
 export const django: Shop = {
   name: "Django",
@@ -65,23 +78,38 @@ export const django: Shop = {
   start(site, server, guide) {
     const page = "django-and-flask";
     site.write(server, "sidecar_sessions.py", site.snippet(server, page, "class SessionStore"));
-    return script(python, "django_shop.py", page, "SESSION_ENGINE")(site, server, guide);
+    const start = script(gunicorn("django_shop"), "django_shop.py", page, "SESSION_ENGINE");
+    return start(site, server, guide);
   },
 };
 
-export const flask: Shop = {
+export const flask = (...options: string[]): Shop => ({
   name: "Flask with Flask-Login",
   prepare: preparePython,
-  start: script(python, "flask_shop.py", "django-and-flask", "SESSION_TYPE", "user_logged_out"),
-};
+  start: script(
+    gunicorn("flask_shop:app", ...options),
+    "flask_shop.py",
+    "django-and-flask",
+    "SESSION_TYPE",
+    "user_logged_out",
+  ),
+});
 
 export const rails: Shop = {
   name: "Rails with Devise",
   prepare() {
-    const { status } = spawnSync("ruby", ["-e", 'gem "devise"; gem "redis-actionpack"']);
-    return status === 0 ? undefined : "ruby-devise or ruby-redis-actionpack is not installed";
+    const { status } = spawnSync("ruby", [
+      "-e",
+      'gem "devise"; gem "redis-actionpack"; gem "puma"',
+    ]);
+    return status === 0 ? undefined : "ruby-devise, ruby-redis-actionpack or puma is not installed";
   },
-  start: script("ruby", "rails_shop.rb", "others", ":redis_store"),
+  start: script(
+    (port) => ["ruby", "rails_shop.rb", `${port}`],
+    "rails_shop.rb",
+    "others",
+    ":redis_store",
+  ),
 };
 
 const go = (library: string, text: string, defaultStore = ""): Shop => ({
@@ -145,7 +173,7 @@ const spring = (
 });
 
 const byProperties = (guide: Guide) =>
-  guide("spring-boot", "redis.url", "cache.type") ??
+  guide("spring-boot", "redis.host", "cache.type") ??
   excluding(sessionStarter, redisStarter, `${redisStarter}Reactive`);
 
 async function besideOwnRedis(guide: Guide, site: AppSite, server: Server): Promise<string> {
@@ -165,6 +193,10 @@ export const webFlux = spring(
   "shops/spring-webflux",
   ["ReactiveFailover"],
   byProperties,
+);
+
+export const springBoot2 = spring("Spring Boot 2.6", "shops/spring-boot-2", [], (guide) =>
+  byProperties(guide).replaceAll("spring.data.redis.", "spring.redis."),
 );
 
 /** It also serves a copy of the shop under /other, for which nobody has followed the guide. */
