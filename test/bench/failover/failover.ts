@@ -4,6 +4,7 @@ import { writeFileSync } from "node:fs";
 import { resolve } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
 import { fileURLToPath } from "node:url";
+import { preparePhp } from "../../cluster/redis-apps/php-app.ts";
 import { tomcat } from "../../cluster/redis-apps/tomcat-app.ts";
 import { type LabHost, NetworkLab, withoutLab } from "../../support/processes/network-lab.ts";
 import { NodeProcess } from "../../support/processes/node-process.ts";
@@ -76,13 +77,13 @@ async function prepare(row: Row, options: FailoverOptions, closers: Site["closer
   );
   closers.push(() => users.process.kill());
   const tell = (order: Order) => users.process.ask<History[]>(order);
-  const pids = lab.processesOf(victim);
 
   return async () => {
     await tell({ to: "browse" });
     // The fault must not always meet the heartbeats in the same phase.
     await sleep(3_000 + 1_000 * Math.random());
     assert((await leads?.()) !== false, "the leader changed before the fault");
+    const pids = lab.processesOf(victim);
     await tell({ to: "fail", pids, ...(fault.signal && { signal: fault.signal }) });
     if (fault.cutsNetwork) lab.part([victim], [second, third]);
     await sleep(options.faultMs);
@@ -144,11 +145,13 @@ export async function benchFailover(options: FailoverOptions, print: (line: stri
   const [wanted, planned] = [chosen(subjects, options.rows), chosen(faults, options.faults)];
   const lack = withoutLab() || withoutRedis();
   const noTomcat = !lack && wanted.some(([, { isTomcat }]) => isTomcat) && tomcat.prepare();
-  if (lack || noTomcat) print(`not measured: ${lack || noTomcat}`);
+  const noPhp = !lack && wanted.some(([, { isPhp }]) => isPhp) && preparePhp();
+  for (const reason of [lack, noTomcat, noPhp]) if (reason) print(`not measured: ${reason}`);
   const results: Row[] = [];
   for (const [kind, fault] of lack ? [] : planned) {
     const rows = wanted
       .filter(([, { soleFault = kind, isTomcat }]) => soleFault === kind && !(isTomcat && noTomcat))
+      .filter(([, { isPhp }]) => !(isPhp && noPhp))
       .map(([name, subject]): Row => ({ name, subject, fault, runs: [] }));
     // A JVM that compiles would disturb the other rows.
     for (const isTomcat of [undefined, true]) {

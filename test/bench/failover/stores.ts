@@ -28,11 +28,10 @@ const app = fileURLToPath(new URL("./app.js", import.meta.url));
 async function startApps(
   { servers, closers }: Site,
   storeOf: (host: LabHost) => AppSettings["store"],
-  isLocked = false,
 ): Promise<void> {
   for (const host of servers) {
     const { address, prefix } = host;
-    const settings: AppSettings = { address, port: appPort, store: storeOf(host), isLocked };
+    const settings: AppSettings = { address, port: appPort, store: storeOf(host) };
     const { process } = await NodeProcess.start(app, [JSON.stringify(settings)], {}, prefix);
     closers.push(() => process.kill());
   }
@@ -57,9 +56,9 @@ export async function startSidecars(site: Site, settings: Record<string, string>
   };
 }
 
-export async function startSessioncast(site: Site, isLocked: boolean, settings = {}) {
+export async function startSessioncast(site: Site, settings = {}) {
   const { socketOf, leads } = await startSidecars(site, settings);
-  await startApps(site, (host) => ({ path: socketOf(host) }), isLocked);
+  await startApps(site, (host) => ({ path: socketOf(host) }));
   return leads;
 }
 

@@ -1,3 +1,4 @@
+import { startPhpFpm } from "./php-fpm.ts";
 import {
   type LeaderCheck,
   type Site,
@@ -15,12 +16,10 @@ export interface Subject {
   /** The row is left out of all other faults. */
   readonly soleFault?: "crash" | "partition";
   readonly isTomcat?: boolean;
+  readonly isPhp?: boolean;
 }
 
-const locks = {
-  title: "sessioncast with session locks",
-  start: (site: Site) => startSessioncast(site, true),
-};
+const locks = { title: "php-fpm with session locks", start: startPhpFpm, isPhp: true };
 const sentinel = (ms: number) => ({
   title: `Redis Sentinel, down after ${ms / 1_000} s`,
   start: (site: Site) => startSentinel(site, ms),
@@ -31,14 +30,14 @@ export const subjects: Readonly<Record<string, Subject>> = {
   sessioncast: {
     title: "sessioncast",
     victim: "coordinator",
-    start: (site) => startSessioncast(site, false),
+    start: (site) => startSessioncast(site),
   },
   locks: { ...locks, victim: "coordinator" },
   "locks-other": { ...locks, victim: "other node" },
   "nodes-min": {
     title: "sessioncast, `nodesMin` 2",
     soleFault: "partition",
-    start: (site) => startSessioncast(site, false, { SESSIONCAST_GOSSIP_NODES_MIN: "2" }),
+    start: (site) => startSessioncast(site, { SESSIONCAST_GOSSIP_NODES_MIN: "2" }),
   },
   "sentinel-5000": { ...sentinel(5_000), victim: "primary" },
   "sentinel-5000-replica": { ...sentinel(5_000), victim: "replica" },

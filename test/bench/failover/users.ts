@@ -3,6 +3,7 @@
  * death at once, so that only the session store causes pauses.
  */
 import { strict as assert } from "node:assert";
+import { existsSync } from "node:fs";
 import { setTimeout as sleep } from "node:timers/promises";
 import { CookieJar } from "../../support/frameworks/cookie-jar.ts";
 import { eventually } from "../../support/processes/sidecar-process.ts";
@@ -68,10 +69,13 @@ class User {
     for (let number = 1; !isOver; number++) {
       // Fixed slots keep the users spread out after a pause. The margin is for timers that fire early.
       await sleep(intervalMs + 50 - ((performance.now() + 50 + phaseMs) % intervalMs));
-      const [server, sentMs] = [this.#serverOf(number), performance.now()];
-      const isAcknowledged = (await this.#visit(server, number).catch(() => {})) !== undefined;
-      // No store can save a request that dies with its app, or release its lock.
-      if (!isAcknowledged && !living.includes(server)) return;
+      const sentMs = performance.now();
+      let [server, isAcknowledged] = [0, false];
+      // As nginx does, the balancer repeats a request that has died with its server.
+      do {
+        server = this.#serverOf(number);
+        isAcknowledged = (await this.#visit(server, number).catch(() => {})) !== undefined;
+      } while (!isAcknowledged && !living.includes(server));
       const tookMs = performance.now() - sentMs;
       this.#saves.push({ number, server, sentMs, tookMs, isAcknowledged });
     }
@@ -115,7 +119,8 @@ async function obey(order: Order): Promise<History[]> {
   if (order.to === "fail") {
     faultMs = performance.now();
     if (order.signal === undefined) return [];
-    for (const pid of order.pids) process.kill(pid, order.signal);
+    // php-fpm may have ended a spare worker meanwhile.
+    for (const pid of order.pids) if (existsSync(`/proc/${pid}`)) process.kill(pid, order.signal);
     living = living.slice(1);
     death.abort();
   }
