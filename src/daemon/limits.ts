@@ -108,6 +108,8 @@ export const limits = {
   backingLagWarnMs: 5_000,
   /** How long a warning lasts after the backing store has lost or damaged data. */
   backingHarmWarnMs: 600_000,
+  /** `backing_too_old` is a lesser warning, whose shipped alert waits for 15 minutes. */
+  backingTooOldWarnMs: 3_600_000,
   /** A peer that has sent no backing notice for this long is taken to have no backing store. */
   unbackedMs: 3_000,
   /** Readiness is delayed in steps of this length while old backing store content is checked. */

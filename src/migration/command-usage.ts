@@ -6,7 +6,7 @@ import { commandNamed } from "../local/redis/execution/command-table.ts";
  * subcommands are listed, so that an unknown one counts as missing.
  */
 const nonAppCommands = [
-  /^(?:acl|asking|bg.*|cluster|debug|failover|lastsave|hpttl|latency|lolwut|memory|module|monitor|p?sync|read(?:only|write)|repl.*|save|sentinel|shutdown|slaveof|slowlog|waitaof)(?:\||$)/,
+  /^(?:acl|asking|bg.*|cluster|commandlog|debug|failover|lastsave|hpttl|latency|lolwut|memory|migrate|module|monitor|p?sync|read(?:only|write)|repl.*|restore-asking|save|sentinel|shutdown|slaveof|slowlog|waitaof)(?:\||$)/,
   /^client\|(?:capa|kill|pause|unpause)$/,
   /^config\|(?:resetstat|rewrite)$/,
   /^(?:command\|.*|pubsub\|shard.*|script\|debug|.*\|help)$/,

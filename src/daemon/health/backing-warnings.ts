@@ -9,7 +9,7 @@ export class BackingWarnings {
   readonly #foreign = new Growth();
   readonly #losses = new Recent();
   readonly #rollbacks = new Recent();
-  readonly #voids = new Recent();
+  readonly #voids = new Recent(limits.backingTooOldWarnMs);
   readonly #failures = new Growth();
   readonly #unreadable = new Recent();
 
@@ -137,12 +137,17 @@ function hasUnbackedPeers({ peers }: Replica, nowMs: number): boolean {
 
 /** Detects a counter that has grown recently, by any amount. */
 class Recent {
+  readonly #lastsMs: number;
   #count = 0;
   #grewMs = Number.NEGATIVE_INFINITY;
+
+  constructor(lastsMs: number = limits.backingHarmWarnMs) {
+    this.#lastsMs = lastsMs;
+  }
 
   lasts(count: number, nowMs: number): boolean {
     if (count > this.#count) this.#grewMs = nowMs;
     this.#count = count;
-    return nowMs < this.#grewMs + limits.backingHarmWarnMs;
+    return nowMs < this.#grewMs + this.#lastsMs;
   }
 }

@@ -125,6 +125,12 @@ test("the check counts every key of a large database", { skip }, async (t) => {
   assert.match((await check(url)).stdout, /sess:\* +0 +string +25000 .*jobs:\* +0 +list +200 /s);
 });
 
+test("the check does not blame apps for the commands of exporters and of resharding", () => {
+  const names = ["commandlog|len", "migrate", "restore-asking"];
+  assert.deepEqual(missingCommands(names.map((name) => `cmdstat_${name}:calls=1`)), []);
+  assert.equal(missingCommands(["cmdstat_restore:calls=1"]).length, 1);
+});
+
 test("the check knows which subcommands of Redis the sidecar has", { skip }, async (t) => {
   const [{ redis, url }, { ours }] = await Promise.all([startRedis(t), startSidecar(t)]);
   const names = sortedItems(await redis.ask("COMMAND", "LIST")).map(String);

@@ -52,7 +52,8 @@ const templates = `
   SET $key $value NX|XX|GET|KEEPTTL
   SET $key $value EXAT $end
   SET $key $value IFEQ|IFNE $value
-  DELEX $key IFEQ $value
+  DELEX $key IFEQ|IFNE $value
+  DELEX $key
   SETEX $key 5000 $value
   PSETEX $key 5000000 $value
   GETEX $key EXAT $end
@@ -144,8 +145,11 @@ function forRedis(command: Command): Command {
       if old ${test} ARGV[1] then return redis.call(${then}) end return ${otherwise}`;
     return ["EVAL", script, "1", key, ...values];
   };
-  if (name === "DELIFEQ" || name === "DELEX")
-    return ifHeld("==", "'del', KEYS[1]", "0", command.at(-1) ?? "");
+  if (name === "DELEX" && command.length === 2) return ["DEL", key];
+  if (name === "DELIFEQ" || name === "DELEX") {
+    const test = name === "DELEX" && value === "IFNE" ? "~=" : "==";
+    return ifHeld(test, "'del', KEYS[1]", "0", command.at(-1) ?? "");
+  }
   if (name !== "SET" || !option?.startsWith("IF")) return command;
   return ifHeld(
     option === "IFEQ" ? "==" : "~=",

@@ -112,6 +112,16 @@ function caching({ client, isQueued, reply }: Call): void {
   reply.refuse("clientCaching");
 }
 
+/** Libraries parse these fields of Redis as numbers. Those of its buffers have no counterpart here. */
+function infoOf(client: ClientState): string {
+  const { id, name, database, channels, patterns, connection } = client;
+  const age = Math.floor((performance.now() - connection.openedMs) / 1_000);
+  return (
+    `id=${id} name=${name} age=${age} idle=0 db=${database} sub=${channels.size} psub=${patterns.size} ` +
+    `multi=-1 qbuf=0 qbuf-free=0 argv-mem=0 obl=0 oll=0 omem=0 tot-mem=0 resp=${client.isResp3 ? 3 : 2}\n`
+  );
+}
+
 function clientCommand(call: Call): void {
   const { args, client, reply } = call;
   const word = args.word(1);
@@ -122,11 +132,8 @@ function clientCommand(call: Call): void {
     if (client.name === "") reply.null();
     else reply.bulk(client.name);
   } else if (word === "ID") reply.integer(client.id);
-  else if (word === "INFO" || word === "LIST") {
-    reply.verbatim(
-      `id=${client.id} name=${client.name} db=${client.database} resp=${client.isResp3 ? 3 : 2}\n`,
-    );
-  } else if (word === "SETINFO" || word === "NO-EVICT" || word === "NO-TOUCH") reply.ok();
+  else if (word === "INFO" || word === "LIST") reply.verbatim(infoOf(client));
+  else if (word === "SETINFO" || word === "NO-EVICT" || word === "NO-TOUCH") reply.ok();
   else if (word === "TRACKING") tracking(call);
   else if (word === "CACHING") caching(call);
   else {

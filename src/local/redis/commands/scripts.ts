@@ -4,6 +4,7 @@ import {
   type Command,
   controlsClient,
   keyOf,
+  refuseCount,
   removesKey,
 } from "../execution/command.ts";
 import type { Refusal } from "../execution/refusals.ts";
@@ -163,21 +164,33 @@ function script(call: Call): void {
   } else reply.refuse("unknownSubcommand");
 }
 
-/** Deletes a key if it holds this value: DELEX of Redis, DELIFEQ of Valkey. */
-function deleteIfEqual(valueIndex: number): Pick<Command, "run" | "releasedToken"> {
-  const releasedToken = (args: Arguments) =>
-    valueIndex === 3 && args.word(2) !== "IFEQ" ? undefined : args.raw(valueIndex);
-  const run: Command["run"] = (call) => {
-    const { args, reply } = call;
-    const [key, value] = [args.raw(1), releasedToken(args)];
-    if (value === undefined) return reply.refuse("syntax");
-    writeReply(
-      reply,
-      runScript(call, false, (run) => release(run, key, [value])),
-    );
-  };
-  return { run, releasedToken };
+function replyAsScript(call: Call, body: (run: RunCommand, key: string) => Reply): void {
+  const key = call.args.raw(1);
+  const result = runScript(call, false, (run) => body(run, key));
+  writeReply(call.reply, result);
 }
+
+const delifeq: Pick<Command, "run" | "releasedToken"> = {
+  releasedToken: (args) => args.raw(2),
+  run: (call) => replyAsScript(call, (run, key) => release(run, key, [call.args.raw(2)])),
+};
+
+const delex: Pick<Command, "run" | "releasedToken"> = {
+  releasedToken: (args) => (args.count === 4 && args.word(2) === "IFEQ" ? args.raw(3) : undefined),
+  run(call) {
+    const { args, reply } = call;
+    if (args.count === 2) return replyAsScript(call, (run, key) => run(["del", key]));
+    if (args.count !== 4) return refuseCount(call);
+    const [condition, value] = [args.word(2), args.raw(3)];
+    if (condition !== "IFEQ" && condition !== "IFNE") return reply.refuse("syntax");
+    replyAsScript(call, (run, key) => {
+      if (condition === "IFEQ") return release(run, key, [value]);
+      const old = run(["get", key]);
+      if (isError(old)) return old;
+      return old === null || old === value ? 0n : run(["del", key]);
+    });
+  },
+};
 
 const releasesLock = {
   ...removesKey,
@@ -190,6 +203,6 @@ const subcommands = ["load", "exists", "flush", "kill"];
 export const scriptCommands: readonly Command[] = [
   ...["eval", "evalsha", "eval_ro", "evalsha_ro"].map(evalCommand),
   { name: "script", arity: -2, ...controlsClient, subcommands, run: script },
-  { name: "delifeq", arity: 3, ...releasesLock, ...deleteIfEqual(2) },
-  { name: "delex", arity: 4, ...releasesLock, ...deleteIfEqual(3) },
+  { name: "delifeq", arity: 3, ...releasesLock, ...delifeq },
+  { name: "delex", arity: -2, ...releasesLock, ...delex },
 ];

@@ -27,7 +27,7 @@ const subcommands = wordsOf(`
  */
 const probes = wordsOf(`
   HELLO PING INFO COMMAND CLIENT CLUSTER SENTINEL READONLY READWRITE ASKING MODULE ACL WAITAOF
-  SLOWLOG LATENCY MEMORY LASTSAVE LOLWUT`);
+  SLOWLOG COMMANDLOG LATENCY MEMORY LASTSAVE LOLWUT`);
 
 function wordsOf(text: string): ReadonlySet<string> {
   return new Set(text.trim().split(/\s+/));

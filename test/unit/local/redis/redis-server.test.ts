@@ -32,6 +32,13 @@ test("inline commands are accepted", async (t) => {
   assert.equal(await client.next(), "c\x00\n");
 });
 
+test("CLIENT INFO has the fields that libraries parse as numbers", async (t) => {
+  const { server } = await serveRedis(t);
+  const info = ` ${await (await connected(t, server.path)).ask("CLIENT", "INFO")}`;
+  const names = "id age idle db sub psub multi qbuf qbuf-free obl argv-mem oll omem tot-mem";
+  for (const name of names.split(" ")) assert.match(info, new RegExp(` ${name}=-?\\d+\\s`));
+});
+
 test("malformed input closes the connection with an error", async (t) => {
   const { server } = await serveRedis(t);
   for (const [bytes, fault] of [
