@@ -8,6 +8,7 @@ import type { Counters } from "./counters.ts";
 import type { Join } from "./lifecycle/join.ts";
 import type { Restoration } from "./lifecycle/restoration.ts";
 import type { Evidence } from "./membership/evidence.ts";
+import type { PeerTable } from "./membership/peer-table.ts";
 import { limits } from "./reads/limits.ts";
 import type { Reads } from "./reads/reads.ts";
 import type { Change, Observer } from "./store/change.ts";
@@ -22,6 +23,7 @@ interface Parts {
   readonly restoration: Restoration;
   readonly join: Join;
   readonly evidence: Evidence;
+  readonly peers: PeerTable;
   readonly reads: Reads;
   readonly counters: Counters;
 }
@@ -38,16 +40,21 @@ interface Parts {
  */
 export class Announcer {
   readonly #parts: Parts;
-  readonly #unconfirmed: UnconfirmedExpiries;
+  /** Records that are as the disk had them wait for more than others do; see `#isDiskInDoubt`. */
+  readonly #ofDisk: UnconfirmedExpiries;
+  readonly #ofThisRun: UnconfirmedExpiries;
   /** The expired records for which a read is under way. */
   readonly #asked = new Map<string, StoredRecord>();
   #observer: Observer | undefined;
   #nowMs = 0;
   #retryMs = Number.NEGATIVE_INFINITY;
+  /** When the node became ready, or last read from its disk if that was later. */
+  #startedMs: number | undefined;
 
   constructor(parts: Parts, codec: DeltaCodec, hashKey: HashKey) {
     this.#parts = parts;
-    this.#unconfirmed = new UnconfirmedExpiries(codec, hashKey);
+    this.#ofDisk = new UnconfirmedExpiries(codec, hashKey);
+    this.#ofThisRun = new UnconfirmedExpiries(codec, hashKey);
     parts.store.observe((id, change, state, end) => {
       this.#tell(id, this.#eventOf(change, state, end), state, end);
     });
@@ -59,22 +66,27 @@ export class Announcer {
 
   /** The number of expiries that are yet to be confirmed. */
   get waiting(): number {
-    return this.#unconfirmed.size + this.#asked.size;
+    return this.#ofDisk.size + this.#ofThisRun.size + this.#asked.size;
   }
 
   get dueMs(): number {
-    return this.#mayAsk() ? this.#retryMs : Number.POSITIVE_INFINITY;
+    return this.#nextQueue() ? this.#retryMs : Number.POSITIVE_INFINITY;
   }
 
   tick(nowMs: number): void {
     this.#nowMs = nowMs;
-    if (this.#unconfirmed.size === 0) return;
-    const { store, counters } = this.#parts;
+    const { store, join, counters } = this.#parts;
+    if (join.phase !== "joining") this.#startedMs ??= nowMs;
+    if (this.waiting === 0) return;
     const { bytesMax, memoryMax, chargedBytes } = store.memory;
     const roomBytes = Math.min(bytesMax, memoryMax - chargedBytes);
-    counters.store.expiriesUnannounced += this.#unconfirmed.shrinkTo(roomBytes);
-    for (let left = limits.expiriesPerTurnMax; left > 0 && nowMs >= this.dueMs; left--) {
-      this.#confirm(this.#unconfirmed.takeFirst());
+    counters.store.expiriesUnannounced +=
+      this.#ofThisRun.shrinkTo(roomBytes) +
+      this.#ofDisk.shrinkTo(roomBytes - this.#ofThisRun.bytes);
+    for (let left = limits.expiriesPerTurnMax; left > 0 && nowMs >= this.#retryMs; left--) {
+      const queue = this.#nextQueue();
+      if (queue === undefined) return;
+      this.#confirm(queue);
     }
   }
 
@@ -84,6 +96,7 @@ export class Announcer {
     if (change === "expired" && state !== undefined) return this.#eventOfExpiry(state);
     const copy = state && this.#takeExpired(state.id);
     if (restoration.isReplaying) {
+      this.#startedMs = undefined;
       // A disk that is read late may end a session that this node has served meanwhile.
       const isLogout = end !== undefined && !isMinorEnd(end);
       return isLogout && join.phase !== "joining" ? change : "touched";
@@ -102,31 +115,43 @@ export class Announcer {
       return "expired_earlier";
     this.#takeExpired(record.id);
     const isOfDisk = stampWallMs(latestOf(record)) <= restoration.lastWrittenMs;
-    const isUnsure = reads.mayLackRenewal(record) || (isOfDisk && this.#missesMembers());
+    const isUnsure = reads.mayLackRenewal(record) || (isOfDisk && this.#isDiskInDoubt());
     if (!isUnsure) return "expired";
-    this.#unconfirmed.add(record);
+    (isOfDisk ? this.#ofDisk : this.#ofThisRun).add(record);
     return "touched";
   }
 
   /** Ends the wait for this id, since clients hear of a later state. Returns the expired record. */
   #takeExpired(id: string): StoredRecord | undefined {
     if (this.waiting === 0) return undefined;
-    const copy = this.#asked.get(id) ?? this.#unconfirmed.take(id);
+    const copy = this.#asked.get(id) ?? this.#ofDisk.take(id) ?? this.#ofThisRun.take(id);
     this.#asked.delete(id);
     return copy;
   }
 
-  /** Reads do not wait for the members that outlived this node's last run, once it is ready. */
-  #missesMembers(): boolean {
-    return Boolean(this.#parts.evidence.doubts()?.survivors.length);
+  /**
+   * Once this node is ready, its reads do not wait for the members that outlived its last run, though
+   * those may have renewed its sessions. Subscribers also need a moment to reconnect.
+   */
+  #isDiskInDoubt(): boolean {
+    if (this.#nowMs < (this.#startedMs ?? this.#nowMs) + limits.expiriesAfterStartMs) return true;
+    return this.#isAnyJoining() || Boolean(this.#parts.evidence.doubts()?.survivors.length);
   }
 
-  #mayAsk(): boolean {
-    if (this.#unconfirmed.size === 0 || this.#asked.size >= limits.expiriesAskedMax) return false;
-    return this.#parts.join.phase !== "joining" && !this.#missesMembers();
+  #isAnyJoining(): boolean {
+    const { join, peers } = this.#parts;
+    return join.phase === "joining" || [...peers.up()].some(({ phase }) => phase === "joining");
   }
 
-  #confirm(copy: StoredRecord): void {
+  /** A peer that loads its disk would answer with a state from the middle of its journal. */
+  #nextQueue(): UnconfirmedExpiries | undefined {
+    if (this.waiting === 0 || this.#asked.size >= limits.expiriesAskedMax) return undefined;
+    if (this.#ofThisRun.size > 0) return this.#isAnyJoining() ? undefined : this.#ofThisRun;
+    return this.#ofDisk.size > 0 && !this.#isDiskInDoubt() ? this.#ofDisk : undefined;
+  }
+
+  #confirm(queue: UnconfirmedExpiries): void {
+    const copy = queue.takeFirst();
     const { store, reads } = this.#parts;
     const { id } = copy;
     // A peer has the session, and fetching it would evict another.
@@ -139,7 +164,7 @@ export class Announcer {
       if (this.#asked.get(id) !== copy) return;
       this.#asked.delete(id);
       if (failure === undefined) this.#tellEnd(copy);
-      else this.#unconfirmed.add(copy);
+      else queue.add(copy);
     });
     // Memory has not answered at once. The reads of clients need the budget for fetches, too.
     pauseMs = limits.expiriesAskPauseMs;

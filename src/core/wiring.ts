@@ -403,7 +403,7 @@ export function wireParts(
     fetcher,
     loader: backing,
   });
-  const announcing = { store, restoration, join, evidence, reads, counters };
+  const announcing = { store, restoration, join, evidence, peers, reads, counters };
   const announcer = new Announcer(announcing, codec, options.hashKey);
   const dispatch: Dispatch = new Dispatch({
     ...common,

@@ -12,7 +12,8 @@ export interface FileToRead extends DiskFile {
  * more than it did at that time. `isWhole` is asked about each snapshot after it was read.
  *
  * About half of a journal's deltas are in later snapshots, too. They are left out where that is
- * certain, and are read after all if the snapshot turns out to be damaged.
+ * certain, and are read after all if the snapshot turns out to be damaged. Once a file has given a
+ * session, every later one must be read for it: a snapshot lacks a deletion whose tombstone was dropped.
  */
 export function* restoreOrder(
   names: readonly string[],
@@ -25,9 +26,12 @@ export function* restoreOrder(
   for (const { number, range } of files)
     if (range !== undefined) rangeOfSnapshot.set(number, range);
   const journals: { readonly name: string; readonly covered: ReadonlySet<number> }[] = [];
+  let unread = Array.from({ length: limits.diskRanges }, (_, range) => range);
   for (const { name, kind, number, range } of files) {
     if (kind === "journal") {
-      const covered = coveredRanges(number, rangeOfSnapshot);
+      const later = coveredRanges(number, rangeOfSnapshot);
+      unread = unread.filter((each) => later.has(each));
+      const covered = new Set(unread);
       journals.push({ name, covered });
       yield {
         name,
@@ -36,6 +40,7 @@ export function* restoreOrder(
       };
       continue;
     }
+    unread = unread.filter((each) => range !== undefined && each !== range);
     yield { name, kind: "snapshot" };
     if (range === undefined || isWhole(name)) continue;
     for (const journal of journals.filter(({ covered }) => covered.has(range)))

@@ -118,7 +118,7 @@ class History {
     const had = sessionsOf(before.store);
     this.#isStarting = true;
     this.#node.restart(isClean, downMs);
-    this.#node.pass(limits.expirySlotMs);
+    for (const ms of [limits.expirySlotMs, limits.expiriesAfterStartMs]) this.#node.pass(ms);
     this.#isStarting = false;
     const { replica, now } = this.#node.lone;
     const has = sessionsOf(replica.store);

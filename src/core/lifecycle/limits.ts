@@ -9,7 +9,7 @@ export const limits = {
   joinCompareMsMax: 10_000,
   /** A journal's block is taken to be dated at most this much later than its changes. */
   replayLagMs: 60_000,
-  /** Until the journal has caught up with a snapshot, the store may hold so many times its limits. */
+  /** While a disk is restored, the store may hold so many times its limits. */
   replayOverloadMax: 2,
   /** How often the log reports a join that makes no progress though peers have sessions. */
   joinStalledMs: 10_000,

@@ -10,14 +10,17 @@ import { limits } from "./limits.ts";
  * evicts nothing while it merges a block. If it is then too full, it repeats the sweeps of that time,
  * oldest first, and stops as soon as everything fits. The node had removed at least those records,
  * so none of them is renewed by a later block. Only what is still too much is evicted.
+ *
+ * That does not hold for a node that had evicted, whose sweeps never stop early. So the latest sweeps
+ * are a last resort, and until the end of the disk the store may exceed its limits instead.
  */
 export class ReplayRoom {
   readonly #store: Store;
   /** The times of sweeps that the node has run, ascending, and how many of them were repeated. */
   #sweepTimes: number[] = [];
   #repeated = 0;
-  /** When the last snapshot was complete, or 0 once the journals have caught up with that. */
-  #aheadUntilMs = 0;
+  /** Whether all sweeps have once been too little. */
+  #wasFull = false;
 
   constructor(store: Store) {
     this.#store = store;
@@ -26,11 +29,7 @@ export class ReplayRoom {
   /** Call this before a block is merged. */
   beforeBlock(writtenMs: number, isJournal: boolean): void {
     this.#store.memory.defersLimits = true;
-    if (!isJournal) {
-      this.#aheadUntilMs = Math.max(this.#aheadUntilMs, writtenMs);
-      return;
-    }
-    if (writtenMs > this.#aheadUntilMs) this.#aheadUntilMs = 0;
+    if (!isJournal) return;
     // A block is written a moment after its changes, which may be of the slot before.
     for (const atMs of [writtenMs - protocolLimits.expirySlotMs, writtenMs]) {
       if (currentSlot(atMs) > currentSlot(this.#sweepTimes.at(-1) ?? 0))
@@ -44,12 +43,14 @@ export class ReplayRoom {
     if (!store.memory.defersLimits || store.memory.excess === undefined) return;
     // A snapshot has the writes that were made while it was taken, and the journal that follows it
     // has the deletions that made room for them.
-    if (this.#aheadUntilMs > 0 && store.memory.fitsTimes(limits.replayOverloadMax)) return;
+    if (store.memory.fitsTimes(limits.replayOverloadMax)) return;
     this.#sweepEnded(readUntilMs);
-    for (let atMs = this.#nextSweepMs(readUntilMs); atMs; atMs = this.#nextSweepMs(readUntilMs)) {
-      store.sweep(wallMs, atMs);
-      if (!store.isSweeping) this.#repeated += 1;
-      this.#sweepEnded(readUntilMs);
+    // A slow disk dates a block later than its changes.
+    this.#repeatSweeps(readUntilMs - limits.replayLagMs, readUntilMs, wallMs);
+    if (store.memory.fitsTimes(limits.replayOverloadMax)) return;
+    if (!this.#wasFull && store.memory.excess === "memory") {
+      this.#repeatSweeps(readUntilMs, readUntilMs, wallMs);
+      this.#wasFull = store.memory.excess === "memory";
     }
     store.memory.enforceLimits();
   }
@@ -58,7 +59,8 @@ export class ReplayRoom {
   swept(wallMs: number): void {
     const store = this.#store;
     if (!store.memory.defersLimits) return;
-    while (store.isSweeping && store.memory.excess === "memory") store.sweep(wallMs);
+    while (store.isSweeping && (store.memory.excess ?? "expired") !== "expired")
+      store.sweep(wallMs);
     store.memory.enforceLimits();
     store.memory.defersLimits = store.isSweeping;
     this.#sweepTimes = [];
@@ -76,12 +78,17 @@ export class ReplayRoom {
       store.sweepEnded(readUntilMs);
   }
 
-  #nextSweepMs(readUntilMs: number): number | undefined {
-    const atMs = this.#sweepTimes[this.#repeated];
-    const { excess } = this.#store.memory;
-    // Expired records may be at their limit for good, so that the sweeps never stop early. They
-    // must then stay behind the changes that a slow disk has written late.
-    const isSafe = atMs !== undefined && atMs <= readUntilMs - limits.replayLagMs;
-    return excess === "memory" || (excess === "expired" && isSafe) ? atMs : undefined;
+  /** Expired records may be at their limit for good, so only the earlier sweeps are repeated for them. */
+  #repeatSweeps(untilMs: number, readUntilMs: number, wallMs: number): void {
+    const store = this.#store;
+    for (;;) {
+      const atMs = this.#sweepTimes[this.#repeated];
+      const { excess } = store.memory;
+      const isNeeded = excess === "memory" || (excess === "expired" && untilMs < readUntilMs);
+      if (atMs === undefined || atMs > untilMs || !isNeeded) return;
+      store.sweep(wallMs, atMs);
+      if (!store.isSweeping) this.#repeated += 1;
+      this.#sweepEnded(readUntilMs);
+    }
   }
 }

@@ -158,9 +158,10 @@ export class Restoration {
     return kind === "journal" ? deltas && joinDeltas(deltas) : deltas;
   }
 
-  /** Merges a block of a disk that has become readable after the start. The next snapshot has it. */
-  takeLate(block: Uint8Array, writtenMs: number, now: Now): void {
-    this.#sweptUntilMs = now.wallMs;
+  /** Merges a block of a disk that has become readable after the start, and whose last block is of `lastMs`. */
+  takeLate(block: Uint8Array, writtenMs: number, lastMs: number, now: Now): void {
+    this.#lastMs = this.#sweptUntilMs = Math.min(lastMs, now.wallMs);
+    this.#hasSwept = false;
     this.#replay(() => this.bring(block, writtenMs, now));
   }
 

@@ -23,6 +23,8 @@ export const limits = {
   expiriesPerTurnMax: 256,
   expiriesAskedMax: 32,
   expiriesAskPauseMs: 100,
+  /** A disk's expiries wait so long after the start for subscribers. ioredis backs off for 5.2 s. */
+  expiriesAfterStartMs: 6_000,
   /** How many operators may ask all peers for a session at once. */
   censusesMax: 16,
 } as const;

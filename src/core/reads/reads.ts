@@ -2,6 +2,7 @@ import type { Loader, Lookup } from "../backing/seam.ts";
 import type { Join } from "../lifecycle/join.ts";
 import type { Evidence } from "../membership/evidence.ts";
 import type { Uses } from "../membership/uses.ts";
+import { mustBeAskedOnMiss } from "../peer-view.ts";
 import type { Puller } from "../reconcile/puller.ts";
 import type { Store } from "../store/store.ts";
 import type { StoredRecord } from "../store/stored-record.ts";
@@ -80,7 +81,10 @@ export class Reads {
   /** Whether a peer or the backing store may have renewed this record, unknown to this node. */
   mayLackRenewal(record: StoredRecord): boolean {
     const { join, peers, store } = this.#parts;
-    if (join.phase === "joining" || anyMayKnowMore(peers)) return true;
+    if (join.phase === "joining") return true;
+    // A peer that starts has renewed nothing that a running node has missed.
+    for (const peer of peers.all())
+      if (peer.phase !== "joining" && mustBeAskedOnMiss(peer)) return true;
     return this.#doubtOfPeers(record.id, "read") !== undefined || store.backing.isStale(record);
   }
 

@@ -274,6 +274,7 @@ export class SessionDisk {
     await this.#read(
       all.filter((name) => !outdated.includes(name)),
       opener,
+      last?.wallMs ?? 0,
     );
     // A node that has lost a file needs its peers.
     if (stoppedLastMs !== undefined && last !== undefined && this.isKeeping)
@@ -310,7 +311,7 @@ export class SessionDisk {
     this.#isLate = true;
   }
 
-  async #read(names: readonly string[], opener: BlockOpener): Promise<void> {
+  async #read(names: readonly string[], opener: BlockOpener, lastMs: number): Promise<void> {
     const { driver, log } = this.#options;
     const { restoration, store } = driver.replica;
     const beganMs = performance.now();
@@ -319,7 +320,7 @@ export class SessionDisk {
           restoration.take(content, wallMs, driver.now(), file),
         )
       : await readFiles(this.#directory, names, opener, ({ content, wallMs }) =>
-          restoration.takeLate(content, wallMs, driver.now()),
+          restoration.takeLate(content, wallMs, lastMs, driver.now()),
         );
     const ms = Math.round(performance.now() - beganMs);
     log.info("disk_read", { files: names.length, sessions: store.live.size, ms });

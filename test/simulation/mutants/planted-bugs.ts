@@ -81,8 +81,8 @@ const disks: readonly PlantedBug[] = [
   {
     name: "restart: a journal's expired sessions evict live ones",
     file: "core/lifecycle/replay-room.js",
-    find: 'return excess === "memory" ||',
-    replace: "return false ||",
+    find: 'isNeeded = excess === "memory" ||',
+    replace: "isNeeded = false ||",
     why: "a node that was never full loses sessions in a restart",
     test: "simulation/scenarios/time/absences",
   },

@@ -1,12 +1,15 @@
 /** Examples of the law in property/restart.test.ts. */
 import assert from "node:assert/strict";
 import { test } from "node:test";
+import { storedValue } from "../../../src/local/redis/keyspace/stored-value.ts";
+import { limits } from "../../support/limits.ts";
 import { RestartingReplica } from "../../support/replica/restarting-replica.ts";
 
 const idleMs = 60_000;
 
-function create({ lone }: RestartingReplica, id: string, ms = idleMs): void {
-  lone.replica.sessions.create(id, [], { idleMs: ms, absoluteMs: 0 }, lone.now);
+function create({ lone }: RestartingReplica, id: string, ms = idleMs, bytes = 0): void {
+  const attributes = bytes > 0 ? [{ name: "cart", value: storedValue("x".repeat(bytes)) }] : [];
+  lone.replica.sessions.create(id, attributes, { idleMs: ms, absoluteMs: 0 }, lone.now);
 }
 
 function pass(node: RestartingReplica, ms: number): void {
@@ -32,6 +35,21 @@ test("sessions that had expired make room in a restart, and a renewed one stays"
   assert.deepEqual([counters.store.evicted, counters.store.expired], [0, 0]);
 });
 
+test("a full node keeps the sessions that were renewed just before their end", () => {
+  const node = new RestartingReplica({ bytesMax: 8 << 20, deferRenewals: false });
+  const users = Array.from({ length: 100 }, (_, index) => `user ${index}`);
+  for (let index = 0; index < 12_000; index++) create(node, `crawler ${index}`, 0, 1_000);
+  for (const id of users) create(node, id);
+  pass(node, idleMs - 300);
+  // The renewals are in a later block of a flush that comes after the sessions' former end.
+  for (let index = 0; index < 150; index++) create(node, `more ${index}`, 0, 1_000);
+  for (const id of users) node.lone.replica.sessions.touch(id, undefined, node.lone.now);
+  node.lone.nowMs += 30_000;
+  node.restart(true, 1_000);
+  const { live } = node.lone.replica.store;
+  assert.equal([...live.ids("user", "", undefined)].length, users.length);
+});
+
 test("a disk that no longer fits is evicted down to the limit", () => {
   const options = { countMax: 100 };
   const node = new RestartingReplica(options);
@@ -51,5 +69,6 @@ test("an expiry is not announced again after a kill, although nothing was writte
   create(node, "meanwhile", 3 * idleMs);
   pass(node, 2 * idleMs);
   node.restart(false, 2 * idleMs);
+  node.pass(limits.expiriesAfterStartMs);
   assert.deepEqual(expired, ["before", "meanwhile"]);
 });

@@ -28,13 +28,18 @@ test("files are read as they were begun, and a journal without the ranges of lat
   ]);
 });
 
-test("a snapshot of a later run stands in for no journal, since that run may not have read it", () => {
+test("a journal is read for each range that an earlier file has given, since it may have its logouts", () => {
   const plan = planOf([...run, journalName(4), snapshot(5, 7)]);
   assert.deepEqual(plan.slice(4), [
     `${journalName(3)} 01234567`,
-    `${journalName(4)} 0123456`,
+    `${journalName(4)} 01234567`,
     snapshot(5, 7),
   ]);
+});
+
+test("a snapshot of a later run stands in for no journal, since that run may not have read it", () => {
+  const plan = planOf([journalName(1), journalName(2), snapshot(3, 7)]);
+  assert.equal(plan[0], `${journalName(1)} 01234567`);
 });
 
 test("after a damaged snapshot, its range is read from the journals before it", () => {

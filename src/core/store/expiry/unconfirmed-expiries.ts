@@ -23,6 +23,10 @@ export class UnconfirmedExpiries {
     return this.#table.size;
   }
 
+  get bytes(): number {
+    return this.#table.bytes;
+  }
+
   /** The table must not have a record with this id. */
   add(record: StoredRecord): void {
     const { id, idHash, life, floor, expiry } = record;

@@ -87,7 +87,7 @@ for (const delayMs of [0.2, 300]) {
     goOn();
     cluster.faults.delayMs = delayMs;
     const events = start();
-    cluster.advance(10_000);
+    cluster.advance(16_000);
     assert.deepEqual(events.sort(), news);
     assert.equal(away.replica.counters.store.expired, 1);
   });
@@ -106,13 +106,62 @@ test("a node that starts in a partition announces no expiry until it meets the o
   assert.deepEqual(events.sort(), news);
 });
 
+test("a member that stays away holds back no expiry of a session that this run has written", () => {
+  const { cluster, stays, away, stop } = site();
+  const start = stop();
+  stays.kill();
+  cluster.advance(2 * idleMs);
+  const events = start();
+  cluster.advance(10_000);
+  away.replica.sessions.create("brief", [], { idleMs: 1_000, absoluteMs: 0 }, away.now);
+  away.pause(5_000, "both");
+  cluster.advance(20_000);
+  assert.deepEqual(events, ["brief: created", "brief: expired"]);
+});
+
+test("a peer that is loading its disk is not asked about expiries", () => {
+  const { cluster, stays, stop, goOn } = site();
+  const start = stop();
+  const [early, earlyMs] = [[...walkState(stays.replica.store)], stays.now.wallMs];
+  goOn();
+  const [late, lateMs] = [[...walkState(stays.replica.store)], stays.now.wallMs];
+  stays.kill();
+  const events = start();
+  cluster.advance(10_000);
+  stays.start();
+  const { restoration } = stays.replica;
+  restoration.begin();
+  for (const block of early) restoration.take(block, earlyMs, stays.now);
+  cluster.advance(3_000);
+  for (const block of late) restoration.take(block, lateMs, stays.now);
+  restoration.end();
+  stays.wake();
+  cluster.advance(5_000);
+  assert.deepEqual(events.sort(), news);
+});
+
+test("a disk that is read late announces what has expired since its last block", () => {
+  const { cluster, stays, away } = site();
+  const [blocks, { wallMs }] = [[...walkState(away.replica.store)], away.now];
+  for (const node of [stays, away]) node.kill();
+  cluster.advance(2 * idleMs);
+  away.start();
+  const events = listen(away);
+  cluster.advance(20_000);
+  for (const block of blocks) away.replica.restoration.takeLate(block, wallMs, wallMs, away.now);
+  cluster.advance(10_000);
+  assert.deepEqual(events.sort(), users.map((id) => `${id}: expired`).sort());
+});
+
 test("the only node announces each session that has expired during its stop", () => {
   const { cluster, stays, stop } = site();
   const start = stop([]);
   stays.kill();
   cluster.advance(2 * idleMs);
   const events = start();
-  cluster.advance(1_000);
+  cluster.advance(5_500);
+  assert.equal(events.length, 0, "ioredis may not have subscribed again");
+  cluster.advance(2_500);
   assert.deepEqual(events.sort(), users.map((id) => `${id}: expired`).sort());
 });
 
@@ -141,7 +190,7 @@ test("a cache asks the backing store for a session that its peers no longer hold
   goOn();
   stays.kill();
   const events = start();
-  cluster.advance(5_000);
+  cluster.advance(12_000);
   assert.deepEqual(events.sort(), ["idle: expired", "logged out: destroyed"]);
 });
 
