@@ -20,12 +20,8 @@ import { refusalOfString, type StringWrite } from "../keyspace/keyspace.ts";
 import { type Entry, type Slot, stringOf } from "../keyspace/record-layout.ts";
 import { rawOf, storedValue } from "../keyspace/stored-value.ts";
 import { type TakenLock, termsOf } from "../sessions/held-locks.ts";
-import {
-  isCodeIgniterLock,
-  mayBeLeased,
-  phpLockOf,
-  sessionOfPhpLock,
-} from "../sessions/lock-keys.ts";
+import { mayBeLeased } from "../sessions/lock-keys.ts";
+import { isCodeIgniterLock, phpLockOf, sessionOfPhpLock } from "../sessions/php-locks.ts";
 import { expireAt } from "./expiry.ts";
 import { type ExpiryUnit, isExpiryUnit, pastMs, readExpiry } from "./expiry-option.ts";
 

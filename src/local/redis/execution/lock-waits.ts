@@ -1,10 +1,18 @@
 /** phpredis polls for its session lock, and goes on without it, and unable to save, after its last try. */
+import type { Connection } from "../../socket/connection.ts";
 import type { Keyspace } from "../keyspace/keyspace.ts";
 import type { Entry } from "../keyspace/record-layout.ts";
 import { limits } from "../limits.ts";
 import type { Arguments } from "../resp/arguments.ts";
-import { phpLockOf } from "../sessions/lock-keys.ts";
-import type { Call } from "./command.ts";
+import type { HeldLocks } from "../sessions/held-locks.ts";
+import { phpLockOf } from "../sessions/php-locks.ts";
+
+interface LockCall {
+  readonly args: Arguments;
+  readonly keyspace: Keyspace;
+  readonly client: { readonly connection: Connection };
+  readonly databases: { readonly locks: HeldLocks };
+}
 
 export class LockWait {
   /** A delayed reply would cross the close of a sidecar that stops. */
@@ -24,7 +32,7 @@ export class LockWait {
   }
 
   /** Notes a reply to `SET` that is no error. `rival` is the lock, if another request has it. */
-  answered({ args, client, databases, keyspace }: Call, rival: Entry | undefined): void {
+  answered({ args, client, databases, keyspace }: LockCall, rival: Entry | undefined): void {
     if (!this.#hasFailed) return;
     this.#hasFailed = false;
     if (rival === undefined) return;

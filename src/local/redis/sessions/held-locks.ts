@@ -16,7 +16,8 @@ import { idOf } from "../keyspace/key-ids.ts";
 import type { Keyspace } from "../keyspace/keyspace.ts";
 import { type Change, leaseMark, unleasedMark } from "../keyspace/record-layout.ts";
 import { limits } from "../limits.ts";
-import { hasLapsed, leaseAgeMs, workerOf } from "./lock-keys.ts";
+import { hasLapsed, leaseAgeMs } from "./lock-keys.ts";
+import { workerOf } from "./php-locks.ts";
 
 /** The last session lock that a client has taken. */
 export interface TakenLock {

@@ -100,15 +100,15 @@ for (const [node, turnMs] of [
 ] as const) {
   test(`${node} finishes the sweep of its disk while writes arrive`, () => {
     const lone = withDisk();
-    const { store, sessions, counters } = lone.replica;
+    const { store, sessions, counters, announcer } = lone.replica;
     for (let turn = 0; turn < (2 * count) / sweptPerTurnMax; turn++) {
       sessions.create(`new${turn}`, [], unlimited, lone.now);
       lone.tick();
       lone.nowMs += turnMs;
     }
     assert.equal(store.isSweeping, false);
-    // Those that expired before the stop are not counted again.
-    const { expired } = counters.store;
+    // Those that expired before the stop are not counted again. The others may wait for subscribers.
+    const expired = counters.store.expired + announcer.waiting;
     assert(expired >= count && expired < count + 10, `${expired} have expired`);
   });
 }
