@@ -35,15 +35,16 @@ export interface TakenLock {
   isTold: boolean;
   /** `awaitedBySelf` means that the holder's own process asks for it, as in `session_reset()`. */
   state: "held" | "awaitedBySelf" | "released";
-  /** What the last round of renewals has found: that the holder's process runs, and that its lease has lapsed. */
-  isAlive?: boolean;
+  /** Whether the sidecar can see the holder's process, and so notices its end. */
+  isVisible?: boolean;
+  /** Whether the lease had lapsed in the last round of renewals. */
   hasLapsed?: boolean;
 }
 
 interface LockTerms {
   /** The TTL that each renewal sets, if any. */
   readonly ttlMs: number | undefined;
-  /** A child of a dead worker may keep the connection open, so only a live worker gets more than this. */
+  /** A holder with a random token gets no more, since it may be waiting for itself unnoticed. */
   readonly askedUntilMs: number;
   readonly untilMs: number;
 }
@@ -76,6 +77,7 @@ export class HeldLocks {
   add(lock: TakenLock, previous: TakenLock | undefined): void {
     if (previous !== undefined && this.#delete(previous) && previous.key !== lock.key)
       this.#endLease(previous);
+    lock.isVisible = isRunningHere(lock.token);
     this.#byId.set(idOf(lock.keyspace.database, lock.key), lock);
     this.#timer ??= setTimeout(() => this.renew(), limits.redisLockRenewMs).unref();
   }
@@ -110,9 +112,8 @@ export class HeldLocks {
     for (const lock of this.#byId.values()) {
       const held = this.#stillHeld(lock);
       if (held === undefined) continue;
-      const wasAlive = lock.isAlive;
-      lock.isAlive = isRunningHere(lock.token);
-      if (wasAlive && !lock.isAlive) this.#release(lock);
+      // A child of a dead worker may keep the connection open.
+      if (lock.isVisible && !isRunningHere(lock.token)) this.#release(lock);
       else this.#renew(lock, held);
     }
     if (this.#byId.size > 0) this.#timer?.refresh();
@@ -128,7 +129,7 @@ export class HeldLocks {
     if (lock.hasLapsed && !hadLapsed) return;
     if ((leaseAgeMs(held.record, keys) ?? redisLockYoungMs) < redisLockYoungMs) return;
     const isNeeded = keys.nowMs() + redisLockLeaseMs - redisLockRenewMs < lock.terms.askedUntilMs;
-    const isVouchedFor = lock.state === "held" && (lock.isAlive || isNeeded);
+    const isVouchedFor = lock.state === "held" && (isNeeded || workerOf(lock.token) !== undefined);
     this.#write(lock, held, isVouchedFor || !held.record.has(leaseMark.name) ? [leaseMark] : []);
   }
 

@@ -90,7 +90,7 @@ for (const [name, key, ttlMs] of [
 for (const [name, token, ttlMs, seconds] of [
   ["a worker that is seen to run", visibleWorker, 30_000, 600],
   ["a worker with a short time limit", visibleWorker, 10_000, 10],
-  ["a worker in a container, or its child", containedWorker, 30_000, 30],
+  ["a worker in a container", containedWorker, 30_000, 600],
   ["a worker with a random token", randomToken, 120_000, 120],
 ] as const) {
   test(`${name} keeps its lock for ${seconds} s`, async (t) => {
@@ -98,7 +98,7 @@ for (const [name, token, ttlMs, seconds] of [
     await connect(take(lock, token, ttlMs));
     pass(seconds - 0.5);
     assert.equal(await isFree(), false);
-    pass(token === visibleWorker && ttlMs > 10_000 ? 7 : 2);
+    pass(seconds === 600 ? 7 : 2);
     assert(await isFree());
   });
 }
@@ -108,7 +108,6 @@ test("the lock of a killed worker is released, though its child keeps the connec
   const worker = spawn("cat");
   t.after(() => worker.kill());
   await connect(take(lock, `${hostname()}|${worker.pid}`));
-  pass(3);
   assert.equal(await isFree(), false);
   worker.kill();
   await once(worker, "exit");
