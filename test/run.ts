@@ -96,6 +96,7 @@ async function main(): Promise<void> {
   // wait for half of their time, so more of them than cores run at once.
   await runJobs(clusters, Math.ceil(1.5 * availableParallelism()), scratch);
   rmSync(scratch, { recursive: true });
+  process.stdout.write(report.slowestFiles());
   // A pipe that the child of a test still holds must not keep this process alive.
   process.stdout.write(report.summary(), () => process.exit(report.isSuccess ? 0 : 1));
 }

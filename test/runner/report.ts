@@ -12,6 +12,7 @@ export interface TestEvent {
     readonly message?: string;
     readonly file?: string;
     readonly line?: number;
+    readonly nesting?: number;
     readonly details?: {
       readonly type?: string;
       readonly duration_ms?: number;
@@ -29,8 +30,8 @@ const total = /^(?:tests|suites|pass|fail|cancelled|skipped|todo|duration_ms) [\
 
 const indented = (text: string): string => text.trimEnd().replace(/^/gm, "    ");
 
-function increment(counts: Map<string, number>, key: string): void {
-  counts.set(key, (counts.get(key) ?? 0) + 1);
+function increment(counts: Map<string, number>, key: string, by = 1): void {
+  counts.set(key, (counts.get(key) ?? 0) + by);
 }
 
 function skipReasonOf({ skip, todo }: TestEvent["data"]): string | undefined {
@@ -52,6 +53,7 @@ function outputOf(events: readonly TestEvent[]): string {
 export class Report {
   readonly #passedByLayer = new Map<string, number>();
   readonly #skipsByReason = new Map<string, number>();
+  readonly #msByFile = new Map<string, number>();
   readonly #failures: string[] = [];
   readonly #skipPolicy: string | undefined;
 
@@ -86,6 +88,8 @@ export class Report {
   #count(job: Job, script: string, { type, data }: TestEvent): string | undefined {
     if (type !== "test:pass" && type !== "test:fail") return undefined;
     const { name = "", file, line = 1, details } = data;
+    if (data.nesting === 0 && file !== undefined)
+      increment(this.#msByFile, relative(".", file), details?.duration_ms ?? 0);
     const fail = (text: string): string => {
       const place = file === undefined ? job.name : `${relative(".", file)}:${line}`;
       this.#failures.push(`✖ ${name}\n  at ${place}\n${indented(text)}`);
@@ -106,6 +110,13 @@ export class Report {
     if (details?.type === "suite" || resolve(name) === script) return undefined;
     increment(this.#passedByLayer, layerOf(job.name));
     return "✔";
+  }
+
+  /** Shows where a `[slow]` mark is missing. The time to load a file is not included. */
+  slowestFiles(): string {
+    const slowest = [...this.#msByFile].sort(([, one], [, other]) => other - one).slice(0, 10);
+    const lines = slowest.map(([file, ms]) => `${(ms / 1_000).toFixed(1).padStart(7)} s ${file}\n`);
+    return `slowest files:\n${lines.join("")}`;
   }
 
   summary(): string {

@@ -173,9 +173,9 @@ test("a node that was away serves nothing that was changed or deleted meanwhile 
     const large = "x".repeat(500_000);
     for (let turn = 0; turn < 40; turn++) await one("SET", "large", `${turn}${large}`, "PX", 50);
     cluster.linked = () => true;
-    cluster.advanceUntil(() => counters(1).invalidations > 0 || how === "asleep", 5_000);
-    if (how === "asleep")
-      cluster.advanceUntil(() => cluster.node(1).replica.counters.consistency.pauses > 0, 9_000);
+    const { consistency } = cluster.node(1).replica.counters;
+    if (how === "asleep") assert(cluster.advanceUntil(() => consistency.pauses > 0, 9_000));
+    else assert(cluster.advanceUntil(() => counters(1).invalidations > 0, 5_000));
     assert.deepEqual([await two("GET", "changed"), await two("GET", "ended")], ["new", null], how);
   }
 });

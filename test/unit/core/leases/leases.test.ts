@@ -42,7 +42,7 @@ test("a new coordinator waits for its predecessor's leases to end", () => {
   const { cluster, nodes, lease } = commandCluster();
   const earlier = lease(nodes[2], "a").result;
   nodes[0].leave();
-  cluster.advanceUntil(() => !nodes[0].running, 1_000);
+  assert(cluster.advanceUntil(() => !nodes[0].running, 1_000));
   assert(lease(nodes[1], "a").result);
   assert.equal(earlier?.isValid(nodes[2].now.monotonicMs), false);
 });
