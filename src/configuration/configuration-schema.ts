@@ -178,14 +178,17 @@ export const schema = {
     sameOnAllNodes: "should",
     meaning: "Send one datagram to the multicast group, or one to each peer.",
   }),
-  "gossip.peers": list({
-    allowed: `at most ${membershipLimits.seedsMax} of "host", "host:port", "[IPv6 address]:port"`,
-    itemsMax: membershipLimits.seedsMax,
-    accept: (peer) => readHostPort(peer, 1) !== undefined,
+  "gossip.peers": hosts({
     emptyMeans: "multicast finds them",
     sameOnAllNodes: "no",
     meaning:
       "Addresses of the other nodes. See [without multicast](../network-and-keys.md#without-multicast).",
+  }),
+  "gossip.readyPeers": hosts({
+    emptyMeans: "none",
+    sameOnAllNodes: "no",
+    meaning:
+      "Names that resolve to only the ready nodes of `gossip.peers`. A new node [waits for these](../operating.md#startup) without a time limit.",
   }),
   "gossip.nodesExpected": integer({
     default: 0,
@@ -420,6 +423,15 @@ function name(options: Description & { readonly default: string }): Setting<stri
     ...options,
     allowed: `1 to ${protocolLimits.nodeNameBytesMax} letters, digits, dots, dashes or underscores`,
     accept: (given) => isName(given) || (given === "" && options.emptyMeans !== undefined),
+  });
+}
+
+function hosts(options: Description & { readonly emptyMeans: string }): Setting<readonly string[]> {
+  return list({
+    ...options,
+    allowed: `at most ${membershipLimits.seedsMax} of "host", "host:port", "[IPv6 address]:port"`,
+    itemsMax: membershipLimits.seedsMax,
+    accept: (peer) => readHostPort(peer, 1) !== undefined,
   });
 }
 

@@ -177,10 +177,12 @@ export class Replica {
 
   /** Returns the configured names to look up now. Each outcome goes to `discovery.resolved`. */
   takeLookups({ monotonicMs }: Now): string[] {
-    const { seeds } = this.discovery;
+    const { seeds, readySeeds } = this.discovery;
     if (!seeds.areConfigured) return [];
     const intervalMs = this.isSearching ? limits.seedSearchMs : limits.seedResolveEveryMs;
-    return seeds.takeDue(intervalMs, monotonicMs);
+    const due = seeds.takeDue(intervalMs, monotonicMs);
+    if (this.join.phase === "joining") due.push(...readySeeds.takeDue(intervalMs, monotonicMs));
+    return due;
   }
 
   /** Whether the configured names are looked up often. */

@@ -309,6 +309,7 @@ function driverOptions(
       onReusedKeyEvicted: link ? undefined : (record) => evictedKeys.note(record),
       mode: gossip.mode,
       seeds: gossip.peers,
+      readySeeds: gossip.readyPeers,
       discoveryMs: gossip.discoveryMs,
       nodesMin: gossip.nodesMin,
       handoverMs: gossip.handoverMs,
@@ -324,7 +325,10 @@ function driverOptions(
     seeds: {
       portDefault: gossip.port,
       lookup: systemLookup,
-      onFailure: (peer, reason) => log.warn("peer_not_resolved", { peer, reason }),
+      onFailure: (peer, reason) => {
+        // A name of gossip.readyPeers fails whenever no node is ready.
+        if (gossip.peers.includes(peer)) log.warn("peer_not_resolved", { peer, reason });
+      },
     },
     onEvent,
     onCloned,

@@ -35,17 +35,21 @@ interface Parts extends Uses<"boot" | "name" | "peers" | "counters"> {
  */
 export class Discovery {
   readonly seeds: Seeds;
+  /** The names of those seeds that are ready. Only a joining node looks them up. */
+  readonly readySeeds: Seeds;
   readonly #parts: Parts;
   readonly #rumours = new Map<BootId, Rumour>();
   #nowMs = 0;
 
-  constructor(parts: Parts, seeds: Seeds) {
+  constructor(parts: Parts, seeds: Seeds, readySeeds: Seeds) {
     this.#parts = parts;
     this.seeds = seeds;
+    this.readySeeds = readySeeds;
   }
 
   /** Takes the addresses of a name without this node's own, or undefined if the lookup failed. */
   resolved(name: string, addresses: readonly Address[] | undefined, nowMs: number): void {
+    this.readySeeds.answer(name, addresses ?? [], nowMs);
     const before = this.seeds.listed;
     if (!this.seeds.answer(name, addresses, nowMs)) return;
     const all: Iterable<PeerEntry> = this.#parts.peers.all();

@@ -28,6 +28,9 @@ export interface Doubts {
  * Without a ready member, a node waits while it or a peer suspects that there are more nodes. Peers
  * report only their own doubts, so the nodes of a first deploy cannot wait for each other in a
  * cycle. The wait has a time limit, because a listed node may never start.
+ *
+ * Silence cannot tell such a node from one that serves behind a firewall or with another key, but
+ * an orchestrator can. The limit does not apply while it lists a silent address as ready.
  */
 export class Evidence {
   readonly #peers: PeerTable;
@@ -37,6 +40,7 @@ export class Evidence {
   readonly #survivors = new Set<string>();
   #hasStoppedLast = false;
   #startedMs = 0;
+  #heldUntilMs = Number.NEGATIVE_INFINITY;
   /** When to check again for the members that were still missing at the timeout. */
   #reviewMs = 0;
   #state: "searching" | "found" | "timed_out" = "searching";
@@ -85,11 +89,23 @@ export class Evidence {
       const up = [...this.#peers.up()];
       if (up.some((peer) => peer.phase === "ready" && peer.listRequest.isAnswered))
         this.#state = "found";
+      if (this.isHeld) this.#heldUntilMs = nowMs + limits.readySeedsGraceMs;
     } else if (this.#state === "timed_out" && nowMs >= this.#reviewMs) {
       this.#reviewMs = nowMs + limits.seedSearchMs;
       const isOld = nowMs >= this.#timeoutMs() + limits.peerForgetMs;
       if (isOld || this.doubts() === undefined) this.#state = "found";
     }
+  }
+
+  /**
+   * Whether ready nodes may be out of reach, so that the search has no time limit. A name of ready
+   * nodes fails both if there are none and if DNS is down. The other names tell which it is.
+   */
+  get isHeld(): boolean {
+    const { seeds, readySeeds } = this.#discovery;
+    if (this.#state !== "searching" || !readySeeds.areConfigured) return false;
+    if (seeds.unresolved.length > 0) return true;
+    return this.#discovery.unanswered().some((address) => readySeeds.listed.has(address));
   }
 
   /** Returns the signs of unmet members, even after the timeout, or undefined if there are none. */
@@ -144,6 +160,6 @@ export class Evidence {
   }
 
   #timeoutMs(): number {
-    return this.#startedMs + this.#discoveryMs;
+    return Math.max(this.#startedMs + this.#discoveryMs, this.#heldUntilMs);
   }
 }

@@ -76,6 +76,8 @@ export const limits = {
   stoppedLastMsMax: 60_000,
   /** How long a node waits for members that may exist. DNS caches keep an answer for 30 s. */
   discoveryMsDefault: 45_000,
+  /** How long a node still waits after ready nodes were listed, since single lookups may fail. */
+  readySeedsGraceMs: 15_000,
   /** How long a joining node waits for a member that it has just heard of. */
   introductionMs: 2_000,
   /** The first retry delay of a request for a member list. It doubles with each try. */

@@ -27,6 +27,8 @@ export interface MembershipOptions extends EvidenceOptions {
   readonly mode?: GossipMode;
   /** The configured peers, as names for the I/O layer to look up; see `Replica.takeLookups`. */
   readonly seeds?: readonly string[];
+  /** Names that resolve to those of them that are ready; see `Evidence.isHeld`. */
+  readonly readySeeds?: readonly string[];
 }
 
 /** Wires together the peer table, discovery, failure detection and path probing. */
@@ -55,7 +57,8 @@ export class Membership {
     this.greeter = new Greeter(parts);
     const { greeter, failureDetector } = this;
     const seeds = new Seeds(options.seeds ?? []);
-    this.discovery = new Discovery({ ...parts, greeter, failureDetector }, seeds);
+    const readySeeds = new Seeds(options.readySeeds ?? []);
+    this.discovery = new Discovery({ ...parts, greeter, failureDetector }, seeds, readySeeds);
     this.roster = new Roster({ peers, greeter, seeds });
     this.gossip = new MemberGossip({ ...parts, greeter, discovery: this.discovery });
     this.evidence = new Evidence(peers, this.discovery, options);

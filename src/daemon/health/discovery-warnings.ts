@@ -40,6 +40,13 @@ function searchWarnings(replica: Replica, nowMs: number): Warning[] {
   if (join.phase === "joining") {
     const search = join.isStalled(nowMs) && evidence.hasMinimum && describeSearch(replica);
     if (!search) return [];
+    if (evidence.isHeld) {
+      const text =
+        `not ready while gossip.readyPeers may list nodes that have sessions (${search}): check ` +
+        "that firewalls and NetworkPolicies pass DNS and UDP, that gossip.peers lists this node, " +
+        "and that its key (the Secret) and cluster name are those of the running nodes";
+      return [{ code: "join_stalled", text, about: ["gossip.readyPeers"] }];
+    }
     const text =
       `not ready until gossip.discoveryMs is over, as other nodes may have sessions (${search}): ` +
       remedy;

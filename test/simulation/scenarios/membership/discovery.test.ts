@@ -358,3 +358,48 @@ test("below the minimum a node is not ready and answers for no session", () => {
     pods.advanceUntil(() => cut.replica.reads.check("s0") === undefined, limits.cautionMs + 2_000),
   );
 });
+
+/** Starts a pod that cannot reach the old one. The test may change what the two names resolve to. */
+function walledRollout() {
+  const pods = new Pods(1, { readySeeds: ["ready"] });
+  pods.logIn(3);
+  pods.cutOff(0);
+  const dns: Record<string, string[] | undefined> = {
+    service: ["node:0", "node:1"],
+    ready: ["node:0"],
+  };
+  pods.resolve = (name) => dns[name];
+  return { pods, dns, next: pods.launch() };
+}
+
+test("a node waits for one that is listed as ready until it answers, also while lookups fail", () => {
+  const { pods, dns, next } = walledRollout();
+  assert(!pods.advanceUntil(() => pods.ready, 3 * limits.discoveryMsDefault));
+  assert.match(
+    warnings(next),
+    /^join_stalled: .*nobody answers at node:0.*NetworkPolicies.*Secret/,
+  );
+  dns.ready = undefined;
+  assert(!pods.advanceUntil(() => pods.ready, limits.readySeedsGraceMs - 2_000));
+  dns.service = undefined;
+  assert(!pods.advanceUntil(() => pods.ready, 3 * limits.discoveryMsDefault));
+  pods.linked = () => true;
+  assert(pods.advanceUntil(() => pods.ready, 3_000));
+  assert.equal(next.replica.store.live.size, 3);
+});
+
+test("a node starts alone once a silent one is no longer listed as ready", () => {
+  const { pods, dns, next } = walledRollout();
+  assert(!pods.advanceUntil(() => pods.ready, 2 * limits.discoveryMsDefault));
+  dns.ready = undefined;
+  assert(pods.advanceUntil(() => pods.ready, limits.readySeedsGraceMs + 2_000));
+  assert.match(warnings(next), /^discovery_timeout/);
+});
+
+test("a node that never starts delays no longer, even if a wildcard record answers for ready ones", () => {
+  for (const ready of [undefined, ["node:1"], ["elsewhere:1"]]) {
+    const { pods, dns } = walledRollout();
+    dns.ready = ready;
+    assert(pods.advanceUntil(() => pods.ready, limits.discoveryMsDefault + 100));
+  }
+});
