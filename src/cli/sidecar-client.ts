@@ -9,9 +9,10 @@ import { shortId } from "./output/short-id.ts";
 export async function withClient<T>(
   socket: string | undefined,
   work: (client: Client) => Promise<T>,
+  timeoutMs?: number,
 ): Promise<T> {
   const { connect } = await import("../client/connect.ts");
-  const client = await connect({ socket });
+  const client = await connect({ socket, timeoutMs });
   try {
     return await work(client);
   } finally {
@@ -19,8 +20,8 @@ export async function withClient<T>(
   }
 }
 
-export function readStats(socket: string | undefined): Promise<ReportedStats> {
-  return withClient(socket, askStats);
+export function readStats(socket: string | undefined, timeoutMs?: number): Promise<ReportedStats> {
+  return withClient(socket, askStats, timeoutMs);
 }
 
 const pageMax = 1_000;

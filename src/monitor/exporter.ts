@@ -2,7 +2,7 @@ import { createHash } from "node:crypto";
 import { once } from "node:events";
 import { readFileSync } from "node:fs";
 import { createServer, type IncomingMessage, type Server, type ServerResponse } from "node:http";
-import type { AddressInfo } from "node:net";
+import type { AddressInfo, Socket } from "node:net";
 import { join } from "node:path";
 import { codeOf } from "../base/error-code.ts";
 import { OperatorError } from "../base/operator-error.ts";
@@ -46,7 +46,7 @@ export async function startExporter(options: ExporterOptions): Promise<Exporter>
   const server = createServer((request, response) => {
     void answer(request, host, pages).then((found) => send(response, request, found));
   });
-  server.maxConnections = limits.exporterConnectionsMax;
+  limitConnections(server);
   await listen(server, host, port);
   const sample = async () => history.add((await report()).stats, performance.now());
   const sampling = setInterval(() => void sample(), limits.historyEveryMs);
@@ -62,8 +62,19 @@ export async function startExporter(options: ExporterOptions): Promise<Exporter>
   };
 }
 
+/** The oldest connection gives way, or idle clients could fail the probes of a healthy sidecar. */
+function limitConnections(server: Server): void {
+  const open = new Set<Socket>();
+  server.on("connection", (socket) => {
+    open.add(socket.once("close", () => open.delete(socket)));
+    const [oldest = socket] = open;
+    if (open.size > limits.exporterConnectionsMax) open.delete(oldest.destroy());
+  });
+}
+
 async function listen(server: Server, host: string, port: number): Promise<void> {
-  server.listen(port, host);
+  // Without a host, Node takes "::" too, but falls back to IPv4 on a kernel without IPv6.
+  server.listen(port, host === "::" ? undefined : host);
   try {
     await once(server, "listening");
   } catch (cause) {

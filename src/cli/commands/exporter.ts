@@ -1,4 +1,5 @@
 import { once } from "node:events";
+import { limits } from "../../local/socket/limits.ts";
 import { type Command, UsageError } from "../arguments/command.ts";
 import { socketOption, stringOption } from "../arguments/shared-options.ts";
 import { print } from "../output/output.ts";
@@ -28,7 +29,8 @@ export const exporterCommand: Command<typeof options> = {
     const { startExporter } = await import("../../monitor/exporter.ts");
     const stopped = Promise.race(["SIGTERM", "SIGINT"].map((name) => once(process, name)));
     const exporter = await startExporter({
-      ask: () => readStats(socket),
+      // A sidecar that is merely slow must pass these probes as it passes `health`.
+      ask: () => readStats(socket, limits.healthProbeMsMax),
       host,
       port: Number(port),
     });

@@ -1,5 +1,7 @@
 import assert from "node:assert/strict";
+import { once } from "node:events";
 import { request } from "node:http";
+import { connect } from "node:net";
 import { text } from "node:stream/consumers";
 import { type TestContext, test } from "node:test";
 import { SessioncastError } from "../../../src/client/errors.ts";
@@ -45,6 +47,17 @@ test("probes report whether the sidecar is live and whether it is ready", async 
       [healthz, readyz],
     );
   }
+});
+
+test("idle connections do not keep a probe out", async (t) => {
+  const host = "127.0.0.1";
+  const { port, close } = await startExporter({ ask: async () => well as never, host, port: 0 });
+  t.after(close);
+  const idle = Array.from({ length: limits.exporterConnectionsMax }, () => connect(port, host));
+  const oneIsClosed = Promise.race(idle.map((socket) => once(socket, "close")));
+  await Promise.all(idle.map((socket) => once(socket, "connect")));
+  assert.equal((await fetch(`http://${host}:${port}/healthz`)).status, 200);
+  await oneIsClosed;
 });
 
 test("Prometheus gets the format that it asks for", async (t) => {
