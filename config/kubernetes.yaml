@@ -1,5 +1,6 @@
-# This manifest runs an app with a sidecar in each pod, on Kubernetes 1.30 or later. Set the two image
-# names and create the Secret before you apply it. config/manual/kubernetes.md has the steps.
+# This manifest runs an app with a sidecar in each pod, on Kubernetes 1.30 or later. Set the image
+# names and create the Secrets before you apply it. config/manual/kubernetes.md has the steps, and one
+# more for pods that run without the label `sessioncast`.
 
 # The sidecars find each other through this headless Service.
 apiVersion: v1
@@ -11,7 +12,19 @@ spec:
   # A sidecar has to find its peers before it can become ready, and while it stops.
   publishNotReadyAddresses: true
   ipFamilyPolicy: PreferDualStack
-  selector: { app: shop }
+  selector: { sessioncast: shop }
+  ports:
+    - { name: gossip, port: 45883, protocol: UDP }
+---
+# This one lists only ready pods. A new pod that can reach none of them stops the rollout.
+apiVersion: v1
+kind: Service
+metadata:
+  name: shop-sessioncast-ready
+spec:
+  clusterIP: None
+  ipFamilyPolicy: PreferDualStack
+  selector: { sessioncast: shop }
   ports:
     - { name: gossip, port: 45883, protocol: UDP }
 ---
@@ -33,7 +46,7 @@ metadata:
 spec:
   maxUnavailable: 1
   selector:
-    matchLabels: { app: shop }
+    matchLabels: { sessioncast: shop }
 ---
 apiVersion: apps/v1
 kind: Deployment
@@ -49,10 +62,11 @@ spec:
     matchLabels: { app: shop }
   template:
     metadata:
-      labels: { app: shop }
+      # Only pods with a sidecar may have the second label.
+      labels: { app: shop, sessioncast: shop }
     spec:
-      # This allows 5 s for preStop, 4 s for the app to exit, 15 s for the handover and 6 s to leave.
-      terminationGracePeriodSeconds: 30
+      # This allows 5 s for preStop, 19 s for the app to exit, 120 s for the handover and 6 s to leave.
+      terminationGracePeriodSeconds: 150
       # A Service named sessioncast would add SESSIONCAST_ variables, which the sidecar refuses.
       enableServiceLinks: false
       automountServiceAccountToken: false
@@ -69,68 +83,16 @@ spec:
           labelSelector:
             matchLabels: { app: shop }
           matchLabelKeys: [pod-template-hash]
-      initContainers:
-        - name: sessioncast
-          image: registry.example/sessioncast:1
-          # This makes it a native sidecar, which starts before the app and stops after it.
-          restartPolicy: Always
-          args: [start]
-          # Settings are environment variables, so that probes and `kubectl exec` have them, too.
-          env:
-            - { name: SESSIONCAST_CLUSTER, value: shop }
-            - { name: SESSIONCAST_SOCKET, value: /run/sessioncast/sessioncast.sock }
-            # An emptyDir is world-writable, but only these two containers mount it.
-            - { name: SESSIONCAST_LOCAL_INSECURE_DIRECTORY, value: "true" }
-            - { name: SESSIONCAST_GOSSIP_MODE, value: unicast }
-            - { name: SESSIONCAST_GOSSIP_PEERS, value: shop-sessioncast }
-            - { name: SESSIONCAST_GOSSIP_INTERFACE, value: auto }
-            - { name: SESSIONCAST_GOSSIP_KEY_FILE, value: /run/secrets/sessioncast/key }
-            # This is the usual net.core.rmem_max, which a pod cannot raise.
-            - { name: SESSIONCAST_GOSSIP_RECEIVE_BUFFER_BYTES, value: "212992" }
-            # Both timeouts start at the sidecar's SIGTERM, and must fit in the grace period.
-            - { name: SESSIONCAST_GOSSIP_HANDOVER_MS, value: 15s }
-            - { name: SESSIONCAST_LOCAL_LINGER_MS, value: 15s }
-            - { name: SESSIONCAST_SESSIONS_BYTES_MAX, value: 100MiB }
-          ports:
-            - { name: gossip, containerPort: 45883, protocol: UDP }
-          # The app starts when this passes. It must allow for gossip.discoveryMs plus the join.
-          startupProbe:
-            exec: { command: [sessioncast, health, --ready] }
-            periodSeconds: 2
-            timeoutSeconds: 5
-            failureThreshold: 150
-          readinessProbe:
-            exec: { command: [sessioncast, health, --ready] }
-            periodSeconds: 5
-            timeoutSeconds: 5
-            failureThreshold: 2
-          # A restart discards this pod's copy of the sessions, so this probe is lenient.
-          livenessProbe:
-            exec: { command: [sessioncast, health] }
-            periodSeconds: 20
-            timeoutSeconds: 10
-            failureThreshold: 3
-          # Both memory figures follow from SESSIONCAST_SESSIONS_BYTES_MAX by the rules in manual/sizing.md.
-          # The CPU request covers about 125 saves per second in the whole cluster; see manual/kubernetes.md.
-          # A CPU limit would stall the sidecar, and with it each request of the app.
-          resources:
-            requests: { cpu: 100m, memory: 280Mi }
-            limits: { memory: 524Mi }
-          securityContext:
-            runAsUser: 1000
-            runAsGroup: 1000
-            allowPrivilegeEscalation: false
-            readOnlyRootFilesystem: true
-            capabilities: { drop: [ALL] }
-          volumeMounts:
-            - { name: socket, mountPath: /run/sessioncast }
-            - { name: key, mountPath: /run/secrets/sessioncast, readOnly: true }
       containers:
         # This is your app. On SIGTERM it must finish its requests and exit.
         - name: app
           image: registry.example/shop:1
           env:
             - { name: SESSIONCAST_SOCKET, value: /run/sessioncast/sessioncast.sock }
+            # Express and Fastify sign their cookies with this, so all pods need the same value.
+            - name: SESSION_SECRET
+              valueFrom:
+                secretKeyRef: { name: shop, key: SESSION_SECRET, optional: true }
           ports:
             - { name: http, containerPort: 3000 }
           readinessProbe:
@@ -149,11 +111,94 @@ spec:
             allowPrivilegeEscalation: false
             capabilities: { drop: [ALL] }
           volumeMounts:
-            - { name: socket, mountPath: /run/sessioncast }
+            - { name: sessioncast, mountPath: /run/sessioncast }
+      initContainers:
+        # The exporter answers Prometheus and the sidecar's probes, so it has to start first.
+        - name: sessioncast-exporter
+          image: registry.example/sessioncast:1
+          # This makes it a native sidecar, which starts before the app and stops after it.
+          restartPolicy: Always
+          # An app with OpenTelemetry may be using the default port.
+          args: [exporter, --host, "::", --port, "9883"]
+          ports:
+            - { name: sessioncast, containerPort: 9883 }
+          # An exporter that hangs is restarted before the sidecar would be.
+          livenessProbe:
+            httpGet: { path: /, port: 9883 }
+            initialDelaySeconds: 30
+            timeoutSeconds: 10
+            terminationGracePeriodSeconds: 1
+          resources:
+            requests: { cpu: 20m, memory: 40Mi }
+            limits: { memory: 128Mi }
+          securityContext:
+            runAsNonRoot: true
+            allowPrivilegeEscalation: false
+            readOnlyRootFilesystem: true
+            capabilities: { drop: [ALL] }
+            seccompProfile: { type: RuntimeDefault }
+            runAsUser: 1000
+            runAsGroup: 1000
+          volumeMounts:
+            - { name: sessioncast, mountPath: /run/sessioncast, readOnly: true }
+        - name: sessioncast
+          image: registry.example/sessioncast:1
+          restartPolicy: Always
+          args: [start]
+          # Settings are environment variables, so that `kubectl exec` has them, too.
+          env:
+            - { name: SESSIONCAST_CLUSTER, value: shop }
+            - { name: SESSIONCAST_SOCKET, value: /run/sessioncast/sessioncast.sock }
+            - { name: SESSIONCAST_GOSSIP_MODE, value: unicast }
+            - { name: SESSIONCAST_GOSSIP_PEERS, value: shop-sessioncast }
+            - { name: SESSIONCAST_GOSSIP_READY_PEERS, value: shop-sessioncast-ready }
+            - { name: SESSIONCAST_GOSSIP_INTERFACE, value: auto }
+            - { name: SESSIONCAST_GOSSIP_KEY_FILE, value: /run/secrets/sessioncast/key }
+            # The last pod waits this long for a successor.
+            - { name: SESSIONCAST_LOCAL_LINGER_MS, value: 2m }
+            - { name: SESSIONCAST_SESSIONS_BYTES_MAX, value: 100MiB }
+          ports:
+            - { name: gossip, containerPort: 45883, protocol: UDP }
+          # The app starts when this passes. The restart after five minutes reads a corrected Secret.
+          startupProbe:
+            httpGet: { path: /readyz, port: 9883 }
+            periodSeconds: 1
+            timeoutSeconds: 5
+            failureThreshold: 300
+          readinessProbe:
+            httpGet: { path: /readyz, port: 9883 }
+            periodSeconds: 5
+            timeoutSeconds: 5
+            failureThreshold: 2
+          # A restart discards this pod's copy of the sessions, so this probe is lenient.
+          livenessProbe:
+            httpGet: { path: /healthz, port: 9883 }
+            periodSeconds: 20
+            timeoutSeconds: 10
+            failureThreshold: 5
+            terminationGracePeriodSeconds: 10
+          # Both memory figures follow from SESSIONCAST_SESSIONS_BYTES_MAX by the rules in manual/sizing.md.
+          # The CPU request covers about 125 saves per second in the whole cluster; see manual/kubernetes.md.
+          # A CPU limit would stall the sidecar, and with it each request of the app.
+          resources:
+            requests: { cpu: 100m, memory: 280Mi }
+            limits: { memory: 524Mi }
+          securityContext:
+            runAsNonRoot: true
+            allowPrivilegeEscalation: false
+            readOnlyRootFilesystem: true
+            capabilities: { drop: [ALL] }
+            seccompProfile: { type: RuntimeDefault }
+            runAsUser: 1000
+            runAsGroup: 1000
+          volumeMounts:
+            - { name: sessioncast, mountPath: /run/sessioncast }
+            - { name: sessioncast-key, mountPath: /run/secrets/sessioncast, readOnly: true }
       volumes:
-        - name: socket
-          emptyDir: {}
-        - name: key
+        # On disk, this volume would keep the cluster autoscaler from removing the machine.
+        - name: sessioncast
+          emptyDir: { medium: Memory }
+        - name: sessioncast-key
           secret:
             secretName: shop-sessioncast
             # This is 0440. Versions of YAML disagree on how to write an octal number.

@@ -1,4 +1,4 @@
-/** Makes the files that repeat the declarations of settings and metrics. */
+/** Makes the files that repeat the declarations of settings, metrics and the pod's sidecar. */
 import assert from "node:assert/strict";
 import { readFileSync } from "node:fs";
 import { loadConfiguration } from "../../src/configuration/configuration.ts";
@@ -46,12 +46,22 @@ export function generatedFiles(): { url: URL; present: string; wanted: string }[
     "config/sessioncast.json": () => `${JSON.stringify(configuration, undefined, 2)}\n`,
     "config/manual/reference/configuration.md": (page) => withTables(page, settingRows()),
     "config/manual/reference/metrics.md": (page) => withTables(page, metricRows()),
+    "config/kubernetes.yaml": withSidecar,
   };
   return Object.entries(makers).map(([path, make]) => {
     const url = new URL(path, root);
     const present = readFileSync(url, "utf8");
     return { url, present, wanted: make(present) };
   });
+}
+
+/** The manifest begins with the component's Services, and ends with its containers and volumes. */
+function withSidecar(manifest: string): string {
+  const read = (name: string) => readFileSync(new URL(`config/kubernetes/${name}`, root), "utf8");
+  const block = /^ +initContainers:.*/ms;
+  return manifest
+    .replace(/(?<=\n\n).*(?=---\n# This Service sends)/s, () => read("services.yaml"))
+    .replace(block, () => block.exec(read("sidecar.yaml"))?.[0] ?? "");
 }
 
 function settingRows(): Row[] {

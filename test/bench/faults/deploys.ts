@@ -20,7 +20,7 @@ type DeployResult = Deploy & Tally & { readonly seconds: number };
 type Settings = PodOptions & VisitorOptions & { readonly idleUsers: number };
 type Print = (line: string) => void;
 
-const fullLoad: Settings = { visitors: 10, thinkMs: 500, idleUsers: 300, probesInProcess: true };
+const fullLoad: Settings = { visitors: 10, thinkMs: 500, idleUsers: 300 };
 /** The quick form runs in .ci/long, where a slow machine must not look like a lost session. */
 const quickLoad: Settings = {
   visitors: 16,

@@ -3,7 +3,7 @@ import { readFileSync } from "node:fs";
 import { parseAllDocuments } from "yaml";
 
 export interface Probe {
-  readonly exec: { readonly command: readonly string[] };
+  readonly httpGet: { readonly path: string; readonly port: number };
   readonly periodSeconds: number;
   readonly failureThreshold: number;
 }
@@ -35,7 +35,7 @@ interface AppSpec extends ContainerSpec {
 interface PodSpec {
   readonly terminationGracePeriodSeconds: number;
   readonly securityContext: { readonly fsGroup: number };
-  readonly initContainers: readonly [SidecarSpec];
+  readonly initContainers: readonly [Pick<SidecarSpec, "args" | "securityContext">, SidecarSpec];
   readonly containers: readonly [AppSpec];
   readonly volumes: readonly {
     readonly name: string;
@@ -59,9 +59,10 @@ export const manifestText = readFileSync(
 );
 export const resources = parseAllDocuments(manifestText).map((document) => document.toJS());
 export const headlessService: Service = resources.find(({ spec }) => spec.clusterIP === "None");
+export const readyService: Service = resources.findLast(({ spec }) => spec.clusterIP === "None");
 export const deployment: Deployment = resources.find(({ kind }) => kind === "Deployment").spec;
 export const podSpec = deployment.template.spec;
-export const [sidecarSpec] = podSpec.initContainers;
+export const [exporterSpec, sidecarSpec] = podSpec.initContainers;
 export const [appSpec] = podSpec.containers;
 export const preStopMs = appSpec.lifecycle.preStop.sleep.seconds * 1_000;
 export const graceMs = podSpec.terminationGracePeriodSeconds * 1_000;

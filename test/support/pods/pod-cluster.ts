@@ -73,7 +73,7 @@ export class PodCluster {
     const name = `shop-${randomBytes(5).toString("hex")}-${number}`;
     const directory = join(this.#directory, number);
     makeVolumes(directory, this.#keyFile);
-    if (this.#options.checkout) adaptKey(join(directory, "key/key"));
+    if (this.#options.checkout) adaptKey(join(directory, "sessioncast-key/key"));
     return { name, host, directory, dnsDirectory: this.#directory };
   }
 

@@ -12,7 +12,7 @@ export function makeVolumes(directory: string, keyFile: string): void {
 
 export function makeEmptyDir(path: string): void {
   mkdirSync(path, { recursive: true });
-  setAccess(path, 0o2777);
+  setAccess(path, 0o3777);
 }
 
 function makeSecret(path: string, keyFile: string, mode: number): void {

@@ -15,8 +15,6 @@ import { makeEmptyDir } from "./pod-volumes.ts";
 export interface PodOptions {
   /** The built checkout whose sidecar runs. The app is always that of this checkout. */
   readonly checkout?: string | undefined;
-  /** Runs the code of the probes in this process. A Node process for each would fill two cores. */
-  readonly probesInProcess?: boolean;
   /** Replaces the default time limit of the app's store, for a machine that may be slow. */
   readonly storeTimeoutMs?: number | undefined;
   /** The app keeps its sessions in this Redis, and leaves its sidecar unused. */
@@ -60,7 +58,7 @@ export class Pod implements Site {
     this.name = sandbox.name;
     this.host = sandbox.host;
     this.#options = options;
-    this.#sidecarSocket = join(sandbox.directory, "socket/sessioncast.sock");
+    this.#sidecarSocket = join(sandbox.directory, "sessioncast/sessioncast.sock");
     makeEmptyDir(join(sandbox.directory, web.name));
     this.socketPath = join(sandbox.directory, web.name, "http");
     const volumeMounts = [...appSpec.volumeMounts, web];
@@ -160,9 +158,8 @@ export class Pod implements Site {
     return pause(periodSeconds * 1_000, true, { signal: this.#deleted.signal }).catch(() => false);
   }
 
-  async #passes({ exec }: Probe): Promise<boolean> {
-    const isReadiness = exec.command.includes("--ready");
-    if (this.#options.probesInProcess) return isHealthy(this.#sidecarSocket, isReadiness);
-    return (await this.exec(...exec.command.slice(1))).code === 0;
+  /** The model asks the sidecar itself, since an exporter for each pod would fill two cores. */
+  #passes({ httpGet }: Probe): Promise<boolean> {
+    return isHealthy(this.#sidecarSocket, httpGet.path === "/readyz");
   }
 }

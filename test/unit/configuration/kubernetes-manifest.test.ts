@@ -3,12 +3,15 @@ import { deepEqual, equal, ok } from "node:assert/strict";
 import { readFileSync } from "node:fs";
 import { test } from "node:test";
 import { loadConfiguration } from "../../../src/configuration/configuration.ts";
+import { blockWith } from "../../support/kubernetes/page.ts";
 import {
   deployment,
   environmentOf,
+  exporterSpec,
   graceMs,
   headlessService,
   preStopMs,
+  readyService,
   sidecarSpec,
 } from "../../support/pods/kubernetes-manifest.ts";
 
@@ -17,14 +20,14 @@ const { gossip, local } = configuration;
 const { startupProbe, readinessProbe, livenessProbe } = sidecarSpec;
 
 test("the manifest asks for the behaviour that the model of pods assumes", () => {
-  deepEqual(headlessService.spec.selector, deployment.template.metadata.labels);
+  deepEqual({ app: "shop", ...headlessService.spec.selector }, deployment.template.metadata.labels);
   equal(headlessService.spec.publishNotReadyAddresses, true);
   equal(deployment.strategy.rollingUpdate.maxUnavailable, 0);
   equal(sidecarSpec.restartPolicy, "Always");
 });
 
 test("the grace period covers preStop, the app's end, the handover and leaving", () => {
-  const [appEndMs, leavingMs] = [4_000, 6_000];
+  const [appEndMs, leavingMs] = [19_000, 6_000];
   ok(preStopMs + appEndMs + Math.max(gossip.handoverMs, local.lingerMs) + leavingMs <= graceMs);
 });
 
@@ -32,15 +35,23 @@ test("the startup probe outlasts discovery", () => {
   ok(startupProbe.periodSeconds * startupProbe.failureThreshold * 1_000 > 2 * gossip.discoveryMs);
 });
 
-test("the receive buffer fits the default net.core.rmem_max", () => {
-  ok(gossip.receiveBufferBytes <= 212_992);
+test("the second Service lists the ready ones of the same pods", () => {
+  deepEqual(gossip.readyPeers, [readyService.metadata.name]);
+  deepEqual(readyService.spec.selector, headlessService.spec.selector);
+  equal(readyService.spec.publishNotReadyAddresses, undefined);
 });
 
-test("the sidecar container uses the image's user and program", () => {
+test("the page adds the sidecar in at most 12 lines, with the manifest's grace period", () => {
+  const added = blockWith("# add").match(/.*# add$/gm) ?? [];
+  ok(added.length + blockWith("components:").trim().split("\n").length <= 12);
+  ok(added.join().includes(`terminationGracePeriodSeconds: ${graceMs / 1_000} `));
+});
+
+test("the sidecar container uses the image's user, and the exporter's port", () => {
   const image = readFileSync(new URL("../../../../config/Dockerfile", import.meta.url), "utf8");
   const { runAsUser, runAsGroup } = sidecarSpec.securityContext;
   ok(image.includes(`\nUSER ${runAsUser}:${runAsGroup}\n`));
-  for (const { exec } of [startupProbe, readinessProbe, livenessProbe]) {
-    ok(image.includes(`\nENTRYPOINT ["${exec.command[0]}"]\n`));
+  for (const { httpGet } of [startupProbe, readinessProbe, livenessProbe]) {
+    equal(String(httpGet.port), exporterSpec.args.at(-1));
   }
 });

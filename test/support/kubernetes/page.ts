@@ -1,0 +1,14 @@
+import { strict as assert } from "node:assert";
+import { readFileSync } from "node:fs";
+import { join } from "node:path";
+import { ownCheckout } from "../pods/pod-image.ts";
+
+const page = readFileSync(join(ownCheckout, "config/manual/kubernetes.md"), "utf8");
+
+/** Returns the code block of the manual's page that contains these words. */
+export function blockWith(words: string): string {
+  const blocks = [...page.matchAll(/^```\w+\n(.*?)^```/gms)].map(([, code = ""]) => code);
+  const [found, ...others] = blocks.filter((code) => code.includes(words));
+  assert(found !== undefined && others.length === 0, `not exactly one block has "${words}"`);
+  return found;
+}
