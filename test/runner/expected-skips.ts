@@ -4,7 +4,7 @@
 const onRequest = [
   /^it takes long: set TEST_LONG=1$/,
   /^TEST_APPS=1 runs whole apps$/,
-  /^\.ci\/long containers runs it$/,
+  /^\.ci\/long (?:containers|kubernetes) runs it$/,
 ];
 
 const privileges = [

@@ -1,0 +1,373 @@
+/** The manual's page on the real cluster of .ci/kubernetes. SCENARIOS=REGEX chooses tests by name. */
+import { strict as assert } from "node:assert";
+import { readFileSync, rmSync, writeFileSync } from "node:fs";
+import { describe, test } from "node:test";
+import { setTimeout as pause } from "node:timers/promises";
+import { parse, stringify } from "yaml";
+import { blockWith } from "../../support/kubernetes/page.ts";
+import { atLast, isReady, type RealPod, readCgroup, Site } from "../../support/kubernetes/site.ts";
+import { limits } from "../../support/limits.ts";
+import {
+  appSpec,
+  deployment,
+  manifestText,
+  podSpec,
+  resources,
+  sidecarSpec,
+} from "../../support/pods/kubernetes-manifest.ts";
+import { TestProcess } from "../../support/processes/test-process.ts";
+
+const work = process.env.KUBERNETES_WORK;
+const restart = "kubectl rollout restart deployment/shop";
+const twoPods = manifestText.replace("replicas: 3", "replicas: 2");
+const securityContext = { runAsNonRoot: true, seccompProfile: { type: "RuntimeDefault" } };
+const plainApp = { ...appSpec, env: undefined, volumeMounts: undefined };
+const sleeper = { ...plainApp, command: ["sleep", "infinity"] };
+
+function scenario(name: string, claim: string, body: (site: Site) => Promise<void>): void {
+  if (!new RegExp(process.env.SCENARIOS ?? "").test(name)) return;
+  test(`${name}: ${claim}`, async () => {
+    const site = new Site(name);
+    try {
+      await site.open();
+      await body(site);
+    } catch (error) {
+      site.say(`${error}\n${await site.sh("kubectl get pods -o wide")}`);
+      for (const pod of await site.pods()) site.say(await site.logOf(pod).catch(String));
+      throw error;
+    } finally {
+      await site.close();
+    }
+  });
+}
+
+function podManifest(name: string, labels: object, spec: object): string {
+  return stringify({ apiVersion: "v1", kind: "Pod", metadata: { name, labels }, spec });
+}
+
+function plainDeployment(app: object): string {
+  const spec = { securityContext, containers: [{ ...plainApp, ...app }] };
+  const template = { metadata: { labels: { app: "shop" } }, spec };
+  const head = { apiVersion: "apps/v1", kind: "Deployment", metadata: { name: "shop" } };
+  return stringify({ ...head, spec: { ...deployment, strategy: undefined, template } });
+}
+
+/** Writes the files of the page's steps, for a Deployment without a sidecar. */
+async function followSteps(site: Site): Promise<void> {
+  site.write("plain.yaml", plainDeployment({}));
+  site.write("lines.yaml", blockWith("# add"));
+  site.write("kustomization.yaml", blockWith("components:"));
+  await site.sh(`cp -r "$CHECKOUT/config/kubernetes" sessioncast
+    kubectl patch --local --filename plain.yaml --patch-file lines.yaml -o yaml >shop.yaml`);
+}
+
+function signal(pod: RealPod, container: string, name: NodeJS.Signals): void {
+  process.kill(Number.parseInt(readCgroup(pod, container, "cgroup.procs"), 10), name);
+}
+
+/** Returns a page of a pod's exporter, or nothing while that does not listen. */
+async function exported({ status: { podIP } }: RealPod, path: string): Promise<string> {
+  return podIP ? textAt(`http://${podIP}:9883${path}`) : "";
+}
+
+function textAt(url: string): Promise<string> {
+  return fetch(url)
+    .then((response) => response.text())
+    .catch(() => "");
+}
+
+async function adding(site: Site): Promise<void> {
+  const service = resources.find(({ kind, spec }) => kind === "Service" && !spec.clusterIP);
+  const spec = { securityContext, containers: [sleeper], restartPolicy: "Never" };
+  const template = { metadata: { labels: { app: "shop" } }, spec };
+  const job = {
+    apiVersion: "batch/v1",
+    kind: "Job",
+    metadata: { name: "job" },
+    spec: { template },
+  };
+  await site.apply(`${stringify(service)}---\n${stringify(job)}`);
+  const envFrom = [{ secretRef: { name: "shop" } }];
+  await site.deploy(plainDeployment({ command: ["node", "plain.mjs"], envFrom }));
+  await followSteps(site);
+  await site.measure("the sidecar is added", async () => {
+    await site.sh(blockWith("--kustomize"));
+    await site.settled();
+  });
+  for (const pod of await site.pods()) {
+    const log = await site.logOf(pod);
+    site.say(log.match(/.*\b(?:warn|started|ready)\b.*/g)?.join("\n") ?? "");
+    assert.doesNotMatch(log, /nobody answers|discovery_timeout|peers_silent/);
+  }
+  await site.survives(
+    "a setting for Redis clients",
+    `
+    sed -i 's|=shop|&, SESSIONCAST_LOCAL_REDIS_SOCKET=/run/sessioncast/redis.sock|' kustomization.yaml
+    ${blockWith("--kustomize")}`,
+  );
+  const ping = `net.connect("/run/sessioncast/redis.sock").end("PING\\r\\n").pipe(process.stdout)`;
+  const { name } = (await site.somePod()).metadata;
+  assert.equal(await site.sh(`kubectl exec ${name} -- node -e '${ping}'`), "+PONG\r\n");
+}
+
+async function names(site: Site): Promise<void> {
+  await followSteps(site);
+  const own = blockWith("components:").replace("=shop", "=my-blog");
+  site.write("kustomization.yaml", `${own}namePrefix: test-\n`);
+  const made = await site.sh("kubectl kustomize .");
+  assert.doesNotMatch(made, /shop-sessioncast|(?:sessioncast|value): shop/);
+  assert.equal(made.match(/(?:name|peers): test-my-blog-sessioncast(?:-ready)?$/gm)?.length, 4);
+}
+
+async function metrics(site: Site): Promise<void> {
+  const probes = { startupProbe: undefined, readinessProbe: undefined, livenessProbe: undefined };
+  const spec = { ...podSpec, initContainers: [{ ...sidecarSpec, ...probes }] };
+  await site.apply(`${twoPods}---\n${podManifest("bare", { sessioncast: "shop" }, spec)}`);
+  await site.settled();
+  await site.sh("kubectl wait --for condition=Ready pod/bare --timeout 10m");
+  const [bare = assert.fail(), probed] = [...(await site.pods("app!=shop")), await site.somePod()];
+  const parts = [
+    [bare, "sessioncast"],
+    [probed, "sessioncast"],
+    [probed, "sessioncast-exporter"],
+  ] as const;
+  const usage = () =>
+    parts.map(([pod = bare, name]) => Number(readCgroup(pod, name, "cpuacct.usage")));
+  // The first half minute belongs to the start.
+  const before = await pause(30_000).then(usage);
+  const after = await pause(60_000).then(usage);
+  const millicores = after.map((ns, at) => Math.round((ns - (before[at] ?? 0)) / 6e6) / 10);
+  const [idle = 0, asked = 0, exporter = 0] = millicores;
+  site.say(
+    `millicores: ${idle} for a sidecar alone, ${asked} with probes, ${exporter} for its exporter`,
+  );
+  assert(asked - idle + exporter < idle, "probes cost less than the idle sidecar");
+
+  const settings = { ...parse(blockWith("scrape_configs")), global: { scrape_interval: "5s" } };
+  const access = { kubeconfig_file: process.env.KUBECONFIG, namespaces: { names: [site.name] } };
+  Object.assign(settings.scrape_configs[0].kubernetes_sd_configs[0], access);
+  site.write("prometheus.yaml", stringify(settings));
+  const files = [
+    `--config.file=${site.home}/prometheus.yaml`,
+    `--storage.tsdb.path=${site.home}/data`,
+  ];
+  const prometheus = TestProcess.spawn(["prometheus", ...files]);
+  await atLast("Prometheus has scraped both pods", async () => {
+    assert(prometheus.running, prometheus.output);
+    return (
+      await textAt("http://127.0.0.1:9090/api/v1/query?query=sum(sessioncast_ready)")
+    ).includes('"2"');
+  }).finally(() => prometheus.stop("SIGKILL"));
+  const ports = await site.sh("kubectl get endpointslices -o 'jsonpath={..ports[*].port}'");
+  assert.deepEqual(new Set(ports.split(" ")), new Set(["3000", "45883"]));
+}
+
+async function weekly(site: Site): Promise<void> {
+  await site.deploy();
+  await site.survives("a rollout", restart);
+  await site.survives("a bad image and its undo", async () => {
+    await site.apply(
+      manifestText.replace(/( +)image: .*shop:1/, "$&-missing\n$1imagePullPolicy: Never"),
+    );
+    await atLast("the image is missed", async () =>
+      JSON.stringify(await site.pods()).includes("ErrImageNeverPull"),
+    );
+    await site.sh("kubectl rollout undo deployment/shop");
+  });
+  for (const count of [1, 4, 3]) {
+    await site.survives(`scaling to ${count}`, `kubectl scale deployment/shop --replicas ${count}`);
+  }
+  for (const command of ["kubectl delete pod", "kubectl delete pod --force"]) {
+    await site.survives(command, `${command} ${(await site.somePod()).metadata.name}`);
+  }
+  const { nodeName } = (await site.somePod()).spec;
+  await site.survives(
+    "a drain",
+    `trap "kubectl uncordon ${nodeName}" EXIT
+    kubectl drain ${nodeName} --delete-emptydir-data --timeout 10m`,
+  );
+}
+
+async function crashes(site: Site): Promise<void> {
+  await site.deploy(twoPods);
+  const restarts = async () =>
+    (await site.pods())
+      .flatMap(({ status }) => status.initContainerStatuses ?? [])
+      .reduce((sum, { restartCount }) => sum + restartCount, 0);
+  for (const name of ["SIGKILL", "SIGSTOP"] as const) {
+    for (const container of ["sessioncast", "sessioncast-exporter"]) {
+      const before = await restarts();
+      await site.survives(`${name} to ${container}`, async () => {
+        signal(await site.somePod(), container, name);
+        await atLast("it is restarted", async () => (await restarts()) > before);
+      });
+      assert.equal(await restarts(), before + 1);
+    }
+  }
+}
+
+/** Starts a rollout, and asserts that its first pod still waits well after gossip.discoveryMs. */
+async function stalledRollout(site: Site, reason: RegExp): Promise<void> {
+  const old = (await site.pods()).map(({ metadata }) => metadata.name);
+  await site.sh(restart);
+  await atLast("the new pod has waited", async () => {
+    const next = (await site.pods()).find(({ metadata }) => !old.includes(metadata.name));
+    if (next === undefined) return false;
+    const page = await exported(next, "/metrics");
+    assert(!/^sessioncast_ready 1/m.test(page), "the new pod is ready without the sessions");
+    const seconds = Number(/^sessioncast_uptime_seconds (\S+)/m.exec(page)?.[1] ?? 0);
+    if (seconds * 1_000 < limits.discoveryMsDefault + 2 * limits.readySeedsGraceMs) return false;
+    assert.match(await site.logOf(next), reason);
+    return true;
+  });
+}
+
+/** No plugin enforces policies here. Like one, these rules let established flows go on. */
+async function policy(site: Site): Promise<void> {
+  await site.deploy(twoPods);
+  await site.apply(blockWith("NetworkPolicy"));
+  for (const [ports, reason] of [
+    ["45883", /join_stalled.*nobody answers.*NetworkPolicies/],
+    ["45883, 53", /join_stalled.*cannot be resolved.*NetworkPolicies/],
+  ] as const) {
+    const chains = ["forward", "input"].map(
+      (hook) => `chain deny_${hook} {
+        type filter hook ${hook} priority 10; ct state established accept; udp dport { ${ports} } drop;
+      };`,
+    );
+    await site.sh(`nft 'table ip denial { ${chains.join("")} }'`);
+    await stalledRollout(site, reason).finally(() => site.sh("nft delete table ip denial"));
+    await site.survives(`the rollout goes on once UDP ${ports} passes`, "true");
+  }
+}
+
+async function secret(site: Site): Promise<void> {
+  const update = blockWith("kubectl replace");
+  await site.deploy(twoPods);
+  await site.sh(`mv shop-key old-key; npx sessioncast keygen shop-key; ${update}`);
+  await stalledRollout(site, /join_stalled.*nobody answers.*Secret/);
+  await site.survives("the rollout goes on with the old key", `mv old-key shop-key; ${update}`);
+}
+
+async function rotation(site: Site): Promise<void> {
+  await site.deploy(twoPods);
+  const keysOfPods = async (): Promise<{ uses: string; opens: string[] }[]> => {
+    const ask = ({ metadata }: RealPod) =>
+      site.sh(`kubectl exec ${metadata.name} -c sessioncast -- sessioncast stats --json`);
+    return (await Promise.all((await site.pods()).map(ask))).map((text) => JSON.parse(text).keys);
+  };
+  for (const step of ["--add", "--use", "--retire"]) {
+    const [before = assert.fail()] = await keysOfPods();
+    const other = before.opens.find((key) => key !== before.uses) ?? "";
+    await site.survives(`keygen ${step}`, async () => {
+      await site.sh(
+        `npx sessioncast keygen shop-key ${step} ${other}; ${blockWith("kubectl replace")}`,
+      );
+      await atLast("all pods have the file", async () => {
+        // Each round starts five processes in the pods.
+        await pause(15_000);
+        await site.sh(blockWith("keys reload"));
+        return (await keysOfPods()).every(
+          ({ uses, opens }) => uses !== before.uses || opens.length !== before.opens.length,
+        );
+      });
+    });
+  }
+  await site.survives("a rollout with the new key", restart);
+}
+
+async function late(site: Site): Promise<void> {
+  const scale = (count: number) => site.sh(`kubectl scale deployment/shop --replicas ${count}`);
+  await site.deploy(twoPods);
+  await site.survives("successors come 35 s late", async () => {
+    await scale(0);
+    await pause(35_000);
+    await scale(2);
+  });
+  const loggedOut = await site.measure("scaling to 0 and back", async () => {
+    const startMs = performance.now();
+    await scale(0).then(() => site.settled());
+    site.say(`scaling to 0: ${Math.round((performance.now() - startMs) / 1_000)} s`);
+    await scale(2).then(() => site.settled());
+  });
+  assert.equal(loggedOut, 40);
+}
+
+async function deaf(site: Site): Promise<void> {
+  await site.deploy(twoPods.replace(/( +)image: .*shop:1/, "$&\n$1command: [node, deaf.mjs]"));
+  await site.survives("all pods are deleted", "kubectl delete pods --all");
+}
+
+async function unattended(site: Site): Promise<void> {
+  const spec = { securityContext, containers: [sleeper] };
+  await site.apply(podManifest("never-starts", { sessioncast: "shop" }, spec));
+  await site.deploy(twoPods);
+  await site.measure("all sidecars die", async () => {
+    for (const pod of await site.pods()) signal(pod, "sessioncast", "SIGKILL");
+    await atLast("a pod is not ready", async () => !(await site.pods()).every(isReady));
+    await site.settled();
+  });
+  await site.measure("all pods die", async () => {
+    for (const pod of await site.pods()) signal(pod, "sessioncast", "SIGSTOP");
+    await site.sh("kubectl delete pods --selector app=shop --now");
+    await site.settled();
+  });
+}
+
+async function machine(site: Site): Promise<void> {
+  const files = `${work}/state/machine-2`;
+  await site.sh("kubectl cordon machine-1");
+  await site.deploy(twoPods).finally(() => site.sh("kubectl uncordon machine-1"));
+  await site
+    .measure("the machine of all pods dies", async () => {
+      writeFileSync(`${files}.off`, "");
+      process.kill(Number(readFileSync(`${files}.pid`, "utf8")), "SIGKILL");
+      // Kubernetes would replace the pods after five minutes. This one meets them while they count as ready.
+      await site.sh("kubectl cordon machine-2; kubectl scale deployment/shop --replicas 3");
+      await atLast("a new pod serves", async () =>
+        (await site.pods()).some((pod) => isReady(pod) && pod.spec.nodeName === "machine-1"),
+      );
+    })
+    .finally(() => rmSync(`${files}.off`));
+  await site.survives("the machine returns", "kubectl uncordon machine-2");
+}
+
+async function upgrade(site: Site): Promise<void> {
+  const earlier = readFileSync(`${work}/released.yaml`, "utf8").replace(
+    /( +)image: .*shop:1/,
+    "$&\n$1envFrom: [{ secretRef: { name: shop } }]",
+  );
+  const released = earlier.replace("sessioncast:1", "sessioncast:released");
+  const label = blockWith("kubectl label");
+  await site.deploy(released);
+  await site.survives("a rollout of the last release", restart);
+  await site.survives("the new manifest and image", () =>
+    site.sh(label).then(() => site.apply(manifestText)),
+  );
+  await site.survives("a rollout of this release", restart);
+  await site.survives("the way back", () => site.apply(released));
+  await site.survives("the new image alone", () => site.apply(earlier));
+  await followSteps(site);
+  await site.survives("the component", label + blockWith("--kustomize"));
+}
+
+const skip = work === undefined && ".ci/long kubernetes runs it";
+
+describe("sites that have the cluster to themselves", { skip }, () => {
+  scenario("names", "the component follows the cluster's name and a prefix", names);
+  scenario("adding", "a running Deployment gets the sidecar beside a Job", adding);
+  scenario("metrics", "probes are cheap, and Prometheus scrapes the pods", metrics);
+  scenario("weekly", "ordinary operations log nobody out", weekly);
+  scenario("upgrade", "users stay logged in from the last release and back", upgrade);
+  scenario("policy", "blocked UDP or DNS stops a rollout until it passes", policy);
+  scenario("machine", "the site comes back while its machine is dead", machine);
+});
+
+describe("sites that mostly wait", { skip, concurrency: 3 }, () => {
+  scenario("secret", "a new key stops a rollout until the old one is back", secret);
+  scenario("rotation", "changing keys logs nobody out", rotation);
+  scenario("late", "the last pods wait for their successors", late);
+  scenario("crashes", "a dead or frozen container is restarted alone", crashes);
+  scenario("unattended", "the site starts beside a pod that never does", unattended);
+  scenario("deaf", "an app that ignores SIGTERM logs nobody out", deaf);
+});

@@ -1,0 +1,75 @@
+# Writes the cluster's images to $1/images.tar, without a registry or an engine. A sidecar's image
+# repeats the last stage of its Dockerfile, on a stand-in for the base image that has little but Node.
+set -euo pipefail
+release=8b5434ca
+checkout=$PWD
+work=$1
+export npm_config_audit=false npm_config_fund=false npm_config_loglevel=error
+rm -rf "$work/build" && mkdir -p "$work/build/archive" && cd "$work/build"
+entries=()
+
+layer() { tar -cf "archive/$1.tar" -C "$1" . && sha256sum "archive/$1.tar" | cut -d' ' -f1 >"$1.sum"; }
+
+# The arguments are the name, the fields of the configuration, and the layers.
+image() {
+  local file=${1/:/-}.json sums=() files=() each IFS=,
+  for each in "${@:3}"; do sums+=("\"sha256:$(cat "$each.sum")\"") files+=("\"$each.tar\""); done
+  echo "{\"architecture\":\"$(dpkg --print-architecture)\",\"os\":\"linux\",\"config\":{$2},
+    \"rootfs\":{\"type\":\"layers\",\"diff_ids\":[${sums[*]}]}}" >"archive/$file"
+  entries+=("{\"Config\":\"$file\",\"RepoTags\":[\"registry.example/$1\"],\"Layers\":[${files[*]}]}")
+}
+
+# The arguments are the tag and a built checkout. The copy has no scripts, or npm would build again.
+sidecar() {
+  local root=sidecar-$1 stage
+  stage=$(tac "$2/config/Dockerfile" | sed '/^FROM /q')
+  said() { sed -n "s|^$1 ||p" <<<"$stage"; }
+  mkdir "package-$1"
+  tar -c -C "$2" package.json bin config src dist/{cjs,programs,src} | tar -x -C "package-$1"
+  (cd "package-$1" && npm pkg delete scripts && npm pack)
+  npm install --global --prefix "$root/usr/local" "./package-$1"/*.tgz $(said 'RUN npm install .*tgz')
+  install -d -o 1000 -g 1000 -m 750 "$root"/{run,etc,var/lib}/sessioncast
+  layer "$root"
+  image "sessioncast:$1" "\"Entrypoint\":$(said ENTRYPOINT),\"Cmd\":$(said CMD),\"User\":\"$(said USER)\",
+    \"Env\":[$(printf '"%s",' $(said ENV))$path]" base "$root"
+}
+
+path='"PATH=/usr/local/bin:/usr/bin:/bin"'
+programs=(/usr/bin/env /bin/sleep)
+install -D "$work/node/bin/node" base/usr/local/bin/node
+for file in "${programs[@]}" $(ldd "${programs[@]}" base/usr/local/bin/node | grep -oP '/\S+(?= \()' | sort -u); do
+  install -D "$file" "base$file"
+done
+install -d -m 1777 base/tmp
+install -D -m 644 <(echo node:x:1000:1000::/home/node:) base/etc/passwd
+echo 'hosts: files dns' >base/etc/nsswitch.conf
+layer base
+image pause:1 '"Entrypoint":["/bin/sleep","infinity"],"User":"65535:65535"' base
+
+if [ ! -d "$work/$release/dist/programs" ]; then
+  mkdir -p "$work/$release"
+  git -C "$checkout" archive $release . ':!test' | tar -x -C "$work/$release"
+  ln -sfn "$checkout/node_modules" "$work/$release/node_modules"
+  (cd "$work/$release" && npm run build)
+fi
+cp "$work/$release/config/kubernetes.yaml" "$work/released.yaml"
+sidecar released "$work/$release"
+sidecar 1 "$checkout"
+
+# deaf.mjs is the README's app, with patience for a slow machine. app.mjs also handles SIGTERM, and
+# plain.mjs is the site before it has a sidecar.
+mkdir -p shop/app
+(
+  cd shop/app && echo {} >package.json
+  npm install ../../package-1/*.tgz \
+    $(for name in express express-session; do node -p "'$name@' + require('$checkout/node_modules/$name/package.json').version"; done)
+  awk '/^```js/ { found = 1; next } found && /^```/ { exit } found' "$checkout/README.md" |
+    sed 's|SessioncastStore()|SessioncastStore({ timeoutMs: 30_000 })|' >deaf.mjs
+  sed 's|^app.listen.*|const server = &\nprocess.on("SIGTERM", () => server.close(() => process.exit()));|' deaf.mjs >app.mjs
+  sed 's|new SessioncastStore.*|undefined;|; s|store.consistent||' app.mjs >plain.mjs
+)
+layer shop
+image shop:1 '"Cmd":["node","app.mjs"],"WorkingDir":"/app","User":"1001:1001","Env":['"$path]" base shop
+
+(IFS=, && echo "[${entries[*]}]") >archive/manifest.json
+(cd archive && tar -cf "$work/images.tar" -- *)
