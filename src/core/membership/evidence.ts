@@ -39,6 +39,7 @@ export class Evidence {
   readonly #nodesMin: number;
   readonly #survivors = new Set<string>();
   #hasStoppedLast = false;
+  #hasConcluded = false;
   #startedMs = 0;
   #heldUntilMs = Number.NEGATIVE_INFINITY;
   /** When to check again for the members that were still missing at the timeout. */
@@ -85,6 +86,7 @@ export class Evidence {
   }
 
   tick(nowMs: number): void {
+    if (this.#lost().length > 0) this.#state = "searching";
     if (this.#state === "searching") {
       const up = [...this.#peers.up()];
       if (up.some((peer) => peer.phase === "ready" && peer.listRequest.isAnswered))
@@ -105,7 +107,15 @@ export class Evidence {
     const { seeds, readySeeds } = this.#discovery;
     if (this.#state !== "searching" || !readySeeds.areConfigured) return false;
     if (seeds.unresolved.length > 0) return true;
-    return this.#discovery.unanswered().some((address) => readySeeds.listed.has(address));
+    return this.doubts()?.addresses.some((address) => readySeeds.listed.has(address)) === true;
+  }
+
+  /** The listed members that fell silent during the join. They matter if they may still be ready. */
+  #lost(): Address[] {
+    const { seeds, readySeeds } = this.#discovery;
+    if (this.#hasConcluded || !readySeeds.areConfigured) return [];
+    const addresses = this.#discovery.unreachable().map(({ address }) => address);
+    return addresses.filter((address) => seeds.listed.has(address));
   }
 
   /** Returns the signs of unmet members, even after the timeout, or undefined if there are none. */
@@ -115,7 +125,7 @@ export class Evidence {
     const up = new Set([...this.#peers.up()].map(({ name }) => name));
     const names = discovery.seeds.unresolved;
     const unmet = discovery.unmet().map(({ member }) => member.address);
-    const addresses = [...new Set([...discovery.unanswered(), ...unmet])];
+    const addresses = [...new Set([...discovery.unanswered(), ...unmet, ...this.#lost()])];
     const survivors = [...this.#survivors].filter((name) => !up.has(name));
     const isDoubtful = names.length + addresses.length + survivors.length > 0;
     return isDoubtful ? { names, addresses, survivors } : undefined;
@@ -152,6 +162,7 @@ export class Evidence {
 
   /** The node has become ready. `isInSync`: a ready member has given it everything. */
   conclude(isInSync: boolean): void {
+    this.#hasConcluded = true;
     this.#state = isInSync || this.doubts() === undefined ? "found" : "timed_out";
   }
 

@@ -403,3 +403,16 @@ test("a node that never starts delays no longer, even if a wildcard record answe
     assert(pods.advanceUntil(() => pods.ready, limits.discoveryMsDefault + 100));
   }
 });
+
+test("a node that is cut off while it fetches the sessions waits for its ready donor", () => {
+  const pods = new Pods(1, { readySeeds: ["ready"] });
+  pods.logIn(2_000);
+  pods.resolve = (name) => (name === "ready" ? ["node:0"] : ["node:0", "node:1"]);
+  const next = pods.launch();
+  pods.linked = () => next.replica.store.live.size === 0;
+  assert(!pods.advanceUntil(() => pods.ready, 3 * limits.discoveryMsDefault));
+  assert.match(warnings(next), /^join_stalled: .*nobody answers at node:0/);
+  pods.linked = () => true;
+  assert(pods.advanceUntil(() => pods.ready, 30_000));
+  assert.equal(next.replica.store.live.size, 2_000);
+});
