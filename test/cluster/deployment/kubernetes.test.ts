@@ -23,9 +23,11 @@ const twoPods = manifestText.replace("replicas: 3", "replicas: 2");
 const securityContext = { runAsNonRoot: true, seccompProfile: { type: "RuntimeDefault" } };
 const plainApp = { ...appSpec, env: undefined, volumeMounts: undefined };
 const sleeper = { ...plainApp, command: ["sleep", "infinity"] };
+let chosenCount = 0;
 
 function scenario(name: string, claim: string, body: (site: Site) => Promise<void>): void {
   if (!new RegExp(process.env.SCENARIOS ?? "").test(name)) return;
+  chosenCount += 1;
   test(`${name}: ${claim}`, async () => {
     const site = new Site(name);
     try {
@@ -371,3 +373,5 @@ describe("sites that mostly wait", { skip, concurrency: 3 }, () => {
   scenario("unattended", "the site starts beside a pod that never does", unattended);
   scenario("deaf", "an app that ignores SIGTERM logs nobody out", deaf);
 });
+
+test("SCENARIOS matches a name", { skip }, () => assert(chosenCount > 0));
