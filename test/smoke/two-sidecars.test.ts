@@ -1,9 +1,12 @@
 /** The main promise, on real processes. `cluster/` tests it under load and with faults. */
 import assert from "node:assert/strict";
 import { test } from "node:test";
+import { withoutMulticast } from "../support/processes/multicast.ts";
 import { ProcessCluster } from "../support/processes/sidecar-process.ts";
 
 test("a session survives a kill of the sidecar that created it", async (t) => {
+  const reason = await withoutMulticast();
+  if (reason) return t.skip(reason);
   const cluster = await ProcessCluster.sealed();
   t.after(() => cluster.close());
   const first = await cluster.add("first").start();

@@ -9,6 +9,7 @@ import { createKeyFile } from "../../../src/keys/key-file.ts";
 import { eventually, patienceMs } from "../until.ts";
 import { freeUdpPort } from "./free-port.ts";
 import type { HeldSockets } from "./held-sockets.ts";
+import { withoutMulticast } from "./multicast.ts";
 import { TestProcess } from "./test-process.ts";
 import { memorySettingsOf } from "./unit-file.ts";
 
@@ -161,18 +162,28 @@ export class SidecarProcess {
   async start(): Promise<this> {
     const isReady = async () => (await this.stats()).state === "ready";
     await this.#spawn().until(isReady, `${this.node} is ready`);
+    await this.#requirePath();
     return this;
   }
 
   /** Resolves as soon as the sidecar answers, while it may still be joining. */
   async launch(): Promise<this> {
     await this.#spawn().until(async () => (await this.stats()).pid > 0, `${this.node} answers`);
+    await this.#requirePath();
     return this;
   }
 
   /** Resolves with the exit code of a sidecar that is expected not to start. */
   async failToStart(): Promise<number | null> {
     return codeOf(await this.#spawn().ended);
+  }
+
+  /** Nodes that cannot find each other would let a test wait for a minute, and name no cause. */
+  async #requirePath(): Promise<void> {
+    const { nodes } = this.#cluster;
+    const hasOtherPath = nodes.some((node) => node.#environment.SESSIONCAST_GOSSIP_PEERS);
+    const reason = nodes.length > 1 && !hasOtherPath && (await withoutMulticast());
+    if (reason) throw new Error(reason);
   }
 
   #spawn(): TestProcess {

@@ -4,6 +4,7 @@ import { once } from "node:events";
 import { test } from "node:test";
 import { openTransport, type TransportOptions } from "../../../src/net/udp-transport.ts";
 import { freeUdpPort } from "../../support/processes/free-port.ts";
+import { withoutMulticast } from "../../support/processes/multicast.ts";
 
 const onLoopback: TransportOptions = {
   mode: "unicast",
@@ -48,6 +49,8 @@ test("the first node on a host takes the group's port, and others take the next 
 });
 
 test("a source filter limits the group to some hosts, and removing it admits all", async (t) => {
+  const reason = await withoutMulticast();
+  if (reason) return t.skip(reason);
   const waiting: ((text: string) => void)[] = [];
   const options = { ...onLoopback, mode: "multicast", port: await freeUdpPort() } as const;
   const transport = await openTransport(options, (bytes) => waiting.shift()?.(String(bytes)));
@@ -70,6 +73,8 @@ test("a source filter limits the group to some hosts, and removing it admits all
 });
 
 test("all hosts are heard if the OS rejects the source filter", async (t) => {
+  const reason = await withoutMulticast();
+  if (reason) return t.skip(reason);
   const waiting: ((text: string) => void)[] = [];
   const options = { ...onLoopback, mode: "multicast", port: await freeUdpPort() } as const;
   const transport = await openTransport(options, (bytes) => waiting.shift()?.(String(bytes)));

@@ -13,17 +13,19 @@ const pollEveryMs = 20;
 export class DemoCluster {
   readonly directory = mkdtempSync(join(tmpdir(), "sessioncast-demo-"));
   readonly cluster = `demo-${randomBytes(4).toString("hex")}`;
-  readonly port: number;
+  /** The one port of a multicast group, or for unicast a port for each node. */
+  readonly ports: readonly number[];
   readonly nodes: readonly [DemoNode, DemoNode, DemoNode];
   readonly #signal: AbortSignal;
 
-  constructor(port: number, signal: AbortSignal) {
-    this.port = port;
+  constructor(ports: readonly number[], signal: AbortSignal) {
+    this.ports = ports;
     this.#signal = signal;
     const { cluster, directory } = this;
-    const node = (name: string) =>
-      new DemoNode({ node: name, cluster, socket: join(directory, `${name}.sock`), port });
-    this.nodes = [node("a"), node("b"), node("c")];
+    const peers = ports.length > 1 ? ports.map((port) => `127.0.0.1:${port}`).join() : undefined;
+    const node = (name: string, port = ports[0] ?? 0) =>
+      new DemoNode({ node: name, cluster, socket: join(directory, `${name}.sock`), port, peers });
+    this.nodes = [node("a"), node("b", ports[1]), node("c", ports[2])];
   }
 
   /** Waits until `holds` accepts the stats of all nodes. Fails at once if a node has exited. */

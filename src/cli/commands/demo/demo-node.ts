@@ -11,10 +11,12 @@ export interface DemoNodeOptions {
   readonly cluster: string;
   readonly socket: string;
   readonly port: number;
+  /** The addresses of all nodes, or undefined if multicast finds them. */
+  readonly peers: string | undefined;
 }
 
 const program = join(programRoot, "bin/sessioncast.js");
-const requestTimeoutMs = 1_000;
+const requestTimeoutMs = 10_000;
 const stderrCharactersMax = 4_000;
 
 /** A sidecar in a child process, and a connection to it. */
@@ -45,9 +47,10 @@ export class DemoNode {
   }
 
   start(): void {
-    const { node, cluster, socket, port } = this.#options;
+    const { node, cluster, socket, port, peers } = this.#options;
     const flags = { node, cluster, socket, port: String(port), interface: "loopback" };
     const words = Object.entries(flags).flatMap(([name, value]) => [`--${name}`, value]);
+    if (peers !== undefined) words.push("--mode", "unicast", "--peers", peers);
     // The child stays in the demo's process group, so that Ctrl-C reaches it.
     const child = spawn(process.execPath, [program, "start", ...words, "--log-level", "warn"], {
       // No node replaces these, so the last one must not wait to hand over its sessions.

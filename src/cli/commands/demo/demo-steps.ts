@@ -15,7 +15,7 @@ export interface DemoStep {
 
 const sessionId = "demo-session";
 const idleMs = 600_000;
-const joinMs = 15_000;
+const joinMs = 60_000;
 const replicateMs = 5_000;
 const stopMs = 5_000;
 const users = Array.from({ length: 100 }, (_, at) => `user-${at}`);

@@ -4,6 +4,7 @@ import { outputClosed, print, printError } from "../../output/output.ts";
 import { freePort } from "../../process/isolation.ts";
 import { DemoCluster } from "./demo-cluster.ts";
 import { type DemoStep, demoSteps } from "./demo-steps.ts";
+import { canMulticast } from "./multicast-probe.ts";
 
 const interruptSignals = ["SIGINT", "SIGTERM", "SIGHUP"] as const;
 const exitCodeOfInterrupt = 130;
@@ -14,7 +15,7 @@ export async function runDemo(): Promise<void> {
   const onSignal = () => abort.abort(new Error("interrupted"));
   for (const signal of interruptSignals) process.on(signal, onSignal);
   outputClosed.addEventListener("abort", onSignal);
-  const cluster = new DemoCluster(await freePort(), abort.signal);
+  const cluster = new DemoCluster(await choosePorts(), abort.signal);
   const onExit = () => cluster.removeNow();
   process.on("exit", onExit);
   try {
@@ -31,8 +32,20 @@ export async function runDemo(): Promise<void> {
   }
 }
 
+async function choosePorts(): Promise<number[]> {
+  const count = (await canMulticast()) ? 1 : 3;
+  const ports = new Set<number>();
+  while (ports.size < count) ports.add(await freePort());
+  return [...ports];
+}
+
 async function runSteps(cluster: DemoCluster, signal: AbortSignal): Promise<void> {
-  print(`cluster ${cluster.cluster} on loopback, UDP port ${cluster.port}`);
+  const { ports } = cluster;
+  const how =
+    ports.length === 1
+      ? `port ${ports[0]}, by multicast`
+      : `ports ${ports.join(", ")}, by unicast, since multicast does not work here`;
+  print(`cluster ${cluster.cluster} on loopback, UDP ${how}`);
   const startedAtMs = performance.now();
   for (const [index, step] of demoSteps.entries()) {
     signal.throwIfAborted();
@@ -66,7 +79,7 @@ async function runStep(
     throw new OperatorError(
       "E_DEMO_STEP",
       `step ${number} of the demo, "${step.name}", failed: ${messageOf(error)}`,
-      "See what the sidecars wrote above; an interface without multicast is the usual cause",
+      "See what the sidecars wrote above",
       { cause: error },
     );
   }
