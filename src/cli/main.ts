@@ -40,9 +40,10 @@ import { statsCommand } from "./commands/stats.ts";
 import { waitCommand } from "./commands/wait.ts";
 import { watchCommand } from "./commands/watch.ts";
 import { whyCommand } from "./commands/why/why.ts";
-import { handleOutputErrors, print } from "./output/output.ts";
+import { handleOutputErrors, print, printError } from "./output/output.ts";
 import { reportCrashes, reportError } from "./output/report-error.ts";
 import { terminalColumns } from "./output/terminal.ts";
+import { describeChoice } from "./process/running-projects.ts";
 
 /** Runs one command. The exit code is 0 on success, 1 on failure and 2 for a usage error. */
 export async function main(argv: readonly string[]): Promise<void> {
@@ -85,7 +86,10 @@ export function createParser(commands: GroupedCommand[]) {
   ) => {
     commands.push({ ...command, group });
     const builder = (inner: Argv) =>
-      command.builder(inner).options(command.options) as Argv<
+      command
+        .builder(inner)
+        .options(command.options)
+        .middleware((given) => tellSidecar(command, given)) as Argv<
         InferredOptionTypes<Flags> & Positionals
       >;
     parser.command({ ...command, builder });
@@ -117,6 +121,19 @@ export function createParser(commands: GroupedCommand[]) {
   add("Manage encryption keys", keygenCommand);
   add("Manage encryption keys", keysCommand);
   return parser;
+}
+
+/** The notice goes to stderr, so that scripts get the same output. */
+function tellSidecar(command: CommandWords, given: Readonly<Record<string, unknown>>): void {
+  const asksSidecar =
+    "socket" in command.options && !/^(?:start|run|config)$/.test(nameOfCommand(command));
+  const isNamed =
+    given.socket ||
+    given.config ||
+    process.env.SESSIONCAST_SOCKET ||
+    String(given.file).includes("://");
+  const choice = asksSidecar && !isNamed && describeChoice();
+  if (choice) printError(choice);
 }
 
 /** yargs turns a repeated option into an array, but every command expects a single value. */

@@ -23,6 +23,15 @@ export const configurationOptions = {
   "log-level": stringOption("debug, info, warn or error"),
 } as const satisfies Record<string, Options>;
 
+/** The options of the commands that start a sidecar. */
+export const sidecarOptions = {
+  ...configurationOptions,
+  persist: {
+    type: "boolean",
+    describe: "Keep this directory's sessions across restarts, apart from other projects",
+  },
+} as const satisfies Record<string, Options>;
+
 /** Checks the systemd service, if there is one and the user has given no settings of their own. */
 export async function checkMeantService(
   argv: Readonly<Record<string, unknown>>,

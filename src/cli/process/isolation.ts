@@ -4,9 +4,17 @@ import { once } from "node:events";
 import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { hasKey, type LoadedConfiguration } from "../../configuration/configuration.ts";
+import {
+  type Configuration,
+  hasKey,
+  type LoadedConfiguration,
+} from "../../configuration/configuration.ts";
+import { newKeyFile } from "../../keys/key-file-edit.ts";
 import { daemonSocketPath } from "../../local/socket/socket-path.ts";
 import { probeState } from "../../local/socket/socket-probe.ts";
+import { announceProject } from "./running-projects.ts";
+
+const loneBufferBytes = 131_072;
 
 /**
  * Isolates the sidecar of `sessioncast run` from the others on this machine, unless its settings name
@@ -15,16 +23,41 @@ import { probeState } from "../../local/socket/socket-probe.ts";
  */
 export async function isolated(loaded: LoadedConfiguration): Promise<LoadedConfiguration> {
   const { configuration, origins } = loaded;
-  const { gossip, local } = configuration;
-  const joins = hasKey(gossip) || gossip.peers.length > 0 || gossip.insecurePlaintext;
-  if (joins || origins.cluster !== "default") return loaded;
-  const isTaken = origins["local.socket"] === "default" && (await probeState(daemonSocketPath()));
+  const { gossip, local, sessions, backing } = configuration;
+  if (joinsOthers(loaded)) return loaded;
+  let { socket } = local;
+  if (origins["local.socket"] === "default") {
+    if (await probeState(daemonSocketPath())) socket = privateSocket();
+    announceProject(socket || daemonSocketPath());
+  }
+  // Nobody else gets this key. Settings that need a lasting one are still refused without it.
+  const needsKey = sessions.directory !== "" || backing.url !== "" || !isOnLoopback(gossip);
   const own = {
     cluster: `run-${randomBytes(6).toString("hex")}`,
-    gossip: { ...gossip, port: await freePort() },
-    local: { ...local, socket: isTaken ? privateSocket() : local.socket },
+    gossip: { ...(await loneGossip(loaded)), key: needsKey ? "" : newKeyFile().text },
+    local: { ...local, socket },
   };
   return { ...loaded, configuration: { ...configuration, ...own } };
+}
+
+export function joinsOthers({ configuration: { gossip }, origins }: LoadedConfiguration): boolean {
+  return (
+    hasKey(gossip) ||
+    gossip.peers.length > 0 ||
+    gossip.insecurePlaintext ||
+    origins.cluster !== "default"
+  );
+}
+
+export function isOnLoopback(gossip: Configuration["gossip"]): boolean {
+  return /^(?:loopback|lo0?|::1|127\..*)$/.test(gossip.interface);
+}
+
+/** A node without peers needs no large buffer, and would warn that the system refuses one. */
+export async function loneGossip({
+  configuration,
+}: LoadedConfiguration): Promise<Configuration["gossip"]> {
+  return { ...configuration.gossip, port: await freePort(), receiveBufferBytes: loneBufferBytes };
 }
 
 /** On the default port, other sidecars would warn of a foreign cluster. */

@@ -1,5 +1,6 @@
+import { createHash } from "node:crypto";
 import { existsSync, lstatSync, statSync } from "node:fs";
-import { tmpdir } from "node:os";
+import { homedir, tmpdir } from "node:os";
 import { dirname, isAbsolute, join } from "node:path";
 import { codeOf } from "../../base/error-code.ts";
 import { expandPath } from "../../files/typed-path.ts";
@@ -13,10 +14,12 @@ export interface PathContext {
   /** The id of the user; undefined if the system has none. */
   readonly userId: number | undefined;
   readonly temporaryDirectory: string;
+  readonly findProjectSocket?: () => string | undefined;
 }
 
 export const systemDirectory = "/run/sessioncast";
 const fileName = "sessioncast.sock";
+const projectFileName = "project.sock";
 export const systemPath = join(systemDirectory, fileName);
 
 /** A sidecar's default path: the first candidate whose directory this user can own. */
@@ -33,13 +36,16 @@ export function daemonSocketPath(context = processContext()): string {
 }
 
 /**
- * Where an app looks for its sidecar: the first candidate that exists, or else one that this user
+ * Where an app looks for its sidecar: at its project's socket, if it has one. Otherwise it is
+ * the first candidate that exists, or else one that this user
  * may not see, so that the error can say so. If there is none, it is where a sidecar of the same
  * user would listen. Call it again before each attempt to connect.
  */
 export function clientSocketPath(context = processContext()): string {
   const explicit = context.environment.SESSIONCAST_SOCKET;
   if (explicit) return expandPath(explicit);
+  const ofProject = context.findProjectSocket?.();
+  if (ofProject !== undefined) return ofProject;
   const candidates = socketCandidates(context);
   const path =
     candidates.find(existsSync) ?? candidates.find(isHidden) ?? daemonSocketPath(context);
@@ -53,6 +59,42 @@ export function socketCandidates(context = processContext()): string[] {
   const ofSession = sessionPath(context.environment);
   const others = [systemPath, temporaryPath(context)];
   return ofSession === undefined ? others : [ofSession, ...others];
+}
+
+/** Where this user's sidecars keep what outlasts them. Throws if the user has no home. */
+export function stateDirectory(): string {
+  const { XDG_STATE_HOME: named = "" } = process.env;
+  return join(isAbsolute(named) ? named : join(homedir(), ".local", "state"), "sessioncast");
+}
+
+/**
+ * The files of `--persist`. They lie outside the project, where no deploy deletes them, no image or
+ * commit takes the key, and the socket's path is short enough. While `claim` exists, the project's
+ * apps use no other sidecar, even if theirs is restarting.
+ */
+export function projectFiles(project: string): Record<"directory" | "socket" | "claim", string> {
+  const name = createHash("sha256").update(project).digest("hex").slice(0, 12);
+  const directory = join(stateDirectory(), name);
+  return { directory, socket: join(directory, projectFileName), claim: join(directory, "claim") };
+}
+
+export function isProjectSocket(path: string): boolean {
+  return path.endsWith(`/${projectFileName}`);
+}
+
+/** Returns the socket of `--persist` for the working directory, or for the nearest one above it. */
+function findProjectSocket(): string | undefined {
+  try {
+    if (!isOwn(stateDirectory(), processContext())) return undefined;
+    for (let project = process.cwd(); ; project = dirname(project)) {
+      const { socket, claim } = projectFiles(project);
+      if (existsSync(socket) || existsSync(claim)) return socket;
+      if (project === dirname(project)) return undefined;
+    }
+  } catch {
+    // The process has no home or working directory, or may not look at them.
+    return undefined;
+  }
 }
 
 function sessionPath(environment: PathContext["environment"]): string | undefined {
@@ -90,5 +132,6 @@ function processContext(): PathContext {
     environment: process.env,
     userId: process.getuid?.(),
     temporaryDirectory: tmpdir(),
+    findProjectSocket,
   };
 }
