@@ -14,6 +14,7 @@ import {
   settleSoon,
 } from "./engine/callback.ts";
 import type { Visit } from "./engine/consistency.ts";
+import { decoded } from "./engine/imported-sessions.ts";
 import { keepAlive } from "./engine/keep-alive.ts";
 import type { OwnerId } from "./engine/owner-id.ts";
 import { SessionEngine } from "./engine/session-engine.ts";
@@ -62,7 +63,9 @@ export class SessioncastStore extends Store {
   constructor(options?: SessioncastStoreOptions);
   constructor(options: ConnectRedisOptions = {}) {
     super();
-    this.#engine = new SessionEngine(fromConnectRedis(options), this);
+    const own = fromConnectRedis(options);
+    this.#engine = new SessionEngine(own, this);
+    this.#engine.readImports(own);
     this.#touches = !options.disableTouch;
     this.#sessions = new CookieSessions(this.#engine, plainLike, renewsCookie);
     const [engine, sessions, baselines] = [this.#engine, this.#sessions, this.#baselines];
@@ -140,12 +143,13 @@ export class SessioncastStore extends Store {
 
   /** Calls back with the number of sessions under this store's prefix. */
   length(callback?: ResultCallback<number>): Answer {
-    return answer(callback, (done) => settle(this.#engine.sessions.count(), done));
+    return answer(callback, (done) => settle(this.#count(), done));
   }
 
   /** Destroys all sessions of this store's prefix, on all nodes. */
   clear(callback?: Callback): Answer {
-    return this.#write(() => this.#engine.sessions.clear(this.#engine.ack), callback);
+    const { imported, sessions, ack } = this.#engine;
+    return this.#write(() => imported?.clear().then(() => sessions.clear(ack)), callback);
   }
 
   override load<S>(id: string, callback?: ResultCallback<S>): Answer {
@@ -285,7 +289,12 @@ export class SessioncastStore extends Store {
     // An app that has replaced `touch` decides by itself what renews a session.
     const renews = this.#touches && this.touch === SessioncastStore.prototype.touch;
     if (baseline && !exchange.baseline && renews)
-      keepAlive(this.#engine, baseline, response, () => renewsCookie(request.session ?? session));
+      keepAlive(
+        this.#engine,
+        baseline,
+        response,
+        () => !!request.session && renewsCookie(request.session),
+      );
     exchange.attach(baseline);
     if (known || !this.#engine.ack.ack || typeof response.cork !== "function") return;
     this.#held.set(request, new HeldResponse(exchange, request.next ?? (() => {})));
@@ -335,12 +344,21 @@ export class SessioncastStore extends Store {
   }
 
   async #all<T>(pick: (session: StoredSession, id: string) => T): Promise<T[]> {
-    const all: T[] = [];
-    for await (const each of this.#engine.sessions.each()) {
-      const taken = this.#sessions.take(each.id, each);
-      if (taken !== "none") all.push(pick(taken.session, each.id));
+    const all = new Map<string, T>();
+    // In this order, a session that a request takes over meanwhile is not missed.
+    for (const source of [this.#engine.imported, this.#engine.sessions]) {
+      for await (const each of source?.each() ?? []) {
+        const taken = this.#sessions.take(each.id, decoded(each) ?? each);
+        if (taken !== "none") all.set(each.id, pick(taken.session, each.id));
+      }
     }
-    return all;
+    return [...all.values()];
+  }
+
+  async #count(): Promise<number> {
+    let count = await this.#engine.sessions.count();
+    for await (const _ of this.#engine.imported?.each() ?? []) count += 1;
+    return count;
   }
 }
 

@@ -117,6 +117,11 @@ export class SessioncastStore extends ClosableStore {
   /** Set while `destroy` calls the plugin back with its result. */
   #ended: Ending | undefined;
 
+  constructor(options: SessioncastStoreOptions = {}) {
+    super(options);
+    this.engine.readImports(options);
+  }
+
   /** Calls back with the session, or `null` if there is none. `S` is the app's session type. */
   get<S = Answer>(id: string, ...none: never[]): Answer | S;
   get<S = Answer>(id: string, callback: ResultCallback<S | null>): Answer;
@@ -360,8 +365,10 @@ export class SessioncastStore extends ClosableStore {
 const respond: typeof answer = (callback, work) =>
   answer(callback, (done) => work((error, ...result) => done(withoutDetails(error), ...result)));
 
-function rolls({ url }: Request, { rolling = true }: PluginOptions): boolean {
-  return rolling && (rolling === true || !rolling.excluded?.includes(url.split("?")[0]));
+function rolls({ url, session }: Request, { rolling = true }: PluginOptions): boolean {
+  return (
+    !!session && rolling && (rolling === true || !rolling.excluded?.includes(url.split("?")[0]))
+  );
 }
 
 function isRegenerated(session: object, id: string): boolean {

@@ -1,6 +1,8 @@
 export const limits = {
   /** The longest id that the client accepts. A test checks that it equals the client's limit. */
   idBytesMax: 255,
+  /** The default of a store's `timeoutMs`. */
+  storeTimeoutMsDefault: 5_000,
   /** After this time a held stream sends when a save is confirmed, even if a later one is not. */
   streamHoldMs: 1_000,
   /** How many writes of a stream per second check the session for changes. Each check serializes it. */
@@ -20,6 +22,8 @@ export const limits = {
   touchWindowMsMax: 10_000,
   /** The longest delay of a timer. An earlier renewal would keep Koa from renewing its cookie. */
   keepAliveMsMax: 2 ** 31 - 1,
+  /** An imported session is suspended this long before its TTL ends. */
+  importedSuspendMs: 500,
   /** How many sessions a store remembers its last touch, outage or predecessor for. */
   sessionsRemembered: 20_000,
   /** A browser has several cookies of one name after their domain or path has changed. */

@@ -80,6 +80,7 @@ import {
 } from "./request-arguments.ts";
 import { decodeSession, type Session } from "./session.ts";
 import { parseStamp, stampText } from "./stamp-text.ts";
+import { failFast, withKinds } from "./store-switches.ts";
 import { Tokens } from "./tokens.ts";
 import { unpackReport, withLargest } from "./values.ts";
 import { type SessionEvent, type Watch, Watches } from "./watches.ts";
@@ -115,6 +116,7 @@ export class Client extends EventEmitter<{ connect: []; disconnect: [] }> {
     this.#connection = new Connection({
       path: socket ? textOption("socket", socket) : undefined,
       timeoutMs,
+      failsFast: Object(options)[failFast],
       // The sidecar evicts in another order than the near cache. It tracks twice as many sessions,
       // so that it rarely forgets one that is still cached.
       trackCountMax: 2 * (this.#near?.countMax ?? 0),
@@ -320,13 +322,13 @@ export class Client extends EventEmitter<{ connect: []; disconnect: [] }> {
    * while a sidecar that has just started is still fetching sessions.
    */
   async list(options: ListOptions = {}): Promise<SessionList> {
-    const request = listRequest(options);
+    const request = { ...listRequest(options), withKinds: Object(options)[withKinds] };
     const page = await this.#connection.request(
       (writer, requestId) => encodeList(writer, requestId, request),
-      decodeListReply,
+      (reader) => decodeListReply(reader, request),
     );
-    const sessions = page.sessions.map(({ id, expiresAtMs }) => ({
-      id,
+    const sessions = page.sessions.map(({ expiresAtMs, ...listed }) => ({
+      ...listed,
       expiresAt: expiresAtMs === 0 ? undefined : expiresAtMs,
     }));
     return page.cursor === "" ? { sessions } : { sessions, cursor: page.cursor };

@@ -11,7 +11,7 @@ import { decodeReplyHead, decodeReportReply } from "../local/protocol/reply-code
 import { encodeHello, encodeTrack } from "../local/protocol/request-encoder.ts";
 import { commonVersion, localVersions, versionMismatch } from "../local/protocol/versions.ts";
 import { connectFailure } from "../local/socket/connect-failure.ts";
-import { clientSocketPath } from "../local/socket/socket-path.ts";
+import { clientSocketPath, isProjectSocket } from "../local/socket/socket-path.ts";
 import { limits as protocolLimits } from "../protocol/limits.ts";
 import {
   errorOfReply,
@@ -30,6 +30,8 @@ export interface ConnectionOptions {
   /** If undefined, the default paths are searched before each attempt. */
   readonly path: string | undefined;
   readonly timeoutMs: number;
+  /** Whether requests fail at once after a timeout, until the sidecar answers again. */
+  readonly failsFast?: boolean;
   /** For how many of the sessions that were read the sidecar reports changes. 0 turns it off. */
   readonly trackCountMax?: number;
   /** The sidecar has answered the greeting. */
@@ -57,6 +59,8 @@ interface Link {
   stage: "connecting" | "greeting" | "ready";
   /** Whether the sidecar has said that it stops. */
   isEnding: boolean;
+  /** The error of the last try, if nobody listened. */
+  goneCode?: string | undefined;
 }
 
 interface Waiter {
@@ -98,6 +102,8 @@ export class Connection {
   #restartUntilMs = 0;
   #isConsistent = true;
   #link: Link | undefined;
+  /** Set while requests fail at once; see `failsFast`. */
+  #stallError: (() => SessioncastError) | undefined;
   #closed = false;
   #flushDue = false;
   /** Requests that were encoded since the last write. */
@@ -142,6 +148,14 @@ export class Connection {
   request<T>(encode: Encode, decode: (reader: MsgpackReader) => T, extraMs = 0): Promise<T> {
     return new Promise((resolve, reject) => {
       if (this.#closed) throw closedError();
+      if (this.#stallError !== undefined) {
+        // One turn lets a greeting be read, also if the app retries in a loop.
+        setImmediate(() => {
+          if (this.#stallError !== undefined) reject(this.#stallError());
+          else this.request(encode, decode, extraMs).then(resolve, reject);
+        });
+        return;
+      }
       if (this.#link?.isEnding) {
         this.#postponed.push(() => this.request(encode, decode, extraMs).then(resolve, reject));
         return;
@@ -234,12 +248,12 @@ export class Connection {
     this.#endReconnecting();
     if (this.#options.path === undefined) testSidecars().listeners.add(this.#followTestSidecar);
     const path = this.#options.path ?? clientSocketPath();
-    const noAnswer = () => unavailable(connectFailure(path));
+    const noAnswer = () => unavailable(connectFailure(path, link.goneCode));
     // After the app has blocked the process, what the sidecar has done meanwhile is read first.
     const judge = (stage: Link["stage"]) => {
       if (this.#link !== link || link.stage !== stage) return;
       if (performance.now() < this.#restartUntilMs) timer.refresh();
-      else this.#fail(link, noAnswer);
+      else this.#giveUp(link, noAnswer);
     };
     const timer = setTimeout(() => setImmediate(judge, link.stage), this.#options.timeoutMs);
     timer.unref();
@@ -283,6 +297,7 @@ export class Connection {
     const { socket } = link;
     socket.on("connect", () => {
       link.stage = "greeting";
+      link.goneCode = undefined;
       link.timer.refresh();
       const greeting = new MsgpackWriter(64);
       encodeHello(greeting, helloRequestId);
@@ -298,16 +313,24 @@ export class Connection {
     socket.on("close", () => {
       if (this.#link !== link) return;
       if (link.stage === "ready") this.#expectRestart();
-      if (link.stage === "connecting" && cause?.code === "EAGAIN") this.#queueAgain(link);
+      if (link.stage === "connecting" && this.#mayAcceptSoon(link, cause?.code))
+        this.#queueAgain(link);
       else this.#fail(link, () => unavailable(this.#breakMessage(link, cause), cause));
     });
     this.#holdProcess();
   }
 
   /**
-   * Tries again when the socket's accept queue is full. TCP would do that by itself, but a Unix
-   * socket fails with EAGAIN. The timeout of the attempt keeps running.
+   * A Unix socket fails with EAGAIN if its accept queue is full, where TCP would wait. No supervisor
+   * holds the socket of `--persist` during a restart, so a store outwaits that like a stall.
    */
+  #mayAcceptSoon(link: Link, code: string | undefined): boolean {
+    const isGone = code === "ENOENT" || code === "ECONNREFUSED";
+    link.goneCode = isGone ? code : undefined;
+    return isGone ? !!this.#options.failsFast && isProjectSocket(link.path) : code === "EAGAIN";
+  }
+
+  /** The timeout of the attempt keeps running. */
   #queueAgain(link: Link): void {
     link.retryTimer = setTimeout(() => {
       link.retryTimer = undefined;
@@ -392,7 +415,15 @@ export class Connection {
     if (link?.stage !== "ready" || link.readMs > sentMs) return;
     if (link.unansweredMs < link.readMs) link.unansweredMs = sentMs;
     if (performance.now() - link.unansweredMs <= protocolLimits.fetchMsMax) return;
-    this.#fail(link, () => timedOut(this.#options.timeoutMs));
+    this.#giveUp(link, () => timedOut(this.#options.timeoutMs));
+  }
+
+  /** Leaves a silent sidecar. While requests fail at once, a greeting always waits for its return. */
+  #giveUp(link: Link, error: () => SessioncastError): void {
+    this.#fail(link, error);
+    if (!this.#options.failsFast) return;
+    this.#stallError = () => unavailable(connectFailure(link.path, link.goneCode));
+    if (this.#link === undefined) this.#open();
   }
 
   #greeted(link: Link): void {
@@ -412,6 +443,7 @@ export class Connection {
     this.#early.length = 0;
     link.stage = "ready";
     this.#restartUntilMs = 0;
+    this.#stallError = undefined;
     clearTimeout(link.timer);
     this.#pending.start();
     this.#failures = 0;
@@ -458,6 +490,7 @@ export class Connection {
   #drop(error: () => SessioncastError): void {
     const link = this.#link;
     this.#link = undefined;
+    this.#stallError = undefined;
     if (link !== undefined) {
       clearTimeout(link.timer);
       clearTimeout(link.retryTimer);

@@ -71,7 +71,7 @@ export function askToLog(socket: string | undefined, removal: Removal): Promise<
 export async function askPage(socket: string | undefined, options: ListOptions) {
   const query = { ...listRequest(options), withOwners: true };
   const encode: Encode = (writer, requestId) => encodeList(writer, requestId, query);
-  const page = await ask(socket, encode, (reader) => decodeListReply(reader, true));
+  const page = await ask(socket, encode, (reader) => decodeListReply(reader, query));
   const sessions = page.sessions.map(({ id, expiresAtMs, owner }) => {
     return { id, expiresAt: expiresAtMs || undefined, owner };
   });

@@ -6,7 +6,7 @@ import type { Duration } from "./option-values.ts";
 export interface ClientOptions {
   /** The path of the sidecar's Unix socket. Defaults to SESSIONCAST_SOCKET, or else is detected. */
   readonly socket?: string | undefined;
-  /** The timeout of each request. Defaults to 1000 ms. */
+  /** The timeout of each request. Defaults to 1000 ms, and in a store to 5000 ms. */
   readonly timeoutMs?: Duration | undefined;
   /** Caches sessions in this process. `get` then returns frozen objects. Off by default. */
   readonly nearCache?: NearCacheOptions | undefined;

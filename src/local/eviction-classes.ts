@@ -1,4 +1,5 @@
 /** Derives a record's eviction class from the layout that its socket wrote; see redis/LAYOUT.md. */
+import { importMarkPrefix } from "../base/import-marks.ts";
 import type { Classifier, EvictionClass } from "../core/store/eviction/eviction-class.ts";
 import type { StoredRecord } from "../core/store/stored-record.ts";
 import { isFixed } from "../session/record.ts";
@@ -45,7 +46,7 @@ export function classifier(options: {
   const isNamed = (key: string) => named.length > 0 && named.some((glob) => glob.matches(key));
 
   function ofKey(record: StoredRecord, key: string, database: number): EvictionClass {
-    if (isNamed(key)) return "kept";
+    if (isNamed(key) || key.startsWith(importMarkPrefix)) return "kept";
     if (isLock(record)) return "lock";
     const isList = record.has(kindNames.list);
     if (isList && isKeyRing(key, rawOf(listIn(record, 1)[0] ?? ""))) return "kept";

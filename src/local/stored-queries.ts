@@ -5,6 +5,7 @@ import { limits } from "../core/backing/limits.ts";
 import type { ListPage, ListQuery } from "../core/commands/commands.ts";
 import type { Held } from "../core/commands/key-commands.ts";
 import { ownerName } from "../session/record.ts";
+import { isOfRedisClient } from "./redis-records.ts";
 import type { BackingService, ScanFailure, StoredPage, StoredQuery } from "./service.ts";
 
 /** Scans from the start for as long as `onPage` returns true. `done` gets the last page. */
@@ -53,7 +54,7 @@ export class StoredLists {
 
   list(
     backing: BackingService,
-    { prefix, owner, limit, cursor }: ListQuery,
+    { prefix, owner, limit, cursor, withKinds }: ListQuery,
     done: (page: ListPage | ScanFailure) => void,
   ): void {
     const place = cursor.slice(cursor.indexOf(" ") + 1);
@@ -78,6 +79,7 @@ export class StoredLists {
           id: record.id,
           expiresAtMs,
           owner: record.attribute(ownerName)?.value,
+          ...(withKinds && { isKey: isOfRedisClient(record) }),
         }));
       cut({ sessions, cursor: page.cursor });
     });

@@ -32,6 +32,9 @@ export interface Content extends Version {
 /** One key cannot be moved, and the run continues. The message completes "left out 3 keys ...". */
 export class NotMoved extends Error {}
 
+/** The key is a session of the native socket. */
+export class NativeSession extends NotMoved {}
+
 /** A key has changed or moved to another node during the copy, or a batch spans several hash slots. */
 export class Conflict extends Error {}
 
@@ -75,7 +78,8 @@ export class KeyAccess {
     });
     const replies = await this.#endpoint.serialized(() => this.ask(commands));
     const contents = types.map((type, at) => {
-      if (type === "msgpack") return new NotMoved("of the native socket; export those to a file");
+      if (type === "msgpack")
+        return new NativeSession("of the native socket; export those to a file");
       if (!isMovable(type)) return type === "none" ? undefined : new NotMoved(`of type ${type}`);
       const [value, leftMs] = replies.splice(0, 2) as [Buffer | Buffer[] | null, number];
       const texts = [value ?? []].flat().map((bytes) => bytes.toString("latin1"));

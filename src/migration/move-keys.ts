@@ -6,7 +6,14 @@ import { createHash } from "node:crypto";
 import type { Redis } from "ioredis";
 import { importNotePrefix } from "../local/redis/sessions/key-patterns.ts";
 import type { Endpoint } from "./endpoint.ts";
-import { type Change, Conflict, type Content, KeyAccess, NotMoved } from "./key-access.ts";
+import {
+  type Change,
+  Conflict,
+  type Content,
+  KeyAccess,
+  NativeSession,
+  NotMoved,
+} from "./key-access.ts";
 import { KeyCost } from "./key-cost.ts";
 import { limits } from "./limits.ts";
 import { Notes, noteBytes, notesDatabase, prefixOfNotes } from "./notes.ts";
@@ -167,7 +174,7 @@ class Mover {
   }
 
   async #moveTogether(keys: readonly Buffer[]): Promise<void> {
-    const { from, to, notes, room } = this.#route;
+    const { from, to, notes, room, database } = this.#route;
     const bases = await notes.get(keys);
     await to.watch(keys);
     const [sources, targets] = [await from.read(keys), await to.read(keys)];
@@ -175,7 +182,10 @@ class Mover {
     const steps = keys.flatMap((key, at): Step[] => {
       const [source, target, base] = [sources[at], targets[at], bases[at]];
       if (source instanceof NotMoved) notMoved.push(source);
-      else if (target instanceof NotMoved) notMoved.push(target);
+      else if (target instanceof NativeSession && base !== undefined) {
+        // A store for Node has saved this session since it was imported.
+        return [{ key, before: source, after: source, outcome: "kept", hasNote: true }];
+      } else if (target instanceof NotMoved) notMoved.push(target);
       else {
         const outcome = merge({ source, target, base }, Date.now());
         return [{ key, before: target, after: source, outcome, hasNote: base !== undefined }];
@@ -190,6 +200,7 @@ class Mover {
         taken = taken.filter(({ outcome }) => outcome === "removed");
       const refused = await to.write(taken.filter(({ outcome }) => outcome !== "unchanged"));
       await notes.set(taken.filter(({ key }) => !refused.has(key)));
+      if (this.#route.target.isSidecar) await notes.markSessions(database, taken);
       return refused;
     });
     for (const { message } of [...notMoved, ...refused.values()]) this.#countNotMoved(message);

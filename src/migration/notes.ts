@@ -1,4 +1,5 @@
-import { createHash } from "node:crypto";
+import { createHash, randomUUID } from "node:crypto";
+import { importMarkOf, importMarksDatabase, parseSession } from "../base/import-marks.ts";
 import { importNotePrefix } from "../local/redis/sessions/key-patterns.ts";
 import { limits as protocolLimits } from "../protocol/limits.ts";
 import type { Endpoint } from "./endpoint.ts";
@@ -7,7 +8,7 @@ import { KeyCost } from "./key-cost.ts";
 import { limits } from "./limits.ts";
 import type { Version } from "./three-way.ts";
 
-export const notesDatabase = 15;
+export const notesDatabase = importMarksDatabase;
 /** A note holds a digest, a space and a time in milliseconds. */
 const noteValueBytes = 22 + 1 + 13;
 
@@ -57,6 +58,23 @@ export class Notes {
       return ["SET", name, `${after.digest} ${after.endMs}`, "PX", `${limits.migrationNoteMs}`];
     });
     await this.#access.ask(commands);
+  }
+
+  /** Renews the marks for the sessions among these keys, so that they outlast them. */
+  async markSessions(database: number, changes: readonly Change[]): Promise<void> {
+    const ends = new Map<string, number>();
+    for (const { key, after } of changes) {
+      if (after?.type !== "string" || !parseSession(after.items.get(""))) continue;
+      const mark = importMarkOf(database, key.toString());
+      ends.set(mark, Math.max(ends.get(mark) ?? 0, after.endMs));
+    }
+    for (const [mark, endMs] of ends) {
+      const [leftMs] = await this.#access.ask([["PTTL", mark]]);
+      const ttlMs = Math.max(Number(leftMs), endMs - Date.now() + limits.migrationNoteMs);
+      const expiry =
+        leftMs === -1 || ttlMs > protocolLimits.durationMsMax ? [] : ["PX", `${ttlMs}`];
+      await this.#access.ask([["SET", mark, randomUUID(), ...expiry]]);
+    }
   }
 
   #nameOf(key: Buffer): Buffer {

@@ -6,6 +6,7 @@ import { endName, endOf, isOver } from "../engine/fixed-end.ts";
 import { markName } from "../engine/namespace.ts";
 import { touchWindowMs } from "../engine/recent-touches.ts";
 import type { SessionEngine } from "../engine/session-engine.ts";
+import { ignoreOutage } from "../login/rotations.ts";
 import {
   attributeWithCookie,
   cookieEndOf,
@@ -71,7 +72,10 @@ export class CookieSessions {
     if (baseline.standing === "lost") attributes.delete("cookie");
     const idleMs = this.#idleMsOf(baseline, session);
     const owner = this.#engine.ownerToSave(baseline, session);
+    // An object that no framework has made replaces any session with its id, also an imported one.
+    const replaces = baseline.standing === "absent" && !("regenerate" in session);
     await this.#engine.save(baseline, { attributes, idleMs, owner, isWhole });
+    if (replaces) await this.#engine.imported?.close(baseline.id).catch(ignoreOutage);
   }
 
   /** Whether a save would do more than renew the session or create an empty one. */

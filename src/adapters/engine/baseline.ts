@@ -54,6 +54,10 @@ export class Baseline {
   regenerated: Regeneration | undefined;
   /** Whether this request has created the session. */
   isNew = false;
+  /** Whether the session is still the string of connect-redis; see `ImportedSessions`. */
+  isImported = false;
+  /** Whether the session has expired during this request, which may still save it; see `keepAlive`. */
+  isSuspended = false;
   /** Whether this request has asked for a save. */
   wasSaved = false;
   /** The expiry of the cookie that the request was given, if it has one. */
@@ -134,6 +138,12 @@ export class Baseline {
   /** Call this for an attribute that the app does not get, so that saves do not remove it. */
   forget(name: string): void {
     this.#attributes.delete(name);
+  }
+
+  /** Makes the next save remove the attribute that has suspended the session. */
+  resume(name: string): void {
+    this.isSuspended = false;
+    this.#attributes.set(name, 0);
   }
 
   /** Whether the owner is unchanged. Undefined means that the app does not name owners. */

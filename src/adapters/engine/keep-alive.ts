@@ -1,30 +1,61 @@
 import { limits } from "../limits.ts";
 import type { Baseline } from "./baseline.ts";
+import { endName, endOf } from "./fixed-end.ts";
 import { type OpenResponse, whileOpen } from "./open-response.ts";
 import type { SessionEngine } from "./session-engine.ts";
 
 /**
- * Renews a session while its request is unanswered, such as an upload, since no save brings an expired
- * session back. `willRenew` says whether the answer would renew it anyway. A renewal at the load
- * would come before the app has said so, and let polls and event streams prolong the session.
+ * Lets an unanswered request save its session after the idle timeout, although no save brings an
+ * expired record back. `willRenew` says whether the answer would renew the session, as of now.
+ *
+ * An upload renews the session while its body arrives. Any other request may be a slow page, or a
+ * poll or silent stream that will renew nothing. So its session is suspended: it ends on time for
+ * all readers, but its record stays, and this request's save resumes it, as a save to Redis would.
  */
 export function keepAlive(
   { client, sessions }: SessionEngine,
-  { id, expiresAt, idleMs }: Baseline,
+  baseline: Baseline,
   response: OpenResponse | undefined,
   willRenew: () => boolean = () => true,
 ): void {
+  const { id, expiresAt, idleMs } = baseline;
   if (expiresAt === undefined || idleMs === undefined) return;
   whileOpen(response, (open) => {
-    const schedule = (leftMs: number) =>
-      setTimeout(renew, Math.min(Math.max(0, leftMs) / 2, limits.keepAliveMsMax)).unref();
-    const renew = () => {
-      if (open.headersSent || !willRenew()) return;
-      // The request's own save reports an outage.
-      client.touch(sessions.idOf(id)).catch(() => {});
-      timer = schedule(idleMs);
+    const storedId = sessions.idOf(id);
+    let isOpen = true;
+    const isWanted = () => isOpen && !open.headersSent && willRenew();
+    const schedule = (ms: number) =>
+      setTimeout(renew, Math.min(Math.max(0, ms), limits.keepAliveMsMax)).unref();
+    /** Returns the time until the next look. */
+    const look = async (): Promise<number | undefined> => {
+      if (!isUploading(open)) {
+        const stored = await client.get(storedId);
+        if (stored?.expiresAt === undefined || !isWanted()) return undefined;
+        // A sidecar keeps a record a little beyond its idle timeout, but not beyond a key's TTL.
+        const earlyMs = baseline.isImported ? limits.importedSuspendMs : 0;
+        const endMs = endOf(stored) ?? stored.expiresAt;
+        if (endMs - earlyMs > Date.now()) return endMs - earlyMs - Date.now();
+        baseline.isSuspended = true;
+        await client.patch(storedId, { set: { [endName]: endMs }, ifStamp: stored.stamp });
+      }
+      await client.touch(storedId, baseline.isImported ? { idleMs } : {});
+      return idleMs / 2;
     };
-    let timer = schedule(expiresAt - Date.now());
-    return () => clearTimeout(timer);
+    const renew = async () => {
+      if (!isWanted()) return;
+      // The request's own save reports an outage.
+      const nextMs = await look().catch(() => idleMs / 2);
+      if (isOpen && nextMs !== undefined) timer = schedule(nextMs);
+    };
+    let timer = schedule((expiresAt - Date.now()) / 2);
+    return () => {
+      isOpen = false;
+      clearTimeout(timer);
+    };
   });
+}
+
+/** With HTTP/2, `complete` stays false until the app has read the body. */
+function isUploading({ req, stream }: OpenResponse): boolean {
+  return req?.complete === false && req.method !== "GET" && !stream?.state?.remoteClose;
 }

@@ -1,3 +1,4 @@
+import { codeOf } from "../../base/error-code.ts";
 import {
   type AckOptions,
   type Client,
@@ -5,6 +6,7 @@ import {
   SessioncastError,
 } from "../../client/connect.ts";
 import { warnOnce } from "../../client/option-values.ts";
+import { withKinds } from "../../client/store-switches.ts";
 import { limits } from "../limits.ts";
 
 /**
@@ -16,10 +18,19 @@ export const markName = "sessioncast.prefix";
 /** The id prefix of the notes that `Rotations` stores. The sidecar recognizes them by it too. */
 export const notePrefix = "sessioncast.replaced:";
 
+/** The attribute in which a key of Redis has its string; see local/redis/LAYOUT.md. */
+export const stringName = "sessioncast.string";
+
 /** Asks the client for a mutable copy, since apps modify the session that they get. */
 export const ownCopy = { mutable: true } as const;
 /** How many sessions are read at once. Each may be large. */
 const pageMax = 100;
+
+/** The ids of one page of a list. `keys` belong to clients of Redis, and `natives` do not. */
+interface Page {
+  readonly natives: readonly string[];
+  readonly keys: readonly string[];
+}
 
 /** Whether an app has passed nothing in place of an id. Zero is an id. */
 export function isMissing(id: unknown): boolean {
@@ -67,41 +78,62 @@ export class Namespace {
   }
 
   async count(): Promise<number> {
-    if (this.prefix === "") return this.#client.count();
     let count = 0;
-    for await (const ids of this.#pages()) count += (await this.#own(ids)).length;
+    for await (const ids of this.#ownIds()) count += ids.length;
     return count;
   }
 
   /** Yields all sessions, or those of one user, with the prefix removed from their ids. */
   async *each(owner?: string): AsyncGenerator<Session> {
-    for await (const ids of this.#pages(owner && this.ownerOf(owner))) {
-      for (const session of await this.#own(ids)) {
+    for await (const { natives } of this.pages(this.prefix, owner && this.ownerOf(owner))) {
+      for (const session of await this.#own(natives)) {
         yield { ...session, id: session.id.slice(this.prefix.length) };
       }
     }
   }
 
   async clear(options: AckOptions): Promise<void> {
-    for await (const ids of this.#pages()) {
-      const own = this.prefix === "" ? ids : (await this.#own(ids)).map(({ id }) => id);
-      await Promise.all(own.map((id) => this.#client.destroy(id, options)));
+    for await (const ids of this.#ownIds()) {
+      await Promise.all(ids.map((id) => this.#client.destroy(id, options)));
+    }
+  }
+
+  async *#ownIds(): AsyncGenerator<readonly string[]> {
+    for await (const { natives } of this.pages(this.prefix)) {
+      yield this.prefix === "" ? natives : (await this.#own(natives)).map(({ id }) => id);
     }
   }
 
   /** Lists ids one page at a time, since a node may hold a million. */
-  async *#pages(owner?: string): AsyncGenerator<string[]> {
+  async *pages(prefix: string, owner?: string): AsyncGenerator<Page> {
     let cursor: string | undefined;
+    // No key of Redis has an owner.
+    let asksKinds = owner === undefined;
+    const list = () => {
+      const options = { prefix, owner, cursor, limit: pageMax, [withKinds]: asksKinds };
+      return this.#client.list(options);
+    };
+    const isKey = async (listed: { readonly id: string; readonly isKey?: boolean }) =>
+      owner === undefined && (listed.isKey ?? mayBeKey(await this.read(listed.id)));
     do {
-      const page = await this.#client.list({ prefix: this.prefix, owner, cursor, limit: pageMax });
-      yield page.sessions.map(({ id }) => id);
+      const page = await list().catch((error) => {
+        if (codeOf(error) !== "SESSIONCAST_PROTOCOL") throw error;
+        asksKinds = false;
+        return list();
+      });
+      const areKeys = await Promise.all(page.sessions.map(isKey));
+      const ids = page.sessions.map(({ id }) => id);
+      yield {
+        natives: ids.filter((_, at) => !areKeys[at]),
+        keys: ids.filter((_, at) => areKeys[at]),
+      };
       cursor = page.cursor;
     } while (cursor !== undefined);
   }
 
   /** Reads this store's sessions, and unmarked ones from other programs or older stores. */
   async #own(ids: readonly string[]): Promise<Session[]> {
-    const sessions = await Promise.all(ids.map((id) => this.#read(id)));
+    const sessions = await Promise.all(ids.map((id) => this.read(id)));
     return sessions.flatMap((session) => {
       const mark = session?.attributes[markName];
       const isOwn = mark === undefined || this.prefix === "" || mark === this.prefix;
@@ -110,7 +142,7 @@ export class Namespace {
   }
 
   /** Returns an unreadable session of another program as empty, so that it still counts. */
-  async #read(id: string): Promise<Session | undefined> {
+  async read(id: string): Promise<Session | undefined> {
     try {
       return await this.#client.get(id, ownCopy);
     } catch (error) {
@@ -118,4 +150,12 @@ export class Namespace {
       return { id, attributes: {}, stamp: "", expiresAt: undefined, owner: undefined };
     }
   }
+}
+
+/** An older sidecar does not say what is a key, so all that has only the types of Redis is spared. */
+function mayBeKey(session: Session | undefined): boolean {
+  const { attributes = {}, owner } = session ?? {};
+  if (markName in attributes) return false;
+  const isText = (value: unknown) => typeof value === "string" || ArrayBuffer.isView(value);
+  return stringName in attributes || (!owner && Object.values(attributes).every(isText));
 }

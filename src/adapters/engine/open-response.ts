@@ -1,11 +1,18 @@
 /** The parts of a response that are used. Apps and adapters make up responses that lack some. */
 export interface OpenResponse {
   readonly headersSent: boolean;
-  readonly req?: { readonly upgrade?: boolean };
+  readonly req?: {
+    readonly upgrade?: boolean;
+    readonly complete?: boolean;
+    readonly method?: string | undefined;
+  };
   readonly socket?: object | null;
   readonly destroyed?: boolean;
   /** Only HTTP/2 has these two. Its stream may stand in for the response. */
-  readonly stream?: { readonly aborted?: boolean };
+  readonly stream?: {
+    readonly aborted?: boolean;
+    readonly state?: { readonly remoteClose?: number };
+  };
   readonly aborted?: boolean;
   once?(event: "finish" | "close", listener: () => void): unknown;
 }

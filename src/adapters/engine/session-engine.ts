@@ -16,8 +16,9 @@ import { ignoreOutage, type ReplacedId, Rotations } from "../login/rotations.ts"
 import { type Attribute, type Attributes, valuesOf } from "./attributes.ts";
 import { Baseline, type Changes, type Owner } from "./baseline.ts";
 import { type CompanionCookie, Consistency, type Visit } from "./consistency.ts";
-import { isOver } from "./fixed-end.ts";
-import { isMissing, markName, Namespace, notePrefix, ownCopy } from "./namespace.ts";
+import { endName, isOver } from "./fixed-end.ts";
+import { ImportedSessions, ignoreConflict, isImported } from "./imported-sessions.ts";
+import { isMissing, markName, Namespace, notePrefix, ownCopy, stringName } from "./namespace.ts";
 import { isOwnerId, type OwnerId, ownerIn, ownerTexts } from "./owner-id.ts";
 import { isMixed, ownerMarkOf, ownerMarksIn, readRepaired } from "./owner-marks.ts";
 import { RecentOutages } from "./recent-outages.ts";
@@ -58,6 +59,8 @@ export class SessionEngine {
   readonly rotations: Rotations;
   readonly logins = new OpenLogins();
   readonly touches = new RecentTouches();
+  /** Only the stores that replace connect-redis have this. */
+  imported: ImportedSessions | undefined;
   outages = new RecentOutages();
   readonly #ackAll: SessionEngine["ack"];
   readonly #settings: StoreSettings;
@@ -65,6 +68,8 @@ export class SessionEngine {
   readonly #turns = new Turns();
   /** The saves and logouts that wait for other nodes, by session. */
   readonly #unconfirmed = new Map<string, Promise<unknown>>();
+  /** The destroys under way, and whether the app has created a session with that id since. */
+  readonly #endings = new Set<{ readonly id: string; isReused: boolean }>();
   readonly #onConnect: () => void;
   readonly #onDisconnect: () => void;
 
@@ -98,6 +103,22 @@ export class SessionEngine {
     this.client.on("disconnect", this.#onDisconnect);
   }
 
+  /** Lets this engine find what `import` has copied from a connect-redis with these options. */
+  readImports(options: StoreOptions): void {
+    const ownerOf = ({ attributes }: Session) => {
+      // The option may call Fastify's `session.get`.
+      const values = { ...attributes, get: (name: string) => attributes[name] };
+      return (this.namesUser(values) && this.ownerOf(values)) || undefined;
+    };
+    this.imported = new ImportedSessions(
+      this.client,
+      this.sessions,
+      this.#ackAll,
+      options,
+      ownerOf,
+    );
+  }
+
   /** No error handler can take what a listener throws here, and a sidecar's restart must not end the app. */
   #emitOutsideRequest(event: "connect" | "disconnect"): void {
     try {
@@ -120,12 +141,12 @@ export class SessionEngine {
   copyOf(id: string): Session | undefined {
     if (!this.sessions.canHold(id)) return undefined;
     const copy = this.client.peek(this.sessions.idOf(id), ownCopy);
-    return copy && isMixed(copy) ? undefined : copy;
+    return copy && (isMixed(copy) || stringName in copy.attributes) ? undefined : copy;
   }
 
   async load(id: string, visit: Visit | undefined): Promise<Loaded> {
-    const read = () => this.#read(this.sessions.idOf(id), visit);
-    const loaded = await this.#load(id, () => readRepaired(read));
+    const read = () => readRepaired(() => this.#read(this.sessions.idOf(id), visit));
+    const loaded = await this.#load(id, () => this.imported?.load(id, read) ?? read());
     return typeof loaded === "object" && isOver(loaded) ? "none" : loaded;
   }
 
@@ -174,6 +195,7 @@ export class SessionEngine {
     const baseline = new Baseline(id, "stored", { attributes, idleMs, owner });
     baseline.ownerMarks = ownerMarksIn(loaded);
     baseline.expiresAt = loaded.expiresAt;
+    baseline.isImported = isImported(loaded);
     return baseline;
   }
 
@@ -233,15 +255,16 @@ export class SessionEngine {
     const write = (): Promise<unknown> => {
       if (idleMs <= 0) return this.#destroy(id);
       if (baseline.standing !== "stored") return this.#saveNew(baseline, wanted);
+      if (baseline.isSuspended) baseline.resume(endName);
       const changes = baseline.changesTo(attributes, owner);
       const isNewOwner = wanted.isWhole || this.#isNewOwner(baseline, owner);
-      return isNewOwner || (!this.merges && hasValues(changes))
+      return isNewOwner || ((!this.merges || baseline.isImported) && hasValues(changes))
         ? this.#overwrite(baseline, wanted, changes, isNewOwner)
         : this.#saveChanges(baseline, wanted, changes);
     };
     const saved = this.#write(
       id,
-      () => this.#turns.take(id, standing === "absent", write),
+      () => this.#turns.take(id, standing === "absent" || baseline.isImported, write),
       "dropped",
     );
     // An earlier save of this request may have sent the changes, and still wait for other nodes.
@@ -373,8 +396,10 @@ export class SessionEngine {
   async destroyAll(owner: OwnerId, except: string | undefined): Promise<DestroyAllResult> {
     if (this.#settings.owner === undefined) warnOnce(ownerMissingWarning);
     const kept = this.sessions.canHold(except) ? this.sessions.idOf(except) : undefined;
+    const texts = ownerTexts(owner);
+    const knowsOwners = await this.#assignImportedOwners(except);
     const results = await Promise.all(
-      ownerTexts(owner).map((text) =>
+      texts.map((text) =>
         this.client.destroyAll({ except: kept, owner: this.sessions.ownerOf(text), ...this.ack }),
       ),
     );
@@ -382,13 +407,41 @@ export class SessionEngine {
     const isUser = count > 0 || isOwnerId(owner);
     if (!isUser) warnOnce("destroyAll() was given no id of a user: pass what owner() returns");
     const { stamp } = results.findLast((each) => each.stamp) ?? {};
-    return { count, stamp, complete: isUser && results.every((each) => each.complete) };
+    return {
+      count,
+      stamp,
+      complete: isUser && knowsOwners && results.every((each) => each.complete),
+    };
+  }
+
+  /** Returns false after an outage, which must not keep `destroyAll` from ending the other sessions. */
+  async #assignImportedOwners(except: string | undefined): Promise<boolean> {
+    if (this.imported === undefined || this.#settings.owner === undefined) return true;
+    try {
+      await this.imported.assignOwners(this.sessions.canHold(except) ? except : undefined);
+      return true;
+    } catch (error) {
+      return ignoreOutage(error) ?? false;
+    }
   }
 
   async #destroy(id: string): Promise<boolean> {
     if (!this.sessions.canHold(id)) return false;
     this.touches.forget(id);
-    return this.#noteWrite(id, await this.client.destroy(this.sessions.idOf(id), this.ack));
+    const destroy = async () =>
+      this.#noteWrite(id, await this.client.destroy(this.sessions.idOf(id), this.ack));
+    const ending = { id, isReused: false };
+    this.#endings.add(ending);
+    try {
+      const wasLive = await destroy();
+      const closing = this.imported?.close(id);
+      const wasImported = await (wasLive ? closing?.catch(ignoreOutage) : closing);
+      // Another request may have renamed the imported key after the first destroy.
+      if (wasImported !== undefined && !ending.isReused) await destroy();
+      return wasLive || wasImported === true;
+    } finally {
+      this.#endings.delete(ending);
+    }
   }
 
   /** Returns the companion cookie that the response must set, if any. */
@@ -425,6 +478,7 @@ export class SessionEngine {
     const { attributes, idleMs, owner } = wanted;
     baseline.standing = "stored";
     baseline.isNew = true;
+    for (const ending of this.#endings) ending.isReused ||= ending.id === id;
     const changes = { set: attributes, unset: [], owner };
     await this.#send(baseline, wanted, changes, () => this.#create(id, wanted)).catch((error) => {
       baseline.standing = "absent";
@@ -456,10 +510,13 @@ export class SessionEngine {
   ): Promise<void> {
     const [{ id }, storedId] = [baseline, this.sessions.idOf(baseline.id)];
     return this.#send(baseline, wanted, changes, async () => {
+      // Another node's rename of the same key would undo this save.
+      if (baseline.isImported) await this.imported?.close(id);
       const [{ applied: wasLive }, isLive] = await Promise.all([
         this.client.touch(storedId),
         this.#replace(id, wanted, isNewOwner ? this.#ackAll : this.ack),
       ]);
+      baseline.isImported = false;
       // Unlike a patch, a whole save would start an expired session again.
       if (isLive && !wasLive) await this.#destroy(id);
       if (!isLive || !wasLive) return false;
@@ -488,7 +545,8 @@ export class SessionEngine {
       ...changes.unset,
       ...ownerMarks.filter((name) => owner !== undefined && !(name in set)),
     ];
-    const isAsLong = idleMs === baseline.idleMs;
+    // An imported session has a deadline, and no idle timeout yet.
+    const isAsLong = idleMs === baseline.idleMs && !baseline.isImported;
     await this.#send(baseline, wanted, changes, async () => {
       const patch = this.client.patch(storedId, { ...changes, set, unset, ...this.ack });
       // A patch renews the idle timeout, but only a touch can change its length.
@@ -621,8 +679,4 @@ export class SessionEngine {
 /** Whether the app has changed a value. A request that only renews a session must not overwrite it. */
 function hasValues({ set, unset }: Changes): boolean {
   return [...set.keys(), ...unset].some((name) => !/^(?:cookie$|sessioncast\.)/.test(name));
-}
-
-function ignoreConflict(error: unknown): undefined {
-  if (codeOf(error) !== "SESSIONCAST_CONFLICT") throw error;
 }

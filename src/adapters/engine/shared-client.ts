@@ -1,4 +1,5 @@
 import { Client, type ClientOptions } from "../../client/connect.ts";
+import { failFast } from "../../client/store-switches.ts";
 
 /**
  * Development servers reload an app's modules after each edit, and bundlers put a copy of this
@@ -12,7 +13,7 @@ export function sharedClient(options: ClientOptions): Client {
   const global = globalThis as { [registryKey]?: Map<string, Client> };
   global[registryKey] ??= new Map();
   const clients = global[registryKey];
-  const key = JSON.stringify(Object.entries(options).sort());
+  const key = JSON.stringify(Object.entries(options).sort()) + (failFast in options ? "!" : "");
   const client = clients.get(key) ?? new SharedClient(options, () => clients.delete(key));
   clients.set(key, client);
   return client;

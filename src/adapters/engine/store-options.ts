@@ -8,6 +8,7 @@ import {
   warnOnce,
   wrongOption,
 } from "../../client/option-values.ts";
+import { failFast } from "../../client/store-switches.ts";
 import { durationMsMax } from "../cookies/cookie-session.ts";
 import { limits } from "../limits.ts";
 import type { ConsistencyOptions } from "./consistency.ts";
@@ -43,6 +44,8 @@ export interface StoreOptions extends ClientOptions, ConsistencyOptions {
    * not replace the login's. Defaults to 4 seconds, and may be up to 30. 0 turns it off.
    */
   readonly loginGraceMs?: Duration | undefined;
+  /** In Express and Fastify: the Redis database from which sessions were imported. Defaults to 0. */
+  readonly importedDatabase?: number | undefined;
 }
 
 /** The validated options of a store, with defaults applied. */
@@ -70,6 +73,7 @@ const ofStore: Readonly<Record<Exclude<keyof StoreOptions, keyof ClientOptions>,
   owner: true,
   merge: true,
   loginGraceMs: true,
+  importedDatabase: true,
   consistency: true,
   consistencySecret: true,
   consistencyCookie: true,
@@ -98,7 +102,7 @@ export function readStoreOptions(options: StoreOptions): StoreSettings {
   }
   return {
     client,
-    clientOptions: Object.fromEntries(clientOptions),
+    clientOptions: withPatience(Object.fromEntries(clientOptions)),
     prefix: String(prefix ?? ""),
     // 0 means no limit, which is sent as the longest duration that the sidecar accepts.
     idleMs: durationOption("idleMs", idleMs ?? idleMsDefault) || durationMsMax,
@@ -109,4 +113,10 @@ export function readStoreOptions(options: StoreOptions): StoreSettings {
     merge,
     loginGraceMs: durationOption("loginGraceMs", graceMs, { min: 0, max: limits.replacedIdMs }),
   };
+}
+
+/** By default a page outwaits a stall. Only the first ones wait for a frozen sidecar. */
+function withPatience(options: ClientOptions): ClientOptions {
+  const patience = { timeoutMs: limits.storeTimeoutMsDefault, [failFast]: true };
+  return (options.timeoutMs ?? undefined) === undefined ? { ...options, ...patience } : options;
 }

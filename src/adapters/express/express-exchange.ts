@@ -85,7 +85,7 @@ export class ExpressExchange {
     // express-session destroys a session that the app has unset, and saves one that it has made.
     if (!session || baseline === undefined) return moment !== "write";
     // A whole save from an open stream would undo all that has happened since, even a logout.
-    const isWhole = !this.merges && baseline.standing === "stored";
+    const isWhole = (!this.merges || baseline.isImported) && baseline.standing === "stored";
     if (moment === "write" && isWhole && this.response.headersSent) return false;
     this.#isChanged = this.#parts.sessions.isChanged(baseline, session);
     // Even a renewal may write, and so change the companion cookie.

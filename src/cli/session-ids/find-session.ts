@@ -113,7 +113,13 @@ export async function findStory(
 
 /** A session that has ended is a rival too, or its cookie would lead to whatever else has its id. */
 function meantOf(matches: readonly Match[]): Match | undefined {
-  const known = matches.filter(isKnown);
+  // A store for Node renames an imported key, which so ends just when the same session begins.
+  const starts: unknown[] = matches
+    .filter(isLive)
+    .flatMap(({ story }) => recordOf(story.created).atMs ?? []);
+  const known = matches.filter(
+    (match) => isKnown(match) && !starts.includes(recordOf(match.story.ended).atMs),
+  );
   const certain = known.filter(({ isCertain }) => isCertain);
   const [meant, rival] = certain.length > 0 ? certain : known.filter(({ isLikely }) => isLikely);
   return rival === undefined ? meant : undefined;

@@ -83,12 +83,15 @@ export interface ListQuery {
   /** The cursor of the page before; empty: from the start. */
   readonly cursor: string;
   readonly withOwners?: boolean;
+  readonly withKinds?: boolean;
 }
 
 export interface ListedSession {
   readonly id: string;
   readonly expiresAtMs: number;
   readonly owner?: Value | undefined;
+  /** Whether the record belongs to a client of Redis. */
+  readonly isKey?: boolean;
 }
 
 export interface ListPage {

@@ -1,6 +1,6 @@
 import { unreachable } from "../../base/assert.ts";
 import { limits as backingLimits } from "../../core/backing/limits.ts";
-import type { Ack, ListPage, WriteOutcome } from "../../core/commands/commands.ts";
+import type { Ack, ListPage, ListQuery, WriteOutcome } from "../../core/commands/commands.ts";
 import { type Doubt, doubts, type Need } from "../../core/reads/doubts.ts";
 import { consistencyFeature, type RefusalReason, Verb } from "../protocol/messages.ts";
 import type { MsgpackWriter } from "../protocol/msgpack-writer.ts";
@@ -31,6 +31,7 @@ import type {
   ServiceRequest,
   WriteRequest,
 } from "../protocol/requests.ts";
+import { isOfRedisClient } from "../redis-records.ts";
 import { refusalOf, resolveThenRun } from "../resolve-then-run.ts";
 import { runAtomically } from "../run-atomically.ts";
 import type { BackingService, Lease, ScanFailure, SessionService } from "../service.ts";
@@ -365,10 +366,19 @@ export class RequestHandler {
 
   #list({ requestId, query }: ListRequest, caller: Caller): void {
     const { backing } = this.#service;
-    const write = (page: ListPage) =>
-      encodeListReply(this.#writer, requestId, page, query.withOwners);
-    if (backing === undefined) write(this.#service.list(query));
+    const write = (page: ListPage) => encodeListReply(this.#writer, requestId, page, query);
+    if (backing === undefined) write(this.#listMemory(query));
     else this.#storedLists.list(backing, query, this.#afterScan(requestId, caller, write));
+  }
+
+  #listMemory(query: ListQuery): ListPage {
+    const page = this.#service.list(query);
+    if (!query.withKinds) return page;
+    const sessions = page.sessions.map((listed) => {
+      const held = this.#service.keys.lookUp(listed.id, false);
+      return { ...listed, isKey: held !== undefined && isOfRedisClient(held.record) };
+    });
+    return { ...page, sessions };
   }
 
   #count(requestId: number, caller: Caller): void {

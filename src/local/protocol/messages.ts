@@ -38,6 +38,7 @@ export const Verb = {
   listWithOwners: 27,
   peerWarnings: 28,
   survey: 29,
+  listWithKinds: 30,
 } as const;
 
 export type Verb = (typeof Verb)[keyof typeof Verb];

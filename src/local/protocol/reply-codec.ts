@@ -3,6 +3,7 @@ import type {
   DestroyedAll,
   ListedSession,
   ListPage,
+  ListQuery,
   PackedView,
   WriteOutcome,
 } from "../../core/commands/commands.ts";
@@ -139,16 +140,17 @@ export function encodeListReply(
   writer: MsgpackWriter,
   requestId: number,
   page: ListPage,
-  withOwners = false,
+  { withOwners, withKinds }: Partial<ListQuery> = {},
 ): void {
   const body = begin(writer, requestId);
   writer.arrayHeader(2);
   writer.arrayHeader(page.sessions.length);
   for (const session of page.sessions) {
-    writer.arrayHeader(withOwners ? 3 : 2);
+    writer.arrayHeader(withOwners || withKinds ? 3 : 2);
     writer.text(session.id);
     writer.number(session.expiresAtMs);
     if (withOwners) writeOwner(writer, session.owner);
+    if (withKinds) writer.boolean(session.isKey === true);
   }
   writer.text(page.cursor);
   writer.endFrame(body);
@@ -276,14 +278,18 @@ export function decodeDestroyAllReply(reader: MsgpackReader): AllDestroyed {
 }
 
 /** Here an owner is text, and not the bytes of it. */
-export function decodeListReply(reader: MsgpackReader, withOwners = false): ListPage {
+export function decodeListReply(
+  reader: MsgpackReader,
+  { withOwners, withKinds }: Partial<ListQuery> = {},
+): ListPage {
   if (reader.arrayHeader() !== 2) malformed(reader);
   const sessions: ListedSession[] = [];
   const count = reader.arrayHeader();
   for (let index = 0; index < count && !reader.failed; index++) {
-    if (reader.arrayHeader() !== (withOwners ? 3 : 2)) malformed(reader);
+    if (reader.arrayHeader() !== (withOwners || withKinds ? 3 : 2)) malformed(reader);
     const listed = { id: reader.text(), expiresAtMs: reader.number() };
-    sessions.push(withOwners && !reader.nil() ? { ...listed, owner: reader.text() } : listed);
+    if (withKinds) sessions.push({ ...listed, isKey: reader.boolean() });
+    else sessions.push(withOwners && !reader.nil() ? { ...listed, owner: reader.text() } : listed);
   }
   return { sessions, cursor: reader.text() };
 }

@@ -62,8 +62,9 @@ function decodeArguments(
       return withOptions(reader, count > 2, decodeRotate(reader, requestId));
     case Verb.list:
     case Verb.listWithOwners:
+    case Verb.listWithKinds:
       if (count !== 3 && count !== 4) break;
-      return decodeList(reader, requestId, count === 4, verb === Verb.listWithOwners);
+      return decodeList(reader, requestId, count === 4, verb);
     case Verb.destroyAll:
       if (!isWrite(count, 2)) break;
       return decodeDestroyAll(reader, requestId, count > 2);
@@ -253,7 +254,7 @@ function decodeList(
   reader: MsgpackReader,
   requestId: number,
   hasOwner: boolean,
-  withOwners: boolean,
+  verb: Verb,
 ): Request | BadRequest {
   const prefix = reader.text();
   const prefixFits = reader.textBytes <= protocolLimits.sessionIdBytesMax;
@@ -264,7 +265,14 @@ function decodeList(
   if (!prefixFits || !limitFits || !cursorFits) return bad(requestId, "listInvalid", reader);
   const owner = hasOwner ? reader.textValue() : undefined;
   if (hasOwner && !isOwner(reader)) return bad(requestId, "ownerInvalid", reader);
-  const query = { prefix, owner, limit, cursor, ...(withOwners && { withOwners }) };
+  const query = {
+    prefix,
+    owner,
+    limit,
+    cursor,
+    ...(verb === Verb.listWithOwners && { withOwners: true }),
+    ...(verb === Verb.listWithKinds && { withKinds: true }),
+  };
   return { requestId, verb: Verb.list, query };
 }
 

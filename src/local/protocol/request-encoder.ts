@@ -125,7 +125,11 @@ export function encodeList(
   query: Omit<ListQuery, "owner"> & { readonly owner: string | undefined },
 ): void {
   const { prefix, limit, cursor, owner } = query;
-  const verb = query.withOwners ? Verb.listWithOwners : Verb.list;
+  const verb = query.withOwners
+    ? Verb.listWithOwners
+    : query.withKinds
+      ? Verb.listWithKinds
+      : Verb.list;
   const body = begin(writer, requestId, verb, owner === undefined ? 3 : 4);
   writer.text(prefix);
   writer.number(limit);

@@ -1,5 +1,8 @@
 /** What apps do with a plain store, beyond what their framework asks of it. */
 import assert from "node:assert/strict";
+import { once } from "node:events";
+import { request as httpRequest } from "node:http";
+import { text } from "node:stream/consumers";
 import { type TestContext, test } from "node:test";
 import { promisify } from "node:util";
 import express, { type Request, type Response } from "express";
@@ -15,6 +18,7 @@ import {
   act,
   type Framework,
   frameworks,
+  Gate,
   listen,
   onExpress,
   onKoa,
@@ -48,34 +52,82 @@ for (const framework of [...frameworks, ...unwrappedFastifies]) {
   });
 }
 
+/** Returns a function that lets virtual time pass, and runs the timers of an open request in it. */
+function timeWithRenewals(t: TestContext, pass: (ms: number) => void) {
+  const timers = t.mock.method(globalThis, "setTimeout");
+  return async (ms: number) => {
+    for (const endMs = Date.now() + ms; Date.now() < endMs; ) {
+      const timer = timers.mock.calls.findLast((call) => call.arguments[0]?.name === "renew");
+      const [renew, afterMs = ms] = timer?.arguments ?? [];
+      clearTimeout(timer?.result);
+      timers.mock.resetCalls();
+      pass(Math.min(Math.ceil(afterMs), endMs - Date.now()));
+      await renew?.();
+    }
+  };
+}
+
 for (const framework of frameworks) {
   for (const rolling of [true, false]) {
     const isRenewed = rolling || framework === onExpress;
-    test(`${framework.name}: an upload ${isRenewed ? "renews" : "does not renew"} its session, with rolling: ${rolling}`, async (t) => {
+    test(`${framework.name}: a slow save ${isRenewed ? "renews" : "does not renew"} its session, with rolling: ${rolling}`, async (t) => {
       const { store, jar, pass } = await open(t, framework);
       const { origin, gate } = await framework.serve(t, store, { maxAge: 40_000, rolling });
       await jar.visit(`${origin}/put/user/ada`);
       pass(30_000);
-      const timers = t.mock.method(globalThis, "setTimeout");
-      const [arrival, upload] = [gate.arrival(), jar.visit(`${origin}/hold/file/one`)];
+      const wait = timeWithRenewals(t, pass);
+      const [arrival, slow] = [gate.arrival(), jar.visit(`${origin}/hold/file/one`)];
       await arrival;
       // With any store, Fastify counts the new cookie from the start of the request.
-      const rounds = framework.name.includes("fastify") ? 2 : 4;
-      for (let round = 0; round < rounds; round++) {
-        const timer = timers.mock.calls.findLast((call) => call.arguments[0]?.name === "renew");
-        const [renew, afterMs = 20_000] = timer?.arguments ?? [];
-        clearTimeout(timer?.result);
-        timers.mock.resetCalls();
-        pass(Math.ceil(afterMs));
-        renew?.();
-        await store.client.ping();
-      }
+      await wait(framework.name.includes("fastify") ? 25_000 : 65_000);
+      assert.deepEqual(
+        (await jar.copy().visit(`${origin}/show`)).body,
+        {},
+        "it has ended meanwhile",
+      );
       gate.release();
-      await upload;
+      await slow;
       const { body } = await jar.visit(`${origin}/show`);
       assert.deepEqual(body, isRenewed ? { user: "ada", file: "one" } : {});
     });
   }
+}
+
+for (const kind of [
+  "silent stream",
+  "poll",
+  "upload",
+  "upload without a session",
+  "save after a logout",
+]) {
+  test(`past the idle timeout, only an upload keeps its user: ${kind}`, async (t) => {
+    const { store, jar, pass } = await open(t, onExpress, {
+      owner: (data: { user?: string }) => data.user,
+    });
+    const options = { secret: "s", resave: false, saveUninitialized: false, rolling: true };
+    const sessions = expressSession({ ...options, store, cookie: { maxAge: 40_000 } });
+    const gate = new Gate();
+    const app = express().use(store.consistent(sessions), async (request, response) => {
+      if (request.path === "/open") {
+        if (/poll|without/.test(kind)) Object.assign(request, { session: null });
+        await gate.pass();
+      }
+      response.json(Object.assign(request.session ?? {}, request.query).user ?? "nobody");
+    });
+    const origin = await listen(t, app);
+    await jar.visit(`${origin}/?user=ada`);
+    const [wait, arrival, isSave] = [timeWithRenewals(t, pass), gate.arrival(), /save/.test(kind)];
+    const headers = { cookie: `connect.sid=${jar.value("connect.sid")}` };
+    const slow = httpRequest(`${origin}/open${isSave ? "?a=1" : ""}`, { method: "POST", headers });
+    if (/upload/.test(kind)) slow.write("the first part");
+    else slow.end();
+    await arrival;
+    await wait(120_000);
+    if (isSave) await store.destroyAll("ada");
+    gate.release();
+    await text((await once(slow.end(), "response"))[0]);
+    assert.equal((await jar.visit(origin)).body, kind === "upload" ? "ada" : "nobody");
+  });
 }
 
 /** Returns the delays of the renewals that a request schedules for a session of one hour. */

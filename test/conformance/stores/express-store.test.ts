@@ -183,6 +183,9 @@ function storeOf(t: TestContext, options: SessioncastStoreOptions) {
   };
 }
 
+/** The store looks whether an import may have left another copy of the session. */
+const markReads = ["get", "get"];
+
 test("a login is stored, changed and read back", async (t) => {
   const site = await serveSite(t);
   assert.equal((await site.visit("/read")).body, "{}");
@@ -281,7 +284,7 @@ test("with resave a request that changed nothing writes nothing, and unset destr
   await site.visit("/read");
   await site.visit("/unset");
   // A logout looks for the successors and the twins of its id.
-  assert.deepEqual(site.service.calls, ["get", "get", "destroy", "get", "get"]);
+  assert.deepEqual(site.service.calls, ["get", "get", "destroy", ...markReads, "get", "get"]);
   assert.equal(site.service.count(), 0);
 });
 
@@ -371,7 +374,16 @@ test("set patches if the session object came from get, and replaces otherwise", 
   await set("s-1", { cookie: {}, cart: "book" });
   await set("s-1", Object.assign(found, { visits: 1 }));
   assert.deepEqual(await get("s-1"), { cookie: {}, cart: "book", visits: 1 });
-  assert.deepEqual(service.calls, ["create", "get", "create", "set", "patch", "get"]);
+  assert.deepEqual(service.calls, [
+    "create",
+    ...markReads,
+    "get",
+    "create",
+    "set",
+    ...markReads,
+    "patch",
+    "get",
+  ]);
 });
 
 test("the request's next save resends the changes of a failed save", async (t) => {

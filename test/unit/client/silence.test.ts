@@ -1,13 +1,15 @@
 import assert from "node:assert/strict";
 import { once } from "node:events";
 import { createServer, type Socket } from "node:net";
+import { join } from "node:path";
 import { type TestContext, test } from "node:test";
 import { setImmediate } from "node:timers/promises";
 import { Unpackr } from "msgpackr";
+import { SessioncastStore } from "../../../src/adapters/express.ts";
 import { connect, createClient } from "../../../src/client/connect.ts";
 import { FrameSplitter } from "../../../src/local/protocol/framing.ts";
 import { Verb } from "../../../src/local/protocol/messages.ts";
-import { socketPathFor } from "../../support/client/local-server.ts";
+import { serveFake, socketPathFor } from "../../support/client/local-server.ts";
 import { frameOf, greetingFrame } from "../../support/client/raw-client.ts";
 import { limits } from "../../support/limits.ts";
 import { until } from "../../support/until.ts";
@@ -151,4 +153,54 @@ test("the default timeout is at most one second", async (t) => {
   await wait(1);
   assert.deepEqual(outcomes, ["SESSIONCAST_TIMEOUT"]);
   await first;
+});
+
+for (const timeoutMs of [undefined, 5_000]) {
+  const then = timeoutMs ? "waits again, if the app has set one" : "fails at once until it is over";
+  test(`a store outwaits a stall, and after its timeout ${then}`, async (t) => {
+    let held: (() => void)[] | undefined;
+    const { path } = await serveSome(t, (socket, [id, verb]) => {
+      const reply = () =>
+        socket.write(verb === Verb.hello ? greetingFrame() : frameOf([id, 0, null]));
+      if (held) held.push(reply);
+      else reply();
+    });
+    const resume = () => {
+      for (const reply of held ?? []) reply();
+      held = undefined;
+    };
+    const wait = stopClock(t);
+    const store = new SessioncastStore({ socket: path, timeoutMs });
+    t.after(() => store.close());
+    const get = () => store.get("s").catch(({ code }: { code: string }) => code);
+    await store.client.ready();
+    held = [];
+    const late = get();
+    await wait(4_999);
+    resume();
+    assert.equal(await late, null);
+
+    held = [];
+    const first = get();
+    await wait(5_000);
+    assert.equal(await first, "SESSIONCAST_TIMEOUT");
+    const second = get();
+    await wait(0);
+    resume();
+    assert.equal(await second, timeoutMs ? null : "SESSIONCAST_UNAVAILABLE");
+    await store.client.ready();
+    assert.equal(await get(), null);
+  });
+}
+
+test("a store waits for the sidecar of --persist, whose socket is gone during a restart", async (t) => {
+  const path = join(socketPathFor(t), "../project.sock");
+  const wait = stopClock(t);
+  const store = new SessioncastStore({ socket: path });
+  t.after(() => store.close());
+  const session = store.get("s").catch((error: unknown) => error);
+  await wait(1_000);
+  await serveFake(t, { path });
+  await wait(1_000);
+  assert.equal(await session, null);
 });

@@ -36,6 +36,7 @@ const argumentsOf: Record<keyof typeof Verb, unknown[]> = {
   preload: [1, true],
   logRemoval: [true, 1, true],
   listWithOwners: ["", 1, ""],
+  listWithKinds: ["", 1, ""],
   peerWarnings: [],
   survey: [],
   why: ["s-1"],

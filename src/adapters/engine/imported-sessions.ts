@@ -1,0 +1,194 @@
+import { codeOf } from "../../base/error-code.ts";
+import {
+  connectRedisPrefix,
+  importMarkOf,
+  importMarksDatabase,
+  parseSession,
+} from "../../base/import-marks.ts";
+import type { Client, Session } from "../../client/connect.ts";
+import { countOption } from "../../client/option-values.ts";
+import { limits } from "../limits.ts";
+import { markName, type Namespace, stringName } from "./namespace.ts";
+import type { StoreOptions } from "./store-options.ts";
+
+/** Where an import has put the sessions, and a text that changes with each import. */
+interface Source {
+  readonly prefix: string;
+  readonly version: string;
+}
+
+type OwnerOf = (session: Session) => string | undefined;
+
+/** The sessions that `decoded` has made from a string. */
+const fromStrings = new WeakSet<Session>();
+
+/** Whether a loaded session is still one string, into which no changed value can be merged. */
+export function isImported(session: Session): boolean {
+  return fromStrings.has(session);
+}
+
+/**
+ * Gives a store the sessions that `import` has copied from a connect-redis with the same prefix and
+ * database. Each is a JSON string until a save replaces it. If its key differs from the store's id,
+ * the first read renames it, with its deadline. That needs the import's mark, since such a key may
+ * otherwise belong to an app that uses the Redis socket.
+ */
+export class ImportedSessions {
+  readonly #client: Client;
+  readonly #sessions: Namespace;
+  readonly #ack: { readonly ack?: "all" };
+  readonly #ownerOf: OwnerOf;
+  readonly #keyPrefix: string;
+  readonly #database: number;
+  readonly #isInPlace: boolean;
+  #owners: { readonly version: string; readonly assigned: Promise<void> } | undefined;
+
+  constructor(
+    client: Client,
+    sessions: Namespace,
+    ack: { readonly ack?: "all" },
+    options: StoreOptions,
+    ownerOf: OwnerOf,
+  ) {
+    this.#ownerOf = ownerOf;
+    this.#client = client;
+    this.#sessions = sessions;
+    this.#ack = ack;
+    this.#keyPrefix = String(options.prefix ?? connectRedisPrefix);
+    this.#database = countOption("importedDatabase", options.importedDatabase ?? 0, {
+      min: 0,
+      max: importMarksDatabase,
+    });
+    this.#isInPlace = this.#database === 0 && this.#keyPrefix === sessions.prefix;
+  }
+
+  /** Reads a session with `read`, and takes it over first if only the import has it. */
+  async load(id: string, read: () => Promise<Session | undefined>): Promise<Session | undefined> {
+    const stored = await read();
+    if (stored !== undefined && !(stringName in stored.attributes)) return stored;
+    if (stored?.attributes[markName] === this.#sessions.prefix) return decoded(stored);
+    const [key, ownId] = [await this.#keyOf(id), this.#sessions.idOf(id)];
+    if (key === undefined) return undefined;
+    if (key === ownId) return stored && decoded(stored);
+    if (stored !== undefined) return undefined;
+    const found = await this.#read(key);
+    if (found !== undefined) {
+      const set = { [markName]: this.#sessions.prefix };
+      await Promise.all([
+        this.#client.patch(key, { set, owner: this.#ownerOf(found) }),
+        this.#client.rotate(key, ownId, this.#ack).catch(ignoreConflict),
+      ]);
+    }
+    // A parallel request may have renamed it since the first read.
+    const renamed = await read();
+    return renamed && decoded(renamed);
+  }
+
+  /**
+   * Deletes a session's imported key, and waits for all nodes, so that none renames it from now on.
+   * Returns whether the key existed, or undefined if no key can be renamed to this id.
+   */
+  async close(id: string): Promise<boolean | undefined> {
+    const key = await this.#keyOf(id);
+    if (key === undefined || key === this.#sessions.idOf(id)) return undefined;
+    const found = await this.#sessions.read(key);
+    if (found !== undefined && !parseSession(found.attributes[stringName])) return undefined;
+    return (await this.#client.destroy(key, this.#ack)).applied;
+  }
+
+  /** Yields the sessions that the store has not taken over yet, with the prefix removed from their ids. */
+  async *each(): AsyncGenerator<Session> {
+    const prefix = await this.#prefix();
+    for await (const page of this.#pages(prefix)) {
+      for (const session of page) yield { ...session, id: session.id.slice(prefix?.length) };
+    }
+  }
+
+  async clear(): Promise<void> {
+    for await (const page of this.#pages(await this.#prefix())) {
+      await Promise.all(page.map(({ id }) => this.#client.destroy(id, this.#ack)));
+    }
+  }
+
+  /** Stores the user of each session, once after an import, so that `destroyAll` finds them. */
+  async assignOwners(spared: string | undefined): Promise<void> {
+    const source = await this.#source();
+    if (source === undefined) return;
+    // The session that is to stay needs the id by which `destroyAll` spares it.
+    if (spared) await this.load(spared, () => this.#sessions.read(this.#sessions.idOf(spared)));
+    if (this.#owners?.version !== source.version) {
+      const assigned = this.#assignOwners(source.prefix);
+      this.#owners = { version: source.version, assigned };
+      assigned.catch(() => (this.#owners = undefined));
+    }
+    await this.#owners.assigned;
+  }
+
+  async #assignOwners(prefix: string): Promise<void> {
+    const assign = async (session: Session | undefined): Promise<void> => {
+      const owner = session && !session.owner && this.#ownerOf(session);
+      if (!session || !owner) return;
+      const patch = this.#client.patch(session.id, { owner, ifStamp: session.stamp });
+      if (!(await patch.catch(ignoreConflict))) await assign(await this.#read(session.id));
+    };
+    for await (const page of this.#pages(prefix)) await Promise.all(page.map(assign));
+  }
+
+  async *#pages(prefix: string | undefined): AsyncGenerator<Session[]> {
+    if (prefix === undefined) return;
+    for await (const { keys } of this.#sessions.pages(prefix)) {
+      const own = keys.filter((key) => this.#isId(key.slice(prefix.length)));
+      yield (await Promise.all(own.map((key) => this.#read(key)))).flatMap((each) => each ?? []);
+    }
+  }
+
+  /** The empty prefix would otherwise cover the keys of every other app and database. */
+  #isId(id: string): boolean {
+    return this.#keyPrefix !== "" || !/[:#]/.test(id);
+  }
+
+  async #read(key: string): Promise<Session | undefined> {
+    const stored = await this.#sessions.read(key);
+    return stored && stringName in stored.attributes ? decoded(stored) : undefined;
+  }
+
+  async #keyOf(id: string): Promise<string | undefined> {
+    const prefix = this.#isId(id) ? await this.#prefix() : undefined;
+    if (prefix === undefined || Buffer.byteLength(prefix + id) > limits.idBytesMax)
+      return undefined;
+    return prefix + id;
+  }
+
+  async #prefix(): Promise<string | undefined> {
+    return this.#isInPlace ? this.#keyPrefix : (await this.#source())?.prefix;
+  }
+
+  /** If the sidecar's databases are shared, each key is its own id. */
+  async #source(): Promise<Source | undefined> {
+    const mark = importMarkOf(this.#database, this.#keyPrefix);
+    const ids = [idOfKey(importMarksDatabase, mark), mark];
+    const [separate, shared] = await Promise.all(ids.map((id) => this.#client.get(id)));
+    const found = separate ?? shared;
+    const prefix = idOfKey(separate ? this.#database : 0, this.#keyPrefix);
+    return found && { prefix, version: String(found.attributes[stringName]) };
+  }
+}
+
+/** Unpacks an imported session. Returns a native one as it is, and undefined for any other string. */
+export function decoded(stored: Session): Session | undefined {
+  if (!(stringName in stored.attributes)) return stored;
+  const { [stringName]: text, ...later } = stored.attributes;
+  const values = parseSession(text);
+  if (values === undefined) return undefined;
+  const session = { ...stored, attributes: { ...values, ...later } };
+  fromStrings.add(session);
+  return session;
+}
+
+function idOfKey(database: number, key: string): string {
+  return database === 0 ? key : `sessioncast.db${database}:${key}`;
+}
+
+export function ignoreConflict(error: unknown): undefined {
+  if (codeOf(error) !== "SESSIONCAST_CONFLICT") throw error;
+}

@@ -1,0 +1,21 @@
+import { parseJson } from "./parse-json.ts";
+
+/**
+ * An import that copies sessions of connect-redis leaves marks, which are keys beside its notes. They
+ * tell the stores for Node that those sessions have moved in, and are not another app's.
+ */
+export const importMarkPrefix = "sessioncast:moved:sessions:";
+export const importMarksDatabase = 15;
+export const connectRedisPrefix = "sess:";
+
+/** A database has one mark for connect-redis's default prefix, and one for all others. */
+export function importMarkOf(database: number, key: string): string {
+  return `${importMarkPrefix}${database}:${key.startsWith(connectRedisPrefix) ? "default" : "own"}`;
+}
+
+/** Returns the session in a value of connect-redis, or undefined if the value is something else. */
+export function parseSession(value: unknown): Record<string, unknown> | undefined {
+  if (typeof value !== "string" || !value.includes('"cookie":{')) return undefined;
+  const session = Object(parseJson(value));
+  return typeof session.cookie === "object" ? session : undefined;
+}

@@ -1,0 +1,7 @@
+/** Options that only the stores pass. They are symbols, which a client of an earlier release ignores. */
+
+/** With this client option, requests fail at once after a timeout, until the sidecar answers again. */
+export const failFast = Symbol.for("sessioncast.failFast");
+
+/** With this option, `list` adds `isKey` to each entry. Sidecars up to 0.7.0 refuse that. */
+export const withKinds = Symbol.for("sessioncast.withKinds");

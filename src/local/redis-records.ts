@@ -1,0 +1,13 @@
+import type { StoredRecord } from "../core/store/stored-record.ts";
+import { isKey } from "./eviction-classes.ts";
+import { isPlain } from "./redis/keyspace/key-ids.ts";
+import { stringName } from "./redis/keyspace/record-layout.ts";
+
+/** A store for Node sets this attribute, also in an imported session that it has taken over. */
+const storeMarkName = "sessioncast.prefix";
+
+/** Whether a record is a key of a Redis client, or a part of one. */
+export function isOfRedisClient(record: StoredRecord): boolean {
+  if (!isPlain(record.id)) return true;
+  return !record.has(storeMarkName) && (isKey(record) || record.has(stringName));
+}
