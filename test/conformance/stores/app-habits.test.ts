@@ -53,7 +53,7 @@ for (const framework of [...frameworks, ...unwrappedFastifies]) {
 }
 
 /** Returns a function that lets virtual time pass, and runs the timers of an open request in it. */
-function timeWithRenewals(t: TestContext, pass: (ms: number) => void) {
+function timeWithRenewals(t: TestContext, store: SessioncastStore, pass: (ms: number) => void) {
   const timers = t.mock.method(globalThis, "setTimeout");
   return async (ms: number) => {
     for (const endMs = Date.now() + ms; Date.now() < endMs; ) {
@@ -63,6 +63,7 @@ function timeWithRenewals(t: TestContext, pass: (ms: number) => void) {
       timers.mock.resetCalls();
       pass(Math.min(Math.ceil(afterMs), endMs - Date.now()));
       await renew?.();
+      await store.client.ping();
     }
   };
 }
@@ -75,7 +76,7 @@ for (const framework of frameworks) {
       const { origin, gate } = await framework.serve(t, store, { maxAge: 40_000, rolling });
       await jar.visit(`${origin}/put/user/ada`);
       pass(30_000);
-      const wait = timeWithRenewals(t, pass);
+      const wait = timeWithRenewals(t, store, pass);
       const [arrival, slow] = [gate.arrival(), jar.visit(`${origin}/hold/file/one`)];
       await arrival;
       // With any store, Fastify counts the new cookie from the start of the request.
@@ -116,7 +117,11 @@ for (const kind of [
     });
     const origin = await listen(t, app);
     await jar.visit(`${origin}/?user=ada`);
-    const [wait, arrival, isSave] = [timeWithRenewals(t, pass), gate.arrival(), /save/.test(kind)];
+    const [wait, arrival, isSave] = [
+      timeWithRenewals(t, store, pass),
+      gate.arrival(),
+      /save/.test(kind),
+    ];
     const headers = { cookie: `connect.sid=${jar.value("connect.sid")}` };
     const slow = httpRequest(`${origin}/open${isSave ? "?a=1" : ""}`, { method: "POST", headers });
     if (/upload/.test(kind)) slow.write("the first part");
