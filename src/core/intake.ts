@@ -155,7 +155,7 @@ export class Intake {
 
   /**
    * Merges the blocks of a transfer. Returns how many records changed something here and how many
-   * were skipped; undefined if a block is invalid or from another clock group. `isWanted` says
+   * were skipped; undefined if a block is invalid or its sender has another time. `isWanted` says
    * whether a client waits for a record: that one is taken in even if others must be evicted for
    * it.
    */

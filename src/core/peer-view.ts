@@ -12,8 +12,8 @@ import { latencyOf } from "./latency/peer-latency.ts";
 import type { Reports } from "./latency/reports.ts";
 import type { Discovery } from "./membership/discovery.ts";
 import { limits as membershipLimits } from "./membership/limits.ts";
+import { partitionOf } from "./membership/partition.ts";
 import type { Peer } from "./membership/peer.ts";
-import { separationOf } from "./membership/separation.ts";
 import { progressOf } from "./stream/peer-progress.ts";
 import { streamOf } from "./stream/peer-stream.ts";
 
@@ -127,7 +127,7 @@ export function isUnlikelyToAnswer(peer: Peer, listeningSinceMs: number, nowMs: 
   return inquiryOf(peer).isSilent || isUnheard || latencyOf(peer).isImpaired;
 }
 
-/** The test for separations. A wrong verdict ends logins, so no other node may hear the peer either. */
+/** The test for partitions. A wrong verdict ends logins, so no other node may hear the peer either. */
 export function isUnheardByAll(
   { boot, state, suspicion }: Peer,
   others: Pick<Discovery, "isReachedByPeers">,
@@ -144,7 +144,7 @@ export function isCutOff(peer: Peer): boolean {
 }
 
 /**
- * A peer in another clock group counts as unreachable, and all its writes are refused, even old ones.
+ * A peer with another cluster time counts as unreachable, and all its writes are refused, even old ones.
  * Otherwise this node would shift their stamps when it adopts the peer's time, past later writes.
  */
 export function sharesTime(peer: Peer): boolean {
@@ -188,7 +188,7 @@ export function isInSync(peer: Peer): boolean {
 /** Whether the peer is ready and not suspected, and this node lacks none of its writes. */
 export function isSteady(peer: Peer | undefined): boolean {
   if (peer?.phase !== "ready" || !isHeardWithoutLoss(peer)) return false;
-  return !separationOf(peer).current?.isOpen && !streamOf(peer).sync.isAhead && sharesTime(peer);
+  return !partitionOf(peer).current?.isOpen && !streamOf(peer).sync.isAhead && sharesTime(peer);
 }
 
 /** Whether the peer is away or behind, and so may still ask for old frames of this node's stream. */

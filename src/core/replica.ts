@@ -45,7 +45,7 @@ export class Replica {
   readonly health: Parts["health"];
   readonly store: Parts["store"];
   readonly membership: Parts["membership"];
-  readonly separations: Parts["separations"];
+  readonly partitions: Parts["partitions"];
   readonly renewals: Parts["renewals"];
   /** Executes client commands. Callers must pass `reads.check` first. */
   readonly sessions: Parts["sessions"];
@@ -91,7 +91,7 @@ export class Replica {
     this.health = parts.health;
     this.store = parts.store;
     this.membership = parts.membership;
-    this.separations = parts.separations;
+    this.partitions = parts.partitions;
     this.renewals = parts.renewals;
     this.sessions = parts.sessions;
     this.keyCommands = parts.keyCommands;
@@ -121,7 +121,7 @@ export class Replica {
       { tick: (nowMs) => parts.group.tick(this.peers, nowMs) },
       { tick: (nowMs, now) => this.#send(nowMs, now) },
       parts.membership,
-      parts.separations,
+      parts.partitions,
       parts.gaps,
       parts.puller,
       parts.baseMisses,
@@ -270,14 +270,14 @@ export class Replica {
   }
 
   #send(monotonicMs: number, now: Now): void {
-    const { outgoing, heartbeats, rateControl, stability, backing, budget, soleWrites } =
+    const { outgoing, heartbeats, rateControl, replication, backing, budget, soleWrites } =
       this.#parts;
     rateControl.tick(this.#receivers, monotonicMs);
     const isQuietBeat = monotonicMs >= heartbeats.dueMs && !outgoing.pending;
     const hasWaitedLong = heartbeats.isInStep && this.renewals.size > 0;
     const isBatchDue = heartbeats.takeRenewals(now, this.renewals.isBusy);
     if (isBatchDue || this.renewals.isFull) this.renewals.flush(now.wallMs);
-    stability.tick(monotonicMs);
+    replication.tick(monotonicMs);
     backing.share(outgoing.pending, now);
     const takeBeat = isQuietBeat ? this.#takeBeat : undefined;
     const hasSent = outgoing.flush(monotonicMs, this.barrier.confirmFrom, takeBeat);

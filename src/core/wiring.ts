@@ -41,11 +41,11 @@ import { Receipts } from "./reads/receipts.ts";
 import { AntiEntropy } from "./reconcile/anti-entropy.ts";
 import { BaseMisses } from "./reconcile/base-misses.ts";
 import { Donor } from "./reconcile/donor.ts";
+import { Partitions } from "./reconcile/partitions.ts";
 import { Puller } from "./reconcile/puller.ts";
 import { Refill } from "./reconcile/refill.ts";
-import { Separations } from "./reconcile/separations.ts";
 import { Renewals } from "./renewals/renewals.ts";
-import { Stability } from "./renewals/stability.ts";
+import { ReplicationProgress } from "./renewals/replication-progress.ts";
 import { OlderCopies } from "./store/expiry/older-copies.ts";
 import { latestOf, Store, type StoreOptions } from "./store/store.ts";
 import { Gaps } from "./stream/gaps.ts";
@@ -145,7 +145,7 @@ export function wireParts(
     phase,
     heartbeat,
   };
-  const separations: Separations = new Separations({
+  const partitions: Partitions = new Partitions({
     ...common,
     discovery,
     returned: (fromMs) => backing.scans.loadOwners(sessions.ownersEndedSince(fromMs)),
@@ -190,7 +190,7 @@ export function wireParts(
     },
     counters,
   );
-  const stability: Stability = new Stability({
+  const replication: ReplicationProgress = new ReplicationProgress({
     tag,
     store,
     peers,
@@ -207,9 +207,9 @@ export function wireParts(
       clock,
       counters,
       renewals,
-      stability,
+      replication,
       olderCopies,
-      separations,
+      partitions,
       peers,
       discovery,
       hooks: {
@@ -230,7 +230,7 @@ export function wireParts(
       sessions,
       time,
       renewals,
-      stability,
+      replication,
     },
     options.absoluteMsDefault,
   );
@@ -344,7 +344,7 @@ export function wireParts(
   const freshness: Freshness = new Freshness({
     ...common,
     receipts,
-    separations,
+    partitions,
     evidence,
   });
   const messages: Messages = new Messages({
@@ -433,7 +433,7 @@ export function wireParts(
     health,
     store,
     membership,
-    separations,
+    partitions,
     renewals,
     sessions,
     keyCommands,
@@ -456,7 +456,7 @@ export function wireParts(
     rateControl,
     outgoing,
     gaps,
-    stability,
+    replication,
     intake,
     donor,
     puller,

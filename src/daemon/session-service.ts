@@ -70,7 +70,7 @@ export function sessionService(
       driver.wake();
     },
     knowsAll: () => replica.state !== "joining",
-    reachesAll: () => !replica.separations.isAnySeparated,
+    reachesAll: () => !replica.partitions.isAnyPartitioned,
     prefetch: (sought) => {
       clock.beginBatch();
       replica.store.prefetch(sought);
@@ -141,7 +141,7 @@ export function keyService(
       const undo = replica.renewals.checkpoint(held.record.id);
       return written(keyCommands.renew(held, edit, clock.now())) ? undo : undefined;
     },
-    isStable: (held) => keyCommands.isStable(held, clock.now()),
+    isOnAllPeers: (held) => keyCommands.isOnAllPeers(held, clock.now()),
     mayBackdateEnd: (held) => keyCommands.mayBackdateEnd(held, clock.now()),
     evictedUnsentBytes: () => store.records.evictedUnsentBytes,
     discard: (held, by) => written(keyCommands.discard(held, by, clock.now())),
@@ -161,7 +161,7 @@ export function keyService(
       return true;
     },
     droppedTombstoneTime: (id) => store.droppedTombstoneTime(id),
-    retain: () => store.retained.begin(),
+    markInUse: () => store.inUse.begin(),
     holdsAll: () => backing === undefined && !store.isIncomplete && !mayBeBehind(),
     unsent: () => replica.dirtyRecords,
     isRoomy: () => store.canRefill,

@@ -18,7 +18,7 @@ import type { LeaseScope } from "../core/leases/lease-scope.ts";
 import type { MessageListener } from "../core/messages/incoming-messages.ts";
 import type { Doubt, Need, Resolved } from "../core/reads/doubts.ts";
 import type { Observer } from "../core/store/change.ts";
-import type { Retention } from "../core/store/eviction/retained.ts";
+import type { InUseMarks } from "../core/store/eviction/records-in-use.ts";
 import type { Value } from "../session/record.ts";
 import type { Stamp } from "../session/stamp.ts";
 import type { KeyNames, StatePiece } from "./protocol/reply-codec.ts";
@@ -36,7 +36,7 @@ export interface SessionService {
   resolve(ids: readonly string[], need: Need, done: Resolved): void;
   /** Whether requests about all sessions can be answered truthfully now. */
   knowsAll(): boolean;
-  /** Whether all members are in reach, as far as this node can tell; see `Separations`. */
+  /** Whether all members are in reach, as far as this node can tell; see `Partitions`. */
   reachesAll(): boolean;
   /** Grows with each write that is more than a touch. */
   saves(): number;
@@ -186,7 +186,7 @@ export interface KeyService {
   /** Makes the edit only if it can be deferred or changes nothing. The result takes it back. */
   renew(held: Held, edit: Edit): (() => void) | undefined;
   /** Whether every node has the content of this record, and so all that was written with it. */
-  isStable(held: Held): boolean;
+  isOnAllPeers(held: Held): boolean;
   /** Whether `Ending.isBackdated` is safe for this record. */
   mayBackdateEnd(held: Held): boolean;
   /** The heap that is taken by records which were evicted in this turn before they were sent. */
@@ -200,7 +200,7 @@ export interface KeyService {
   /** The approximate stamp time of a deletion whose tombstone this node has dropped, or undefined. */
   droppedTombstoneTime(id: string): number | undefined;
   /** Begins a set of records that are evicted last until it is released. */
-  retain(): Retention;
+  markInUse(): InUseMarks;
   /** Whether memory has every record of the cluster, except for writes that are on their way. */
   holdsAll(): boolean;
   /** Counts the records whose changes wait to be sent. */

@@ -9,7 +9,7 @@ export const limits = {
   twinOpensPerSecond: 100,
   /** Above this many bytes waiting for the kernel, any datagram is dropped unsent. */
   sendQueueBytesMax: 8_388_608,
-  /** If one turn handles more commands and datagrams than this, it sends in between. */
+  /** After this many commands and datagrams, the driver ticks before the turn ends. */
   inputsPerTickMax: 512,
   /** How many ports a sidecar tries if others of its host have the first ones. */
   neighbourPortsMax: 16,

@@ -16,7 +16,7 @@ export interface DeltaCodec {
    * Parses a peer's block, or returns undefined if it is invalid. It never throws. Values are not
    * copied, so the deltas are valid only as long as the block is; see `Attribute.bytes`.
    *
-   * `filter` gets each delta in place, with all its attributes read. If it returns false, the delta is
+   * `filter` gets a view of each delta, with all its attributes read. If it returns false, the delta is
    * left out, and no object is made for it. The id and later deltas may still turn out to be invalid.
    */
   open(block: Uint8Array, filter?: (reader: RecordReader) => boolean): SessionDelta[] | undefined;

@@ -34,8 +34,8 @@ export interface Attribute {
   /** `undefined`: removed. The removal is kept, so that an older write cannot undo it. */
   readonly value: Value | undefined;
   /**
-   * Where the value lies if it is in place, in a block or a record. Then each use of `value` makes a
-   * string, and the attribute is valid only as long as those bytes stay; see `copyOf`.
+   * The block or record into which this attribute is a zero-copy view. Each use of `value` then makes
+   * a string, and the attribute is valid only until those bytes change; see `copyOf`.
    */
   readonly bytes?: Uint8Array;
   readonly valueAt?: number;

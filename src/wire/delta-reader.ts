@@ -139,7 +139,7 @@ export class DeltaReader implements RecordReader {
     return this.#isInvalid ? undefined : deltas;
   }
 
-  /** Reads the attributes and returns the delta, or undefined if invalid. Values stay in place. */
+  /** Reads the attributes and returns the delta, or undefined if invalid. Values are not copied. */
   delta(): SessionDelta | undefined {
     // The number and size of attributes have no limit here: writes are limited, but merging the
     // writes of two partitions may give more. A false count runs out of bytes.

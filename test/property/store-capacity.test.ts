@@ -101,7 +101,7 @@ class Subject {
       read: (row) => [...this.#records.values()].find((each) => each.row === row) as StoredRecord,
       evicted: ({ id, place }) => this.left.push(place === "none" ? `evicted ${id}` : "too early"),
       isPinned: () => false,
-      isRetained: () => false,
+      isInUse: () => false,
       hasOldExpired: () => false,
       dropTombstone: () => {
         const [oldest] = tombstones.keys();

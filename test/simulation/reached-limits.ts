@@ -16,7 +16,7 @@ const ranges = {
   sweptPerTurnMax: [1, 16],
   destroyAllPerTurnMax: [1, 8],
   listScanMax: [2, 32],
-  separationsMax: [8, 32],
+  partitionsMax: [8, 32],
   // A store that is full or large.
   pinnedSkipsMax: [1, 16],
   refillRowsMax: [2, 64],
@@ -28,7 +28,7 @@ const ranges = {
   fetchesMax: [2, 16],
   // Many requests at once.
   renewalBatchMax: [1, 8],
-  stabilityStepsMax: [2, 16],
+  replicationStepsMax: [2, 16],
   confirmationsMax: [2, 16],
   leasesWantedMax: [2, 16],
   leaseTableMax: [2, 16],

@@ -38,7 +38,7 @@ test("sizes and counts fit each other", () => {
     limits.sendQueuePauseBytes < limits.sendQueueBytesMax,
     "deltas wait before any is dropped",
   );
-  assert(limits.separationsMax > limits.peersMax, "no peer in the table loses its separation");
+  assert(limits.partitionsMax > limits.peersMax, "no peer in the table loses its partition");
   assert(limits.refillRangesMax <= limits.rangesWaitingMax, "all that a refill asks for may wait");
   assert(limits.reassemblyBytesMax >= 4 * limits.sessionBytesMax, "several sessions reassemble");
   assert(limits.gapAheadMax <= limits.repairRingDatagramsMax, "no NAK for what no ring can hold");
@@ -70,7 +70,7 @@ test("renewals lose against later writes, and reach peers in time", () => {
     "a renewal wins against the note of a second visit",
   );
   assert(
-    limits.stabilityStepsMax * limits.stabilityStepMs > limits.cautionMs,
+    limits.replicationStepsMax * limits.replicationStepMs > limits.cautionMs,
     "old steps are over",
   );
   const { heartbeatStepMs, heartbeatEarlyMs } = limits;

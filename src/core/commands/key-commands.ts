@@ -158,8 +158,8 @@ export class KeyCommands {
   }
 
   /** Whether every node has the content of this record, and so all that was written with it. */
-  isStable({ record }: Held, now: Now): boolean {
-    return this.#parts.stability.isStable(record, now.monotonicMs);
+  isOnAllPeers({ record }: Held, now: Now): boolean {
+    return this.#parts.replication.isOnAllPeers(record, now.monotonicMs);
   }
 
   /** Retention counts from a tombstone's stamp, and must not run out before peers receive it. */

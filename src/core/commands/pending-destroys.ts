@@ -10,7 +10,7 @@ import {
 } from "../../session/record.ts";
 import { type Stamp, stampWallMs } from "../../session/stamp.ts";
 import type { Counters } from "../counters.ts";
-import type { Separations } from "../reconcile/separations.ts";
+import type { Partitions } from "../reconcile/partitions.ts";
 import { mayChangeOwner } from "../store/change.ts";
 import { limits } from "./limits.ts";
 
@@ -43,20 +43,20 @@ interface OwnerEnd {
  * A node behind a partition goes on serving an owner's sessions, and may give them new ids. Records
  * do not tell what they stem from, since frameworks and other languages make a new id by a create
  * and a destroy. So whatever a node starts for the owner is ended as well, if that node has been
- * separated since the destroy. That includes real logins there, which cannot be told apart.
+ * partitioned since the destroy. That includes real logins there, which cannot be told apart.
  *
  * Only the most recent destroys are remembered, and only in this process. Their times use the
  * monotonic clock, since the wall clock may be corrected before the session arrives.
  */
 export class PendingDestroys {
   readonly #tag: number;
-  readonly #separations: Pick<Separations, "wasSeparated">;
+  readonly #partitions: Pick<Partitions, "wasPartitioned">;
   readonly #counters: Counters;
   readonly #ofSessions = lru<string, number>(limits.earlyEndsMax);
   readonly #ofOwners = lru<Value, OwnerEnd>(limits.earlyEndsMax);
 
-  constructor(tag: number, separations: Pick<Separations, "wasSeparated">, counters: Counters) {
-    this.#separations = separations;
+  constructor(tag: number, partitions: Pick<Partitions, "wasPartitioned">, counters: Counters) {
+    this.#partitions = partitions;
     this.#tag = tag;
     this.#counters = counters;
   }
@@ -113,8 +113,8 @@ export class PendingDestroys {
   #predates({ time, tag }: Stamp, { atMs }: OwnerEnd, now: Now): boolean {
     const laterMs = stampWallMs(time) - wallThen(atMs, now);
     if (laterMs <= 0) return true;
-    // A stamp tells only the millisecond of the write, and the separation has to cover all of that.
-    return tag !== this.#tag && this.#separations.wasSeparated(tag, atMs, atMs + laterMs + 1);
+    // A stamp tells only the millisecond of the write, and the partition has to cover all of that.
+    return tag !== this.#tag && this.#partitions.wasPartitioned(tag, atMs, atMs + laterMs + 1);
   }
 
   #note<T extends {}>(ends: Lru<string, T>, key: string, end: T): void {

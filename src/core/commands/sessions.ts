@@ -26,7 +26,7 @@ import type { Counters } from "../counters.ts";
 import type { Discovery } from "../membership/discovery.ts";
 import type { PeerTable } from "../membership/peer-table.ts";
 import { mayKnowMore } from "../peer-view.ts";
-import type { Separations } from "../reconcile/separations.ts";
+import type { Partitions } from "../reconcile/partitions.ts";
 import {
   classify,
   type Effect,
@@ -82,7 +82,7 @@ interface Parts extends RenewalParts {
   readonly olderCopies: OlderCopies;
   readonly clock: HybridClock;
   readonly counters: Counters;
-  readonly separations: Pick<Separations, "wasSeparated">;
+  readonly partitions: Pick<Partitions, "wasPartitioned">;
   readonly peers: Pick<PeerTable, "up">;
   readonly discovery: Pick<Discovery, "unreachable">;
   readonly hooks: SessionHooks;
@@ -137,7 +137,7 @@ export class Sessions {
     this.#peers = parts.peers;
     this.#discovery = parts.discovery;
     this.#hooks = parts.hooks;
-    this.#pendingDestroys = new PendingDestroys(options.tag, parts.separations, parts.counters);
+    this.#pendingDestroys = new PendingDestroys(options.tag, parts.partitions, parts.counters);
   }
 
   /** Runs a command that holds a lease, so that plain writes which it has not seen win. */

@@ -93,7 +93,7 @@ class Inquiry {
     this.#unreachableSinceMs = Math.min(this.#unreachableSinceMs, nowMs);
   }
 
-  /** Marks the peer unreachable while it is in another clock group. */
+  /** Marks the peer unreachable while it follows another cluster time. */
   suspend(nowMs: number): void {
     this.giveUp(nowMs);
     this.#isSuspended = true;

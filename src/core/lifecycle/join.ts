@@ -234,7 +234,7 @@ export class Join {
       this.#shortfall = this.#findShortfall(reason, nowMs);
       if (reason !== "in_sync") this.#joiners = [...peers.up()].filter(isJoining);
       // Other joining nodes may have pulled from the donor that this node has lost.
-      for (const peer of this.#shortfall ? this.#joiners : []) syncEventsOf(peer).separated();
+      for (const peer of this.#shortfall ? this.#joiners : []) syncEventsOf(peer).partitioned();
       this.#ready(reason);
       return;
     }
@@ -274,7 +274,8 @@ export class Join {
   #doubtJoiners(): void {
     const { recordCount, stubs } = this.#parts.store;
     for (const peer of this.#joiners) {
-      if (!isJoining(peer) && peer.count > recordCount + stubs.size) syncEventsOf(peer).separated();
+      if (!isJoining(peer) && peer.count > recordCount + stubs.size)
+        syncEventsOf(peer).partitioned();
     }
     this.#joiners = this.#joiners.filter(isJoining);
   }

@@ -28,10 +28,10 @@ export const limits = {
   peerForgetLeftMs: 60_000,
   /** How long an unverified peer stays, or one that a newer boot has replaced. */
   peerForgetUnprovenMs: 10_000,
-  /** A separation ends this long after the peer is reachable again, even if it is not in sync. */
-  separationGraceMs: 30_000,
-  /** The separations of this many boots are remembered. */
-  separationsMax: 1_024,
+  /** A partition ends this long after the peer is reachable again, even if it is not in sync. */
+  partitionGraceMs: 30_000,
+  /** The partitions of this many boots are remembered. */
+  partitionsMax: 1_024,
 
   // Reachability. Multicast is an optimisation: paths without it get copies by unicast.
   /** A live peer whose multicast has been missing for this long is asked for copies... */

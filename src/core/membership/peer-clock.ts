@@ -34,11 +34,11 @@ export class PeerClock {
   toldMs = 0;
   /** How far the peer's host clock was ahead of `toldMs`. */
   machineAheadMs = 0;
-  /** The last time, on this node's clock, at which both were in one clock group, or 0. */
+  /** The last time, on this node's clock, at which both had the same cluster time, or 0. */
   sharedUntilMs = 0;
   /** The latest stamp time that this node has accepted from the peer. */
   acceptedTime = 0;
-  /** When the peer was first seen in another clock group, or Infinity if it is in ours. */
+  /** When the peer was first seen with another cluster time, or Infinity if it has ours. */
   apartSinceMs = Number.POSITIVE_INFINITY;
 
   /**
@@ -146,7 +146,7 @@ export class PeerClock {
     this.acceptedTime = 0;
   }
 
-  /** Whether the peer is in another clock group, so its stamps and deadlines are not comparable. */
+  /** Whether the peer follows another cluster time, so its stamps and deadlines are not comparable. */
   get isApart(): boolean {
     return this.apartSinceMs !== Number.POSITIVE_INFINITY;
   }

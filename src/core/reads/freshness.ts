@@ -9,7 +9,7 @@ import {
   readDutyIfReachable,
   readDutyIfUnreachable,
 } from "../peer-view.ts";
-import type { Separations } from "../reconcile/separations.ts";
+import type { Partitions } from "../reconcile/partitions.ts";
 import { limits } from "./limits.ts";
 import { ReadQuorum } from "./read-quorum.ts";
 import { chooseSources } from "./read-sources.ts";
@@ -18,7 +18,7 @@ import type { Receipts } from "./receipts.ts";
 interface Parts extends Uses<"nodesMin" | "peers" | "phase"> {
   readonly receipts: Receipts;
   readonly evidence: Pick<Evidence, "introducedMs" | "hasMinimum">;
-  readonly separations: Pick<Separations, "isMerging">;
+  readonly partitions: Pick<Partitions, "isMerging">;
 }
 
 /**
@@ -44,7 +44,7 @@ export class Freshness {
   #absentMs = Number.NEGATIVE_INFINITY;
   /** Since when this node has been, or may have been, behind a ready peer; else Infinity. */
   #behindMs = Number.POSITIVE_INFINITY;
-  /** Since when `Separations.isMerging` has held. It has its own timeout, as merges may be long. */
+  /** Since when `Partitions.isMerging` has held. It has its own timeout, as merges may be long. */
   #mergingMs = Number.POSITIVE_INFINITY;
 
   constructor(parts: Parts) {
@@ -100,7 +100,7 @@ export class Freshness {
     if (quorum.length > 0) this.sources &&= [...new Set([...this.sources, ...quorum])];
     const isBehind = !isJoining && (isUnsure || ahead.some(isReady) || substitutes.some(isReady));
     this.#behindMs = isBehind ? Math.min(this.#behindMs, nowMs) : Number.POSITIVE_INFINITY;
-    const isMerging = !isJoining && this.#parts.separations.isMerging;
+    const isMerging = !isJoining && this.#parts.partitions.isMerging;
     this.#mergingMs = isMerging ? Math.min(this.#mergingMs, nowMs) : Number.POSITIVE_INFINITY;
   }
 

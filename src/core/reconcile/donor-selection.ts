@@ -41,7 +41,7 @@ export function unverifiedDonors(peers: PeerTable, sinceWallMs: number, nowMs: n
 }
 
 /**
- * Returns the peers with sessions that are in another clock group. One side soon adopts the other's
+ * Returns the peers with sessions that follow another cluster time. One side soon adopts the other's
  * time, but not during a pause of this node, so the wait starts no earlier than `awakeMs`.
  */
 export function donorsWithOtherTime(peers: PeerTable, awakeMs: number, nowMs: number): Peer[] {

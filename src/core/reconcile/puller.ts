@@ -19,7 +19,7 @@ export interface Taken {
 type ReadEnded = (isComplete: boolean, skipped: number) => void;
 
 interface Parts extends Uses<"outbox" | "budget" | "prng" | "counters"> {
-  /** Merges blocks. Returns undefined if one is invalid, or the peer is in another clock group. */
+  /** Merges blocks. Returns undefined if one is invalid, or the peer follows another cluster time. */
   received(peer: Peer, blocks: readonly TransferBlock[]): Taken | undefined;
   ended(transfer: IncomingTransfer, completed: boolean): void;
 }

@@ -17,7 +17,7 @@ class Rounds {
   /** The leaves listed to the peer record by record, and when that count began. */
   leavesTold = 0;
   leavesToldSinceMs = Number.NEGATIVE_INFINITY;
-  /** When and which slice to compare next, while this node is behind with sending. */
+  /** The next sixteenth of the trie to compare, and when, while this node is behind with sending. */
   nextSliceMs = Number.NEGATIVE_INFINITY;
   slice = 0;
 
@@ -27,7 +27,7 @@ class Rounds {
 
   /** Either side may lack what the other has, so they should compare soon. */
   markOutOfSync(): void {
-    syncEventsOf(this.#peer).separated();
+    syncEventsOf(this.#peer).partitioned();
     this.compareSoon();
   }
 

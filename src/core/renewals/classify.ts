@@ -6,7 +6,7 @@ import { stampWallMs } from "../../session/stamp.ts";
 import { touchSlackMs } from "../store/expiry/lifetime.ts";
 import type { StoredRecord } from "../store/stored-record.ts";
 import type { Renewals } from "./renewals.ts";
-import type { Stability } from "./stability.ts";
+import type { ReplicationProgress } from "./replication-progress.ts";
 
 /** The result of an edit. Only for `saved` does the reply wait for peers. */
 export type Effect = "unchanged" | "deferred" | "touched" | "saved";
@@ -17,7 +17,7 @@ export function isDue(effect: Effect): boolean {
 
 export interface RenewalParts {
   readonly renewals: Pick<Renewals, "isOpen" | "of" | "extend" | "access" | "noteReturn">;
-  readonly stability: Pick<Stability, "isStable">;
+  readonly replication: Pick<ReplicationProgress, "isOnAllPeers">;
 }
 
 export interface RecordEdit {
@@ -75,7 +75,7 @@ function keepsValues(
 ): boolean {
   const { attributes, accessNames, keeps } = edit;
   if (keeps === "owner") {
-    if (!parts.stability.isStable(record, now.monotonicMs)) return false;
+    if (!parts.replication.isOnAllPeers(record, now.monotonicMs)) return false;
     const isOwned = record.attribute(ownerName) !== undefined;
     const staysOwned = isOwned && !attributes.some(({ name }) => name === ownerName);
     return record.count === attributes.length + Number(staysOwned) && record.holds(attributes);
@@ -89,7 +89,7 @@ function keepsValues(
   const deferred = parts.renewals.of(record)?.access;
   if (deferred?.some(({ name }) => others.some((other) => other.name === name))) return false;
   const hasValue = others.some(({ value }) => value !== undefined);
-  return !hasValue || parts.stability.isStable(record, now.monotonicMs);
+  return !hasValue || parts.replication.isOnAllPeers(record, now.monotonicMs);
 }
 
 /** Allows some slack, since a TTL that a client derives from a deadline varies with each use. */

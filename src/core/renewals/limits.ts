@@ -5,7 +5,7 @@ export const limits = {
   renewalBatchMax: 1_024,
   /** With more than these, about a datagram, a node sends its heartbeats out of step with others. */
   renewalsInStepMax: 8,
-  /** The changes within this time become stable together. */
-  stabilityStepMs: 100,
-  stabilityStepsMax: 128,
+  /** The changes within this time count as replicated together. */
+  replicationStepMs: 100,
+  replicationStepsMax: 128,
 } as const;

@@ -5,7 +5,7 @@ export const limits = {
    * users, and the share of a database that is reserved for its new keys. Locks are evicted last as
    * long as they take no more than this share either.
    */
-  probationShare: 0.1,
+  reservedShare: 0.1,
   /** How long a lost peer's tombstone retention still applies: it may just be restarting. */
   retentionFallsAfterMs: 20_000,
   /** How many expired records are swept at a time, since a million sessions may end together. */

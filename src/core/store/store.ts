@@ -22,7 +22,7 @@ import { DigestTrie } from "./digest/digest-trie.ts";
 import { isDead, laterSlot, Stubs, unknownFingerprint } from "./digest/stubs.ts";
 import { type CapacityBounds, StoreCapacity, type StoreMemory } from "./eviction/capacity.ts";
 import { cachePolicy, type EvictionPolicy } from "./eviction/policy.ts";
-import { Retained } from "./eviction/retained.ts";
+import { RecordsInUse } from "./eviction/records-in-use.ts";
 import type { Segment } from "./eviction/segments.ts";
 import { StubPolicy } from "./eviction/stub-policy.ts";
 import { ExpiryQueue } from "./expiry/expiry-queue.ts";
@@ -95,7 +95,7 @@ export class Store {
   readonly #capacity: StoreCapacity;
   readonly #expiryQueue: ExpiryQueue;
   readonly journal = new Journal();
-  readonly retained = new Retained();
+  readonly inUse = new RecordsInUse();
   /** When evicted records end that no peer had, or 0 for never. A disk may still have them. */
   readonly lostEnds = lru<string, number>(limits.lostEndsMax);
   readonly #hooks: StoreHooks;
@@ -119,7 +119,7 @@ export class Store {
       read: (row) => this.records.read(row),
       evicted: (record, from) => this.#evicted(record, from),
       isPinned: (record) => this.backing.isPinned(record),
-      isRetained: (record) => this.retained.has(record.id),
+      isInUse: (record) => this.inUse.has(record.id),
       hasOldExpired: () =>
         isPast(
           keptFromMs(this.records.oldestTombstone("expired")) + this.tombstoneRetentionMs,
@@ -213,7 +213,7 @@ export class Store {
     return { record, ownDeadlineMs: sessions.ownDeadlineMs(row, record.idleDeadlineMs) };
   }
 
-  /** Promotes a session whose user has returned. Returns false if it was not on probation. */
+  /** Promotes a session whose user has returned. Returns false if it was promoted already. */
   protect(id: string): boolean {
     const row = this.records.sessions.find(id, this.records.hashOf(id));
     return row > 0 && this.#capacity.protect(row);
@@ -601,7 +601,7 @@ export class Store {
   }
 
   #evicted(record: StoredRecord, from: Segment): void {
-    this.retained.evicted(record.id);
+    this.inUse.evicted(record.id);
     this.eviction.evicting(record, from);
     this.#observer?.(record.id, "evicted");
     this.#hooks.evicted(record.id);

@@ -193,7 +193,7 @@ export class StoredRecord implements SessionState, MergeTarget {
     return found;
   }
 
-  /** `test` gets attributes in place, and must not use the store. */
+  /** `test` gets zero-copy views, and must not use the store. */
   some(test: (attribute: Attribute) => boolean): boolean {
     if (this.#source === undefined) return this.attributes.some(test);
     const reader = this.#source.openRecord(this);
@@ -244,7 +244,7 @@ export class StoredRecord implements SessionState, MergeTarget {
     return (this.#nameLengths & (1 << asciiName.length)) !== 0;
   }
 
-  /** See `deltaSince`. The values are in place, and valid until the store changes. */
+  /** See `deltaSince`. The values are zero-copy views, valid until the store changes. */
   since(since: Stamp, ofAll: boolean): SessionDelta {
     const delta = this.#changesSince(since, ofAll);
     const { id, life, floor, expiry } = delta;

@@ -90,9 +90,9 @@ export class Tombstones {
     if (this.#agedKeys.size > 0) return this.#agedKeys.oldest;
     // An expired key still has its value, and may be as large as thousands of tombstones.
     const keys = this.#expiredKeys;
-    if (keys.bytes > this.bytes * limits.probationShare) return keys.oldest;
+    if (keys.bytes > this.bytes * limits.reservedShare) return keys.oldest;
     const minorSize = size - this.#logouts.size - this.expiredSize - this.agedSize;
-    if (minorSize <= size * limits.probationShare) {
+    if (minorSize <= size * limits.reservedShare) {
       const order = [keys, this.#agedLogouts, this.#expiredSessions, this.#logouts];
       return order.find((table) => table.size > 0)?.oldest;
     }
@@ -104,7 +104,7 @@ export class Tombstones {
   /** The next expired record to drop: a session, unless other keys have more than their small share. */
   get oldestExpired(): StoredRecord | undefined {
     const keys = this.#expiredKeys;
-    if (keys.bytes > this.expiredBytes * limits.probationShare) return keys.oldest;
+    if (keys.bytes > this.expiredBytes * limits.reservedShare) return keys.oldest;
     return this.#expiredSessions.oldest;
   }
 

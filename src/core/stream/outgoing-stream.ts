@@ -479,8 +479,8 @@ export class OutgoingStream {
 function splitBlock(block: Uint8Array, datagramBytes: number): OutgoingBlock {
   if (block.length <= blockBytesOf(datagramBytes))
     return { block, count: 1, pieceBytes: 0, index: 0 };
-  // The number of fragments is limited. Those of a large block may be too large for a narrow
-  // path; anti-entropy then brings the block to the peers behind it.
+  // The number of fragments is limited, so a large block's fragments may exceed a peer's MTU.
+  // Anti-entropy then brings the block to that peer.
   const leastBytes = Math.ceil(block.length / protocolLimits.fragmentsPerMessageMax);
   const pieceBytes = Math.max(fragmentBytesOf(datagramBytes), leastBytes);
   const count = Math.ceil(block.length / pieceBytes);

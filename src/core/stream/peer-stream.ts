@@ -47,7 +47,7 @@ export const streamOf = perPeer((peer) => new PeerStream(peer));
 
 type SyncEvent =
   | "lost"
-  | "separated"
+  | "partitioned"
   | "converged"
   | "roundBegun"
   | "roundAnswered"

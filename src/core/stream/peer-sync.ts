@@ -119,7 +119,7 @@ export class PeerSync {
   }
 
   /** Records that either node may have missed writes of the other. */
-  separated(): void {
+  partitioned(): void {
     this.#mayKnowMore = true;
     this.#mayLack = true;
     this.#round = newRound();

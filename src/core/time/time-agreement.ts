@@ -17,9 +17,9 @@ import { type ClockGroup, clockGroupsOf, type Voter } from "./clock-groups.ts";
 import { type ClusterTime, isAdoptable } from "./cluster-time.ts";
 import { type Histories, toldBy } from "./histories.ts";
 import { limits } from "./limits.ts";
-import { forgetLead, isStrangerAhead, standstillMs } from "./time-jumps.ts";
+import { forgetLead, isStrangerAhead, vmPauseMs } from "./time-jumps.ts";
 
-/** Time steps are multiples of this, so that a clock group's nodes compute equal new stamps. */
+/** Time steps are multiples of this, so that nodes with the same time compute equal new stamps. */
 const strideMs = 125;
 
 interface Parts extends Uses<"peers" | "outbox" | "counters" | "phase" | "heartbeat"> {
@@ -44,7 +44,7 @@ interface Destination {
 }
 
 /** A pause in which this node's time stood still, from its first sign until the node has stepped. */
-interface Standstill {
+interface VmPause {
   readonly noticedMs: number;
   /** The peer that has shown the longest pause. Queued datagrams reveal it piece by piece. */
   witness: Peer;
@@ -67,7 +67,7 @@ interface Standstill {
 export class TimeAgreement {
   readonly #parts: Parts;
   #dueMs = Number.NEGATIVE_INFINITY;
-  /** Since when this node has seen a clock group that it should follow, or Infinity. */
+  /** Since when this node has seen nodes whose time it should follow, or Infinity. */
   #disagreedSinceMs = Number.POSITIVE_INFINITY;
   #machineIsWrong = false;
   /** The hybrid clock when this host was last suspended. */
@@ -75,7 +75,7 @@ export class TimeAgreement {
   #wokeMs = Number.NEGATIVE_INFINITY;
   /** The missed time that has been passed to `missed` since the last step. */
   #missedMs = 0;
-  #standstill: Standstill | undefined;
+  #vmPause: VmPause | undefined;
 
   constructor(parts: Parts) {
     this.#parts = parts;
@@ -87,7 +87,7 @@ export class TimeAgreement {
   }
 
   get dueMs(): number {
-    return this.#standstill?.dueMs ?? Number.POSITIVE_INFINITY;
+    return this.#vmPause?.dueMs ?? Number.POSITIVE_INFINITY;
   }
 
   /** Looks for a pause of this node. Call it before the frames of a datagram are handled. */
@@ -97,21 +97,21 @@ export class TimeAgreement {
     if (isStrangerAhead(peer, datagram, now) && this.#parts.phase() === "ready") {
       this.#parts.paused(protocolLimits.pauseMsMin, now);
     }
-    if (peer.state === "up") this.#noteStandstill(peer, standstillMs(peer, datagram, now), now);
+    if (peer.state === "up") this.#noteVmPause(peer, vmPauseMs(peer, datagram, now), now);
   }
 
-  /** Notes a standstill of this node that the histories have shown, and not a jump in datagrams. */
+  /** Notes a VM pause of this node that the histories have shown, and not a jump in datagrams. */
   stoodStill(witness: Peer, now: Now): void {
     if (this.#parts.phase() !== "ready") return;
-    this.#noteStandstill(witness, witness.clock.aheadMs(now) ?? 0, now);
+    this.#noteVmPause(witness, witness.clock.aheadMs(now) ?? 0, now);
   }
 
-  #noteStandstill(peer: Peer, ms: number, now: Now): void {
-    const known = this.#standstill;
+  #noteVmPause(peer: Peer, ms: number, now: Now): void {
+    const known = this.#vmPause;
     if (ms < (known?.ms ?? 0) + limits.timeSlackMs) return;
     const { monotonicMs } = now;
-    const dueMs = monotonicMs + limits.standstillSettleMs;
-    this.#standstill = { noticedMs: known?.noticedMs ?? monotonicMs, witness: peer, ms, dueMs };
+    const dueMs = monotonicMs + limits.vmPauseSettleMs;
+    this.#vmPause = { noticedMs: known?.noticedMs ?? monotonicMs, witness: peer, ms, dueMs };
     this.#woke(ms, now);
     if (known !== undefined) return;
     this.#parts.paused(ms, now);
@@ -129,7 +129,7 @@ export class TimeAgreement {
 
   /** Returns the possibly adjusted time. */
   tick(now: Now): Now {
-    if (this.#standstill !== undefined) return this.#catchUp(this.#standstill, now);
+    if (this.#vmPause !== undefined) return this.#catchUp(this.#vmPause, now);
     if (now.monotonicMs < this.#dueMs) return now;
     this.#dueMs = now.monotonicMs + protocolLimits.heartbeatMs / 2;
     for (const peer of this.#parts.peers.up()) this.#compare(peer, now);
@@ -163,11 +163,11 @@ export class TimeAgreement {
   }
 
   /** Steps to the time in the witness's heartbeat, which is more exact than that of its datagrams. */
-  #catchUp(standstill: Standstill, now: Now): Now {
+  #catchUp(vmPause: VmPause, now: Now): Now {
     const { peers, restoration, paused } = this.#parts;
-    const { witness, noticedMs, ms } = standstill;
+    const { witness, noticedMs, ms } = vmPause;
     const { monotonicMs } = now;
-    if (monotonicMs < standstill.dueMs) return now;
+    if (monotonicMs < vmPause.dueMs) return now;
     const aheadMs = witness.clock.aheadMs(now) ?? 0;
     const ownPauseMs = this.#parts.histories.pauseOf(witness, noticedMs, now);
     const hasTime =
@@ -177,11 +177,11 @@ export class TimeAgreement {
     // slept.
     const isDisputed = (ownPauseMs ?? 0) >= ms / 2;
     if (!isKnown && monotonicMs < noticedMs + protocolLimits.downAfterMs) {
-      standstill.dueMs = monotonicMs + limits.standstillSettleMs;
+      vmPause.dueMs = monotonicMs + limits.vmPauseSettleMs;
       this.#askTime(witness);
       return now;
     }
-    this.#standstill = undefined;
+    this.#vmPause = undefined;
     // Only this witness is dismissed, and another peer may still show the pause. This one may have
     // slept too, and have stepped already.
     if (isDisputed) {
@@ -206,7 +206,7 @@ export class TimeAgreement {
     if (!peer.clock.compare(peer.heartbeatMs, now)) return;
     if (!peer.clock.isApart) forgetLead(peer);
     // Writes of a peer whose clock is too far off are refused, and are never retransmitted.
-    if (peer.clock.isApart) syncEventsOf(peer).separated();
+    if (peer.clock.isApart) syncEventsOf(peer).partitioned();
     else roundsOf(peer).compareAtOnce();
   }
 
@@ -301,7 +301,7 @@ export class TimeAgreement {
   }
 
   #follow(group: Destination, now: Now): Now {
-    this.#standstill = undefined;
+    this.#vmPause = undefined;
     const byMs = Math.round(group.aheadMs / strideMs) * strideMs;
     const from = now.wallMs;
     // Only stored records are restamped, so deferred renewals are merged first.

@@ -28,7 +28,7 @@ const leadOf = perPeer(
  * that runs sends heartbeats, and numbers its datagrams. So a jump counts only if the number has
  * grown accordingly.
  */
-export function standstillMs(peer: Peer, { clock, counter }: Datagram, { wallMs }: Now): number {
+export function vmPauseMs(peer: Peer, { clock, counter }: Datagram, { wallMs }: Now): number {
   const lead = leadOf(peer);
   const leadMs = Math.max(0, stampWallMs(clock) - wallMs);
   const { upSinceMs } = peer;

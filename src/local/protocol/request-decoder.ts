@@ -329,7 +329,7 @@ function decodeAttributes(reader: MsgpackReader): NamedValue[] | RefusalReason {
     if (!isName(reader)) return "nameInvalid";
     attributes.push({ name, value: reader.value() });
   }
-  // Most requests have one attribute, and all of them come by here.
+  // This is a hot path, and most requests have one attribute.
   if (attributes.length < 2) return attributes;
   return hasRepetition(attributes.map((attribute) => attribute.name)) ? "nameRepeated" : attributes;
 }

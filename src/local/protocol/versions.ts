@@ -13,7 +13,7 @@ export function commonVersion(one: Versions, other: Versions): number | undefine
   return highest >= Math.max(one.lowest, other.lowest) ? highest : undefined;
 }
 
-/** A text for people if two have no version in common, with what to do about it. */
+/** The error when client and sidecar share no version, with its remedy. */
 export function versionMismatch(sidecar: Versions, client: Versions): string {
   const remedy = `upgrade the ${sidecar.highest < client.lowest ? "sidecar" : "client"}`;
   const [its, ours] = [textOf(sidecar), textOf(client)];

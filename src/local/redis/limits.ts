@@ -20,7 +20,7 @@ export const limits = {
   redisAtOnceFreeMax: 16_384,
   /** While more records than that are unsent, a write waits for them, at most this often. */
   redisSendWaitsMax: 16,
-  /** One slice of a long command writes so many items or bytes, or reads so many pages or ids. */
+  /** One slice of a long command writes at most this many items or bytes, or reads this many pages or ids. */
   redisSliceItems: 2_048,
   redisSliceBytes: 1_048_576,
   redisSlicePages: 64,

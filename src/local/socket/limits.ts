@@ -51,7 +51,7 @@ export const limits = {
   localSocketCheckMs: 1_000,
   /** After this many small requests of one client, or fewer large ones, others get a turn. */
   localRequestsPerTurnMax: 72,
-  /** This many bytes, or this many attributes, take as long as one small request. */
+  /** This many bytes, or this many attributes, count as one request in a client's quota. */
   localBytesPerRequest: 2_048,
   localAttributesPerRequest: 8,
   /** The turn queue yields to the event loop after this time, however many clients wait. */

@@ -148,7 +148,7 @@ const sockets: readonly PlantedBug[] = [
   {
     name: "sockets: a script reads several keys that are being written without a lease",
     file: "local/redis/lua/trial.js",
-    find: "keys.length > 1 && !keyspace.keys.isStable(held)",
+    find: "keys.length > 1 && !keyspace.keys.isOnAllPeers(held)",
     replace: "false",
     why: "it sees half of another script",
     test: "unit/local/redis/script-leases",
@@ -447,8 +447,8 @@ const lifetimes: readonly PlantedBug[] = [
   {
     name: "an eviction is replicated as a destroy",
     file: "core/store/store.js",
-    find: "this.retained.evicted(record.id);",
-    replace: `this.retained.evicted(record.id);
+    find: "this.inUse.evicted(record.id);",
+    replace: `this.inUse.evicted(record.id);
         const stamp = { time: record.newest.time + 1, tag: record.newest.tag };
         const life = { stamp, alive: false, absoluteDeadlineMs: 0 };
         const end = { id: record.id, life, floor: stamp, attributes: [], expiry: undefined };
@@ -1169,7 +1169,7 @@ const oneStore: readonly PlantedBug[] = [
   {
     name: "one store: a node that returns from a partition is a donor at once",
     file: "core/reads/freshness.js",
-    find: "this.#parts.separations.isMerging",
+    find: "this.#parts.partitions.isMerging",
     replace: "false",
     why: "the node that joins from it misses the writes of a node that has died",
     test: "simulation/scenarios/consistency/one-store",
@@ -1360,7 +1360,7 @@ const backing: readonly PlantedBug[] = [
   {
     name: "a command evicts its own keys",
     file: "core/store/store.js",
-    find: "this.retained.has(record.id)",
+    find: "this.inUse.has(record.id)",
     replace: "false",
     why: "a transaction takes a stored counter for missing, and overwrites it",
     test: "unit/core/backing/backing",
@@ -1814,7 +1814,7 @@ const oldCopies = "simulation/scenarios/replication/old-copies";
 const away = "simulation/scenarios/time/absences";
 const absences: readonly PlantedBug[] = [
   {
-    name: "a standstill goes unnoticed",
+    name: "a VM pause goes unnoticed",
     file: "core/time/time-jumps.js",
     find: "return hasSharedTime && hasRun &&",
     replace: "return false &&",
@@ -1822,7 +1822,7 @@ const absences: readonly PlantedBug[] = [
     test: away,
   },
   {
-    name: "any jump of a peer's time counts as a standstill",
+    name: "any jump of a peer's time counts as a VM pause",
     file: "core/time/time-jumps.js",
     find: "lead.runMs >= jumpMs * limits.runShareMin",
     replace: "true",

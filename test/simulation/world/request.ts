@@ -72,14 +72,14 @@ export class Request {
     this.#whenRead(() => resolveThenRun(service, this.#connection, [id], need, run));
   }
 
-  /** As on the Redis socket, the keys are retained during the wait, or loading one could evict another. */
+  /** As on the Redis socket, the keys are marked as in use during the wait, or loading one could evict another. */
   conditional(ids: readonly string[], command: () => void): void {
     this.#whenRead(() => {
-      const retention = this.#service.keys.retain();
-      retention.add(ids);
+      const inUse = this.#service.keys.markInUse();
+      inUse.add(ids);
       runAtomically(this.#service, this.#connection, ids, (lease) => {
         if (typeof lease !== "string") this.#service.conditionally("values", command);
-        retention.release();
+        inUse.release();
         if (typeof lease === "string") this.#reply("refused");
         else lease.release((isCertain) => this.#reply(isCertain ? "done" : "uncertain"));
       });

@@ -41,8 +41,8 @@ export interface EvictionHooks {
   evicted(record: StoredRecord, from: Segment): void;
   /** Whether the record should be evicted only if no unpinned one is found. */
   isPinned(record: StoredRecord): boolean;
-  /** Whether the record should outlast even pinned ones; see `Retained`. */
-  isRetained(record: StoredRecord): boolean;
+  /** Whether the record should outlast even pinned ones; see `RecordsInUse`. */
+  isInUse(record: StoredRecord): boolean;
   /** Whether the next expired record to drop is older than the retention. */
   hasOldExpired(): boolean;
   /** Drops the oldest tombstone. If that is `put`, it updates that object for its caller. */
@@ -151,7 +151,7 @@ export class StoreCapacity implements StoreMemory {
    * returning users or locks. `addedBytes` is the charge of a user or lock about to be added.
    */
   #evictsAt(addedBytes = 0): number {
-    const forUsers = (this.#segments.evictedLastBytes + addedBytes) / (1 - limits.probationShare);
+    const forUsers = (this.#segments.evictedLastBytes + addedBytes) / (1 - limits.reservedShare);
     const least = Math.max(this.#memoryMax * (1 - limits.logoutShareMax), Math.ceil(forUsers));
     const most = this.#memoryMax * (1 - limits.tombstoneReserveShare);
     const { logoutBytes, expiredSessionBytes } = this.#tombstones;
@@ -173,10 +173,10 @@ export class StoreCapacity implements StoreMemory {
     if (isHalfFull) this.#segments.of(row).use(row);
   }
 
-  /** Promotes a session whose user has returned. Returns false if it was not on probation. */
+  /** Promotes a session whose user has returned. Returns false if it was promoted already. */
   protect(row: number): boolean {
-    const { isProbation, promoted } = this.#segments.of(row);
-    if (!isProbation) return false;
+    const { isUsedOnce, promoted } = this.#segments.of(row);
+    if (!isUsedOnce) return false;
     const { bytes } = this.#hooks.read(row);
     this.#segments.remove(row, bytes);
     this.#segments.add(row, bytes, promoted);
@@ -361,7 +361,7 @@ export class StoreCapacity implements StoreMemory {
     let inRow = 0;
     let untried: Segment[] | undefined;
     for (let skips = 1; skips <= skipsMax; skips++) {
-      const shouldStay = this.#hooks.isPinned(record) || this.#hooks.isRetained(record);
+      const shouldStay = this.#hooks.isPinned(record) || this.#hooks.isInUse(record);
       if (!shouldStay && (record !== put || skips === 1)) break;
       segment.use(record.row);
       if (++inRow >= Math.min(limits.pinnedSkipsInRow, segment.size)) {
@@ -372,7 +372,7 @@ export class StoreCapacity implements StoreMemory {
       }
       record = oldestOf(segment);
     }
-    if (this.#hooks.isRetained(record)) {
+    if (this.#hooks.isInUse(record)) {
       segment = this.#segments.fallbacks.find((other) => this.#skipsRetained(other)) ?? segment;
       record = oldestOf(segment);
     }
@@ -381,14 +381,14 @@ export class StoreCapacity implements StoreMemory {
   }
 
   #evict(record: StoredRecord, from: Segment): void {
-    if (from.holds === "keys" && !from.isProbation) this.#bounds.onReusedKeyEvicted?.(record);
+    if (from.holds === "keys" && !from.isUsedOnce) this.#bounds.onReusedKeyEvicted?.(record);
     this.#hooks.evicted(record, from);
   }
 
-  /** Moves retained sessions off the LRU end. Returns false if the segment has no others. */
+  /** Moves sessions that are in use off the LRU end. Returns false if the segment has no others. */
   #skipsRetained(segment: Segment): boolean {
     for (let left = segment.size; left > 0; left--) {
-      if (!this.#hooks.isRetained(this.#hooks.read(segment.oldest))) return true;
+      if (!this.#hooks.isInUse(this.#hooks.read(segment.oldest))) return true;
       segment.use(segment.oldest);
     }
     return false;

@@ -4,7 +4,7 @@ import type { RecordRows } from "../packed/record-rows.ts";
 import type { EvictionClass } from "./eviction-class.ts";
 import { LruList, listNumberOf } from "./lru-list.ts";
 
-/** One LRU list of a class: either its records on probation, or those that were used again. */
+/** One LRU list of a class: either its records that were used once, or those that were used again. */
 export class Segment extends LruList {
   readonly holds: "sessions" | "locks" | "keys";
   /** The segment to which a record moves when it is reused. */
@@ -16,17 +16,17 @@ export class Segment extends LruList {
     this.promoted = promoted ?? this;
   }
 
-  get isProbation(): boolean {
+  get isUsedOnce(): boolean {
     return this.promoted !== this;
   }
 }
 
-export function countEviction(counters: Counters["store"], { holds, isProbation }: Segment): void {
+export function countEviction(counters: Counters["store"], { holds, isUsedOnce }: Segment): void {
   counters.evicted += 1;
-  if (isProbation) counters.evictedOneVisit += 1;
+  if (isUsedOnce) counters.evictedOneVisit += 1;
   if (holds === "keys") counters.evictedKeys += 1;
   else if (holds === "locks") counters.evictedLocks += 1;
-  else if (!isProbation) counters.evictedUsers += 1;
+  else if (!isUsedOnce) counters.evictedUsers += 1;
 }
 
 /** Describes the limit that was reached, and the record that has to fit. */
@@ -43,8 +43,8 @@ export interface Shortage {
 
 /**
  * Chooses what a full store evicts. Sessions, and the other keys of each database, each have a
- * segmented LRU (Karedla, Love and Wherry 1994): a record is on probation until it is used again,
- * and records on probation are evicted first, so that a crawler evicts only its own sessions.
+ * segmented LRU (Karedla, Love and Wherry 1994): a record is promoted when it is used again,
+ * and records that were used only once are evicted first, so that a crawler evicts only its own sessions.
  *
  * Returning users and locks are evicted last. A share of the capacity is reserved for the rest, or
  * no new user's session would survive until the next visit, and no counter could count. Probable
@@ -58,7 +58,7 @@ export class Segments {
   readonly #visitors: Segment;
   readonly #locks: Segment;
   readonly #probable: Segment;
-  /** The probation segment of each database that has had a key, by its number and as a list. */
+  /** The used-once segment of each database that has had a key, by its number and as a list. */
   readonly #byDatabase: (Segment | undefined)[] = [];
   readonly #databases: Segment[] = [];
   #size = 0;
@@ -129,7 +129,7 @@ export class Segments {
     const users = amountOf(this.#users, of);
     const visitors = amountOf(this.#visitors, of);
     const locks = amountOf(this.#locks, of);
-    const share = max * limits.probationShare;
+    const share = max * limits.reservedShare;
     // Any small key that is set with NX looks like a lock, and a cache may have many of those.
     const surplusLocks = locks > share ? locks : 0;
     const probable = amountOf(this.#probable, of);
@@ -153,7 +153,7 @@ export class Segments {
     const isCrawled = target?.holds === "sessions" && visitors > share;
     if (isCrawled && visitors >= unread) return this.#visitors;
     if (largest === undefined || surplusLocks > totalOf(largest, of)) return this.#locks;
-    return unread > totalOf(largest, of) * limits.probationShare ? largest : largest.promoted;
+    return unread > totalOf(largest, of) * limits.reservedShare ? largest : largest.promoted;
   }
 
   /** Whether a record for `target` has a higher priority than the one that it would evict. */
@@ -164,7 +164,7 @@ export class Segments {
     return victim.size > 0 && ![this.#users, target, target.promoted].includes(victim);
   }
 
-  /** Returns the probation segment of the largest database, or undefined if all are empty. */
+  /** Returns the used-once segment of the largest database, or undefined if all are empty. */
   #largestDatabase(of: Shortage["of"]): Segment | undefined {
     let largest: Segment | undefined;
     let most = 0;
@@ -178,10 +178,10 @@ export class Segments {
   }
 
   #addDatabase(database: number): Segment {
-    const probation = this.#make("keys", this.#make("keys"));
-    this.#byDatabase[database] = probation;
-    this.#databases.push(probation);
-    return probation;
+    const usedOnce = this.#make("keys", this.#make("keys"));
+    this.#byDatabase[database] = usedOnce;
+    this.#databases.push(usedOnce);
+    return usedOnce;
   }
 
   #make(holds: Segment["holds"], promoted?: Segment): Segment {
@@ -195,6 +195,6 @@ function amountOf(records: Segment | Segments, of: Shortage["of"]): number {
   return of === "bytes" ? records.bytes : records.size;
 }
 
-function totalOf(probation: Segment, of: Shortage["of"]): number {
-  return amountOf(probation, of) + amountOf(probation.promoted, of);
+function totalOf(usedOnce: Segment, of: Shortage["of"]): number {
+  return amountOf(usedOnce, of) + amountOf(usedOnce.promoted, of);
 }

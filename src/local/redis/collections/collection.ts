@@ -1,5 +1,5 @@
 import type { Held } from "../../../core/commands/key-commands.ts";
-import type { Retention } from "../../../core/store/eviction/retained.ts";
+import type { InUseMarks } from "../../../core/store/eviction/records-in-use.ts";
 import { attributeBytes, type StoredRecord } from "../../../core/store/stored-record.ts";
 import { limits as protocolLimits } from "../../../protocol/limits.ts";
 import { type Attribute, copyOf, type Value, valueBytesOf } from "../../../session/record.ts";
@@ -271,9 +271,9 @@ export class Collection {
   }
 
   /** Writes all changes or none. For `isNew`, see `StringWrite`. A transaction may use the new pages again. */
-  commit(readSet: ReadSet, isNew: boolean, retention?: Retention): Refusal | undefined {
+  commit(readSet: ReadSet, isNew: boolean, inUse?: InUseMarks): Refusal | undefined {
     if (this.#refusal !== undefined || !(this.existed || this.#hasAdded)) return this.#refusal;
-    retention?.add(this.#pages.keys());
+    inUse?.add(this.#pages.keys());
     const outcome = this.#keyspace.change(this.#slot, this.#kind, changesOf(this.#top), {
       begins: !this.existed,
       isNew,

@@ -28,10 +28,10 @@ import {
   isConditional,
   isWrite,
   keysOf,
+  markInUse,
   type Piece,
   type Runner,
   refuseCount,
-  retain,
   type ScriptGuard,
   sizeOf,
   writtenItems,
@@ -259,7 +259,7 @@ export class CommandRunner implements Runner {
     client.isBlocked = true;
     call.startMs ??= performance.now();
     if (!this.#service.keys.isRoomy() || this.#service.keys.isCache)
-      retain(call, [flushesId, ...ids]);
+      markInUse(call, [flushesId, ...ids]);
     client.endWait = this.#releases.waits(call);
     const resume = (failure: Failure | undefined, next = proceed): void => {
       client.isBlocked = false;
@@ -336,9 +336,9 @@ export class CommandRunner implements Runner {
   }
 
   #endRetention(client: ClientState): void {
-    if (client.retention === undefined || client.isBlocked) return;
-    client.retention.release();
-    client.retention = undefined;
+    if (client.inUse === undefined || client.isBlocked) return;
+    client.inUse.release();
+    client.inUse = undefined;
   }
 
   #hasDoubt({ ids }: Call): boolean {
@@ -439,20 +439,20 @@ export class CommandRunner implements Runner {
     else this.#refuseAfterWait(call, "keyTooLarge");
   }
 
-  /** Pages are retained, so one that is missed twice is nowhere, or there is no room for it. */
+  /** Pages are marked as in use, so one that is missed twice is nowhere, or there is no room for it. */
   #fetchPages(call: Call, obstacle: PageMissing): void {
     const { client, missedPages } = call;
     const { keys } = this.#service;
     const first = obstacle.ids[0] as string;
     if (missedPages.includes(first) || missedPages.length >= limits.redisPageFetchesMax) {
-      const isLost = missedPages.includes(first) && !client.retention?.isBroken;
+      const isLost = missedPages.includes(first) && !client.inUse?.isBroken;
       this.#refuseAfterWait(call, isLost ? "pageMissing" : "keysDoNotFit");
       return;
     }
     call.missedPages = [...missedPages, first];
-    retain(call, [...call.ids, ...obstacle.ids]);
+    markInUse(call, [...call.ids, ...obstacle.ids]);
     const top = keys.lookUp(first, false);
-    if (top?.isVisible) retain(call, pageGroupsOf(keys, top));
+    if (top?.isVisible) markInUse(call, pageGroupsOf(keys, top));
     this.suspend(call, obstacle);
   }
 
@@ -472,7 +472,7 @@ export class CommandRunner implements Runner {
       reply.refuse(failure);
       return;
     }
-    if (failure === "cache_stale" && client.retention?.isBroken) {
+    if (failure === "cache_stale" && client.inUse?.isBroken) {
       reply.refuse("keysDoNotFit");
       return;
     }
@@ -523,7 +523,8 @@ export class CommandRunner implements Runner {
 
   #runOutermost(call: Call): Obstacle | undefined {
     this.#isAdmitted = false;
-    if (call.ids.length > 1 && this.#service.keys.isCache) retain(call, [flushesId, ...call.ids]);
+    if (call.ids.length > 1 && this.#service.keys.isCache)
+      markInUse(call, [flushesId, ...call.ids]);
     // The command is still in memory, and both together must not get the client dropped.
     return this.#runBounded(call, limits.redisReplyBytesMax - call.args.bytes);
   }
@@ -594,7 +595,7 @@ export class CommandRunner implements Runner {
   #refuseAtOnce({ client, reply }: Call, obstacle: Obstacle): void {
     if (obstacle instanceof PageMissing) this.#loader.resolve(obstacle.ids, "linked", () => {});
     if (obstacle instanceof KeyTooLarge) reply.refuse("keyTooLarge");
-    else reply.refuse(client.retention?.isBroken ? "keysDoNotFit" : "keyUndeclared");
+    else reply.refuse(client.inUse?.isBroken ? "keysDoNotFit" : "keyUndeclared");
   }
 
   #idsOfTransaction(client: ClientState): string[] {

@@ -221,9 +221,9 @@ export function sizeOf({ command, args, keys, ids }: Call): number {
 }
 
 /** Keeps these records in memory until the client's command has run. */
-export function retain({ client, service }: Call, ids: Iterable<string>): void {
-  client.retention ??= service.keys.retain();
-  client.retention.add(ids);
+export function markInUse({ client, service }: Call, ids: Iterable<string>): void {
+  client.inUse ??= service.keys.markInUse();
+  client.inUse.add(ids);
 }
 
 /** A command with a wrong key count has no keys here, and reports the error when it runs. */
@@ -304,7 +304,7 @@ function on(kind: CollectionKind, isRead: boolean, run: RunOn): Run {
 
 /** Writes the changes of a collection. Returns false if it has replied with a refusal. */
 export function commit({ client, reply }: Call, items: Collection, isNew = false): boolean {
-  const refusal = items.commit(client.readSet, isNew, client.retention);
+  const refusal = items.commit(client.readSet, isNew, client.inUse);
   if (refusal !== undefined) reply.refuse(refusal);
   return refusal === undefined;
 }

@@ -1,6 +1,6 @@
 /**
  * A transaction or script can neither wait in its middle nor take a write back. So before its first
- * write it checks that every page that it may use is in memory, and retains those until it ends.
+ * write it checks that every page that it may use is in memory, and marks those as in use until it ends.
  * The commands of a transaction say which pages those are. A script may use any page of its keys.
  */
 import type { Held } from "../../../core/commands/key-commands.ts";
@@ -8,7 +8,7 @@ import { PageMissing, Paths, pageGroupsOf } from "../collections/pages.ts";
 import type { Keyspace } from "../keyspace/keyspace.ts";
 import { type CollectionKind, isCollection, nameOfItem } from "../keyspace/record-layout.ts";
 import type { Arguments } from "../resp/arguments.ts";
-import { type Call, type Command, isWrite, keysOf, mayWait, retain } from "./command.ts";
+import { type Call, type Command, isWrite, keysOf, markInUse, mayWait } from "./command.ts";
 
 export interface Queued {
   readonly command: Command;
@@ -65,7 +65,7 @@ export function prepareTransaction(call: Call): void {
     if (deletesKeys(command)) for (const id of ids) found.delete(id);
     else if (command.movesKey || command.keyCountAt) for (const id of ids) found.set(id, [...used]);
   }
-  retain(call, paths.ids);
+  markInUse(call, paths.ids);
   if (paths.missing.length > 0) throw new PageMissing(paths.missing);
   for (const [paged, need] of needs) requireAll(call, paged, need);
 }
@@ -92,18 +92,18 @@ export function hasQueuedWrite(call: Call, test: (command: Command) => boolean):
 
 /** Returns the ids that were evicted although the command had loaded them. */
 export function lostIds({ client, keyspace, ids }: Call): readonly string[] {
-  return client.retention?.isBroken ? ids.filter((id) => keyspace.keys.isEvicted(id)) : [];
+  return client.inUse?.isBroken ? ids.filter((id) => keyspace.keys.isEvicted(id)) : [];
 }
 
 function requireKeys(call: Call): void {
-  retain(call, call.ids);
+  markInUse(call, call.ids);
   const lost = lostIds(call);
   if (lost.length > 0) throw new PageMissing(lost);
 }
 
 function requireAll(call: Call, { held, kind }: Paged, need: KeyNeed): void {
   const { keys, indexes } = call.keyspace;
-  retain(call, pageGroupsOf(keys, held));
+  markInUse(call, pageGroupsOf(keys, held));
   // The search for a missing page reads the whole key, whereas most scripts use a few items.
   if (need === "pages" && keys.holdsAll()) return;
   indexes.complete(held, kind, { hasContent: need === "items", mayWait: mayWait(call) });

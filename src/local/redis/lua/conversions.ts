@@ -77,7 +77,7 @@ export class ReplyMaker {
   }
 
   pop(depth = 0): Reply {
-    this.#count(valueBytes);
+    this.#chargeBytes(valueBytes);
     const type = this.#api.lua_type(this.#state, -1);
     let reply: Reply = null;
     if (type === luaType.string) reply = this.#text();
@@ -155,11 +155,11 @@ export class ReplyMaker {
 
   #text(): string {
     const text = this.#vm.stringAt(this.#state, -1);
-    this.#count(text.length);
+    this.#chargeBytes(text.length);
     return text;
   }
 
-  #count(bytes: number): void {
+  #chargeBytes(bytes: number): void {
     this.#bytesLeft -= bytes;
     if (this.#bytesLeft < 0) throw new ScriptEnded("scriptTooLarge");
   }

@@ -74,7 +74,7 @@ export class Trial {
       const held = keyspace.keys.lookUp(id, false);
       if (held === undefined) return false;
       if (held.isVisible && childrenOf(keyspace.keys, held).length > 0) return true;
-      return keys.length > 1 && !keyspace.keys.isStable(held);
+      return keys.length > 1 && !keyspace.keys.isOnAllPeers(held);
     });
   }
 

@@ -1,6 +1,6 @@
 import type { Mark } from "../../../core/consistency/write-barrier.ts";
 import type { LeaseScope } from "../../../core/leases/lease-scope.ts";
-import type { Retention } from "../../../core/store/eviction/retained.ts";
+import type { InUseMarks } from "../../../core/store/eviction/records-in-use.ts";
 import type { Lease } from "../../service.ts";
 import type { Connection } from "../../socket/connection.ts";
 import type { RecentKeys } from "../../socket/recent-keys.ts";
@@ -71,7 +71,7 @@ export interface ClientState extends Subscriber {
   /** The lease that it holds in this turn for its next commands. */
   sharedLease: SharedLease | undefined;
   /** The records that its current command has loaded or is about to use. */
-  retention: Retention | undefined;
+  inUse: InUseMarks | undefined;
   /** The memory for its commands, and for what the slices of the current one have kept. */
   readonly heldBytes: number;
   /** The remaining slices of a long command. Later commands wait for them. */

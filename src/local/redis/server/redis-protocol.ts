@@ -46,7 +46,7 @@ export class RedisProtocol implements Protocol, ClientState {
   isBlocked = false;
   endWait: ClientState["endWait"];
   sharedLease: ClientState["sharedLease"];
-  retention: ClientState["retention"];
+  inUse: ClientState["inUse"];
   slices: Slices | undefined;
   endLoan: ClientState["endLoan"];
   name = "";
@@ -175,7 +175,7 @@ export class RedisProtocol implements Protocol, ClientState {
   release(): void {
     if (this.takenLock) this.#context.databases.locks.closed(this.takenLock, this.connection);
     this.endWait?.();
-    this.retention?.release();
+    this.inUse?.release();
     this.endLoan?.();
     endSubscriptions(this, this.#context.channels);
     this.logins?.delete(this.connection);

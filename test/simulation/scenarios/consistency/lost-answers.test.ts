@@ -7,7 +7,7 @@ import { CalmCluster } from "../calm-cluster.ts";
 test("a fetch goes on asking in the second half of its time", () => {
   const cluster = new CalmCluster(3);
   const [reader, lossy] = [cluster.node(0), cluster.node(1)];
-  for (const peer of reader.life?.replica.peers.up() ?? []) streamOf(peer).sync.separated();
+  for (const peer of reader.life?.replica.peers.up() ?? []) streamOf(peer).sync.partitioned();
   const untilMs = cluster.nowMs + 400;
   const send = lossy.unicast.bind(lossy);
   lossy.unicast = (address, frames) => {

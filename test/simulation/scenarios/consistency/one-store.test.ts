@@ -78,7 +78,7 @@ test("a crash long after a peer fell silent keeps no healthy node from being a d
   cluster.save(donor, "cart", "new");
   cluster.network.blocked.clear();
   cluster.until(() => [...(donor.life?.replica.peers.up() ?? [])].length > 0);
-  assert.equal(donor.life?.replica.separations.isMerging, false);
+  assert.equal(donor.life?.replica.partitions.isMerging, false);
 });
 
 for (const fate of ["lives", "is dead", "is the only other node"]) {

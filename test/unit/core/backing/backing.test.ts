@@ -804,7 +804,7 @@ test("a command's records are not evicted, even if all others are pinned", async
   const { service, node } = sides[0];
   await one("SET", "total", "41");
   cluster.advance(1_000);
-  service.keys.retain().add(["total"]);
+  service.keys.markInUse().add(["total"]);
   for (let key = 0; key < 3 * room; key++) {
     service.create(idOf(key), [], { idleMs: 0, absoluteMs: 0 });
     assert(node.replica.store.has("total"), `after ${key} writes`);

@@ -269,18 +269,18 @@ test("a login survives if its node was dropped from an overfull list of nodes", 
   s.leave(s.cluster.node(1));
   s.cluster.advance(2 * limits.peerForgetLeftMs);
   const { peers } = s.here.replica;
-  for (let count = 1; count <= limits.separationsMax; count++) {
+  for (let count = 1; count <= limits.partitionsMax; count++) {
     const boot = (2 * (count + 1e6)).toString(16).padStart(24, "0");
     const peer = peers.hear(boot, `gone:${count}`, s.cluster.nowMs);
     assert(peer !== undefined);
     Object.assign(peer, { wasUp: true, state: "left" });
-    s.here.replica.separations.tick(s.cluster.nowMs);
+    s.here.replica.partitions.tick(s.cluster.nowMs);
   }
   s.arrivesAgain("near");
   assert.deepEqual(s.left(), ["near"]);
 });
 
-test("a node that has just joined considers none of its peers separated", (t) => {
+test("a node that has just joined considers none of its peers partitioned", (t) => {
   const s = site(t, { nodes: 4 });
   neverInSync(t);
   s.cluster.node(2).kill();
@@ -361,7 +361,7 @@ test("one broken link between otherwise reachable nodes does not lock a user out
     s.logout();
     const hasLearned = () => !wasDown || s.here.replica.discovery.unmet().length > 0;
     assert(s.cluster.advanceUntil(hasLearned, 6 * limits.membersEveryMs));
-    s.cluster.advance(limits.separationGraceMs + 1_000);
+    s.cluster.advance(limits.partitionGraceMs + 1_000);
     s.login(2, "far");
     assert.deepEqual(s.left(), ["far"], `${wasDown}`);
   }
@@ -378,7 +378,7 @@ test("a peer that returns but never gets in sync does not lock a user out", (t) 
   // Otherwise the heartbeat that shows them in sync would lead to no full tick.
   const steady = () => [...s.here.replica.peers.up()].filter(isSteady).length;
   assert.equal(steady(), 1);
-  s.cluster.advance(limits.separationGraceMs);
+  s.cluster.advance(limits.partitionGraceMs);
   assert.equal(steady(), 2);
   s.login(2, "far");
   assert.deepEqual(s.left(), ["far"]);

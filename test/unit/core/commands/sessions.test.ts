@@ -48,10 +48,10 @@ class Node {
           access: never,
           noteReturn: never,
         },
-        stability: { isStable: never },
+        replication: { isOnAllPeers: never },
         peers: { up: () => [].values() } as never,
         discovery: { unreachable: () => [] },
-        separations: { wasSeparated: never },
+        partitions: { wasPartitioned: never },
         hooks: {
           willChange: () => {},
           changed: ({ id }, stamp) => this.changes.push({ id, stamp }),

@@ -149,7 +149,7 @@ test("while the largest database is unsaved, another one is evicted before users
   add("user", 60);
   add("0", 40);
   const isPinned = ({ id }: { id: string }) => id.startsWith("1-");
-  const backing = { isRetained: () => false, isPinned, leaving() {}, freed() {} };
+  const backing = { isInUse: () => false, isPinned, leaving() {}, freed() {} };
   t.mock.getter(replica.store, "backing", () => backing as never);
   add("1", 130);
   assert.deepEqual(held("user", "0", "1"), [60, 10, 130]);

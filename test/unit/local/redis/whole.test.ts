@@ -36,12 +36,12 @@ function backed(t: TestContext) {
   const evictPages = async (key: string) => {
     await one("TYPE", key);
     cluster.advance(1_200);
-    const retention = service.keys.retain();
-    retention.add([key]);
+    const inUse = service.keys.markInUse();
+    inUse.add([key]);
     const { memory } = node.replica.store;
     memory.memoryMax = 800;
     memory.memoryMax = Number.POSITIVE_INFINITY;
-    retention.release();
+    inUse.release();
     assert(node.replica.store.has(key));
     assert(service.keys.count("sessioncast.page:") < 4);
   };

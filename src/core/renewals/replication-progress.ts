@@ -24,14 +24,14 @@ interface Parts {
 }
 
 /**
- * Tracks which records are stable, meaning that every peer has their content. Only then may a save
+ * Tracks which records have their present content on all peers. Only then may a save
  * of unchanged content be acknowledged without waiting for peers; otherwise the next request could
  * miss that content.
  *
- * A change is stable once every peer has reported the same digest as this node, or once repair and
+ * A change is on all peers once each has reported the same digest as this node, or once repair and
  * anti-entropy have had time to run. Slow peers do not count, since they ask before they read.
  */
-export class Stability {
+export class ReplicationProgress {
   readonly #parts: Parts;
   /** The changes that some peer may lack, the oldest first. */
   readonly #steps: Step[] = [];
@@ -40,7 +40,7 @@ export class Stability {
     this.#parts = parts;
   }
 
-  isStable(record: StoredRecord, nowMs: number): boolean {
+  isOnAllPeers(record: StoredRecord, nowMs: number): boolean {
     const { tag, store, committedTime } = this.#parts;
     const { newest, floor } = record;
     const provenMs = this.#provenMs(nowMs);
@@ -56,10 +56,10 @@ export class Stability {
     if (time === Number.POSITIVE_INFINITY) return;
     const steps = this.#steps;
     const last = steps.at(-1);
-    if (last !== undefined && nowMs < last.fromMs + limits.stabilityStepMs) {
+    if (last !== undefined && nowMs < last.fromMs + limits.replicationStepMs) {
       last.untilMs = nowMs;
       last.time = Math.min(last.time, time);
-    } else if (steps.push({ fromMs: nowMs, untilMs: nowMs, time }) > limits.stabilityStepsMax) {
+    } else if (steps.push({ fromMs: nowMs, untilMs: nowMs, time }) > limits.replicationStepsMax) {
       steps.shift();
     }
   }

@@ -1,23 +1,23 @@
 import { perPeer } from "./peer.ts";
 
-/** The latest period, in monotonic time, in which a node was unreachable; see `Separations`. */
-export class Separation {
+/** The latest period, in monotonic time, in which a node was unreachable; see `Partitions`. */
+export class Partition {
   fromMs = Number.POSITIVE_INFINITY;
   /** Infinity while the node is silent. */
   untilMs = Number.NEGATIVE_INFINITY;
-  /** Whether the separation was still going on at the last tick. */
+  /** Whether the partition was still going on at the last tick. */
   isOpen = false;
   /** When the node was last in the peer table. */
   listedMs = 0;
 
-  /** Extends an open separation, or starts a new one. */
+  /** Extends an open partition, or starts a new one. */
   begin(fromMs: number): void {
     if (!this.isOpen) this.fromMs = Math.max(fromMs, this.untilMs);
     this.untilMs = Number.POSITIVE_INFINITY;
     this.isOpen = true;
   }
 
-  /** Caps the end of the separation. Returns true if this call has closed it. */
+  /** Caps the end of the partition. Returns true if this call has closed it. */
   endBy(untilMs: number, nowMs: number): boolean {
     if (!this.isOpen) return false;
     this.untilMs = Math.min(this.untilMs, untilMs);
@@ -30,5 +30,5 @@ export class Separation {
   }
 }
 
-/** `Separations` sets `current` once the peer has been up. */
-export const separationOf = perPeer<{ current?: Separation }>(() => ({}));
+/** `Partitions` sets `current` once the peer has been up. */
+export const partitionOf = perPeer<{ current?: Partition }>(() => ({}));

@@ -1,5 +1,5 @@
 /** The records that one command needs in memory until it has run. */
-export interface Retention {
+export interface InUseMarks {
   /** An id that ends with its only slash stands for the group of all ids that begin with it. */
   add(ids: Iterable<string>): void;
   /** True if one of the records was evicted anyway, because the store held nothing else. */
@@ -12,7 +12,7 @@ export interface Retention {
  * one could evict another, and so could a transaction's own writes: its rest would then fail, or
  * take a key for missing and overwrite what the backing store has.
  */
-export class Retained {
+export class RecordsInUse {
   readonly #counts = new Map<string, number>();
   readonly #all = new Set<{ readonly ids: Set<string>; isBroken: boolean }>();
 
@@ -20,7 +20,7 @@ export class Retained {
     return this.#counts.size > 0 && (this.#counts.has(id) || this.#counts.has(groupOf(id)));
   }
 
-  begin(): Retention {
+  begin(): InUseMarks {
     const ids = new Set<string>();
     const add = (more: Iterable<string>): void => {
       for (const id of more) {
@@ -31,21 +31,21 @@ export class Retained {
     };
     const release = (): void => {
       for (const id of ids) this.#remove(ids, id);
-      this.#all.delete(retention);
+      this.#all.delete(inUse);
     };
-    const retention = { ids, isBroken: false, add, release };
-    this.#all.add(retention);
-    return retention;
+    const inUse = { ids, isBroken: false, add, release };
+    this.#all.add(inUse);
+    return inUse;
   }
 
   /** Releases a group that does not fit, or each eviction would search the whole store. */
   evicted(id: string): void {
     if (!this.has(id)) return;
     const group = groupOf(id);
-    for (const retention of this.#all) {
-      if (!retention.ids.has(id) && !retention.ids.has(group)) continue;
-      retention.isBroken = true;
-      this.#remove(retention.ids, group);
+    for (const inUse of this.#all) {
+      if (!inUse.ids.has(id) && !inUse.ids.has(group)) continue;
+      inUse.isBroken = true;
+      this.#remove(inUse.ids, group);
     }
   }
 

@@ -1,33 +1,33 @@
 import type { Discovery } from "../membership/discovery.ts";
 import { limits } from "../membership/limits.ts";
+import { Partition, partitionOf } from "../membership/partition.ts";
 import type { Peer } from "../membership/peer.ts";
-import { Separation, separationOf } from "../membership/separation.ts";
 import type { Uses } from "../membership/uses.ts";
 import { isInSync, isUnheardByAll, mayKnowMore } from "../peer-view.ts";
 
 interface Parts extends Uses<"peers" | "phase"> {
   readonly discovery: Discovery;
-  /** Called when a separation that began at `fromMs` ends. */
+  /** Called when a partition that began at `fromMs` ends. */
   returned(fromMs: number): void;
 }
 
 /**
  * Remembers when each writer could not know of this node's writes, so that `PendingDestroys` can
- * judge what it wrote meanwhile. A separation begins with the last datagram before a suspicion, and
+ * judge what it wrote meanwhile. A partition begins with the last datagram before a suspicion, and
  * ends when both nodes are in sync again. It is kept by the tag in the writer's stamps, and so
  * outlives the entry in the peer table.
  *
  * Nodes may also start behind a partition. So a writer that this node has not met, or first meets
- * when it is ready, counts as separated while any member was. One that it sees joining was never separated.
+ * when it is ready, counts as partitioned while any member was. One that it sees joining was never partitioned.
  *
- * A separation ends real logins, so it must not last while writes get through. It ends after
- * `separationGraceMs` if the peer is heard but never found in sync, or if only other nodes reach it.
+ * A partition ends real logins, so it must not last while writes get through. It ends after
+ * `partitionGraceMs` if the peer is heard but never found in sync, or if only other nodes reach it.
  */
-export class Separations {
+export class Partitions {
   readonly #parts: Parts;
-  readonly #byTag = new Map<number, Separation>();
-  readonly #ofAnyMember = new Separation();
-  /** An unknown tag in a stamp up to this time may be that of a peer whose separation was dropped. */
+  readonly #byTag = new Map<number, Partition>();
+  readonly #ofAnyMember = new Partition();
+  /** An unknown tag in a stamp up to this time may be that of a peer whose partition was dropped. */
   #forgottenMs = Number.NEGATIVE_INFINITY;
 
   constructor(parts: Parts) {
@@ -37,30 +37,30 @@ export class Separations {
   /** Call it after the failure detector, so that no suspicion goes unseen. */
   tick(nowMs: number): void {
     const { peers, discovery } = this.#parts;
-    const graceEndMs = nowMs + limits.separationGraceMs;
+    const graceEndMs = nowMs + limits.partitionGraceMs;
     let partedMs = discovery.hasLostStrangers ? nowMs : undefined;
     for (const peer of peers.all()) {
       if (!peer.wasUp) continue;
-      const slot = separationOf(peer);
+      const slot = partitionOf(peer);
       slot.current ??= this.#byTag.get(peer.tag) ?? this.#meet(peer);
-      const separation = slot.current;
-      separation.listedMs = nowMs;
+      const partition = slot.current;
+      partition.listedMs = nowMs;
       if (isUnheardByAll(peer, discovery, nowMs)) {
-        separation.begin(peer.lastHeardMs);
-        if (partedMs === undefined && discovery.isMember(peer)) partedMs = separation.fromMs;
+        partition.begin(peer.lastHeardMs);
+        if (partedMs === undefined && discovery.isMember(peer)) partedMs = partition.fromMs;
         continue;
       }
       const untilMs = isInSync(peer) ? nowMs : graceEndMs;
-      if (separation.endBy(untilMs, nowMs)) this.#parts.returned(separation.fromMs);
+      if (partition.endBy(untilMs, nowMs)) this.#parts.returned(partition.fromMs);
     }
     if (partedMs === undefined) this.#ofAnyMember.endBy(graceEndMs, nowMs);
     else this.#ofAnyMember.begin(partedMs);
   }
 
-  /** Whether the writer with this tag was separated for the whole time between two moments. */
-  wasSeparated(tag: number, firstMs: number, lastMs: number): boolean {
-    const separation = this.#byTag.get(tag);
-    if (separation !== undefined) return separation.covers(firstMs, lastMs);
+  /** Whether the writer with this tag was partitioned for the whole time between two moments. */
+  wasPartitioned(tag: number, firstMs: number, lastMs: number): boolean {
+    const partition = this.#byTag.get(tag);
+    if (partition !== undefined) return partition.covers(firstMs, lastMs);
     // The writes of a new peer may arrive before the tick that meets it.
     for (const peer of this.#parts.peers.all()) {
       if (peer.tag === tag && peer.name !== "" && peer.phase === "joining") return false;
@@ -69,12 +69,12 @@ export class Separations {
   }
 
   /** Whether a member is unreachable, suspected, or not yet in sync after that. */
-  get isAnySeparated(): boolean {
+  get isAnyPartitioned(): boolean {
     const { peers, discovery } = this.#parts;
-    const isSeparated = (peer: Peer) =>
+    const isPartitioned = (peer: Peer) =>
       discovery.isMember(peer) &&
-      (peer.suspicion.suspected || separationOf(peer).current?.isOpen === true);
-    return [...peers.up()].some(isSeparated) || discovery.unreachable().length > 0;
+      (peer.suspicion.suspected || partitionOf(peer).current?.isOpen === true);
+    return [...peers.up()].some(isPartitioned) || discovery.unreachable().length > 0;
   }
 
   /**
@@ -83,9 +83,9 @@ export class Separations {
    */
   get isMerging(): boolean {
     for (const peer of this.#parts.peers.up()) {
-      const separation = separationOf(peer).current;
-      const isBack = separation?.isOpen === true && !peer.suspicion.suspected;
-      if (isBack && mayKnowMore(peer) && this.#isAnySilentSince(separation.fromMs)) return true;
+      const partition = partitionOf(peer).current;
+      const isBack = partition?.isOpen === true && !peer.suspicion.suspected;
+      if (isBack && mayKnowMore(peer) && this.#isAnySilentSince(partition.fromMs)) return true;
     }
     return false;
   }
@@ -99,12 +99,12 @@ export class Separations {
     return false;
   }
 
-  #meet({ tag, phase }: Peer): Separation {
-    if (this.#byTag.size >= limits.separationsMax) this.#forgetOldest();
+  #meet({ tag, phase }: Peer): Partition {
+    if (this.#byTag.size >= limits.partitionsMax) this.#forgetOldest();
     const isNew = phase === "joining" || this.#parts.phase() === "joining";
-    const separation = Object.assign(new Separation(), isNew ? {} : this.#ofAnyMember);
-    this.#byTag.set(tag, separation);
-    return separation;
+    const partition = Object.assign(new Partition(), isNew ? {} : this.#ofAnyMember);
+    this.#byTag.set(tag, partition);
+    return partition;
   }
 
   #forgetOldest(): void {
