@@ -37,6 +37,9 @@ interface TimedPart {
  * The caller passes in the current time as read from `time`. It calls `tick` once after each batch
  * of `receive` and command calls, and again no later than `deadline`. The parts that do the work are
  * made in `wiring.ts`.
+ *
+ * `tickWrites` exists because most turns bring only writes and their receipts, and ticking every
+ * part for those would add to the CPU time of each save.
  */
 export class Replica {
   readonly counters: Parts["counters"];

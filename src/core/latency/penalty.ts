@@ -4,6 +4,9 @@ import { limits } from "./limits.ts";
  * A peer's penalty: the accumulated time of its late replies. It decays, as in BGP flap damping
  * (RFC 2439). The next boot of a crashed node inherits it, so a crash loop counts like repeated
  * pauses.
+ *
+ * Repeated stalls need a lower score than other lateness, because the score decays between them: a
+ * peer that keeps pausing would otherwise stay awaited, and hold up the saves of all nodes.
  */
 export class Penalty {
   /** The time of the last late reply, and the start of the current series of late replies. */

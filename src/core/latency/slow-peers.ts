@@ -26,6 +26,10 @@ interface Parts extends Uses<"boot" | "nodesMin" | "peers" | "outbox" | "budget"
  *
  * A node that is itself slow waits longer for its peers, as in Lifeguard (Dadgar et al. 2018).
  * If it left them out, they would have to ask it before each read.
+ *
+ * The rules in this folder go beyond a threshold on latency because that alone cannot tell one slow
+ * peer from an overloaded cluster, which does not recover if its nodes leave each other out and
+ * retry.
  */
 export class SlowPeers {
   readonly reports: Reports;

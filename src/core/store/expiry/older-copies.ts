@@ -56,6 +56,7 @@ interface LateTtl extends SessionHead {
  *
  * Rate limits and many libraries write a key without a TTL, and set one with the next command. That
  * gets no mark, unless a node is lost at about that time and so may have only the first write.
+ * These late TTLs are tracked because a crashed node would otherwise bring an expired counter back.
  */
 export class OlderCopies {
   readonly #store: Store;

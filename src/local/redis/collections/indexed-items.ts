@@ -22,6 +22,9 @@ interface IndexedPage {
 /**
  * An index on the heap, which follows the records page by page. So a write costs one page read, and
  * a count or a range costs none. Without content it has no copy of a hash's values.
+ *
+ * It exists beside `PackedIndex` because that merges the order from all parts for each range, which
+ * makes a short range many times as expensive.
  */
 export class IndexedItems implements Index {
   readonly id: string;
