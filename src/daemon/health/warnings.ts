@@ -36,9 +36,7 @@ interface LogState {
  * soon, it must stay clear for twice as long before it is logged as over again, so that a flapping
  * warning does not fill the log.
  *
- * To add one: its code in `warning-codes.ts`, then
- * `warnings.watch(() => (isWrong ? [{ code, text }] : []))`, and a row in
- * config/manual/reference/warnings.md.
+ * src/README.md has the steps to add one.
  */
 export class Warnings {
   readonly #log: Log;
