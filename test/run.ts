@@ -1,7 +1,7 @@
 /**
- * Runs compiled tests: `node dist/test/run.js [folder...] [--rest] [--grep pattern] [--verbose]`.
- * Without a folder it runs the quick tests, and `all` names every layer. `--rest` leaves out what
- * a run without a folder has covered.
+ * Runs compiled tests: `node dist/test/run.js [folder...] [--quick | --rest] [--grep pattern] [--verbose]`.
+ * Without a folder it runs the quick tests, and `all` names every layer. `--quick` takes only those
+ * of the folders, and `--rest` leaves them out.
  *
  * `node --test` does not fit: a folder as its argument works on Node 20 and fails on 22, and a
  * quoted glob does the opposite. Its time limit ends a hanging file on Node 20 and 22, but only the
@@ -33,9 +33,15 @@ const stopMsMax = 5_000;
 
 const { values, positionals } = parseArgs({
   allowPositionals: true,
-  options: { grep: { type: "string" }, rest: { type: "boolean" }, verbose: { type: "boolean" } },
+  options: {
+    grep: { type: "string" },
+    quick: { type: "boolean" },
+    rest: { type: "boolean" },
+    verbose: { type: "boolean" },
+  },
 });
-const share: Share = positionals.length === 0 ? "quick" : values.rest ? "rest" : "all";
+const share: Share =
+  positionals.length === 0 || values.quick ? "quick" : values.rest ? "rest" : "all";
 const report = new Report(process.env.TEST_SKIPS);
 
 /** Runs a script in a process of its own, and returns its events when it has ended or hangs. */
@@ -80,7 +86,7 @@ async function runJobs(jobs: readonly Job[], concurrency: number, scratch: strin
 }
 
 function chosenFiles(): string[] {
-  const named = share === "quick" ? ["all"] : positionals;
+  const named = positionals.length === 0 ? ["all"] : positionals;
   const folders = named.flatMap((folder) => (folder === "all" ? allLayers : folder));
   return [...new Set(folders.flatMap(testFilesIn))].filter((file) => hasTestsOf(share, file));
 }

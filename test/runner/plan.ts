@@ -6,8 +6,8 @@ import { fileURLToPath, pathToFileURL } from "node:url";
 const compiledFolder = fileURLToPath(new URL("../", import.meta.url));
 const sourceFolder = fileURLToPath(new URL("../../../test/", import.meta.url));
 
-const quickLayers = ["tidy", "unit", "property", "conformance", "smoke"];
-export const allLayers = [...quickLayers, "fuzz", "simulation", "cluster", "load"];
+const quickLayers = ["tidy", "unit", "conformance", "smoke"];
+export const allLayers = [...quickLayers, "property", "fuzz", "simulation", "cluster", "load"];
 
 /** A test that uses one of these would affect other files in its process, or be affected by them. */
 const processState = [
@@ -40,14 +40,9 @@ function hasSlowTests(file: string): boolean {
   return sourceOf(file).includes("[slow]");
 }
 
-/** The quick run tries only a part of each property's inputs, so the rest repeats those. */
-function isWhollyInRest(file: string): boolean {
-  return !isQuick(file) || layerOf(file) === "property";
-}
-
 export function hasTestsOf(share: Share, file: string): boolean {
   if (share === "quick") return isQuick(file);
-  return share === "all" || isWhollyInRest(file) || hasSlowTests(file);
+  return share === "all" || !isQuick(file) || hasSlowTests(file);
 }
 
 /** Returns the pattern for the names of the job's tests that run, or undefined if all do. */
@@ -55,7 +50,7 @@ export function namePatternOf({ files }: Job, share: Share, grep?: string): RegE
   const conditions = grep === undefined ? [] : [`(?=.*(?:${grep}))`];
   // Node runs every test whose parent matches, and calls the parent of a file's tests "<root>".
   if (share === "quick" && files.some(hasSlowTests)) conditions.push("(?!<root>$|$|.*\\[slow\\])");
-  if (share === "rest" && !files.some(isWhollyInRest)) conditions.push("(?=.*\\[slow\\])");
+  if (share === "rest" && files.every(isQuick)) conditions.push("(?=.*\\[slow\\])");
   return conditions.length === 0 ? undefined : new RegExp(`^${conditions.join("")}`);
 }
 

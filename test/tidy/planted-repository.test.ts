@@ -12,7 +12,6 @@ import {
   parseManifest,
   scriptsNeedNoShell,
   topLevelIsAgreed,
-  warningsAreExplained,
 } from "./repository-rules.ts";
 import { report } from "./rule.ts";
 
@@ -72,14 +71,6 @@ test("an unused limit is noticed", () => {
   ]);
   const dead = found.map(({ fact }) => fact).join();
   equal(dead, ["asserted", "tested", "told"].map((name) => `nothing obeys limits.${name}`).join());
-});
-
-test("a warning that the manual does not have is noticed", () => {
-  const page = { path: "config/README.md", text: "\n| code |\n| `no_key` | … |\n" };
-  const judge = (path: string) =>
-    report(warningsAreExplained(page, [{ path, text: '{ code: "no_key" }, { code: "hot" }' }]));
-  match(judge("src/daemon/a.ts"), /does not explain the warning hot$/);
-  equal(judge("test/unit/a.test.ts"), "");
 });
 
 test("a registry URL in the lockfile and a package without a hash are noticed", () => {

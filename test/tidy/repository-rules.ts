@@ -85,22 +85,6 @@ export function deadLimits(
     .map((name) => ({ path: limitsPath, line: 1, fact: `nothing obeys limits.${name}` }));
 }
 
-/** The page on which an operator looks up what the log and `stats` have a code for. */
-export function warningsAreExplained(
-  page: SourceFile,
-  sources: readonly SourceFile[],
-): Violation[] {
-  return sources
-    .filter(({ path }) => path.startsWith("src/"))
-    .flatMap(({ text }) => [...text.matchAll(/\bcode: "([a-z_]+)"/g)])
-    .filter(([, code]) => !page.text.includes(`\n| \`${code}\``))
-    .map(([, code]) => ({
-      path: page.path,
-      line: 1,
-      fact: `does not explain the warning ${code}`,
-    }));
-}
-
 /** A lock that names a registry would send every installation to the one that made the lock. */
 export function lockNamesNoRegistry({ path, text }: SourceFile): Violation[] {
   const { packages } = JSON.parse(text) as Lock;

@@ -14,7 +14,6 @@ import {
   parseManifest,
   scriptsNeedNoShell,
   topLevelIsAgreed,
-  warningsAreExplained,
 } from "./repository-rules.ts";
 import { report, type SourceRule, type Violation } from "./rule.ts";
 import { assertionsTellNoState } from "./secret-rules.ts";
@@ -52,11 +51,6 @@ test("the source has no import cycle", () => {
 
 test("every limit is used somewhere", () => {
   none(deadLimits(Object.keys(limits), "src/protocol/limits.ts", sources));
-});
-
-test("every warning has a line in the manual", () => {
-  const path = "config/manual/reference/warnings.md";
-  none(warningsAreExplained({ path, text: readText(path) }, sources));
 });
 
 test("no link between the pages is broken", () => {

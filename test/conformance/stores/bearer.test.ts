@@ -54,7 +54,7 @@ const frameworks: Readonly<Record<string, Serve>> = {
 };
 
 for (const [name, serve] of Object.entries(frameworks)) {
-  test(`${name}: a request with a token passes, and others get instructions`, async (t) => {
+  test(`${name}: a request with a token passes, and others get instructions [slow]`, async (t) => {
     const { path, server } = await serveFake(t);
     const client = await connect({ socket: path, timeoutMs: 60_000 });
     t.after(() => client.close());

@@ -47,14 +47,14 @@ for (const framework of [...frameworks, ...webFrameworks]) {
     ["an async owner()", "ada", { owner: (async () => fail()) as never }, /cannot be async/],
     ["a circular value", circle, {}, /circular|itself/i],
   ] as const) {
-    test(`${framework.name}: ${what} fails only the request`, async (t) => {
+    test(`${framework.name}: ${what} fails only the request [slow]`, async (t) => {
       const { origin, errors } = await open(t, framework, user, options);
       assert.equal((await fetch(origin)).status, 500);
       assert.match(String(errors[0]), remedy);
     });
   }
 
-  test(`${framework.name}: an ObjectId is an owner, also after it was stored as text`, async (t) => {
+  test(`${framework.name}: an ObjectId is an owner, also after it was stored as text [slow]`, async (t) => {
     const { origin, store } = await open(t, framework, objectId, { owner });
     const jar = new CookieJar();
     await jar.visit(origin);
@@ -64,7 +64,7 @@ for (const framework of [...frameworks, ...webFrameworks]) {
     assert.deepEqual((await jar.visit(`${origin}/show`)).body, {});
   });
 
-  test(`${framework.name}: destroyAll finds an id object that the app has stored by String()`, async (t) => {
+  test(`${framework.name}: destroyAll finds an id object that the app has stored by String() [slow]`, async (t) => {
     const id = { toJSON: () => "ZfA=", toString: () => "65f0" };
     const { origin, store } = await open(t, framework, String(id), { owner });
     const jar = new CookieJar();

@@ -207,7 +207,7 @@ test("a stream serializes its session a bounded number of times, and saves its l
   assert.equal(await visit("/user"), 999);
 });
 
-test("a stream that falls silent after a burst still saves its change", async (t) => {
+test("a stream that falls silent after a burst still saves its change [slow]", async (t) => {
   const { app, visit, origin, jar } = await open(t);
   app.get("/events", (request, response) => {
     for (let row = 0; row <= limits.streamChecksPerSecondMax; row++) response.write("event");

@@ -18,7 +18,7 @@ async function openStore(t: TestContext) {
 
 for (const isWrapped of [true, false]) {
   for (const poll of ["/poll", "/poll/writing"]) {
-    test(`${poll} without touch ends with the cookie, ${isWrapped ? "with" : "without"} the wrapper`, async (t) => {
+    test(`${poll} without touch ends with the cookie, ${isWrapped ? "with" : "without"} the wrapper [slow]`, async (t) => {
       const { store, pass } = await openStore(t);
       const options = { resave: false, saveUninitialized: false, rolling: true };
       const plain = session({

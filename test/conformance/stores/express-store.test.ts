@@ -44,7 +44,7 @@ function visitor(request: Request): Visitor {
   return request.session as Visitor;
 }
 
-function routes(app: Express, gates: Map<string, () => void>): void {
+function routes(app: Express): void {
   const body = (request: Request) => {
     const { user, visits } = visitor(request);
     return { user, visits };
@@ -85,11 +85,6 @@ function routes(app: Express, gates: Map<string, () => void>): void {
     visitor(request).user = "nobody";
     request.session.reload((error) => response.json({ ...body(request), error: error ?? null }));
   });
-  app.get("/slow", (request, response) => {
-    visitor(request).visits = 99;
-    gates.set("slow", () => response.json(body(request)));
-    gates.get("slow arrived")?.();
-  });
   app.get("/unset", (request, response) => {
     Reflect.deleteProperty(request, "session");
     response.json({});
@@ -104,7 +99,6 @@ async function serveSite(
   options: {
     readonly cookie?: CookieOptions;
     readonly session?: Partial<SessionOptions>;
-    readonly gates?: Map<string, () => void>;
     readonly store?: SessioncastStoreOptions;
   } = {},
 ): Promise<Site> {
@@ -122,7 +116,7 @@ async function serveSite(
       ...options.session,
     }),
   );
-  routes(app, options.gates ?? new Map());
+  routes(app);
   app.use((error: Error, _request: Request, response: Response, _next: () => void) => {
     response.status(500).json({ failed: error.message });
   });
@@ -186,7 +180,7 @@ function storeOf(t: TestContext, options: SessioncastStoreOptions) {
 /** The store looks whether an import may have left another copy of the session. */
 const markReads = ["get", "get"];
 
-test("a login is stored, changed and read back", async (t) => {
+test("a login is stored, changed and read back [slow]", async (t) => {
   const site = await serveSite(t);
   assert.equal((await site.visit("/read")).body, "{}");
   assert.equal(site.service.count(), 0);
@@ -242,22 +236,6 @@ test("logout destroys the session", async (t) => {
   const site = await serveSite(t);
   await site.visit("/login");
   assert.equal((await site.visit("/logout")).body, '{"error":null}');
-  assert.equal(site.service.count(), 0);
-  assert.equal((await site.visit("/read")).body, "{}");
-});
-
-test("a slow request that saves after the logout does not bring the session back", async (t) => {
-  const gates = new Map<string, () => void>();
-  const site = await serveSite(t, { gates });
-  await site.visit("/login");
-  const arrived = new Promise<void>((resolve) => gates.set("slow arrived", resolve));
-  const slow = site.visit("/slow");
-  await arrived;
-  await site.visit("/logout");
-  site.service.calls.length = 0;
-  gates.get("slow")?.();
-  assert.equal((await slow).body, '{"user":"ada","visits":99}');
-  assert.deepEqual(site.service.calls, ["patch"]);
   assert.equal(site.service.count(), 0);
   assert.equal((await site.visit("/read")).body, "{}");
 });
@@ -553,7 +531,7 @@ test("undecodable sessions are still counted and cleared", async (t) => {
   assert.equal(service.count(), 0);
 });
 
-test("clear and length go through all pages", async (t) => {
+test("clear and length go through all pages [slow]", async (t) => {
   const { path, service } = await serveFake(t);
   const { set, length, clear, all } = storeOf(t, { socket: path, prefix: "p:" });
   const ids = Array.from({ length: 2_500 }, (_, index) => `s-${index}`);

@@ -104,7 +104,7 @@ for (const framework of [...frameworks, ...webFrameworks]) {
     assert.equal(service.count(), 1);
   });
 
-  test(`${name}: a user is logged out everywhere, by the name that the app gives`, async (t) => {
+  test(`${name}: a user is logged out everywhere, by the name that the app gives [slow]`, async (t) => {
     const owner = ({ user }: { user?: string }) => user;
     const shop = await openShop(t, framework, { owner, prefix: "shop" });
     const { show, visit, store } = shop;
@@ -142,7 +142,7 @@ for (const framework of [...frameworks, ...webFrameworks]) {
     assert.equal(service.count(), 0);
   });
 
-  test(`${name}: an outage costs a request one wait, and the next one asks again`, async (t) => {
+  test(`${name}: an outage costs a request one wait, and the next one asks again [slow]`, async (t) => {
     const { site, store, show, visit, jar } = await openShop(t, framework);
     await visit("/login/ada");
     let nowMs = performance.now();
@@ -166,7 +166,7 @@ for (const framework of [...frameworks, ...webFrameworks]) {
     assert.deepEqual(await show(), { user: "ada", cart: "lamp" });
   });
 
-  test(`${name}: data stored by any program loads without harming a session`, async (t) => {
+  test(`${name}: data stored by any program loads without harming a session [slow]`, async (t) => {
     const { store, show, visit, service } = await openShop(t, framework);
     await visit("/login/ada");
     const all = { prefix: "", owner: undefined, limit: 9, cursor: "" };
@@ -265,7 +265,7 @@ for (const framework of [...frameworks, ...webFrameworks]) {
 for (const framework of frameworks) {
   const { name } = framework;
 
-  test(`${name}: an id that the app uses again begins a new session after a logout`, async (t) => {
+  test(`${name}: an id that the app uses again begins a new session after a logout [slow]`, async (t) => {
     const drawId = () => "of-the-device";
     const shop = await openShop(t, framework, { site: { drawId } });
     const { site, jar, show, visit, service } = shop;
@@ -286,7 +286,7 @@ for (const framework of frameworks) {
     }
   });
 
-  test(`${name}: an unchanged save costs only an occasional touch`, async (t) => {
+  test(`${name}: an unchanged save costs only an occasional touch [slow]`, async (t) => {
     const site = { rolling: true, resave: true };
     const shop = await openShop(t, framework, { site });
     const pass = clockOf(t, shop);

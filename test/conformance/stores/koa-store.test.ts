@@ -74,7 +74,7 @@ test("a destroyed key can be recreated, but not by a request that had loaded it"
   assert.deepEqual(await store.get("k"), { user: "grace" });
 });
 
-test("with renew, a short session gets a new cookie once half of its time is over", async (t) => {
+test("with renew, a short session gets a new cookie once half of its time is over [slow]", async (t) => {
   const { path, service } = await serveFake(t);
   const store = new SessioncastStore({ socket: path, timeoutMs: 60_000 });
   t.after(() => store.close());

@@ -29,20 +29,20 @@ async function loggedIn(t: TestContext, framework: Framework) {
 for (const framework of frameworks) {
   const { name } = framework;
 
-  test(`${name}: a logout destroys the cookie's session, even if it has not arrived yet`, async (t) => {
+  test(`${name}: a logout destroys the cookie's session, even if it has not arrived yet [slow]`, async (t) => {
     const { id, ended, visit } = await loggedIn(t, framework);
     const headers = { "content-type": "application/json" };
     await visit("/logout", { method: "POST", headers, body: '{"everywhere":false}' });
     assert(ended.includes(id));
   });
 
-  test(`${name}: a login destroys the cookie's session, even if it has not arrived yet`, async (t) => {
+  test(`${name}: a login destroys the cookie's session, even if it has not arrived yet [slow]`, async (t) => {
     const { id, ended, visit } = await loggedIn(t, framework);
     await visit("/login/bob");
     assert(ended.includes(id));
   });
 
-  test(`${name}: other requests leave a session that has not arrived, and a later logout destroys it`, async (t) => {
+  test(`${name}: other requests leave a session that has not arrived, and a later logout destroys it [slow]`, async (t) => {
     const { id, ended, visit } = await loggedIn(t, framework);
     await visit("/put/cart/book");
     await visit("/put/cart/lamp");

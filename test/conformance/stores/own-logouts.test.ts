@@ -63,11 +63,11 @@ async function open(t: TestContext, framework: Framework, prefix = "") {
 }
 
 for (const framework of [...frameworks, ...unwrappedFastifies]) {
-  test(`${framework.name}: a request that destroys its own id beats a parallel login`, async (t) => {
+  test(`${framework.name}: a request that destroys its own id beats a parallel login [slow]`, async (t) => {
     assert.deepEqual(await race(await open(t, framework), "/wait/destroy", "/login/ada"), {});
   });
 
-  test(`${framework.name}: a destroy outside any request ends the id's successor`, async (t) => {
+  test(`${framework.name}: a destroy outside any request ends the id's successor [slow]`, async (t) => {
     const [{ origin, store, settled }, jar] = [await open(t, framework), new CookieJar()];
     await jar.visit(`${origin}/put/user/guest`);
     const { id } = Object((await jar.visit(`${origin}/id`)).body);
@@ -77,14 +77,14 @@ for (const framework of [...frameworks, ...unwrappedFastifies]) {
     assert.deepEqual((await jar.visit(`${origin}/show`)).body, {});
   });
 
-  test(`${framework.name}: the session's own logout beats an unanswered login`, async (t) => {
+  test(`${framework.name}: the session's own logout beats an unanswered login [slow]`, async (t) => {
     assert.deepEqual(
       await race(await open(t, framework), "/logout/me/late", "/login/ada/open"),
       {},
     );
   });
 
-  test(`${framework.name}: a login can destroy its old id while a slow request has it`, async (t) => {
+  test(`${framework.name}: a login can destroy its old id while a slow request has it [slow]`, async (t) => {
     const seen = await race(await open(t, framework), "/wait", "/login/ada/destroy");
     assert.deepEqual(seen, { user: "ada" });
   });

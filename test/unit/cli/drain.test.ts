@@ -16,7 +16,7 @@ async function sidecarOf(t: TestContext, ...looks: readonly (readonly object[])[
   return path;
 }
 
-test("a node may stop as soon as another one has all of its sessions", async (t) => {
+test("a node may stop as soon as another one has all of its sessions [slow]", async (t) => {
   const joining = { ...successor, phase: "joining", records: 1, hasAll: false };
   const path = await sidecarOf(t, [], [joining], [{ ...successor, hasAll: false }], [successor]);
   assert.equal(await drain(path, minuteMs), "app-1 may stop: app-2 has all 3 sessions, too");

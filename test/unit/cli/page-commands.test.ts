@@ -41,7 +41,7 @@ function helpOf(name: string): Promise<string> {
   });
 }
 
-test("every command and option in the docs exists", async () => {
+test("every command and option in the docs exists [slow]", async () => {
   const commands = pages.flatMap(commandsOf);
   assert.ok(commands.length > 20, `${commands.length} commands`);
   const names = [...new Set(commands.map(([name = ""]) => name))];

@@ -93,7 +93,7 @@ test("the cookies of Spring, PHP and connect-redis lead to their Redis keys", ()
   assert(keysOf("s%3Aabc.c2ln", undefined).includes("sess:abc"));
 });
 
-test("the command asks the sidecar", async (t) => {
+test("the command asks the sidecar [slow]", async (t) => {
   const { path, service } = await serveFake(t);
   const why = t.mock.method(service, "why", (_id: string, done: (story: object) => void) =>
     done({ state: "expired", ended: { atMs: hourAgo } }),
@@ -105,7 +105,7 @@ test("the command asks the sidecar", async (t) => {
   assert.deepEqual([asked, service.calls], [["s-1", "s-1_LOCK", "s-1:lock"], []]);
 });
 
-test("for an unknown id, the command suggests checking prefixes", async (t) => {
+test("for an unknown id, the command suggests checking prefixes [slow]", async (t) => {
   const { path } = await serveFake(t);
   assert.match((await runCommand(["why", "s-1", "--socket", path])).stderr, /includes the prefix/);
 });

@@ -137,7 +137,7 @@ test("an atomic call outlasts the timeout of the client", async (t) => {
   assert.equal(await sum, 1);
 });
 
-test("requests overtake writes that wait for peers, until too many wait", async (t) => {
+test("requests overtake writes that wait for peers, until too many wait [slow]", async (t) => {
   const { client, service } = await faked(t);
   const waiting: ((peers: number) => void)[] = [];
   service.replicate = (_ack, done) => waiting.push((peers) => done(peers, true)) > 0;

@@ -12,7 +12,7 @@ import { limits } from "../../support/limits.ts";
 const root = fileURLToPath(new URL("../../../../", import.meta.url));
 const page = readFileSync(join(root, "config/manual/node-client.md"), "utf8");
 
-test("the examples on the page run, one after the other", async (t) => {
+test("the examples on the page run, one after the other [slow]", async (t) => {
   const { path, service } = await serveFake(t);
   service.replicate = (_ack, done) => {
     setImmediate(done, 1, true);

@@ -68,7 +68,7 @@ function stopClock(t: TestContext) {
   };
 }
 
-test("the client stops sending to a hung sidecar, and notifies the app", async (t) => {
+test("the client stops sending to a hung sidecar, and notifies the app [slow]", async (t) => {
   const { path, verbs, connections } = await serveSome(t, (socket, frame, connection) => {
     if (connection === 1) greet(socket, frame);
   });

@@ -31,7 +31,7 @@ function nested(depth: number, wrap: (inner: unknown) => unknown): unknown {
   return value;
 }
 
-test("values of every storable type round-trip", () => {
+test("values of every storable type round-trip [slow]", () => {
   const values = [
     [undefined, null, true, 0.1, -1, 2 ** 40, "é€😀", ""],
     [10n, -(2n ** 63n), 2n ** 64n, -(2n ** 200n), 2n ** 70_000n],

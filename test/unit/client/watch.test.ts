@@ -132,7 +132,7 @@ test("a watch started before the client connects reports later events", async (t
   await until(() => events.some(({ type }) => type === "created"));
 });
 
-test("any number of events in one turn is split into frames that a client accepts", async (t) => {
+test("any number of events in one turn is split into frames that a client accepts [slow]", async (t) => {
   const { client, service, events, listener } = await connected(t);
   const count = 20_000;
   const id = (index: number) => `${"x".repeat(240)}${index}`;

@@ -26,7 +26,7 @@ test("the byte count matches the records, even after a session grew", () => {
   assert.equal(held <= 10_000, true, `${held} bytes held`);
 });
 
-test("a donor sends at most one window, whatever a credit claims", () => {
+test("a donor sends at most one window, whatever a credit claims [slow]", () => {
   const outbox = new RecordingOutbox();
   const store = storeWith();
   for (let n = 0; n < 5_000; n++) store.apply(created(`s${n}`, time, "v".repeat(200)), 0);

@@ -70,7 +70,7 @@ function holding(list: Attribute[]): SessionDelta {
   return { id: "s", life: undefined, floor: undefined, attributes: list, expiry: undefined };
 }
 
-test("a record with very many attributes merges correctly and quickly", () => {
+test("a record with very many attributes merges correctly and quickly [slow]", () => {
   const [older, newer] = [holding(attributes(150_000, 5)), holding(attributes(1_000, 6))];
   const oneWay = joinOf([older, newer, older]);
   const otherWay = joinOf([newer, older]);

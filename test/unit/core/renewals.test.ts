@@ -46,7 +46,7 @@ for (const command of [
   ["SET", "key", "value", "EX", 1800],
   ["SETEX", "key", 1800, "value"],
 ]) {
-  test(`${command.join(" ")} sends nothing, and reaches the peer within a second`, async (t) => {
+  test(`${command.join(" ")} sends nothing, and reaches the peer within a second [slow]`, async (t) => {
     const { cluster, one, two, costOf } = await withSessions(t);
     const before = await endOf(two);
     assert.equal(await costOf(() => one(...command)), 0);
@@ -103,7 +103,7 @@ for (const [name, ...commands] of [
   ["a conditional command", ["EXPIRE", "key", 1800, "GT"]],
   ["a renewal before WAIT", ["EXPIRE", "key", 1800], ["WAIT", 1, 0]],
 ] as [string, ...(string | number)[][]][]) {
-  test(`${name} is sent at once`, async (t) => {
+  test(`${name} is sent at once [slow]`, async (t) => {
     const { cluster, one, two } = await withSessions(t);
     for (const command of commands) await one(...command);
     cluster.advance(1);
@@ -123,7 +123,7 @@ for (const savedAgoMs of [50, 5_000]) {
     ["PERSIST", "key"],
     ["DEL", "key"],
   ]) {
-    test(`${later[0]} on a clock that is behind beats a renewal ${savedAgoMs} ms after a save`, async (t) => {
+    test(`${later[0]} on a clock that is behind beats a renewal ${savedAgoMs} ms after a save [slow]`, async (t) => {
       const { cluster, sides, one, two, passBeat, counters } = await withSessions(t);
       sides[1].node.replica.time.move(-200);
       if (savedAgoMs < 500) passBeat();
@@ -141,7 +141,7 @@ for (const savedAgoMs of [50, 5_000]) {
     });
   }
 
-  test(`the later of two renewals wins, ${savedAgoMs} ms after a save`, async (t) => {
+  test(`the later of two renewals wins, ${savedAgoMs} ms after a save [slow]`, async (t) => {
     for (const order of [0, 1]) {
       const { cluster, one, two } = await withSessions(t);
       await one("SET", "key", "saved", "EX", 1800);
@@ -226,7 +226,7 @@ test("a save is not deferred if a third node lacks the value", async (t) => {
   await underWay;
 });
 
-test("a peer's value counts as fully replicated after a second", async (t) => {
+test("a peer's value counts as fully replicated after a second [slow]", async (t) => {
   const { cluster, one, two, costOf, passBeat } = await withSessions(t);
   await two("SET", "key", "new", "EX", 1800);
   cluster.advance(600);
@@ -290,7 +290,7 @@ test("steady renewals on all nodes cost no datagram beside the heartbeats, and s
   for (const { node } of sides) assert.equal(node.replica.counters.reconcile.rounds, 0);
 });
 
-test("batches of any size fit a narrow path, with or without their heartbeat", async (t) => {
+test("batches of any size fit a narrow path, with or without their heartbeat [slow]", async (t) => {
   const { cluster, one, two } = await withSessions(t);
   const keys = Array.from({ length: 40 }, (_, index) => `key-${index}`);
   for (const key of keys) await one("SET", key, "value", "EX", 1800);

@@ -78,7 +78,7 @@ test("a refused joiner pauses before it asks again", () => {
   assert.equal(wants, 3, "at 0, 200 and 600 ms");
 });
 
-test("a session that grew beyond any single write on both sides of a partition reaches a joiner", () => {
+test("a session that grew beyond any single write on both sides of a partition reaches a joiner [slow]", () => {
   const cluster = new VirtualCluster({ seed: 1, nodes: 3 });
   cluster.node(0).start();
   cluster.node(1).start();
@@ -354,7 +354,7 @@ test("fruitless rounds with a peer back off, but never stop", () => {
   assert((pauses.at(-1) ?? 0) >= limits.roundEveryMsMax - 2_000);
 });
 
-test("the next round starts soon after the obstacle to rounds has gone", () => {
+test("the next round starts soon after the obstacle to rounds has gone [slow]", () => {
   const lone = new LoneReplica();
   lone.settle();
   /** Until one has just begun, and the next is far. */
@@ -471,7 +471,7 @@ function overloaded(lone: LoneReplica, seconds: number, writesPerSecond: number)
   return { begun, answered };
 }
 
-test("a node with a send backlog compares one sixteenth at a time until it catches up", () => {
+test("a node with a send backlog compares one sixteenth at a time until it catches up [slow]", () => {
   const lone = new LoneReplica(slowSender);
   lone.settle();
   overloaded(lone, 3, 200);

@@ -46,7 +46,7 @@ function foundWith(lone: LoneReplica, nonce: number): Frame {
   return { tag: Tag.found, nonce, kept: true, block: blockOf([created("s", lone.peerTime)]) };
 }
 
-test("each unsolicited reply is counted once", () => {
+test("each unsolicited reply is counted once [slow]", () => {
   const answers: ((lone: LoneReplica) => Frame)[] = [
     () => ({ tag: Tag.ack, nonce: 0 }),
     () => ({ tag: Tag.vouch, nonce: 0, boot: otherBoot }),

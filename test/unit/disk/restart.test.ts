@@ -35,7 +35,7 @@ test("sessions that had expired make room in a restart, and a renewed one stays"
   assert.deepEqual([counters.store.evicted, counters.store.expired], [0, 0]);
 });
 
-test("a full node keeps the sessions that were renewed just before their end", () => {
+test("a full node keeps the sessions that were renewed just before their end [slow]", () => {
   const node = new RestartingReplica({ bytesMax: 8 << 20, deferRenewals: false });
   const users = Array.from({ length: 100 }, (_, index) => `user ${index}`);
   for (let index = 0; index < 12_000; index++) create(node, `crawler ${index}`, 0, 1_000);

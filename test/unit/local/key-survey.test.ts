@@ -48,7 +48,7 @@ for (const [prefix, requests, head] of [
   ["login:ada@example.com:", saved, "login:*"],
   ["app:k3Jd8sLq0Zx7:token:", saved, "app:*:token:"],
 ] as const) {
-  test(`a rule is proposed for ${prefix}<id>`, async (t) => {
+  test(`a rule is proposed for ${prefix}<id> [slow]`, async (t) => {
     const survey = await surveyed(t, keysOf(prefix), requests);
     assert.deepEqual(survey.findings(0).forms, [{ pattern: head + anyId }]);
     const { forms, hasRedisSessions } = survey.findings(limits.surveyMemoryMs + 1);
@@ -74,7 +74,7 @@ for (const [what, prefixes, requests] of [
   ["counters", ["login:"], ["INCR; EXPIRE 3600", "INCR; EXPIRE 3600", "DEL"]],
   ["locks", ["job:"], ["SET me NX EX 600", "EXPIRE 600", "DEL"]],
 ] as const) {
-  test(`no rule is proposed for ${what}`, async (t) => {
+  test(`no rule is proposed for ${what} [slow]`, async (t) => {
     const survey = await surveyed(t, prefixes.flatMap(keysOf), requests);
     assert.deepEqual(survey.findings(0).forms, []);
   });

@@ -125,7 +125,7 @@ test("keys that only resemble those of Laravel 13 and Moodle get no rule", () =>
 });
 
 for (const library of libraries) {
-  test(`the row of ${library.name} decides logouts, eviction, why and import --check`, async (t) => {
+  test(`the row of ${library.name} decides logouts, eviction, why and import --check [slow]`, async (t) => {
     const { key, rule, cookie, login, index, lock } = examples[library.name] ?? assert.fail();
     assert.equal(library.key?.rule, rule);
     assert.equal(rules.ruleOf(key), rule ?? "off");

@@ -101,7 +101,7 @@ async function startCopy(t: TestContext, witness: Running) {
   return { sidecar, address: `${host}:${port}`, boot: peer?.boot ?? "" };
 }
 
-test("a clone exits with E_CLONED once it hears the original, which keeps running", async (t) => {
+test("a clone exits with E_CLONED once it hears the original, which keeps running [slow]", async (t) => {
   const witness = await startDriver(t, "00000000bbbb00000000000b", []);
   const { sidecar, address, boot } = await startCopy(t, witness);
   const original = await startDriver(t, boot, [address]);

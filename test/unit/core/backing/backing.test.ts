@@ -49,7 +49,7 @@ function backed(t: TestContext, options: Partial<ClusterOptions> = {}) {
   };
 }
 
-test("a change is stored once for all nodes, and the changes of a round are batched", async (t) => {
+test("a change is stored once for all nodes, and the changes of a round are batched [slow]", async (t) => {
   const { one, backing, cluster, counters } = backed(t);
   await one("SET", "a", "0");
   for (let turn = 1; turn <= 20; turn++) await one("SET", "a", turn);
@@ -58,7 +58,7 @@ test("a change is stored once for all nodes, and the changes of a round are batc
   for (const { replica } of cluster.nodes) assert.equal(replica.backing?.backlog.bytes, 0);
 });
 
-test("notices do not count as client messages", async (t) => {
+test("notices do not count as client messages [slow]", async (t) => {
   const { one, cluster } = backed(t);
   const counted = () => {
     const { published, received, givenUp } = cluster.node(0).replica.counters.messages;
@@ -259,7 +259,7 @@ test("in an outage, cached keys and logins work, and no other key is reported as
   assert(backing.records.has("sess:new"));
 });
 
-test("a full backlog refuses writes but not logouts, and drops nothing", async (t) => {
+test("a full backlog refuses writes but not logouts, and drops nothing [slow]", async (t) => {
   const { one, two, backing, cluster } = backed(t, { replica: { bytesMax: 100_000 } });
   backing.reaches = () => false;
   cluster.advance(1_000);
@@ -278,7 +278,7 @@ test("a full backlog refuses writes but not logouts, and drops nothing", async (
   assert.deepEqual([await two("GET", `k${count - 1}`), await two("SET", "more", "1")], [null, ok]);
 });
 
-test("eviction skips unsaved records", async (t) => {
+test("eviction skips unsaved records [slow]", async (t) => {
   const { one, backing, cluster, isHeld } = backed(t);
   for (let index = 0; index < room; index++) {
     await one("SET", `old${index}`, "1");
@@ -309,7 +309,7 @@ test("a key that expires before it is saved does not come back", async (t) => {
   assert(!backing.records.get("a")?.attributes.some(({ name }) => name === "old"));
 });
 
-test("a key that expires before it is saved stays gone when only a later joiner is left", async (t) => {
+test("a key that expires before it is saved stays gone when only a later joiner is left [slow]", async (t) => {
   const { one, backing, cluster, restart } = backed(t);
   await one("SET", "a", "1");
   cluster.advance(500);
@@ -434,7 +434,7 @@ test("the last node saves everything before it stops, even after an outage", asy
   assert(backing.records.has("a"));
 });
 
-test("a backing store receives the sessions of nodes without one, and any that it has lost", async (t) => {
+test("a backing store receives the sessions of nodes without one, and any that it has lost [slow]", async (t) => {
   const without = { backingStore: undefined };
   const { one, backing, cluster, restart } = backed(t, { each: [without, without] });
   await one("SET", "before", "1");
@@ -491,7 +491,7 @@ test("a node that was away asks for the unsaved writes of a dead node [slow]", a
   }
 });
 
-test("a write lost with its writer is noticed, even if the writer restarts at once", async (t) => {
+test("a write lost with its writer is noticed, even if the writer restarts at once [slow]", async (t) => {
   const { one, two, backing, cluster, restart } = backed(t);
   await one("SET", "a", "in");
   assert.equal(await two("GET", "a"), "in");
@@ -559,7 +559,7 @@ async function stopAfterRestore(
   }
 }
 
-test("a node that has loaded its disk during an outage leaves to a peer with the same records", async (t) => {
+test("a node that has loaded its disk during an outage leaves to a peer with the same records [slow]", async (t) => {
   const site = backed(t);
   await site.one("SET", "a", "1");
   site.cluster.advance(limits.backingTakeoverMs);
@@ -567,7 +567,7 @@ test("a node that has loaded its disk during an outage leaves to a peer with the
   assert(!site.cluster.node(1).running);
 });
 
-test("a node waits for the backing store with records of its disk that no peer has", async (t) => {
+test("a node waits for the backing store with records of its disk that no peer has [slow]", async (t) => {
   const [site, earlier] = [backed(t), backed(t)];
   await earlier.one("SET", "a", "1");
   await stopAfterRestore(site, earlier.cluster.node(0).replica.store);
@@ -603,7 +603,7 @@ test("a node that joins during an outage does not undo a logout behind a partiti
   assert.match(String(await ask("GET", login)), unavailable);
 });
 
-test("a node that joins during an outage, and meets a peer late, serves what it has copied", async (t) => {
+test("a node that joins during an outage, and meets a peer late, serves what it has copied [slow]", async (t) => {
   const { one, backing, cluster, serve } = backed(t, { nodes: 3 });
   await serve(cluster.node(2)).connect()("SET", "a", "1");
   cluster.advance(limits.backingTakeoverMs);
@@ -701,7 +701,7 @@ test("a change of coordinator makes no increment wait for the backing store", as
   assert.deepEqual([backing.reads, consistency.remoteReads], [reads, pulls + 1]);
 });
 
-test("unsaved records over the limit still reach a joining node and the disk", async (t) => {
+test("unsaved records over the limit still reach a joining node and the disk [slow]", async (t) => {
   const { one, backing, cluster, restart } = backed(t, { each: [{}, { countMax: 10 }] });
   backing.reaches = () => false;
   cluster.node(1).kill();
@@ -717,7 +717,7 @@ test("unsaved records over the limit still reach a joining node and the disk", a
   assert.equal(backing.records.size, 20);
 });
 
-test("a change that is saved and evicted before it is sent leaves no peer stale", async (t) => {
+test("a change that is saved and evicted before it is sent leaves no peer stale [slow]", async (t) => {
   const each = [{ countMax: 10, rateBytesPerSecondMax: 50_000 }];
   for (const others of [3, 20]) {
     const { one, two, sides, cluster, counters } = backed(t, { each });
@@ -863,7 +863,7 @@ function invalidateDuringReads(t: TestContext, node: Backing, isDue: (reply: num
   });
 }
 
-test("a read outlasts the invalidations that the notices of twenty peers cause", async (t) => {
+test("a read outlasts the invalidations that the notices of twenty peers cause [slow]", async (t) => {
   const { one, two, backing, cluster, counters, flood } = backed(t);
   await one("SET", "a", "1");
   await flood();
@@ -873,7 +873,7 @@ test("a read outlasts the invalidations that the notices of twenty peers cause",
   assert.equal(counters(1).readsFailed, 0);
 });
 
-test("a read of several keys outlasts invalidations that hit them in turn", async (t) => {
+test("a read of several keys outlasts invalidations that hit them in turn [slow]", async (t) => {
   const { one, two, backing, cluster, flood } = backed(t);
   await one("MSET", "a", "1", "b", "2");
   await flood();
@@ -884,7 +884,7 @@ test("a read of several keys outlasts invalidations that hit them in turn", asyn
   assert.deepEqual(sortedItems(await two("MGET", "a", "b")), ["1", "2"]);
 });
 
-test("a read that is invalidated without end fails in time", async (t) => {
+test("a read that is invalidated without end fails in time [slow]", async (t) => {
   const { one, two, backing, cluster, flood } = backed(t);
   await one("SET", "a", "1");
   await flood();

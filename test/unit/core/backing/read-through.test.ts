@@ -45,7 +45,7 @@ test("a load that the save of a spilled session overtakes does not report it as 
 });
 
 for (const linkMs of [0, 400]) {
-  test(`a load of a waking host replaces no later save, if it reaches peers after ${linkMs} ms`, () => {
+  test(`a load of a waking host replaces no later save, if it reaches peers after ${linkMs} ms [slow]`, () => {
     const cluster = new VirtualCluster({ seed: 1, nodes: 3, backing: new MemoryBacking() });
     const [writer, sleeper] = [cluster.node(0), cluster.node(1)];
     const save = (value: string) => {

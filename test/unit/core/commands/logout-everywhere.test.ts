@@ -122,7 +122,7 @@ for (const isBacked of [false, true]) {
   const mode = isBacked ? "with a backing store" : "in memory";
   const options = () => (isBacked ? { backing: new MemoryBacking() } : {});
 
-  test(`destroyAll reports incomplete throughout a partition, ${mode}`, async (t) => {
+  test(`destroyAll reports incomplete throughout a partition, ${mode} [slow]`, async (t) => {
     const s = site(t, options());
     const isComplete = await caller(t, s);
     assert.equal(await isComplete("all"), true);
@@ -143,7 +143,7 @@ for (const isBacked of [false, true]) {
     assert.equal(await isComplete("all"), true);
   });
 
-  test(`destroyAll reports complete after a node has left, ${mode}`, async (t) => {
+  test(`destroyAll reports complete after a node has left, ${mode} [slow]`, async (t) => {
     const s = site(t, options());
     const isComplete = await caller(t, s);
     s.leave(s.cluster.node(2));
@@ -193,7 +193,7 @@ for (const isBacked of [false, true]) {
     }
   });
 
-  test(`only logins behind the partition are destroyed, and none after it heals, ${mode}`, (t) => {
+  test(`only logins behind the partition are destroyed, and none after it heals, ${mode} [slow]`, (t) => {
     const s = site(t, options());
     s.part(2);
     s.cluster.advance(downMs);
@@ -260,7 +260,7 @@ test("logins on reachable nodes survive while a dead member is listed [slow]", (
   assert.deepEqual(s.left(), logins);
 });
 
-test("a login survives if its node was dropped from an overfull list of nodes", (t) => {
+test("a login survives if its node was dropped from an overfull list of nodes [slow]", (t) => {
   const s = site(t);
   s.cluster.node(2).kill();
   s.cluster.advance(downMs);
@@ -324,7 +324,7 @@ test("a node that started in a partition destroys rotated ids from members it ha
   assert.deepEqual(s.left(), []);
 });
 
-test("a login on an unknown node survives if all members were reachable at destroyAll", (t) => {
+test("a login on an unknown node survives if all members were reachable at destroyAll [slow]", (t) => {
   const s = site(t);
   s.logout();
   const stranger = s.cluster.add();
@@ -337,7 +337,7 @@ test("a login on an unknown node survives if all members were reachable at destr
   assert.deepEqual(s.left(), ["far"]);
 });
 
-test("a login on a reachable node survives a full save from the far side during healing", (t) => {
+test("a login on a reachable node survives a full save from the far side during healing [slow]", (t) => {
   const s = site(t);
   s.part(2);
   s.cluster.advance(downMs);
@@ -367,7 +367,7 @@ test("one broken link between otherwise reachable nodes does not lock a user out
   }
 });
 
-test("a peer that returns but never gets in sync does not lock a user out", (t) => {
+test("a peer that returns but never gets in sync does not lock a user out [slow]", (t) => {
   const s = site(t);
   s.part(2);
   s.cluster.advance(downMs);

@@ -31,7 +31,7 @@ function shownAtRest(cluster: VirtualCluster, id: string): boolean[] {
   return cluster.live.map(({ replica, now }) => replica.sessions.get(id, now) !== undefined);
 }
 
-test("a session that arrives after its logout is destroyed on all nodes, by any route", () => {
+test("a session that arrives after its logout is destroyed on all nodes, by any route [slow]", () => {
   const [stream, repair, partition, join] = [1, 1_000, 60_000, 0];
   for (const forMs of [stream, repair, partition, join]) {
     const cluster = parted(3);

@@ -542,7 +542,7 @@ test("one list call scans a bounded number of sessions and returns a cursor [slo
   assert.equal(node.list({ cursor: page.cursor }).cursor, "");
 });
 
-test("list is ordered by id, and scans only the prefix", () => {
+test("list is ordered by id, and scans only the prefix [slow]", () => {
   const node = new Node();
   for (let number = 0; number < limits.listScanMax + 10; number++) node.create(`s${number}`);
   for (const id of ["t-b", "t-", "t-a", "t", "u"]) node.create(id);

@@ -77,7 +77,7 @@ test("a write that is evicted and dropped before it is sent gets no confirmation
   assert.deepEqual(holders(lone), [0]);
 });
 
-test("a write that does not fit locally is confirmed only after it is sent", () => {
+test("a write that does not fit locally is confirmed only after it is sent [slow]", () => {
   const lone = crowded({ bytesMax: 600_000 });
   const large = [{ name: "a", value: "v".repeat(900_000) }];
   lone.replica.sessions.create("large", large, byDefault, lone.now);
@@ -235,7 +235,7 @@ function evict(write: (id: string) => unknown, nodes: readonly VirtualNode[]): v
 }
 
 for (const peers of ["all", 2] as const) {
-  test(`peers that have evicted a session do not count for a write that waits for ${peers}`, () => {
+  test(`peers that have evicted a session do not count for a write that waits for ${peers} [slow]`, () => {
     const { nodes, save, write, replicate } = commandCluster(withEvicted);
     evict((id) => save(nodes[0], id, "old"), nodes);
     write(nodes[0], "s", "new");

@@ -28,7 +28,7 @@ test("a dead peer delays writes once, and they are counted", () => {
   assert.equal(nodes[0].replica.counters.consistency.unconfirmed, 2);
 });
 
-test("slow peers stay left out until they are fast again", () => {
+test("slow peers stay left out until they are fast again [slow]", () => {
   const { cluster, nodes, save } = commandCluster();
   cluster.faults.delayMs = 110;
   save(nodes[0], "s", "1");
@@ -50,7 +50,7 @@ test("a peer knows that it is left out before a write is answered without it", (
 
 for (const pausedMs of [300, 10_000]) {
   for (const fate of ["lives", "is dead"]) {
-    test(`after a pause of ${pausedMs} ms a node has a write whose writer ${fate}`, () => {
+    test(`after a pause of ${pausedMs} ms a node has a write whose writer ${fate} [slow]`, () => {
       const { cluster, nodes, save, read } = commandCluster();
       save(nodes[0], "s", "old");
       const awakeMs = cluster.nowMs + pausedMs;
@@ -78,7 +78,7 @@ test("after a pause a node waits for replies that are queued behind older datagr
   assert.equal(read(nodes[2], "s"), large);
 });
 
-test("a slow node that is left out waits for the peers that it still hears", () => {
+test("a slow node that is left out waits for the peers that it still hears [slow]", () => {
   const { cluster, nodes, save, read } = commandCluster();
   save(nodes[0], "s", "old");
   cluster.faults.delayMs = 140;
@@ -130,7 +130,7 @@ test("a confirmed save causes no further heartbeats", () => {
   assert(membership.heartbeatsSent - before <= 1, "only the regular one may come");
 });
 
-test("nodes that answer slowly are not flooded with repeats, and are awaited again later", () => {
+test("nodes that answer slowly are not flooded with repeats, and are awaited again later [slow]", () => {
   const { cluster, nodes, save, read } = commandCluster();
   cluster.faults.delayMs = 150;
   const before = cluster.datagrams;

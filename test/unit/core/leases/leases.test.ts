@@ -13,7 +13,7 @@ for (const [name, first, second] of [
   ["one of very many keys", many, ["key-499"]],
   ["very many keys", ["key-499"], many],
 ] as const) {
-  test(`a lease on ${name} is granted only after the previous one has ended`, () => {
+  test(`a lease on ${name} is granted only after the previous one has ended [slow]`, () => {
     const { nodes, lease, release } = commandCluster();
     const earlier = lease(nodes[1], ...first).result;
     assert(earlier?.isValid(nodes[1].now.monotonicMs));

@@ -191,7 +191,7 @@ test("a node starts alone if all its peers are empty, whether ready or joining",
   assert.equal(joining.reason, "alone");
 });
 
-test("a node is not ready while no peer sends the existing state, and says why", () => {
+test("a node is not ready while no peer sends the existing state, and says why [slow]", () => {
   const joining = new Joining();
   joining.peer("1", { count: records });
   joining.pass(limits.joinStalledMs - 20, () => "silence");
@@ -248,7 +248,7 @@ test("records refused for the donor's clock are requested again", () => {
   assert.equal(joining.reason, "in_sync");
 });
 
-test("a slow join does not give up while it makes progress", () => {
+test("a slow join does not give up while it makes progress [slow]", () => {
   const joining = new Joining();
   joining.peer("1", { count: 10_000_000 });
   let answeredMs = 0;

@@ -41,7 +41,7 @@ for (const nearCache of [undefined, { maxCount: 100, maxBytes: 100_000 }]) {
     assert.deepEqual(ids, names.toSorted());
   });
 
-  test(`sessions with unusual names are changed, rotated and destroyed independently${kept}`, async (t) => {
+  test(`sessions with unusual names are changed, rotated and destroyed independently${kept} [slow]`, async (t) => {
     const { client } = await served(t, { nearCache });
     for (const id of names) {
       await client.create(id, {});

@@ -37,7 +37,7 @@ function started(passes?: (from: number, to: number) => number): VirtualCluster 
 }
 
 for (const bytes of [datagramBytesMin, datagramBytesNarrow]) {
-  test(`a node behind a path of ${bytes} bytes joins, receives everything and is heard`, () => {
+  test(`a node behind a path of ${bytes} bytes joins, receives everything and is heard [slow]`, () => {
     const cluster = started(narrow(bytes));
     const [late, other] = cluster.nodes;
     assert(late && other);
@@ -65,7 +65,7 @@ for (const bytes of [datagramBytesMin, datagramBytesNarrow]) {
     assert.equal(late.replica.counters.naks.sent + other.replica.counters.naks.sent, 0);
   });
 
-  test(`a path that narrows to ${bytes} bytes under load is noticed at once`, () => {
+  test(`a path that narrows to ${bytes} bytes under load is noticed at once [slow]`, () => {
     const cluster = started();
     const [node, other] = cluster.nodes;
     assert(node && other);
@@ -109,7 +109,7 @@ test("a path that widens is used after a while", () => {
   assert.deepEqual(narrowWarnings(other.replica.peers.all()), []);
 });
 
-test("a transfer continues in smaller chunks when its path narrows", () => {
+test("a transfer continues in smaller chunks when its path narrows [slow]", () => {
   const cluster = new VirtualCluster({ seed: 3, nodes: 2, faults: { delayMs: 5 } });
   const [late, other] = cluster.nodes;
   assert(late && other);
@@ -124,7 +124,7 @@ test("a transfer continues in smaller chunks when its path narrows", () => {
   assert.equal(late.replica.store.live.size, 10_000);
 });
 
-test("neither loss nor silence shrinks datagrams, and an idle node sends no probes", () => {
+test("neither loss nor silence shrinks datagrams, and an idle node sends no probes [slow]", () => {
   const cluster = started();
   cluster.faults.loss = 0.1;
   const [node, other] = cluster.nodes;
@@ -175,7 +175,7 @@ test("a path that loses a third of its datagrams is found to be narrow if it is"
   assert.deepEqual(checkedUnderLoss(cluster, 1), [datagramBytesNarrow]);
 });
 
-test("lossy paths to many peers are found to be narrow before a message is given up", () => {
+test("lossy paths to many peers are found to be narrow before a message is given up [slow]", () => {
   const cluster = new VirtualCluster({ seed: 1, nodes: 8 });
   cluster.startAll();
   assert(cluster.advanceUntil(() => cluster.ready, 10_000));

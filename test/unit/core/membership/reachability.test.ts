@@ -139,7 +139,7 @@ const faults: readonly (readonly [string, PathFault, (from: number) => boolean, 
   ["others' comes, and its never did", "not_this_peer", (from) => from === 2, 0],
 ];
 for (const [what, expected, passes, afterMs] of faults) {
-  test(`the likely cause is identified: ${what}`, () => {
+  test(`the likely cause is identified: ${what} [slow]`, () => {
     const seen = faultsSeen(3, passes, afterMs);
     assert.equal(seen.faults.get("node-1"), expected);
     assert.equal(seen.faults.get("node-2"), passes(2) ? undefined : expected);

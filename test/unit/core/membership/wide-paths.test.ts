@@ -44,7 +44,7 @@ test("with jumbo frames, updates are sent in a few large datagrams", () => {
   assert(few > 0 && few * 5 < many, `${few} and ${many}`);
 });
 
-test("without jumbo frames, the usual size is used, with no warning and no further probes", () => {
+test("without jumbo frames, the usual size is used, with no warning and no further probes [slow]", () => {
   const cluster = started(datagramBytesUsual);
   const [node] = cluster.nodes;
   assert(node);

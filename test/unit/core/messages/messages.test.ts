@@ -53,7 +53,7 @@ test("a publish is answered after one round trip, when every peer has the messag
   }
 });
 
-test("messages arrive once and in order despite lost, duplicated and reordered datagrams", () => {
+test("messages arrive once and in order despite lost, duplicated and reordered datagrams [slow]", () => {
   for (let seed = 1; seed <= 5; seed++) {
     const { cluster, nodes, start, heard, counters } = messageCluster({ seed });
     Object.assign(cluster.faults, { loss: 0.2, duplicate: 0.2, jitterMs: 5 });

@@ -334,7 +334,7 @@ test("a ready node asks a joining node only for records restored from its disk",
   }
 });
 
-test("the cache of absences is bounded, and unused once the node is ready", () => {
+test("the cache of absences is bounded, and unused once the node is ready [slow]", () => {
   const lone = joiningWithPeer();
   for (let id = 0; id <= limits.absencesMax; id++) {
     if (id % 1_000 === 0) lone.nowMs += 1;
@@ -348,7 +348,7 @@ test("the cache of absences is bounded, and unused once the node is ready", () =
   assert.equal(lone.replica.buffers.absences, 0);
 });
 
-test("fetches over the rate limit are refused at once, until the rate drops", () => {
+test("fetches over the rate limit are refused at once, until the rate drops [slow]", () => {
   const lone = joiningWithPeer();
   const ask = (id: number) =>
     lone.replica.reads.resolve([`nobody-${id}`], "read", lone.nowMs, () => {});

@@ -94,7 +94,7 @@ test("a command does not overtake one that waits for peers", () => {
   assert.equal(order.join(""), "0123456789");
 });
 
-test("peers that leave together do not keep a reader from a ready one that has a logout", () => {
+test("peers that leave together do not keep a reader from a ready one that has a logout [slow]", () => {
   const { cluster, save, replicate, read } = commandCluster({ nodes: limits.readSourcesMax + 3 });
   const reader = cluster.node(limits.readSourcesMax);
   const peers = Array.from(reader.replica.peers.up(), ({ name }) => Number(name.split("-")[1]));
@@ -116,7 +116,7 @@ test("peers that leave together do not keep a reader from a ready one that has a
   }
 });
 
-test("peers that still read their disks do not keep a reader from a ready one", () => {
+test("peers that still read their disks do not keep a reader from a ready one [slow]", () => {
   const { cluster, save, read } = commandCluster({ nodes: limits.readSourcesMax + 2 });
   const reader = cluster.node(0);
   const peers = [...reader.replica.peers.up()];

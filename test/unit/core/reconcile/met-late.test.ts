@@ -34,7 +34,7 @@ function joinApart(cluster: VirtualCluster): void {
   assert(cluster.advanceUntil(() => cluster.ready, 5_000));
 }
 
-test("writes that a new boot made before it was discovered arrive soon after", () => {
+test("writes that a new boot made before it was discovered arrive soon after [slow]", () => {
   const cluster = twoOfThree();
   joinApart(cluster);
   write(cluster, 2, "early");

@@ -201,7 +201,7 @@ test("a chunk fits a datagram", () => {
 });
 
 for (const loss of [0.05, 0.3]) {
-  test(`a transfer completes although ${loss * 100} % of all datagrams are lost`, () => {
+  test(`a transfer completes although ${loss * 100} % of all datagrams are lost [slow]`, () => {
     for (let seed = 1; seed <= 10; seed++) {
       const link = new Link();
       link.fill(1_500);
@@ -295,7 +295,7 @@ for (const [what, sessions, passedMs, isServed] of [
   ["of one chunk are kept while that chunk may be in flight", 1, 249, false],
   ["of several chunks are kept, since a receiver may have a part", 100, 250, false],
 ] as const) {
-  test(`transfers without a last credit ${what}`, () => {
+  test(`transfers without a last credit ${what} [slow]`, () => {
     const link = new Link();
     link.fill(sessions);
     for (let transfer = 1; transfer <= limits.transfersKeptMax; transfer++) {

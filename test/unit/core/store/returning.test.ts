@@ -53,7 +53,7 @@ test("users who have only read on one node survive eviction on all nodes, includ
   assert.equal(heldBy(2), 100);
 });
 
-test("a user who logs in during a flood and follows the redirect is kept, though users fill the store", (t) => {
+test("a user who logs in during a flood and follows the redirect is kept, though users fill the store [slow]", (t) => {
   const { cluster, sides, crawl, heldBy } = smallCluster(t);
   const { service } = sides[0];
   for (let index = 0; index < room; index++) {

@@ -55,7 +55,7 @@ for (const bound of ["countMax", "bytesMax"] as const) {
     );
   });
 
-  test(`${bound}: probable sessions outlast a cache and a crawler, and evict no user`, () => {
+  test(`${bound}: probable sessions outlast a cache and a crawler, and evict no user [slow]`, () => {
     const { add, held } = smallStore(bound);
     add("user", 50);
     add("probable", 120);
@@ -89,7 +89,7 @@ for (const bound of ["countMax", "bytesMax"] as const) {
     assert.deepEqual(held("lock", "0", "visit"), [5, 150, 45]);
   });
 
-  test(`${bound}: single-visit sessions are evicted before keys, and users leave keys a tenth`, () => {
+  test(`${bound}: single-visit sessions are evicted before keys, and users leave keys a tenth [slow]`, () => {
     const { add, held } = smallStore(bound);
     add("visit", room);
     add("1", 80);
@@ -109,7 +109,7 @@ for (const bound of ["countMax", "bytesMax"] as const) {
   });
 }
 
-test("users and locks stay while they fit in nine tenths, in any order of arrival", () => {
+test("users and locks stay while they fit in nine tenths, in any order of arrival [slow]", () => {
   const kinds = fc.constantFrom("user", "kept", "lock", "visit", "0", "1", "15");
   const bursts = fc.array(fc.tuple(kinds, fc.integer({ min: 1, max: 120 }), fc.boolean()));
   const law = fc.property(fc.constantFrom("countMax", "bytesMax"), bursts, (bound, steps) => {
@@ -157,7 +157,7 @@ test("while the largest database is unsaved, another one is evicted before users
   assert.deepEqual(held("user", "0", "1"), [50, 0, 150]);
 });
 
-test("a small joining node takes users, locks and the smaller database, and then settles", () => {
+test("a small joining node takes users, locks and the smaller database, and then settles [slow]", () => {
   const each = [{ countMax: 10 * room }, { countMax: room }];
   const cluster = new VirtualCluster({ seed: 1, nodes: 1, replica: { classify }, each });
   cluster.startAll();

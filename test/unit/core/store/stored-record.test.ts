@@ -16,7 +16,7 @@ test("a record shows the attributes of an update that came after a touch and bef
   assert.deepEqual(replica.store.apply(part, now.wallMs)?.record.attributes, attributes);
 });
 
-test("records keep fast properties if the first ones are garbage collected", () => {
+test("records keep fast properties if the first ones are garbage collected [slow]", () => {
   const source = new URL("../../../../src/core/store/stored-record.js", import.meta.url);
   const program = `
     import { StoredRecord } from "${source}";

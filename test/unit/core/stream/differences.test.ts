@@ -18,7 +18,7 @@ function withSession(options: Partial<ClusterOptions> = {}) {
   return commands;
 }
 
-test("a small change takes one datagram, whichever node made the previous save", () => {
+test("a small change takes one datagram, whichever node made the previous save [slow]", () => {
   const { nodes, save, held } = withSession();
   for (const [number, node] of [...nodes, ...nodes].entries()) {
     const { datagramsSent } = countersOf(node);
@@ -72,7 +72,7 @@ test("a peer without the base keeps its value, and confirms when it has the whol
   assert(!seen.has(undefined));
 });
 
-test("a peer that cannot get the whole value is left out, and gets it by anti-entropy", () => {
+test("a peer that cannot get the whole value is left out, and gets it by anti-entropy [slow]", () => {
   const { cluster, nodes, write, save, held } = withSession();
   const [first, second] = nodes;
   cluster.linked = (from) => from !== second.index;

@@ -252,7 +252,7 @@ test("after a multicast repair, NAKs are ignored briefly, then answered by multi
   );
 });
 
-test("a request for a frame no longer in the ring gets a miss that names the oldest one left", () => {
+test("a request for a frame no longer in the ring gets a miss that names the oldest one left [slow]", () => {
   const sender = new Sender();
   sender.send(limits.repairRingDatagramsMax + 5);
   sender.repair("peer:1", 100, [{ first: 3, count: 4 }]);

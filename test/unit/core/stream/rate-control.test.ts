@@ -39,7 +39,7 @@ test("the rate recovers when a bottleneck disappears", () => {
 });
 
 for (const loss of [0.02, 0.1, 0.3]) {
-  test(`a link with ${loss * 100} % random loss costs only trial cuts of the rate`, () => {
+  test(`a link with ${loss * 100} % random loss costs only trial cuts of the rate [slow]`, () => {
     for (let seed = 1; seed <= 5; seed++) {
       const sender = new PacedSender(5 * mega, ["a", "b", "c"], seed);
       for (const link of sender.links) link.loss = loss;

@@ -68,7 +68,7 @@ test("each peer with the same problem is logged once", () => {
   assert.deepEqual(scene.pass(60_000), ["info peer_lags_over lastedMs=70000"]);
 });
 
-test("a flapping warning does not fill the log", () => {
+test("a flapping warning does not fill the log [slow]", () => {
   const scene = new Scene();
   const day = 86_400_000;
   for (const pauseMs of [2_000, 10_000, 60_000, 600_000]) {

@@ -99,7 +99,7 @@ test("the replies to the requests of a turn leave in few writes", async (t) => {
   assert.equal(server.counters.requests, 501);
 });
 
-test("a busy client does not starve a light one", async (t) => {
+test("a busy client does not starve a light one [slow]", async (t) => {
   const { path, server } = await serveFake(t);
   const busy = await RawClient.greet(t, path);
   const neighbour = await RawClient.greet(t, path);
@@ -323,7 +323,7 @@ test("a client that does not read is paused, then dropped, and others are served
   assert.deepEqual(await reader.ask([9, 11]), [9, 0, null]);
 });
 
-test("a paused client that resumes reading gets all replies intact and in order", async (t) => {
+test("a paused client that resumes reading gets all replies intact and in order [slow]", async (t) => {
   const { path, server } = await serveFake(t, { unsentBytesMax: 100_000 });
   const client = await RawClient.greet(t, path);
   const neighbour = await RawClient.greet(t, path);

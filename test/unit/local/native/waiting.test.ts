@@ -121,7 +121,7 @@ function logInAda(service: SessionService, slices: number): number {
   return count;
 }
 
-test("destroyAll finishes even if the client disconnects", async (t) => {
+test("destroyAll finishes even if the client disconnects [slow]", async (t) => {
   const { path, service, server } = await serveFake(t);
   const client = await connect({ socket: path, timeoutMs });
   t.after(() => client.close());
@@ -136,7 +136,7 @@ test("destroyAll finishes even if the client disconnects", async (t) => {
   assert.equal((await client.get("other"))?.owner, "bob");
 });
 
-test("the reply to a destroyAll of several slices covers all of them", async (t) => {
+test("the reply to a destroyAll of several slices covers all of them [slow]", async (t) => {
   const { path, service } = await serveFake(t);
   const client = await connect({ socket: path, timeoutMs });
   t.after(() => client.close());

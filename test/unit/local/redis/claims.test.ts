@@ -23,7 +23,7 @@ for (const [prepare, first, second = first.split(" ")] of [
   ["SET k 1", "UNLINK k other", ["EXPIRE", "k", "0"]],
   ["SET k 1 EX 99", "PERSIST k"],
 ] as const) {
-  test(`only one of concurrent ${first} and ${second.slice(0, 1)} returns 1`, async (t) => {
+  test(`only one of concurrent ${first} and ${second.slice(0, 1)} returns 1 [slow]`, async (t) => {
     const { one, two } = virtualRedis(t);
     await one(...prepare.split(" "));
     const replies = await Promise.all([one(...first.split(" ")), two(...second)]);

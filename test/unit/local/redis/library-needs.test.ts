@@ -10,7 +10,7 @@ import { virtualRedis } from "../../../support/redis/virtual-redis.ts";
 
 const list = (...items: RedisReply[]): RedisReply => ({ type: "*", items });
 
-test("PUBSUB NUMSUB counts the subscribers of all nodes that answer", async (t) => {
+test("PUBSUB NUMSUB counts the subscribers of all nodes that answer [slow]", async (t) => {
   const { cluster, sides, one } = virtualRedis(t, {}, { nodes: 3 });
   for (const side of [...sides, sides[1]]) await side.connect()("SUBSCRIBE", "r\xffoom");
   const everything = sides[1].connect();
@@ -56,7 +56,7 @@ test("a paused scan survives a long scan, whose last cursors stay reusable", () 
   assert.equal(cursors.find(before), `page ${2 * limits.redisCursorsMax - 2}`);
 });
 
-test("a transaction of 10 000 commands runs, and one beyond the limit is refused whole", async (t) => {
+test("a transaction of 10 000 commands runs, and one beyond the limit is refused whole [slow]", async (t) => {
   const { sides, two } = virtualRedis(t);
   const run = async (count: number, command: string[]) =>
     (await sides[0].pipeline([["MULTI"], ...Array(count).fill(command), ["EXEC"]])).at(-1);

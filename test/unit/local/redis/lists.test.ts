@@ -49,7 +49,7 @@ test("reads of a list, and removals that find nothing, take no lease", async (t)
   assert.equal(sides[1].node.replica.counters.leases.acquired, 0);
 });
 
-test("a list holds what its limits say, and a push beyond them changes nothing", async (t) => {
+test("a list holds what its limits say, and a push beyond them changes nothing [slow]", async (t) => {
   const { one, two } = virtualRedis(t);
   const { redisListItemsMax: count, redisListBytesMax: bytes, redisKeyBytesMax } = limits;
   const items = Array.from({ length: count }, (_, at) => String(at).padEnd(bytes / count, "\xff"));

@@ -59,7 +59,7 @@ test("the lists above have every command that reads a key", () => {
 for (const type of Object.keys(types) as Type[]) {
   const reads = [...contentReads[type].split(","), ...existenceReads];
 
-  test(`connection: after any read of a ${type}, a late write changes nothing`, async (t) => {
+  test(`connection: after any read of a ${type}, a late write changes nothing [slow]`, async (t) => {
     const open = site(t, "connection");
     for (const read of reads) {
       const { slow, other, content } = open(type);
@@ -80,7 +80,7 @@ for (const type of Object.keys(types) as Type[]) {
 
   for (const rule of ["connection", "request", "pool"]) {
     if (rule === "pool" && type !== "string" && type !== "hash") continue;
-    test(`${rule}: any read that misses a ${type} lets it begin again, until the next logout`, async (t) => {
+    test(`${rule}: any read that misses a ${type} lets it begin again, until the next logout [slow]`, async (t) => {
       const open = site(t, rule);
       for (const read of reads) {
         const { slow, other, content } = open(type);
@@ -98,7 +98,7 @@ for (const type of Object.keys(types) as Type[]) {
     });
   }
 
-  test(`request: reading a ${type} again does not let a slow request undo a logout`, async (t) => {
+  test(`request: reading a ${type} again does not let a slow request undo a logout [slow]`, async (t) => {
     const open = site(t, "request");
     for (const read of reads) {
       for (const page of ["", "form"]) {

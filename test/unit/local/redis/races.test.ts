@@ -71,7 +71,7 @@ for (const [before, write, command, prefix = "key"] of [
   ["HSET k f 1", "DEL k", "HINCRBY k f 1", session],
   ["PING", "SET k 100; DEL k", "SETNX k 1", session],
 ] as const) {
-  test(`after ${before}, ${write} follows ${command.slice(0, 70)} that has not seen it`, async (t) => {
+  test(`after ${before}, ${write} follows ${command.slice(0, 70)} that has not seen it [slow]`, async (t) => {
     const { cluster, leased, plain, run, stateOn, race } = site(t);
     // The replaced stamps are recent, or older than the backdated ones.
     for (const ageMs of [0, 1_000]) {

@@ -154,7 +154,7 @@ test("a transaction runs atomically or not at all", async (t) => {
   assert.equal(await other.ask("GET", "n"), "2");
 });
 
-test("subscribers receive messages and events for removed keys", async (t) => {
+test("subscribers receive messages and events for removed keys [slow]", async (t) => {
   const { server, lone } = await serveRedis(t);
   const [listener, other] = [await connected(t, server.path), await connected(t, server.path)];
   await other.ask("CONFIG", "SET", "notify-keyspace-events", "Egx");
@@ -305,7 +305,7 @@ for (const [unsentBytesMax, bytes] of [
   [1_000, 500_000],
   [100_000, 2_000],
 ] as const) {
-  test(`replies of ${bytes} bytes wait for a client that does not read, and all arrive`, async (t) => {
+  test(`replies of ${bytes} bytes wait for a client that does not read, and all arrive [slow]`, async (t) => {
     const { server } = await serveRedis(t, { unsentBytesMax });
     const client = await connected(t, server.path);
     await client.ask("SET", "large", "x".repeat(bytes));

@@ -10,7 +10,7 @@ for (const [commands, error, isWatching] of [
   ["EXEC now", /^-EXECABORT .* because of: wrong number/, false],
   ["MULTI; EXEC now", /^-EXECABORT .* because of: wrong number/, false],
 ] as const) {
-  test(`a refused ${commands} ${isWatching ? "keeps" : "ends"} a WATCH`, async (t) => {
+  test(`a refused ${commands} ${isWatching ? "keeps" : "ends"} a WATCH [slow]`, async (t) => {
     const { one, two } = virtualRedis(t);
     let reply = await one("WATCH", "stock");
     for (const command of commands.split("; ")) reply = await one(...command.split(" "));
@@ -24,7 +24,7 @@ for (const [commands, error, isWatching] of [
 }
 
 for (const fields of [1, 2_000]) {
-  test(`the loss of a node aborts no transaction that watches a hash of size ${fields}`, async (t) => {
+  test(`the loss of a node aborts no transaction that watches a hash of size ${fields} [slow]`, async (t) => {
     const { cluster, one } = virtualRedis(t, {}, { nodes: 3 });
     await one("HSET", "k", ...Array.from({ length: 2 * fields }, (_, at) => `${at}`));
     await one("EXPIRE", "k", 600);

@@ -34,7 +34,7 @@ for (const [script, reply, count] of [
   ["return redis.pcall('del', KEYS[1])", ":1", 1],
   ["return redis.call('publish', 'news', 'a')", ":0", 1],
 ] as const) {
-  test(`${script} takes ${count} leases`, async (t) => {
+  test(`${script} takes ${count} leases [slow]`, async (t) => {
     const { two, leases } = await withKeys(t);
     assert.equal(await two("EVAL", script, 2, "a", "b"), reply);
     assert.equal(leases(), count);
@@ -108,7 +108,7 @@ for (const release of [
   ["DELIFEQ", lock],
   ["DELEX", lock, "IFEQ"],
 ]) {
-  test(`a session lock that ${release[0]} releases costs one lease`, async (t) => {
+  test(`a session lock that ${release[0]} releases costs one lease [slow]`, async (t) => {
     const { one, two, leases, cluster } = await withKeys(t);
     for (const [holder, other] of [
       [one, two],

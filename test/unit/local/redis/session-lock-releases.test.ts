@@ -41,7 +41,7 @@ test("a stall of 1.2 s does not fail the command that takes a lock", async (t) =
   assert.equal(await one("GET", lock), "token");
 });
 
-test("a lock whose outcome is unknown after a longer stall is released", async (t) => {
+test("a lock whose outcome is unknown after a longer stall is released [slow]", async (t) => {
   const { node, socket, pass, reply, one } = await whileLocking(t);
   node.pause(4_000, "both", 1_000);
   await pass(5_000, () => !socket.writable);
@@ -143,7 +143,7 @@ for (const [name, key, release, isAtOnce] of [
   ["DEL of CodeIgniter's session lock", slowLock, ["DEL", slowLock], false],
   ["DEL of another kind of lock", "job_LOCK", ["DEL", "job_LOCK"], false],
 ] as const) {
-  test(`${name} is answered ${isAtOnce ? "before" : "after"} the peer confirms it`, async (t) => {
+  test(`${name} is answered ${isAtOnce ? "before" : "after"} the peer confirms it [slow]`, async (t) => {
     const { socket, pass, reply, one, cluster } = await whileLocking(t);
     await pass(100);
     if (key !== lock) socket.emit("data", encodeCommand(take.with(1, key)));

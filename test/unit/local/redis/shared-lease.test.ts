@@ -21,7 +21,7 @@ test("the conditional commands of a pipeline share a lease, and run in their ord
   assert.equal(sides[1].node.replica.counters.leases.acquired, 1);
 });
 
-test("pipelines that count the same keys in opposite orders lose no count", async (t) => {
+test("pipelines that count the same keys in opposite orders lose no count [slow]", async (t) => {
   const { sides, one } = virtualRedis(t);
   const keys = Array.from({ length: 60 }, (_, index) => `count:${index % 30}`);
   const counts = await Promise.all([

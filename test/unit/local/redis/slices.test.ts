@@ -84,7 +84,7 @@ test("another client is served many times during each long command, unless it is
   assert.equal(await two.ask("EXISTS", "n0", "n39"), ":2");
 });
 
-test("one DEL accepts 70 000 long keys in socket-sized chunks", async (t) => {
+test("one DEL accepts 70 000 long keys in socket-sized chunks [slow]", async (t) => {
   const { service, one } = served(t);
   useLimits({});
   const keys = names(700).map((name) => name.padStart(100, "cache::"));

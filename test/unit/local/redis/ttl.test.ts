@@ -5,7 +5,7 @@ import { idOf } from "../../../support/generators/session-id.ts";
 import { limits } from "../../../support/limits.ts";
 import { sortedItems, virtualRedis } from "../../../support/redis/virtual-redis.ts";
 
-test("a key expires at the exact millisecond on both nodes, even after a small extension", async (t) => {
+test("a key expires at the exact millisecond on both nodes, even after a small extension [slow]", async (t) => {
   const { cluster, one, two } = virtualRedis(t);
   await one("SET", "code", 1, "EX", 20);
   cluster.advance(300);
@@ -25,7 +25,7 @@ for (const write of [
   "INCR k",
   "APPEND k x",
 ]) {
-  test(`${write} leaves the TTL alone`, async (t) => {
+  test(`${write} leaves the TTL alone [slow]`, async (t) => {
     const { cluster, one, two } = virtualRedis(t);
     const words = (round: number) => write.replaceAll("#", String(round)).split(" ");
     await one(...words(0));

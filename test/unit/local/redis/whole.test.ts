@@ -48,7 +48,7 @@ function backed(t: TestContext) {
   return { backing, cluster, one, service, fill, evictPages };
 }
 
-test("a transaction loads the pages that each of its commands uses", async (t) => {
+test("a transaction loads the pages that each of its commands uses [slow]", async (t) => {
   const { one, fill, evictPages } = backed(t);
   await fill("SADD", "s", members(60));
   await fill("HSET", "h", fields);
@@ -77,7 +77,7 @@ test("a transaction loads the pages that each of its commands uses", async (t) =
   assert.deepEqual(await transact(one, "RENAME s t", "SREM t m53"), ["+OK", ":1"]);
 });
 
-test("a script loads the pages of its keys, and its own writes do not evict them", async (t) => {
+test("a script loads the pages of its keys, and its own writes do not evict them [slow]", async (t) => {
   const { one, fill, evictPages } = backed(t);
   await fill("SADD", "s", members(60));
   const script = `for at = 2, #KEYS do redis.call('set', KEYS[at], 1) end
@@ -116,7 +116,7 @@ test("a script may use its key again after it has deleted or flushed it", async 
   }
 });
 
-test("nothing is written if a page cannot be loaded, or the key does not fit", async (t) => {
+test("nothing is written if a page cannot be loaded, or the key does not fit [slow]", async (t) => {
   const { backing, one, fill, evictPages } = backed(t);
   const script = "redis.call('set', KEYS[2], 1) return redis.call('sadd', KEYS[1], 'new')";
   await fill("SADD", "s", members(60));

@@ -20,7 +20,7 @@ const unfinished = {
   "a session lock": { begin: ["SET", lock, "me", "NX"], end: ["DEL", lock], reply: ":1" },
 };
 for (const [name, { begin, end, reply }] of Object.entries(unfinished)) {
-  test(`a stopping server closes idle connections, and waits for ${name}`, async (t) => {
+  test(`a stopping server closes idle connections, and waits for ${name} [slow]`, async (t) => {
     const { server } = await serveRedis(t);
     const busy = await RedisClient.connect(server.path);
     await busy.ask(...begin);
