@@ -114,6 +114,7 @@ function forSpring(local: Configuration["local"]): Block {
       "# The app needs the dependency spring-boot-starter-session-data-redis. Its unit passes the password",
       `# with LoadCredential=REDIS_PASSWORD:${local.redisPasswordFile} and, after the jar's name,`,
       `# --spring.config.import=configtree:\${CREDENTIALS_DIRECTORY}/`,
+      "# Remove any spring.data.redis.url, which would win. Each app needs its own database; keep one that it has.",
       ...properties.map((line) =>
         line.replace("=127.0.0.1", `=${host}`).replace("=6379", `=${port}`),
       ),

@@ -147,7 +147,7 @@ export class CommandRunner implements Runner {
     if (key !== undefined) client.recentKeys.note(key, isWrite(command), client.connection.heardMs);
     const lock = client.takenLock;
     if (lock !== undefined) {
-      lock.isOfRequest ||= key !== undefined && key === lock.sessionKey;
+      if (key !== undefined && key === lock.sessionKey) this.#databases.locks.confirm(lock);
       if (releasesOwnLock(call)) this.#databases.locks.releasing(lock);
     }
     const { runStored } = command;

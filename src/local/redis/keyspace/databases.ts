@@ -56,8 +56,20 @@ export class Databases {
     const rules = new LogoutRules(options.logoutRules);
     const dropped = new DroppedWrites(counters);
     const { uses } = this;
-    const parts = { service, flushes, garbage, indexes, rules, dropped, uses, isLocal, isShared };
-    this.locks = new HeldLocks(service);
+    const locks = new HeldLocks(service);
+    const parts = {
+      service,
+      flushes,
+      garbage,
+      indexes,
+      rules,
+      dropped,
+      uses,
+      locks,
+      isLocal,
+      isShared,
+    };
+    this.locks = locks;
     this.dropped = dropped;
     this.#options = options;
     this.flushes = flushes;

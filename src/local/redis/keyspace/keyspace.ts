@@ -20,6 +20,7 @@ import {
   isLockLike,
   isRenewedLock,
   mayBeLeased,
+  phpLockSuffix,
 } from "../sessions/lock-keys.ts";
 import { isLockField, isPartialSpringSave, type LogoutRules } from "../sessions/logout-rules.ts";
 import type { ReadSet } from "../sessions/read-set.ts";
@@ -57,6 +58,7 @@ export interface KeyspaceParts {
   readonly rules: LogoutRules;
   readonly dropped: DroppedWrites;
   readonly uses: KeyUses;
+  readonly locks: { isRenewing(id: string): boolean };
   /** Whether writes do not wait for peers. */
   readonly isLocal: boolean;
   /** Whether all numbers name one database. */
@@ -192,7 +194,8 @@ export class Keyspace {
   /** A lock whose lease has lapsed is free, but `GET` still shows its holder the token. */
   exists(slot: Slot): slot is Entry {
     if (slot.kind === undefined || slot.held === undefined) return false;
-    if (mayBeLeased(slot.key) && hasLapsed(slot.held.record, this.keys)) return false;
+    if (mayBeLeased(slot.key) && hasLapsed(slot.held.record, this.keys))
+      return this.#parts.locks.isRenewing(slot.id);
     return !isCollection(slot.kind) || this.indexes.hasItems(this.keys, slot.held, slot.kind);
   }
 
@@ -454,7 +457,7 @@ export class Keyspace {
       isLate = rules.dropsPartialSave(key, logoutTime !== undefined);
     }
     let sinceLogoutMs: number | undefined;
-    if (!isLate && logoutTime !== undefined && readSet.isBeforeLogout(key, logoutTime)) {
+    if (!isLate && logoutTime !== undefined && this.#isBeforeLogout(key, logoutTime, readSet)) {
       isLate = true;
       if (!readSet.isStale(key)) sinceLogoutMs = service.keys.nowMs() - stampWallMs(logoutTime);
     }
@@ -465,6 +468,13 @@ export class Keyspace {
       uses.revived(key, isRecent && readSet.lastUses.isUnsaved(key));
     }
     return isLate;
+  }
+
+  /** A PHP request that has reconnected no longer shows what it has read, but a new login has its lock. */
+  #isBeforeLogout(key: string, logoutTime: number, readSet: ReadSet): boolean {
+    if (readSet.isBeforeLogout(key, logoutTime)) return true;
+    if (readSet.hasMissed(key) || this.#parts.rules.ruleOf(key) !== "connection") return false;
+    return isTombstone(this.locate(key + phpLockSuffix, false).held);
   }
 
   /**

@@ -82,6 +82,20 @@ export class HeldLocks {
     this.#timer ??= setTimeout(() => this.renew(), limits.redisLockRenewMs).unref();
   }
 
+  /** Begins the lease of a `possible` lock, once its client uses the session. */
+  confirm(lock: TakenLock): void {
+    if (lock.isOfRequest) return;
+    lock.isOfRequest = true;
+    const held = this.#stillHeld(lock);
+    if (held !== undefined) this.#write(lock, held, [leaseMark]);
+  }
+
+  /** Whether this node goes on renewing the lock in this record, even if a stall has made it late. */
+  isRenewing(id: string): boolean {
+    const lock = this.#byId.get(id);
+    return lock !== undefined && this.#isWanted(lock) && this.#stillHeld(lock) !== undefined;
+  }
+
   /** Notes that a client has asked in vain for the lock in this record. */
   denied(id: string, token: string): void {
     const lock = this.#byId.get(id);
@@ -122,15 +136,18 @@ export class HeldLocks {
 
   #renew(lock: TakenLock, held: Held): void {
     const { keys } = this.#service;
-    const { redisLockLeaseMs, redisLockRenewMs, redisLockYoungMs } = limits;
+    const { redisLockYoungMs } = limits;
     // A node that wakes from a stall may not know the next holder yet, so it waits for one round.
     const hadLapsed = lock.hasLapsed;
     lock.hasLapsed = hasLapsed(held.record, keys);
     if (lock.hasLapsed && !hadLapsed) return;
     if ((leaseAgeMs(held.record, keys) ?? redisLockYoungMs) < redisLockYoungMs) return;
-    const isNeeded = keys.nowMs() + redisLockLeaseMs - redisLockRenewMs < lock.terms.askedUntilMs;
-    const isVouchedFor = lock.state === "held" && (isNeeded || workerOf(lock.token) !== undefined);
-    this.#write(lock, held, isVouchedFor || !held.record.has(leaseMark.name) ? [leaseMark] : []);
+    this.#write(lock, held, this.#isWanted(lock) ? [leaseMark] : []);
+  }
+
+  #isWanted({ state, token, terms }: TakenLock): boolean {
+    const lapsesMs = this.#service.keys.nowMs() + limits.redisLockLeaseMs - limits.redisLockRenewMs;
+    return state === "held" && (lapsesMs < terms.askedUntilMs || workerOf(token) !== undefined);
   }
 
   #endLease(lock: TakenLock): void {

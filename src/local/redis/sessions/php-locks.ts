@@ -1,19 +1,19 @@
 /** Recognizes the session locks of phpredis and CodeIgniter, which belong to one request. */
 import type { Keyspace } from "../keyspace/keyspace.ts";
 import { limits } from "../limits.ts";
-import { phpId } from "./libraries.ts";
 import { phpLockSuffix } from "./lock-keys.ts";
 
-const endsWithPhpId = new RegExp(`(?:${phpId})${phpLockSuffix}$`);
+/** An app may choose shorter ids than PHP does. */
+const endsWithId = new RegExp(`[\\w,-]{16}${phpLockSuffix}$`);
 
 export function isCodeIgniterLock(keyspace: Keyspace, key: string): boolean {
   return key.startsWith("ci_session:") && keyspace.isSessionLock(key);
 }
 
 /**
- * Tells whether a key is the lock of phpredis, which is named after its session. Under a prefix that no
- * logout rule covers, a job's key may look the same. It is then only `possible`, if it has the token
- * of phpredis up to version 6.3, until that session is stored or its client reads it.
+ * Tells whether a key is the lock of phpredis, which is named after its session. Under a site's own
+ * prefix, a job's key may look the same. So it takes two of three signs: an id, a logout rule, and the
+ * token of phpredis up to 6.3. It is only `possible` until that session is stored or its client reads it.
  */
 export function phpLockOf(
   keyspace: Keyspace,
@@ -22,10 +22,9 @@ export function phpLockOf(
 ): "certain" | "possible" | undefined {
   if (!key.endsWith(phpLockSuffix)) return undefined;
   if (key.startsWith("PHPREDIS_SESSION:")) return "certain";
-  const hasId = key.length <= limits.redisLibraryKeyCharsMax && endsWithPhpId.test(key);
-  const isRuled = keyspace.isSessionLock(key);
-  if (hasId && isRuled) return "certain";
-  if (!(hasId || isRuled) || workerOf(token) === undefined) return undefined;
+  const hasId = key.length <= limits.redisLibraryKeyCharsMax && endsWithId.test(key);
+  const signs = [hasId, keyspace.isSessionLock(key), workerOf(token) !== undefined];
+  if (signs.filter(Boolean).length < 2) return undefined;
   return keyspace.locate(sessionOfPhpLock(key), false).kind === "string" ? "certain" : "possible";
 }
 

@@ -148,6 +148,27 @@ for (const isTaken of [false, true]) {
   });
 }
 
+test("a node that is late with its renewals does not itself give the lock away", async (t) => {
+  const { connect, cluster, two } = siteOf(t);
+  await connect(take(lock, visibleWorker));
+  cluster.advance(7_000);
+  assert.equal(await two(...take(lock, "rival")), null);
+});
+
+test("a request that has lost its lock and its connection does not undo a logout", async (t) => {
+  const { connect, one } = siteOf(t);
+  const key = `PHPREDIS_SESSION:${id}`;
+  await one("SETEX", key, "1440", "ada");
+  await connect(take(lock, "logout"), ["GET", key], ["DEL", key], ["DEL", lock]);
+  await connect(take(lock, "form"), ["GET", key], ["DEL", lock]);
+  await connect(["SETEX", key, "1440", "ada"]);
+  assert.equal(await one("GET", key), null);
+  // A login that reconnects still has its lock.
+  await connect(take(lock, "login"), ["GET", key]);
+  await connect(["SETEX", key, "1440", "bob"]);
+  assert.equal(await one("GET", key), "bob");
+});
+
 test("a worker that asks for its own lock again, as in session_reset(), gets it", async (t) => {
   const { connect, pass, one } = siteOf(t);
   const first = await connect(take(lock, visibleWorker));
@@ -199,6 +220,8 @@ for (const [name, session, token, rules, isRead, isPhps] of [
   ["a session with a rule, with a random token", own, randomToken, rule, true, true],
   ["a session without a rule", own, containedWorker, [], true, true],
   ["a session with a rule and a short id", "shop:1", containedWorker, rule, true, true],
+  ["a session with an app's own id", "shop:user42_bcdef0123", containedWorker, [], true, true],
+  ["a job with a long name under a rule", `${own}-report`, randomToken, rule, false, false],
   ["a job", "nightly", containedWorker, [], true, false],
   ["a job under the prefix of sessions", "shop:nightly", randomToken, rule, true, false],
   ["a job with a hash in its name", hash, containedWorker, [], false, false],
@@ -214,9 +237,8 @@ for (const [name, session, token, rules, isRead, isPhps] of [
   });
 
   test(`the lock of ${name} ${isPhps ? "ends with" : "outlasts"} its server`, async (t) => {
-    const { connect, pass, node, cluster, isFree } = siteOf(t, [...rules]);
+    const { connect, node, cluster, isFree } = siteOf(t, [...rules]);
     await connect(...commands);
-    pass(1.5);
     node.kill();
     cluster.advance(6_000);
     assert.equal(await isFree(key), isPhps);
