@@ -93,8 +93,7 @@ export class Intake {
       return false;
     }
     let whole = true;
-    if (deltas.length > 1) this.#store.prefetch(deltas);
-    this.#store.journal.receive({ bytes: block, deltas }, (sent, index) => {
+    deltas.forEach((sent, index) => {
       const difference = differences?.get(index);
       const found = difference && this.#store.find(sent.id);
       const delta = difference === undefined ? sent : this.#rebuild(sent, difference, found);
@@ -199,14 +198,13 @@ export class Intake {
       const deltas = this.#decode(bytes);
       if (deltas === undefined) return undefined;
       this.#counters.reconcile.recordsReceived += deltas.length;
-      this.#store.prefetch(deltas);
-      this.#store.journal.receive({ bytes, deltas }, (delta) => {
+      for (const delta of deltas) {
         const outcome = this.#applyWhole(peer, delta, isWanted, now);
         if (delta.life !== undefined) records.settle(delta.id);
         if (delta.life?.alive !== false) check(records.hashOf(delta.id));
         if (outcome === "changed" && latestTime(delta) < oldTime) syncEventsOf(peer).tookOld();
         count(outcome);
-      });
+      }
     }
     this.#hooks.offer(peer, ended);
     return { changes, skipped, skewed };

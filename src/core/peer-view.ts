@@ -232,7 +232,7 @@ export function queuedMs(peer: Peer): number {
 /** The measurements of the link to a peer, for statistics and warnings. */
 export interface Link {
   readonly confirmMs: number | undefined;
-  readonly isLaggard: boolean;
+  readonly lags: boolean;
   readonly missedShare: number;
   readonly missingSequences: number;
   readonly skewMs: number;
@@ -241,6 +241,6 @@ export interface Link {
 export function linkTo(peer: Peer): Link {
   const { confirmMs } = latencyOf(peer).roundTrips;
   const { incoming, feedback, skewMs } = streamOf(peer);
-  const { isLaggard, share: missedShare } = feedback;
-  return { confirmMs, isLaggard, missedShare, missingSequences: incoming.missingCount, skewMs };
+  const { lags, share: missedShare } = feedback;
+  return { confirmMs, lags, missedShare, missingSequences: incoming.missingCount, skewMs };
 }

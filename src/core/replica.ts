@@ -150,7 +150,6 @@ export class Replica {
 
   start(now: Now): void {
     this.#now = now;
-    this.store.journal.hasStream = true;
     this.#parts.backing.start(now);
     this.join.start(now);
   }
@@ -286,7 +285,6 @@ export class Replica {
     const hasSent = outgoing.flush(monotonicMs, this.barrier.confirmFrom, takeBeat);
     if (hasSent) budget.earn();
     soleWrites.flushed(monotonicMs);
-    this.store.journal.flush();
     if (isBatchDue && hasWaitedLong)
       this.store.journal.backdate(monotonicMs - limits.heartbeatStepMs);
     // The barrier reveals the loss of its writes, and renewals can wait for a regular heartbeat.

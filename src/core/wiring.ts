@@ -161,7 +161,6 @@ export function wireParts(
       tag,
       keeper: store.records,
       makesDifferences: node.areDifferencesOfUse,
-      packed: (block) => store.journal.sent(block),
       givenUp: (record) => {
         barrier.givenUp(Math.max(latestOf(record), record.dirtySince ?? 0));
         backing.unsent(now());

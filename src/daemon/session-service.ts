@@ -71,10 +71,7 @@ export function sessionService(
     },
     knowsAll: () => replica.state !== "joining",
     reachesAll: () => !replica.partitions.isAnyPartitioned,
-    prefetch: (sought) => {
-      clock.beginBatch();
-      replica.store.prefetch(sought);
-    },
+    beginBatch: () => clock.beginBatch(),
     get: (id) => replica.sessions.get(id, clock.now()),
     read: (id, readsBack) => written(replica.sessions.read(id, clock.now(), readsBack)),
     create: (id, attributes, lifetime) =>

@@ -2,7 +2,6 @@ import { backOffMs } from "../base/back-off.ts";
 import type { Now } from "../base/now.ts";
 import { isPast } from "../core/store/expiry/expiry-wheel.ts";
 import type { Store } from "../core/store/store.ts";
-import type { Block } from "../protocol/delta-codec.ts";
 import type { SessionDelta } from "../session/record.ts";
 import type { BlockSealer } from "./block-seal.ts";
 import { journalName } from "./file-names.ts";
@@ -128,7 +127,6 @@ export class DiskLog {
 
   /** Prepares for shutdown: makes all pending changes due now, and stops taking snapshots. */
   hurry(): void {
-    this.#options.store.journal.flush();
     this.#isClosing = true;
     this.#abortSnapshot();
     this.#keepAliveDueMs = Number.NEGATIVE_INFINITY;
@@ -145,7 +143,7 @@ export class DiskLog {
   }
 
   get pendingBytes(): number {
-    return this.#pending.bytes + this.#options.store.journal.waitingBytes;
+    return this.#pending.bytes;
   }
 
   /** Starts the clock for pending changes. Call it also during a file operation, which may hang. */
@@ -203,7 +201,7 @@ export class DiskLog {
     }
   }
 
-  readonly #onChange = (change: SessionDelta | Block): void => {
+  readonly #onChange = (change: SessionDelta): void => {
     if (!this.#isJournaling) return;
     const isFirst = this.#pending.bytes === 0;
     this.#pending.add(change);
@@ -259,7 +257,6 @@ export class DiskLog {
     if (step !== undefined) return { kind: "append", file: snapshot.part, ...step };
     if (this.#isCovered) return { kind: "rename", file: snapshot.part, to: snapshot.name };
     this.#isCovered = true;
-    this.#options.store.journal.flush();
     this.#isFlushing = this.#pending.bytes > 0;
     return this.#journalWork({ monotonicMs: nowMs, wallMs }) ?? this.#snapshotWork(now);
   }

@@ -1,4 +1,3 @@
-import type { Block } from "../protocol/delta-codec.ts";
 import type { SessionDelta } from "../session/record.ts";
 import { deltaCodec } from "../wire/delta-codec.ts";
 import { limits } from "./limits.ts";
@@ -13,9 +12,8 @@ export class PendingDeltas {
     return this.#fullBytes + (this.#packer.count > 0 ? this.#packer.bytes : 0);
   }
 
-  add(change: SessionDelta | Block): void {
-    if ("deltas" in change) this.#packer.append(change);
-    else this.#packer.add(change, Number.POSITIVE_INFINITY);
+  add(change: SessionDelta): void {
+    this.#packer.add(change, Number.POSITIVE_INFINITY);
     if (this.#packer.bytes >= limits.diskBlockBytes) this.#close();
   }
 

@@ -59,11 +59,8 @@ export interface SessionService {
   ): boolean;
   /** Calls back at once or later; undefined: no lease came in time. See `runAtomically`. */
   lease(scopes: readonly LeaseScope[], done: (lease: Lease | undefined) => void): void;
-  /**
-   * Commands on these sessions follow. This changes nothing, but looking them up together costs
-   * less than one by one.
-   */
-  prefetch(sought: readonly { readonly id: string }[]): void;
+  /** Several commands follow, which may share one reading of the clock. */
+  beginBatch(): void;
   get(id: string): SessionView | undefined;
   /** The same as it lies in the store, for replies. It is valid until the next call; see `Sessions.read`. */
   read(id: string, readsBack?: boolean): PackedView | undefined;

@@ -83,12 +83,6 @@ export interface RecordReader {
   attribute(): Attribute;
 }
 
-/** A valid block, and its deltas. */
-export interface Block {
-  readonly bytes: Uint8Array;
-  readonly deltas: readonly SessionDelta[];
-}
-
 /** Scattered bytes that `writeTo` assembles. */
 export interface Content {
   readonly length: number;
@@ -132,8 +126,6 @@ export interface DeltaPacker {
   add(delta: SessionDelta, bytesMax: number): boolean;
   /** Appends a whole stored record, which the reader has just opened. */
   copy(record: RecordReader): void;
-  /** Appends all deltas of another block without re-encoding them. */
-  append(block: Block): void;
   /** Returns a copy of the finished block, and starts a new one. */
   take(): Uint8Array;
   /** Like `take`, but returns a view that the next `add` may overwrite. */

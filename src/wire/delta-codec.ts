@@ -1,5 +1,5 @@
 import { assert } from "../base/assert.ts";
-import type { Block, DeltaCodec, DeltaPacker } from "../protocol/delta-codec.ts";
+import type { DeltaCodec, DeltaPacker } from "../protocol/delta-codec.ts";
 import { type Attribute, copyOf, type SessionDelta, valueBytesOf } from "../session/record.ts";
 import { type Stamp, zeroStamp } from "../session/stamp.ts";
 import { blockAt, Flag } from "./delta-layout.ts";
@@ -76,20 +76,6 @@ class Packer implements DeltaPacker {
     this.#count += 1;
   }
 
-  append({ bytes, deltas }: Block): void {
-    const headAt = idAt(bytes, 0) - 1;
-    const first = firstStamp(deltas[0] as SessionDelta);
-    const last = lastStamp(deltas.at(-1) as SessionDelta);
-    // Our packer uses the first stamp as the base stamp, but the format does not require that.
-    const isUsual = blockAt(bytes, 0) === 0 && bytes[firstStampAt(bytes, headAt)] === 0;
-    if (!isUsual || first.time === 0 || last === undefined) {
-      for (const delta of deltas) this.add(delta, Number.POSITIVE_INFINITY);
-      return;
-    }
-    this.#splice(bytes, headAt, bytes.length, first, last);
-    this.#count += deltas.length;
-  }
-
   take(): Uint8Array {
     return Buffer.from(this.show());
   }
@@ -140,10 +126,6 @@ function firstStamp(delta: SessionDelta): Stamp {
     delta.attributes[0]?.stamp ??
     zeroStamp
   );
-}
-
-function lastStamp({ life, floor, expiry, attributes }: SessionDelta): Stamp | undefined {
-  return attributes.at(-1)?.stamp ?? expiry?.stamp ?? floor ?? life?.stamp;
 }
 
 /** The first stamp follows the id if there is a life, floor or expiry; else the first name. */

@@ -1,6 +1,7 @@
 import { parseArgs } from "node:util";
 import { benchApps } from "./apps/apps.ts";
 import { benchEveryday } from "./apps/everyday.ts";
+import { benchOptimisations } from "./apps/optimisations.ts";
 import { benchPages } from "./apps/pages.ts";
 import { benchFailover } from "./failover/failover.ts";
 import { benchDeploys } from "./faults/deploys.ts";
@@ -27,6 +28,7 @@ import { benchMonth } from "./storage/month.ts";
  * `--deploys 4,5` to run only those, and `--redis` to keep the sessions in a Redis.
  * `pages` takes `--checkout`, `--libraries php,express`, `--sizes 300,8192`, `--saves 1,10`,
  * `--pairs 5` and `--disks`.
+ * `optimisations` takes `--rows differences` and `--pairs`.
  * `month` takes `--seconds` for the TTL, `--pairs` and `--checkout`.
  * `scale` takes `--nodes`, `--modes unicast,multicast`, `--faults requests,freeze` and `--checkout`.
  * `slow-node` takes `--faults deaf,distant`, `--nodes`, `--pairs` and `--checkout`, and
@@ -125,6 +127,15 @@ const benches: Record<string, () => Promise<readonly unknown[]>> = {
         sessionsMax: quick ? 200 : 5_000,
         checkout: values.checkout,
         disks: values.disks === true,
+      },
+      print,
+    ),
+  optimisations: () =>
+    benchOptimisations(
+      {
+        rows: values.rows?.split(","),
+        pairs: Number(values.pairs ?? (quick ? 1 : 15)),
+        sliceMs: quick ? 100 : 700,
       },
       print,
     ),

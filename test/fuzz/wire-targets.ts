@@ -222,17 +222,6 @@ function checkMerge(inPlace: readonly SessionDelta[], copies: readonly SessionDe
   assert.deepEqual([attributes, sum], [state.attributes, fingerprint]);
 }
 
-/** A journal copies the block twice, and goes on with a delta of its own. */
-function checkAppend(bytes: Uint8Array, deltas: readonly SessionDelta[]): void {
-  const packer = deltaCodec.packer();
-  const own = deltas[0] as SessionDelta;
-  packer.append({ bytes, deltas });
-  packer.append({ bytes, deltas });
-  packer.add(own, Number.POSITIVE_INFINITY);
-  assert.equal(packer.count, 2 * deltas.length + 1);
-  assert.deepEqual(deltaCodec.decode(packer.take()), [...deltas, ...deltas, own]);
-}
-
 const block: FuzzTarget = {
   name: "block",
   about:
@@ -253,7 +242,6 @@ const block: FuzzTarget = {
     assert(bytes <= input.length, "values come from the bytes of the block");
     for (const delta of read) checkDelta(delta);
     assert.deepEqual(deltaCodec.decode(encodedBlock(read)), read);
-    checkAppend(input, read);
     checkMerge(deltaCodec.open(input) ?? [], read);
     return [
       sized("deltas", read.length),

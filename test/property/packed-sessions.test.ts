@@ -59,7 +59,10 @@ test("any session from a peer round-trips through packing", () => {
       assert.equal(packed.isPart(row), gaveUp);
       assert.equal(packed.find(`${id}-`, hashId(hashKey, `${id}-`)), 0);
       packed.remove(record);
-      assert.deepEqual([packed.find(id, record.idHash), packed.parts, packed.rows.size], [0, 0, 0]);
+      assert.deepEqual(
+        [packed.find(id, record.idHash), packed.partialCount, packed.rows.size],
+        [0, 0, 0],
+      );
     },
   );
   fc.assert(law, tries(1_000));

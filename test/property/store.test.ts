@@ -119,7 +119,6 @@ test("any input keeps count, bytes and tombstones within bounds, and the digest 
           const few = sought.splice(0, 5);
           for (const each of few) found.set(each, store.find(each.id));
         }
-        store.prefetch(sequence.flatMap((each) => ("delta" in each ? [each.delta] : [])));
         store.apply(copyOf(step.delta), wallMs, found.get(step.delta));
       } else {
         wallMs += step.passMs;
@@ -143,8 +142,6 @@ test("the least recently used session is evicted first, and a read counts as a u
     for (const id of order) store.apply(born(id, 0), startMs);
     for (const read of reads) {
       const id = `session-${read}`;
-      // Only what is really read counts.
-      store.prefetch(order.toReversed().map((other) => ({ id: other })));
       store.find(id);
       order = [...order.filter((other) => other !== id), id];
     }

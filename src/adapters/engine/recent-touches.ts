@@ -2,7 +2,10 @@ import { lru } from "../../base/lru.ts";
 import type { Session } from "../../client/connect.ts";
 import { limits } from "../limits.ts";
 
-/** Remembers the expiry last sent for each session, so that needless touches can be skipped. */
+/**
+ * Remembers the expiry last sent for each session, so that needless touches can be skipped. Most
+ * requests change nothing, and this spares them one of their two calls to the sidecar.
+ */
 export class RecentTouches {
   readonly #ends = lru<string, { readonly sentMs: number; skippedMs: number | undefined }>(
     limits.sessionsRemembered,

@@ -538,7 +538,7 @@ export class Sessions {
     if (held !== undefined) this.#hooks.willChange(held, delta);
     const found = held && this.#store.records.isCurrent(held) ? held : this.#store.find(delta.id);
     const marked = effect === "hidden" ? delta : this.#olderCopies.markWrite(found, delta, wallMs);
-    const applied = this.#store.apply(marked, wallMs, found, true);
+    const applied = this.#store.apply(marked, wallMs, found);
     // A session that ends the moment it starts is not worth keeping.
     if (applied === undefined) return { applied: true, stamp, refusal: undefined };
     const { record } = applied;

@@ -181,7 +181,7 @@ export class Renewals {
     const isOver = held && hasLife(held) && !(isOfLife(deferred, held) && isVisible(held, wallMs));
     if (isOver) return false;
     const ownDeadlineMs = held?.ownDeadlineMs;
-    const { record, changed } = store.apply(delta, wallMs, held, true) ?? {};
+    const { record, changed } = store.apply(delta, wallMs, held) ?? {};
     if (record === undefined || !changed) return false;
     record.ownDeadlineMs = ownDeadlineMs;
     if (record.place === "sessions") store.records.sessions.noteUse(record);

@@ -193,11 +193,6 @@ export class Store {
     return record;
   }
 
-  /** Warms the CPU cache for lookups of these ids, in this order. */
-  prefetch(sought: readonly { readonly id: string }[]): void {
-    this.records.prefetch(sought);
-  }
-
   /** Like `find`, without counting as a use. */
   peek(id: string): StoredRecord | undefined {
     return this.records.find(id);
@@ -246,7 +241,7 @@ export class Store {
 
   /** Whether the record is held, but peers may have its create or a later state. */
   isPartial(id: string): boolean {
-    return this.records.sessions.parts > 0 && this.records.isPart(id);
+    return this.records.sessions.partialCount > 0 && this.records.isPart(id);
   }
 
   /** Whether a tombstone has attributes that were written after the deletion. */
@@ -259,7 +254,7 @@ export class Store {
 
   /** Whether there may be sessions that this node does not hold, whatever their ids. */
   get isIncomplete(): boolean {
-    return this.stubs.size > 0 || this.stubs.isIncomplete || this.records.sessions.parts > 0;
+    return this.stubs.size > 0 || this.stubs.isIncomplete || this.records.sessions.partialCount > 0;
   }
 
   /** Whether the session was evicted, so that there is only a stub of it. */
@@ -297,14 +292,12 @@ export class Store {
   /**
    * Merges a delta from a client or a peer; the record replaces any stub of the session. `found` is
    * the record if the caller has looked it up; it is looked up again if anything has changed since.
-   * `isWrite` marks a write of a local client. Returns the record and whether it changed, or
-   * undefined if it has expired and was not stored.
+   * Returns the record and whether it changed, or undefined if it has expired and was not stored.
    */
   apply(
     delta: SessionDelta,
     wallMs: number,
     found?: StoredRecord,
-    isWrite = false,
   ): { record: StoredRecord; changed: boolean } | undefined {
     this.#wallMs = wallMs;
     const isCurrent = found !== undefined && this.records.isCurrent(found);
@@ -334,10 +327,7 @@ export class Store {
     if (!changed) return { record, changed };
     // After a rollback, 0.6.0 would skip an aged tombstone and load the old copy that has renewed it.
     const isOldCopy = delta.life?.alive && !record.life.alive;
-    this.journal.changed(
-      isOldCopy ? { ...delta, life: record.life, floor: record.floor } : delta,
-      isWrite,
-    );
+    this.journal.changed(isOldCopy ? { ...delta, life: record.life, floor: record.floor } : delta);
     this.trie.toggle(record.leaf, difference);
     if (record.expiry !== expiry) record.ownDeadlineMs = undefined;
     // The sweep reports when a live record expires. One that arrives expired is never reported.

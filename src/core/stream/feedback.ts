@@ -24,16 +24,17 @@ export class Feedback {
   share = 0;
   /** The loss rate before the current trial cut, or undefined if this peer did not cause it. */
   shareBeforeCut: number | undefined;
-  /** Since when this has been the only peer with heavy loss, or Infinity. */
-  outlierSinceMs = Number.POSITIVE_INFINITY;
+  /** For how long this has been the only peer with heavy loss. */
+  outlierMs = 0;
+
   get isOutlier(): boolean {
-    return this.outlierSinceMs < Number.POSITIVE_INFINITY;
+    return this.outlierMs > 0;
   }
 
-  /** When the peer stops being a laggard. Further loss extends this. */
-  laggardUntilMs = Number.NEGATIVE_INFINITY;
-  /** A laggard gets no repairs, and its loss does not affect the send rate. */
-  isLaggard = false;
+  /** Whether it has been an outlier for so long that the operator is told. */
+  get lags(): boolean {
+    return this.outlierMs >= limits.laggardMs;
+  }
 
   /** Counts the ranges of a NAK. `sequence` is the highest sequence number sent. */
   note(ranges: readonly SequenceRange[], sequence: number): void {

@@ -61,7 +61,7 @@ export const limits = {
   rateRaiseAfterMs: 1_000,
   /** How long a baseline loss rate stays valid. */
   lossBaseMs: 30_000,
-  /** How long heavy loss must last to make a laggard, and low loss to undo that. */
+  /** How long one peer alone must have heavy loss before it is reported. */
   laggardMs: 5_000,
   /** The dirty queue drops evicted records at this length, and then each time it doubles. */
   dirtyRecordsMin: 65_536,

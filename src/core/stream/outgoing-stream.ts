@@ -1,5 +1,5 @@
 import { blockBytesOf, fragmentBytesOf } from "../../protocol/datagram-room.ts";
-import type { Block, DeltaCodec } from "../../protocol/delta-codec.ts";
+import type { DeltaCodec } from "../../protocol/delta-codec.ts";
 import {
   type BootId,
   type Confirm,
@@ -61,8 +61,6 @@ export interface Sender {
   readonly keeper: RecordKeeper;
   /** Whether all peers can use differences at present. */
   makesDifferences(): boolean;
-  /** A block without differences is about to be sent. It is valid during the call. */
-  packed(block: Block): void;
   /** A record was evicted, and its unsent changes will never be sent. */
   givenUp(record: StoredRecord): void;
 }
@@ -301,10 +299,7 @@ export class OutgoingStream {
     if (this.#deltas.length > 0) this.#packDeltas(blockBytesMax);
     else this.#packDirty(blockBytesMax);
     if (this.packer.count === 0) return undefined;
-    const { hasDifferences } = this.packer;
-    const block = this.packer.show();
-    if (!hasDifferences) this.#self.packed(block);
-    return splitBlock(block.bytes, datagramBytes);
+    return splitBlock(this.packer.show(), datagramBytes);
   }
 
   #packDeltas(bytesMax: number): void {
@@ -384,11 +379,6 @@ export class OutgoingStream {
     }
     const { address, feedback } = requester;
     feedback.note(nak.ranges, this.#sequence);
-    if (feedback.isLaggard) {
-      const asked = Math.max(...nak.ranges.map(({ first, count }) => first + count));
-      this.#miss(address, Math.min(asked, this.#sequence + 1));
-      return;
-    }
     for (const [key, atMs] of this.#repairedMs) {
       if (nowMs - atMs < limits.repairLingerMs) break;
       this.#repairedMs.delete(key);

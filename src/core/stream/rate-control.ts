@@ -1,6 +1,6 @@
 import type { Counters } from "../counters.ts";
-import { excludeLaggards, type Receiver, readmitLaggards } from "./laggards.ts";
 import { limits } from "./limits.ts";
+import { excludeOutliers, type Receiver } from "./outliers.ts";
 import type { Pacer, Sent } from "./pacer.ts";
 
 /** A cut lowers the rate to the worst receiver's throughput less a margin, at most to `cutMin`. */
@@ -27,7 +27,7 @@ interface Trial {
 
 /**
  * Adapts the send rate to the loss that receivers report: additive increase, multiplicative
- * decrease. It follows the receiver with the highest loss, apart from laggards. It does not use the
+ * decrease. It follows the receiver with the highest loss, apart from outliers. It does not use the
  * share of numbers that any receiver misses, since that grows with the cluster and would needlessly
  * cut the rate of a large one.
  *
@@ -60,17 +60,16 @@ export class RateControl {
     const peers = [...receivers.up()];
     const sent = this.#pacer.takeSent();
     for (const { feedback } of peers) feedback.judge(sent.datagrams, nowMs);
-    readmitLaggards(peers, nowMs);
     // A small sample is unreliable, and a long interval is out of date.
     const telling =
       sent.datagrams >= limits.rateJudgeDatagramsMin && forMs < 2 * limits.rateJudgeMsMax;
     if (telling) {
-      const counted = excludeLaggards(peers, this.#counters, startMs, nowMs);
+      const counted = excludeOutliers(peers, this.#counters, startMs, nowMs);
       // Idle time is excluded from the throughput, or a cut would be too deep.
       const overMs = Math.max(burstMsMin, Math.min(sent.overMs, forMs));
       this.#judge(counted, sent, sent.bytes / overMs, nowMs);
     } else {
-      for (const { feedback } of peers) feedback.outlierSinceMs = Number.POSITIVE_INFINITY;
+      for (const { feedback } of peers) feedback.outlierMs = 0;
       if (this.#trial !== undefined) this.#undo(peers, this.#trial, nowMs);
     }
   }

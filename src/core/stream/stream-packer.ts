@@ -1,4 +1,4 @@
-import type { Block, DeltaCodec, DeltaPacker } from "../../protocol/delta-codec.ts";
+import type { DeltaCodec, DeltaPacker } from "../../protocol/delta-codec.ts";
 import type { DifferenceCodec, DifferenceTable } from "../../protocol/difference-codec.ts";
 import { limits as protocolLimits } from "../../protocol/limits.ts";
 import {
@@ -23,7 +23,8 @@ interface Base {
 
 /**
  * Packs the blocks of the stream, with differences in place of whole attributes where that saves
- * many bytes. Session libraries save the whole session even when little or nothing has changed.
+ * many bytes. Session libraries save the whole session even when little or nothing has changed, so
+ * whole values would cost over ten times the bytes on the network, and far more CPU.
  *
  * The value that a write replaces is kept until the write is sent, and serves as the base. The
  * sender does not know which peers have the base: one that lacks it pulls the record; see
@@ -36,7 +37,6 @@ export class StreamPacker {
   readonly #codec: DifferenceCodec;
   readonly #table: DifferenceTable;
   readonly #counters: Counters["stream"];
-  #deltas: SessionDelta[] = [];
   #bases = new Map<string, Base>();
   #baseBytes = 0;
 
@@ -55,10 +55,6 @@ export class StreamPacker {
 
   get count(): number {
     return this.#packer.count;
-  }
-
-  get hasDifferences(): boolean {
-    return this.#table.bytes > 0;
   }
 
   get baseBytes(): number {
@@ -108,7 +104,6 @@ export class StreamPacker {
     const { id, life, floor, expiry } = delta;
     const rest = savedBytes === 0 ? delta : { id, life, floor, attributes: [], expiry };
     const fits = this.#packer.add(rest, bytesMax - this.#table.bytes);
-    if (fits) this.#deltas.push(delta);
     if (savedBytes === 0) this.forget(record);
     else if (!fits) this.#table.undo();
     else {
@@ -120,16 +115,12 @@ export class StreamPacker {
 
   /** Like `add`, but never encodes a difference. */
   addWhole(delta: SessionDelta, bytesMax: number): boolean {
-    const fits = this.#packer.add(delta, bytesMax - this.#table.bytes);
-    if (fits) this.#deltas.push(delta);
-    return fits;
+    return this.#packer.add(delta, bytesMax - this.#table.bytes);
   }
 
   /** The finished block, which the next `add` may overwrite. */
-  show(): Block {
-    const deltas = this.#deltas;
-    this.#deltas = [];
-    return { bytes: this.#table.join(this.#packer.show()), deltas };
+  show(): Uint8Array {
+    return this.#table.join(this.#packer.show());
   }
 
   /** Whether one value is so large and so different that no edit script could be short enough. */

@@ -32,7 +32,7 @@ const troubles: readonly Trouble[] = [
   },
   {
     code: "peer_lags",
-    has: (peer) => peer.state === "up" && linkTo(peer).isLaggard,
+    has: (peer) => peer.state === "up" && linkTo(peer).lags,
     text: (peers) =>
       `${peers}: loses many datagrams and is seconds behind: give it more CPU or ` +
       "receive buffer",

@@ -213,7 +213,7 @@ export function describeWaits({ reads, saves, leases }: Waits) {
 
 function describePeer(peer: Peer, now: Now) {
   const clockOffsetMs = peer.clock.aheadMs(now);
-  const { confirmMs, missingSequences, skewMs, missedShare, isLaggard } = linkTo(peer);
+  const { confirmMs, missingSequences, skewMs, missedShare, lags } = linkTo(peer);
   return {
     node: peer.name,
     address: peer.address,
@@ -238,7 +238,7 @@ function describePeer(peer: Peer, now: Now) {
     /** The fraction of this node's recent datagrams that the peer missed. */
     missedShare: Math.round(missedShare * 1_000) / 1_000,
     /** Whether the peer misses so much that only anti-entropy repairs it. */
-    lags: isLaggard,
+    lags,
     /** Whether the writes of this node wait for it. */
     isAwaited: isAwaited(peer),
     /** Whether it is left out for being far slower than the others. */

@@ -48,9 +48,7 @@ export class NativeProtocol implements Protocol, Caller {
     this.connection = connection;
     this.#context = context;
     this.#isReserved = isReserved;
-    this.input = new RequestStream((requests) => {
-      if (this.#isGreeted) context.handler.prefetch(requests);
-    });
+    this.input = new RequestStream(() => context.handler.beginBatch());
     this.subscription = context.feed.subscribe(() => connection.wake());
     this.#timer = setTimeout(() => this.refuse("helloMissing"), context.helloMsMax).unref();
   }

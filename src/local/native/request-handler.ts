@@ -20,14 +20,12 @@ import {
 import type {
   Addressed,
   AtomicRequest,
-  BadRequest,
   DestroyAllRequest,
   ExportRequest,
   FeedRequest,
   GetRequest,
   ImportRequest,
   ListRequest,
-  Request,
   ServiceRequest,
   WriteRequest,
 } from "../protocol/requests.ts";
@@ -79,13 +77,9 @@ export class RequestHandler {
     this.#verbs = verbs;
   }
 
-  /** These requests come next, so the records of their sessions are prefetched. */
-  prefetch(requests: readonly (Request | BadRequest)[]): void {
-    // The time that a refusal takes must not tell which sessions exist.
-    if (this.#verbs !== undefined) return;
-    const addressed: Addressed[] = [];
-    for (const request of requests) if ("id" in request) addressed.push(request);
-    if (addressed.length > 1) this.#service.prefetch(addressed);
+  /** Several requests come next. */
+  beginBatch(): void {
+    this.#service.beginBatch();
   }
 
   /**

@@ -11,7 +11,7 @@ const none: Requests = [];
 
 /**
  * The requests of one client, in their order. Several are decoded before the first of them is
- * served, so that their sessions can be looked up together. As with `FrameSplitter` the caller
+ * served, so that they share one reading of the clock. As with `FrameSplitter` the caller
  * pulls: it calls `feed` with a chunk, then `next`. A caller that stops in between can go on later
  * from there.
  */

@@ -64,7 +64,7 @@ export const limits = {
   busyPollAfter: 16,
   /** ...unless more than this many come at once. */
   busyPollRequestsMax: 8,
-  /** How many requests are decoded ahead, so that their sessions are looked up together. */
+  /** How many requests are decoded ahead, so that they share one reading of the clock. */
   localRequestsAheadMax: 24,
   /** How many connections the kernel holds until the sidecar accepts them. */
   localPortAcceptQueueMax: 4_096,

@@ -35,11 +35,11 @@ const disks: readonly PlantedBug[] = [
     seeds: "disks",
   },
   {
-    name: "writes that the stream has not packed are not on disk",
+    name: "only the beginnings and ends of sessions are on disk",
     file: "core/store/journal.js",
-    find: "this.#appendUpTo(this.#writes.length);",
-    replace: "",
-    why: "saves that went as differences, or late, are gone after a restart",
+    find: "this.#append?.(delta);",
+    replace: "if (delta.life) this.#append?.(delta);",
+    why: "saves are gone after a restart",
     seeds: "disks",
   },
   {
@@ -838,7 +838,7 @@ const pace: readonly PlantedBug[] = [
   },
   {
     name: "a laggard counts like any other",
-    file: "core/stream/laggards.js",
+    file: "core/stream/outliers.js",
     find: "return others.length > 0 && median < othersShareMax;",
     replace: "return false;",
     why: "one slow node slows all others down",

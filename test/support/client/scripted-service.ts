@@ -9,8 +9,6 @@ import { loneService } from "../replica/lone-service.ts";
 interface Script {
   /** The commands so far. */
   readonly calls: string[];
-  /** For each batch, the ids that its commands are about. */
-  readonly prefetched: string[][];
   /** Sessions that have to be fetched first. Once one is asked for, its entry ends the fetch. */
   readonly unknown: Map<string, (isKnown: boolean) => void>;
   /** The writes that wait for peers. The test says how many have confirmed. */
@@ -58,7 +56,6 @@ export function scriptedService(
   const service: ScriptedService = {
     ...real,
     calls: [],
-    prefetched: [],
     unknown: new Map(),
     confirming: [],
     confirmationsMax: 4,
@@ -81,10 +78,6 @@ export function scriptedService(
     hello: () => ({ ...real.hello(), state: service.state }),
     knowsAll: () => service.state !== "joining",
     why: (_id, done) => void setImmediate(done, { state: "unknown" }),
-    prefetch(sought) {
-      service.prefetched.push(sought.map(({ id }) => id));
-      real.prefetch(sought);
-    },
     check: (id, need) => (service.unknown.has(id) ? "joining" : real.check(id, need)),
     resolve: (ids, _need, done) => fetch(service.unknown, ids, done),
     replicate(ack, done) {

@@ -1,7 +1,7 @@
 import { Prng } from "../../../src/base/prng.ts";
 import { Counters } from "../../../src/core/counters.ts";
 import { Feedback } from "../../../src/core/stream/feedback.ts";
-import type { Receiver } from "../../../src/core/stream/laggards.ts";
+import type { Receiver } from "../../../src/core/stream/outliers.ts";
 import { Pacer } from "../../../src/core/stream/pacer.ts";
 import { RateControl } from "../../../src/core/stream/rate-control.ts";
 

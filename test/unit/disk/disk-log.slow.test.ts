@@ -44,13 +44,13 @@ class Start {
   }
 
   /** `isOwn`: a client makes it, in a turn that does not end. */
-  write(id: string, bytes = 10, isOwn = false): void {
+  write(id: string, bytes = 10): void {
     this.#writes += 1;
     const stamp = { time: stampTimeOf(startMs + this.nowMs) + this.#writes, tag: 1 };
     const attributes = [{ name: "value", stamp, value: "v".repeat(bytes) }];
     const life = { stamp, alive: true, absoluteDeadlineMs: 0 };
     const delta = { id, life, floor: stamp, attributes, expiry: undefined };
-    this.store.apply(delta, startMs, undefined, isOwn);
+    this.store.apply(delta, startMs);
   }
 
   end(id: string): void {
@@ -277,35 +277,19 @@ test("many starts do not leave many files", () => {
 test("a graceful stop writes all pending changes at once", () => {
   const node = new Start();
   node.write("a");
-  node.store.journal.hasStream = true;
-  node.write("own", 10, true);
+  node.write("own", 10);
   node.log.hurry();
   node.pass(0);
   assert.equal(node.again().store.recordCount, 2);
 });
 
-test("a write reaches the disk in time even before the network is up and turns begin", () => {
-  const node = new Start();
-  node.write("early", 10, true);
-  node.pass(flushMs);
-  assert.equal(node.again().store.recordCount, 1);
-});
-
-test("a write that waits for the end of its turn counts as pending", () => {
-  const node = new Start();
-  node.store.journal.hasStream = true;
-  node.write("own", 1_000, true);
-  assert(node.log.pendingBytes >= 1_000);
-});
-
 test("a snapshot is renamed into place only after the journal has the current turn's writes", () => {
   const node = new Start();
-  node.store.journal.hasStream = true;
   node.log.renew();
   let isWritten = false;
   node.pass(flushMs, () => {
     // The walk of the first range is over, so only the journal can have those that belong there.
-    for (let id = 0; id < 100 && !isWritten; id++) node.write(`own-${id}`, 10, true);
+    for (let id = 0; id < 100 && !isWritten; id++) node.write(`own-${id}`, 10);
     isWritten = true;
   });
   assert.equal(node.again().store.recordCount, 100);

@@ -1,4 +1,3 @@
-import { assert } from "../../../base/assert.ts";
 import type { Content, DeltaCodec, RecordReader } from "../../../protocol/delta-codec.ts";
 import type { TrieRange } from "../../../protocol/frames.ts";
 import { type Hash64, type HashKey, hashId } from "../../../session/fingerprint.ts";
@@ -15,8 +14,6 @@ const partialFlag = 1 << 31;
 /** The other 31 bits hold the local deadline's lead: in ms up to 11 days, coarsely above. */
 const exactMsMax = 1_000_000_000;
 const coarseMs = 10_000;
-/** The hardware prefetcher loads the rest of a record. */
-const prefetchedBytes = 128;
 
 /**
  * All sessions that were not destroyed, packed outside the heap. A record is packed in the wire
@@ -51,8 +48,7 @@ export class PackedSessions implements RecordSource {
     });
   }
 
-  /** The number of partial records. */
-  get parts(): number {
+  get partialCount(): number {
     return this.#partialCount;
   }
 
@@ -69,38 +65,6 @@ export class PackedSessions implements RecordSource {
       row = rows.get(row, Field.next);
     }
     return row;
-  }
-
-  /**
-   * Prefetches these sessions into the CPU cache. Each step of a lookup is a cache miss that
-   * depends on the previous one. Interleaving several lookups lets the misses overlap (Chen et al.
-   * 2004, "Improving Hash Join Performance through Prefetching").
-   */
-  prefetch(hashes: readonly Readonly<Hash64>[]): void {
-    const places = hashes.map(({ high }) => this.#table.first(high));
-    const { rows } = this;
-    for (let isOpen = true; isOpen; ) {
-      isOpen = false;
-      for (let index = 0; index < places.length; index++) {
-        const row = places[index] as number;
-        if (row === 0 || rows.get(row, Field.high) === hashes[index]?.high) continue;
-        places[index] = rows.get(row, Field.next);
-        isOpen = true;
-      }
-    }
-    for (let index = 0; index < places.length; index++) {
-      const row = places[index] as number;
-      places[index] = row === 0 ? 0 : rows.get(row, Field.entry);
-    }
-    let sum = 0;
-    for (const entry of places) {
-      if (entry === 0) continue;
-      const { bytes } = this.#pages.pageOf(entry >>> 0);
-      const at = this.#codec.idAt(bytes, contentAt(entry >>> 0));
-      for (let line = 0; line < prefetchedBytes; line += 64) sum += bytes[at + line] ?? 0;
-    }
-    // The compiler would drop reads whose result nobody uses.
-    assert(sum >= 0, "bytes are not negative");
   }
 
   /** Returns the row of the session with this hash, or 0. */

@@ -40,10 +40,6 @@ export class Records {
   #idHash: Readonly<Hash64>;
   /** The value of `#changes` when `#hashedId` was found absent: a one-entry negative cache. */
   #absentAt = 0;
-  /** The prefetched ids in lookup order, their hashes, and the index of the next one. */
-  #prefetchedIds: readonly string[] = [];
-  #prefetchedHashes: readonly Readonly<Hash64>[] = [];
-  #prefetchedAt = 0;
   /** Incremented by each change, so that stale `StoredRecord` copies can be detected. */
   #changes = 1;
 
@@ -57,15 +53,9 @@ export class Records {
 
   hashOf(id: string): Readonly<Hash64> {
     if (id !== this.#hashedId) {
-      const isPrefetched =
-        this.#prefetchedAt < this.#prefetchedIds.length &&
-        this.#prefetchedIds[this.#prefetchedAt] === id;
-      if (isPrefetched) this.#prefetchedAt += 1;
       this.#absentAt = 0;
       this.#hashedId = id;
-      this.#idHash = isPrefetched
-        ? (this.#prefetchedHashes[this.#prefetchedAt - 1] as Hash64)
-        : hashId(this.#hashKey, id);
+      this.#idHash = hashId(this.#hashKey, id);
     }
     return this.#idHash;
   }
@@ -192,18 +182,9 @@ export class Records {
 
   /** Clears the partial flag, once no peer has more of the record. */
   settle(id: string): void {
-    if (this.sessions.parts === 0) return;
+    if (this.sessions.partialCount === 0) return;
     const row = this.sessions.find(id, this.hashOf(id));
     if (row > 0) this.sessions.setPart(row, false);
-  }
-
-  /** See `PackedSessions.prefetch`. */
-  prefetch(sought: readonly { readonly id: string }[]): void {
-    this.#prefetchedAt = 0;
-    // The ids are copied, since callers use their objects again for other commands.
-    this.#prefetchedIds = sought.map(({ id }) => id);
-    this.#prefetchedHashes = this.#prefetchedIds.map((id) => hashId(this.#hashKey, id));
-    this.sessions.prefetch(this.#prefetchedHashes);
   }
 
   /** Makes lookups return this object. If it is evicted, it keeps its content for this turn. */

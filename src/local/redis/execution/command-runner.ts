@@ -108,10 +108,10 @@ export class CommandRunner implements Runner {
     this.#activity = activity;
   }
 
-  /** Looks up the keys of the next commands together, which costs less than one by one. */
-  prefetch(commands: readonly Arguments[]): void {
+  /** Several commands come next. */
+  beginBatch(): void {
     this.#loader.checkFlushes();
-    this.#service.prefetch(commands);
+    this.#service.beginBatch();
   }
 
   /** Runs a command and writes its reply. If peers are asked first, the client is blocked. */

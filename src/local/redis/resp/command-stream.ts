@@ -20,10 +20,10 @@ const invalid = -3;
 /**
  * Parses a client's bytes into commands. It keeps its place in an incomplete command, so each byte
  * is read once, however small the chunks are. The caller calls `feed` with a chunk, then `next`.
- * Pipelined commands are parsed ahead, so that their keys can be looked up together.
+ * Pipelined commands are parsed ahead, so that they share a reading of the clock, and a lease.
  */
 export class CommandStream {
-  readonly #onBatch: (commands: readonly Arguments[]) => void;
+  readonly #onBatch: () => void;
   /** Reusable argument objects: one per parsed command, plus one being parsed. */
   readonly #pool: Arguments[] = [new Arguments()];
   #poolIndex = 0;
@@ -46,8 +46,8 @@ export class CommandStream {
   /** The bytes of empty lines and empty commands since the last real one. */
   #skippedBytes = 0;
 
-  /** `onBatch` gets the next commands if several were parsed at once. */
-  constructor(onBatch: (commands: readonly Arguments[]) => void = () => {}) {
+  /** `onBatch` is called if several commands were parsed at once. */
+  constructor(onBatch: () => void = () => {}) {
     this.#onBatch = onBatch;
   }
 
@@ -115,7 +115,7 @@ export class CommandStream {
       if (command === undefined) break;
       this.#ahead.push(command);
     }
-    if (this.#ahead.length > 1) this.#onBatch(this.#ahead);
+    if (this.#ahead.length > 1) this.#onBatch();
     return first;
   }
 

@@ -81,7 +81,7 @@ export class RedisProtocol implements Protocol, ClientState {
     this.connection = connection;
     this.#context = context;
     this.readSet = new ReadSet(context.databases.reads);
-    this.input = new CommandStream((commands) => context.runner.prefetch(commands));
+    this.input = new CommandStream(() => context.runner.beginBatch());
   }
 
   get role(): ClientRole {

@@ -79,7 +79,7 @@ test("one laggard costs the others less than a tenth of their goodput", () => {
   const [writer] = cluster.nodes;
   assert(writer);
   const laggards = () =>
-    [...writer.replica.peers.all()].filter((peer) => streamOf(peer).feedback.isLaggard);
+    [...writer.replica.peers.all()].filter((peer) => streamOf(peer).feedback.lags);
   assert.deepEqual([laggards().length, writer.replica.counters.pacing.laggards], [1, 1]);
   const repairs = writer.replica.counters.naks.repairsUnicast;
   cluster.linked = () => true;

@@ -233,25 +233,6 @@ test("a deferred NAK is answered when it is repeated", () => {
   assert(paced.outbox.takeSent().length > 0);
 });
 
-test("a laggard is told at once that nothing will be resent", () => {
-  const paced = new Paced(1e12);
-  paced.writeMany(5);
-  paced.pass(0);
-  paced.outbox.takeSent();
-  const requester = { address: "peer:1", feedback: new Feedback(), path: knownPath() };
-  requester.feedback.isLaggard = true;
-  const ranges = [
-    { first: 3, count: 1 },
-    { first: 1, count: 1 },
-  ];
-  paced.stream.repair({ tag: Tag.nak, boot, ranges }, requester, 0);
-  const miss = { tag: Tag.nakMiss, oldest: 4 };
-  assert.deepEqual(paced.outbox.takeSent(), [{ to: "peer:1", frames: [miss] }]);
-  paced.stream.repair({ tag: Tag.nak, boot, ranges: [{ first: 4, count: 60_000 }] }, requester, 0);
-  const beyond = { tag: Tag.nakMiss, oldest: 6 };
-  assert.deepEqual(paced.outbox.takeSent(), [{ to: "peer:1", frames: [beyond] }]);
-});
-
 test("only the first NAK for a sequence number counts as loss", () => {
   const feedback = new Feedback();
   feedback.note([{ first: 11, count: 10 }], 1_000);

@@ -96,33 +96,32 @@ test("a single lossy receiver does not slow the others, and becomes a laggard if
   const sender = new PacedSender(10 * mega, ["a", "b", "slow"]);
   sender.link(2).bytesPerSecond = 1 * mega;
   sender.run(limits.laggardMs - 1_000);
-  assert.equal(sender.link(2).feedback.isLaggard, false);
+  assert.equal(sender.link(2).feedback.lags, false);
   sender.run(2_000);
-  assert.equal(sender.link(2).feedback.isLaggard, true);
+  assert.equal(sender.link(2).feedback.lags, true);
   between(sender.goodput(sender.link(0), 10_000), 9.5 * mega, 10.5 * mega);
   assert.equal(sender.counters.pacing.cuts, 0);
   assert.equal(sender.counters.pacing.laggards, 1);
 });
 
-test("a laggard that catches up gets repairs again", () => {
+test("a receiver that catches up is no longer reported", () => {
   const sender = new PacedSender(10 * mega, ["a", "b", "slow"]);
   sender.link(2).bytesPerSecond = 1 * mega;
   sender.run(8_000);
   sender.link(2).bytesPerSecond = 100 * mega;
-  sender.run(limits.laggardMs - 1_000);
-  assert.equal(sender.link(2).feedback.isLaggard, true);
+  assert.equal(sender.link(2).feedback.lags, true);
   sender.run(2_000);
-  assert.equal(sender.link(2).feedback.isLaggard, false);
+  assert.equal(sender.link(2).feedback.lags, false);
 });
 
-test("a laggard gets repairs again when there is little traffic", () => {
+test("a lossy receiver is no longer reported when there is little traffic", () => {
   const sender = new PacedSender(10 * mega, ["a", "b", "slow"]);
   sender.link(2).loss = 0.5;
   sender.run(8_000);
-  assert.equal(sender.link(2).feedback.isLaggard, true);
+  assert.equal(sender.link(2).feedback.lags, true);
   sender.offeredBytesPerSecond = 10_000;
   sender.run(limits.laggardMs + limits.rateJudgeMsMax * 3);
-  assert.equal(sender.link(2).feedback.isLaggard, false);
+  assert.equal(sender.link(2).feedback.lags, false);
 });
 
 test("no peer is a laggard if all have heavy loss, or if there is only one", () => {

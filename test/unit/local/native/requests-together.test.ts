@@ -2,7 +2,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { startServer } from "../../../../src/local/native/server.ts";
-import { statsVerbs, Verb } from "../../../../src/local/protocol/messages.ts";
+import { Verb } from "../../../../src/local/protocol/messages.ts";
 import { serveFake, socketPathFor } from "../../../support/client/local-server.ts";
 import { frameOf, helloFrame, RawClient } from "../../../support/client/raw-client.ts";
 import { limits } from "../../../support/limits.ts";
@@ -21,43 +21,6 @@ async function replies(client: RawClient, count: number): Promise<unknown[][]> {
   while (all.length < count) all.push((await client.reply()) as unknown[]);
   return all;
 }
-
-test("sessions of pipelined requests are prefetched together, but not that of a single request", async (t) => {
-  const { path, service } = await serveFake(t);
-  const client = await RawClient.greet(t, path);
-  client.send(
-    get(2, "a"),
-    frameOf([3, Verb.ping]),
-    frameOf([4, Verb.touch, "b", null]),
-    get(5, "c"),
-  );
-  await replies(client, 4);
-  await client.ask([6, Verb.get, "alone"]);
-  assert.deepEqual(service.prefetched, [["a", "b", "c"]]);
-});
-
-test("nothing is prefetched for a client that will not be served", async (t) => {
-  const { path, service } = await serveFake(t, { verbs: statsVerbs });
-  const client = await RawClient.greet(t, path);
-  client.send(get(2, "a"), get(3, "b"));
-  await replies(client, 2);
-  const apps = await serveFake(t);
-  const stranger = await RawClient.connect(t, apps.path);
-  stranger.send(get(2, "a"), get(3, "b"));
-  await stranger.closed;
-  assert.deepEqual([service.prefetched, apps.service.prefetched], [[], []]);
-});
-
-test("only the requests of the current turn are prefetched", async (t) => {
-  const { path, service } = await serveFake(t, { requestsPerTurnMax: 3 });
-  const client = await RawClient.greet(t, path);
-  client.send(...Array.from({ length: 7 }, (_, index) => get(index + 2, `s-${index}`)));
-  await replies(client, 7);
-  assert.deepEqual(
-    service.prefetched.map((some) => some.length),
-    [3, 3],
-  );
-});
 
 test("each pipelined request sees the effects of earlier ones", async (t) => {
   const lone = new LoneReplica();

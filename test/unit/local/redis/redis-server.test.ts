@@ -99,7 +99,7 @@ test("each of many clients gets its own replies, even if it reads late", async (
   }
 });
 
-test("keys that were prefetched but not used do not affect later commands", async (t) => {
+test("the keys of a pipeline do not affect later commands", async (t) => {
   const { server } = await serveRedis(t);
   const client = await connected(t, server.path);
   client.write(Buffer.concat(Array(3).fill(encodeCommand(["GET", "a"]))));
