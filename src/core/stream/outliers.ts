@@ -11,6 +11,8 @@ export interface Receiver {
 const outlierShare = 0.2;
 /** ...while the others lose less than this one. */
 const othersShareMax = 0.01;
+/** Once it is reported, it stays one above this share, so that the warning does not flap. */
+const recoveredShare = 0.05;
 
 /**
  * Keeps one lossy receiver from slowing down all others, which would cost them over half of their
@@ -30,7 +32,8 @@ export function excludeOutliers(
   for (const receiver of receivers) {
     const { feedback } = receiver;
     const lagged = feedback.lags;
-    feedback.outlierMs = isOutlier(receiver, healthy) ? feedback.outlierMs + nowMs - startMs : 0;
+    const isLossy = lagged ? feedback.share > recoveredShare : isOutlier(receiver, healthy);
+    feedback.outlierMs = isLossy ? feedback.outlierMs + nowMs - startMs : 0;
     if (feedback.lags && !lagged) counters.pacing.laggards += 1;
   }
   return receivers.filter(({ feedback }) => !feedback.isOutlier);

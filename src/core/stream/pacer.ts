@@ -16,7 +16,7 @@ export interface Sent {
 /** The share of the rate for repairs, so that they and new data cannot starve each other. */
 const repairShare = 0.5;
 /** The share of the repair rate for unusually lossy peers, so that they cannot starve others. */
-const outlierShare = 0.1;
+const outlierShare = 0.05;
 
 /**
  * Limits the rate at which numbered frames leave this node. They all draw on one token bucket, and

@@ -237,7 +237,7 @@ function describePeer(peer: Peer, now: Now) {
     tombstoneRetentionMs: peer.tombstoneRetentionMs,
     /** The fraction of this node's recent datagrams that the peer missed. */
     missedShare: Math.round(missedShare * 1_000) / 1_000,
-    /** Whether the peer misses so much that only anti-entropy repairs it. */
+    /** Whether the peer misses so much that it gets few repairs. */
     lags,
     /** Whether the writes of this node wait for it. */
     isAwaited: isAwaited(peer),

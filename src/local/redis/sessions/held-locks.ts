@@ -126,8 +126,9 @@ export class HeldLocks {
     for (const lock of this.#byId.values()) {
       const held = this.#stillHeld(lock);
       if (held === undefined) continue;
-      // A child of a dead worker may keep the connection open.
-      if (lock.isVisible && !isRunningHere(lock.token)) this.#release(lock);
+      // A child of a dead worker may keep the connection open. The lease is only left to lapse, since
+      // in a pod that process id may have been another container's.
+      if (lock.isVisible && !isRunningHere(lock.token)) lock.state = "released";
       else this.#renew(lock, held);
     }
     if (this.#byId.size > 0) this.#timer?.refresh();

@@ -1,10 +1,12 @@
 /** Recognizes the session locks of phpredis and CodeIgniter, which belong to one request. */
 import type { Keyspace } from "../keyspace/keyspace.ts";
 import { limits } from "../limits.ts";
+import { phpId } from "./libraries.ts";
 import { phpLockSuffix } from "./lock-keys.ts";
 
-/** An app may choose shorter ids than PHP does. */
-const endsWithId = new RegExp(`[\\w,-]{16}${phpLockSuffix}$`);
+const endsWithPhpId = new RegExp(`(?:${phpId})${phpLockSuffix}$`);
+/** An app may choose other ids than PHP does, but names of jobs fit this too. */
+const endsWithAnyId = new RegExp(`[\\w,-]{16}${phpLockSuffix}$`);
 
 export function isCodeIgniterLock(keyspace: Keyspace, key: string): boolean {
   return key.startsWith("ci_session:") && keyspace.isSessionLock(key);
@@ -22,8 +24,10 @@ export function phpLockOf(
 ): "certain" | "possible" | undefined {
   if (!key.endsWith(phpLockSuffix)) return undefined;
   if (key.startsWith("PHPREDIS_SESSION:")) return "certain";
+  const isOfWorker = workerOf(token) !== undefined;
+  const endsWithId = isOfWorker ? endsWithAnyId : endsWithPhpId;
   const hasId = key.length <= limits.redisLibraryKeyCharsMax && endsWithId.test(key);
-  const signs = [hasId, keyspace.isSessionLock(key), workerOf(token) !== undefined];
+  const signs = [hasId, keyspace.isSessionLock(key), isOfWorker];
   if (signs.filter(Boolean).length < 2) return undefined;
   return keyspace.locate(sessionOfPhpLock(key), false).kind === "string" ? "certain" : "possible";
 }

@@ -114,6 +114,15 @@ test("a receiver that catches up is no longer reported", () => {
   assert.equal(sender.link(2).feedback.lags, false);
 });
 
+test("a receiver stays reported while its loss varies, so that an alert can fire", () => {
+  const sender = new PacedSender(10 * mega, ["a", "b", "slow"]);
+  sender.link(2).loss = 0.4;
+  sender.run(8_000);
+  sender.link(2).loss = 0.15;
+  sender.run(2_000);
+  assert.deepEqual([sender.link(2).feedback.lags, sender.counters.pacing.cuts], [true, 0]);
+});
+
 test("a lossy receiver is no longer reported when there is little traffic", () => {
   const sender = new PacedSender(10 * mega, ["a", "b", "slow"]);
   sender.link(2).loss = 0.5;

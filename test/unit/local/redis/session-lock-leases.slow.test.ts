@@ -103,15 +103,16 @@ for (const [name, token, ttlMs, seconds] of [
   });
 }
 
-test("the lock of a killed worker is released, though its child keeps the connection", async (t) => {
-  const { connect, pass, isFree } = siteOf(t);
+test("the lock of a killed worker lapses, though its child keeps the connection", async (t) => {
+  const { connect, pass, isFree, one } = siteOf(t);
   const worker = spawn("cat");
   t.after(() => worker.kill());
   await connect(take(lock, `${hostname()}|${worker.pid}`));
   assert.equal(await isFree(), false);
   worker.kill();
   await once(worker, "exit");
-  pass(1.5);
+  pass(6);
+  assert.equal(await one("GET", lock), `${hostname()}|${worker.pid}`);
   assert(await isFree());
 });
 
@@ -222,6 +223,7 @@ for (const [name, session, token, rules, isRead, isPhps] of [
   ["a session with a rule and a short id", "shop:1", containedWorker, rule, true, true],
   ["a session with an app's own id", "shop:user42_bcdef0123", containedWorker, [], true, true],
   ["a job with a long name under a rule", `${own}-report`, randomToken, rule, false, false],
+  ["a cache entry under a rule", "shop:sitemap_generation", randomToken, rule, true, false],
   ["a job", "nightly", containedWorker, [], true, false],
   ["a job under the prefix of sessions", "shop:nightly", randomToken, rule, true, false],
   ["a job with a hash in its name", hash, containedWorker, [], false, false],
