@@ -43,7 +43,9 @@ export async function startExporter(options: ExporterOptions): Promise<Exporter>
   const report = sharedReports(options.ask);
   const history = new History();
   const pages = pagesOf(report, history);
+  const admit = limitPipelining();
   const server = createServer((request, response) => {
+    if (!admit(request.socket, response)) return;
     void answer(request, host, pages).then((found) => send(response, request, found));
   });
   limitConnections(server);
@@ -70,6 +72,17 @@ function limitConnections(server: Server): void {
     const [oldest = socket] = open;
     if (open.size > limits.exporterConnectionsMax) open.delete(oldest.destroy());
   });
+}
+
+/** Node takes thousands of pipelined requests at once, whose answers would hold up the probes. */
+function limitPipelining(): (socket: Socket, response: ServerResponse) => boolean {
+  const unanswered = new WeakMap<Socket, Set<ServerResponse>>();
+  return (socket, response) => {
+    const open = unanswered.get(socket) ?? new Set();
+    if (open.size >= limits.exporterPipelinedMax) socket.destroy();
+    else unanswered.set(socket, open.add(response.once("close", () => open.delete(response))));
+    return !socket.destroyed;
+  };
 }
 
 async function listen(server: Server, host: string, port: number): Promise<void> {

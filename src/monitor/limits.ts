@@ -5,4 +5,6 @@ export const limits = {
   historyEveryMs: 5_000,
   historySamplesMax: 720,
   exporterConnectionsMax: 64,
+  /** The unanswered requests of one connection. With more, the exporter closes it. */
+  exporterPipelinedMax: 8,
 } as const;

@@ -60,6 +60,27 @@ test("idle connections do not keep a probe out", async (t) => {
   await oneIsClosed;
 });
 
+test("a client may pipeline a few requests, but cannot pile up answers", async (t) => {
+  const host = "127.0.0.1";
+  const { port, close } = await startExporter({ ask: async () => well as never, host, port: 0 });
+  t.after(close);
+  const head = "GET /metrics HTTP/1.1\r\nHost: localhost\r\n";
+  const countAnswers = async (count: number): Promise<number> => {
+    const socket = connect(port, host);
+    socket.write(`${`${head}\r\n`.repeat(count - 1)}${head}Connection: close\r\n\r\n`);
+    return (await text(socket).catch(() => "")).split("200 OK").length - 1;
+  };
+  assert.equal(await countAnswers(limits.exporterPipelinedMax), limits.exporterPipelinedMax);
+  assert.equal(await countAnswers(limits.exporterPipelinedMax + 1), 0);
+  const kept = connect(port, host);
+  for (let at = 0; at <= limits.exporterPipelinedMax; at++) {
+    kept.write("HEAD /healthz HTTP/1.1\r\nHost: localhost\r\n\r\n");
+    await once(kept, "readable");
+    assert.match(String(kept.read()), /200 OK/);
+  }
+  kept.destroy();
+});
+
 test("Prometheus gets the format that it asks for", async (t) => {
   const get = await exporterOf(t, () => well);
   const old = await get("/metrics");
