@@ -113,7 +113,7 @@ spec:
           volumeMounts:
             - { name: sessioncast, mountPath: /run/sessioncast }
       initContainers:
-        # The exporter answers Prometheus and the sidecar's probes, so it has to start first.
+        # The exporter answers Prometheus and the sidecar's probes, so it starts first.
         - name: sessioncast-exporter
           image: registry.example/sessioncast:1
           # This makes it a native sidecar, which starts before the app and stops after it.
@@ -161,10 +161,11 @@ spec:
             - { name: gossip, containerPort: 45883, protocol: UDP }
           # The app starts when this passes. The restart after five minutes reads a corrected Secret.
           startupProbe:
-            httpGet: { path: /readyz, port: 9883 }
-            periodSeconds: 1
+            # Istio sends HTTP probes through its proxy, which may start only after this has passed.
+            exec: { command: [sessioncast, health, --ready] }
+            periodSeconds: 2
             timeoutSeconds: 5
-            failureThreshold: 300
+            failureThreshold: 150
           readinessProbe:
             httpGet: { path: /readyz, port: 9883 }
             periodSeconds: 5

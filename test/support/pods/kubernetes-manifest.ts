@@ -3,7 +3,8 @@ import { readFileSync } from "node:fs";
 import { parseAllDocuments } from "yaml";
 
 export interface Probe {
-  readonly httpGet: { readonly path: string; readonly port: number };
+  readonly exec?: { readonly command: readonly string[] };
+  readonly httpGet?: { readonly path: string; readonly port: number };
   readonly periodSeconds: number;
   readonly failureThreshold: number;
 }

@@ -159,7 +159,8 @@ export class Pod implements Site {
   }
 
   /** The model asks the sidecar itself, since an exporter for each pod would fill two cores. */
-  #passes({ httpGet }: Probe): Promise<boolean> {
-    return isHealthy(this.#sidecarSocket, httpGet.path === "/readyz");
+  #passes({ exec, httpGet }: Probe): Promise<boolean> {
+    const needsReady = exec?.command.includes("--ready") ?? httpGet?.path === "/readyz";
+    return isHealthy(this.#sidecarSocket, needsReady);
   }
 }

@@ -35,6 +35,10 @@ test("the startup probe outlasts discovery", () => {
   ok(startupProbe.periodSeconds * startupProbe.failureThreshold * 1_000 > 2 * gossip.discoveryMs);
 });
 
+test("the startup probe needs no proxy of a service mesh, which may start after it", () => {
+  deepEqual(startupProbe.exec?.command, ["sessioncast", "health", "--ready"]);
+});
+
 test("the second Service lists the ready ones of the same pods", () => {
   deepEqual(gossip.readyPeers, [readyService.metadata.name]);
   deepEqual(readyService.spec.selector, headlessService.spec.selector);
@@ -51,7 +55,7 @@ test("the sidecar container uses the image's user, and the exporter's port", () 
   const image = readFileSync(new URL("../../../../config/Dockerfile", import.meta.url), "utf8");
   const { runAsUser, runAsGroup } = sidecarSpec.securityContext;
   ok(image.includes(`\nUSER ${runAsUser}:${runAsGroup}\n`));
-  for (const { httpGet } of [startupProbe, readinessProbe, livenessProbe]) {
-    equal(String(httpGet.port), exporterSpec.args.at(-1));
+  for (const { httpGet } of [readinessProbe, livenessProbe]) {
+    equal(String(httpGet?.port), exporterSpec.args.at(-1));
   }
 });
