@@ -67,7 +67,6 @@ spec:
     spec:
       # This allows 5 s for preStop, 19 s for the app to exit, 120 s for the handover and 6 s to leave.
       terminationGracePeriodSeconds: 150
-      # A Service named sessioncast would add SESSIONCAST_ variables, which the sidecar refuses.
       enableServiceLinks: false
       automountServiceAccountToken: false
       securityContext:

@@ -52,7 +52,7 @@ export function readEnvironment(environment: Environment): Candidates {
   const candidates = new Map<ConfigurationKey, Candidate>();
   for (const [variable, value] of Object.entries(environment)) {
     if (!variable.startsWith(environmentPrefix) || variable === fileVariable) continue;
-    if (value === undefined) continue;
+    if (value === undefined || isServiceLink(`${variable}=${value}`, environment)) continue;
     const key = keyOfVariable.get(variable);
     if (key === undefined) throw unknownVariable(variable);
     const earlier = candidates.get(key);
@@ -67,6 +67,12 @@ export function readEnvironment(environment: Environment): Candidates {
     candidates.set(key, candidate);
   }
   return candidates;
+}
+
+/** Kubernetes gives each pod such variables for a Service, whose name may begin with ours. */
+function isServiceLink(assignment: string, environment: Environment): boolean {
+  const link = /^(\w+?)_(?:SERVICE_HOST=|SERVICE_PORT|PORT_\d|PORT=\w+:\/\/)/.exec(assignment);
+  return link !== null && environment[`${link[1]}_SERVICE_HOST`] !== undefined;
 }
 
 function unknownVariable(variable: string): OperatorError {
