@@ -34,6 +34,8 @@ export function keepAlive(
         // A sidecar keeps a record a little beyond its idle timeout, but not beyond a key's TTL.
         const earlyMs = baseline.isImported ? limits.importedSuspendMs : 0;
         const endMs = endOf(stored) ?? stored.expiresAt;
+        // A session that is served after its deadline may have been used on another node.
+        if (endMs <= baseline.loadedAtMs) return undefined;
         if (endMs - earlyMs > Date.now()) return endMs - earlyMs - Date.now();
         baseline.isSuspended = true;
         await client.patch(storedId, { set: { [endName]: endMs }, ifStamp: stored.stamp });

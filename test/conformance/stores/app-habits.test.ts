@@ -94,6 +94,44 @@ for (const framework of frameworks) {
   }
 }
 
+for (const framework of frameworks) {
+  test(`${framework.name}: a slow save undoes no logout that came after the idle timeout`, async (t) => {
+    const { store, jar, pass } = await open(t, framework);
+    const { origin, gate } = await framework.serve(t, store, { maxAge: 40_000, rolling: true });
+    await jar.visit(`${origin}/put/user/ada`);
+    pass(30_000);
+    const wait = timeWithRenewals(t, store, pass);
+    const [arrival, slow] = [gate.arrival(), jar.copy().visit(`${origin}/hold/file/one`)];
+    await arrival;
+    await wait(25_000);
+    await jar.copy().visit(`${origin}/logout`);
+    gate.release();
+    await slow;
+    assert.deepEqual((await jar.visit(`${origin}/show`)).body, {});
+  });
+}
+
+test("a page does not end a session whose last use only another node knows", async (t) => {
+  const { sockets, pass } = await virtualSidecars(t);
+  const serve = async (socket: string | undefined) => {
+    const store = new SessioncastStore({ socket, timeoutMs: 60_000 });
+    t.after(() => store.close());
+    return onExpress.serve(t, store, { maxAge: 40_000, rolling: true });
+  };
+  const [a, b, jar] = [await serve(sockets[0]), await serve(sockets[1]), new CookieJar()];
+  await jar.visit(`${a.origin}/put/user/ada`);
+  pass(4_000);
+  await jar.visit(`${a.origin}/show`);
+  pass(38_000);
+  const timers = t.mock.method(globalThis, "setTimeout");
+  const [arrival, page] = [b.gate.arrival(), jar.visit(`${b.origin}/wait`)];
+  await arrival;
+  await timers.mock.calls.find((call) => call.arguments[0]?.name === "renew")?.arguments[0]?.();
+  b.gate.release();
+  assert.deepEqual((await page).body, { user: "ada" });
+  assert.deepEqual((await jar.visit(`${b.origin}/show`)).body, { user: "ada" });
+});
+
 for (const kind of [
   "silent stream",
   "poll",
