@@ -63,6 +63,8 @@ export interface SidecarOptions {
   readonly configuration: Configuration;
   readonly credentialsDirectory: string | undefined;
   readonly cacheDirectory?: string | undefined;
+  /** Whether `run` has made up the key, so that nobody could read a backup later. */
+  readonly isKeyTemporary?: boolean;
   readonly log: Log;
   /** Additional health checks for the surrounding process. */
   readonly conditions?: readonly Condition[];
@@ -114,7 +116,7 @@ export async function startSidecar(options: SidecarOptions): Promise<Sidecar> {
     hello: () => ({ ...about, state: driver.replica.state }),
     stats: () => collectStats(sources),
     reloadKeys,
-    ...new StateJobs(driver, cluster, keys),
+    ...new StateJobs(driver, cluster, options.isKeyTemporary ? undefined : keys),
     preload: new Preload(driver, node, sessions.tombstonesMax).ask,
     peerWarnings: watchApps(warnings, driver, node, sockets, survey),
     survey: () => surveyReport(survey, teller, driver),

@@ -38,7 +38,7 @@ export async function runSidecar(
 /** Runs a sidecar until `stopped` resolves with the reason for stopping. */
 export async function serveUntil(
   stopped: Promise<string>,
-  { configuration, credentialsDirectory, cacheDirectory }: LoadedConfiguration,
+  { configuration, origins, credentialsDirectory, cacheDirectory }: LoadedConfiguration,
   onStart: (sidecar: Sidecar) => void,
   inherited?: InheritedSockets,
 ): Promise<void> {
@@ -53,6 +53,7 @@ export async function serveUntil(
     configuration,
     credentialsDirectory,
     cacheDirectory,
+    isKeyTemporary: configuration.gossip.key !== "" && origins["gossip.key"] === "default",
     log,
     inherited,
     conditions: [() => output.warnings],

@@ -69,3 +69,10 @@ test("--persist makes up no key for a cluster", async (t) => {
   const said = await machine(t).ask("shop", "start", "--persist", "--cluster", "site");
   assert.match(said, /^2 .*add the cluster's --key-file/s);
 });
+
+test("run makes no backup with a key that ends with it", async (t) => {
+  const { home, ask } = machine(t);
+  const app = [...command, "export", "backup"];
+  const said = await ask("shop", "run", "--socket", join(home, "s"), "--", ...app);
+  assert.match(said, /^1 .*--key-file/s);
+});
