@@ -13,6 +13,16 @@ export function importMarkOf(database: number, key: string): string {
   return `${importMarkPrefix}${database}:${key.startsWith(connectRedisPrefix) ? "default" : "own"}`;
 }
 
+/** Returns the id of a mark if the sidecar's databases are separate, and if they are shared. */
+export function importMarkIds(database: number, key: string): string[] {
+  const mark = importMarkOf(database, key);
+  return [idOfKey(importMarksDatabase, mark), mark];
+}
+
+export function idOfKey(database: number, key: string): string {
+  return database === 0 ? key : `sessioncast.db${database}:${key}`;
+}
+
 /** Returns the session in a value of connect-redis, or undefined if the value is something else. */
 export function parseSession(value: unknown): Record<string, unknown> | undefined {
   if (typeof value !== "string" || !value.includes('"cookie":{')) return undefined;

@@ -1,11 +1,12 @@
 import { codeOf } from "../../base/error-code.ts";
 import {
   connectRedisPrefix,
-  importMarkOf,
+  idOfKey,
+  importMarkIds,
   importMarksDatabase,
   parseSession,
 } from "../../base/import-marks.ts";
-import type { Client, Session } from "../../client/connect.ts";
+import { type Client, isUnavailable, type Session } from "../../client/connect.ts";
 import { countOption } from "../../client/option-values.ts";
 import { limits } from "../limits.ts";
 import { markName, type Namespace, stringName } from "./namespace.ts";
@@ -41,6 +42,7 @@ export class ImportedSessions {
   readonly #keyPrefix: string;
   readonly #database: number;
   readonly #isInPlace: boolean;
+  #last: { readonly source: Source | undefined } | undefined;
   #owners: { readonly version: string; readonly assigned: Promise<void> } | undefined;
 
   constructor(
@@ -112,7 +114,9 @@ export class ImportedSessions {
 
   /** Stores the user of each session, once after an import, so that `destroyAll` finds them. */
   async assignOwners(spared: string | undefined): Promise<void> {
-    const source = await this.#source();
+    // No import has left a mark if connect-redis has used the sidecar itself.
+    const unmarked = this.#isInPlace ? { prefix: this.#keyPrefix, version: "" } : undefined;
+    const source = (await this.#source()) ?? unmarked;
     if (source === undefined) return;
     // The session that is to stay needs the id by which `destroyAll` spares it.
     if (spared) await this.load(spared, () => this.#sessions.read(this.#sessions.idOf(spared)));
@@ -163,10 +167,19 @@ export class ImportedSessions {
     return this.#isInPlace ? this.#keyPrefix : (await this.#source())?.prefix;
   }
 
-  /** If the sidecar's databases are shared, each key is its own id. */
+  /** While the backing store is down, the last answer holds, since a missing mark cannot be read. */
   async #source(): Promise<Source | undefined> {
-    const mark = importMarkOf(this.#database, this.#keyPrefix);
-    const ids = [idOfKey(importMarksDatabase, mark), mark];
+    try {
+      this.#last = { source: await this.#readSource() };
+    } catch (error) {
+      if (this.#last === undefined || !isUnavailable(error)) throw error;
+    }
+    return this.#last.source;
+  }
+
+  /** If the sidecar's databases are shared, each key is its own id. */
+  async #readSource(): Promise<Source | undefined> {
+    const ids = importMarkIds(this.#database, this.#keyPrefix);
     const [separate, shared] = await Promise.all(ids.map((id) => this.#client.get(id)));
     const found = separate ?? shared;
     const prefix = idOfKey(separate ? this.#database : 0, this.#keyPrefix);
@@ -183,10 +196,6 @@ export function decoded(stored: Session): Session | undefined {
   const session = { ...stored, attributes: { ...values, ...later } };
   fromStrings.add(session);
   return session;
-}
-
-function idOfKey(database: number, key: string): string {
-  return database === 0 ? key : `sessioncast.db${database}:${key}`;
 }
 
 export function ignoreConflict(error: unknown): undefined {

@@ -113,8 +113,12 @@ export class Namespace {
       const options = { prefix, owner, cursor, limit: pageMax, [withKinds]: asksKinds };
       return this.#client.list(options);
     };
+    let asked: Promise<boolean> | undefined;
+    const servesRedis = () =>
+      (asked ??= this.#client.stats().then(({ local }) => Boolean(Object(local).redis)));
     const isKey = async (listed: { readonly id: string; readonly isKey?: boolean }) =>
-      owner === undefined && (listed.isKey ?? mayBeKey(await this.read(listed.id)));
+      owner === undefined &&
+      (listed.isKey ?? mayBeKey(await this.read(listed.id), await servesRedis()));
     do {
       const page = await list().catch((error) => {
         if (codeOf(error) !== "SESSIONCAST_PROTOCOL") throw error;
@@ -152,10 +156,12 @@ export class Namespace {
   }
 }
 
-/** An older sidecar does not say what is a key, so all that has only the types of Redis is spared. */
-function mayBeKey(session: Session | undefined): boolean {
+/** An older sidecar does not say what is a key, so all that its Redis clients may have written is spared. */
+function mayBeKey(session: Session | undefined, servesRedis: boolean): boolean {
   const { attributes = {}, owner } = session ?? {};
   if (markName in attributes) return false;
   const isText = (value: unknown) => typeof value === "string" || ArrayBuffer.isView(value);
-  return stringName in attributes || (!owner && Object.values(attributes).every(isText));
+  return (
+    stringName in attributes || (servesRedis && !owner && Object.values(attributes).every(isText))
+  );
 }

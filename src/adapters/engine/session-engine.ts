@@ -262,15 +262,24 @@ export class SessionEngine {
         ? this.#overwrite(baseline, wanted, changes, isNewOwner)
         : this.#saveChanges(baseline, wanted, changes);
     };
+    // If a parallel request has saved an imported session, a whole save could undo its logout.
+    const work = baseline.isImported ? () => this.#checkImported(baseline).then(write) : write;
     const saved = this.#write(
       id,
-      () => this.#turns.take(id, standing === "absent" || baseline.isImported, write),
+      () => this.#turns.take(id, standing === "absent" || baseline.isImported, work),
       "dropped",
     );
     // An earlier save of this request may have sent the changes, and still wait for other nodes.
     baseline.saving = this.#track(id, saved);
     await saved;
     await saving;
+  }
+
+  async #checkImported(baseline: Baseline): Promise<void> {
+    // Another node's rename of the same key would undo the save.
+    await this.imported?.close(baseline.id);
+    const stored = await this.client.get(this.sessions.idOf(baseline.id));
+    baseline.isImported = stored !== undefined && stringName in stored.attributes;
   }
 
   /** Stores a whole session without loading it. Returns false if it was destroyed, and stays so. */
@@ -510,8 +519,6 @@ export class SessionEngine {
   ): Promise<void> {
     const [{ id }, storedId] = [baseline, this.sessions.idOf(baseline.id)];
     return this.#send(baseline, wanted, changes, async () => {
-      // Another node's rename of the same key would undo this save.
-      if (baseline.isImported) await this.imported?.close(id);
       const [{ applied: wasLive }, isLive] = await Promise.all([
         this.client.touch(storedId),
         this.#replace(id, wanted, isNewOwner ? this.#ackAll : this.ack),

@@ -1,3 +1,4 @@
+import { connectRedisPrefix, importMarkIds, importMarksDatabase } from "../../base/import-marks.ts";
 import { betterAuthPrefix } from "../../local/redis/sessions/libraries.ts";
 import type { Command } from "../arguments/command.ts";
 import { jsonOption, socketOption, stringOption } from "../arguments/shared-options.ts";
@@ -16,6 +17,9 @@ const ownerAdvice = "The app's store must set the option owner. If it has a pref
 const redisAdvice =
   "Sessions of Redis clients have no owner, so this command does not find them. End those in the " +
   "app, or one by one with sessioncast destroy";
+const importAdvice =
+  "Imported sessions have no owner until a store for Node uses them, so this command may miss them. " +
+  "End those in the app, as with store.destroyAll(user)";
 
 export const logoutCommand: Command<typeof options, { owner: string }> = {
   command: "logout <owner>",
@@ -41,7 +45,9 @@ export const logoutCommand: Command<typeof options, { owner: string }> = {
       const ofBetterAuth = await end(`${betterAuthPrefix}:${owner}`);
       return { ...ofBetterAuth, complete: own.complete && ofBetterAuth.complete };
     });
-    const unowned = await adviceOnUnowned(socket);
+    const unowned = (await hasImport(socket, prefix))
+      ? importAdvice
+      : await adviceOnUnowned(socket);
     // A user who had sessions with an owner belongs to an app that sets owners.
     const ownersUnknown = unowned !== undefined && outcome.count === 0;
     await logRemoval(socket, {
@@ -67,6 +73,15 @@ export const logoutCommand: Command<typeof options, { owner: string }> = {
     );
   },
 };
+
+/** Whether a store with this prefix may have imported sessions. `complete` reports an outage. */
+function hasImport(socket: string | undefined, prefix = connectRedisPrefix): Promise<boolean> {
+  const ids = Array.from({ length: importMarksDatabase + 1 }, (_, at) => importMarkIds(at, prefix));
+  return withClient(socket, async (client) => {
+    const marks = ids.flat().map((id) => client.get(id).catch(() => undefined));
+    return (await Promise.all(marks)).some(Boolean);
+  });
+}
 
 /** Says what to do if an app keeps sessions whose users the sidecar does not know. */
 async function adviceOnUnowned(socket: string | undefined): Promise<string | undefined> {

@@ -158,6 +158,8 @@ for (const databases of ["separate", "shared"]) {
     const session = await store.get("a");
     assert.equal((await store.client.get("a"))?.expiresAt, endMs, "a read keeps the deadline");
     await store.destroy("b");
+    const logout = await runCommand(["logout", "bob", "--socket", site.nodes[0]?.socket ?? ""]);
+    assert.match(logout.stderr, /may still be logged in.*store.destroyAll/s);
     assert.deepEqual([(await store.ids()).sort(), await store.length()], [["a", "c", "d"], 3]);
     assert.deepEqual([await shop.ids(), await store.get("blog:a")], [["e", "f"], null]);
     assert.deepEqual(await storeOn(0, { prefix: "" }).ids(), ["a"]);

@@ -1,0 +1,61 @@
+/** The stores beside keys of Redis clients. cluster/frameworks has the real `import`. */
+import assert from "node:assert/strict";
+import { type TestContext, test } from "node:test";
+import { stringName } from "../../../src/adapters/engine/namespace.ts";
+import { SessioncastStore } from "../../../src/adapters/express.ts";
+import { SessioncastError } from "../../../src/client/connect.ts";
+import { withKinds } from "../../../src/client/store-switches.ts";
+import { virtualSidecars } from "../../support/replica/virtual-service.ts";
+
+const owner = ({ user }: { user?: string }) => user;
+const imported = { [stringName]: JSON.stringify({ cookie: {}, user: "ada" }) };
+
+async function open(t: TestContext, options: object = {}): Promise<SessioncastStore> {
+  const { sockets } = await virtualSidecars(t);
+  const store = new SessioncastStore({ socket: sockets[0], timeoutMs: 60_000, ...options });
+  t.after(() => store.close());
+  return store;
+}
+
+for (const options of [{}, { owner }]) {
+  test(`a slow save undoes no logout that keeps an imported id, ${options.owner ? "with" : "without"} owners`, async (t) => {
+    const store = await open(t, { prefix: "sess:", ...options });
+    await store.client.create("sess:a", imported);
+    const [slow, logout] = [await store.get("a"), await store.get("a")];
+    delete logout.user;
+    await store.set("a", logout);
+    await store.set("a", Object.assign(slow, { cart: "tea" }));
+    assert.equal((await store.get("a")).user, undefined);
+  });
+}
+
+test("destroyAll ends the sessions that connect-redis has stored in the sidecar", async (t) => {
+  const store = await open(t, { prefix: "sess:", owner });
+  await store.client.create("sess:a", imported);
+  await store.destroyAll("ada");
+  assert.equal(await store.get("a"), null);
+});
+
+test("a logout can be repeated while the backing store cannot tell of an import", async (t) => {
+  const store = await open(t);
+  await store.set("a", { cookie: {} });
+  t.mock.method(store.client, "get", async () => {
+    throw new SessioncastError("SESSIONCAST_UNAVAILABLE", "the backing store has not answered");
+  });
+  await store.destroy("a");
+  await assert.doesNotReject(store.destroy("a"));
+});
+
+for (const redis of [undefined, {}]) {
+  test(`clear ${redis ? "spares" : "ends"} a record of texts on an older sidecar ${redis ? "with" : "without"} Redis clients`, async (t) => {
+    const store = await open(t);
+    const list = store.client.list.bind(store.client);
+    t.mock.method(store.client, "list", (options: object) =>
+      list({ ...options, [withKinds]: false } as object),
+    );
+    t.mock.method(store.client, "stats", async () => ({ local: { redis } }));
+    await store.client.create("a", { user: "ada" });
+    await store.clear();
+    assert.equal(await store.client.count(), redis ? 1 : 0);
+  });
+}
