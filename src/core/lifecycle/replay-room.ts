@@ -38,17 +38,17 @@ export class ReplayRoom {
   }
 
   /** Enforces the limits. `readUntilMs` is the time of the latest block so far. */
-  make(readUntilMs: number, wallMs: number): void {
+  make(readUntilMs: number, wallMs: number, isReading: boolean): void {
     const store = this.#store;
     if (!store.memory.defersLimits || store.memory.excess === undefined) return;
     // A snapshot has the writes that were made while it was taken, and the journal that follows it
     // has the deletions that made room for them.
-    if (store.memory.fitsTimes(limits.replayOverloadMax)) return;
+    if (isReading && store.memory.fitsTimes(limits.replayOverloadMax)) return;
     this.#sweepEnded(readUntilMs);
     // A slow disk dates a block later than its changes.
     this.#repeatSweeps(readUntilMs - limits.replayLagMs, readUntilMs, wallMs);
-    if (store.memory.fitsTimes(limits.replayOverloadMax)) return;
-    if (!this.#wasFull && store.memory.excess === "memory") {
+    if (isReading && store.memory.fitsTimes(limits.replayOverloadMax)) return;
+    if (!(isReading && this.#wasFull) && store.memory.excess === "memory") {
       this.#repeatSweeps(readUntilMs, readUntilMs, wallMs);
       this.#wasFull = store.memory.excess === "memory";
     }

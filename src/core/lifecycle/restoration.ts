@@ -167,7 +167,7 @@ export class Restoration {
 
   /** Enforces the store's limits. Call it in each tick in which the store may not be swept. */
   makeRoom(wallMs: number): void {
-    this.#room.make(this.#untilMs, wallMs);
+    this.#room.make(this.#untilMs, wallMs, this.#isOpen);
   }
 
   /** Call it after each batch of a sweep. */
