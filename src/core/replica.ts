@@ -140,6 +140,8 @@ export class Replica {
       parts.reads,
       parts.messages,
       parts.fetcher,
+      // Reads and fetches may have opened an inquiry, which would otherwise need another tick.
+      { tick: (nowMs) => nowMs >= parts.receipts.dueMs && parts.receipts.tick(nowMs) },
       parts.antiEntropy,
       parts.heartbeats,
       { tick: (nowMs) => this.#beat(nowMs) },
