@@ -393,7 +393,7 @@ const clocks: readonly PlantedBug[] = [
         this.trie.toggle(record.leaf, record.fingerprint);`,
     replace: "record.detach(); restamp(record, correction);",
     why: "the digest says that nothing has changed, or something that nobody can repair",
-    test: "unit/core/time/time-agreement",
+    test: "unit/core/time/time-agreement.slow",
   },
 ];
 
@@ -1363,7 +1363,7 @@ const backing: readonly PlantedBug[] = [
     find: "this.inUse.has(record.id)",
     replace: "false",
     why: "a transaction takes a stored counter for missing, and overwrites it",
-    test: "unit/core/backing/backing",
+    test: "unit/core/backing/backing.slow",
   },
 ];
 
@@ -1540,7 +1540,7 @@ const tombstones: readonly PlantedBug[] = [
     find: "keptUntilMs(deleted, deleted.keepMs)",
     replace: "0",
     why: "a replaced value comes back",
-    test: "unit/core/store/older-copies",
+    test: "unit/core/store/older-copies.slow",
   },
   {
     name: "ends: a race removes the keep mark",
@@ -1548,7 +1548,7 @@ const tombstones: readonly PlantedBug[] = [
     find: "apply(marked,",
     replace: "apply(delta,",
     why: "a parallel save lets an older copy return",
-    test: "unit/core/store/older-copies",
+    test: "unit/core/store/older-copies.slow",
   },
   {
     name: "ends: a lost peer is taken to have every TTL",
@@ -1556,7 +1556,7 @@ const tombstones: readonly PlantedBug[] = [
     find: "wasUp && isLost",
     replace: "false",
     why: "a counter returns without its TTL",
-    test: "unit/core/store/older-copies",
+    test: "unit/core/store/older-copies.slow",
   },
   {
     name: "ends: every first TTL gets a keep mark",
@@ -1564,7 +1564,7 @@ const tombstones: readonly PlantedBug[] = [
     find: "!awaitsTtl(held, wallMs)",
     replace: "true",
     why: "each rate limit stays for a month",
-    test: "unit/core/store/older-copies",
+    test: "unit/core/store/older-copies.slow",
   },
   {
     name: "ends: an old create is repeated without its TTL",
@@ -1572,7 +1572,7 @@ const tombstones: readonly PlantedBug[] = [
     find: "return mayLackTtl &&",
     replace: "return false &&",
     why: "a counter never expires after a partition",
-    test: "unit/core/store/older-copies",
+    test: "unit/core/store/older-copies.slow",
   },
   {
     name: "tombstones: a dropped one counts as an evicted session",

@@ -53,7 +53,7 @@ for (const lines of [
   "SET k 1 NX EX 20; DEL k; SET k 2 NX EX 20",
   "SET k 1; 5; FLUSHDB",
 ]) {
-  test(`${lines} leaves nothing behind [slow]`, async (t) => {
+  test(`${lines} leaves nothing behind`, async (t) => {
     const { run, sides } = site(t);
     await run(`${lines}; 25`);
     for (const { node } of sides) assert.equal(node.replica.store.has("key"), false);
@@ -152,7 +152,7 @@ test("a node that has missed the renewals of a shortened session logs nobody out
 });
 
 for (const isNewLife of [true, false]) {
-  test(`deleting an expired record ${isNewLife ? "spares its next life" : "ends its renewals"} [slow]`, () => {
+  test(`deleting an expired record ${isNewLife ? "spares its next life" : "ends its renewals"}`, () => {
     const { cluster, nodes, read } = commandCluster();
     const [writer, , apart] = nodes;
     shorten(writer, "s", 8_000);
@@ -203,7 +203,7 @@ test("expired records displace no logout, and the loss of one is counted", () =>
   assert.equal(counters.store.tombstonesDropped, 21);
 });
 
-test("counters that are repeated out of order after a partition do not lose their TTL [slow]", async (t) => {
+test("counters that are repeated out of order after a partition do not lose their TTL", async (t) => {
   const { run, cluster, two } = site(t);
   cluster.linked = () => false;
   await run("10; SET lasting 1");
@@ -222,7 +222,7 @@ test("deleting an expired session is no logout either", async (t) => {
   assert.equal(await two("GET", key), "2");
 });
 
-test("an expired record that a cache has no room for is absent, and no error [slow]", () => {
+test("an expired record that a cache has no room for is absent, and no error", () => {
   const options = { backing: new MemoryBacking(), replica: { tombstonesMax: 1 } };
   const { cluster, nodes, write, read } = commandCluster(options);
   write(nodes[0], "logout", "1");
@@ -242,7 +242,7 @@ test("prolonging a lock's tombstone does not erase the next holder, who is on th
   assert.deepEqual([kept.floor, kept.life.stamp.time], [floor, life.stamp.time]);
 });
 
-test("expired records evict no live session [slow]", () => {
+test("expired records evict no live session", () => {
   const { cluster, nodes, write } = commandCluster();
   const { store, counters } = nodes[0].replica;
   store.memory.memoryMax = 200_000;
@@ -254,7 +254,7 @@ test("expired records evict no live session [slow]", () => {
   assert.equal(counters.store.evicted, 0);
 });
 
-test("expired sessions take their room from a cache that fills bytesMax [slow]", () => {
+test("expired sessions take their room from a cache that fills bytesMax", () => {
   const bytesMax = 200_000;
   const classify: Classifier = ({ id }) => (id.startsWith("page") ? 0 : "session");
   const { cluster, nodes, write } = commandCluster({ replica: { bytesMax, classify } });
@@ -266,7 +266,7 @@ test("expired sessions take their room from a cache that fills bytesMax [slow]",
   assert(store.memory.chargedBytes > 0.9 * bytesMax && store.memory.chargedBytes <= bytesMax);
 });
 
-test("expired keys use what sessions leave of bytesMax, and at least a share of it [slow]", () => {
+test("expired keys use what sessions leave of bytesMax, and at least a share of it", () => {
   const bytesMax = 200_000;
   const classify: Classifier = ({ id }) => (id.startsWith("live") ? "session" : 0);
   const { cluster, nodes, write } = commandCluster({ replica: { bytesMax, classify } });
@@ -302,7 +302,7 @@ test("neither stubs nor a warning outlast what they stand for", () => {
   assert.deepEqual(warnings, [1, 0]);
 });
 
-test("a plain write wins against an APPEND that has seen only its keep mark [slow]", async (t) => {
+test("a plain write wins against an APPEND that has seen only its keep mark", async (t) => {
   const { cluster, serve } = virtualRedis(t, {}, { nodes: 3 });
   const isCoordinator = ({ replica }: VirtualNode) => replica.leases.coordinator === replica.boot;
   const [from, to] = cluster.nodes.filter((node) => !isCoordinator(node));
@@ -323,7 +323,7 @@ test("a plain write wins against an APPEND that has seen only its keep mark [slo
   assert.equal(await appender("GET", "k"), "plain");
 });
 
-test("a node gets an evicted record back when it expires, and then rejects older copies [slow]", () => {
+test("a node gets an evicted record back when it expires, and then rejects older copies", () => {
   const each = [{}, {}, { countMax: 2 }];
   const { cluster, nodes, held } = commandCluster({ each });
   const [writer, , full] = nodes;

@@ -34,7 +34,7 @@ async function open(t: TestContext, framework: Framework, options: object = {}) 
 }
 
 for (const framework of [...frameworks, ...unwrappedFastifies]) {
-  test(`${framework.name}: destroying the old id of a login leaves the new session [slow]`, async (t) => {
+  test(`${framework.name}: destroying the old id of a login leaves the new session`, async (t) => {
     const { store, jar } = await open(t, framework);
     const destroy = framework.name === "koa-session" ? store.destroy : promisify(store.destroy);
     const { origin } = await framework.serve(t, store, {

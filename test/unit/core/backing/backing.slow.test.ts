@@ -49,7 +49,7 @@ function backed(t: TestContext, options: Partial<ClusterOptions> = {}) {
   };
 }
 
-test("a change is stored once for all nodes, and the changes of a round are batched [slow]", async (t) => {
+test("a change is stored once for all nodes, and the changes of a round are batched", async (t) => {
   const { one, backing, cluster, counters } = backed(t);
   await one("SET", "a", "0");
   for (let turn = 1; turn <= 20; turn++) await one("SET", "a", turn);
@@ -58,7 +58,7 @@ test("a change is stored once for all nodes, and the changes of a round are batc
   for (const { replica } of cluster.nodes) assert.equal(replica.backing?.backlog.bytes, 0);
 });
 
-test("notices do not count as client messages [slow]", async (t) => {
+test("notices do not count as client messages", async (t) => {
   const { one, cluster } = backed(t);
   const counted = () => {
     const { published, received, givenUp } = cluster.node(0).replica.counters.messages;
@@ -71,7 +71,7 @@ test("notices do not count as client messages [slow]", async (t) => {
   assert.deepEqual(counted(), { published: 1, received: 0, givenUp: 0 });
 });
 
-test("a record that all nodes evicted is read once for all of them, and leaves no stub [slow]", async (t) => {
+test("a record that all nodes evicted is read once for all of them, and leaves no stub", async (t) => {
   const { one, two, backing, cluster, flood, isHeld } = backed(t);
   await one("HSET", "user", "name", "ada");
   await flood();
@@ -89,7 +89,7 @@ test("a record that all nodes evicted is read once for all of them, and leaves n
   assert.equal(cluster.node(0).replica.counters.reconcile.rounds, 0);
 });
 
-test("a return visit to a session that a peer lacks does not count as a lost write there [slow]", async (t) => {
+test("a return visit to a session that a peer lacks does not count as a lost write there", async (t) => {
   const { one, cluster, counters } = backed(t, { each: [{ countMax: 1_000 }] });
   await one("SET", "user", "1");
   for (let index = 0; index < 2 * room; index++) {
@@ -136,7 +136,7 @@ test("a peer saves for a writer that does not reach the backing store", async (t
   assert(backing.records.has("a"));
 });
 
-test("a logout, conditions and counters hold for keys that no node has [slow]", async (t) => {
+test("a logout, conditions and counters hold for keys that no node has", async (t) => {
   const { one, two, flood, isHeld } = backed(t);
   for (const key of [login, "lock", "count"]) await one("SET", key, "7");
   await flood();
@@ -159,7 +159,7 @@ test("a late save does not revive a logout that only the backing store remembers
   assert.equal(await fresh("GET", login), null);
 });
 
-test("a node that was away serves nothing that was changed or deleted meanwhile [slow]", async (t) => {
+test("a node that was away serves nothing that was changed or deleted meanwhile", async (t) => {
   for (const how of ["asleep", "cut off"]) {
     const { one, two, cluster, flood, counters } = backed(t, { each: [{}, { countMax: 10_000 }] });
     for (const key of ["changed", "ended"]) await one("SET", key, "old");
@@ -180,7 +180,7 @@ test("a node that was away serves nothing that was changed or deleted meanwhile 
   }
 });
 
-test("a late create does not mark a record as up to date [slow]", async (t) => {
+test("a late create does not mark a record as up to date", async (t) => {
   const { one, cluster, flood, restart } = backed(t);
   await one("SET", "a", "old");
   const record = cluster.node(0).replica.store.peek("a") ?? assert.fail();
@@ -229,7 +229,7 @@ test("a node that was alone compares its memory once it meets another", async (t
   assert.equal(await one("GET", "user"), null);
 });
 
-test("in an outage, cached keys and logins work, and no other key is reported as missing [slow]", async (t) => {
+test("in an outage, cached keys and logins work, and no other key is reported as missing", async (t) => {
   const { one, two, backing, cluster, flood, restart } = backed(t);
   await one("SET", "cold", "1");
   await flood();
@@ -259,7 +259,7 @@ test("in an outage, cached keys and logins work, and no other key is reported as
   assert(backing.records.has("sess:new"));
 });
 
-test("a full backlog refuses writes but not logouts, and drops nothing [slow]", async (t) => {
+test("a full backlog refuses writes but not logouts, and drops nothing", async (t) => {
   const { one, two, backing, cluster } = backed(t, { replica: { bytesMax: 100_000 } });
   backing.reaches = () => false;
   cluster.advance(1_000);
@@ -278,7 +278,7 @@ test("a full backlog refuses writes but not logouts, and drops nothing [slow]", 
   assert.deepEqual([await two("GET", `k${count - 1}`), await two("SET", "more", "1")], [null, ok]);
 });
 
-test("eviction skips unsaved records [slow]", async (t) => {
+test("eviction skips unsaved records", async (t) => {
   const { one, backing, cluster, isHeld } = backed(t);
   for (let index = 0; index < room; index++) {
     await one("SET", `old${index}`, "1");
@@ -309,7 +309,7 @@ test("a key that expires before it is saved does not come back", async (t) => {
   assert(!backing.records.get("a")?.attributes.some(({ name }) => name === "old"));
 });
 
-test("a key that expires before it is saved stays gone when only a later joiner is left [slow]", async (t) => {
+test("a key that expires before it is saved stays gone when only a later joiner is left", async (t) => {
   const { one, backing, cluster, restart } = backed(t);
   await one("SET", "a", "1");
   cluster.advance(500);
@@ -323,7 +323,7 @@ test("a key that expires before it is saved stays gone when only a later joiner 
   assert.equal(await joined("EXISTS", "a"), ":0");
 });
 
-test("misses do not fill the backlog of a node whose audit cannot end [slow]", async (t) => {
+test("misses do not fill the backlog of a node whose audit cannot end", async (t) => {
   const { one, backing, cluster, flood, restart } = backed(t);
   for (let round = 0; round < 5; round++) await flood();
   backing.fails = (id) => id.startsWith("new");
@@ -337,7 +337,7 @@ test("misses do not fill the backlog of a node whose audit cannot end [slow]", a
   assert((own?.backlog.size ?? 0) <= 2 * room, `${own?.backlog.size}`);
 });
 
-test("deploys do not add to a backlog that cannot be saved [slow]", async (t) => {
+test("deploys do not add to a backlog that cannot be saved", async (t) => {
   const { one, backing, cluster, flood, restart } = backed(t);
   for (let round = 0; round < 6; round++) await flood();
   backing.fails = (id) => id === "new";
@@ -358,7 +358,7 @@ test("deploys do not add to a backlog that cannot be saved [slow]", async (t) =>
   assert(backing.records.has("new"));
 });
 
-test("many records that fail neither flood the backing store nor hold up another [slow]", async (t) => {
+test("many records that fail neither flood the backing store nor hold up another", async (t) => {
   const { one, backing, cluster, counters } = backed(t, { replica: { countMax: 100_000 } });
   const underWay = limits.backingBatchMax * limits.backingBatchesMax;
   const pairs = Array.from({ length: 10 * underWay }, (_, at) => [`bad${at}`, "1"]);
@@ -386,7 +386,7 @@ test("one record that fails does not hold up the others", async (t) => {
   for (const { replica } of cluster.nodes) assert.equal(replica.backing?.backlog.size, 0);
 });
 
-test("SCAN, KEYS, DBSIZE and flushes cover what no node holds [slow]", async (t) => {
+test("SCAN, KEYS, DBSIZE and flushes cover what no node holds", async (t) => {
   const { one, two, flood, cluster, restart, backing, sides } = backed(t);
   await one("SELECT", 3);
   await two("SELECT", 3);
@@ -434,7 +434,7 @@ test("the last node saves everything before it stops, even after an outage", asy
   assert(backing.records.has("a"));
 });
 
-test("a backing store receives the sessions of nodes without one, and any that it has lost [slow]", async (t) => {
+test("a backing store receives the sessions of nodes without one, and any that it has lost", async (t) => {
   const without = { backingStore: undefined };
   const { one, backing, cluster, restart } = backed(t, { each: [without, without] });
   await one("SET", "before", "1");
@@ -474,7 +474,7 @@ test("a new node finds writes that its peer has not saved yet", (t) => {
   assert.equal(service.get("a")?.attributes[0]?.value, "new");
 });
 
-test("a node that was away asks for the unsaved writes of a dead node [slow]", async (t) => {
+test("a node that was away asks for the unsaved writes of a dead node", async (t) => {
   for (const how of ["asleep", "cut off"]) {
     const { one, two, backing, cluster } = backed(t, { nodes: 3 });
     await one("SET", "a", "in");
@@ -491,7 +491,7 @@ test("a node that was away asks for the unsaved writes of a dead node [slow]", a
   }
 });
 
-test("a write lost with its writer is noticed, even if the writer restarts at once [slow]", async (t) => {
+test("a write lost with its writer is noticed, even if the writer restarts at once", async (t) => {
   const { one, two, backing, cluster, restart } = backed(t);
   await one("SET", "a", "in");
   assert.equal(await two("GET", "a"), "in");
@@ -559,7 +559,7 @@ async function stopAfterRestore(
   }
 }
 
-test("a node that has loaded its disk during an outage leaves to a peer with the same records [slow]", async (t) => {
+test("a node that has loaded its disk during an outage leaves to a peer with the same records", async (t) => {
   const site = backed(t);
   await site.one("SET", "a", "1");
   site.cluster.advance(limits.backingTakeoverMs);
@@ -567,7 +567,7 @@ test("a node that has loaded its disk during an outage leaves to a peer with the
   assert(!site.cluster.node(1).running);
 });
 
-test("a node waits for the backing store with records of its disk that no peer has [slow]", async (t) => {
+test("a node waits for the backing store with records of its disk that no peer has", async (t) => {
   const [site, earlier] = [backed(t), backed(t)];
   await earlier.one("SET", "a", "1");
   await stopAfterRestore(site, earlier.cluster.node(0).replica.store);
@@ -576,7 +576,7 @@ test("a node waits for the backing store with records of its disk that no peer h
   assert.equal(await site.one("GET", "a"), "1");
 });
 
-test("a node that joins during an outage does not undo a logout behind a partition [slow]", async (t) => {
+test("a node that joins during an outage does not undo a logout behind a partition", async (t) => {
   const each = [{}, {}, { tombstonesMax: 20 }];
   const { one, backing, cluster, serve } = backed(t, { nodes: 3, each });
   const apart = serve(cluster.node(2)).connect();
@@ -603,7 +603,7 @@ test("a node that joins during an outage does not undo a logout behind a partiti
   assert.match(String(await ask("GET", login)), unavailable);
 });
 
-test("a node that joins during an outage, and meets a peer late, serves what it has copied [slow]", async (t) => {
+test("a node that joins during an outage, and meets a peer late, serves what it has copied", async (t) => {
   const { one, backing, cluster, serve } = backed(t, { nodes: 3 });
   await serve(cluster.node(2)).connect()("SET", "a", "1");
   cluster.advance(limits.backingTakeoverMs);
@@ -646,7 +646,7 @@ test("an old cookie finds no session on a node that has no room for its tombston
   assert.equal(await one("GET", login), null);
 });
 
-test("a node counts on from an increment that it has missed, and the peer in its reach has evicted [slow]", async (t) => {
+test("a node counts on from an increment that it has missed, and the peer in its reach has evicted", async (t) => {
   const replica = { countMax: room, nodesMin: 2 };
   const { cluster, serve, flood } = backed(t, { nodes: 3, replica });
   const hub = cluster.nodes.findIndex(({ replica }) => replica.leases.coordinator === replica.boot);
@@ -701,7 +701,7 @@ test("a change of coordinator makes no increment wait for the backing store", as
   assert.deepEqual([backing.reads, consistency.remoteReads], [reads, pulls + 1]);
 });
 
-test("unsaved records over the limit still reach a joining node and the disk [slow]", async (t) => {
+test("unsaved records over the limit still reach a joining node and the disk", async (t) => {
   const { one, backing, cluster, restart } = backed(t, { each: [{}, { countMax: 10 }] });
   backing.reaches = () => false;
   cluster.node(1).kill();
@@ -717,7 +717,7 @@ test("unsaved records over the limit still reach a joining node and the disk [sl
   assert.equal(backing.records.size, 20);
 });
 
-test("a change that is saved and evicted before it is sent leaves no peer stale [slow]", async (t) => {
+test("a change that is saved and evicted before it is sent leaves no peer stale", async (t) => {
   const each = [{ countMax: 10, rateBytesPerSecondMax: 50_000 }];
   for (const others of [3, 20]) {
     const { one, two, sides, cluster, counters } = backed(t, { each });
@@ -741,7 +741,7 @@ test("a change that is saved and evicted before it is sent leaves no peer stale 
   }
 });
 
-test("after a rollback the nodes save their records again, tombstones first [slow]", async (t) => {
+test("after a rollback the nodes save their records again, tombstones first", async (t) => {
   const { one, backing, cluster } = backed(t, { replica: { countMax: 10_000 } });
   const users = Array.from({ length: 2 * limits.backingBatchMax }, (_, at) => `user:${at}`);
   await one("SET", login, "in");
@@ -761,7 +761,7 @@ test("after a rollback the nodes save their records again, tombstones first [slo
   assert(users.every((user) => backing.records.has(user)));
 });
 
-test("a shard that is down fills the backlog with its own keys only, and never all of it [slow]", async (t) => {
+test("a shard that is down fills the backlog with its own keys only, and never all of it", async (t) => {
   const { one, backing, cluster } = backed(t);
   cluster.advance(2 * limits.backingNoticeMs);
   backing.fails = (id) => id.startsWith("down:");
@@ -812,7 +812,7 @@ test("a command's records are not evicted, even if all others are pinned", async
   assert.equal(node.replica.store.recordCount, room);
 });
 
-test("a node with gaps in the streams of many peers asks each of them [slow]", async (t) => {
+test("a node with gaps in the streams of many peers asks each of them", async (t) => {
   const nodes = limits.readSourcesMax + 2;
   // The order in which a node asks its peers is that in which it has met them.
   for (let index = 1; index < nodes; index++) {
@@ -838,7 +838,7 @@ test("a node with gaps in the streams of many peers asks each of them [slow]", a
   }
 });
 
-test("a node that has never reached the store does not serve what it has refused a write to [slow]", async (t) => {
+test("a node that has never reached the store does not serve what it has refused a write to", async (t) => {
   const { one, backing, cluster, restart, flood } = backed(t);
   await one("SET", "count", "1");
   backing.reaches = (node) => node === 0;
@@ -863,7 +863,7 @@ function invalidateDuringReads(t: TestContext, node: Backing, isDue: (reply: num
   });
 }
 
-test("a read outlasts the invalidations that the notices of twenty peers cause [slow]", async (t) => {
+test("a read outlasts the invalidations that the notices of twenty peers cause", async (t) => {
   const { one, two, backing, cluster, counters, flood } = backed(t);
   await one("SET", "a", "1");
   await flood();
@@ -873,7 +873,7 @@ test("a read outlasts the invalidations that the notices of twenty peers cause [
   assert.equal(counters(1).readsFailed, 0);
 });
 
-test("a read of several keys outlasts invalidations that hit them in turn [slow]", async (t) => {
+test("a read of several keys outlasts invalidations that hit them in turn", async (t) => {
   const { one, two, backing, cluster, flood } = backed(t);
   await one("MSET", "a", "1", "b", "2");
   await flood();
@@ -884,7 +884,7 @@ test("a read of several keys outlasts invalidations that hit them in turn [slow]
   assert.deepEqual(sortedItems(await two("MGET", "a", "b")), ["1", "2"]);
 });
 
-test("a read that is invalidated without end fails in time [slow]", async (t) => {
+test("a read that is invalidated without end fails in time", async (t) => {
   const { one, two, backing, cluster, flood } = backed(t);
   await one("SET", "a", "1");
   await flood();

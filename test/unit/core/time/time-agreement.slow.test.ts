@@ -27,7 +27,7 @@ function has(node: VirtualNode, id: string): boolean {
 
 for (const aheadMs of [...faults, ...extremes]) {
   const by = `${Math.round(aheadMs / second)} s`;
-  test(`a node that starts with its clock ${by} off adopts the cluster time at once [slow]`, () => {
+  test(`a node that starts with its clock ${by} off adopts the cluster time at once`, () => {
     const nodes = new VirtualCluster({ seed: 1, nodes: 3 });
     const [first, second_, wrong] = [nodes.node(0), nodes.node(1), nodes.node(2)];
     first.start();
@@ -50,7 +50,7 @@ for (const aheadMs of [...faults, ...extremes]) {
 
 for (const step of [hour, -hour]) {
   const way = step > 0 ? "forward" : "back";
-  test(`setting a host's clock an hour ${way} does not affect its running node [slow]`, () => {
+  test(`setting a host's clock an hour ${way} does not affect its running node`, () => {
     for (const size of [1, 2, 3]) {
       const nodes = new VirtualCluster({ seed: 1, nodes: size });
       nodes.startAll();
@@ -100,7 +100,7 @@ function strangers(aheadMs: number): VirtualCluster {
 }
 
 for (const aheadMs of [...faults, ...extremes]) {
-  test(`writes of isolated nodes with clocks ${aheadMs / second} s apart keep their lifetimes [slow]`, () => {
+  test(`writes of isolated nodes with clocks ${aheadMs / second} s apart keep their lifetimes`, () => {
     const nodes = strangers(aheadMs);
     const [left, right] = [nodes.node(0), nodes.node(1)];
     create(left, "left");
@@ -147,7 +147,7 @@ test("a logout on an isolated node whose clock is behind still ends the session 
   assert(nodes.converged);
 });
 
-test("a host that slept returns to the cluster time, and keeps its sessions [slow]", () => {
+test("a host that slept returns to the cluster time, and keeps its sessions", () => {
   const nodes = new VirtualCluster({ seed: 1, nodes: 3 });
   nodes.startAll();
   nodes.advance(2_000);
@@ -221,7 +221,7 @@ test("no single host is blamed when the cluster time itself is wrong", () => {
   }
 });
 
-test("a host that has just woken up does not report sessions created meanwhile as missing [slow]", () => {
+test("a host that has just woken up does not report sessions created meanwhile as missing", () => {
   const nodes = new VirtualCluster({ seed: 1, nodes: 2 });
   nodes.startAll();
   nodes.advance(2_000);
