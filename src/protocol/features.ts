@@ -30,6 +30,14 @@ export const Feature = {
 
 const ownFeatures: number = Object.values<number>(Feature).reduce((all, bit) => all | bit);
 
+/** The features of the last release. A node has no fallback for a peer that lacks one of them. */
+const requiredFeatures: number = 2 * Feature.agedTombstones - 1;
+
+/** Whether a peer with these features is too old to share a cluster with this node. */
+export function isTooOld(features: number): boolean {
+  return (features & requiredFeatures) !== requiredFeatures;
+}
+
 /**
  * A padding chunk, whose index announces the features of this node. Nodes without features ignore
  * that field, and send 0 in it.

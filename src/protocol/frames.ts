@@ -504,9 +504,9 @@ export type EndTimes = Readonly<Record<(typeof endKinds)[number], number>>;
 /** An excerpt of a node's history. The first contact is the node itself. */
 export interface Past {
   readonly contacts: readonly Contact[];
-  /** Only nodes of 0.6.0 use this, like `isCache`, `nodes` and `eldest` below. */
+  /** The layout has this field, but no node reads it, nor `isCache`, `nodes` and `eldest` below. */
   readonly uses: readonly { readonly atMs: number; readonly changes: number }[];
-  /** It is missing without the feature `agedTombstones`, and until the node has opened its disk. */
+  /** It is missing in a file of 0.6.0, and until the node has opened its disk. */
   readonly storage?: {
     readonly ends: EndTimes;
     /** When the disk that the node has started from was last written, or 0. */

@@ -124,13 +124,9 @@ export class PeerEntry {
     this.isSound = isBacked && isSound;
   }
 
-  supports(feature: number): boolean {
-    return ((this.features ?? 0) & feature) !== 0;
-  }
-
   /** Whether the peer has announced its features, and so has verified this node. */
   get hasAnnounced(): boolean {
-    return this.supports(Feature.consistency);
+    return ((this.features ?? 0) & Feature.consistency) !== 0;
   }
 
   /** Whether both nodes have verified each other, so that each acts on the other's frames. */

@@ -1,6 +1,6 @@
 import { backOffMs } from "../../base/back-off.ts";
 import type { Now } from "../../base/now.ts";
-import { announcement, Feature } from "../../protocol/features.ts";
+import { announcement } from "../../protocol/features.ts";
 import { type HistoryFrame, type Past, Tag } from "../../protocol/frames.ts";
 import { limits as protocolLimits } from "../../protocol/limits.ts";
 import { tagOf } from "../../session/stamp.ts";
@@ -47,12 +47,8 @@ export class Histories {
   excerpt(wallMs: number, peer?: Peer): Past {
     const { store, restoration } = this.#parts;
     const past = { contacts: this.#contacts.excerpt(wallMs, peer?.tag), uses: [] };
-    const isLegacy = peer?.supports(Feature.agedTombstones) === false;
-    // A node of 0.6.0 ends sessions if the last contact with it is older than the retention.
-    if (isLegacy && sharesTime(peer))
-      past.contacts[1] = { tag: peer.tag, atMs: Math.floor(wallMs), isLost: false };
     const [writtenMs, { hasDroppedAged }] = [restoration.lastWrittenMs, store.eviction];
-    if (isLegacy || (restoration.isOpen && writtenMs === 0)) return past;
+    if (restoration.isOpen && writtenMs === 0) return past;
     return { ...past, storage: { ends: store.horizon.times, writtenMs, hasDroppedAged } };
   }
 
@@ -119,11 +115,8 @@ export class Histories {
       if (peer.phase !== "joining") this.#contacts.met(peer.tag, peer.clock.sharedUntilMs);
       const isSilent = peer.state === "down" || (peer.state === "up" && peer.suspicion.suspected);
       if (isSilent && !peer.replaced) this.#contacts.lost(peer.tag);
-      const isLegacy = !peer.supports(Feature.agedTombstones);
-      const isRecent = nowMs < peer.lastHeardMs + protocolLimits.cautionMs;
-      if (isLegacy && isRecent && peer.count > 0) store.horizon.note("unaged", now.wallMs);
       if (peer.state !== "up") continue;
-      omitsAged ||= isLegacy || toldBy(peer).storage?.hasDroppedAged === true;
+      omitsAged ||= toldBy(peer).storage?.hasDroppedAged === true;
       this.#ask(peer, nowMs, now);
     }
     store.trie.omitsAged = omitsAged;
@@ -149,9 +142,7 @@ export class Histories {
   }
 }
 
-/** Whether the peer has told of its storage, or is of a release that cannot. */
+/** Whether the peer has told of its storage. */
 export function hasTold(peer: Peer): boolean {
-  return peer.supports(Feature.agedTombstones)
-    ? toldBy(peer).storage !== undefined
-    : peer.hasAnnounced;
+  return toldBy(peer).storage !== undefined;
 }

@@ -1,6 +1,5 @@
 import { medianOf } from "../../base/median.ts";
 import type { Now } from "../../base/now.ts";
-import { Feature } from "../../protocol/features.ts";
 import type { Datagram, Phase } from "../../protocol/frames.ts";
 import { limits as protocolLimits } from "../../protocol/limits.ts";
 import type { HybridClock } from "../../session/hybrid-clock.ts";
@@ -257,13 +256,11 @@ export class TimeAgreement {
     return joined > 0 ? 0 : Math.max(...protocolLimits.helloMs);
   }
 
-  /** The latest write on any disk while all nodes are starting, or 0. Nodes of 0.6.0 tell none. */
+  /** The latest write on any disk while all nodes are starting, or 0. */
   #coldStartMs(): number {
     const { phase, peers, restoration } = this.#parts;
     const up = [...peers.up()];
-    const isLegacy = (peer: Peer) => peer.hasAnnounced && !peer.supports(Feature.agedTombstones);
-    if (phase() !== "joining" || up.some((peer) => peer.phase !== "joining" || isLegacy(peer)))
-      return 0;
+    if (phase() !== "joining" || up.some((peer) => peer.phase !== "joining")) return 0;
     return Math.max(restoration.untilMs, ...up.map((peer) => toldBy(peer).storage?.writtenMs ?? 0));
   }
 

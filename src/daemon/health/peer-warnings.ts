@@ -2,6 +2,7 @@ import type { Now } from "../../base/now.ts";
 import type { Peer } from "../../core/membership/peer.ts";
 import { linkTo } from "../../core/peer-view.ts";
 import { roundsOf } from "../../core/reconcile/rounds.ts";
+import { isTooOld } from "../../protocol/features.ts";
 import { limits } from "../limits.ts";
 import { livenessOf } from "./peer-liveness.ts";
 import type { WarningCode } from "./warning-codes.ts";
@@ -16,6 +17,13 @@ interface Trouble {
 }
 
 const troubles: readonly Trouble[] = [
+  {
+    code: "peer_too_old",
+    has: ({ state, features }) => state === "up" && features !== undefined && isTooOld(features),
+    text: (peers) =>
+      `${peers}: runs a release that is too old to share a cluster with this one, so sessions and ` +
+      "logouts may be lost: upgrade it now, and from then on all nodes by one release at a time",
+  },
   {
     code: "peer_unreached",
     has: isUnreached,

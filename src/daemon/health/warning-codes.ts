@@ -15,6 +15,7 @@ const critical = [
   "nodes_missing",
   "interface_wrong",
   "datagrams_refused",
+  "peer_too_old",
   "peer_unreached",
   "peer_cut_off",
   "boot_shared",

@@ -78,12 +78,14 @@ test("nobody is logged out of the shop of compose.yaml, or in again", { skip }, 
   }
 });
 
-test("the Compose file of the last release works with the new image", { skip }, async (t) => {
+test("the Compose file of 0.6.0, which mounts its key, works with the new image", {
+  skip,
+}, async (t) => {
   const file = join(work, "key");
   rmSync(file, { force: true });
   createKeyFile(file);
   const secrets = { "sessioncast-key": { file } };
-  const project = new ComposeProject(join(work, "old/config/compose.yaml"), [], { secrets });
+  const project = new ComposeProject(join(work, "old/config/mounted-key.yaml"), [], { secrets });
   t.after(() => project.run(remove));
   const asRoot = `run --rm -T --user 0 --cap-add CHOWN --volume ${file}:/mnt/key`;
   await project.run(`${asRoot} --entrypoint chown sidecar-1 1000 /mnt/key`);

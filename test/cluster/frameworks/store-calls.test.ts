@@ -96,7 +96,8 @@ test("the Express store answers as connect-redis does", { skip: withoutRedis() }
   await fc.assert(isSame, tries(100));
 });
 
-for (const [version, commit] of Object.entries({ "0.5.0": "15e6bd2f", "0.6.0": "38175b00" })) {
+const releases = { "0.5.0": "15e6bd2f", "0.6.0": "38175b00", "0.7.0": "8b5434ca" };
+for (const [version, commit] of Object.entries(releases)) {
   const skip = withoutLongTests || withoutCommit(commit);
   test(`a call that returned in ${version} does not fail`, { skip }, async (t) => {
     const adapters = join(

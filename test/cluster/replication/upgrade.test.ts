@@ -32,7 +32,7 @@ import { withoutRedis } from "../../support/redis/redis-process.ts";
 import type { RedisReply } from "../../support/redis/redis-replies.ts";
 import { RedisSite } from "../../support/redis/redis-site.ts";
 
-const previous = { commit: "38175b00", version: "0.6.0+38175b00" };
+const previous = { commit: "8b5434ca", version: "0.7.0+8b5434ca" };
 /** Its nodes do not share a cluster with these, but its clients and directories have to work. */
 const oldest = { commit: "7bb69f0" };
 const skip = withoutCommit(previous.commit) || withoutCommit(oldest.commit);
@@ -92,7 +92,7 @@ class Users {
     const cart = id.padEnd(user % 10 === 0 ? 10_000 : 1_000, "x");
     await client.patch(id, { set: { cart } });
     this.expected.set(id, { user, cart });
-    // A shortened lifetime leaves a record that only nodes of this release would keep.
+    // A shortened lifetime leaves a record that nodes keep after its expiry.
     await client.create(`brief-${user}`, { user }, { idleMs: "1h" });
     await client.touch(`brief-${user}`, { idleMs: 100 });
     if (user % 4 !== 3) return;
@@ -336,70 +336,17 @@ test("a backing store is fully readable after an upgrade and after its rollback"
   }
 });
 
-const shortRetention = {
-  SESSIONCAST_SESSIONS_TOMBSTONE_RETENTION_MS: "1s",
-  SESSIONCAST_GOSSIP_DISCOVERY_MS: "3s",
-};
-
-/** Waits until all that has happened so far is older than the retention. */
-async function outlastRetention(client: Client): Promise<void> {
-  await client.set("control", {});
-  await client.destroy("control");
-  await eventually(async () => (await client.set("control", {})).applied, "the retention is over");
-}
-
-test("old logouts end the copies of the previous release, and the digests agree", {
+test("a node warns of a peer that is too old, until that is upgraded", {
   skip,
 }, async (context) => {
   const site = await DiskSite.open();
   context.after(() => site.close());
-  const [older, newer] = [site.add("app-1", shortRetention), site.add("app-2", shortRetention)];
-  older.bin = previousBin;
-  await Promise.all([older.start(), newer.start()]);
-  const client = await newer.client();
-  for (const id of ["kept", "ended"]) await client.create(id, {});
-  await site.cluster.converged(2);
-  await older.kill();
-  await client.destroy("ended");
-  await outlastRetention(client);
-  // It loads its old disk while it is alone, and this release then returns with the logout.
-  await newer.kill();
-  await older.start();
-  const reader = await older.client();
-  assert((await reader.touch("ended", { idleMs: 7_200_000 })).applied);
-  await outlastRetention(reader);
+  const [older, newer] = (await addNodes(site, "multicast")) as [SidecarProcess, SidecarProcess];
+  const warns = async () => (await newer.stats()).warningCodes.includes("peer_too_old");
   await newer.start();
-  assert(site.filesOf(newer.node).includes("set-aside"));
-  await eventually(async () => (await reader.get("ended")) === undefined, "the logout holds");
-  await outlastRetention(reader);
-  await site.cluster.converged(2);
-  assert.equal((await newer.stats()).sessions.tombstones, 1);
-  await Promise.all([older.kill(), newer.kill()]);
-  newer.bin = previousBin;
-  const rolledBack = await (await newer.start()).client();
-  assert.deepEqual([await rolledBack.count(), await rolledBack.get("ended")], [2, undefined]);
-});
-
-test("of two old disks of the previous release, only the newer is loaded", {
-  skip,
-}, async (context) => {
-  const site = await DiskSite.open();
-  context.after(() => site.close());
-  const [early, last] = [site.add("app-1", shortRetention), site.add("app-2", shortRetention)];
-  for (const node of [early, last]) node.bin = previousBin;
-  await Promise.all([early.start(), last.start()]);
-  const client = await last.client();
-  for (const id of ["kept", "ended"]) await client.create(id, {});
-  await site.cluster.converged(2);
-  await early.kill();
-  await client.destroy("ended");
-  await outlastRetention(client);
-  await last.kill();
-  for (const node of [early, last]) node.bin = binPath;
-  await (await (await early.start()).client()).create("visitor", {});
-  await last.start();
-  await site.cluster.converged(3);
-  assert.equal(await (await early.client()).get("ended"), undefined);
-  const isAside = ({ node }: SidecarProcess) => site.filesOf(node).includes("set-aside");
-  assert.deepEqual([early, last].map(isAside), [true, false]);
+  await Object.assign(older, { bin: oldestBin }).launch();
+  await eventually(warns, "the node warns");
+  await older.kill("SIGKILL");
+  await Object.assign(older, { bin: previousBin }).start();
+  await eventually(async () => !(await warns()), "the warning is over");
 });

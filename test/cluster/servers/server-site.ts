@@ -18,21 +18,22 @@ export async function withServers(
   t: TestContext,
   shared: Readonly<Record<string, string>>,
   work: (site: ServerSite) => Promise<void>,
+  release = ".",
 ): Promise<void> {
   const rack = await Rack.open();
   t.after(() => rack.close());
   const servers = await Promise.all([rack.add(shared), rack.add(shared)]);
-  await balance(rack, servers);
+  await balance(rack, servers, { release });
   await work({ servers, directory: rack.directory });
 }
 
-/** Puts the shipped nginx file in front of two or three servers. */
+/** Puts the nginx file of a release, by default this one, in front of two or three servers. */
 export async function balance(
   rack: Rack,
   servers: readonly BootedServer[],
-  { directory, port } = { directory: rack.directory, port: 3000 },
+  { directory = rack.directory, port = 3000, release = "." } = {},
 ): Promise<void> {
-  const shipped = readFileSync("config/nginx-round-robin.conf", "utf8")
+  const shipped = readFileSync(join(release, "config/nginx-round-robin.conf"), "utf8")
     .replace(/server app-3.*/, (line) => (servers.length > 2 ? line : ""))
     .replace(/app-(\d):3000/g, (_, number) => `${servers[number - 1]?.address}:${port}`)
     .replace("listen 80", `listen unix:${directory}/front`);

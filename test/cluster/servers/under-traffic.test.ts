@@ -24,11 +24,11 @@ import {
   withLogs,
   withServers,
 } from "./server-site.ts";
-import { blockOf, express, php, type Stack, spring } from "./stacks.ts";
+import { blockOf, express, pastedPhp, php, type Stack, spring } from "./stacks.ts";
 import { Traffic } from "./traffic.ts";
 
 const skip = !process.env.TEST_APPS && "TEST_APPS=1 runs whole apps";
-const previousCommit = "38175b00";
+const previousCommit = "8b5434ca";
 const shared = { packages: join(built, "packages"), previous: join(built, "previous") };
 const manual = "config/manual/deploying.md";
 
@@ -140,13 +140,15 @@ function siteTest(
   stack: Stack,
   install: (site: ServerSite) => Promise<void>,
   rows: Readonly<Record<string, Mishap>>,
+  nginxRelease?: string,
 ): void {
   test(`${stack.name} ${name}`, { skip }, (t) => {
     prepare(stack);
-    return withServers(t, shared, async (site) => {
+    const work = async (site: ServerSite) => {
       await withLogs(t, site, () => install(site).then(() => installApps(site, stack)));
       await goThrough(t, site, rows);
-    });
+    };
+    return withServers(t, shared, work, nginxRelease);
   });
 }
 
@@ -165,4 +167,10 @@ for (const stack of [php, express, spring]) {
   siteTest("with listed peers and disks", stack, install, rows);
   siteTest("between releases", stack, (site) => installByHand(site, "/opt/previous"), releases);
 }
-siteTest("between packages", php, (site) => installPreviousPackage(site, php.option), packages);
+siteTest(
+  "between packages",
+  pastedPhp,
+  (site) => installPreviousPackage(site, php.option),
+  packages,
+  shared.previous,
+);

@@ -5,12 +5,17 @@ import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { after, before, describe, test } from "node:test";
+import type { Client } from "../../../src/client/connect.ts";
 import { withoutLongTests } from "../../support/long-tests.ts";
 import { backedSite, patiently } from "../../support/processes/backed-site.ts";
 import { runCommand } from "../../support/processes/command-line.ts";
 import { DiskSite } from "../../support/processes/disk-site.ts";
 import { buildRelease, withoutCommit } from "../../support/processes/old-release.ts";
-import { binPath, type SidecarProcess } from "../../support/processes/sidecar-process.ts";
+import {
+  binPath,
+  eventually,
+  type SidecarProcess,
+} from "../../support/processes/sidecar-process.ts";
 import { startRedis } from "../../support/redis/engine-server.ts";
 import { RedisClient } from "../../support/redis/redis-client.ts";
 import { withoutRedis } from "../../support/redis/redis-process.ts";
@@ -128,3 +133,40 @@ for (const { version, commit, hasBackingStore } of releases) {
     });
   });
 }
+
+const shortRetention = {
+  SESSIONCAST_SESSIONS_TOMBSTONE_RETENTION_MS: "1s",
+  SESSIONCAST_GOSSIP_DISCOVERY_MS: "3s",
+};
+
+/** Waits until all that has happened so far is older than the retention. */
+async function outlastRetention(client: Client): Promise<void> {
+  await client.set("control", {});
+  await client.destroy("control");
+  await eventually(async () => (await client.set("control", {})).applied, "the retention is over");
+}
+
+test("of two old disks of 0.6.0, only the newer is loaded", {
+  skip: withoutLongTests || withoutCommit("38175b00"),
+}, async (context) => {
+  const bin = buildRelease("38175b00", mkdtempSync(join(root, "unaged")));
+  const site = await DiskSite.open();
+  context.after(() => site.close());
+  const [early, last] = [site.add("app-1", shortRetention), site.add("app-2", shortRetention)];
+  for (const node of [early, last]) node.bin = bin;
+  await Promise.all([early.start(), last.start()]);
+  const client = await last.client();
+  for (const id of ["kept", "ended"]) await client.create(id, {});
+  await site.cluster.converged(2);
+  await early.kill();
+  await client.destroy("ended");
+  await outlastRetention(client);
+  await last.kill();
+  for (const node of [early, last]) node.bin = binPath;
+  await (await (await early.start()).client()).create("visitor", {});
+  await last.start();
+  await site.cluster.converged(3);
+  assert.equal(await (await early.client()).get("ended"), undefined);
+  const isAside = ({ node }: SidecarProcess) => site.filesOf(node).includes("set-aside");
+  assert.deepEqual([early, last].map(isAside), [true, false]);
+});
