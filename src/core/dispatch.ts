@@ -39,6 +39,7 @@ import type { BaseMiss, BaseMisses } from "./reconcile/base-misses.ts";
 import type { Donor } from "./reconcile/donor.ts";
 import type { Puller } from "./reconcile/puller.ts";
 import type { Refill } from "./reconcile/refill.ts";
+import type { StubChecks } from "./reconcile/stub-checks.ts";
 import type { OutgoingStream } from "./stream/outgoing-stream.ts";
 import { progressOf } from "./stream/peer-progress.ts";
 import { receiverOf, streamOf, syncEventsOf } from "./stream/peer-stream.ts";
@@ -60,6 +61,7 @@ interface FrameHandlers
   readonly puller: Puller;
   readonly antiEntropy: AntiEntropy;
   readonly refill: Refill;
+  readonly stubChecks: StubChecks;
   readonly fetcher: Fetcher;
   readonly join: Join;
   readonly histories: Histories;
@@ -254,6 +256,7 @@ export class Dispatch {
     streamOf(peer).incoming.announce(heartbeat.sequence, monotonicMs);
     if (isLatest && this.#to.antiEntropy.compare(peer, monotonicMs)) this.#to.barrier.holds(peer);
     if (this.#to.phase() === "ready") this.#to.refill.from(peer, monotonicMs);
+    this.#to.stubChecks.from(peer, monotonicMs);
     if (heartbeat.hello) this.#answerHello(peer);
   }
 

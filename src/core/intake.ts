@@ -8,7 +8,7 @@ import type { HybridClock } from "../session/hybrid-clock.ts";
 import { latestTime, type SessionDelta, wholeDelta } from "../session/record.ts";
 import { compareStamps, stampTimeOf, stampWallMs } from "../session/stamp.ts";
 import type { BackingSeam } from "./backing/seam.ts";
-import type { Arrived } from "./commands/pending-destroys.ts";
+import type { Arrived, Trace } from "./commands/pending-destroys.ts";
 import type { Counters } from "./counters.ts";
 import type { Peer } from "./membership/peer.ts";
 import { sharesTime } from "./peer-view.ts";
@@ -18,7 +18,7 @@ import type { Taken } from "./reconcile/puller.ts";
 import { roundsOf } from "./reconcile/rounds.ts";
 import { readStubs } from "./reconcile/stub-block.ts";
 import { recordLevel } from "./store/digest/digest-trie.ts";
-import { compareHashes } from "./store/digest/stubs.ts";
+import { compareHashes, isDead, type Stub } from "./store/digest/stubs.ts";
 import type { OlderCopies } from "./store/expiry/older-copies.ts";
 import type { Store } from "./store/store.ts";
 import type { StoredRecord } from "./store/stored-record.ts";
@@ -35,8 +35,11 @@ export interface IntakeHooks {
   isJoining(): boolean;
   /** A peer has written to this session, whether or not this node kept the write. */
   written(id: string): void;
-  /** The delta has changed the local record, or left a stub because the store is full. */
-  arrived(session: Arrived, delta: SessionDelta, now: Now, wasExpired?: boolean): void;
+  /** The delta has changed the local record, or is a whole record that does not fit. */
+  arrived(session: Arrived, delta: SessionDelta, now: Now, trace?: Trace): void;
+  /** A peer's stub stands for a state that this node has not seen. */
+  stubArrived(idHash: Hash64): void;
+  wholeArrived(idHash: Hash64): void;
   backing(): BackingSeam;
   offer(peer: Peer, ranges: readonly TrieRange[]): void;
 }
@@ -189,7 +192,7 @@ export class Intake {
         this.#counters.reconcile.stubsReceived += stubs.length;
         for (const stub of stubs) {
           check(stub.idHash);
-          const outcome = outcomeOf(this.#store.eviction.mergeStub(stub, now.wallMs, isJoining));
+          const outcome = this.#mergeStub(stub, isJoining, now);
           if (outcome === "changed") syncEventsOf(peer).tookOld();
           count(outcome);
         }
@@ -215,6 +218,20 @@ export class Intake {
     const isAccepted = this.#clock.observe(time, wallMs);
     if (isAccepted && streamOf(peer).skewMs > 0) roundsOf(peer).compareSoon();
     streamOf(peer).skewMs = isAccepted ? 0 : stampWallMs(time) - wallMs;
+  }
+
+  #mergeStub(stub: Stub, isJoining: boolean, { wallMs }: Now): Outcome {
+    const { stubs, eviction } = this.#store;
+    const own = stubs.find(stub.idHash);
+    const isNews = eviction.mergeStub(stub, wallMs, isJoining);
+    const merged = stubs.find(stub.idHash);
+    if (
+      merged &&
+      (!own || compareHashes(own.fingerprint, merged.fingerprint) !== 0) &&
+      !isDead(merged)
+    )
+      this.#hooks.stubArrived(stub.idHash);
+    return outcomeOf(isNews);
   }
 
   #decode(block: Uint8Array): SessionDelta[] | undefined {
@@ -256,13 +273,16 @@ export class Intake {
     now: Now,
   ): Outcome {
     const store = this.#store;
-    const isPart = delta.life === undefined && store.hasStub(delta.id);
+    const hadStub = store.hasStub(delta.id);
+    const isPart = delta.life === undefined && hadStub;
     const fits = store.has(delta.id) || store.eviction.admits(delta, now.wallMs);
     const isTakenIn = isWanted(delta.id) || fits;
     if (!isPart && isTakenIn) return this.#apply(peer, delta, now);
     if (this.#isSkewed(peer, delta, now)) return "skewed";
     const isNews = store.eviction.storeAsStub(delta, now.wallMs);
-    if (isNews === true) this.#hooks.arrived(delta, delta, now);
+    if (hadStub && !isPart) this.#hooks.wholeArrived(store.records.hashOf(delta.id));
+    if (hadStub || isNews === undefined) this.#hooks.arrived(delta, delta, now, "stub");
+    else if (isNews) this.#hooks.arrived(delta, delta, now);
     // The stub matches this state and the record fits, so the record replaces the stub.
     return isNews === false && fits ? this.#apply(peer, delta, now) : outcomeOf(isNews);
   }
@@ -322,7 +342,7 @@ export class Intake {
       applied.record,
       wasExpired ? wholeDelta(applied.record) : delta,
       now,
-      wasExpired,
+      wasExpired ? "expired" : undefined,
     );
     return isHere ? "changed" : "stub";
   }

@@ -44,6 +44,7 @@ import { Donor } from "./reconcile/donor.ts";
 import { Partitions } from "./reconcile/partitions.ts";
 import { Puller } from "./reconcile/puller.ts";
 import { Refill } from "./reconcile/refill.ts";
+import { StubChecks } from "./reconcile/stub-checks.ts";
 import { Renewals } from "./renewals/renewals.ts";
 import { ReplicationProgress } from "./renewals/replication-progress.ts";
 import { OlderCopies } from "./store/expiry/older-copies.ts";
@@ -242,6 +243,10 @@ export function wireParts(
     },
     offer: (peer, ranges) => antiEntropy.offer(peer, ranges),
     arrived: (...given) => sessions.arrived(...given),
+    stubArrived: (idHash) => {
+      if (sessions.hasPendingDestroy(idHash)) stubChecks.add(idHash);
+    },
+    wholeArrived: (idHash) => stubChecks.checked(idHash),
     backing: () => backing,
   });
   const restoration: Restoration = new Restoration({
@@ -290,6 +295,7 @@ export function wireParts(
   });
   const baseMisses = new BaseMisses({ store, puller, counters, onLost: lost });
   const refill = new Refill(store, puller, counters);
+  const stubChecks: StubChecks = new StubChecks({ store, puller });
   const soleWrites = new SoleWrites({
     ...common,
     discovery,
@@ -419,6 +425,7 @@ export function wireParts(
     puller,
     antiEntropy,
     refill,
+    stubChecks,
     fetcher,
     join,
     histories,

@@ -53,6 +53,11 @@ export function hashId(key: HashKey, id: string): Hash64 {
   return { high: finish(high ^ id.length), low: finish(low ^ high) };
 }
 
+/** All 64 bits as a short string, for the key of a map. */
+export function hashText({ high, low }: Readonly<Hash64>): string {
+  return String.fromCharCode(high >>> 16, high & 0xffff, low >>> 16, low & 0xffff);
+}
+
 /** Like `hashId`, for an id in UTF-8, which it need not decode. Returns undefined unless it is ASCII. */
 export function hashAsciiId(
   key: HashKey,

@@ -1,6 +1,7 @@
 import { type Lru, lru } from "../../base/lru.ts";
 import type { Now } from "../../base/now.ts";
 import { limits as protocolLimits } from "../../protocol/limits.ts";
+import { type Hash64, hashText } from "../../session/fingerprint.ts";
 import {
   type Attribute,
   type Life,
@@ -12,6 +13,7 @@ import { type Stamp, stampWallMs } from "../../session/stamp.ts";
 import type { Counters } from "../counters.ts";
 import type { Partitions } from "../reconcile/partitions.ts";
 import { mayChangeOwner } from "../store/change.ts";
+import type { Ending } from "./commands.ts";
 import { limits } from "./limits.ts";
 
 /** A stored record, or a whole delta that did not fit into the store. */
@@ -20,6 +22,9 @@ export interface Arrived {
   readonly life: Life | undefined;
   readonly attributes: readonly Attribute[];
 }
+
+/** What a node had of an arriving session, if that may hide a later life. */
+export type Trace = "expired" | "stub";
 
 interface OwnerEnd {
   readonly atMs: number;
@@ -52,19 +57,30 @@ export class PendingDestroys {
   readonly #tag: number;
   readonly #partitions: Pick<Partitions, "wasPartitioned">;
   readonly #counters: Counters;
+  readonly #hashOf: (id: string) => Hash64;
+  /** The keys are hashed ids, since a stub has nothing else. */
   readonly #ofSessions = lru<string, number>(limits.earlyEndsMax);
+  /** Apps delete missing cache keys all the time, which must not displace logouts. */
+  readonly #ofOtherKeys = lru<string, number>(limits.earlyEndsMax);
   readonly #ofOwners = lru<Value, OwnerEnd>(limits.earlyEndsMax);
 
-  constructor(tag: number, partitions: Pick<Partitions, "wasPartitioned">, counters: Counters) {
+  constructor(
+    tag: number,
+    partitions: Pick<Partitions, "wasPartitioned">,
+    counters: Counters,
+    hashOf: (id: string) => Hash64,
+  ) {
+    this.#hashOf = hashOf;
     this.#partitions = partitions;
     this.#tag = tag;
     this.#counters = counters;
   }
 
-  endSession(id: string, isConfirmed: boolean, { monotonicMs }: Now): void {
+  endSession(id: string, { isConfirmed, isMinor }: Ending, { monotonicMs }: Now): void {
+    const key = hashText(this.#hashOf(id));
     this.#note(
-      this.#ofSessions,
-      id,
+      isMinor && !this.#ofSessions.has(key) ? this.#ofOtherKeys : this.#ofSessions,
+      key,
       monotonicMs + (isConfirmed ? -1 : 1) * protocolLimits.clockDriftMsMax,
     );
   }
@@ -74,7 +90,7 @@ export class PendingDestroys {
   }
 
   get isEmpty(): boolean {
-    return this.#ofSessions.size + this.#ofOwners.size === 0;
+    return this.#ofSessions.size + this.#ofOtherKeys.size + this.#ofOwners.size === 0;
   }
 
   *ownersSince(sinceMs: number): Generator<Value> {
@@ -83,12 +99,24 @@ export class PendingDestroys {
 
   /** Cancels a pending destroy, because a local client has created the session again. */
   forget(id: string): void {
-    this.#ofSessions.delete(id);
+    if (this.isEmpty) return;
+    const key = hashText(this.#hashOf(id));
+    this.#ofSessions.delete(key);
+    this.#ofOtherKeys.delete(key);
+  }
+
+  has(idHash: Hash64): boolean {
+    return this.#atMs(idHash) !== undefined;
+  }
+
+  #atMs(idHash: Hash64): number | undefined {
+    const key = hashText(idHash);
+    return this.#ofSessions.peek(key) ?? this.#ofOtherKeys.peek(key);
   }
 
   /** Sessions with this id that were created up to this wall-clock time count as destroyed. */
   endedMs(id: string, now: Now): number | undefined {
-    const atMs = this.#ofSessions.size === 0 ? undefined : this.#ofSessions.peek(id);
+    const atMs = this.isEmpty ? undefined : this.#atMs(this.#hashOf(id));
     return atMs === undefined ? undefined : wallThen(atMs, now);
   }
 

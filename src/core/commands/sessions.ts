@@ -1,5 +1,6 @@
 import type { Now } from "../../base/now.ts";
 import { limits as protocolLimits } from "../../protocol/limits.ts";
+import type { Hash64 } from "../../session/fingerprint.ts";
 import type { HybridClock } from "../../session/hybrid-clock.ts";
 import { limits as sessionLimits } from "../../session/limits.ts";
 import {
@@ -63,7 +64,7 @@ import type {
 import { Backdating, revivalOf } from "./conditional-writes.ts";
 import { limits } from "./limits.ts";
 import { isOfOtherOwner } from "./owner-marks.ts";
-import { type Arrived, PendingDestroys } from "./pending-destroys.ts";
+import { type Arrived, PendingDestroys, type Trace } from "./pending-destroys.ts";
 import { isKept, refusalOf, sizeAfter, sizeOf } from "./session-size.ts";
 import { shedRemovals } from "./shed-removals.ts";
 
@@ -137,7 +138,12 @@ export class Sessions {
     this.#peers = parts.peers;
     this.#discovery = parts.discovery;
     this.#hooks = parts.hooks;
-    this.#pendingDestroys = new PendingDestroys(options.tag, parts.partitions, parts.counters);
+    this.#pendingDestroys = new PendingDestroys(
+      options.tag,
+      parts.partitions,
+      parts.counters,
+      (id) => parts.store.records.hashOf(id),
+    );
   }
 
   /** Runs a command that holds a lease, so that plain writes which it has not seen win. */
@@ -294,7 +300,7 @@ export class Sessions {
     const { wallMs } = now;
     const held = this.#store.find(id);
     const visible = held !== undefined && isVisible(held, wallMs);
-    if (!visible) this.#pendingDestroys.endSession(id, ending.isConfirmed === true, now);
+    if (!visible) this.#pendingDestroys.endSession(id, ending, now);
     // The earlier destroy may still be in flight, so this client must wait for peers too.
     if (
       held?.place === "tombstones" &&
@@ -331,16 +337,24 @@ export class Sessions {
   }
 
   /** Applies pending destroys after a peer's delta, and revives a key whose deletion yielded. */
-  arrived(session: Arrived, delta: SessionDelta, now: Now, wasExpired = false): void {
+  arrived(session: Arrived, delta: SessionDelta, now: Now, trace?: Trace): void {
     if (session.life && isYielding(session.life)) this.#revive(session.id, now.wallMs);
     if (!this.#pendingDestroys.include(session, delta, now)) return;
     let stamp = this.stamp(now.wallMs);
     // An update of an expired record may belong to a later life, whose create it has overtaken.
-    const endedMs = wasExpired ? this.#pendingDestroys.endedMs(session.id, now) : undefined;
+    // A stub may stand for a later life, too.
+    let endedMs = trace && this.#pendingDestroys.endedMs(session.id, now);
+    // Retention counts from a tombstone's stamp, and must not run out before peers receive it.
+    if (endedMs !== undefined && trace === "stub")
+      endedMs = Math.max(endedMs, now.wallMs - this.#store.tombstoneRetentionMs / 2);
     if (endedMs !== undefined && session.life)
       stamp = lateDestroyStamp(session.life.stamp, endedMs, stamp);
     this.write(tombstone(session.id, stamp), now.wallMs, stamp);
     if (!isNote(session.id)) this.#counters.store.endedOnArrival += 1;
+  }
+
+  hasPendingDestroy(idHash: Hash64): boolean {
+    return this.#pendingDestroys.has(idHash);
   }
 
   /** Whether clients have destroyed sessions that may yet arrive. */

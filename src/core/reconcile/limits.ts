@@ -10,6 +10,8 @@ export const limits = {
   refillRangesMax: 4_096,
   /** The most rows of the stub table that one refill step scans. */
   refillRowsMax: 65_536,
+  /** The most stubs that wait for their records because of pending destroys. */
+  stubChecksMax: 32_768,
   transferOutgoingMax: 8,
   /** Transfers of single records have slots of their own, since clients wait for them. */
   transferReadsMax: 16,

@@ -53,8 +53,7 @@ export class LogoutWatch {
     const ended = [...this.#shell.issued.startsOf(id)].filter(
       ({ time }) => end === undefined || time <= end.time,
     );
-    // A node without room may get a stub only, which names no id, and end nothing for that.
-    const ifFull: Excuse = end === undefined ? "early-logout" : "dropped-tombstone";
+    const ifFull: Excuse | undefined = end && "dropped-tombstone";
     const starts = ended.map((cell) => ({ cell, excuse: node.tiny ? ifFull : undefined }));
     const atMs = this.#shell.nowMs;
     const logouts = this.#logouts.get(id) ?? [];
@@ -101,7 +100,8 @@ export class LogoutWatch {
     }
   }
 
-  #check(id: string, { node, starts, wallMs }: Logout): void {
+  #check(id: string, logout: Logout): void {
+    const { node, starts, wallMs } = logout;
     const { nodes, tally } = this.#shell;
     for (const { label, life } of correctNodes(nodes)) {
       const held = life.stores?.known(id)?.cells.get(lifeKey);
@@ -111,9 +111,21 @@ export class LogoutWatch {
       const record = life.replica.store.peek(id);
       if (record?.place === "expired" && !isBefore(wallMs, deadlinesOf(record))) continue;
       const fact = () => `${label} has ${id}, which was ended on ${node.label}`;
-      tally.failed("logouts", start.excuse, "a-logout-counts", fact);
+      tally.failed(
+        "logouts",
+        start.excuse ?? excuseFull(id, logout, start),
+        "a-logout-counts",
+        fact,
+      );
       return;
     }
     if (starts.length > 0) tally.count("logouts");
   }
+}
+
+/** A full node may drop a tombstone, but has to write it for each logout that it remembers. */
+function excuseFull(id: string, { node, life }: Logout, { cell }: Start): Excuse | undefined {
+  if (!node.tiny || life === undefined) return undefined;
+  if ((life.stores?.ownEnds.get(id) ?? 0) > cell.time) return "dropped-tombstone";
+  return life.replica.counters.store.earlyEndsDropped > 0 ? "early-logout" : undefined;
 }

@@ -54,6 +54,8 @@ export class StoreWatch {
   #written: SessionDelta[] = [];
   /** What clients of this node wanted to end: it may end them by itself when they arrive. */
   readonly #toEnd = new Set<string>();
+  /** The latest stamp time of an end that this node has written, by id. */
+  readonly ownEnds = new Map<string, number>();
   /** What had to go for lack of room, and when last. */
   readonly #evicted = new Map<string, { readonly model: ModelSession; readonly atMs: number }>();
 
@@ -282,6 +284,8 @@ export class StoreWatch {
     } else hold(this.#writing.includes(delta.id), "writes-what-was-asked", name);
     this.#issued.add(delta.id, cells);
     this.#written.push(delta);
+    if (delta.life?.alive === false)
+      this.ownEnds.set(delta.id, Math.max(delta.life.stamp.time, this.ownEnds.get(delta.id) ?? 0));
     return true;
   }
 

@@ -320,9 +320,17 @@ const dataModel: readonly PlantedBug[] = [
   {
     name: "a logout counts only where the session has arrived",
     file: "core/commands/sessions.js",
-    find: "this.#pendingDestroys.endSession(id, ending.isConfirmed === true, now);",
+    find: "this.#pendingDestroys.endSession(id, ending, now);",
     replace: "{}",
     why: "who logs out on another node than he logged in on, and soon, stays logged in",
+  },
+  {
+    name: "a pending logout ignores a stub",
+    file: "core/wiring.js",
+    find: "stubChecks.add(idHash);",
+    replace: "{}",
+    why: "a logout on a full node is lost after a partition",
+    test: "simulation/scenarios/replication/early-logouts",
   },
   {
     name: "a patch writes life",

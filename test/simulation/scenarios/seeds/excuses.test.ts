@@ -184,6 +184,16 @@ test("a crash does not excuse a logout that a peer had", () => {
   assert.throws(() => cluster.logouts.check(), { rule: "a-logout-counts" });
 });
 
+test("a full node has no excuse for a pending logout that it never writes", () => {
+  const { cluster, client, writer, peer, send } = watchedSession(0);
+  cluster.cut(writer, peer);
+  client.create(writer, "unseen", [], { idleMs: 0, absoluteMs: 0 });
+  send();
+  Object.defineProperty(peer, "tiny", { value: true });
+  client.destroy(peer, "unseen");
+  assert.throws(() => cluster.logouts.check(), { rule: "a-logout-counts" });
+});
+
 test("a crash excuses a logout that no peer had", () => {
   const { cluster, client, writer, peer, send } = watchedSession(0);
   cluster.cut(writer, peer);

@@ -1,0 +1,203 @@
+/** The limits of a logout on a node that lacks the session; see PROTOCOL.md, "Pending destroys". */
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import type { ReplicaOptions } from "../../../../src/core/replica.ts";
+import { wholeDelta } from "../../../../src/session/record.ts";
+import { tombstone } from "../../../../src/session/tombstone.ts";
+import { limits } from "../../../support/limits.ts";
+import { VirtualCluster, type VirtualNode } from "../../../support/virtual-cluster.ts";
+
+const byDefault = { idleMs: undefined, absoluteMs: undefined };
+const value = [{ name: "a", value: "v" }];
+const full = { countMax: 10 };
+const confirmed = { isConfirmed: true };
+
+/** Starts a node for each of these options, and cuts off the first. */
+function parted(...each: Partial<ReplicaOptions>[]): VirtualCluster {
+  const cluster = new VirtualCluster({ seed: 1, nodes: each.length, each });
+  cluster.startAll();
+  assert(cluster.advanceUntil(() => cluster.ready, 5_000));
+  fill(cluster.node(0), "early");
+  cluster.advance(1_000);
+  isolate(cluster, 0);
+  return cluster;
+}
+
+function isolate(cluster: VirtualCluster, index: number): void {
+  cluster.linked = (from, to) => from !== index && to !== index;
+  cluster.advance(20_000);
+}
+
+function heal(cluster: VirtualCluster): void {
+  isolate(cluster, -1);
+}
+
+function logIn(node: VirtualNode, id = "s"): void {
+  assert(node.replica.sessions.create(id, value, byDefault, node.now).applied);
+  node.wake();
+}
+
+/** Makes the full nodes in reach evict all earlier sessions. */
+function fill(node: VirtualNode, prefix: string): void {
+  for (let count = 0; count < 2 * full.countMax; count++) logIn(node, `${prefix}-${count}`);
+}
+
+function logOut(node: VirtualNode, id = "s"): void {
+  node.replica.sessions.destroy(id, node.now, confirmed);
+  node.wake();
+}
+
+function isAlive(cluster: VirtualCluster): boolean {
+  return cluster.live.some(({ replica, now }) => replica.sessions.get("s", now) !== undefined);
+}
+
+/** Node 0 learns of the session only by the stub of node 1, while node 2 holds it and is away. */
+function withStubOnly(order: "login first" | "logout first"): VirtualCluster {
+  const cluster = parted(full, full, {}, {});
+  if (order === "logout first") logOut(cluster.node(0));
+  logIn(cluster.node(3));
+  cluster.advance(100);
+  fill(cluster.node(3), "late");
+  cluster.advance(1_000);
+  // The writer would resend its stream, and so bring the record.
+  cluster.node(3).kill();
+  if (order === "login first") logOut(cluster.node(0));
+  isolate(cluster, 2);
+  assert(cluster.node(0).replica.store.hasStub("s"));
+  return cluster;
+}
+
+test("a logout ends a session of which only a peer's stub arrives [slow]", () => {
+  const cluster = withStubOnly("login first");
+  heal(cluster);
+  assert.equal(isAlive(cluster), false);
+  assert(cluster.converged);
+});
+
+test("a later session survives behind its stub, and is pulled only once [slow]", () => {
+  const cluster = withStubOnly("logout first");
+  const { reconcile } = cluster.node(0).replica.counters;
+  const { recordsReceived } = reconcile;
+  heal(cluster);
+  cluster.advance(limits.roundEveryMsMax);
+  assert(isAlive(cluster));
+  assert.equal(reconcile.recordsReceived, recordsReceived + 1);
+});
+
+test("an idle cluster stops asking for a stub whose record nobody has [slow]", () => {
+  const cluster = withStubOnly("login first");
+  const { reconcile } = cluster.node(0).replica.counters;
+  cluster.advance(limits.roundEveryMsMax);
+  const { chunksReceived } = reconcile;
+  cluster.advance(3 * limits.roundEveryMsMax);
+  assert.equal(reconcile.chunksReceived, chunksReceived);
+});
+
+test("an old copy does not end the later session that a stub stands for [slow]", () => {
+  const cluster = parted(full, full, {}, {});
+  isolate(cluster, 3);
+  logIn(cluster.node(3));
+  cluster.linked = (from, to) => from * to === 2;
+  cluster.advance(20_000);
+  logOut(cluster.node(0));
+  logIn(cluster.node(2));
+  cluster.advance(100);
+  fill(cluster.node(2), "late");
+  for (const peer of [0, 1, 3]) {
+    if (peer > 0) cluster.linked = (from, to) => from * to === 0 && from + to === peer;
+    cluster.advance(20_000);
+  }
+  assert.equal(cluster.node(0).replica.counters.store.endedOnArrival, 1);
+  heal(cluster);
+  assert(isAlive(cluster));
+});
+
+test("a logout ends a session for which not even a stub fits [slow]", () => {
+  const cluster = parted({ ...full, stubsMax: 1 }, {}, {});
+  logIn(cluster.node(2));
+  cluster.advance(1_000);
+  cluster.node(2).kill();
+  logOut(cluster.node(0));
+  heal(cluster);
+  assert.equal(isAlive(cluster), false);
+});
+
+test("deletions of missing cache keys displace no logout, but other logouts do [slow]", () => {
+  for (const isMinor of [true, false]) {
+    const cluster = parted({}, {});
+    logIn(cluster.node(1));
+    cluster.advance(1_000);
+    logOut(cluster.node(0));
+    const { replica, now } = cluster.node(0);
+    for (let count = 0; count < limits.earlyEndsMax; count++)
+      replica.sessions.destroy(`missing-${count}`, now, { ...confirmed, isMinor });
+    heal(cluster);
+    assert.equal(isAlive(cluster), !isMinor);
+  }
+});
+
+test("a login just before a logout looks like one just after it by a slower clock [slow]", () => {
+  const [before, after] = [0, 400].map((behindMs) => {
+    const cluster = parted({}, {}, {});
+    const [here, writer] = [cluster.node(0), cluster.node(2)];
+    writer.pause(behindMs, "neither");
+    // The writer last heard a peer too long ago for that peer's clock to show in its stamps.
+    cluster.linked = () => false;
+    cluster.at(cluster.nowMs + 1_000 + behindMs, () => logIn(writer));
+    cluster.at(cluster.nowMs + 1_200, () => logOut(here));
+    cluster.advance(2_000);
+    isolate(cluster, 0);
+    writer.kill();
+    heal(cluster);
+    const record = here.replica.store.peek("s");
+    assert(record !== undefined && isAlive(cluster));
+    return wholeDelta(record);
+  });
+  assert.deepEqual(before, after);
+});
+
+test("a cut-off node without a disk loses a logout at its restart, even with a tombstone [slow]", () => {
+  const digests = ["no logout", "pending", "tombstone"].map((history) => {
+    const cluster = parted({}, {});
+    logIn(cluster.node(1));
+    cluster.advance(1_000);
+    if (history === "pending") logOut(cluster.node(0));
+    if (history === "tombstone") bury(cluster.node(0), "s");
+    cluster.advance(1_000);
+    cluster.node(0).start();
+    heal(cluster);
+    assert(isAlive(cluster));
+    return cluster.node(0).digest;
+  });
+  assert.equal(new Set(digests).size, 1);
+});
+
+/** The alternative to a pending destroy, which peers and disks would keep through a restart. */
+function bury(node: VirtualNode, id: string): void {
+  const { sessions } = node.replica;
+  const stamp = sessions.stamp(node.now.wallMs - limits.clockDriftMsMax);
+  sessions.write(tombstone(id, stamp), node.now.wallMs, stamp);
+  node.wake();
+}
+
+test("tombstones for missing ids would survive a restart, but drop saves and displace logouts [slow]", () => {
+  for (const end of [logOut, bury]) {
+    const few = { tombstonesMax: 16 };
+    const cluster = parted(few, few, few);
+    const [here, peer] = [cluster.node(1), cluster.node(2)];
+    logIn(cluster.node(0));
+    logIn(here, "user");
+    logOut(here, "user");
+    cluster.advance(5_000);
+    for (let count = 0; count < few.tombstonesMax; count++) end(here, `bot-${count}`);
+    cluster.advance(5_000);
+    for (const id of ["s", "unused"]) end(here, id);
+    cluster.advance(1_000);
+    const { sessions, store } = peer.replica;
+    assert.equal(store.has("user"), end === logOut);
+    assert.equal(sessions.set("unused", value, byDefault, peer.now).applied, end === logOut);
+    here.start();
+    heal(cluster);
+    assert.equal(isAlive(cluster), end === logOut);
+  }
+});
