@@ -21,6 +21,9 @@ export class ReplayRoom {
   #repeated = 0;
   /** Whether all sweeps have once been too little. */
   #wasFull = false;
+  /** A snapshot lists sessions by their hashes, which leaves the LRU lists in no useful order. */
+  #isSorted = true;
+  #isInSnapshot = false;
 
   constructor(store: Store) {
     this.#store = store;
@@ -29,6 +32,8 @@ export class ReplayRoom {
   /** Call this before a block is merged. */
   beforeBlock(writtenMs: number, isJournal: boolean): void {
     this.#store.memory.defersLimits = true;
+    this.#isInSnapshot = !isJournal;
+    this.#isSorted &&= isJournal;
     if (!isJournal) return;
     // A block is written a moment after its changes, which may be of the slot before.
     for (const atMs of [writtenMs - protocolLimits.expirySlotMs, writtenMs]) {
@@ -52,7 +57,7 @@ export class ReplayRoom {
       this.#repeatSweeps(readUntilMs, readUntilMs, wallMs);
       this.#wasFull = store.memory.excess === "memory";
     }
-    store.memory.enforceLimits();
+    this.#enforceLimits(isReading);
   }
 
   /** Call this after each batch of a regular sweep. The first complete one ends the restore. */
@@ -61,10 +66,20 @@ export class ReplayRoom {
     if (!store.memory.defersLimits) return;
     while (store.isSweeping && (store.memory.excess ?? "expired") !== "expired")
       store.sweep(wallMs);
-    store.memory.enforceLimits();
+    this.#enforceLimits(false);
     store.memory.defersLimits = store.isSweeping;
     this.#sweepTimes = [];
     this.#repeated = 0;
+  }
+
+  /** Journals bring back sessions that the node had evicted, and those should be evicted again. */
+  #enforceLimits(isReading: boolean): void {
+    const { memory } = this.#store;
+    if (!this.#isSorted && memory.excess === "memory" && !(isReading && this.#isInSnapshot)) {
+      memory.sortByLastWrite();
+      this.#isSorted = true;
+    }
+    memory.enforceLimits();
   }
 
   /** Nothing renews a record that has ended, so those are swept as of the latest block. */

@@ -72,3 +72,20 @@ test("an expiry is not announced again after a kill, although nothing was writte
   node.pass(limits.expiriesAfterStartMs);
   assert.deepEqual(expired, ["before", "meanwhile"]);
 });
+
+test("a full node keeps its latest sessions through a restart, not those that it had evicted", () => {
+  const node = new RestartingReplica({ countMax: 200 });
+  const ids = () => [...node.lone.replica.store.live.ids("", "", undefined)].sort();
+  for (let round = 0; round < 30; round++) {
+    const { replica, now } = node.lone;
+    for (let each = 0; each < 25; each++)
+      replica.sessions.create(`${round}-${each}`, [], { idleMs: 3_600_000, absoluteMs: 0 }, now);
+    node.pass(600);
+    if (round === 25) node.log.renew();
+    node.write();
+  }
+  const had = ids();
+  node.restart(false, 100);
+  node.pass(3_000);
+  assert.deepEqual(ids(), had);
+});

@@ -31,6 +31,8 @@ export interface StoreMemory {
   readonly excess: "memory" | "expired" | "tombstones" | undefined;
   /** Whether all records fit into `memoryMax`, and into this multiple of the other limits. */
   fitsTimes(factor: number): boolean;
+  /** Makes each session's last write or renewal count as its last use. It reads all sessions. */
+  sortByLastWrite(): void;
   enforceLimits(): void;
 }
 
@@ -171,6 +173,14 @@ export class StoreCapacity implements StoreMemory {
     const leastMax = Math.min(bytesMax, this.#memoryMax * (1 - limits.logoutShareMax));
     const isHalfFull = this.sessions * 2 > countMax || this.bytes * 2 > leastMax;
     if (isHalfFull) this.#segments.of(row).use(row);
+  }
+
+  sortByLastWrite(): void {
+    const timeOf = (row: number): number => {
+      const { newest, expiry } = this.#hooks.read(row);
+      return Math.max(newest.time, expiry.stamp.time);
+    };
+    for (const segment of this.#segments.fallbacks) segment.sort(timeOf);
   }
 
   /** Promotes a session whose user has returned. Returns false if it was promoted already. */

@@ -59,6 +59,18 @@ export class LruList {
     this.#append(row);
   }
 
+  /** Reorders the list, so that the row with the earliest time is the least recently used. */
+  sort(timeOf: (row: number) => number): void {
+    const [rows, times] = [new Uint32Array(this.#size), new Float64Array(this.#size)];
+    for (let row = this.#oldest, at = 0; row > 0; row = this.#rows.get(row, Field.usedAfter)) {
+      rows[at] = row;
+      times[at++] = timeOf(row);
+    }
+    const order = rows.map((_, at) => at);
+    order.sort((left, right) => (times[left] as number) - (times[right] as number));
+    for (const at of order) this.use(rows[at] as number);
+  }
+
   #append(row: number): void {
     const before = this.#latest;
     this.#rows.set(row, Field.usedBefore, before | this.#listBits);
