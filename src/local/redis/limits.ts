@@ -172,6 +172,8 @@ export const limits = {
   redisLockRenewMs: 1_500,
   /** A younger lease is not renewed, so that short requests cost no further write. */
   redisLockYoungMs: 500,
+  /** A process in a container waits so long for its own lock, which one of its threads may hold. */
+  redisLockSelfWaitMs: 30_000,
   redisLockThreadedTokensMax: 256,
   /** The `lock_retries` of php-sessions.ini must outlast this. */
   redisLockRenewedMsMax: 3_600_000,

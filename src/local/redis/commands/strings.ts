@@ -74,7 +74,6 @@ function takeLock(
     isOfRequest,
     sessionKey: php === "possible" ? sessionOfPhpLock(key) : undefined,
     isTold: false,
-    state: "held",
   };
   databases.locks.add(lock, client.takenLock);
   client.takenLock = lock;

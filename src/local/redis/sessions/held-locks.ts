@@ -33,8 +33,9 @@ export interface TakenLock {
   readonly sessionKey: string | undefined;
   /** Whether the client has got the reply. It releases only a lock that it was told about. */
   isTold: boolean;
-  /** `awaitedBySelf` means that the holder's own process asks for it, as in `session_reset()`. */
-  state: "held" | "awaitedBySelf" | "released";
+  isReleased?: boolean;
+  /** When renewals end because the holder's own process asks for the lock, as in `session_reset()`. */
+  yieldsAtMs?: number;
   /** Whether the sidecar can see the holder's process, and so notices its end. */
   isVisible?: boolean;
   /** Whether the lease had lapsed in the last round of renewals. */
@@ -99,14 +100,16 @@ export class HeldLocks {
   /** Notes that a client has asked in vain for the lock in this record. */
   denied(id: string, token: string): void {
     const lock = this.#byId.get(id);
-    if (lock?.token !== token || lock.state !== "held" || this.#threaded.get(token)) return;
-    if (workerOf(token) !== undefined) lock.state = "awaitedBySelf";
+    if (lock?.token !== token || lock.isReleased || this.#threaded.get(token)) return;
+    // Another thread asks in just the same way, and threaded servers mostly run in containers.
+    const graceMs = lock.isVisible ? 0 : limits.redisLockSelfWaitMs - limits.redisLockLeaseMs;
+    if (workerOf(token) !== undefined) lock.yieldsAtMs ??= this.#service.keys.nowMs() + graceMs;
   }
 
   /** A persistent connection outlives its request, also if the release is refused. */
   releasing(lock: TakenLock): void {
-    if (lock.state === "awaitedBySelf") this.#threaded.set(lock.token, true);
-    lock.state = "released";
+    if (lock.yieldsAtMs !== undefined) this.#threaded.set(lock.token, true);
+    lock.isReleased = true;
   }
 
   /** If the sidecar has closed the connection, the request goes on and keeps its lock. */
@@ -128,7 +131,7 @@ export class HeldLocks {
       if (held === undefined) continue;
       // A child of a dead worker may keep the connection open. The lease is only left to lapse, since
       // in a pod that process id may have been another container's.
-      if (lock.isVisible && !isRunningHere(lock.token)) lock.state = "released";
+      if (lock.isVisible && !isRunningHere(lock.token)) lock.isReleased = true;
       else this.#renew(lock, held);
     }
     if (this.#byId.size > 0) this.#timer?.refresh();
@@ -146,19 +149,24 @@ export class HeldLocks {
     this.#write(lock, held, this.#isWanted(lock) ? [leaseMark] : []);
   }
 
-  #isWanted({ state, token, terms }: TakenLock): boolean {
+  #isWanted(lock: TakenLock): boolean {
+    if (this.#hasYielded(lock)) return false;
     const lapsesMs = this.#service.keys.nowMs() + limits.redisLockLeaseMs - limits.redisLockRenewMs;
-    return state === "held" && (lapsesMs < terms.askedUntilMs || workerOf(token) !== undefined);
+    return lapsesMs < lock.terms.askedUntilMs || workerOf(lock.token) !== undefined;
+  }
+
+  #hasYielded({ yieldsAtMs }: TakenLock): boolean {
+    return yieldsAtMs !== undefined && this.#service.keys.nowMs() >= yieldsAtMs;
   }
 
   #endLease(lock: TakenLock): void {
     const held = this.#stillHeld(lock);
-    if (held === undefined || lock.state !== "held") return;
+    if (held === undefined || this.#hasYielded(lock)) return;
     if (!hasLapsed(held.record, this.#service.keys)) this.#write(lock, held, [unleasedMark]);
   }
 
   #stillHeld({ keyspace, key, token, tag, ...lock }: TakenLock): Held | undefined {
-    if (!lock.isOfRequest || lock.state === "released") return undefined;
+    if (!lock.isOfRequest || lock.isReleased) return undefined;
     if (keyspace.keys.nowMs() > lock.terms.untilMs) return undefined;
     const held = keyspace.heldLock(key, token, tag);
     return held?.record.has(unleasedMark.name) ? undefined : held;
@@ -181,7 +189,8 @@ export class HeldLocks {
 /** Whether the token names a process that the sidecar can see. One in another container is not. */
 function isRunningHere(token: string): boolean {
   const worker = workerOf(token);
-  if (worker?.host !== hostname()) return false;
+  // The containers of a pod share their host name, and each has a process 1.
+  if (worker?.host !== hostname() || worker.pid === 1) return false;
   try {
     // Signal 0 is never delivered.
     return process.kill(worker.pid, 0);

@@ -180,6 +180,33 @@ test("a worker that asks for its own lock again, as in session_reset(), gets it"
   assert.equal(await one("GET", lock), visibleWorker);
 });
 
+for (const [place, token] of [
+  ["a container", containedWorker],
+  ["the sidecar's pod", `${hostname()}|1`],
+] as const) {
+  test(`a process in ${place} may have threads, so it waits 30 s for its own lock`, async (t) => {
+    const { connect, pass, isFree } = siteOf(t);
+    const command = take(lock, token, 300_000);
+    await connect(command);
+    const second = await connect(command);
+    pass(28);
+    assert.equal(await second.send(command), "$-1");
+    assert.equal(await isFree(), false);
+    pass(2);
+    assert.equal(await second.send(command), "+OK");
+  });
+}
+
+test("a lock that another thread waits for outlasts a sidecar that stops as planned", async (t) => {
+  const { connect, server, node, cluster, isFree } = siteOf(t);
+  await connect(take(lock, containedWorker));
+  await connect(take(lock, containedWorker));
+  server.databases.locks.endLeases();
+  node.leave();
+  cluster.advance(9_000);
+  assert.equal(await isFree(), false);
+});
+
 test("the threads of one process wait for each other, once one has released a lock for another", async (t) => {
   const { connect, pass } = siteOf(t);
   const first = await connect(take(lock, visibleWorker));
