@@ -8,9 +8,15 @@ export const importMarkPrefix = "sessioncast:moved:sessions:";
 export const importMarksDatabase = 15;
 export const connectRedisPrefix = "sess:";
 
-/** A database has one mark for connect-redis's default prefix, and one for all others. */
+/** A mark ends after its keys. Its copy with this suffix stays, since a store may renew them for ever. */
+export const lastingSuffix = ":ever";
+
+/**
+ * Keys that begin with the same word and a colon share a mark, and so do all others of a database.
+ * The word has no digits, so that ids do not each get a mark.
+ */
 export function importMarkOf(database: number, key: string): string {
-  return `${importMarkPrefix}${database}:${key.startsWith(connectRedisPrefix) ? "default" : "own"}`;
+  return `${importMarkPrefix}${database}:${/^[a-z_.-]{1,32}(?=:)/i.exec(key) ?? ""}`;
 }
 
 /** Returns the id of a mark if the sidecar's databases are separate, and if they are shared. */

@@ -4,6 +4,7 @@ import {
   idOfKey,
   importMarkIds,
   importMarksDatabase,
+  lastingSuffix,
   parseSession,
 } from "../../base/import-marks.ts";
 import { type Client, isUnavailable, type Session } from "../../client/connect.ts";
@@ -31,8 +32,8 @@ export function isImported(session: Session): boolean {
 /**
  * Gives a store the sessions that `import` has copied from a connect-redis with the same prefix and
  * database. Each is a JSON string until a save replaces it. If its key differs from the store's id,
- * the first read renames it, with its deadline. That needs the import's mark, since such a key may
- * otherwise belong to an app that uses the Redis socket.
+ * the first read renames it, with its deadline. Both need the import's mark: such a key may otherwise
+ * belong to an app that uses the Redis socket, or hold a login that a store up to 0.7.0 has ended.
  */
 export class ImportedSessions {
   readonly #client: Client;
@@ -42,6 +43,7 @@ export class ImportedSessions {
   readonly #keyPrefix: string;
   readonly #database: number;
   readonly #isInPlace: boolean;
+  #hasMoved: boolean;
   #last: { readonly source: Source | undefined } | undefined;
   #owners: { readonly version: string; readonly assigned: Promise<void> } | undefined;
 
@@ -62,16 +64,17 @@ export class ImportedSessions {
       max: importMarksDatabase,
     });
     this.#isInPlace = this.#database === 0 && this.#keyPrefix === sessions.prefix;
+    this.#hasMoved = this.#isInPlace && Number(options.importedDatabase ?? -1) === 0;
   }
 
   /** Reads a session with `read`, and takes it over first if only the import has it. */
   async load(id: string, read: () => Promise<Session | undefined>): Promise<Session | undefined> {
     const stored = await read();
     if (stored !== undefined && !(stringName in stored.attributes)) return stored;
-    if (stored?.attributes[markName] === this.#sessions.prefix) return decoded(stored);
+    if (stored?.attributes[markName] === this.#sessions.prefix) return this.#unpack(stored);
     const [key, ownId] = [await this.#keyOf(id), this.#sessions.idOf(id)];
     if (key === undefined) return undefined;
-    if (key === ownId) return stored && decoded(stored);
+    if (key === ownId) return stored && this.#unpack(stored);
     if (stored !== undefined) return undefined;
     const found = await this.#read(key);
     if (found !== undefined) {
@@ -98,6 +101,12 @@ export class ImportedSessions {
     return (await this.#client.destroy(key, this.#ack)).applied;
   }
 
+  async count(): Promise<number> {
+    let count = 0;
+    if (await this.#moved()) for await (const _ of this.each()) count += 1;
+    return count;
+  }
+
   /** Yields the sessions that the store has not taken over yet, with the prefix removed from their ids. */
   async *each(): AsyncGenerator<Session> {
     const prefix = await this.#prefix();
@@ -114,7 +123,8 @@ export class ImportedSessions {
 
   /** Stores the user of each session, once after an import, so that `destroyAll` finds them. */
   async assignOwners(spared: string | undefined): Promise<void> {
-    // No import has left a mark if connect-redis has used the sidecar itself.
+    if (!(await this.#moved())) return;
+    // Keys that need no rename may outlast their mark, or have none.
     const unmarked = this.#isInPlace ? { prefix: this.#keyPrefix, version: "" } : undefined;
     const source = (await this.#source()) ?? unmarked;
     if (source === undefined) return;
@@ -139,7 +149,8 @@ export class ImportedSessions {
   }
 
   async *#pages(prefix: string | undefined): AsyncGenerator<Session[]> {
-    if (prefix === undefined) return;
+    // Without a prefix, what an earlier store has saved into a key is listed only among the keys.
+    if (prefix === undefined || (prefix !== "" && !(await this.#moved()))) return;
     for await (const { keys } of this.#sessions.pages(prefix)) {
       const own = keys.filter((key) => this.#isId(key.slice(prefix.length)));
       yield (await Promise.all(own.map((key) => this.#read(key)))).flatMap((each) => each ?? []);
@@ -153,7 +164,22 @@ export class ImportedSessions {
 
   async #read(key: string): Promise<Session | undefined> {
     const stored = await this.#sessions.read(key);
-    return stored && stringName in stored.attributes ? decoded(stored) : undefined;
+    return stored && stringName in stored.attributes ? this.#unpack(stored) : undefined;
+  }
+
+  /** A store up to 0.7.0 has ignored the string, and has saved its own session beside it. */
+  async #unpack(stored: Session): Promise<Session | undefined> {
+    const { [stringName]: text, ...later } = stored.attributes;
+    // Only a rename sets an empty mark.
+    if (later[markName] === "" || (await this.#moved())) return decoded(stored);
+    const isSaved = markName in later || (Object.keys(later).length > 0 && parseSession(text));
+    return isSaved ? stored : undefined;
+  }
+
+  /** Whether sessions of connect-redis have ever been given to this store. */
+  async #moved(): Promise<boolean> {
+    if (!this.#hasMoved && (await this.#readSource(lastingSuffix))) this.#hasMoved = true;
+    return this.#hasMoved;
   }
 
   async #keyOf(id: string): Promise<string | undefined> {
@@ -178,9 +204,9 @@ export class ImportedSessions {
   }
 
   /** If the sidecar's databases are shared, each key is its own id. */
-  async #readSource(): Promise<Source | undefined> {
+  async #readSource(suffix = ""): Promise<Source | undefined> {
     const ids = importMarkIds(this.#database, this.#keyPrefix);
-    const [separate, shared] = await Promise.all(ids.map((id) => this.#client.get(id)));
+    const [separate, shared] = await Promise.all(ids.map((id) => this.#client.get(id + suffix)));
     const found = separate ?? shared;
     const prefix = idOfKey(separate ? this.#database : 0, this.#keyPrefix);
     return found && { prefix, version: String(found.attributes[stringName]) };
@@ -188,7 +214,7 @@ export class ImportedSessions {
 }
 
 /** Unpacks an imported session. Returns a native one as it is, and undefined for any other string. */
-export function decoded(stored: Session): Session | undefined {
+function decoded(stored: Session): Session | undefined {
   if (!(stringName in stored.attributes)) return stored;
   const { [stringName]: text, ...later } = stored.attributes;
   const values = parseSession(text);

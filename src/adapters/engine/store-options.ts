@@ -44,7 +44,10 @@ export interface StoreOptions extends ClientOptions, ConsistencyOptions {
    * not replace the login's. Defaults to 4 seconds, and may be up to 30. 0 turns it off.
    */
   readonly loginGraceMs?: Duration | undefined;
-  /** In Express and Fastify: the Redis database from which sessions were imported. Defaults to 0. */
+  /**
+   * In Express and Fastify: the Redis database from which sessions were imported, if it is not 0.
+   * With 0 and a `prefix`, the store reads the keys of connect-redis even without an import.
+   */
   readonly importedDatabase?: number | undefined;
 }
 

@@ -34,10 +34,12 @@ export function fromConnectRedis(options: ConnectRedisOptions): StoreOptions {
     if (Reflect.get(ignored, name)) warnOnce(`new SessioncastStore() ignores "${name}": ${remedy}`);
   }
   const database = Number(client?.options?.database ?? client?.options?.db);
+  // Only the app may say 0, which makes the store read keys without an import.
+  const ofClient = database > 0 && database <= importMarksDatabase ? database : undefined;
   const own: Record<string, unknown> = {
     client: ignored.client ? undefined : client,
     idleMs: idleMs ?? ttlMs,
-    importedDatabase: importedDatabase ?? (database <= importMarksDatabase ? database : undefined),
+    importedDatabase: importedDatabase ?? ofClient,
   };
   // Options may be inherited or getters, which a spread would lose.
   for (const name of [...Object.keys(options), ...storeOptionNames]) {

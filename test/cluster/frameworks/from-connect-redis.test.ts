@@ -5,6 +5,7 @@ import { type TestContext, test } from "node:test";
 import { RedisStore } from "connect-redis";
 import { createClient } from "redis";
 import type { SessioncastStore } from "../../../src/adapters/express.ts";
+import { importMarkIds } from "../../../src/base/import-marks.ts";
 import { CookieJar } from "../../support/frameworks/cookie-jar.ts";
 import {
   type Framework,
@@ -80,7 +81,7 @@ test("logins and logouts survive the move and the way back", { skip }, async (t)
     await visit("early", old, "/logout");
     await runImport();
 
-    const own = { ...options, importedDatabase: database };
+    const own = { ...options, importedDatabase: database || undefined };
     const store = storeOn(0, own, framework);
     const [a, b] = [
       await framework.serve(t, store),
@@ -163,6 +164,10 @@ for (const databases of ["separate", "shared"]) {
     assert.deepEqual([(await store.ids()).sort(), await store.length()], [["a", "c", "d"], 3]);
     assert.deepEqual([await shop.ids(), await store.get("blog:a")], [["e", "f"], null]);
     assert.deepEqual(await storeOn(0, { prefix: "" }).ids(), ["a"]);
+    assert.equal(await storeOn(0, { prefix: "blog:" }).get("a"), null, "it was not imported");
+    for (const id of importMarkIds(0, "shop:")) await store.client.destroy(id);
+    const restarted = storeOn(0, { prefix: "shop:" });
+    assert.equal((await restarted.get("f")).user, "ada", "a session outlasts the import's mark");
     await store.set("a", session);
     assert(Number((await store.client.get("a"))?.expiresAt) > Number(endMs), "a save renews it");
     await shop.set("e", Object.assign(await shop.get("e"), { cart: 1 }));

@@ -1,7 +1,7 @@
 /** The stores beside keys of Redis clients. cluster/frameworks has the real `import`. */
 import assert from "node:assert/strict";
 import { type TestContext, test } from "node:test";
-import { stringName } from "../../../src/adapters/engine/namespace.ts";
+import { markName, stringName } from "../../../src/adapters/engine/namespace.ts";
 import { SessioncastStore } from "../../../src/adapters/express.ts";
 import { SessioncastError } from "../../../src/client/connect.ts";
 import { withKinds } from "../../../src/client/store-switches.ts";
@@ -19,7 +19,7 @@ async function open(t: TestContext, options: object = {}): Promise<SessioncastSt
 
 for (const options of [{}, { owner }]) {
   test(`a slow save undoes no logout that keeps an imported id, ${options.owner ? "with" : "without"} owners`, async (t) => {
-    const store = await open(t, { prefix: "sess:", ...options });
+    const store = await open(t, { prefix: "sess:", importedDatabase: 0, ...options });
     await store.client.create("sess:a", imported);
     const [slow, logout] = [await store.get("a"), await store.get("a")];
     delete logout.user;
@@ -30,11 +30,33 @@ for (const options of [{}, { owner }]) {
 }
 
 test("destroyAll ends the sessions that connect-redis has stored in the sidecar", async (t) => {
-  const store = await open(t, { prefix: "sess:", owner });
+  const store = await open(t, { prefix: "sess:", importedDatabase: 0, owner });
   await store.client.create("sess:a", imported);
   await store.destroyAll("ada");
   assert.equal(await store.get("a"), null);
 });
+
+for (const [prefix, db] of [
+  ["shop:", 0],
+  ["shop:", 2],
+  ["", 0],
+] as const) {
+  test(`an upgrade changes no login under "${prefix}" after an earlier import of database ${db}`, async (t) => {
+    const store = await open(t, { prefix, client: { sendCommand() {}, options: { db } } });
+    // A store of 0.7.0 has taken these keys for empty sessions, and has saved into two of them.
+    const saved = { ...imported, ...(prefix && { [markName]: prefix }) };
+    const records = { unused: imported, out: saved, again: { ...saved, user: "bob" } };
+    const users = [];
+    for (const [id, attributes] of Object.entries(records)) {
+      await store.client.create(prefix + id, attributes);
+      users.push((await store.get(id))?.user);
+    }
+    assert.deepEqual(users, [undefined, undefined, "bob"]);
+    assert.deepEqual((await store.all()).map(owner).filter(Boolean), ["bob"]);
+    await store.clear();
+    assert.equal(await store.get("again"), null);
+  });
+}
 
 test("a logout can be repeated while the backing store cannot tell of an import", async (t) => {
   const store = await open(t);
