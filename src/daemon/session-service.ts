@@ -103,7 +103,7 @@ export function sessionService(
     },
     why: (id, done) => void teller.tell(id).then((story) => done({ ...story })),
     list: (query) => replica.sessions.list(query, clock.now()),
-    count: () => replica.store.live.size,
+    count: (isNative) => (isNative ? replica.store.live.nativeSize : replica.store.live.size),
     keys: keyService(driver, clock),
     ...(replica.backing && { backing: backingService(replica.backing, host) }),
   };

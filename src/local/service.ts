@@ -109,7 +109,8 @@ export interface SessionService {
   answerWith(answer: (question: Uint8Array) => Uint8Array): void;
   list(query: ListQuery): ListPage;
   usage(): StoreUsage;
-  count(): number;
+  /** With `isNative`, it leaves out the records of Redis clients. */
+  count(isNative?: boolean): number;
   readonly keys: KeyService;
   /** With a backing store, `list`, `count` and `destroyAll` concern only what is in memory. */
   readonly backing?: BackingService;

@@ -6,7 +6,7 @@ import {
   SessioncastError,
 } from "../../client/connect.ts";
 import { warnOnce } from "../../client/option-values.ts";
-import { withKinds } from "../../client/store-switches.ts";
+import { onlyNative, withKinds } from "../../client/store-switches.ts";
 import { limits } from "../limits.ts";
 
 /**
@@ -78,6 +78,13 @@ export class Namespace {
   }
 
   async count(): Promise<number> {
+    if (this.prefix === "") {
+      const client: { count(only?: symbol): Promise<number> } = this.#client;
+      return client.count(onlyNative).catch((error) => {
+        if (codeOf(error) !== "SESSIONCAST_PROTOCOL") throw error;
+        return client.count();
+      });
+    }
     let count = 0;
     for await (const ids of this.#ownIds()) count += ids.length;
     return count;

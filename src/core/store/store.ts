@@ -31,7 +31,7 @@ import { Horizon } from "./expiry/horizon.ts";
 import { latestEndMs } from "./expiry/lifetime.ts";
 import { Journal } from "./journal.ts";
 import { limits } from "./limits.ts";
-import { LiveSessions, ownerOf } from "./packed/live-sessions.ts";
+import { type KeyTest, LiveSessions, ownerOf } from "./packed/live-sessions.ts";
 import { Records } from "./packed/records.ts";
 import { StoredRecord } from "./stored-record.ts";
 
@@ -41,6 +41,7 @@ export interface StoreOptions extends CapacityBounds {
   readonly stubsMax: number;
   /** Whether a backing store holds all records, so that this store holds only copies. */
   readonly isCache?: boolean;
+  readonly isKey?: KeyTest;
 }
 
 /** A record that has left the store, and is kept until a backing store has it. */
@@ -112,7 +113,7 @@ export class Store {
     this.#hooks = hooks;
     this.records = new Records(codec, options.hashKey, this.trie);
     const { sessions, tombstones } = this.records;
-    this.live = new LiveSessions(sessions);
+    this.live = new LiveSessions(sessions, options.isKey);
     this.#expiryQueue = new ExpiryQueue(this.records, options.tombstoneRetentionMs);
     this.stubs = new Stubs(this.trie, options.stubsMax, counters.store);
     this.#capacity = new StoreCapacity(options, sessions, tombstones, {
@@ -415,6 +416,7 @@ export class Store {
     }
     if (alive && !wasAlive) this.live.add(record);
     else if (hasNewOwner) this.live.own(record);
+    if (alive && wasAlive) this.live.changed(record);
   }
 
   /** Moves an expired session to the tombstones. The caller must enforce their limits. */

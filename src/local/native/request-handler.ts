@@ -1,6 +1,7 @@
 import { unreachable } from "../../base/assert.ts";
 import { limits as backingLimits } from "../../core/backing/limits.ts";
 import type { Ack, ListPage, ListQuery, WriteOutcome } from "../../core/commands/commands.ts";
+import type { Held } from "../../core/commands/key-commands.ts";
 import { type Doubt, doubts, type Need } from "../../core/reads/doubts.ts";
 import { consistencyFeature, type RefusalReason, Verb } from "../protocol/messages.ts";
 import type { MsgpackWriter } from "../protocol/msgpack-writer.ts";
@@ -189,7 +190,8 @@ export class RequestHandler {
         if (this.#knowsAll(requestId)) this.#list(request, caller);
         break;
       case Verb.count:
-        if (this.#knowsAll(requestId)) this.#count(requestId, caller);
+      case Verb.countNative:
+        if (this.#knowsAll(requestId)) this.#count(request, caller);
         break;
       case Verb.destroyAll:
         if (!this.#knowsAll(requestId) || !this.#mayWrite(request)) break;
@@ -375,13 +377,15 @@ export class RequestHandler {
     return { ...page, sessions };
   }
 
-  #count(requestId: number, caller: Caller): void {
+  #count({ requestId, verb }: ServiceRequest, caller: Caller): void {
+    const isNative = verb === Verb.countNative;
     const { backing } = this.#service;
     const write = (count: number) => encodeCountReply(this.#writer, requestId, count);
-    if (backing === undefined) write(this.#service.count());
+    if (backing === undefined) write(this.#service.count(isNative));
     else {
       const done = this.#afterScan(requestId, caller, write);
-      countStored(backing, (records) => records.map(({ record }) => record.id), done);
+      const idOf = ({ record }: Held) => (isNative && isOfRedisClient(record) ? [] : record.id);
+      countStored(backing, (records) => records.flatMap(idOf), done);
     }
   }
 

@@ -39,6 +39,7 @@ export const Verb = {
   peerWarnings: 28,
   survey: 29,
   listWithKinds: 30,
+  countNative: 31,
 } as const;
 
 export type Verb = (typeof Verb)[keyof typeof Verb];

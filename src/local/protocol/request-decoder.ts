@@ -95,6 +95,7 @@ function decodeArguments(
       if (count !== 1) break;
       return decodeFeed(reader, requestId, verb);
     case Verb.count:
+    case Verb.countNative:
     case Verb.stats:
     case Verb.ping:
     case Verb.reloadKeys:

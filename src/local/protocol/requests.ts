@@ -143,6 +143,7 @@ export type FeedRequest =
 /** The verbs without arguments. */
 export type PlainVerb =
   | typeof Verb.count
+  | typeof Verb.countNative
   | typeof Verb.stats
   | typeof Verb.ping
   | typeof Verb.reloadKeys

@@ -186,3 +186,17 @@ for (const databases of ["separate", "shared"]) {
     assert.equal(await keys.ask("EXISTS", "elsewhere"), ":1");
   });
 }
+
+test("length lists no ids, and follows keys that come, change and go", { skip }, async (t) => {
+  const { site, storeOn } = await open(t, 1);
+  const [store, keys] = [storeOn(0), await site.connect(0)];
+  const list = t.mock.method(store.client, "list");
+  await store.set("a", { cookie: {} });
+  await each(keys, "SET gone 1", "SET gone 2", "SADD set a", `SET shop:b ${json} EX 5000`);
+  assert.equal(await store.length(), 1);
+  await each(keys, "DEL gone");
+  assert.equal(await store.length(), 1);
+  const shop = storeOn(0, { prefix: "shop:", importedDatabase: 0 });
+  await shop.set("b", Object.assign(await shop.get("b"), { cart: 1 }));
+  assert.deepEqual([await store.length(), list.mock.callCount()], [2, 0]);
+});

@@ -21,6 +21,7 @@ const argumentsOf: Record<keyof typeof Verb, unknown[]> = {
   destroy: ["s-1"],
   list: ["", 10, ""],
   count: [],
+  countNative: [],
   stats: [],
   ping: [],
   rotate: ["s-1", "s-2"],

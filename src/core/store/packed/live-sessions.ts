@@ -5,6 +5,9 @@ import { OrderedRows } from "./ordered-rows.ts";
 import { compareBytes } from "./packed-id.ts";
 import type { PackedSessions } from "./packed-sessions.ts";
 
+/** Tells whether a record belongs to a client of Redis. */
+export type KeyTest = (record: StoredRecord) => boolean;
+
 /**
  * Indexes the live sessions of this node by id, in byte order, and by owner. The sort keys are read
  * from the packed records, so a session is added after it is packed, and removed before its packed
@@ -17,8 +20,13 @@ export class LiveSessions {
   readonly #ids: OrderedRows;
   /** The sessions that have an owner, grouped by owner; see `ownedText`. */
   readonly #owned: OrderedRows;
+  readonly #isKey: KeyTest;
+  /** Holds 1 at the row of each record that `#keyCount` includes. */
+  #keyRows = new Uint8Array(0);
+  #keyCount = 0;
 
-  constructor(sessions: PackedSessions) {
+  constructor(sessions: PackedSessions, isKey: KeyTest = () => false) {
+    this.#isKey = isKey;
     this.#sessions = sessions;
     this.#ids = new OrderedRows((row) => sessions.idBytes(row));
     this.#owned = new OrderedRows((row) => ownedText(sessions.ownerOf(row), sessions.idBytes(row)));
@@ -26,6 +34,11 @@ export class LiveSessions {
 
   get size(): number {
     return this.#ids.size;
+  }
+
+  /** The number of sessions that belong to no client of Redis. */
+  get nativeSize(): number {
+    return this.size - this.#keyCount;
   }
 
   /** The number of ids with this prefix. Byte 255 is an upper bound, as UTF-8 never has it. */
@@ -38,12 +51,30 @@ export class LiveSessions {
     if (isNote(record.id)) return;
     this.#ids.add(record.row, this.#sessions.idBytes(record.row));
     this.own(record);
+    this.changed(record);
   }
 
   remove(record: StoredRecord, owner: Value | undefined): void {
     if (isNote(record.id)) return;
     this.#ids.remove(this.#sessions.idBytes(record.row));
     this.disown(record, owner);
+    this.#setKey(record.row, false);
+  }
+
+  /** A write may turn a key into a native session, or the reverse. */
+  changed(record: StoredRecord): void {
+    this.#setKey(record.row, !isNote(record.id) && this.#isKey(record));
+  }
+
+  #setKey(row: number, isKey: boolean): void {
+    if (isKey === (this.#keyRows[row] === 1)) return;
+    if (row >= this.#keyRows.length) {
+      const grown = new Uint8Array(2 * row);
+      grown.set(this.#keyRows);
+      this.#keyRows = grown;
+    }
+    this.#keyRows[row] = Number(isKey);
+    this.#keyCount += isKey ? 1 : -1;
   }
 
   own(record: StoredRecord): void {
