@@ -52,8 +52,8 @@ export class Sweep {
       restoration.makeRoom(wallMs);
     } else if (isDue || this.#state !== "done" || store.isSweeping) {
       store.sweep(wallMs);
-      this.#state = store.isSweeping ? "running" : "done";
       restoration.swept(wallMs);
+      this.#state = store.isSweeping || store.memory.defersLimits ? "running" : "done";
     }
   }
 }

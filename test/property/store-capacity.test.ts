@@ -78,6 +78,7 @@ class Subject {
   constructor(bounds: CapacityBounds, pagesMax = Number.POSITIVE_INFINITY) {
     const isFull = () => this.places.sessions > pagesMax;
     const sessions = {
+      open: () => assert.fail("nothing is sorted here"),
       rows: this.#rows,
       get isFull() {
         return isFull();

@@ -11,6 +11,8 @@ export const limits = {
   replayLagMs: 60_000,
   /** While a disk is restored, the store may hold so many times its limits. */
   replayOverloadMax: 2,
+  /** A restore evicts that excess in batches of this size, so that the node keeps answering. */
+  replayEvictionsMax: 2_000,
   /** How often the log reports a join that makes no progress though peers have sessions. */
   joinStalledMs: 10_000,
   /** The approximate records per transfer, which are requested again if the donor dies. */

@@ -60,26 +60,28 @@ export class ReplayRoom {
     this.#enforceLimits(isReading);
   }
 
-  /** Call this after each batch of a regular sweep. The first complete one ends the restore. */
+  /** Call this after each batch of a regular sweep. The restore ends when one is complete and all fits. */
   swept(wallMs: number): void {
     const store = this.#store;
     if (!store.memory.defersLimits) return;
     while (store.isSweeping && (store.memory.excess ?? "expired") !== "expired")
       store.sweep(wallMs);
-    this.#enforceLimits(false);
-    store.memory.defersLimits = store.isSweeping;
+    store.memory.defersLimits = !this.#enforceLimits(false) || store.isSweeping;
     this.#sweepTimes = [];
     this.#repeated = 0;
   }
 
-  /** Journals bring back sessions that the node had evicted, and those should be evicted again. */
-  #enforceLimits(isReading: boolean): void {
+  /** Returns false if more is to be evicted in later turns. */
+  #enforceLimits(isReading: boolean): boolean {
     const { memory } = this.#store;
+    // Journals bring back sessions that the node had evicted, and those should be evicted again.
     if (!this.#isSorted && memory.excess === "memory" && !(isReading && this.#isInSnapshot)) {
       memory.sortByLastWrite();
       this.#isSorted = true;
     }
-    memory.enforceLimits();
+    while (!memory.enforceLimits(limits.replayEvictionsMax))
+      if (memory.fitsTimes(limits.replayOverloadMax)) return false;
+    return true;
   }
 
   /** Nothing renews a record that has ended, so those are swept as of the latest block. */

@@ -173,7 +173,8 @@ export class Restoration {
   /** Call it after each batch of a sweep. */
   swept(wallMs: number): void {
     this.#room.swept(wallMs);
-    if (this.#parts.store.isSweeping) return;
+    const { isSweeping, memory } = this.#parts.store;
+    if (isSweeping || memory.defersLimits) return;
     // A record that the last block has shown to be expired is due only at the second sweep.
     if (this.#hasSwept) this.#sweptUntilMs = 0;
     this.#hasSwept = this.#sweptUntilMs > 0;

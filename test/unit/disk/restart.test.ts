@@ -3,6 +3,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { storedValue } from "../../../src/local/redis/keyspace/stored-value.ts";
 import { limits } from "../../support/limits.ts";
+import { LoneReplica } from "../../support/replica/lone-replica.ts";
 import { RestartingReplica } from "../../support/replica/restarting-replica.ts";
 
 const idleMs = 60_000;
@@ -88,4 +89,25 @@ test("a full node keeps its latest sessions through a restart, not those that it
   node.restart(false, 100);
   node.pass(3_000);
   assert.deepEqual(ids(), had);
+});
+
+test("a restore evicts a large excess in several turns [slow]", (t) => {
+  const countMax = 3 * limits.replayEvictionsMax;
+  const node = new RestartingReplica({ countMax });
+  for (let each = 0; each < 1.9 * countMax; each++) create(node, `visitor ${each}`);
+  node.write(1);
+  const { tick } = LoneReplica.prototype;
+  let most = 0;
+  t.mock.method(LoneReplica.prototype, "tick", function (this: LoneReplica) {
+    const { store } = this.replica.counters;
+    const before = store.evicted;
+    tick.call(this);
+    most = Math.max(most, store.evicted - before);
+  });
+  node.restart(false, 100);
+  node.pass(0);
+  assert.deepEqual(
+    [most, node.lone.replica.store.live.size],
+    [limits.replayEvictionsMax, countMax],
+  );
 });

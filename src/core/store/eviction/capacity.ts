@@ -33,7 +33,8 @@ export interface StoreMemory {
   fitsTimes(factor: number): boolean;
   /** Makes each session's last write or renewal count as its last use. It reads all sessions. */
   sortByLastWrite(): void;
-  enforceLimits(): void;
+  /** Returns false if it has stopped after `evictionsMax` sessions. */
+  enforceLimits(evictionsMax?: number): boolean;
 }
 
 /** The operations of the store that `StoreCapacity` needs for eviction. */
@@ -74,7 +75,7 @@ const refillShare = 0.8;
 export class StoreCapacity implements StoreMemory {
   readonly #bounds: CapacityBounds;
   readonly #hooks: EvictionHooks;
-  readonly #packed: Pick<PackedSessions, "isFull">;
+  readonly #packed: Pick<PackedSessions, "isFull" | "open">;
   readonly #segments: Segments;
   readonly classify: Classifier;
   readonly #tombstones: TombstoneSizes;
@@ -83,7 +84,7 @@ export class StoreCapacity implements StoreMemory {
 
   constructor(
     bounds: CapacityBounds,
-    sessions: Pick<PackedSessions, "rows" | "isFull">,
+    sessions: Pick<PackedSessions, "rows" | "isFull" | "open">,
     tombstones: TombstoneSizes,
     hooks: EvictionHooks,
   ) {
@@ -177,8 +178,9 @@ export class StoreCapacity implements StoreMemory {
 
   sortByLastWrite(): void {
     const timeOf = (row: number): number => {
-      const { newest, expiry } = this.#hooks.read(row);
-      return Math.max(newest.time, expiry.stamp.time);
+      const reader = this.#packed.open(row);
+      for (let left = reader.count; left > 0; left--) reader.next();
+      return reader.latestTime;
     };
     for (const segment of this.#segments.fallbacks) segment.sort(timeOf);
   }
@@ -206,7 +208,7 @@ export class StoreCapacity implements StoreMemory {
   /** Charges for a record that was just packed, and evicts to fit. `isLoaded`: see `Shortage`. */
   put(record: StoredRecord, isLoaded = false): void {
     if (record.hasEnded) {
-      if (!this.defersLimits) this.enforceLimits(record);
+      if (!this.defersLimits) this.enforceLimits(undefined, record);
       return;
     }
     const bytes = record.charge;
@@ -347,13 +349,17 @@ export class StoreCapacity implements StoreMemory {
   }
 
   /** Drops tombstones and evicts sessions until both are within their current limits. */
-  enforceLimits(put?: StoredRecord): void {
+  enforceLimits(evictionsMax = Number.POSITIVE_INFINITY, put?: StoredRecord): boolean {
     const deadBytesMax = this.#tombstoneBytesMax();
     this.#limitExpired(put);
     while (this.#hasTooManyTombstones() || this.#tombstones.bytes > deadBytesMax)
       this.#hooks.dropTombstone("all", put);
-    while (this.bytes > this.#evictsAt()) this.#evictOldest(this.#byteShortage(undefined, 0));
-    while (this.sessions > this.#bounds.countMax) this.#evictOldest(this.#rowShortage(undefined));
+    for (let left = evictionsMax; left > 0; left--) {
+      if (this.bytes > this.#evictsAt()) this.#evictOldest(this.#byteShortage(undefined, 0));
+      else if (this.sessions > this.countMax) this.#evictOldest(this.#rowShortage(undefined));
+      else return true;
+    }
+    return false;
   }
 
   /**

@@ -4,6 +4,8 @@ import { Field, type RecordRows } from "../packed/record-rows.ts";
 /** `Field.usedBefore` holds the previous row in these low bits, and the list's number above. */
 const rowBits = 25;
 const rowMask = (1 << rowBits) - 1;
+/** A safe integer has room for this rank above a row. */
+const rankMax = 2 ** (53 - rowBits) - 1;
 
 export function listNumberOf(rows: RecordRows, row: number): number {
   return rows.get(row, Field.usedBefore) >>> rowBits;
@@ -61,14 +63,19 @@ export class LruList {
 
   /** Reorders the list, so that the row with the earliest time is the least recently used. */
   sort(timeOf: (row: number) => number): void {
-    const [rows, times] = [new Uint32Array(this.#size), new Float64Array(this.#size)];
-    for (let row = this.#oldest, at = 0; row > 0; row = this.#rows.get(row, Field.usedAfter)) {
-      rows[at] = row;
-      times[at++] = timeOf(row);
-    }
-    const order = rows.map((_, at) => at);
-    order.sort((left, right) => (times[left] as number) - (times[right] as number));
-    for (const at of order) this.use(rows[at] as number);
+    const rows = new Uint32Array(this.#size);
+    for (let row = this.#oldest, at = 0; row > 0; row = this.#rows.get(row, Field.usedAfter))
+      rows[at++] = row;
+    // Memory is read fastest in the order of the rows.
+    const keys = new Float64Array(rows.sort()).map(timeOf);
+    const first = keys.reduce((least, time) => Math.min(least, time), Number.POSITIVE_INFINITY);
+    const span = keys.reduce((most, time) => Math.max(most, time - first), 1);
+    // A sort without a comparator is several times faster, so each key holds a rank and its row.
+    rows.forEach((row, at) => {
+      const rank = Math.floor((((keys[at] as number) - first) / span) * rankMax);
+      keys[at] = rank * (rowMask + 1) + row;
+    });
+    for (const key of keys.sort()) this.use(key & rowMask);
   }
 
   #append(row: number): void {
