@@ -14,6 +14,7 @@ import {
   settleSoon,
 } from "./engine/callback.ts";
 import type { Visit } from "./engine/consistency.ts";
+import { decoded } from "./engine/imported-sessions.ts";
 import { keepAlive } from "./engine/keep-alive.ts";
 import type { OwnerId } from "./engine/owner-id.ts";
 import { SessionEngine } from "./engine/session-engine.ts";
@@ -347,8 +348,7 @@ export class SessioncastStore extends Store {
     // In this order, a session that a request takes over meanwhile is not missed.
     for (const source of [this.#engine.imported, this.#engine.sessions]) {
       for await (const each of source?.each() ?? []) {
-        const loaded = await this.#engine.imported?.load(each.id, async () => each);
-        const taken = this.#sessions.take(each.id, loaded ?? each);
+        const taken = this.#sessions.take(each.id, decoded(each) ?? each);
         if (taken !== "none") all.set(each.id, pick(taken.session, each.id));
       }
     }
@@ -356,8 +356,9 @@ export class SessioncastStore extends Store {
   }
 
   async #count(): Promise<number> {
-    const { sessions, imported } = this.#engine;
-    return (await sessions.count()) + ((await imported?.count()) ?? 0);
+    let count = await this.#engine.sessions.count();
+    for await (const _ of this.#engine.imported?.each() ?? []) count += 1;
+    return count;
   }
 }
 

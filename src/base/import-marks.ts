@@ -8,9 +8,6 @@ export const importMarkPrefix = "sessioncast:moved:sessions:";
 export const importMarksDatabase = 15;
 export const connectRedisPrefix = "sess:";
 
-/** A mark ends after its keys. Its copy with this suffix stays, since a store may renew them for ever. */
-export const lastingSuffix = ":ever";
-
 /**
  * Keys that begin with the same word and a colon share a mark, and so do all others of a database.
  * The word has no digits, so that ids do not each get a mark.

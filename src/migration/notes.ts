@@ -1,10 +1,5 @@
 import { createHash, randomUUID } from "node:crypto";
-import {
-  importMarkOf,
-  importMarksDatabase,
-  lastingSuffix,
-  parseSession,
-} from "../base/import-marks.ts";
+import { importMarkOf, importMarksDatabase, parseSession } from "../base/import-marks.ts";
 import { importNotePrefix } from "../local/redis/sessions/key-patterns.ts";
 import { limits as protocolLimits } from "../protocol/limits.ts";
 import type { Endpoint } from "./endpoint.ts";
@@ -78,10 +73,7 @@ export class Notes {
       const ttlMs = Math.max(Number(leftMs), endMs - Date.now() + limits.migrationNoteMs);
       const expiry =
         leftMs === -1 || ttlMs > protocolLimits.durationMsMax ? [] : ["PX", `${ttlMs}`];
-      await this.#access.ask([
-        ["SET", mark + lastingSuffix, "1"],
-        ["SET", mark, randomUUID(), ...expiry],
-      ]);
+      await this.#access.ask([["SET", mark, randomUUID(), ...expiry]]);
     }
   }
 

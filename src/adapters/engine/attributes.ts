@@ -1,5 +1,5 @@
 import { invalid } from "../../client/errors.ts";
-import { markName } from "./namespace.ts";
+import { adoptedName, markName } from "./namespace.ts";
 import { ownerMarkPrefix } from "./owner-marks.ts";
 
 /**
@@ -82,7 +82,8 @@ export function withAttributes(
   const session: Record<string, unknown> = {};
   const attributes = new Map<string, Attribute>();
   for (const name of Object.keys(stored)) {
-    if (name in own || name === markName || name.startsWith(ownerMarkPrefix)) continue;
+    const isMark = name === markName || name === adoptedName || name.startsWith(ownerMarkPrefix);
+    if (name in own || isMark) continue;
     let value = stored[name];
     let attribute: Attribute | undefined;
     try {

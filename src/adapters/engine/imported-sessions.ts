@@ -4,13 +4,12 @@ import {
   idOfKey,
   importMarkIds,
   importMarksDatabase,
-  lastingSuffix,
   parseSession,
 } from "../../base/import-marks.ts";
 import { type Client, isUnavailable, type Session } from "../../client/connect.ts";
 import { countOption } from "../../client/option-values.ts";
 import { limits } from "../limits.ts";
-import { markName, type Namespace, stringName } from "./namespace.ts";
+import { adoptedName, markName, type Namespace, stringName } from "./namespace.ts";
 import type { StoreOptions } from "./store-options.ts";
 
 /** Where an import has put the sessions, and a text that changes with each import. */
@@ -31,8 +30,8 @@ export function isImported(session: Session): boolean {
 
 /**
  * Gives a store the sessions that `import` has copied from a connect-redis with the same prefix and
- * database. Each is a JSON string until a save replaces it. If its key differs from the store's id,
- * the first read renames it, with its deadline. Both need the import's mark: such a key may otherwise
+ * database. Each is a JSON string until a save replaces it. The first read adopts it, and renames
+ * it if its key differs from the store's id. That needs the import's mark: such a key may otherwise
  * belong to an app that uses the Redis socket, or hold a login that a store up to 0.7.0 has ended.
  */
 export class ImportedSessions {
@@ -43,7 +42,8 @@ export class ImportedSessions {
   readonly #keyPrefix: string;
   readonly #database: number;
   readonly #isInPlace: boolean;
-  #hasMoved: boolean;
+  /** Whether the app has said that connect-redis used the sidecar itself, which leaves no mark. */
+  readonly #needsNoMark: boolean;
   #last: { readonly source: Source | undefined } | undefined;
   #owners: { readonly version: string; readonly assigned: Promise<void> } | undefined;
 
@@ -64,29 +64,34 @@ export class ImportedSessions {
       max: importMarksDatabase,
     });
     this.#isInPlace = this.#database === 0 && this.#keyPrefix === sessions.prefix;
-    this.#hasMoved = this.#isInPlace && Number(options.importedDatabase ?? -1) === 0;
+    this.#needsNoMark = this.#isInPlace && Number(options.importedDatabase ?? -1) === 0;
   }
 
   /** Reads a session with `read`, and takes it over first if only the import has it. */
   async load(id: string, read: () => Promise<Session | undefined>): Promise<Session | undefined> {
     const stored = await read();
     if (stored !== undefined && !(stringName in stored.attributes)) return stored;
-    if (stored?.attributes[markName] === this.#sessions.prefix) return this.#unpack(stored);
+    if (stored?.attributes[markName] === this.#sessions.prefix) return decoded(stored);
     const [key, ownId] = [await this.#keyOf(id), this.#sessions.idOf(id)];
-    if (key === undefined) return undefined;
-    if (key === ownId) return stored && this.#unpack(stored);
-    if (stored !== undefined) return undefined;
-    const found = await this.#read(key);
-    if (found !== undefined) {
-      const set = { [markName]: this.#sessions.prefix };
-      await Promise.all([
-        this.#client.patch(key, { set, owner: this.#ownerOf(found) }),
-        this.#client.rotate(key, ownId, this.#ack).catch(ignoreConflict),
-      ]);
-    }
+    if (key === undefined || (key !== ownId && stored !== undefined)) return undefined;
+    const found = key === ownId ? stored && decoded(stored) : await this.#read(key);
+    if (found !== undefined && isImported(found)) {
+      const set = { [markName]: this.#sessions.prefix, [adoptedName]: true };
+      const adoption = { set, owner: this.#ownerOf(found) };
+      if (key !== ownId) {
+        const patched = this.#client.patch(key, adoption);
+        await Promise.all([
+          patched,
+          this.#client.rotate(key, ownId, this.#ack).catch(ignoreConflict),
+        ]);
+      } else if (await this.#source()) {
+        const patched = this.#client.patch(key, { ...adoption, ifStamp: found.stamp });
+        if (!(await patched.catch(ignoreConflict))) return this.load(id, read);
+      } else return undefined;
+    } else if (key === ownId) return found;
     // A parallel request may have renamed it since the first read.
-    const renamed = await read();
-    return renamed && decoded(renamed);
+    const adopted = await read();
+    return adopted && decoded(adopted);
   }
 
   /**
@@ -103,7 +108,7 @@ export class ImportedSessions {
 
   async count(): Promise<number> {
     let count = 0;
-    if (await this.#moved()) for await (const _ of this.each()) count += 1;
+    if (await this.#source()) for await (const _ of this.each()) count += 1;
     return count;
   }
 
@@ -123,10 +128,7 @@ export class ImportedSessions {
 
   /** Stores the user of each session, once after an import, so that `destroyAll` finds them. */
   async assignOwners(spared: string | undefined): Promise<void> {
-    if (!(await this.#moved())) return;
-    // Keys that need no rename may outlast their mark, or have none.
-    const unmarked = this.#isInPlace ? { prefix: this.#keyPrefix, version: "" } : undefined;
-    const source = (await this.#source()) ?? unmarked;
+    const source = await this.#source();
     if (source === undefined) return;
     // The session that is to stay needs the id by which `destroyAll` spares it.
     if (spared) await this.load(spared, () => this.#sessions.read(this.#sessions.idOf(spared)));
@@ -149,11 +151,13 @@ export class ImportedSessions {
   }
 
   async *#pages(prefix: string | undefined): AsyncGenerator<Session[]> {
+    const hasImport = (await this.#source()) !== undefined;
     // Without a prefix, what an earlier store has saved into a key is listed only among the keys.
-    if (prefix === undefined || (prefix !== "" && !(await this.#moved()))) return;
+    if (prefix === undefined || (prefix !== "" && !hasImport)) return;
     for await (const { keys } of this.#sessions.pages(prefix)) {
       const own = keys.filter((key) => this.#isId(key.slice(prefix.length)));
-      yield (await Promise.all(own.map((key) => this.#read(key)))).flatMap((each) => each ?? []);
+      const found = await Promise.all(own.map((key) => this.#read(key)));
+      yield found.flatMap((each) => (each && (hasImport || !isImported(each)) ? each : []));
     }
   }
 
@@ -164,22 +168,7 @@ export class ImportedSessions {
 
   async #read(key: string): Promise<Session | undefined> {
     const stored = await this.#sessions.read(key);
-    return stored && stringName in stored.attributes ? this.#unpack(stored) : undefined;
-  }
-
-  /** A store up to 0.7.0 has ignored the string, and has saved its own session beside it. */
-  async #unpack(stored: Session): Promise<Session | undefined> {
-    const { [stringName]: text, ...later } = stored.attributes;
-    // Only a rename sets an empty mark.
-    if (later[markName] === "" || (await this.#moved())) return decoded(stored);
-    const isSaved = markName in later || (Object.keys(later).length > 0 && parseSession(text));
-    return isSaved ? stored : undefined;
-  }
-
-  /** Whether sessions of connect-redis have ever been given to this store. */
-  async #moved(): Promise<boolean> {
-    if (!this.#hasMoved && (await this.#readSource(lastingSuffix))) this.#hasMoved = true;
-    return this.#hasMoved;
+    return stored && stringName in stored.attributes ? decoded(stored) : undefined;
   }
 
   async #keyOf(id: string): Promise<string | undefined> {
@@ -204,21 +193,24 @@ export class ImportedSessions {
   }
 
   /** If the sidecar's databases are shared, each key is its own id. */
-  async #readSource(suffix = ""): Promise<Source | undefined> {
+  async #readSource(): Promise<Source | undefined> {
     const ids = importMarkIds(this.#database, this.#keyPrefix);
-    const [separate, shared] = await Promise.all(ids.map((id) => this.#client.get(id + suffix)));
+    const [separate, shared] = await Promise.all(ids.map((id) => this.#client.get(id)));
     const found = separate ?? shared;
     const prefix = idOfKey(separate ? this.#database : 0, this.#keyPrefix);
-    return found && { prefix, version: String(found.attributes[stringName]) };
+    if (found === undefined) return this.#needsNoMark ? { prefix, version: "" } : undefined;
+    return { prefix, version: String(found.attributes[stringName]) };
   }
 }
 
 /** Unpacks an imported session. Returns a native one as it is, and undefined for any other string. */
-function decoded(stored: Session): Session | undefined {
+export function decoded(stored: Session): Session | undefined {
   if (!(stringName in stored.attributes)) return stored;
   const { [stringName]: text, ...later } = stored.attributes;
   const values = parseSession(text);
   if (values === undefined) return undefined;
+  // A store up to 0.7.0 has ignored the string, and has saved its own session beside it.
+  if (Object.keys(later).length > 0 && !(adoptedName in later)) return stored;
   const session = { ...stored, attributes: { ...values, ...later } };
   fromStrings.add(session);
   return session;

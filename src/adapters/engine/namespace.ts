@@ -21,6 +21,9 @@ export const notePrefix = "sessioncast.replaced:";
 /** The attribute in which a key of Redis has its string; see local/redis/LAYOUT.md. */
 export const stringName = "sessioncast.string";
 
+/** The attribute that says that a store has taken this string as its session. */
+export const adoptedName = "sessioncast.adopted";
+
 /** Asks the client for a mutable copy, since apps modify the session that they get. */
 export const ownCopy = { mutable: true } as const;
 /** How many sessions are read at once. Each may be large. */

@@ -165,6 +165,7 @@ for (const databases of ["separate", "shared"]) {
     assert.deepEqual([await shop.ids(), await store.get("blog:a")], [["e", "f"], null]);
     assert.deepEqual(await storeOn(0, { prefix: "" }).ids(), ["a"]);
     assert.equal(await storeOn(0, { prefix: "blog:" }).get("a"), null, "it was not imported");
+    for (const id of ["e", "f"]) await shop.get(id);
     for (const id of importMarkIds(0, "shop:")) await store.client.destroy(id);
     const restarted = storeOn(0, { prefix: "shop:" });
     assert.equal((await restarted.get("f")).user, "ada", "a session outlasts the import's mark");

@@ -81,3 +81,20 @@ for (const redis of [undefined, {}]) {
     assert.equal(await store.client.count(), redis ? 1 : 0);
   });
 }
+
+test("a later import adds nothing to a session that a store of 0.7.0 has saved", async (t) => {
+  const store = await open(t, { prefix: "shop:", importedDatabase: 0 });
+  await store.client.create("shop:out", { ...imported, [markName]: "shop:" });
+  assert.equal((await store.get("out")).user, undefined);
+});
+
+test("a session that a store has read needs neither the import's mark nor the option", async (t) => {
+  const store = await open(t, { prefix: "shop:", importedDatabase: 0, owner });
+  await store.client.create("shop:a", imported);
+  const [session, parallel] = await Promise.all([store.get("a"), store.get("a")]);
+  assert.deepEqual(Object.keys(parallel).sort(), ["cookie", "user"]);
+  await store.touch("a", session);
+  const later = new SessioncastStore({ client: store.client, prefix: "shop:", owner });
+  assert.deepEqual([(await later.get("a"))?.user, await later.ids()], ["ada", ["a"]]);
+  assert.equal((await later.destroyAll("ada")).count, 1);
+});
