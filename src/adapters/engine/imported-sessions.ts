@@ -172,7 +172,7 @@ export class ImportedSessions {
   }
 
   async #keyOf(id: string): Promise<string | undefined> {
-    const prefix = this.#isId(id) ? await this.#prefix() : undefined;
+    const prefix = this.#sessions.canHold(id) && this.#isId(id) ? await this.#prefix() : undefined;
     if (prefix === undefined || Buffer.byteLength(prefix + id) > limits.idBytesMax)
       return undefined;
     return prefix + id;
