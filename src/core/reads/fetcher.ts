@@ -162,6 +162,8 @@ export class Fetcher {
    * node holds the session is not noted: it would no longer be true after an eviction here.
    */
   onEvicted(peer: Peer, fetch: Fetch): void {
+    // Before it evicted the session, a holder may have sent it to a peer that has answered already.
+    if (fetch.holders.delete(peer)) this.discardAnswers(fetch.id);
     if (!this.#isHere(fetch.id)) fetch.without.add(peer);
   }
 

@@ -137,6 +137,24 @@ test("a session does not count as missing until every live peer has answered", (
   assert.equal(lone.replica.store.has("old"), true);
 });
 
+test("peers are asked again if the holder of a large session evicts it during the fetch", () => {
+  const lone = withStub();
+  const other = ["00000000aaaa000000000004", "other:1", "unicast"] as const;
+  lone.receiveFrom(...other, peerHeartbeat({ name: "other" }));
+  lone.resolve("old");
+  lone.tick();
+  const lastNonce = () => lone.outbox.framesOf(Tag.fetch).at(-1)?.nonce as number;
+  const nonce = lastNonce();
+  lone.receiveFrom(...other, { tag: Tag.evicted, nonce });
+  lone.receive({ tag: Tag.found, nonce, kept: true, block: new Uint8Array() });
+  lone.receive({ tag: Tag.evicted, nonce });
+  assert.equal(ended(lone), undefined);
+  lone.pass(limits.fetchRetryMs);
+  const block = blockOf([created("old", lone.peerTime)]);
+  lone.receiveFrom(...other, { tag: Tag.found, nonce: lastNonce(), kept: false, block });
+  assert.deepEqual([ended(lone), lone.replica.store.has("old")], [true, true]);
+});
+
 test("a peer's earlier miss no longer counts once the session has arrived, even without room here", () => {
   const large = { bytesMax: 4_000, values: ["v".repeat(5_000)] };
   const many = { countMax: 2, values: ["v", "v", "v"] };
