@@ -382,10 +382,15 @@ export class Store {
 
   /** Like `apply`, for a record from the backing store, which observers do not see as created. */
   load(whole: SessionDelta, wallMs: number): ReturnType<Store["apply"]> {
+    const wasPart = this.peek(whole.id)?.life.stamp.time === 0;
     this.#isLoading = true;
     const applied = this.apply(whole, wallMs);
     this.#isLoading = false;
-    return applied;
+    if (!wasPart || applied?.record.place !== "sessions") return applied;
+    if (!isPast(this.#expiryQueue.forgetAtMs(applied.record), wallMs)) return applied;
+    // The part was a late write to a session that has expired. A sweep would announce that again.
+    this.#unlink(applied.record);
+    return undefined;
   }
 
   /** When to remove a record that was merged with this delta, but is not packed yet. */

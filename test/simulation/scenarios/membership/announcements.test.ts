@@ -2,6 +2,8 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { walkState } from "../../../../src/disk/state-walk.ts";
+import { wholeDelta } from "../../../../src/session/record.ts";
+import { stampTimeOf } from "../../../../src/session/stamp.ts";
 import { limits } from "../../../support/limits.ts";
 import { MemoryBacking } from "../../../support/replica/memory-backing.ts";
 import {
@@ -207,4 +209,19 @@ test("expiries that wait for a peer use only memory that is free, and the rest a
   cluster.linked = () => true;
   cluster.advance(5_000);
   assert.deepEqual([events.length, counters.store.expiriesUnannounced], [2, 2]);
+});
+
+test("an expiry is not announced again if a late write makes the node load the session", () => {
+  const { cluster, stays } = site();
+  const { store } = stays.replica;
+  const whole = wholeDelta(store.peek("idle") ?? assert.fail());
+  cluster.advance(2 * idleMs);
+  const events = listen(stays);
+  const { wallMs } = stays.now;
+  const stamp = { time: stampTimeOf(wallMs - 1.5 * idleMs), tag: 1 };
+  const head = { id: "idle", life: undefined, floor: undefined, expiry: undefined };
+  assert(store.apply({ ...head, attributes: [{ name: "late", stamp, value: "1" }] }, wallMs));
+  store.load(whole, wallMs);
+  cluster.advance(idleMs);
+  assert.deepEqual(events, []);
 });
