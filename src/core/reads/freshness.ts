@@ -5,6 +5,7 @@ import type { Uses } from "../membership/uses.ts";
 import {
   hasMissedWritesOf,
   holdsUnsaved,
+  isHeardAndAhead,
   owesCommit,
   readDutyIfReachable,
   readDutyIfUnreachable,
@@ -42,6 +43,8 @@ export class Freshness {
   readonly #parts: Parts;
   /** The end of the last pause long enough for a new member to start writing unnoticed. */
   #absentMs = Number.NEGATIVE_INFINITY;
+  /** The end of the last pause long enough for peers to take this node for dead. */
+  #wokenMs = Number.NEGATIVE_INFINITY;
   /** Since when this node has been, or may have been, behind a ready peer; else Infinity. */
   #behindMs = Number.POSITIVE_INFINITY;
   /** Since when `Partitions.isMerging` has held. It has its own timeout, as merges may be long. */
@@ -55,6 +58,7 @@ export class Freshness {
   resumed(pausedMs: number, nowMs: number): void {
     this.#behindMs = nowMs;
     if (pausedMs >= limits.meetingMs) this.#absentMs = nowMs;
+    if (pausedMs >= protocolLimits.downAfterMs) this.#wokenMs = nowMs;
     this.sources = undefined;
   }
 
@@ -82,7 +86,7 @@ export class Freshness {
     const { receipts } = this.#parts;
     const isJoining = this.#parts.phase() === "joining";
     const newcomers = this.#newcomers(nowMs);
-    const ahead: Peer[] = [];
+    const ahead = this.#lateAfterWaking(nowMs);
     let asksOthers = newcomers.length > 0;
     let isUnsure = isJoining && nowMs < this.#parts.evidence.introducedMs(limits.meetingMs);
     isUnsure ||= nowMs < this.#absentMs + limits.meetingMs && newcomers.some(owesCommit);
@@ -102,6 +106,16 @@ export class Freshness {
     this.#behindMs = isBehind ? Math.min(this.#behindMs, nowMs) : Number.POSITIVE_INFINITY;
     const isMerging = !isJoining && this.#parts.partitions.isMerging;
     this.#mergingMs = isMerging ? Math.min(this.#mergingMs, nowMs) : Number.POSITIVE_INFINITY;
+  }
+
+  /**
+   * A node that is short of CPU needs seconds for the datagrams that a long pause has queued, so all
+   * its questions time out. It keeps asking the peers that it hears, since its memory is outdated.
+   */
+  #lateAfterWaking(nowMs: number): Peer[] {
+    const { peers, receipts } = this.#parts;
+    if (nowMs >= this.#wokenMs + limits.wakingMs || receipts.inReach().length > 0) return [];
+    return [...peers.up()].filter((peer) => isHeardAndAhead(peer, this.#wokenMs));
   }
 
   /** The peers that this node has heard since a long pause, and had not verified before. */

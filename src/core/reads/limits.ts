@@ -27,4 +27,6 @@ export const limits = {
   expiriesAfterStartMs: 6_000,
   /** How many operators may ask all peers for a session at once. */
   censusesMax: 16,
+  /** For this long after a long pause, reads fail rather than do without peers that are heard. */
+  wakingMs: 15_000,
 } as const;

@@ -121,6 +121,27 @@ for (const [taken, awayMs] of [
   });
 }
 
+for (const [lateMs, value] of [
+  [1_500, "new"],
+  [10_000, undefined],
+] as const) {
+  test(`a woken node gives no old value if the peers that it hears answer ${lateMs} ms late`, () => {
+    const [cluster, writer, paused, third] = threeNodes();
+    cluster.save(writer, "cart", "old");
+    const wakeMs = cluster.nowMs + 10_000;
+    paused.inbox.pause(wakeMs);
+    for (const peer of [writer, third]) cluster.cut(paused, peer);
+    cluster.save(writer, "cart", "new");
+    cluster.advance(wakeMs - 1_000);
+    const { network } = cluster;
+    for (const peer of [writer, third])
+      network.blocked.delete(network.linkOf(peer.index, paused.index));
+    cluster.at(wakeMs + lateMs, () => network.blocked.clear());
+    const answer = cluster.read(paused, "cart");
+    assert.deepEqual([answer.reply === "done", answer.value], [value !== undefined, value]);
+  });
+}
+
 test("a paused node meets a newcomer that it had only just heard", () => {
   const [cluster, third, paused, newcomer] = threeNodes();
   cluster.save(paused, "cart", "old");
