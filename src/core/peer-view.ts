@@ -66,9 +66,8 @@ export function readDutyIfUnreachable(peer: Peer, leftOutMs: number, nowMs: numb
 
 /** Whether the peer has been heard since then, and may have acknowledged writes without this node. */
 export function isHeardAndAhead(peer: Peer, sinceMs: number): boolean {
-  const isHeard = takesPart(peer) && peer.lastHeardMs >= sinceMs && !peer.suspicion.suspected;
   const { isUnsure, isAhead } = streamOf(peer).sync;
-  return isHeard && (isUnsure || isAhead);
+  return takesPart(peer) && peer.lastHeardMs >= sinceMs && (isUnsure || isAhead);
 }
 
 /** Whether a read of an id that this node does not know must ask the peer. */

@@ -115,7 +115,9 @@ export class Freshness {
   #lateAfterWaking(nowMs: number): Peer[] {
     const { peers, receipts } = this.#parts;
     if (nowMs >= this.#wokenMs + limits.wakingMs || receipts.inReach().length > 0) return [];
-    return [...peers.up()].filter((peer) => isHeardAndAhead(peer, this.#wokenMs));
+    // The queue may have heartbeats of peers that have died since, so silence ends the wait.
+    const sinceMs = Math.max(this.#wokenMs, nowMs - protocolLimits.pingAfterMs);
+    return [...peers.up()].filter((peer) => isHeardAndAhead(peer, sinceMs));
   }
 
   /** The peers that this node has heard since a long pause, and had not verified before. */
