@@ -356,9 +356,8 @@ export class SessioncastStore extends Store {
   }
 
   async #count(): Promise<number> {
-    let count = await this.#engine.sessions.count();
-    for await (const _ of this.#engine.imported?.each() ?? []) count += 1;
-    return count;
+    const { sessions, imported } = this.#engine;
+    return (await sessions.count()) + ((await imported?.count()) ?? 0);
   }
 }
 

@@ -98,3 +98,10 @@ test("a session that a store has read needs neither the import's mark nor the op
   assert.deepEqual([(await later.get("a"))?.user, await later.ids()], ["ada", ["a"]]);
   assert.equal((await later.destroyAll("ada")).count, 1);
 });
+
+test("length lists no keys under the empty prefix, unless some were imported", async (t) => {
+  const store = await open(t, { prefix: "" });
+  await store.set("a", { cookie: {} });
+  const list = t.mock.method(store.client, "list");
+  assert.deepEqual([await store.length(), list.mock.callCount()], [1, 0]);
+});
