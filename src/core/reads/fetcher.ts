@@ -163,7 +163,8 @@ export class Fetcher {
    */
   onEvicted(peer: Peer, fetch: Fetch): void {
     // Before it evicted the session, a holder may have sent it to a peer that has answered already.
-    if (fetch.holders.delete(peer)) this.discardAnswers(fetch.id);
+    if (this.#parts.store.needsFetch(fetch.id) && fetch.holders.delete(peer))
+      this.discardAnswers(fetch.id);
     if (!this.#isHere(fetch.id)) fetch.without.add(peer);
   }
 
