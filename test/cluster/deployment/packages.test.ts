@@ -135,6 +135,7 @@ for (const [format, install, remove] of [
       assert.match(await put(newer), /E_CONFIG_KEY.*not restarted/s);
       assert.equal(await runOf("service"), service);
       const units = "systemctl list-unit-files 'sessioncast*'; systemctl list-sockets; ss -Hlnt";
+      await server.until("ss -Hlnt | grep 9464");
       const before = await server.run(units);
       await server.run(`sed -i /UNKNOWN/d /etc/sessioncast/environment; ${remove} sessioncast`);
       assert.equal(
