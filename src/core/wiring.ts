@@ -295,7 +295,7 @@ export function wireParts(
   });
   const baseMisses = new BaseMisses({ store, puller, counters, onLost: lost });
   const refill = new Refill(store, puller, counters);
-  const stubChecks: StubChecks = new StubChecks({ store, puller });
+  const stubChecks: StubChecks = new StubChecks({ store, puller }, counters);
   const soleWrites = new SoleWrites({
     ...common,
     discovery,

@@ -1,5 +1,6 @@
 import { lru } from "../../base/lru.ts";
 import { type Hash64, hashText } from "../../session/fingerprint.ts";
+import type { Counters } from "../counters.ts";
 import type { Peer } from "../membership/peer.ts";
 import { recordLevel } from "../store/digest/digest-trie.ts";
 import { limits } from "./limits.ts";
@@ -22,17 +23,22 @@ interface Pass {
  */
 export class StubChecks {
   readonly #parts: PullParts;
+  readonly #counters: Counters;
   readonly #unchecked = lru<string, { idHash: Hash64; serial: number }>(limits.stubChecksMax);
   readonly #passes = new WeakMap<Peer, Pass>();
   #serial = 0;
 
-  constructor(parts: PullParts) {
+  constructor(parts: PullParts, counters: Counters) {
     this.#parts = parts;
+    this.#counters = counters;
   }
 
   add(idHash: Hash64): void {
+    const key = hashText(idHash);
+    if (this.#unchecked.size >= limits.stubChecksMax && !this.#unchecked.has(key))
+      this.#counters.store.earlyEndsDropped += 1;
     this.#serial += 1;
-    this.#unchecked.set(hashText(idHash), { idHash, serial: this.#serial });
+    this.#unchecked.set(key, { idHash, serial: this.#serial });
   }
 
   /** The whole record has arrived. */
