@@ -1,6 +1,7 @@
 import type { TestContext } from "node:test";
 import type { ReplicaOptions } from "../../../src/core/replica.ts";
 import { startServer } from "../../../src/local/native/server.ts";
+import { isOfRedisClient } from "../../../src/local/redis-records.ts";
 import type { SessionService } from "../../../src/local/service.ts";
 import { socketPathFor } from "../client/local-server.ts";
 import { limits } from "../limits.ts";
@@ -25,7 +26,11 @@ export function virtualService(
  * by one round trip after each write.
  */
 export async function virtualSidecars(t: TestContext, replica: Partial<ReplicaOptions> = {}) {
-  const cluster = new VirtualCluster({ seed: 1, nodes: 2, replica });
+  const cluster = new VirtualCluster({
+    seed: 1,
+    nodes: 2,
+    replica: { isKey: isOfRedisClient, ...replica },
+  });
   cluster.startAll();
   cluster.advance(3_000 + limits.cautionMs);
   t.mock.timers.enable({ apis: ["Date"], now: cluster.now.wallMs });
