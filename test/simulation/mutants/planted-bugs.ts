@@ -647,6 +647,7 @@ const joining: readonly PlantedBug[] = [
     find: "const partial = donors.length === 0 ? partialDonors(peers) : [];",
     replace: "const partial = [];",
     why: "when the last full node restarts, the session that one had taken over are denied",
+    test: "unit/core/lifecycle/join",
   },
   {
     name: "an absence is remembered for ever",
@@ -676,6 +677,7 @@ const joining: readonly PlantedBug[] = [
     find: "if (waiting.size < limits.rangesWaitingMax)",
     replace: "if (true)",
     why: "two stores with little in common fill the memory with what to ask for",
+    test: "unit/core/reconcile/transfer",
   },
   {
     name: "fetches are not limited",
@@ -683,6 +685,7 @@ const joining: readonly PlantedBug[] = [
     find: "this.#rateLimit.tryTake(nowMs)",
     replace: "true",
     why: "who reads unknown ids floods the network",
+    test: "unit/core/reads/fetcher",
   },
 ];
 
@@ -727,6 +730,7 @@ const promises: readonly PlantedBug[] = [
     find: "Math.max(this.#baseline, this.#lostUpTo + 1)",
     replace: "this.#baseline",
     why: "a client is told that its write is safe when it is not",
+    test: "unit/core/consistency/confirmations",
   },
   {
     name: "a peer counts for every write that it has confirmed",
@@ -734,6 +738,7 @@ const promises: readonly PlantedBug[] = [
     find: "first >= this.#heldFrom && ",
     replace: "",
     why: "a peer that has evicted the session is said to hold the write",
+    test: "unit/core/consistency/confirmations",
   },
   {
     name: "a later write is taken for an earlier one",
