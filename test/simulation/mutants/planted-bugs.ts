@@ -777,6 +777,7 @@ const paths: readonly PlantedBug[] = [
     find: "reachability.askDueMs = nowMs + limits.copiesEveryMs;",
     replace: "reachability.askDueMs = Number.POSITIVE_INFINITY;",
     why: "a node without multicast falls back to reconciliation after ten seconds",
+    test: "unit/core/membership/reachability",
   },
   {
     name: "a deaf link is not noticed",
@@ -784,6 +785,7 @@ const paths: readonly PlantedBug[] = [
     find: "return lives ? reachability.silentSinceMs + limits.deafAfterMs",
     replace: "return lives ? Number.POSITIVE_INFINITY",
     why: "a node without multicast gets every write seconds late",
+    test: "unit/core/membership/reachability",
   },
   {
     name: "copies are not sent",
@@ -806,6 +808,7 @@ const paths: readonly PlantedBug[] = [
     find: "peer.address = peer.source;",
     replace: "",
     why: "what is for a node whose address has changed goes where it was",
+    test: "unit/core/membership/peer-table",
   },
   {
     name: "who has moved is heard once it is down",
@@ -839,6 +842,8 @@ const pace: readonly PlantedBug[] = [
     find: "this.#tokens = Math.min(this.#burst, this.#tokens + sinceMs * this.#perMs);",
     replace: "",
     why: "after a burst nothing is sent any more",
+    named: "a token bucket allows",
+    test: "unit/core/stream/pacing",
   },
   {
     name: "repairs are not charged",
@@ -899,6 +904,7 @@ const stubs: readonly PlantedBug[] = [
     find: "return stubs.put({ ...stub, version });",
     replace: "return false;",
     why: "once a record changes elsewhere, the digests differ for ever",
+    test: "unit/core/store/stubs",
   },
   {
     name: "a stub outlives its session",
@@ -906,6 +912,7 @@ const stubs: readonly PlantedBug[] = [
     find: "this.#removeUpTo(slot, false);",
     replace: "",
     why: "the digest keeps sessions that all others have forgotten",
+    test: "unit/core/store/stubs",
   },
   {
     name: "a write to a stub counts as applied",
@@ -913,6 +920,7 @@ const stubs: readonly PlantedBug[] = [
     find: 'if (outcome !== "changed" && outcome !== "known")',
     replace: 'if (outcome === "skewed" || outcome === "late")',
     why: "a client is told that a peer has its write which has not",
+    test: "unit/core/store/stubs",
   },
   {
     name: "an equal digest confirms whatever the peer holds",
@@ -928,6 +936,7 @@ const stubs: readonly PlantedBug[] = [
     find: "delta.life?.alive === false || !this.#store.hasStub(delta.id)",
     replace: "true",
     why: "a client is shown the part of a session that was written last, as if it were all",
+    test: "unit/core/store/stubs",
   },
   {
     name: "a part without life is taken for all there is",
@@ -976,6 +985,7 @@ const security: readonly PlantedBug[] = [
     find: "catch {\n        return false;",
     replace: "catch {\n        return true;",
     why: "anybody can write sessions",
+    test: "unit/net/gate",
   },
   {
     name: "the window is off by one",
@@ -990,6 +1000,7 @@ const security: readonly PlantedBug[] = [
     find: 'return "copy";',
     replace: 'return "fresh";',
     why: "what came by unicast can be sent again by multicast",
+    test: "unit/net/gate",
   },
   {
     name: "the challenge is skipped",
@@ -1011,6 +1022,7 @@ const security: readonly PlantedBug[] = [
     find: "streamOf(peer).incoming.note(frame.sequence);",
     replace: "streamOf(peer).incoming.accept(frame.sequence, this.#now.monotonicMs);",
     why: "a new node's first writes count as applied and are not",
+    test: "unit/net/gate",
   },
 ];
 

@@ -59,6 +59,16 @@ test("an evicted record does not count as absent, and stays in the digest", () =
   assert.deepEqual(rootOf(lone), rootOf(roomy));
 });
 
+test("a stub takes the fingerprint of a later record that does not fit", () => {
+  const lone = withStub();
+  const later = created("old", lone.peerTime + 1);
+  assert.equal(lone.replica.store.eviction.storeAsStub(later, lone.now.wallMs), true);
+  const roomy = new LoneReplica();
+  roomy.settle();
+  roomy.receiveDeltas(1, later, ...["a", "b"].map((id) => created(id, lone.peerTime)));
+  assert.deepEqual(rootOf(lone), rootOf(roomy));
+});
+
 test("changes by peers are reported even for a session that has no room here", () => {
   const lone = withStub();
   const told: string[] = [];
@@ -96,6 +106,9 @@ test("stubs of destroyed sessions expire earlier when the tombstone retention sh
   assert.deepEqual([endOf(dead), endOf(late)], Array(2).fill(slotOf(wallMs + day)));
   store.sweep(wallMs + day);
   assert.deepEqual([endOf(dead), endOf(late)], [undefined, undefined]);
+  assert.equal(endOf(live), live.endSlot);
+  store.sweep(wallMs + 30 * day);
+  assert.equal(endOf(live), undefined);
 });
 
 test("a fetched session is stored again, and evicts another", () => {
