@@ -56,6 +56,7 @@ export class Replica {
   readonly restoration: Parts["restoration"];
   readonly join: Parts["join"];
   readonly diskCheck: Parts["diskCheck"];
+  readonly storedDestroys: Parts["storedDestroys"];
   readonly histories: Parts["histories"];
   readonly slowPeers: Parts["slowPeers"];
   readonly barrier: Parts["barrier"];
@@ -101,6 +102,7 @@ export class Replica {
     this.restoration = parts.restoration;
     this.join = parts.join;
     this.diskCheck = parts.diskCheck;
+    this.storedDestroys = parts.storedDestroys;
     this.histories = parts.histories;
     this.slowPeers = parts.slowPeers;
     this.barrier = parts.barrier;
@@ -130,6 +132,7 @@ export class Replica {
       parts.baseMisses,
       parts.histories,
       parts.join,
+      parts.storedDestroys,
       parts.cache ?? {},
       parts.slowPeers,
       parts.receipts,

@@ -26,6 +26,7 @@ import { DiskCheck } from "./lifecycle/disk-check.ts";
 import { Join } from "./lifecycle/join.ts";
 import { Restoration } from "./lifecycle/restoration.ts";
 import { SoleWrites } from "./lifecycle/sole-writes.ts";
+import { StoredDestroys } from "./lifecycle/stored-destroys.ts";
 import { Group } from "./membership/group.ts";
 import { HeartbeatSchedule } from "./membership/heartbeat-schedule.ts";
 import { Membership, type MembershipOptions } from "./membership/membership.ts";
@@ -149,7 +150,7 @@ export function wireParts(
   const partitions: Partitions = new Partitions({
     ...common,
     discovery,
-    returned: (fromMs) => backing.scans.loadOwners(sessions.ownersEndedSince(fromMs)),
+    returned: (fromMs) => backing.scans.loadOwners(sessions.pendingDestroys.ownersSince(fromMs)),
   });
 
   // Writes leave as numbered deltas, as fast as the pacer allows.
@@ -244,7 +245,7 @@ export function wireParts(
     offer: (peer, ranges) => antiEntropy.offer(peer, ranges),
     arrived: (...given) => sessions.arrived(...given),
     stubArrived: (idHash) => {
-      if (sessions.hasPendingDestroy(idHash)) stubChecks.add(idHash);
+      if (sessions.pendingDestroys.has(idHash)) stubChecks.add(idHash);
     },
     wholeArrived: (idHash) => stubChecks.checked(idHash),
     backing: () => backing,
@@ -296,6 +297,7 @@ export function wireParts(
   const baseMisses = new BaseMisses({ store, puller, counters, onLost: lost });
   const refill = new Refill(store, puller, counters);
   const stubChecks: StubChecks = new StubChecks({ store, puller }, counters);
+  const storedDestroys = new StoredDestroys({ store, sessions, stubChecks, join });
   const soleWrites = new SoleWrites({
     ...common,
     discovery,
@@ -446,6 +448,7 @@ export function wireParts(
     restoration,
     join,
     diskCheck,
+    storedDestroys,
     histories,
     slowPeers,
     barrier,

@@ -58,6 +58,12 @@ export function hashText({ high, low }: Readonly<Hash64>): string {
   return String.fromCharCode(high >>> 16, high & 0xffff, low >>> 16, low & 0xffff);
 }
 
+/** The inverse of `hashText`. */
+export function hashOfText(text: string): Hash64 {
+  const half = (at: number) => (text.charCodeAt(at) << 16) | text.charCodeAt(at + 1);
+  return { high: half(0), low: half(2) };
+}
+
 /** Like `hashId`, for an id in UTF-8, which it need not decode. Returns undefined unless it is ASCII. */
 export function hashAsciiId(
   key: HashKey,

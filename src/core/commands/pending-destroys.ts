@@ -1,7 +1,7 @@
 import { type Lru, lru } from "../../base/lru.ts";
 import type { Now } from "../../base/now.ts";
 import { limits as protocolLimits } from "../../protocol/limits.ts";
-import { type Hash64, hashText } from "../../session/fingerprint.ts";
+import { type Hash64, hashOfText, hashText } from "../../session/fingerprint.ts";
 import {
   type Attribute,
   type Life,
@@ -25,6 +25,12 @@ export interface Arrived {
 
 /** What a node had of an arriving session, if that may hide a later life. */
 export type Trace = "expired" | "stub";
+
+/** Sessions with this id that were created up to this cluster time count as destroyed. */
+export interface PendingDestroy {
+  readonly idHash: Hash64;
+  readonly endedMs: number;
+}
 
 interface OwnerEnd {
   readonly atMs: number;
@@ -50,10 +56,13 @@ interface OwnerEnd {
  * and a destroy. So whatever a node starts for the owner is ended as well, if that node has been
  * partitioned since the destroy. That includes real logins there, which cannot be told apart.
  *
- * Only the most recent destroys are remembered, and only in this process. Their times use the
- * monotonic clock, since the wall clock may be corrected before the session arrives.
+ * Only the most recent destroys are remembered, and only those of sessions reach the disk; see
+ * `StoredDestroys`. Their times use the monotonic clock, since the wall clock may be corrected before
+ * the session arrives.
  */
 export class PendingDestroys {
+  /** Grows with each new destroy of a session, so that a caller can tell whether there are any. */
+  noted = 0;
   readonly #tag: number;
   readonly #partitions: Pick<Partitions, "wasPartitioned">;
   readonly #counters: Counters;
@@ -78,8 +87,10 @@ export class PendingDestroys {
 
   endSession(id: string, { isConfirmed, isMinor }: Ending, { monotonicMs }: Now): void {
     const key = hashText(this.#hashOf(id));
+    const isOfSession = !isMinor || this.#ofSessions.has(key);
+    if (isOfSession) this.noted += 1;
     this.#note(
-      isMinor && !this.#ofSessions.has(key) ? this.#ofOtherKeys : this.#ofSessions,
+      isOfSession ? this.#ofSessions : this.#ofOtherKeys,
       key,
       monotonicMs + (isConfirmed ? -1 : 1) * protocolLimits.clockDriftMsMax,
     );
@@ -93,8 +104,30 @@ export class PendingDestroys {
     return this.#ofSessions.size + this.#ofOtherKeys.size + this.#ofOwners.size === 0;
   }
 
+  /** The owners for which `endOwner` was called at this monotonic time or later. */
   *ownersSince(sinceMs: number): Generator<Value> {
     for (const [owner, { atMs }] of [...this.#ofOwners].reverse()) if (atMs >= sinceMs) yield owner;
+  }
+
+  /**
+   * Returns those of sessions, the oldest first. None covers a session that is created from now on,
+   * since `forget` cannot cancel a copy.
+   */
+  ofSessions(now: Now): PendingDestroy[] {
+    const latestMs = now.wallMs - protocolLimits.clockDriftMsMax;
+    return [...this.#ofSessions].reverse().map(([key, atMs]) => ({
+      idHash: hashOfText(key),
+      endedMs: Math.max(0, Math.floor(Math.min(wallThen(atMs, now), latestMs))),
+    }));
+  }
+
+  /** Adds destroys of an earlier run, which are displaced before those of this one. */
+  recall(destroys: readonly PendingDestroy[], { monotonicMs, wallMs }: Now): void {
+    const newer = [...this.#ofSessions].reverse();
+    for (const { idHash, endedMs } of destroys)
+      this.#ofSessions.set(hashText(idHash), monotonicMs - (wallMs - endedMs));
+    for (const [key, atMs] of newer) this.#ofSessions.set(key, atMs);
+    this.noted += 1;
   }
 
   /** Cancels a pending destroy, because a local client has created the session again. */

@@ -1,6 +1,5 @@
 import type { Now } from "../../base/now.ts";
 import { limits as protocolLimits } from "../../protocol/limits.ts";
-import type { Hash64 } from "../../session/fingerprint.ts";
 import type { HybridClock } from "../../session/hybrid-clock.ts";
 import { limits as sessionLimits } from "../../session/limits.ts";
 import {
@@ -116,6 +115,7 @@ export class Sessions {
   saves = 0;
   /** Counts all writes that are to be sent in this turn. */
   writes = 0;
+  readonly pendingDestroys: PendingDestroys;
   readonly #options: SessionsOptions;
   readonly #store: Store;
   readonly #olderCopies: OlderCopies;
@@ -125,7 +125,6 @@ export class Sessions {
   readonly #peers: Parts["peers"];
   readonly #discovery: Parts["discovery"];
   readonly #hooks: SessionHooks;
-  readonly #pendingDestroys: PendingDestroys;
   #condition: Condition | undefined;
 
   constructor(options: SessionsOptions, parts: Parts) {
@@ -138,7 +137,7 @@ export class Sessions {
     this.#peers = parts.peers;
     this.#discovery = parts.discovery;
     this.#hooks = parts.hooks;
-    this.#pendingDestroys = new PendingDestroys(
+    this.pendingDestroys = new PendingDestroys(
       options.tag,
       parts.partitions,
       parts.counters,
@@ -300,7 +299,7 @@ export class Sessions {
     const { wallMs } = now;
     const held = this.#store.find(id);
     const visible = held !== undefined && isVisible(held, wallMs);
-    if (!visible) this.#pendingDestroys.endSession(id, ending, now);
+    if (!visible) this.pendingDestroys.endSession(id, ending, now);
     // The earlier destroy may still be in flight, so this client must wait for peers too.
     if (
       held?.place === "tombstones" &&
@@ -339,11 +338,11 @@ export class Sessions {
   /** Applies pending destroys after a peer's delta, and revives a key whose deletion yielded. */
   arrived(session: Arrived, delta: SessionDelta, now: Now, trace?: Trace): void {
     if (session.life && isYielding(session.life)) this.#revive(session.id, now.wallMs);
-    if (!this.#pendingDestroys.include(session, delta, now)) return;
+    if (!this.pendingDestroys.include(session, delta, now)) return;
     let stamp = this.stamp(now.wallMs);
     // An update of an expired record may belong to a later life, whose create it has overtaken.
     // A stub may stand for a later life, too.
-    let endedMs = trace && this.#pendingDestroys.endedMs(session.id, now);
+    let endedMs = trace && this.pendingDestroys.endedMs(session.id, now);
     // Retention counts from a tombstone's stamp, and must not run out before peers receive it.
     if (endedMs !== undefined && trace === "stub")
       endedMs = Math.max(endedMs, now.wallMs - this.#store.tombstoneRetentionMs / 2);
@@ -351,15 +350,6 @@ export class Sessions {
       stamp = lateDestroyStamp(session.life.stamp, endedMs, stamp);
     this.write(tombstone(session.id, stamp), now.wallMs, stamp);
     if (!isNote(session.id)) this.#counters.store.endedOnArrival += 1;
-  }
-
-  hasPendingDestroy(idHash: Hash64): boolean {
-    return this.#pendingDestroys.has(idHash);
-  }
-
-  /** Whether clients have destroyed sessions that may yet arrive. */
-  get hasPendingDestroys(): boolean {
-    return !this.#pendingDestroys.isEmpty;
   }
 
   /**
@@ -413,13 +403,8 @@ export class Sessions {
       last = this.stamp(wallMs);
       this.write(tombstone(id, last), wallMs, last);
     }
-    this.#pendingDestroys.endOwner(owner, except, now);
+    this.pendingDestroys.endOwner(owner, except, now);
     return { count: ids.length, stamp: last, complete: !this.#store.isIncomplete, more };
-  }
-
-  /** The owners for which `destroyAll` was called at this monotonic time or later. */
-  ownersEndedSince(sinceMs: number): Iterable<Value> {
-    return this.#pendingDestroys.ownersSince(sinceMs);
   }
 
   /**
@@ -546,7 +531,7 @@ export class Sessions {
     held?: StoredRecord,
     effect: Effect | "hidden" = isUse(delta) ? "touched" : "saved",
   ): WriteOutcome {
-    if (delta.life?.alive === true) this.#pendingDestroys.forget(delta.id);
+    if (delta.life?.alive === true) this.pendingDestroys.forget(delta.id);
     this.writes += 1;
     if (effect === "saved") this.saves += 1;
     if (held !== undefined) this.#hooks.willChange(held, delta);

@@ -25,7 +25,7 @@ interface Parts {
   readonly codec: DeltaCodec;
   readonly clock: HybridClock;
   readonly time: ClusterTime;
-  readonly sessions: Pick<Sessions, "arrived" | "hasPendingDestroys">;
+  readonly sessions: Pick<Sessions, "arrived" | "pendingDestroys">;
   /** Adopts the time of the restored sessions, which is `aheadMs` ahead of this node's. */
   followTime(aheadMs: number, now: Now): void;
 }
@@ -141,7 +141,8 @@ export class Restoration {
     const { codec, store, clock, sessions } = this.#parts;
     const isLeft = (reader: RecordReader): boolean => {
       if (kind === "snapshot") {
-        const mayCopy = !sessions.hasPendingDestroys && clock.observe(reader.latestTime, wallMs);
+        const mayCopy =
+          sessions.pendingDestroys.isEmpty && clock.observe(reader.latestTime, wallMs);
         return !(mayCopy && this.copier.copy(reader, writtenMs));
       }
       const idHash = store.records.hashOfPacked(reader);

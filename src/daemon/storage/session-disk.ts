@@ -4,6 +4,7 @@ import { OperatorError } from "../../base/operator-error.ts";
 import { type Configuration, hasKey } from "../../configuration/configuration.ts";
 import type { ScannedBlock } from "../../disk/block-scanner.ts";
 import { BlockOpener, BlockSealer, newSalt } from "../../disk/block-seal.ts";
+import { DestroysFile } from "../../disk/destroys-file.ts";
 import { Directory } from "../../disk/directory.ts";
 import { DiskKeeper } from "../../disk/disk-keeper.ts";
 import { DiskLog } from "../../disk/disk-log.ts";
@@ -58,6 +59,10 @@ export class SessionDisk {
   readonly #history: HistoryFile;
   #historyDueMs = Number.NEGATIVE_INFINITY;
   #writtenEnds: EndTimes | undefined;
+  readonly #destroys: DestroysFile;
+  #destroysDueMs = Number.NEGATIVE_INFINITY;
+  /** The value of `PendingDestroys.noted` that the file has. */
+  #writtenDestroys = 0;
   #ring: Keyring;
   #lock: SocketPath | undefined;
   #hasRead = false;
@@ -87,6 +92,7 @@ export class SessionDisk {
     const seal = (content: Buffer) => newSealer().seal(content, driver.now().wallMs, true);
     this.#members = new MemberFile(this.#directory, seal);
     this.#history = new HistoryFile(this.#directory, seal);
+    this.#destroys = new DestroysFile(this.#directory, seal);
   }
 
   /** Starts restoring the files. The node does not become ready until that is done. */
@@ -115,6 +121,7 @@ export class SessionDisk {
   renew(): void {
     if (this.#lock !== undefined) this.#diskLog.renew();
     this.#members.invalidate();
+    this.#invalidateDestroys();
     this.noteHistory();
     this.noteMembers();
   }
@@ -134,6 +141,24 @@ export class SessionDisk {
     this.#historyDueMs = monotonicMs + limits.diskKeepAliveMs;
     this.#writtenEnds = store.horizon.times;
     await this.#history.write(histories.excerpt(wallMs));
+  }
+
+  #invalidateDestroys(): void {
+    this.#writtenDestroys = 0;
+    this.#destroysDueMs = Number.NEGATIVE_INFINITY;
+  }
+
+  /** Most logins destroy an unknown id, so the file follows closely only while a member is missing. */
+  async #writeDestroys(): Promise<void> {
+    const { driver } = this.#options;
+    const { sessions, storedDestroys, discovery } = driver.replica;
+    const { noted } = sessions.pendingDestroys;
+    const now = driver.now();
+    if (this.#lock === undefined || !this.#isJudged || noted === this.#writtenDestroys) return;
+    if (now.monotonicMs < this.#destroysDueMs && discovery.unreachable().length === 0) return;
+    this.#destroysDueMs = now.monotonicMs + limits.diskKeepAliveMs;
+    this.#writtenDestroys = noted;
+    await this.#destroys.write(storedDestroys.toStore(now));
   }
 
   /** Call it when the members may have changed. */
@@ -169,7 +194,7 @@ export class SessionDisk {
   look(): readonly Warning[] {
     if (this.#lock?.isHeld() === false) this.#reopen();
     this.noteMembers();
-    if (!this.#isClosed) void this.#writeHistory();
+    if (!this.#isClosed) void Promise.all([this.#writeHistory(), this.#writeDestroys()]);
     this.#options.driver.replica.keys = this.keys;
     const { path } = this.#options;
     const { reports } = this.#trouble;
@@ -207,6 +232,8 @@ export class SessionDisk {
     await this.#writeMembers();
     this.noteHistory();
     await this.#writeHistory();
+    this.#invalidateDestroys();
+    await this.#writeDestroys();
     if (this.#isJudged) await this.#keeper.close();
     const { evidence, join } = this.#options.driver.replica;
     const hasAll = join.phase === "ready" && this.isKeeping && this.#diskLog.pendingBytes === 0;
@@ -247,7 +274,9 @@ export class SessionDisk {
     const { names: survivors, stoppedLastMs } = await this.#members.read(opener);
     driver.replica.evidence.recall(survivors);
     const past = await this.#history.read(opener);
+    driver.replica.storedDestroys.recall(await this.#destroys.read(opener));
     this.#members.invalidate();
+    this.#invalidateDestroys();
     this.noteHistory();
     this.#hasRead = true;
     // The note is good for one start.

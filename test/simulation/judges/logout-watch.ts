@@ -1,4 +1,6 @@
 import { deadlinesOf, isBefore } from "../../../src/core/store/expiry/lifetime.ts";
+import { stampWallMs } from "../../../src/session/stamp.ts";
+import { limits } from "../../support/limits.ts";
 import type { Life, SimNode } from "../world/sim-node.ts";
 import type { Excuse } from "./excuses.ts";
 import type { InReach } from "./in-reach.ts";
@@ -20,6 +22,8 @@ interface Start {
   readonly cell: Cell;
   /** Why it may be alive all the same. */
   excuse: Excuse | undefined;
+  /** Whether the node stopped before this start arrived, and left the logout on its disk. */
+  isStored?: boolean;
 }
 
 /** A client was told that a session is ended, each time that it had been started by then. */
@@ -79,17 +83,24 @@ export class LogoutWatch {
     }
   }
 
-  #excuseEnd(node: SimNode, id: string, logout: Logout, { cell }: Start): Excuse | undefined {
+  #excuseEnd(node: SimNode, id: string, logout: Logout, start: Start): Excuse | undefined {
     const { nodes, reach } = this.#shell;
+    const { cell } = start;
     const hasEnded = ({ life }: SimNode) =>
       later(life?.stores?.known(id)?.cells.get(lifeKey) ?? cell, cell);
+    if (start.isStored && node === logout.node && mayHaveDropped(node, node.life, id, cell))
+      return "dropped-tombstone";
     const isLast =
       node.life === logout.life || (logout.node.life !== logout.life && hasEnded(node));
     if (!isLast || node.foreign) return undefined;
     const holders = nodes.filter((peer) => peer !== node && !peer.foreign && hasEnded(peer));
     if (holders.length > 0)
       return holders.every(({ tiny }) => tiny) ? "dropped-tombstone" : undefined;
-    if (!hasEnded(node)) return "early-logout";
+    if (!hasEnded(node)) {
+      const isYoung = stampWallMs(cell.time) > node.now.wallMs - limits.clockDriftMsMax;
+      start.isStored = node.disk?.storesDestroys === true && !isYoung;
+      return start.isStored ? undefined : "early-logout";
+    }
     // The logouts of these clients do not wait for peers.
     return reach.excuseLoss(node, logout.atMs) ?? "unawaited-write";
   }
@@ -113,7 +124,7 @@ export class LogoutWatch {
       const fact = () => `${label} has ${id}, which was ended on ${node.label}`;
       tally.failed(
         "logouts",
-        start.excuse ?? excuseFull(id, logout, start),
+        start.excuse ?? excuseDisk(logout, start) ?? excuseFull(id, logout, start),
         "a-logout-counts",
         fact,
       );
@@ -123,9 +134,24 @@ export class LogoutWatch {
   }
 }
 
+function excuseDisk({ node, atMs }: Logout, { isStored }: Start): Excuse | undefined {
+  return isStored && node.disk && node.disk.harmedMs >= atMs ? "early-logout" : undefined;
+}
+
 /** A full node may drop a tombstone, but has to write it for each logout that it remembers. */
-function excuseFull(id: string, { node, life }: Logout, { cell }: Start): Excuse | undefined {
+function excuseFull(id: string, { node, life }: Logout, start: Start): Excuse | undefined {
   if (!node.tiny || life === undefined) return undefined;
-  if ((life.stores?.ownEnds.get(id) ?? 0) > cell.time) return "dropped-tombstone";
+  if (mayHaveDropped(node, start.isStored ? node.life : life, id, start.cell))
+    return "dropped-tombstone";
   return life.replica.counters.store.earlyEndsDropped > 0 ? "early-logout" : undefined;
+}
+
+/** Whether this life of a full node has written a tombstone for the start, which it may drop. */
+function mayHaveDropped(
+  { tiny }: SimNode,
+  life: Life | undefined,
+  id: string,
+  start: Cell,
+): boolean {
+  return Boolean(tiny) && (life?.stores?.ownEnds.get(id) ?? 0) > start.time;
 }

@@ -320,7 +320,7 @@ const dataModel: readonly PlantedBug[] = [
   {
     name: "a logout counts only where the session has arrived",
     file: "core/commands/sessions.js",
-    find: "this.#pendingDestroys.endSession(id, ending, now);",
+    find: "this.pendingDestroys.endSession(id, ending, now);",
     replace: "{}",
     why: "who logs out on another node than he logged in on, and soon, stays logged in",
   },
@@ -330,6 +330,14 @@ const dataModel: readonly PlantedBug[] = [
     find: "stubChecks.add(idHash);",
     replace: "{}",
     why: "a logout on a full node is lost after a partition",
+    test: "simulation/scenarios/replication/early-logouts",
+  },
+  {
+    name: "a restart forgets a pending logout",
+    file: "core/lifecycle/stored-destroys.js",
+    find: "sessions.pendingDestroys.recall(destroys, now);",
+    replace: "",
+    why: "who logs out on a cut-off node is logged in again if that node restarts",
     test: "simulation/scenarios/replication/early-logouts",
   },
   {

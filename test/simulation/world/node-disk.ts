@@ -1,5 +1,6 @@
 import type { Now } from "../../../src/base/now.ts";
 import type { Prng } from "../../../src/base/prng.ts";
+import type { PendingDestroy } from "../../../src/core/commands/pending-destroys.ts";
 import { isPlausible, type Written } from "../../../src/core/time/cluster-time.ts";
 import { readHead } from "../../../src/disk/block-head.ts";
 import { BlockOpener, BlockSealer } from "../../../src/disk/block-seal.ts";
@@ -38,7 +39,11 @@ interface SkewedStart {
 /** The disk of one host, which outlives its processes; the product's own code writes to it. */
 export class NodeDisk {
   readonly skewedStarts: SkewedStart[] = [];
+  /** When the disk last lost what it had. */
+  harmedMs = Number.NEGATIVE_INFINITY;
   #files = new MemoryDisk();
+  /** Those of the last planned stop. A crash leaves them, as if none had been written since. */
+  #destroys: readonly PendingDestroy[] = [];
   readonly #options: DiskOptions;
   readonly #shell: DiskShell;
   readonly #node: SimNode;
@@ -90,6 +95,12 @@ export class NodeDisk {
     return this.#log?.isComplete === true;
   }
 
+  /** Whether the process stops as planned, and has read the disk. */
+  get storesDestroys(): boolean {
+    const replica = this.#node.life?.replica;
+    return replica?.hasLeft === true && !replica.restoration.isOpen;
+  }
+
   /** Its stamps have changed. */
   timeMoved(): void {
     this.#durable = undefined;
@@ -98,6 +109,9 @@ export class NodeDisk {
 
   /** The process is gone, and with it what it had not written; maybe the power as well. */
   stop(): void {
+    const { life } = this.#node;
+    if (life !== undefined && this.storesDestroys)
+      this.#destroys = life.replica.storedDestroys.toStore(this.#now);
     this.#log = undefined;
     this.#expected = this.#durable;
     this.#durable = undefined;
@@ -107,6 +121,7 @@ export class NodeDisk {
     if (this.#prng.chance(loses)) {
       this.#forget(() => {
         this.#files = new MemoryDisk();
+        this.#destroys = [];
       });
     }
     const past = this.#past;
@@ -124,16 +139,19 @@ export class NodeDisk {
   copyFrom(other: NodeDisk): void {
     this.#forget(() => {
       this.#files = other.#files.copy();
+      this.#destroys = other.#destroys;
     });
   }
 
   /** Who loses what a disk said to have cannot be expected to have it. */
   #forget(harm: () => void): void {
     this.#expected = undefined;
+    this.harmedMs = this.#shell.nowMs;
     harm();
   }
 
-  #read({ replica: { restoration } }: Life): void {
+  #read({ replica: { restoration, storedDestroys } }: Life): void {
+    storedDestroys.recall(this.#destroys);
     const blocks = this.#files.blocksToRestore(new BlockOpener(ring, cluster));
     const [last] = [...blocks].sort((left, right) => right.wallMs - left.wallMs);
     if (last !== undefined) {

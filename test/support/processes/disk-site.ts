@@ -39,13 +39,14 @@ export class DiskSite {
     return readdirSync(this.directoryOf(node)).filter((name) => !/^lock$|\.part$/.test(name));
   }
 
-  add(node: string, environment: Record<string, string> = {}): SidecarProcess {
-    return this.cluster.add(node, {
+  add(node: string, more: Record<string, string> = {}, prefix?: readonly string[]): SidecarProcess {
+    const environment = {
       ...this.keys.environment(node),
       SESSIONCAST_SESSIONS_DIRECTORY: this.directoryOf(node),
       SESSIONCAST_SESSIONS_FLUSH_MS: "20",
-      ...environment,
-    });
+      ...more,
+    };
+    return this.cluster.add(node, environment, prefix);
   }
 
   /** Resolves when the device has all that clients were told until now. */

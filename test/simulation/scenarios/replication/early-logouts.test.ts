@@ -172,6 +172,74 @@ test("a cut-off node without a disk loses a logout at its restart, even with a t
   assert.equal(new Set(digests).size, 1);
 });
 
+/** Returns what starts the node again, with the pending destroys that its disk would have now. */
+function storeDestroys(node: VirtualNode): () => void {
+  const stored = node.replica.storedDestroys.toStore(node.now);
+  return () => {
+    node.start();
+    node.replica.storedDestroys.recall(stored);
+  };
+}
+
+test("with a disk, a logout outlives restarts, whenever its session arrives [slow]", () => {
+  for (const room of [{}, full]) {
+    for (const arrival of ["in the join", "later"]) {
+      const cluster = parted(room, room, {}, {});
+      logIn(cluster.node(3));
+      cluster.advance(100);
+      fill(cluster.node(3), "late");
+      cluster.advance(1_000);
+      cluster.node(3).kill();
+      logOut(cluster.node(0));
+      // The second restart comes before the node is ready.
+      for (const _ of ["once", "again"]) storeDestroys(cluster.node(0))();
+      if (arrival === "later") assert(cluster.advanceUntil(() => cluster.ready, 60_000));
+      heal(cluster);
+      assert.equal(isAlive(cluster), false, `${arrival}, ${JSON.stringify(room)}`);
+    }
+  }
+});
+
+test("a stored logout spares a session that is created just after it was stored [slow]", () => {
+  const cluster = parted({}, {});
+  heal(cluster);
+  const here = cluster.node(0);
+  here.replica.sessions.destroy("s", here.now);
+  const restart = storeDestroys(here);
+  logIn(here);
+  cluster.advance(1_000);
+  restart();
+  heal(cluster);
+  assert(isAlive(cluster));
+});
+
+test("a logout that was stored by a clock far ahead ends no session [slow]", () => {
+  const cluster = parted({}, {});
+  const here = cluster.node(0);
+  here.leap(3_600_000);
+  logOut(here);
+  const restart = storeDestroys(here);
+  here.machineAheadMs = 0;
+  restart();
+  logIn(cluster.node(1));
+  heal(cluster);
+  assert(isAlive(cluster));
+});
+
+test("a full list of stored logouts displaces none that was made since [slow]", () => {
+  const cluster = parted({}, {});
+  const here = cluster.node(0);
+  logIn(cluster.node(1));
+  for (let count = 0; count < limits.earlyEndsMax; count++)
+    here.replica.sessions.destroy(`missing-${count}`, here.now, confirmed);
+  cluster.advance(1_000);
+  storeDestroys(here)();
+  logOut(here);
+  assert(cluster.advanceUntil(() => cluster.ready, 60_000));
+  heal(cluster);
+  assert.equal(isAlive(cluster), false);
+});
+
 /** The alternative to a pending destroy, which peers and disks would keep through a restart. */
 function bury(node: VirtualNode, id: string): void {
   const { sessions } = node.replica;

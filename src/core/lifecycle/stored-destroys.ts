@@ -1,0 +1,52 @@
+import type { Now } from "../../base/now.ts";
+import { wholeDelta } from "../../session/record.ts";
+import type { PendingDestroy } from "../commands/pending-destroys.ts";
+import type { Sessions } from "../commands/sessions.ts";
+import type { StubChecks } from "../reconcile/stub-checks.ts";
+import type { Store } from "../store/store.ts";
+import type { Join } from "./join.ts";
+
+interface Parts {
+  readonly store: Store;
+  readonly sessions: Pick<Sessions, "arrived" | "pendingDestroys">;
+  readonly stubChecks: Pick<StubChecks, "add">;
+  readonly join: Pick<Join, "phase">;
+}
+
+/**
+ * Carries the pending destroys of sessions through a restart. Those from the disk take effect when
+ * the join has ended: until then the cluster time may change, and the replay of the disk shows
+ * earlier lives of an id, whose end would also end a later one.
+ */
+export class StoredDestroys {
+  readonly #parts: Parts;
+  #recalled: readonly PendingDestroy[] = [];
+
+  constructor(parts: Parts) {
+    this.#parts = parts;
+  }
+
+  /** Takes what `toStore` has returned in an earlier run. */
+  recall(destroys: readonly PendingDestroy[]): void {
+    this.#recalled = destroys;
+  }
+
+  toStore(now: Now): PendingDestroy[] {
+    return [...this.#recalled, ...this.#parts.sessions.pendingDestroys.ofSessions(now)];
+  }
+
+  tick(_nowMs: number, now: Now): void {
+    const { store, sessions, stubChecks, join } = this.#parts;
+    if (this.#recalled.length === 0 || join.phase === "joining") return;
+    // A time in the future is from a clock that was wrong, and could end sessions yet to be created.
+    const destroys = this.#recalled.filter(({ endedMs }) => endedMs < now.wallMs);
+    this.#recalled = [];
+    sessions.pendingDestroys.recall(destroys, now);
+    for (const { idHash } of destroys) {
+      const row = store.records.sessions.findHash(idHash);
+      const record = row > 0 ? store.records.read(row) : undefined;
+      if (record !== undefined) sessions.arrived(record, wholeDelta(record), now);
+      else if (store.stubs.has(idHash)) stubChecks.add(idHash);
+    }
+  }
+}
