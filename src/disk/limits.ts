@@ -29,4 +29,6 @@ export const limits = {
   diskRetryMsMax: 30_000,
   /** How often an idle node appends an empty block, which records that it was still running. */
   diskKeepAliveMs: 600_000,
+  /** The rate at which pending destroys are rewritten at most. A full list takes two minutes. */
+  diskDestroysBytesPerMs: 4,
 } as const;

@@ -7,7 +7,7 @@ export const limits = {
   deletionRemovalsMax: 192,
   /** From this session age on, a read tells peers that the user has returned. */
   returnToldAfterMs: 1_000,
-  /** The most pending destroys of sessions, of other keys, and of owners. Each takes 100 bytes. */
+  /** The most pending destroys of sessions, of other keys, and of owners. Each takes 150 bytes. */
   earlyEndsMax: 32_768,
   /** Sessions of one owner that are ended in one turn. */
   destroyAllPerTurnMax: 2_000,

@@ -24,12 +24,18 @@ export interface Arrived {
 }
 
 /** What a node had of an arriving session, if that may hide a later life. */
-export type Trace = "expired" | "stub";
+export type Trace = "expired" | "stub" | "restored";
 
 /** Sessions with this id that were created up to this cluster time count as destroyed. */
 export interface PendingDestroy {
   readonly idHash: Hash64;
   readonly endedMs: number;
+}
+
+/** The time up to which sessions are ended, by the monotonic clock and by the cluster time then. */
+interface SessionEnd {
+  readonly atMs: number;
+  readonly wallMs: number;
 }
 
 interface OwnerEnd {
@@ -68,9 +74,9 @@ export class PendingDestroys {
   readonly #counters: Counters;
   readonly #hashOf: (id: string) => Hash64;
   /** The keys are hashed ids, since a stub has nothing else. */
-  readonly #ofSessions = lru<string, number>(limits.earlyEndsMax);
+  readonly #ofSessions = lru<string, SessionEnd>(limits.earlyEndsMax);
   /** Apps delete missing cache keys all the time, which must not displace logouts. */
-  readonly #ofOtherKeys = lru<string, number>(limits.earlyEndsMax);
+  readonly #ofOtherKeys = lru<string, SessionEnd>(limits.earlyEndsMax);
   readonly #ofOwners = lru<Value, OwnerEnd>(limits.earlyEndsMax);
 
   constructor(
@@ -85,15 +91,12 @@ export class PendingDestroys {
     this.#counters = counters;
   }
 
-  endSession(id: string, { isConfirmed, isMinor }: Ending, { monotonicMs }: Now): void {
+  endSession(id: string, { isConfirmed, isMinor }: Ending, now: Now): void {
     const key = hashText(this.#hashOf(id));
     const isOfSession = !isMinor || this.#ofSessions.has(key);
     if (isOfSession) this.noted += 1;
-    this.#note(
-      isOfSession ? this.#ofSessions : this.#ofOtherKeys,
-      key,
-      monotonicMs + (isConfirmed ? -1 : 1) * protocolLimits.clockDriftMsMax,
-    );
+    const wallMs = now.wallMs + (isConfirmed ? -1 : 1) * protocolLimits.clockDriftMsMax;
+    this.#note(isOfSession ? this.#ofSessions : this.#ofOtherKeys, key, endAt(wallMs, now));
   }
 
   endOwner(owner: Value, except: string | undefined, { monotonicMs }: Now): void {
@@ -111,22 +114,22 @@ export class PendingDestroys {
 
   /**
    * Returns those of sessions, the oldest first. None covers a session that is created from now on,
-   * since `forget` cannot cancel a copy.
+   * since `forget` cannot cancel a copy. If the cluster time has stepped, the earlier reading counts.
    */
   ofSessions(now: Now): PendingDestroy[] {
     const latestMs = now.wallMs - protocolLimits.clockDriftMsMax;
-    return [...this.#ofSessions].reverse().map(([key, atMs]) => ({
+    return [...this.#ofSessions].reverse().map(([key, { atMs, wallMs }]) => ({
       idHash: hashOfText(key),
-      endedMs: Math.max(0, Math.floor(Math.min(wallThen(atMs, now), latestMs))),
+      endedMs: Math.max(0, Math.floor(Math.min(wallThen(atMs, now), wallMs, latestMs))),
     }));
   }
 
   /** Adds destroys of an earlier run, which are displaced before those of this one. */
-  recall(destroys: readonly PendingDestroy[], { monotonicMs, wallMs }: Now): void {
+  recall(destroys: readonly PendingDestroy[], now: Now): void {
     const newer = [...this.#ofSessions].reverse();
     for (const { idHash, endedMs } of destroys)
-      this.#ofSessions.set(hashText(idHash), monotonicMs - (wallMs - endedMs));
-    for (const [key, atMs] of newer) this.#ofSessions.set(key, atMs);
+      this.#ofSessions.set(hashText(idHash), endAt(endedMs, now));
+    for (const [key, end] of newer) this.#ofSessions.set(key, end);
     this.noted += 1;
   }
 
@@ -144,7 +147,7 @@ export class PendingDestroys {
 
   #atMs(idHash: Hash64): number | undefined {
     const key = hashText(idHash);
-    return this.#ofSessions.peek(key) ?? this.#ofOtherKeys.peek(key);
+    return (this.#ofSessions.peek(key) ?? this.#ofOtherKeys.peek(key))?.atMs;
   }
 
   /** Sessions with this id that were created up to this wall-clock time count as destroyed. */
@@ -183,6 +186,10 @@ export class PendingDestroys {
       this.#counters.store.earlyEndsDropped += 1;
     ends.set(key, end);
   }
+}
+
+function endAt(wallMs: number, now: Now): SessionEnd {
+  return { atMs: now.monotonicMs + (wallMs - now.wallMs), wallMs };
 }
 
 /** The wall-clock time of an earlier monotonic time, by the present setting of the clock. */

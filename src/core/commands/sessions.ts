@@ -341,10 +341,10 @@ export class Sessions {
     if (!this.pendingDestroys.include(session, delta, now)) return;
     let stamp = this.stamp(now.wallMs);
     // An update of an expired record may belong to a later life, whose create it has overtaken.
-    // A stub may stand for a later life, too.
+    // A stub may stand for a later life, too, and one may have begun while this node was stopped.
     let endedMs = trace && this.pendingDestroys.endedMs(session.id, now);
     // Retention counts from a tombstone's stamp, and must not run out before peers receive it.
-    if (endedMs !== undefined && trace === "stub")
+    if (endedMs !== undefined && trace !== "expired")
       endedMs = Math.max(endedMs, now.wallMs - this.#store.tombstoneRetentionMs / 2);
     if (endedMs !== undefined && session.life)
       stamp = lateDestroyStamp(session.life.stamp, endedMs, stamp);

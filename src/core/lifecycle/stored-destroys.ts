@@ -1,8 +1,10 @@
 import type { Now } from "../../base/now.ts";
 import { wholeDelta } from "../../session/record.ts";
+import { stampWallMs } from "../../session/stamp.ts";
 import type { PendingDestroy } from "../commands/pending-destroys.ts";
 import type { Sessions } from "../commands/sessions.ts";
 import type { StubChecks } from "../reconcile/stub-checks.ts";
+import { isVisible } from "../store/expiry/lifetime.ts";
 import type { Store } from "../store/store.ts";
 import type { Join } from "./join.ts";
 
@@ -31,6 +33,11 @@ export class StoredDestroys {
     this.#recalled = destroys;
   }
 
+  /** Changes when there are new destroys to store. It is 0 as long as there are none. */
+  get version(): number {
+    return this.#parts.sessions.pendingDestroys.noted;
+  }
+
   toStore(now: Now): PendingDestroy[] {
     return [...this.#recalled, ...this.#parts.sessions.pendingDestroys.ofSessions(now)];
   }
@@ -38,15 +45,20 @@ export class StoredDestroys {
   tick(_nowMs: number, now: Now): void {
     const { store, sessions, stubChecks, join } = this.#parts;
     if (this.#recalled.length === 0 || join.phase === "joining") return;
-    // A time in the future is from a clock that was wrong, and could end sessions yet to be created.
-    const destroys = this.#recalled.filter(({ endedMs }) => endedMs < now.wallMs);
+    const destroys = this.#recalled.filter((destroy) => this.#mayApply(destroy, now));
     this.#recalled = [];
     sessions.pendingDestroys.recall(destroys, now);
     for (const { idHash } of destroys) {
-      const row = store.records.sessions.findHash(idHash);
-      const record = row > 0 ? store.records.read(row) : undefined;
-      if (record !== undefined) sessions.arrived(record, wholeDelta(record), now);
+      const record = store.records.findSession(idHash);
+      if (record !== undefined && isVisible(record, now.wallMs))
+        sessions.arrived(record, wholeDelta(record), now, "restored");
       else if (store.stubs.has(idHash)) stubChecks.add(idHash);
     }
+  }
+
+  /** A time in the future is from a wrong clock, and a later life has replaced what was destroyed. */
+  #mayApply({ idHash, endedMs }: PendingDestroy, { wallMs }: Now): boolean {
+    const life = this.#parts.store.records.findSession(idHash)?.life;
+    return endedMs < wallMs && (life === undefined || stampWallMs(life.stamp.time) <= endedMs);
   }
 }

@@ -60,9 +60,6 @@ export class SessionDisk {
   #historyDueMs = Number.NEGATIVE_INFINITY;
   #writtenEnds: EndTimes | undefined;
   readonly #destroys: DestroysFile;
-  #destroysDueMs = Number.NEGATIVE_INFINITY;
-  /** The value of `PendingDestroys.noted` that the file has. */
-  #writtenDestroys = 0;
   #ring: Keyring;
   #lock: SocketPath | undefined;
   #hasRead = false;
@@ -92,7 +89,7 @@ export class SessionDisk {
     const seal = (content: Buffer) => newSealer().seal(content, driver.now().wallMs, true);
     this.#members = new MemberFile(this.#directory, seal);
     this.#history = new HistoryFile(this.#directory, seal);
-    this.#destroys = new DestroysFile(this.#directory, seal);
+    this.#destroys = new DestroysFile(this.#directory, seal, driver.replica.storedDestroys);
   }
 
   /** Starts restoring the files. The node does not become ready until that is done. */
@@ -121,7 +118,7 @@ export class SessionDisk {
   renew(): void {
     if (this.#lock !== undefined) this.#diskLog.renew();
     this.#members.invalidate();
-    this.#invalidateDestroys();
+    this.#destroys.invalidate();
     this.noteHistory();
     this.noteMembers();
   }
@@ -143,22 +140,10 @@ export class SessionDisk {
     await this.#history.write(histories.excerpt(wallMs));
   }
 
-  #invalidateDestroys(): void {
-    this.#writtenDestroys = 0;
-    this.#destroysDueMs = Number.NEGATIVE_INFINITY;
-  }
-
-  /** Most logins destroy an unknown id, so the file follows closely only while a member is missing. */
   async #writeDestroys(): Promise<void> {
     const { driver } = this.#options;
-    const { sessions, storedDestroys, discovery } = driver.replica;
-    const { noted } = sessions.pendingDestroys;
-    const now = driver.now();
-    if (this.#lock === undefined || !this.#isJudged || noted === this.#writtenDestroys) return;
-    if (now.monotonicMs < this.#destroysDueMs && discovery.unreachable().length === 0) return;
-    this.#destroysDueMs = now.monotonicMs + limits.diskKeepAliveMs;
-    this.#writtenDestroys = noted;
-    await this.#destroys.write(storedDestroys.toStore(now));
+    if (this.#lock === undefined || !this.#isJudged) return;
+    await this.#destroys.update(driver.now(), driver.replica.discovery.unreachable().length > 0);
   }
 
   /** Call it when the members may have changed. */
@@ -232,7 +217,7 @@ export class SessionDisk {
     await this.#writeMembers();
     this.noteHistory();
     await this.#writeHistory();
-    this.#invalidateDestroys();
+    this.#destroys.invalidate();
     await this.#writeDestroys();
     if (this.#isJudged) await this.#keeper.close();
     const { evidence, join } = this.#options.driver.replica;
@@ -274,9 +259,8 @@ export class SessionDisk {
     const { names: survivors, stoppedLastMs } = await this.#members.read(opener);
     driver.replica.evidence.recall(survivors);
     const past = await this.#history.read(opener);
-    driver.replica.storedDestroys.recall(await this.#destroys.read(opener));
+    await this.#destroys.read(opener);
     this.#members.invalidate();
-    this.#invalidateDestroys();
     this.noteHistory();
     this.#hasRead = true;
     // The note is good for one start.

@@ -77,6 +77,12 @@ export class Records {
     return record;
   }
 
+  /** Finds a record that is no tombstone by the hash of its id. */
+  findSession(hash: Readonly<Hash64>): StoredRecord | undefined {
+    const row = this.sessions.findHash(hash);
+    return row > 0 ? this.read(row) : undefined;
+  }
+
   read(row: number): StoredRecord {
     return this.current(this.sessions.read(row));
   }

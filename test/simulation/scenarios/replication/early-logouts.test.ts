@@ -226,6 +226,50 @@ test("a logout that was stored by a clock far ahead ends no session [slow]", () 
   assert(isAlive(cluster));
 });
 
+test("a stored logout spares a later session of a peer, also after a suspension [slow]", () => {
+  const cluster = parted({}, {});
+  const here = cluster.node(0);
+  heal(cluster);
+  logOut(here);
+  cluster.advance(2_000);
+  logIn(cluster.node(1));
+  cluster.advance(1_000);
+  here.pause(6_000, "neither");
+  cluster.advance(20_000);
+  storeDestroys(here)();
+  heal(cluster);
+  assert(isAlive(cluster));
+});
+
+test("a stored logout ends the old copy on a disk, and no later session [slow]", () => {
+  for (const absoluteMs of [0, 1_000]) {
+    const cluster = parted({}, {});
+    const here = cluster.node(0);
+    const { sessions, store } = cluster.node(1).replica;
+    sessions.create("s", value, { ...byDefault, absoluteMs }, cluster.node(1).now);
+    const record = store.peek("s");
+    assert(record !== undefined);
+    const [copy, writtenMs] = [wholeDelta(record), here.now.wallMs];
+    cluster.advance(2_000);
+    logOut(here);
+    const restart = storeDestroys(here);
+    cluster.advance(2_000);
+    logOut(cluster.node(1));
+    logIn(cluster.node(1));
+    cluster.advance(2_000);
+    restart();
+    assert(cluster.advanceUntil(() => cluster.ready, 60_000));
+    // The copy is merged in the same turn, so that it has not been swept.
+    here.replica.storedDestroys.recall(here.replica.storedDestroys.toStore(here.now));
+    here.replica.store.apply(copy, writtenMs);
+    here.replica.storedDestroys.tick(0, here.now);
+    assert.equal(here.replica.sessions.get("s", here.now), undefined);
+    assert.equal(here.replica.counters.store.endedOnArrival, absoluteMs === 0 ? 1 : 0);
+    heal(cluster);
+    assert(isAlive(cluster));
+  }
+});
+
 test("a full list of stored logouts displaces none that was made since [slow]", () => {
   const cluster = parted({}, {});
   const here = cluster.node(0);
