@@ -133,7 +133,7 @@ export class PendingDestroys {
     this.noted += 1;
   }
 
-  /** Cancels a pending destroy, because a local client has created the session again. */
+  /** Cancels a pending destroy, because the session has been created again. */
   forget(id: string): void {
     if (this.isEmpty) return;
     const key = hashText(this.#hashOf(id));
@@ -162,6 +162,8 @@ export class PendingDestroys {
     if (life?.alive !== true) return false;
     const endedMs = delta.life === undefined ? undefined : this.endedMs(id, now);
     if (endedMs !== undefined && stampWallMs(life.stamp.time) <= endedMs) return true;
+    // A later life has replaced what was destroyed, and a step of the time must not make it earlier.
+    if (endedMs !== undefined) this.forget(id);
     if (this.#ofOwners.size === 0 || !mayChangeOwner(delta)) return false;
     const owner = session.attributes.find(({ name }) => name === ownerName);
     const end = this.#ofOwners.peek(owner?.value ?? "");

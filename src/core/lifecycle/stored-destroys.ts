@@ -1,6 +1,5 @@
 import type { Now } from "../../base/now.ts";
 import { wholeDelta } from "../../session/record.ts";
-import { stampWallMs } from "../../session/stamp.ts";
 import type { PendingDestroy } from "../commands/pending-destroys.ts";
 import type { Sessions } from "../commands/sessions.ts";
 import type { StubChecks } from "../reconcile/stub-checks.ts";
@@ -45,7 +44,8 @@ export class StoredDestroys {
   tick(_nowMs: number, now: Now): void {
     const { store, sessions, stubChecks, join } = this.#parts;
     if (this.#recalled.length === 0 || join.phase === "joining") return;
-    const destroys = this.#recalled.filter((destroy) => this.#mayApply(destroy, now));
+    // A time in the future is from a clock that was wrong, and could end sessions yet to be created.
+    const destroys = this.#recalled.filter(({ endedMs }) => endedMs < now.wallMs);
     this.#recalled = [];
     sessions.pendingDestroys.recall(destroys, now);
     for (const { idHash } of destroys) {
@@ -54,11 +54,5 @@ export class StoredDestroys {
         sessions.arrived(record, wholeDelta(record), now, "restored");
       else if (store.stubs.has(idHash)) stubChecks.add(idHash);
     }
-  }
-
-  /** A time in the future is from a wrong clock, and a later life has replaced what was destroyed. */
-  #mayApply({ idHash, endedMs }: PendingDestroy, { wallMs }: Now): boolean {
-    const life = this.#parts.store.records.findSession(idHash)?.life;
-    return endedMs < wallMs && (life === undefined || stampWallMs(life.stamp.time) <= endedMs);
   }
 }

@@ -226,17 +226,39 @@ test("a logout that was stored by a clock far ahead ends no session [slow]", () 
   assert(isAlive(cluster));
 });
 
-test("a stored logout spares a later session of a peer, also after a suspension [slow]", () => {
-  const cluster = parted({}, {});
-  const here = cluster.node(0);
-  heal(cluster);
-  logOut(here);
+/** Node 1 has started the session 2 s after a logout on node 0, whose time then stood still. */
+function suspendedAfterLogout(cluster: VirtualCluster): VirtualCluster {
+  logOut(cluster.node(0));
   cluster.advance(2_000);
   logIn(cluster.node(1));
   cluster.advance(1_000);
-  here.pause(6_000, "neither");
+  cluster.node(0).pause(6_000, "neither");
   cluster.advance(20_000);
-  storeDestroys(here)();
+  return cluster;
+}
+
+test("a logout spares a later session that the node has seen, also after a suspension [slow]", () => {
+  const cluster = parted({}, {}, {});
+  heal(cluster);
+  suspendedAfterLogout(cluster);
+  isolate(cluster, 0);
+  const { replica, now } = cluster.node(1);
+  assert(replica.sessions.patch("s", [{ name: "b", value: "w" }], [], now).applied);
+  cluster.node(1).wake();
+  cluster.advance(1_000);
+  // Without its writer, the change arrives as a whole record.
+  cluster.node(1).kill();
+  heal(cluster);
+  assert(isAlive(cluster));
+});
+
+test("a stored logout spares a later session, although the node's time has stepped [slow]", () => {
+  const cluster = suspendedAfterLogout(parted({}, {}));
+  const { time, storedDestroys } = cluster.node(0).replica;
+  const stored = storedDestroys.toStore(cluster.node(0).now);
+  time.move(6_000);
+  assert.deepEqual(storedDestroys.toStore(cluster.node(0).now), stored);
+  storeDestroys(cluster.node(0))();
   heal(cluster);
   assert(isAlive(cluster));
 });
