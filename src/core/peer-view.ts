@@ -214,9 +214,9 @@ function isHeardWithoutLoss(peer: Peer): boolean {
 
 // Can the peer coordinate?
 
-/** Returns until when the peer takes part in elections, unless it is heard again. */
-export function votesUntilMs(peer: Peer, reports: Reports): number {
-  if (!peer.isActive || reports.isAgreed("cutOff", peer.boot)) return Number.NEGATIVE_INFINITY;
+/** Returns until when the peer takes part in leases, unless it is heard again. */
+export function leasesUntilMs(peer: Peer): number {
+  if (!peer.isActive) return Number.NEGATIVE_INFINITY;
   const vouchedMs = peer.suspicion.vouchedMs - limits.pingAfterMs;
   return Math.max(peer.lastHeardMs, vouchedMs) + limits.failoverMs;
 }

@@ -37,7 +37,8 @@ interface Term {
   readonly number: number;
   readonly followers: Map<BootId, Follower>;
   readonly table: LeaseTable;
-  isEstablished: boolean;
+  /** When all members had consented or were silent for long enough, or Infinity until then. */
+  establishedMs: number;
 }
 
 type Parts = Uses<"boot" | "nodesMin" | "peers" | "budget" | "counters">;
@@ -61,6 +62,8 @@ export class Coordinator {
   readonly #send: (to: BootId, frame: Claim | Consent | Grant) => void;
   #term: Term | undefined;
   #terms = 0;
+  /** The last other coordinator, as long as it does not take part in this node's terms. */
+  #predecessor: BootId | undefined;
   #cautiousUntilMs = Number.NEGATIVE_INFINITY;
 
   constructor(parts: Parts, send: (to: BootId, frame: Claim | Consent | Grant) => void) {
@@ -129,21 +132,38 @@ export class Coordinator {
   tick(view: View, nowMs: number): void {
     this.dueMs = Number.POSITIVE_INFINITY;
     if (view.coordinator !== this.#parts.boot) {
+      this.#predecessor = view.coordinator;
       this.resign();
       return;
     }
+    if (view.peers.some(({ boot }) => boot === this.#predecessor)) this.#predecessor = undefined;
     const term = this.#term ?? this.#begin();
     // Expiry cannot wait for consent, since the peer table forgets a holder once it restarts.
     if (term.table.size > 0) this.#expire(term.table, nowMs);
     if (!this.#hasAllConsent(term, view, nowMs) || term.table.size === 0) return;
+    if (this.#awaitsCutOff(term, view, nowMs)) return;
     if (this.#hasQuorum(term, nowMs)) this.#grant(term, nowMs);
+  }
+
+  /**
+   * A member that is cut off from most is not asked for consent, but may have reached the previous
+   * coordinator and hold its lease. A cut-off coordinator had no quorum to grant any to itself.
+   */
+  #awaitsCutOff({ establishedMs }: Term, { cutOff }: View, nowMs: number): boolean {
+    const untilMs = establishedMs + protocolLimits.leaseMs;
+    if (this.#parts.nodesMin <= 1 || nowMs >= untilMs) return false;
+    if (cutOff.every(({ boot }) => boot === this.#predecessor)) return false;
+    this.dueMs = Math.min(this.dueMs, untilMs);
+    this.#beCautious(nowMs);
+    return true;
   }
 
   #begin(): Term {
     this.#terms += 1;
     this.#parts.counters.leases.terms += 1;
     const table = new LeaseTable();
-    this.#term = { number: this.#terms, followers: new Map(), table, isEstablished: false };
+    const establishedMs = Number.POSITIVE_INFINITY;
+    this.#term = { number: this.#terms, followers: new Map(), table, establishedMs };
     return this.#term;
   }
 
@@ -151,15 +171,15 @@ export class Coordinator {
     let hasAll = this.#canvass(term, this.#parts.boot, nowMs);
     for (const { boot, phase } of peers) {
       // A node that starts during a term cannot have a lease of an earlier one.
-      const isExempt = term.isEstablished && phase === "joining";
+      const isExempt = term.establishedMs <= nowMs && phase === "joining";
       if (!this.#canvass(term, boot, nowMs) && !isExempt) hasAll = false;
     }
     if (term.followers.size > peers.length + 1) {
       const members = new Set([this.#parts.boot, ...peers.map(({ boot }) => boot)]);
       for (const boot of term.followers.keys()) if (!members.has(boot)) term.followers.delete(boot);
     }
-    if (!hasAll) this.#beCautious(nowMs);
-    term.isEstablished ||= hasAll;
+    if (hasAll) term.establishedMs = Math.min(term.establishedMs, nowMs);
+    else this.#beCautious(nowMs);
     return hasAll;
   }
 

@@ -2,13 +2,15 @@ import type { BootId } from "../../protocol/frames.ts";
 import type { SlowPeers } from "../latency/slow-peers.ts";
 import type { Peer } from "../membership/peer.ts";
 import type { Uses } from "../membership/uses.ts";
-import { canCoordinate, votesUntilMs } from "../peer-view.ts";
+import { canCoordinate, leasesUntilMs } from "../peer-view.ts";
 
 /** One node's view of the members that take part in leases. */
 export interface View {
   /** The coordinator's boot id, or undefined if no member is ready. */
   readonly coordinator: BootId | undefined;
   readonly peers: readonly Peer[];
+  /** The members that are left out of `peers` because most report them as cut off. */
+  readonly cutOff: readonly Peer[];
   /** The earliest time at which a silent peer drops out of this view. */
   readonly untilMs: number;
 }
@@ -29,16 +31,18 @@ interface Elector extends Uses<"boot" | "peers" | "phase"> {
 export function viewOf(self: Elector, nowMs: number): View {
   const { reports } = self.slowPeers;
   const peers: Peer[] = [];
+  const cutOff: Peer[] = [];
   const ready = self.phase() === "ready" ? [self.boot] : [];
   let untilMs = Number.POSITIVE_INFINITY;
   for (const peer of self.peers.all()) {
-    const endMs = votesUntilMs(peer, reports);
+    const endMs = leasesUntilMs(peer);
     if (nowMs >= endMs) continue;
-    peers.push(peer);
     untilMs = Math.min(untilMs, endMs);
-    if (peer.phase === "ready") ready.push(peer.boot);
+    const isCutOff = reports.isAgreed("cutOff", peer.boot);
+    (isCutOff ? cutOff : peers).push(peer);
+    if (!isCutOff && peer.phase === "ready") ready.push(peer.boot);
   }
   ready.sort();
   const coordinator = ready.find((boot) => canCoordinate(boot, reports)) ?? ready[0];
-  return { coordinator, peers, untilMs };
+  return { coordinator, peers, cutOff, untilMs };
 }

@@ -61,7 +61,12 @@ export class Leases {
   readonly #cautiousReads: ReadRepair;
   /** Frames wait for the tick, which first updates the view. */
   readonly #inbox: { readonly from: BootId; readonly frame: LeaseFrame }[] = [];
-  #view: View = { coordinator: undefined, peers: [], untilMs: Number.POSITIVE_INFINITY };
+  #view: View = {
+    coordinator: undefined,
+    peers: [],
+    cutOff: [],
+    untilMs: Number.POSITIVE_INFINITY,
+  };
   #nowMs = 0;
   /** The start time of the last read that `nodesMin` nodes have answered, counting this node. */
   #quorumMs: number;

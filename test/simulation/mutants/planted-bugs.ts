@@ -1282,10 +1282,18 @@ const oneStore: readonly PlantedBug[] = [
   {
     name: "one store: a new coordinator grants before the members have consented",
     file: "core/leases/coordinator.js",
-    find: "term.isEstablished ||= hasAll;",
-    replace: "hasAll = true;",
+    find: "if (term.followers.size > peers.length + 1) {",
+    replace: "hasAll = true; if (term.followers.size > peers.length + 1) {",
     why: "the leases of two coordinators overlap in a rolling restart",
     seeds: "consistency",
+  },
+  {
+    name: "one store: a new coordinator ignores the leases of a cut-off member",
+    file: "core/leases/coordinator.js",
+    find: "this.#awaitsCutOff(term, view, nowMs)",
+    replace: "false",
+    why: "a one-time code is taken twice, although a majority is required",
+    test: "unit/core/leases/leases",
   },
   {
     name: "one store: a dead coordinator is replaced late",
@@ -1451,7 +1459,7 @@ const slowNodes: readonly PlantedBug[] = [
   },
   {
     name: "slow node: a deaf member has to consent",
-    file: "core/peer-view.js",
+    file: "core/leases/election.js",
     find: 'reports.isAgreed("cutOff", peer.boot)',
     replace: "false",
     why: "the failover takes longer than the manual says",

@@ -17,7 +17,8 @@ test("a term ends only on a termless request that is newer than the member's oth
     { ...newBudget(), boot: self, nodesMin: 1, peers, counters },
     () => {},
   );
-  const tick = () => coordinator.tick({ coordinator: self, peers: [peer], untilMs: 1_000 }, 0);
+  const tick = () =>
+    coordinator.tick({ coordinator: self, peers: [peer], cutOff: [], untilMs: 1_000 }, 0);
   const termsAfter = (term: number, sentMs: number) => {
     const acquire = { tag: Tag.acquire, term, sentMs, isPartial: false, wanted: [], released: [] };
     coordinator.onAcquire(member, acquire, 0);
@@ -41,7 +42,7 @@ test("a grant is repeated soon only if it is asked for again, or another lease w
     const wanted = tickets.map((ticket) => ({ ticket, slots: [7] }));
     const acquire = { tag: Tag.acquire, term: 1, sentMs: nowMs, isPartial: false, released: [] };
     coordinator.onAcquire(member, { ...acquire, wanted }, nowMs);
-    coordinator.tick({ coordinator: self, peers: [peer], untilMs: 1_000 }, nowMs);
+    coordinator.tick({ coordinator: self, peers: [peer], cutOff: [], untilMs: 1_000 }, nowMs);
     return grants;
   };
   grantsAt(0);

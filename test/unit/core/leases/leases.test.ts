@@ -3,6 +3,7 @@ import { strict as assert } from "node:assert";
 import { test } from "node:test";
 import { streamOf } from "../../../../src/core/stream/peer-stream.ts";
 import { wholeDelta } from "../../../../src/session/record.ts";
+import { limits } from "../../../support/limits.ts";
 import { commandCluster } from "../../../support/replica/virtual-commands.ts";
 
 const many = Array.from({ length: 500 }, (_, at) => `key-${at}`);
@@ -121,4 +122,37 @@ test("with a minimum, a peer that does not hear this node does not make each com
   const before = counters.consistency.remoteReads;
   for (let turn = 0; turn < 10; turn++) command();
   assert(counters.consistency.remoteReads - before <= 1, "one read of a majority serves all");
+});
+
+/** Five nodes, of which the last reaches only the coordinator. Most have reported it as cut off. */
+function withCutOffNode(nodesMin: number) {
+  const commands = commandCluster({ nodes: 5, replica: { nodesMin } });
+  const { cluster, nodes } = commands;
+  const apart = cluster.node(4);
+  cluster.linked = (from, to) => from !== apart.index || to === 0;
+  const isAgreed = () => nodes[1].replica.slowPeers.reports.isAgreed("cutOff", apart.replica.boot);
+  assert(cluster.advanceUntil(isAgreed, 10_000));
+  return commands;
+}
+
+for (const nodesMin of [1, 3]) {
+  const waits = nodesMin > 1 ? "outwaits" : "does not wait for";
+  test(`with a minimum of ${nodesMin}, a new coordinator ${waits} a cut-off node's lease [slow]`, () => {
+    const { cluster, nodes, lease, release } = withCutOffNode(nodesMin);
+    nodes[0].leave();
+    // A link returns, so that the node may soon reach the minimum and use a lease.
+    cluster.linked = (from, to) => from !== 4 || to === 2;
+    cluster.advance(1);
+    const { result, ms } = lease(nodes[1], "a");
+    assert(release(nodes[1], result));
+    assert.equal(ms > limits.leaseMs - 100, nodesMin > 1, `${ms} ms`);
+    assert(ms < limits.leaseMs + 100);
+  });
+}
+
+test("with a minimum, leases resume within 3 s after the coordinator turns deaf [slow]", () => {
+  const { cluster, nodes, lease, release } = commandCluster({ replica: { nodesMin: 2 } });
+  cluster.linked = (_, to) => to !== 0;
+  const { result, ms } = lease(nodes[2], "a");
+  assert(ms < 3_000 && release(nodes[2], result), `${ms} ms`);
 });
