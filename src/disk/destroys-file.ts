@@ -25,13 +25,13 @@ export class DestroysFile {
   }
 
   /** A file that is missing or unreadable has none. */
-  async read(opener: BlockOpener): Promise<void> {
+  async read(opener: BlockOpener, now: Now): Promise<void> {
     const reader = new ByteReader((await this.#file.read(opener))?.content ?? Buffer.alloc(0));
     const stored = Array.from({ length: Math.floor(reader.remaining / entryBytes) }, () => ({
       idHash: { high: reader.u32() | 0, low: reader.u32() | 0 },
       endedMs: reader.u48(),
     }));
-    this.#destroys.recall(stored);
+    this.#destroys.recall(stored, now);
     this.invalidate();
   }
 

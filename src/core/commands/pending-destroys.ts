@@ -35,7 +35,9 @@ export interface PendingDestroy {
 /** The time up to which sessions are ended, by the monotonic clock and by the cluster time then. */
 interface SessionEnd {
   readonly atMs: number;
-  readonly wallMs: number;
+  wallMs: number;
+  /** Whether `wallMs` counts even if the cluster time has stepped forward since. */
+  isFixed: boolean;
 }
 
 interface OwnerEnd {
@@ -96,7 +98,7 @@ export class PendingDestroys {
     const isOfSession = !isMinor || this.#ofSessions.has(key);
     if (isOfSession) this.noted += 1;
     const wallMs = now.wallMs + (isConfirmed ? -1 : 1) * protocolLimits.clockDriftMsMax;
-    this.#note(isOfSession ? this.#ofSessions : this.#ofOtherKeys, key, endAt(wallMs, now));
+    this.#note(isOfSession ? this.#ofSessions : this.#ofOtherKeys, key, endAt(wallMs, now, false));
   }
 
   endOwner(owner: Value, except: string | undefined, { monotonicMs }: Now): void {
@@ -128,12 +130,12 @@ export class PendingDestroys {
   recall(destroys: readonly PendingDestroy[], now: Now): void {
     const newer = [...this.#ofSessions].reverse();
     for (const { idHash, endedMs } of destroys)
-      this.#ofSessions.set(hashText(idHash), endAt(endedMs, now));
+      this.#ofSessions.set(hashText(idHash), endAt(endedMs, now, true));
     for (const [key, end] of newer) this.#ofSessions.set(key, end);
     this.noted += 1;
   }
 
-  /** Cancels a pending destroy, because the session has been created again. */
+  /** Cancels a pending destroy, because a local client has created the session again. */
   forget(id: string): void {
     if (this.isEmpty) return;
     const key = hashText(this.#hashOf(id));
@@ -142,28 +144,36 @@ export class PendingDestroys {
   }
 
   has(idHash: Hash64): boolean {
-    return this.#atMs(idHash) !== undefined;
+    return this.#find(idHash) !== undefined;
   }
 
-  #atMs(idHash: Hash64): number | undefined {
+  #find(idHash: Hash64): SessionEnd | undefined {
     const key = hashText(idHash);
-    return (this.#ofSessions.peek(key) ?? this.#ofOtherKeys.peek(key))?.atMs;
+    return this.#ofSessions.peek(key) ?? this.#ofOtherKeys.peek(key);
   }
 
   /** Sessions with this id that were created up to this wall-clock time count as destroyed. */
   endedMs(id: string, now: Now): number | undefined {
-    const atMs = this.isEmpty ? undefined : this.#atMs(this.#hashOf(id));
-    return atMs === undefined ? undefined : wallThen(atMs, now);
+    const end = this.#endOf(id);
+    return end && endedMsOf(end, now);
+  }
+
+  #endOf(id: string): SessionEnd | undefined {
+    return this.isEmpty ? undefined : this.#find(this.#hashOf(id));
   }
 
   /** Whether a client here destroyed this session before it arrived with `delta`. */
   include(session: Arrived, delta: SessionDelta, now: Now): boolean {
     const { id, life } = session;
     if (life?.alive !== true) return false;
-    const endedMs = delta.life === undefined ? undefined : this.endedMs(id, now);
-    if (endedMs !== undefined && stampWallMs(life.stamp.time) <= endedMs) return true;
-    // A later life has replaced what was destroyed, and a step of the time must not make it earlier.
-    if (endedMs !== undefined) this.forget(id);
+    const pending = delta.life && this.#endOf(id);
+    if (pending !== undefined) {
+      const endedMs = endedMsOf(pending, now);
+      if (stampWallMs(life.stamp.time) <= endedMs) return true;
+      // The time that a suspended node makes up must not carry the destroy past this later life.
+      pending.wallMs = endedMs;
+      pending.isFixed = true;
+    }
     if (this.#ofOwners.size === 0 || !mayChangeOwner(delta)) return false;
     const owner = session.attributes.find(({ name }) => name === ownerName);
     const end = this.#ofOwners.peek(owner?.value ?? "");
@@ -190,8 +200,12 @@ export class PendingDestroys {
   }
 }
 
-function endAt(wallMs: number, now: Now): SessionEnd {
-  return { atMs: now.monotonicMs + (wallMs - now.wallMs), wallMs };
+function endAt(wallMs: number, now: Now, isFixed: boolean): SessionEnd {
+  return { atMs: now.monotonicMs + (wallMs - now.wallMs), wallMs, isFixed };
+}
+
+function endedMsOf({ atMs, wallMs, isFixed }: SessionEnd, now: Now): number {
+  return isFixed ? Math.min(wallThen(atMs, now), wallMs) : wallThen(atMs, now);
 }
 
 /** The wall-clock time of an earlier monotonic time, by the present setting of the clock. */

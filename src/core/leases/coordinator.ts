@@ -1,4 +1,5 @@
 import { backOffMs } from "../../base/back-off.ts";
+import { lru } from "../../base/lru.ts";
 import {
   type Acquire,
   type BootId,
@@ -11,6 +12,7 @@ import {
   withdrawalTerm,
 } from "../../protocol/frames.ts";
 import { limits as protocolLimits } from "../../protocol/limits.ts";
+import type { Peer } from "../membership/peer.ts";
 import type { Uses } from "../membership/uses.ts";
 import type { View } from "./election.ts";
 import { LeaseTable } from "./lease-table.ts";
@@ -62,8 +64,10 @@ export class Coordinator {
   readonly #send: (to: BootId, frame: Claim | Consent | Grant) => void;
   #term: Term | undefined;
   #terms = 0;
-  /** The last other coordinator, as long as it does not take part in this node's terms. */
-  #predecessor: BootId | undefined;
+  /** The last other coordinator. */
+  #predecessor: Peer | undefined;
+  /** Until when each holder may use the leases of this node's earlier terms. */
+  readonly #lentUntilMs = lru<BootId, number>(protocolLimits.peersMax);
   #cautiousUntilMs = Number.NEGATIVE_INFINITY;
 
   constructor(parts: Parts, send: (to: BootId, frame: Claim | Consent | Grant) => void) {
@@ -73,6 +77,10 @@ export class Coordinator {
 
   /** Ends the term, since members may have followed another node meanwhile. */
   resign(): void {
+    for (const { holder, grants, expiresMs } of this.#term?.table.all() ?? []) {
+      const untilMs = Math.max(expiresMs, this.#lentUntilMs.get(holder) ?? 0);
+      if (grants > 0) this.#lentUntilMs.set(holder, untilMs);
+    }
     this.#term = undefined;
   }
 
@@ -132,30 +140,31 @@ export class Coordinator {
   tick(view: View, nowMs: number): void {
     this.dueMs = Number.POSITIVE_INFINITY;
     if (view.coordinator !== this.#parts.boot) {
-      this.#predecessor = view.coordinator;
+      this.#predecessor = view.peers.find(({ boot }) => boot === view.coordinator);
       this.resign();
       return;
     }
-    if (view.peers.some(({ boot }) => boot === this.#predecessor)) this.#predecessor = undefined;
     const term = this.#term ?? this.#begin();
     // Expiry cannot wait for consent, since the peer table forgets a holder once it restarts.
     if (term.table.size > 0) this.#expire(term.table, nowMs);
     if (!this.#hasAllConsent(term, view, nowMs) || term.table.size === 0) return;
-    if (this.#awaitsCutOff(term, view, nowMs)) return;
-    if (this.#hasQuorum(term, nowMs)) this.#grant(term, nowMs);
+    const cutOffUntilMs = this.#cutOffUntilMs(term, view);
+    if (nowMs < cutOffUntilMs) {
+      this.dueMs = Math.min(this.dueMs, cutOffUntilMs);
+      this.#beCautious(nowMs);
+    } else if (this.#hasQuorum(term, nowMs)) this.#grant(term, nowMs);
   }
 
   /**
-   * A member that is cut off from most is not asked for consent, but may have reached the previous
-   * coordinator and hold its lease. A cut-off coordinator had no quorum to grant any to itself.
+   * Until when a member that most report as cut off may use a lease of an earlier term. It is not asked
+   * for consent, but may have reached that coordinator. One that is cut off itself had no quorum.
    */
-  #awaitsCutOff({ establishedMs }: Term, { cutOff }: View, nowMs: number): boolean {
-    const untilMs = establishedMs + protocolLimits.leaseMs;
-    if (this.#parts.nodesMin <= 1 || nowMs >= untilMs) return false;
-    if (cutOff.every(({ boot }) => boot === this.#predecessor)) return false;
-    this.dueMs = Math.min(this.dueMs, untilMs);
-    this.#beCautious(nowMs);
-    return true;
+  #cutOffUntilMs({ establishedMs }: Term, { cutOff }: View): number {
+    if (this.#parts.nodesMin <= 1 || cutOff.length === 0) return Number.NEGATIVE_INFINITY;
+    const ownMs = Math.max(...cutOff.map(({ boot }) => this.#lentUntilMs.get(boot) ?? 0));
+    const previous = this.#predecessor;
+    if (previous === undefined || cutOff.includes(previous)) return ownMs;
+    return Math.max(ownMs, Math.min(previous.lastHeardMs, establishedMs) + protocolLimits.leaseMs);
   }
 
   #begin(): Term {

@@ -22,14 +22,25 @@ interface Parts {
 export class StoredDestroys {
   readonly #parts: Parts;
   #recalled: readonly PendingDestroy[] = [];
+  /** By how much the cluster time was ahead of the monotonic clock at the recall. */
+  #offsetMs = 0;
 
   constructor(parts: Parts) {
     this.#parts = parts;
   }
 
-  /** Takes what `toStore` has returned in an earlier run. */
-  recall(destroys: readonly PendingDestroy[]): void {
+  /** Takes what `toStore` has returned in an earlier run. Call it after `Restoration.resumeTime`. */
+  recall(destroys: readonly PendingDestroy[], { wallMs, monotonicMs }: Now): void {
     this.#recalled = destroys;
+    this.#offsetMs = wallMs - monotonicMs;
+  }
+
+  /** The clock that dated them may have been ahead, and must not end the sessions created since. */
+  #corrected({ wallMs, monotonicMs }: Now): PendingDestroy[] {
+    const backMs = Math.max(0, Math.round(this.#offsetMs - (wallMs - monotonicMs)));
+    return this.#recalled
+      .map(({ idHash, endedMs }) => ({ idHash, endedMs: endedMs - backMs }))
+      .filter(({ endedMs }) => endedMs > 0 && endedMs < wallMs);
   }
 
   /** Changes when there are new destroys to store. It is 0 as long as there are none. */
@@ -38,14 +49,13 @@ export class StoredDestroys {
   }
 
   toStore(now: Now): PendingDestroy[] {
-    return [...this.#recalled, ...this.#parts.sessions.pendingDestroys.ofSessions(now)];
+    return [...this.#corrected(now), ...this.#parts.sessions.pendingDestroys.ofSessions(now)];
   }
 
   tick(_nowMs: number, now: Now): void {
     const { store, sessions, stubChecks, join } = this.#parts;
     if (this.#recalled.length === 0 || join.phase === "joining") return;
-    // A time in the future is from a clock that was wrong, and could end sessions yet to be created.
-    const destroys = this.#recalled.filter(({ endedMs }) => endedMs < now.wallMs);
+    const destroys = this.#corrected(now);
     this.#recalled = [];
     sessions.pendingDestroys.recall(destroys, now);
     for (const { idHash } of destroys) {

@@ -259,7 +259,6 @@ export class SessionDisk {
     const { names: survivors, stoppedLastMs } = await this.#members.read(opener);
     driver.replica.evidence.recall(survivors);
     const past = await this.#history.read(opener);
-    await this.#destroys.read(opener);
     this.#members.invalidate();
     this.noteHistory();
     this.#hasRead = true;
@@ -282,6 +281,7 @@ export class SessionDisk {
       ? all
       : replacedFiles(all).filter((name) => isOld(blocks.get(name)));
     if (outdated.length > 0) await this.#setAside(outdated, opener);
+    await this.#destroys.read(opener, driver.now());
     this.#isJudged = true;
     this.#keeper.wake();
     await this.#read(

@@ -1290,7 +1290,7 @@ const oneStore: readonly PlantedBug[] = [
   {
     name: "one store: a new coordinator ignores the leases of a cut-off member",
     file: "core/leases/coordinator.js",
-    find: "this.#awaitsCutOff(term, view, nowMs)",
+    find: "nowMs < cutOffUntilMs",
     replace: "false",
     why: "a one-time code is taken twice, although a majority is required",
     test: "unit/core/leases/leases",

@@ -151,13 +151,13 @@ export class NodeDisk {
   }
 
   #read({ replica: { restoration, storedDestroys } }: Life): void {
-    storedDestroys.recall(this.#destroys);
     const blocks = this.#files.blocksToRestore(new BlockOpener(ring, cluster));
     const [last] = [...blocks].sort((left, right) => right.wallMs - left.wallMs);
     if (last !== undefined) {
       if (!this.#hasSameClock(last)) this.#noteSkewedStart(last);
       restoration.resumeTime(last, this.#node.now);
     }
+    storedDestroys.recall(this.#destroys, this.#now);
     for (const { content, wallMs, file } of blocks) {
       const isRead =
         content.length === 0 || restoration.take(content, wallMs, this.#node.now, file);

@@ -177,7 +177,7 @@ function storeDestroys(node: VirtualNode): () => void {
   const stored = node.replica.storedDestroys.toStore(node.now);
   return () => {
     node.start();
-    node.replica.storedDestroys.recall(stored);
+    node.replica.storedDestroys.recall(stored, node.now);
   };
 }
 
@@ -282,7 +282,7 @@ test("a stored logout ends the old copy on a disk, and no later session [slow]",
     restart();
     assert(cluster.advanceUntil(() => cluster.ready, 60_000));
     // The copy is merged in the same turn, so that it has not been swept.
-    here.replica.storedDestroys.recall(here.replica.storedDestroys.toStore(here.now));
+    here.replica.storedDestroys.recall(here.replica.storedDestroys.toStore(here.now), here.now);
     here.replica.store.apply(copy, writtenMs);
     here.replica.storedDestroys.tick(0, here.now);
     assert.equal(here.replica.sessions.get("s", here.now), undefined);
@@ -290,6 +290,35 @@ test("a stored logout ends the old copy on a disk, and no later session [slow]",
     heal(cluster);
     assert(isAlive(cluster));
   }
+});
+
+test("a logout that was stored by a clock that is still ahead spares a later session [slow]", () => {
+  const cluster = parted({}, {}, {});
+  const here = cluster.node(0);
+  here.leap(30_000);
+  logOut(here);
+  cluster.advance(10_000);
+  logIn(cluster.node(1));
+  cluster.advance(40_000);
+  storeDestroys(here)();
+  heal(cluster);
+  assert(isAlive(cluster) && cluster.converged);
+});
+
+test("a logout still ends its session after a later one of that id has expired [slow]", () => {
+  const cluster = parted({}, {}, {});
+  heal(cluster);
+  isolate(cluster, 2);
+  logIn(cluster.node(2));
+  cluster.advance(1_000);
+  logOut(cluster.node(0));
+  cluster.advance(1_000);
+  const { replica, now } = cluster.node(1);
+  assert(replica.sessions.create("s", value, { ...byDefault, idleMs: 1_000 }, now).applied);
+  cluster.node(1).wake();
+  cluster.advance(60_000);
+  heal(cluster);
+  assert.equal(isAlive(cluster), false);
 });
 
 test("a full list of stored logouts displaces none that was made since [slow]", () => {

@@ -150,9 +150,13 @@ for (const nodesMin of [1, 3]) {
   });
 }
 
-test("with a minimum, leases resume within 3 s after the coordinator turns deaf [slow]", () => {
-  const { cluster, nodes, lease, release } = commandCluster({ replica: { nodesMin: 2 } });
-  cluster.linked = (_, to) => to !== 0;
-  const { result, ms } = lease(nodes[2], "a");
-  assert(ms < 3_000 && release(nodes[2], result), `${ms} ms`);
-});
+for (const fault of ["dies", "turns deaf"]) {
+  test(`beside a deaf node, leases resume within 3 s after the coordinator ${fault} [slow]`, () => {
+    const replica = { nodesMin: 3 };
+    const { cluster, nodes, lease, release } = commandCluster({ nodes: 5, replica });
+    cluster.linked = (_, to) => to !== 0 && to !== 4;
+    if (fault === "dies") nodes[0].kill();
+    const { result, ms } = lease(nodes[2], "a");
+    assert(ms < 3_000 && release(nodes[2], result), `${ms} ms`);
+  });
+}
