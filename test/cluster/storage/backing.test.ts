@@ -67,8 +67,10 @@ test("new sidecars serve everything that earlier ones stored", { skip }, async (
     patiently(() => client.create("user-6", {}, { atomic: true })),
     /already exists/,
   );
-  const ended = await client.destroyAll({ owner: "owner-1", except: "user-1", ack: "all" });
-  assert.deepEqual([ended.count, ended.complete], [149, true]);
+  const logOut = () => client.destroyAll({ owner: "owner-1", except: "user-1", ack: "all" });
+  assert.equal((await logOut()).count, 149);
+  // A peer that is short of CPU is left out for a while, and the call says so.
+  await eventually(async () => (await logOut()).complete, "the logout is complete");
   const owned = await client.list({ owner: "owner-1" });
   assert.deepEqual(
     owned.sessions.map(({ id }) => id),
