@@ -61,7 +61,9 @@ async function search(
   argv: readonly string[],
   findingOf: (line: string) => Finding | undefined,
 ): Promise<Finding> {
-  const child = spawn(process.execPath, argv, { stdio: ["ignore", "pipe", "inherit"] });
+  // The test that a bug names may be a long one.
+  const env = { ...process.env, TEST_LONG: "1" };
+  const child = spawn(process.execPath, argv, { env, stdio: ["ignore", "pipe", "inherit"] });
   const exited = new Promise<number | null>((resolve) => child.once("close", resolve));
   for await (const line of createInterface(child.stdout)) {
     const finding = findingOf(line);

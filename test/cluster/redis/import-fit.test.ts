@@ -1,8 +1,10 @@
 /** What `import --check` says of a real Redis, against what the import and the sidecar then do. */
+
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { missingCommands } from "../../../src/migration/command-usage.ts";
 import { limits } from "../../support/limits.ts";
+import { withoutLongTests } from "../../support/long-tests.ts";
 import { runCommand } from "../../support/processes/command-line.ts";
 import { each, startRedis, startSidecar } from "../../support/redis/migration-site.ts";
 import type { RedisClient } from "../../support/redis/redis-client.ts";
@@ -30,7 +32,8 @@ for (const [what, count, command] of [
   ["sets whose pages are nearly empty", 60_000, "'SADD', 'index:' .. i % 60, i"],
   ["hashes with binary fields", 30_000, `'HSET', 'h:' .. i % 3000, '\\255' .. i, ${text(9)}`],
 ] as const) {
-  test(`with the advised sessions.bytesMax, two imports keep all ${what}`, { skip }, async (t) => {
+  const options = { skip: skip || (what !== "small sessions" && withoutLongTests) };
+  test(`with the advised sessions.bytesMax, two imports keep all ${what}`, options, async (t) => {
     const { redis, url } = await startRedis(t);
     await fill(redis, count, command);
     const { code, stdout } = await check(url);

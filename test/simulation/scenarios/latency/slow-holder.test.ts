@@ -5,6 +5,7 @@ import { holdsMore, isCutOff, isSlow, mayKnowMore } from "../../../../src/core/p
 import { roundsOf } from "../../../../src/core/reconcile/rounds.ts";
 import { syncEventsOf } from "../../../../src/core/stream/peer-stream.ts";
 import { Tag } from "../../../../src/protocol/frames.ts";
+import { withoutLongTests } from "../../../support/long-tests.ts";
 import { CalmCluster } from "../calm-cluster.ts";
 
 /** The last node is the holder: it takes sessions in a partition, and returns over 2 Mbit/s. */
@@ -71,7 +72,10 @@ for (const [nodes, sessions, bytes, isAcknowledged] of [
   [3, 6_000, 1_000, false],
   [16, 300, 20_000, false],
 ] as const) {
-  test(`one of ${nodes} nodes gives its ${sessions} sessions of ${bytes} bytes over a narrow link [slow]`, () => {
+  const skip = (nodes > 3 || sessions > 600) && withoutLongTests;
+  test(`one of ${nodes} nodes gives its ${sessions} sessions of ${bytes} bytes over a narrow link [slow]`, {
+    skip,
+  }, () => {
     const site = new Site(nodes);
     site.splitAndReturn(sessions, bytes, isAcknowledged);
     site.checkReads();

@@ -1,18 +1,24 @@
 import { strict as assert } from "node:assert";
 import { test } from "node:test";
 import { setImmediate as turn } from "node:timers/promises";
+import { withoutLongTests } from "../../../support/long-tests.ts";
 import { seedsPerVerdict, type Tally, whyUnproven } from "../../judges/tally.ts";
 import type { Wishes } from "../../options.ts";
 import { runSeed } from "../../run.ts";
 
-/** Runs the seeds `from` to `to`. A failure names the broken rule, and how to see it again. */
-export function testSeeds(to: number, wishes: Wishes = {}, from = 1): void {
+/** Without the long tests, only the seeds up to this one run. */
+const shortRunSeeds = 7;
+
+/** Runs the seeds `from` to `upTo`. A failure names the broken rule, and how to see it again. */
+export function testSeeds(upTo: number, wishes: Wishes = {}, from = 1): void {
+  const skip = from > shortRunSeeds && withoutLongTests;
+  const to = withoutLongTests && !skip ? Math.min(upTo, shortRunSeeds) : upTo;
   const flags = Object.entries(wishes)
     .map(([name, value]) => (value === true ? ` --${name}` : ` --${name} ${value}`))
     .join("");
   for (let first = from; first <= to; first += seedsPerVerdict) {
     const last = Math.min(to, first + seedsPerVerdict - 1);
-    test(`seeds ${first} to ${last}${flags} keep every promise`, async () => {
+    test(`seeds ${first} to ${last}${flags} keep every promise`, { skip }, async () => {
       const tallies: Tally[] = [];
       for (let seed = first; seed <= last; seed++) {
         const { failure, statistics } = runSeed(seed, wishes);

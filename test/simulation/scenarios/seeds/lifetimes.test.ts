@@ -1,8 +1,9 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
+import { withoutLongTests } from "../../../support/long-tests.ts";
 import { Lifetimes } from "../../workloads/lifetimes.ts";
 
-for (let seed = 1; seed <= 8; seed++) {
+for (let seed = 1; seed <= (withoutLongTests ? 4 : 8); seed++) {
   test(`nothing is read after its end, whoever returns (seed ${seed})`, async () => {
     const run = new Lifetimes({ seed, nodes: 2 + (seed % 3), hasBacking: seed % 4 === 0 });
     await run.run();

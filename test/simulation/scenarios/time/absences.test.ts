@@ -1,16 +1,19 @@
 /** Nodes that sleep, stop while they are cut off, or stay away for longer than the retention. */
+
 import assert from "node:assert/strict";
 import { type TestContext, test } from "node:test";
 import type { ReplicaOptions } from "../../../../src/core/replica.ts";
 import { idOf } from "../../../support/generators/session-id.ts";
 import { limits, useLimits } from "../../../support/limits.ts";
+import { withoutLongTests } from "../../../support/long-tests.ts";
 import { type Ask, virtualRedis } from "../../../support/redis/virtual-redis.ts";
 import { MemoryBacking } from "../../../support/replica/memory-backing.ts";
 import type { ClusterOptions, VirtualNode } from "../../../support/virtual-cluster.ts";
 import { Absences, drawAbsences } from "../../workloads/absences.ts";
 
+const seeds = Array.from({ length: withoutLongTests ? 8 : 24 }, (_, at) => at + 1);
 // In seed 2256 seven of eight nodes sleep, and some first hear one of those that has stepped.
-for (const seed of [...Array.from({ length: 24 }, (_, at) => at + 1), 2_256]) {
+for (const seed of [...seeds, 2_256]) {
   const options = { ...drawAbsences(seed), ...(seed === 2_256 && { story: "pause" as const }) };
   test(`a ${options.story} undoes no logout and loses no save, seed ${seed}`, () =>
     new Absences(options).run());
