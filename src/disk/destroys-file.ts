@@ -3,64 +3,113 @@ import type { PendingDestroy } from "../core/commands/pending-destroys.ts";
 import type { StoredDestroys } from "../core/lifecycle/stored-destroys.ts";
 import { ByteReader } from "../wire/byte-reader.ts";
 import { ByteWriter } from "../wire/byte-writer.ts";
-import type { BlockOpener } from "./block-seal.ts";
+import type { BlockOpener, BlockSealer } from "./block-seal.ts";
 import type { Directory } from "./directory.ts";
 import { limits } from "./limits.ts";
-import { type SealFile, SmallFile } from "./small-file.ts";
+import { codeOf, readFile } from "./restore.ts";
 
+const [whole, part, recent] = ["destroys", "destroys.part", "destroys.recent"];
 const entryBytes = 14;
+const minorBit = 2 ** 47;
 
 /**
- * Stores the pending destroys of this node. FORMAT.md describes the file. Most logins destroy an
- * unknown id, so the list is often full, and rewriting it for each change would wear the disk.
+ * Stores the pending destroys of this node. FORMAT.md describes the files. Most logins destroy an
+ * unknown id, so the list is often full, and rewriting it for each change would wear the disk. New
+ * entries are therefore appended to a second file, until that has grown.
  */
 export class DestroysFile {
-  readonly #file: SmallFile;
+  failures = 0;
+  readonly #directory: Directory;
+  readonly #newSealer: () => BlockSealer;
   readonly #destroys: StoredDestroys;
-  #written = { version: 0, bytes: 0, atMs: Number.NEGATIVE_INFINITY };
+  #version = 0;
+  /** The file that is appended to. It is undefined if the next write must replace both files. */
+  #recent: { readonly sealer: BlockSealer; roomBytes: number } | undefined;
+  #retryAtMs = Number.NEGATIVE_INFINITY;
+  #writing: Promise<void> | undefined;
 
-  constructor(directory: Directory, seal: SealFile, destroys: StoredDestroys) {
-    this.#file = new SmallFile(directory, "destroys", seal);
+  constructor(directory: Directory, newSealer: () => BlockSealer, destroys: StoredDestroys) {
+    this.#directory = directory;
+    this.#newSealer = newSealer;
     this.#destroys = destroys;
   }
 
-  /** A file that is missing or unreadable has none. */
+  /** A file or a block that is missing or unreadable has none. */
   async read(opener: BlockOpener, now: Now): Promise<void> {
-    const reader = new ByteReader((await this.#file.read(opener))?.content ?? Buffer.alloc(0));
-    const stored = Array.from({ length: Math.floor(reader.remaining / entryBytes) }, () => ({
-      idHash: { high: reader.u32() | 0, low: reader.u32() | 0 },
-      endedMs: reader.u48(),
-    }));
-    this.#destroys.recall(stored, now);
+    const blocks: PendingDestroy[][] = [];
+    for (const name of [whole, recent])
+      await readFile(this.#directory, name, opener, ({ content }) => blocks.push(decode(content)));
+    this.#destroys.recall(blocks.flat(), now);
     this.invalidate();
   }
 
   /** Makes the next `update` write all destroys, if there are any. */
   invalidate(): void {
-    this.#written = { version: 0, bytes: 0, atMs: Number.NEGATIVE_INFINITY };
+    this.#version = 0;
+    this.#recent = undefined;
+    this.#retryAtMs = Number.NEGATIVE_INFINITY;
   }
 
-  /** Replaces the file if that is due. It is urgent while sessions may be out of reach. */
-  async update(now: Now, isUrgent: boolean): Promise<void> {
-    const { version } = this.#destroys;
-    const { bytes, atMs } = this.#written;
-    const restMs = isUrgent ? bytes / limits.diskDestroysBytesPerMs : limits.diskKeepAliveMs;
-    if (version === this.#written.version || now.monotonicMs < atMs + restMs) return;
-    const content = encode(this.#destroys.toStore(now));
-    const written = { version, bytes: content.length, atMs: now.monotonicMs };
-    this.#written = written;
-    this.#file.invalidate();
-    await this.#file.write(content);
-    if (!this.#file.isCurrent) written.version = 0;
+  /** Writes the new destroys, unless a write is in progress or has just failed. */
+  async update(now: Now): Promise<void> {
+    const isDue = this.#destroys.version !== this.#version && now.monotonicMs >= this.#retryAtMs;
+    if (!isDue || this.#writing !== undefined) return;
+    this.#writing = this.#write(now).finally(() => {
+      this.#writing = undefined;
+    });
+    await this.#writing;
+  }
+
+  /** Waits for the write that is in progress. */
+  async settled(): Promise<void> {
+    await this.#writing;
+  }
+
+  async #write(now: Now): Promise<void> {
+    const written = this.#version;
+    const file = this.#recent;
+    this.#version = this.#destroys.version;
+    try {
+      if (file === undefined || file.roomBytes <= 0) return await this.#replace(now);
+      const bytes = file.sealer.seal(encode(this.#destroys.since(written, now)), now.wallMs);
+      file.roomBytes -= bytes.length;
+      await this.#directory.perform({ kind: "append", file: recent, bytes, sync: true });
+    } catch (error) {
+      // `codeOf` rethrows anything but a system error. The journal warns of disk faults.
+      codeOf(error);
+      this.failures += 1;
+      this.invalidate();
+      this.#retryAtMs = now.monotonicMs + limits.diskRetryMsMax;
+    }
+  }
+
+  async #replace(now: Now): Promise<void> {
+    const bytes = this.#newSealer().seal(encode(this.#destroys.toStore(now)), now.wallMs, true);
+    const { diskDestroysBytesMin, diskDestroysShare } = limits;
+    const roomBytes = Math.max(diskDestroysBytesMin, bytes.length * diskDestroysShare);
+    this.#recent = { sealer: this.#newSealer(), roomBytes };
+    await this.#directory.perform({ kind: "remove", files: [part] });
+    await this.#directory.perform({ kind: "append", file: part, bytes, sync: true });
+    await this.#directory.perform({ kind: "rename", file: part, to: whole });
+    await this.#directory.perform({ kind: "remove", files: [recent] });
   }
 }
 
 function encode(destroys: readonly PendingDestroy[]): Buffer {
   const writer = new ByteWriter(destroys.length * entryBytes);
-  for (const { idHash, endedMs } of destroys) {
+  for (const { idHash, endedMs, isMinor } of destroys) {
     writer.u32(idHash.high >>> 0);
     writer.u32(idHash.low >>> 0);
-    writer.u48(endedMs);
+    writer.u48(endedMs + (isMinor ? minorBit : 0));
   }
   return writer.written();
+}
+
+function decode(content: Uint8Array): PendingDestroy[] {
+  const reader = new ByteReader(Buffer.from(content));
+  return Array.from({ length: Math.floor(content.length / entryBytes) }, () => {
+    const idHash = { high: reader.u32() | 0, low: reader.u32() | 0 };
+    const time = reader.u48();
+    return { idHash, endedMs: time % minorBit, isMinor: time >= minorBit };
+  });
 }

@@ -29,6 +29,7 @@ export const limits = {
   diskRetryMsMax: 30_000,
   /** How often an idle node appends an empty block, which records that it was still running. */
   diskKeepAliveMs: 600_000,
-  /** The rate at which pending destroys are rewritten at most. A full list takes two minutes. */
-  diskDestroysBytesPerMs: 4,
+  /** Pending destroys are rewritten once the appended ones take this share of their size. */
+  diskDestroysShare: 0.5,
+  diskDestroysBytesMin: 65_536,
 } as const;

@@ -39,11 +39,6 @@ export class SmallFile {
     return this.#writing;
   }
 
-  /** Whether the last `write` has succeeded. Ask when it has ended. */
-  get isCurrent(): boolean {
-    return this.#written !== undefined;
-  }
-
   /** Forces the next `write` to replace the file, because it is gone or needs another key. */
   invalidate(): void {
     this.#written = undefined;

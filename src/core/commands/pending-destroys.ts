@@ -30,14 +30,20 @@ export type Trace = "expired" | "stub" | "restored";
 export interface PendingDestroy {
   readonly idHash: Hash64;
   readonly endedMs: number;
+  /** Whether the id is that of another key than a session. */
+  readonly isMinor: boolean;
 }
 
 /** The time up to which sessions are ended, by the monotonic clock and by the cluster time then. */
 interface SessionEnd {
-  readonly atMs: number;
+  atMs: number;
   wallMs: number;
   /** Whether `wallMs` counts even if the cluster time has stepped forward since. */
   isFixed: boolean;
+  /** Whether the time is after the destroy, to allow for clock skew. */
+  isAhead: boolean;
+  /** The value of `noted` after this destroy, or 0 for one of an earlier run. */
+  readonly serial: number;
 }
 
 interface OwnerEnd {
@@ -64,12 +70,12 @@ interface OwnerEnd {
  * and a destroy. So whatever a node starts for the owner is ended as well, if that node has been
  * partitioned since the destroy. That includes real logins there, which cannot be told apart.
  *
- * Only the most recent destroys are remembered, and only those of sessions reach the disk; see
+ * Only the most recent destroys are remembered, and those of owners do not reach the disk; see
  * `StoredDestroys`. Their times use the monotonic clock, since the wall clock may be corrected before
  * the session arrives.
  */
 export class PendingDestroys {
-  /** Grows with each new destroy of a session, so that a caller can tell whether there are any. */
+  /** Grows with each new destroy of an id, so that a caller can tell whether there are any. */
   noted = 0;
   readonly #tag: number;
   readonly #partitions: Pick<Partitions, "wasPartitioned">;
@@ -95,10 +101,16 @@ export class PendingDestroys {
 
   endSession(id: string, { isConfirmed, isMinor }: Ending, now: Now): void {
     const key = hashText(this.#hashOf(id));
-    const isOfSession = !isMinor || this.#ofSessions.has(key);
-    if (isOfSession) this.noted += 1;
-    const wallMs = now.wallMs + (isConfirmed ? -1 : 1) * protocolLimits.clockDriftMsMax;
-    this.#note(isOfSession ? this.#ofSessions : this.#ofOtherKeys, key, endAt(wallMs, now, false));
+    const isAhead = !isConfirmed;
+    const aheadMs = (isAhead ? 1 : -1) * protocolLimits.clockDriftMsMax;
+    const [atMs, wallMs] = [now.monotonicMs + aheadMs, now.wallMs + aheadMs];
+    this.noted += 1;
+    const end = { atMs, wallMs, isFixed: false, isAhead, serial: this.noted };
+    this.#note(this.#listOf(isMinor === true && !this.#ofSessions.has(key)), key, end);
+  }
+
+  #listOf(isMinor: boolean): Lru<string, SessionEnd> {
+    return isMinor ? this.#ofOtherKeys : this.#ofSessions;
   }
 
   endOwner(owner: Value, except: string | undefined, { monotonicMs }: Now): void {
@@ -115,32 +127,48 @@ export class PendingDestroys {
   }
 
   /**
-   * Returns those of sessions, the oldest first. None covers a session that is created from now on,
-   * since `forget` cannot cancel a copy. If the cluster time has stepped, the earlier reading counts.
+   * Returns those of ids that came after `noted` had this value, in each list the oldest first. None
+   * covers a session that is created from now on, since `spareLater` cannot change a copy. If the
+   * cluster time has stepped, the earlier reading counts.
    */
-  ofSessions(now: Now): PendingDestroy[] {
+  since(noted: number, now: Now): PendingDestroy[] {
     const latestMs = now.wallMs - protocolLimits.clockDriftMsMax;
-    return [...this.#ofSessions].reverse().map(([key, { atMs, wallMs }]) => ({
-      idHash: hashOfText(key),
-      endedMs: Math.max(0, Math.floor(Math.min(wallThen(atMs, now), wallMs, latestMs))),
-    }));
+    const destroys: PendingDestroy[] = [];
+    for (const isMinor of [true, false]) {
+      for (const [key, { atMs, wallMs, serial }] of this.#listOf(isMinor)) {
+        if (serial <= noted) break;
+        const endedMs = Math.max(0, Math.floor(Math.min(wallThen(atMs, now), wallMs, latestMs)));
+        destroys.push({ idHash: hashOfText(key), endedMs, isMinor });
+      }
+    }
+    return destroys.reverse();
   }
 
   /** Adds destroys of an earlier run, which are displaced before those of this one. */
   recall(destroys: readonly PendingDestroy[], now: Now): void {
-    const newer = [...this.#ofSessions].reverse();
-    for (const { idHash, endedMs } of destroys)
-      this.#ofSessions.set(hashText(idHash), endAt(endedMs, now, true));
-    for (const [key, end] of newer) this.#ofSessions.set(key, end);
+    const lists = [this.#ofSessions, this.#ofOtherKeys];
+    const newer = lists.map((list) => ({ list, entries: [...list].reverse() }));
+    for (const { idHash, endedMs: wallMs, isMinor } of destroys) {
+      const atMs = now.monotonicMs + (wallMs - now.wallMs);
+      const end = { atMs, wallMs, isFixed: true, isAhead: false, serial: 0 };
+      this.#listOf(isMinor).set(hashText(idHash), end);
+    }
+    for (const { list, entries } of newer) for (const [key, end] of entries) list.set(key, end);
     this.noted += 1;
   }
 
-  /** Cancels a pending destroy, because a local client has created the session again. */
-  forget(id: string): void {
-    if (this.isEmpty) return;
-    const key = hashText(this.#hashOf(id));
-    this.#ofSessions.delete(key);
-    this.#ofOtherKeys.delete(key);
+  /**
+   * Call it when a local client creates a session, which no earlier destroy may end. The destroy
+   * stays, since the new session may expire before an older one arrives.
+   */
+  spareLater(id: string): void {
+    const end = this.#endOf(id);
+    if (end === undefined) return;
+    const backMs = end.isAhead ? 2 * protocolLimits.clockDriftMsMax : 0;
+    end.atMs -= backMs;
+    end.wallMs -= backMs;
+    end.isAhead = false;
+    end.isFixed = true;
   }
 
   has(idHash: Hash64): boolean {
@@ -198,10 +226,6 @@ export class PendingDestroys {
       this.#counters.store.earlyEndsDropped += 1;
     ends.set(key, end);
   }
-}
-
-function endAt(wallMs: number, now: Now, isFixed: boolean): SessionEnd {
-  return { atMs: now.monotonicMs + (wallMs - now.wallMs), wallMs, isFixed };
 }
 
 function endedMsOf({ atMs, wallMs, isFixed }: SessionEnd, now: Now): number {

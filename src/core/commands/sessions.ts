@@ -531,7 +531,7 @@ export class Sessions {
     held?: StoredRecord,
     effect: Effect | "hidden" = isUse(delta) ? "touched" : "saved",
   ): WriteOutcome {
-    if (delta.life?.alive === true) this.pendingDestroys.forget(delta.id);
+    if (delta.life?.alive === true) this.pendingDestroys.spareLater(delta.id);
     this.writes += 1;
     if (effect === "saved") this.saves += 1;
     if (held !== undefined) this.#hooks.willChange(held, delta);

@@ -1,5 +1,8 @@
+import { lru } from "../../base/lru.ts";
 import type { Now } from "../../base/now.ts";
+import { hashText } from "../../session/fingerprint.ts";
 import { wholeDelta } from "../../session/record.ts";
+import { limits } from "../commands/limits.ts";
 import type { PendingDestroy } from "../commands/pending-destroys.ts";
 import type { Sessions } from "../commands/sessions.ts";
 import type { StubChecks } from "../reconcile/stub-checks.ts";
@@ -15,7 +18,7 @@ interface Parts {
 }
 
 /**
- * Carries the pending destroys of sessions through a restart. Those from the disk take effect when
+ * Carries the pending destroys of ids through a restart. Those from the disk take effect when
  * the join has ended: until then the cluster time may change, and the replay of the disk shows
  * earlier lives of an id, whose end would also end a later one.
  */
@@ -39,7 +42,7 @@ export class StoredDestroys {
   #corrected({ wallMs, monotonicMs }: Now): PendingDestroy[] {
     const backMs = Math.max(0, Math.round(this.#offsetMs - (wallMs - monotonicMs)));
     return this.#recalled
-      .map(({ idHash, endedMs }) => ({ idHash, endedMs: endedMs - backMs }))
+      .map(({ idHash, endedMs, isMinor }) => ({ idHash, endedMs: endedMs - backMs, isMinor }))
       .filter(({ endedMs }) => endedMs > 0 && endedMs < wallMs);
   }
 
@@ -49,7 +52,13 @@ export class StoredDestroys {
   }
 
   toStore(now: Now): PendingDestroy[] {
-    return [...this.#corrected(now), ...this.#parts.sessions.pendingDestroys.ofSessions(now)];
+    const own = this.since(-1, now);
+    return this.#recalled.length === 0 ? own : newest([...this.#corrected(now), ...own]);
+  }
+
+  /** Returns those that are new since this `version`. */
+  since(version: number, now: Now): PendingDestroy[] {
+    return this.#parts.sessions.pendingDestroys.since(version, now);
   }
 
   tick(_nowMs: number, now: Now): void {
@@ -65,4 +74,14 @@ export class StoredDestroys {
       else if (store.stubs.has(idHash)) stubChecks.add(idHash);
     }
   }
+}
+
+/** Keeps what the lists in memory would, so that stops during a join cannot make the file grow. */
+function newest(destroys: readonly PendingDestroy[]): PendingDestroy[] {
+  return [false, true].flatMap((isMinor) => {
+    const list = lru<string, PendingDestroy>(limits.earlyEndsMax);
+    for (const each of destroys)
+      if (each.isMinor === isMinor) list.set(hashText(each.idHash), each);
+    return [...list.values()].reverse();
+  });
 }

@@ -89,7 +89,7 @@ export class SessionDisk {
     const seal = (content: Buffer) => newSealer().seal(content, driver.now().wallMs, true);
     this.#members = new MemberFile(this.#directory, seal);
     this.#history = new HistoryFile(this.#directory, seal);
-    this.#destroys = new DestroysFile(this.#directory, seal, driver.replica.storedDestroys);
+    this.#destroys = new DestroysFile(this.#directory, newSealer, driver.replica.storedDestroys);
   }
 
   /** Starts restoring the files. The node does not become ready until that is done. */
@@ -141,9 +141,8 @@ export class SessionDisk {
   }
 
   async #writeDestroys(): Promise<void> {
-    const { driver } = this.#options;
     if (this.#lock === undefined || !this.#isJudged) return;
-    await this.#destroys.update(driver.now(), driver.replica.discovery.unreachable().length > 0);
+    await this.#destroys.update(this.#options.driver.now());
   }
 
   /** Call it when the members may have changed. */
@@ -205,6 +204,8 @@ export class SessionDisk {
       pendingBytes,
       /** How long the oldest change has waited to be on disk. */
       pendingMs: Math.ceil(this.#diskLog.pendingMs(nowMs)),
+      /** How often pending destroys could not be written. */
+      destroysFailures: this.#destroys.failures,
       restoredDeltas: this.#options.driver.replica.restoration.deltas,
     };
   }
@@ -217,6 +218,7 @@ export class SessionDisk {
     await this.#writeMembers();
     this.noteHistory();
     await this.#writeHistory();
+    await this.#destroys.settled();
     this.#destroys.invalidate();
     await this.#writeDestroys();
     if (this.#isJudged) await this.#keeper.close();

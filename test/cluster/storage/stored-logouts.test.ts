@@ -1,12 +1,14 @@
 /** A real sidecar keeps the logout of a session that it has not received through a restart. */
 import assert from "node:assert/strict";
-import { existsSync } from "node:fs";
+import { statSync } from "node:fs";
 import { join } from "node:path";
 import { test } from "node:test";
 import { limits } from "../../support/limits.ts";
 import { DiskSite } from "../../support/processes/disk-site.ts";
 import { NetworkLab, withoutLab } from "../../support/processes/network-lab.ts";
 import { eventually } from "../../support/processes/sidecar-process.ts";
+
+const sizeOf = (path: string) => statSync(path, { throwIfNoEntry: false })?.size ?? 0;
 
 for (const signal of ["SIGINT", "SIGKILL"] as const) {
   test(`a logout in a partition outlives ${signal}`, { skip: withoutLab() }, async (t) => {
@@ -26,9 +28,11 @@ for (const signal of ["SIGINT", "SIGKILL"] as const) {
     for (const id of ["leaver", "stayer"]) await (await there.client()).create(id, {});
     const oldMs = Date.now() + 4 * limits.clockDriftMsMax;
     await eventually(() => Date.now() > oldMs, "no clock could date the login after the logout");
+    const isWritten = (name: string) => () => sizeOf(join(site.directoryOf("here"), name)) > 0;
+    await (await here.client()).destroy("made-up");
+    await eventually(isWritten("destroys"), "the first deletion is on disk");
     await (await here.client()).destroy("leaver");
-    const file = join(site.directoryOf("here"), "destroys");
-    if (signal === "SIGKILL") await eventually(() => existsSync(file), "the logout is on disk");
+    if (signal === "SIGKILL") await eventually(isWritten("destroys.recent"), "it is on disk");
     await here.kill(signal);
     lab.heal();
     await here.start();

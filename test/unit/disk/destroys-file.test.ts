@@ -1,58 +1,121 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
+import type { StoredDestroys } from "../../../src/core/lifecycle/stored-destroys.ts";
+import { BlockOpener, BlockSealer, newSalt } from "../../../src/disk/block-seal.ts";
 import { DestroysFile } from "../../../src/disk/destroys-file.ts";
 import type { Directory } from "../../../src/disk/directory.ts";
 import type { DiskWork } from "../../../src/disk/disk-log.ts";
+import { clusterIdentity, Keyring, keyBytes } from "../../../src/wire/keyring.ts";
 import { limits } from "../../support/limits.ts";
 import { VirtualCluster } from "../../support/virtual-cluster.ts";
+
+const key = Buffer.alloc(keyBytes, 1);
+const ring = new Keyring({ identity: key, use: key, open: [] });
+const identity = clusterIdentity("test", key);
+
+/** A directory in memory that counts what is written. */
+class Disk {
+  readonly files = new Map<string, Buffer>();
+  bytes = 0;
+  isFailing = false;
+
+  async perform(work: DiskWork) {
+    if (this.isFailing) throw Object.assign(new Error("full"), { code: "ENOSPC" });
+    const { files } = this;
+    if (work.kind === "remove") for (const file of work.files) files.delete(file);
+    else if (work.kind === "rename") {
+      files.set(work.to, files.get(work.file) as Buffer);
+      files.delete(work.file);
+    } else {
+      files.set(work.file, Buffer.concat([files.get(work.file) ?? Buffer.alloc(0), work.bytes]));
+      this.bytes += work.bytes.length;
+    }
+  }
+
+  async *read(name: string) {
+    yield this.files.get(name) ?? Buffer.alloc(0);
+  }
+}
 
 /** A node with this many pending destroys, whose file is updated every 2 s. */
 function open(count: number) {
   const cluster = new VirtualCluster({ seed: 1, nodes: 1 });
   cluster.startAll();
-  const { replica, now } = cluster.node(0);
-  const disk = { writes: 0, bytes: 0, isFailing: false };
-  const perform = async (work: DiskWork) => {
-    if (disk.isFailing) throw Object.assign(new Error("full"), { code: "ENOSPC" });
-    if (work.kind === "append") disk.bytes += work.bytes.length;
-    if (work.kind === "rename") disk.writes += 1;
-  };
-  const file = new DestroysFile({ perform } as Directory, (bytes) => bytes, replica.storedDestroys);
-  let [ids, monotonicMs] = [0, now.monotonicMs];
-  const destroy = () => replica.sessions.destroy(`missing-${ids++}`, now);
+  const { replica } = cluster.node(0);
+  let { now } = cluster.node(0);
+  const disk = new Disk();
+  const newSealer = () => new BlockSealer(ring.use, identity, newSalt(), replica.time);
+  const fileOf = (destroys: unknown) =>
+    new DestroysFile(disk as unknown as Directory, newSealer, destroys as StoredDestroys);
+  const file = fileOf(replica.storedDestroys);
+  let ids = 0;
+  const destroy = (isMinor = false) =>
+    replica.sessions.destroy(`missing-${ids++}`, now, { isMinor, isConfirmed: true });
   while (ids < count) destroy();
-  const run = async (ms: number, isUrgent: boolean, each = () => {}) => {
-    for (const endMs = monotonicMs + ms; monotonicMs < endMs; monotonicMs += 2_000) {
+  const run = async (ms: number, each = () => {}) => {
+    for (let leftMs = ms; leftMs > 0; leftMs -= 2_000) {
       each();
-      await file.update({ ...now, monotonicMs }, isUrgent);
+      now = { monotonicMs: now.monotonicMs + 2_000, wallMs: now.wallMs + 2_000 };
+      await file.update(now);
     }
   };
-  return { disk, destroy, run };
+  const held = () => replica.storedDestroys.toStore(now);
+  const afterCrash = async () => {
+    let recalled: ReturnType<typeof held> = [];
+    const recall = (destroys: typeof recalled) => {
+      recalled = destroys;
+    };
+    await fileOf({ recall }).read(new BlockOpener(ring, identity), now);
+    return recalled;
+  };
+  const recall = (destroys = held()) => replica.storedDestroys.recall(destroys, now);
+  return { disk, file, destroy, run, held, afterCrash, recall };
 }
 
-test("pending destroys are written at once while a member is missing, and else rarely", async () => {
-  const { disk, destroy, run } = open(0);
-  await run(10_000, true);
-  assert.equal(disk.writes, 0);
-  await run(10_000, true, destroy);
-  assert.equal(disk.writes, 5);
-  await run(2 * limits.diskKeepAliveMs, false, destroy);
-  assert.equal(disk.writes, 7);
-});
-
-test("a full list of pending destroys is rewritten at a limited rate [slow]", async () => {
-  const { disk, destroy, run } = open(limits.earlyEndsMax);
-  await run(2_000, true);
+test("each update stores the new pending destroys of both kinds, and only those", async () => {
+  const { disk, destroy, run, held, afterCrash } = open(0);
+  await run(10_000);
+  assert.equal(disk.bytes, 0);
+  for (const isMinor of [false, false, true, true]) {
+    await run(2_000, () => destroy(isMinor));
+    assert.deepEqual(await afterCrash(), held());
+  }
+  assert.equal(held().length, 4);
   disk.bytes = 0;
-  await run(600_000, true, destroy);
-  assert(disk.bytes > 0 && disk.bytes <= 600_000 * limits.diskDestroysBytesPerMs);
+  await run(10_000);
+  assert.equal(disk.bytes, 0);
 });
 
-test("a failed write of pending destroys is repeated, and only until it succeeds", async () => {
-  const { disk, run } = open(1);
+test("a full list of pending destroys is rarely rewritten, and its files stay bounded [slow]", async () => {
+  const { disk, destroy, run, held, afterCrash } = open(limits.earlyEndsMax);
+  await run(2_000);
+  const wholeBytes = disk.bytes;
+  await run(3_600_000, () => destroy());
+  assert(disk.bytes < 8 * wholeBytes, `${disk.bytes} bytes were written in an hour`);
+  assert(Buffer.concat([...disk.files.values()]).length < 1.6 * wholeBytes);
+  assert.deepEqual((await afterCrash()).slice(-limits.earlyEndsMax), held());
+});
+
+test("a stop during the join stores no more pending destroys than memory holds [slow]", () => {
+  const { destroy, held, recall } = open(limits.earlyEndsMax);
+  recall();
+  destroy();
+  destroy(true);
+  const kinds = held().map(({ isMinor }) => isMinor);
+  assert.deepEqual(
+    [kinds.length, kinds.indexOf(true)],
+    [limits.earlyEndsMax + 1, limits.earlyEndsMax],
+  );
+});
+
+test("a failed write of pending destroys is counted, and repeated after a pause", async () => {
+  const { disk, file, destroy, run, held, afterCrash } = open(1);
+  await run(2_000);
   disk.isFailing = true;
-  await run(4_000, true);
+  await run(10_000, () => destroy());
+  assert.equal(file.failures, 1);
   disk.isFailing = false;
-  await run(10_000, true);
-  assert.equal(disk.writes, 1);
+  await run(limits.diskRetryMsMax);
+  assert.deepEqual(await afterCrash(), held());
+  assert.equal(file.failures, 1);
 });

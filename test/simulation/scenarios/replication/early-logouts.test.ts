@@ -321,6 +321,33 @@ test("a logout still ends its session after a later one of that id has expired [
   assert.equal(isAlive(cluster), false);
 });
 
+test("a logout holds although its node has used the id again, which then expired [slow]", () => {
+  for (const ending of [confirmed, {}]) {
+    const cluster = parted({}, {});
+    const here = cluster.node(0);
+    logIn(cluster.node(1));
+    cluster.advance(1_000);
+    here.replica.sessions.destroy("s", here.now, ending);
+    const brief = { ...byDefault, idleMs: 1_000 };
+    assert(here.replica.sessions.create("s", value, brief, here.now).applied);
+    here.wake();
+    cluster.advance(60_000);
+    heal(cluster);
+    assert.equal(isAlive(cluster), false);
+  }
+});
+
+test("with a disk, the deletion of another key than a session outlives a restart too [slow]", () => {
+  const cluster = parted({}, {});
+  const here = cluster.node(0);
+  logIn(cluster.node(1));
+  cluster.advance(1_000);
+  here.replica.sessions.destroy("s", here.now, { ...confirmed, isMinor: true });
+  storeDestroys(here)();
+  heal(cluster);
+  assert.equal(isAlive(cluster), false);
+});
+
 test("a full list of stored logouts displaces none that was made since [slow]", () => {
   const cluster = parted({}, {});
   const here = cluster.node(0);
