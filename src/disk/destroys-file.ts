@@ -10,7 +10,6 @@ import { codeOf, readFile } from "./restore.ts";
 
 const [whole, part, recent] = ["destroys", "destroys.part", "destroys.recent"];
 const entryBytes = 14;
-const minorBit = 2 ** 47;
 
 /**
  * Stores the pending destroys of this node. FORMAT.md describes the files. Most logins destroy an
@@ -97,19 +96,18 @@ export class DestroysFile {
 
 function encode(destroys: readonly PendingDestroy[]): Buffer {
   const writer = new ByteWriter(destroys.length * entryBytes);
-  for (const { idHash, endedMs, isMinor } of destroys) {
+  for (const { idHash, endedMs } of destroys) {
     writer.u32(idHash.high >>> 0);
     writer.u32(idHash.low >>> 0);
-    writer.u48(endedMs + (isMinor ? minorBit : 0));
+    writer.u48(endedMs);
   }
   return writer.written();
 }
 
 function decode(content: Uint8Array): PendingDestroy[] {
   const reader = new ByteReader(Buffer.from(content));
-  return Array.from({ length: Math.floor(content.length / entryBytes) }, () => {
-    const idHash = { high: reader.u32() | 0, low: reader.u32() | 0 };
-    const time = reader.u48();
-    return { idHash, endedMs: time % minorBit, isMinor: time >= minorBit };
-  });
+  return Array.from({ length: Math.floor(content.length / entryBytes) }, () => ({
+    idHash: { high: reader.u32() | 0, low: reader.u32() | 0 },
+    endedMs: reader.u48(),
+  }));
 }

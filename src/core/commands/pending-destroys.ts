@@ -30,18 +30,14 @@ export type Trace = "expired" | "stub" | "restored";
 export interface PendingDestroy {
   readonly idHash: Hash64;
   readonly endedMs: number;
-  /** Whether the id is that of another key than a session. */
-  readonly isMinor: boolean;
 }
 
 /** The time up to which sessions are ended, by the monotonic clock and by the cluster time then. */
 interface SessionEnd {
-  atMs: number;
+  readonly atMs: number;
   wallMs: number;
   /** Whether `wallMs` counts even if the cluster time has stepped forward since. */
   isFixed: boolean;
-  /** Whether the time is after the destroy, to allow for clock skew. */
-  isAhead: boolean;
   /** The value of `noted` after this destroy, or 0 for one of an earlier run. */
   readonly serial: number;
 }
@@ -70,12 +66,12 @@ interface OwnerEnd {
  * and a destroy. So whatever a node starts for the owner is ended as well, if that node has been
  * partitioned since the destroy. That includes real logins there, which cannot be told apart.
  *
- * Only the most recent destroys are remembered, and those of owners do not reach the disk; see
+ * Only the most recent destroys are remembered, and only those of sessions reach the disk; see
  * `StoredDestroys`. Their times use the monotonic clock, since the wall clock may be corrected before
  * the session arrives.
  */
 export class PendingDestroys {
-  /** Grows with each new destroy of an id, so that a caller can tell whether there are any. */
+  /** Grows with each new destroy of a session, so that a caller can tell whether there are any. */
   noted = 0;
   readonly #tag: number;
   readonly #partitions: Pick<Partitions, "wasPartitioned">;
@@ -101,16 +97,11 @@ export class PendingDestroys {
 
   endSession(id: string, { isConfirmed, isMinor }: Ending, now: Now): void {
     const key = hashText(this.#hashOf(id));
-    const isAhead = !isConfirmed;
-    const aheadMs = (isAhead ? 1 : -1) * protocolLimits.clockDriftMsMax;
-    const [atMs, wallMs] = [now.monotonicMs + aheadMs, now.wallMs + aheadMs];
-    this.noted += 1;
-    const end = { atMs, wallMs, isFixed: false, isAhead, serial: this.noted };
-    this.#note(this.#listOf(isMinor === true && !this.#ofSessions.has(key)), key, end);
-  }
-
-  #listOf(isMinor: boolean): Lru<string, SessionEnd> {
-    return isMinor ? this.#ofOtherKeys : this.#ofSessions;
+    const isOfSession = !isMinor || this.#ofSessions.has(key);
+    if (isOfSession) this.noted += 1;
+    const wallMs = now.wallMs + (isConfirmed ? -1 : 1) * protocolLimits.clockDriftMsMax;
+    const end = endAt(wallMs, now, this.noted, false);
+    this.#note(isOfSession ? this.#ofSessions : this.#ofOtherKeys, key, end);
   }
 
   endOwner(owner: Value, except: string | undefined, { monotonicMs }: Now): void {
@@ -127,48 +118,36 @@ export class PendingDestroys {
   }
 
   /**
-   * Returns those of ids that came after `noted` had this value, in each list the oldest first. None
-   * covers a session that is created from now on, since `spareLater` cannot change a copy. If the
-   * cluster time has stepped, the earlier reading counts.
+   * Returns those of sessions that came after `noted` had this value, the oldest first. None covers
+   * a session that is created from now on, since `forget` cannot cancel a copy. If the cluster time
+   * has stepped, the earlier reading counts.
    */
-  since(noted: number, now: Now): PendingDestroy[] {
+  ofSessions(now: Now, noted = -1): PendingDestroy[] {
     const latestMs = now.wallMs - protocolLimits.clockDriftMsMax;
     const destroys: PendingDestroy[] = [];
-    for (const isMinor of [true, false]) {
-      for (const [key, { atMs, wallMs, serial }] of this.#listOf(isMinor)) {
-        if (serial <= noted) break;
-        const endedMs = Math.max(0, Math.floor(Math.min(wallThen(atMs, now), wallMs, latestMs)));
-        destroys.push({ idHash: hashOfText(key), endedMs, isMinor });
-      }
+    for (const [key, { atMs, wallMs, serial }] of this.#ofSessions) {
+      if (serial <= noted) break;
+      const endedMs = Math.max(0, Math.floor(Math.min(wallThen(atMs, now), wallMs, latestMs)));
+      destroys.push({ idHash: hashOfText(key), endedMs });
     }
     return destroys.reverse();
   }
 
   /** Adds destroys of an earlier run, which are displaced before those of this one. */
   recall(destroys: readonly PendingDestroy[], now: Now): void {
-    const lists = [this.#ofSessions, this.#ofOtherKeys];
-    const newer = lists.map((list) => ({ list, entries: [...list].reverse() }));
-    for (const { idHash, endedMs: wallMs, isMinor } of destroys) {
-      const atMs = now.monotonicMs + (wallMs - now.wallMs);
-      const end = { atMs, wallMs, isFixed: true, isAhead: false, serial: 0 };
-      this.#listOf(isMinor).set(hashText(idHash), end);
-    }
-    for (const { list, entries } of newer) for (const [key, end] of entries) list.set(key, end);
+    const newer = [...this.#ofSessions].reverse();
+    for (const { idHash, endedMs } of destroys)
+      this.#ofSessions.set(hashText(idHash), endAt(endedMs, now, 0, true));
+    for (const [key, end] of newer) this.#ofSessions.set(key, end);
     this.noted += 1;
   }
 
-  /**
-   * Call it when a local client creates a session, which no earlier destroy may end. The destroy
-   * stays, since the new session may expire before an older one arrives.
-   */
-  spareLater(id: string): void {
-    const end = this.#endOf(id);
-    if (end === undefined) return;
-    const backMs = end.isAhead ? 2 * protocolLimits.clockDriftMsMax : 0;
-    end.atMs -= backMs;
-    end.wallMs -= backMs;
-    end.isAhead = false;
-    end.isFixed = true;
+  /** Cancels a pending destroy, because a local client has created the session again. */
+  forget(id: string): void {
+    if (this.isEmpty) return;
+    const key = hashText(this.#hashOf(id));
+    this.#ofSessions.delete(key);
+    this.#ofOtherKeys.delete(key);
   }
 
   has(idHash: Hash64): boolean {
@@ -184,6 +163,11 @@ export class PendingDestroys {
   endedMs(id: string, now: Now): number | undefined {
     const end = this.#endOf(id);
     return end && endedMsOf(end, now);
+  }
+
+  /** Whether the id may have had a later life: one has arrived, or the destroy is of an earlier run. */
+  mayBeOvertaken(id: string): boolean {
+    return this.#endOf(id)?.isFixed === true;
   }
 
   #endOf(id: string): SessionEnd | undefined {
@@ -226,6 +210,10 @@ export class PendingDestroys {
       this.#counters.store.earlyEndsDropped += 1;
     ends.set(key, end);
   }
+}
+
+function endAt(wallMs: number, now: Now, serial: number, isFixed: boolean): SessionEnd {
+  return { atMs: now.monotonicMs + (wallMs - now.wallMs), wallMs, isFixed, serial };
 }
 
 function endedMsOf({ atMs, wallMs, isFixed }: SessionEnd, now: Now): number {

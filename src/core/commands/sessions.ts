@@ -342,10 +342,17 @@ export class Sessions {
     let stamp = this.stamp(now.wallMs);
     // An update of an expired record may belong to a later life, whose create it has overtaken.
     // A stub may stand for a later life, too, and one may have begun while this node was stopped.
-    let endedMs = trace && this.pendingDestroys.endedMs(session.id, now);
-    // Retention counts from a tombstone's stamp, and must not run out before peers receive it.
-    if (endedMs !== undefined && trace !== "expired")
-      endedMs = Math.max(endedMs, now.wallMs - this.#store.tombstoneRetentionMs / 2);
+    // A later life that this node has evicted to the backing store leaves no trace at all.
+    const mayBeOvertaken = this.pendingDestroys.mayBeOvertaken(session.id);
+    let endedMs =
+      trace || mayBeOvertaken ? this.pendingDestroys.endedMs(session.id, now) : undefined;
+    // Retention counts from a tombstone's stamp, and must not run out before peers receive it. A
+    // destroy that may be overtaken cannot be dated later, so it is forgotten like a tombstone.
+    const retentionMs = this.#store.tombstoneRetentionMs;
+    if (endedMs !== undefined && trace !== "expired") {
+      if (!mayBeOvertaken) endedMs = Math.max(endedMs, now.wallMs - retentionMs / 2);
+      else if (endedMs <= now.wallMs - retentionMs) return;
+    }
     if (endedMs !== undefined && session.life)
       stamp = lateDestroyStamp(session.life.stamp, endedMs, stamp);
     this.write(tombstone(session.id, stamp), now.wallMs, stamp);
@@ -531,7 +538,7 @@ export class Sessions {
     held?: StoredRecord,
     effect: Effect | "hidden" = isUse(delta) ? "touched" : "saved",
   ): WriteOutcome {
-    if (delta.life?.alive === true) this.pendingDestroys.spareLater(delta.id);
+    if (delta.life?.alive === true) this.pendingDestroys.forget(delta.id);
     this.writes += 1;
     if (effect === "saved") this.saves += 1;
     if (held !== undefined) this.#hooks.willChange(held, delta);

@@ -18,7 +18,7 @@ interface Parts {
 }
 
 /**
- * Carries the pending destroys of ids through a restart. Those from the disk take effect when
+ * Carries the pending destroys of sessions through a restart. Those from the disk take effect when
  * the join has ended: until then the cluster time may change, and the replay of the disk shows
  * earlier lives of an id, whose end would also end a later one.
  */
@@ -42,7 +42,7 @@ export class StoredDestroys {
   #corrected({ wallMs, monotonicMs }: Now): PendingDestroy[] {
     const backMs = Math.max(0, Math.round(this.#offsetMs - (wallMs - monotonicMs)));
     return this.#recalled
-      .map(({ idHash, endedMs, isMinor }) => ({ idHash, endedMs: endedMs - backMs, isMinor }))
+      .map(({ idHash, endedMs }) => ({ idHash, endedMs: endedMs - backMs }))
       .filter(({ endedMs }) => endedMs > 0 && endedMs < wallMs);
   }
 
@@ -51,14 +51,18 @@ export class StoredDestroys {
     return this.#parts.sessions.pendingDestroys.noted;
   }
 
+  /** Returns at most what memory would hold, so that stops during a join cannot grow the file. */
   toStore(now: Now): PendingDestroy[] {
-    const own = this.since(-1, now);
-    return this.#recalled.length === 0 ? own : newest([...this.#corrected(now), ...own]);
+    const own = this.#parts.sessions.pendingDestroys.ofSessions(now);
+    if (this.#recalled.length === 0) return own;
+    const newest = lru<string, PendingDestroy>(limits.earlyEndsMax);
+    for (const each of [...this.#corrected(now), ...own]) newest.set(hashText(each.idHash), each);
+    return [...newest.values()].reverse();
   }
 
   /** Returns those that are new since this `version`. */
   since(version: number, now: Now): PendingDestroy[] {
-    return this.#parts.sessions.pendingDestroys.since(version, now);
+    return this.#parts.sessions.pendingDestroys.ofSessions(now, version);
   }
 
   tick(_nowMs: number, now: Now): void {
@@ -74,14 +78,4 @@ export class StoredDestroys {
       else if (store.stubs.has(idHash)) stubChecks.add(idHash);
     }
   }
-}
-
-/** Keeps what the lists in memory would, so that stops during a join cannot make the file grow. */
-function newest(destroys: readonly PendingDestroy[]): PendingDestroy[] {
-  return [false, true].flatMap((isMinor) => {
-    const list = lru<string, PendingDestroy>(limits.earlyEndsMax);
-    for (const each of destroys)
-      if (each.isMinor === isMinor) list.set(hashText(each.idHash), each);
-    return [...list.values()].reverse();
-  });
 }

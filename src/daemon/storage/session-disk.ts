@@ -119,6 +119,8 @@ export class SessionDisk {
     if (this.#lock !== undefined) this.#diskLog.renew();
     this.#members.invalidate();
     this.#destroys.invalidate();
+    // Beside sessions whose stamps have moved back, the old file would end later ones.
+    if (!this.#isClosed) void this.#writeDestroys();
     this.noteHistory();
     this.noteMembers();
   }

@@ -72,17 +72,17 @@ function open(count: number) {
   return { disk, file, destroy, run, held, afterCrash, recall };
 }
 
-test("each update stores the new pending destroys of both kinds, and only those", async () => {
+test("each update stores the new pending destroys of sessions, and only those", async () => {
   const { disk, destroy, run, held, afterCrash } = open(0);
   await run(10_000);
   assert.equal(disk.bytes, 0);
-  for (const isMinor of [false, false, true, true]) {
+  for (const isMinor of [false, false, true, false]) {
     await run(2_000, () => destroy(isMinor));
     assert.deepEqual(await afterCrash(), held());
   }
-  assert.equal(held().length, 4);
+  assert.equal(held().length, 3);
   disk.bytes = 0;
-  await run(10_000);
+  await run(10_000, () => destroy(true));
   assert.equal(disk.bytes, 0);
 });
 
@@ -99,13 +99,9 @@ test("a full list of pending destroys is rarely rewritten, and its files stay bo
 test("a stop during the join stores no more pending destroys than memory holds [slow]", () => {
   const { destroy, held, recall } = open(limits.earlyEndsMax);
   recall();
+  const before = held();
   destroy();
-  destroy(true);
-  const kinds = held().map(({ isMinor }) => isMinor);
-  assert.deepEqual(
-    [kinds.length, kinds.indexOf(true)],
-    [limits.earlyEndsMax + 1, limits.earlyEndsMax],
-  );
+  assert.deepEqual(held().slice(0, -1), before.slice(1));
 });
 
 test("a failed write of pending destroys is counted, and repeated after a pause", async () => {

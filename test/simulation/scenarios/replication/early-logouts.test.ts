@@ -5,6 +5,7 @@ import type { ReplicaOptions } from "../../../../src/core/replica.ts";
 import { wholeDelta } from "../../../../src/session/record.ts";
 import { tombstone } from "../../../../src/session/tombstone.ts";
 import { limits } from "../../../support/limits.ts";
+import { MemoryBacking } from "../../../support/replica/memory-backing.ts";
 import { VirtualCluster, type VirtualNode } from "../../../support/virtual-cluster.ts";
 
 const byDefault = { idleMs: undefined, absoluteMs: undefined };
@@ -321,31 +322,68 @@ test("a logout still ends its session after a later one of that id has expired [
   assert.equal(isAlive(cluster), false);
 });
 
-test("a logout holds although its node has used the id again, which then expired [slow]", () => {
-  for (const ending of [confirmed, {}]) {
-    const cluster = parted({}, {});
+test("an old copy does not end a later session that has gone to the backing store [slow]", () => {
+  const backing = new MemoryBacking();
+  const cluster = new VirtualCluster({ seed: 1, nodes: 3, backing, each: [full, full, {}] });
+  cluster.startAll();
+  assert(cluster.advanceUntil(() => cluster.ready, 5_000));
+  const here = cluster.node(0);
+  backing.reaches = (index) => index !== 2;
+  isolate(cluster, 2);
+  logIn(cluster.node(2));
+  cluster.advance(2_000);
+  logOut(here);
+  logIn(cluster.node(1));
+  cluster.advance(1_000);
+  fill(here, "late");
+  cluster.advance(5_000);
+  backing.reaches = () => true;
+  heal(cluster);
+  assert.equal(here.replica.counters.store.endedOnArrival, 1);
+  assert.equal(backing.records.get("s")?.life?.alive, true);
+});
+
+test("a stored logout of any age spares the later session that a stub stands for [slow]", () => {
+  for (const awayMs of [0, 55_000, 150_000]) {
+    const replica = { tombstoneRetentionMs: 100_000 };
+    const cluster = new VirtualCluster({ seed: 1, nodes: 3, replica, each: [full, {}, {}] });
+    cluster.startAll();
+    assert(cluster.advanceUntil(() => cluster.ready, 5_000));
     const here = cluster.node(0);
-    logIn(cluster.node(1));
+    isolate(cluster, 2);
+    logIn(cluster.node(2));
+    cluster.advance(2_000);
+    logOut(here);
+    const restart = storeDestroys(here);
+    logIn(here);
     cluster.advance(1_000);
-    here.replica.sessions.destroy("s", here.now, ending);
-    const brief = { ...byDefault, idleMs: 1_000 };
-    assert(here.replica.sessions.create("s", value, brief, here.now).applied);
-    here.wake();
-    cluster.advance(60_000);
+    restart();
+    assert(cluster.advanceUntil(() => cluster.ready, 60_000));
+    for (const prefix of ["late", "later", "latest"]) fill(here, prefix);
+    cluster.advance(5_000 + awayMs);
+    assert(here.replica.store.hasStub("s"));
+    // The read fetches the old copy, since only its holder is in reach.
+    cluster.linked = (from, to) => from !== 1 && to !== 1;
+    for (let turn = 0; turn < 100; turn++) {
+      here.resolve("s");
+      cluster.advance(100);
+    }
     heal(cluster);
-    assert.equal(isAlive(cluster), false);
+    assert(isAlive(cluster), `${awayMs} ms`);
   }
 });
 
-test("with a disk, the deletion of another key than a session outlives a restart too [slow]", () => {
-  const cluster = parted({}, {});
+test("ids that are deleted and used again displace no logout [slow]", () => {
+  const cluster = parted(full, {});
   const here = cluster.node(0);
   logIn(cluster.node(1));
   cluster.advance(1_000);
-  here.replica.sessions.destroy("s", here.now, { ...confirmed, isMinor: true });
-  storeDestroys(here)();
-  heal(cluster);
-  assert.equal(isAlive(cluster), false);
+  logOut(here);
+  for (let count = 0; count < limits.earlyEndsMax; count++) {
+    logOut(here, `reused-${count}`);
+    here.replica.sessions.create(`reused-${count}`, value, byDefault, here.now);
+  }
+  assert.equal(here.replica.storedDestroys.toStore(here.now).length, 1);
 });
 
 test("a full list of stored logouts displaces none that was made since [slow]", () => {
