@@ -38,9 +38,11 @@ interface SessionEnd {
   wallMs: number;
   /** Whether `wallMs` counts even if the cluster time has stepped forward since. */
   isFixed: boolean;
-  /** The value of `noted` after this destroy, or 0 for one of an earlier run. */
+  /** The value of `noted` after this destroy, or `recalled` for one of an earlier run. */
   readonly serial: number;
 }
+
+const recalled = -1;
 
 interface OwnerEnd {
   readonly atMs: number;
@@ -122,7 +124,7 @@ export class PendingDestroys {
    * a session that is created from now on, since `forget` cannot cancel a copy. If the cluster time
    * has stepped, the earlier reading counts.
    */
-  ofSessions(now: Now, noted = -1): PendingDestroy[] {
+  ofSessions(now: Now, noted = Number.NEGATIVE_INFINITY): PendingDestroy[] {
     const latestMs = now.wallMs - protocolLimits.clockDriftMsMax;
     const destroys: PendingDestroy[] = [];
     for (const [key, { atMs, wallMs, serial }] of this.#ofSessions) {
@@ -137,7 +139,7 @@ export class PendingDestroys {
   recall(destroys: readonly PendingDestroy[], now: Now): void {
     const newer = [...this.#ofSessions].reverse();
     for (const { idHash, endedMs } of destroys)
-      this.#ofSessions.set(hashText(idHash), endAt(endedMs, now, 0, true));
+      this.#ofSessions.set(hashText(idHash), endAt(endedMs, now, recalled, true));
     for (const [key, end] of newer) this.#ofSessions.set(key, end);
     this.noted += 1;
   }
@@ -165,23 +167,29 @@ export class PendingDestroys {
     return end && endedMsOf(end, now);
   }
 
-  /** Whether the id may have had a later life: one has arrived, or the destroy is of an earlier run. */
-  mayBeOvertaken(id: string): boolean {
-    return this.#endOf(id)?.isFixed === true;
+  /** Why the id may have a later life: one has arrived, or the destroy is of an earlier run. */
+  doubtOf(id: string): "overtaken" | "recalled" | undefined {
+    const end = this.#endOf(id);
+    if (end?.isFixed !== true) return undefined;
+    return end.serial === recalled ? "recalled" : "overtaken";
   }
 
   #endOf(id: string): SessionEnd | undefined {
     return this.isEmpty ? undefined : this.#find(this.#hashOf(id));
   }
 
-  /** Whether a client here destroyed this session before it arrived with `delta`. */
-  include(session: Arrived, delta: SessionDelta, now: Now): boolean {
+  /**
+   * Whether a client here destroyed this session before it arrived with `delta`. The tombstone of a
+   * recalled destroy is backdated in full, so that counts only for the retention of tombstones.
+   */
+  include(session: Arrived, delta: SessionDelta, now: Now, retentionMs: number): boolean {
     const { id, life } = session;
     if (life?.alive !== true) return false;
     const pending = delta.life && this.#endOf(id);
     if (pending !== undefined) {
       const endedMs = endedMsOf(pending, now);
-      if (stampWallMs(life.stamp.time) <= endedMs) return true;
+      if (pending.serial === recalled && endedMs <= now.wallMs - retentionMs) this.forget(id);
+      else if (stampWallMs(life.stamp.time) <= endedMs) return true;
       // The time that a suspended node makes up must not carry the destroy past this later life.
       pending.wallMs = endedMs;
       pending.isFixed = true;

@@ -338,21 +338,17 @@ export class Sessions {
   /** Applies pending destroys after a peer's delta, and revives a key whose deletion yielded. */
   arrived(session: Arrived, delta: SessionDelta, now: Now, trace?: Trace): void {
     if (session.life && isYielding(session.life)) this.#revive(session.id, now.wallMs);
-    if (!this.pendingDestroys.include(session, delta, now)) return;
+    const retentionMs = this.#store.tombstoneRetentionMs;
+    if (!this.pendingDestroys.include(session, delta, now, retentionMs)) return;
     let stamp = this.stamp(now.wallMs);
     // An update of an expired record may belong to a later life, whose create it has overtaken.
     // A stub may stand for a later life, too, and one may have begun while this node was stopped.
     // A later life that this node has evicted to the backing store leaves no trace at all.
-    const mayBeOvertaken = this.pendingDestroys.mayBeOvertaken(session.id);
-    let endedMs =
-      trace || mayBeOvertaken ? this.pendingDestroys.endedMs(session.id, now) : undefined;
-    // Retention counts from a tombstone's stamp, and must not run out before peers receive it. A
-    // destroy that may be overtaken cannot be dated later, so it is forgotten like a tombstone.
-    const retentionMs = this.#store.tombstoneRetentionMs;
-    if (endedMs !== undefined && trace !== "expired") {
-      if (!mayBeOvertaken) endedMs = Math.max(endedMs, now.wallMs - retentionMs / 2);
-      else if (endedMs <= now.wallMs - retentionMs) return;
-    }
+    const doubt = this.pendingDestroys.doubtOf(session.id);
+    let endedMs = (trace ?? doubt) && this.pendingDestroys.endedMs(session.id, now);
+    // Retention counts from a tombstone's stamp, and must not run out before peers receive it.
+    if (endedMs !== undefined && trace !== "expired" && doubt !== "recalled")
+      endedMs = Math.max(endedMs, now.wallMs - retentionMs / 2);
     if (endedMs !== undefined && session.life)
       stamp = lateDestroyStamp(session.life.stamp, endedMs, stamp);
     this.write(tombstone(session.id, stamp), now.wallMs, stamp);

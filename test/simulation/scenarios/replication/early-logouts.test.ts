@@ -2,7 +2,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import type { ReplicaOptions } from "../../../../src/core/replica.ts";
-import { wholeDelta } from "../../../../src/session/record.ts";
+import { ownerName, wholeDelta } from "../../../../src/session/record.ts";
 import { tombstone } from "../../../../src/session/tombstone.ts";
 import { limits } from "../../../support/limits.ts";
 import { MemoryBacking } from "../../../support/replica/memory-backing.ts";
@@ -370,6 +370,48 @@ test("a stored logout of any age spares the later session that a stub stands for
     }
     heal(cluster);
     assert(isAlive(cluster), `${awayMs} ms`);
+  }
+});
+
+/** Three nodes that keep tombstones for 100 s. */
+function withShortRetention(): VirtualCluster {
+  const replica = { tombstoneRetentionMs: 100_000 };
+  const cluster = new VirtualCluster({ seed: 1, nodes: 3, replica });
+  cluster.startAll();
+  assert(cluster.advanceUntil(() => cluster.ready, 5_000));
+  return cluster;
+}
+
+test("an overtaken logout still ends its session after the retention [slow]", () => {
+  const cluster = withShortRetention();
+  isolate(cluster, 2);
+  logIn(cluster.node(2));
+  cluster.advance(1_000);
+  logOut(cluster.node(0));
+  cluster.advance(1_000);
+  const { replica, now } = cluster.node(1);
+  assert(replica.sessions.create("s", value, { ...byDefault, idleMs: 1_000 }, now).applied);
+  cluster.node(1).wake();
+  cluster.advance(150_000);
+  heal(cluster);
+  assert.equal(isAlive(cluster), false);
+});
+
+test("an old logout of its id does not save a session from its owner's logout [slow]", () => {
+  for (const isRestarted of [false, true]) {
+    const cluster = withShortRetention();
+    const [here, there] = [cluster.node(0), cluster.node(1)];
+    logOut(here);
+    if (isRestarted) storeDestroys(here)();
+    cluster.advance(150_000);
+    isolate(cluster, 0);
+    const owned = [{ name: ownerName, value: "bob" }];
+    assert(there.replica.sessions.create("s", owned, byDefault, there.now).applied);
+    there.wake();
+    cluster.advance(1_000);
+    here.replica.sessions.destroyAll("bob", undefined, here.now);
+    heal(cluster);
+    assert.equal(isAlive(cluster), false);
   }
 });
 
