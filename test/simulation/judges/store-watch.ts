@@ -4,7 +4,7 @@ import type { RecordCopier } from "../../../src/core/store/record-copier.ts";
 import type { Store } from "../../../src/core/store/store.ts";
 import type { StoredRecord } from "../../../src/core/store/stored-record.ts";
 import { limits } from "../../../src/protocol/limits.ts";
-import { type Hash64, hashId } from "../../../src/session/fingerprint.ts";
+import { type Hash64, hashId, hashText } from "../../../src/session/fingerprint.ts";
 import type { SessionDelta } from "../../../src/session/record.ts";
 import { stampsPerMs, stampTimeOf } from "../../../src/session/stamp.ts";
 import type { DeltaReader } from "../../../src/wire/delta-reader.ts";
@@ -120,6 +120,12 @@ export class StoreWatch {
   /** A client asks for the end of this session. */
   noteEnd(id: string): void {
     this.#toEnd.add(id);
+  }
+
+  /** The sessions among these whose end a client has asked for. */
+  endsAmong(destroys: readonly { readonly idHash: Hash64 }[]): string[] {
+    const stored = new Set(destroys.map(({ idHash }) => hashText(idHash)));
+    return [...this.#toEnd].filter((id) => stored.has(hashText(this.#hash(id))));
   }
 
   /** What this node knows of a session now; undefined: nothing. */

@@ -44,6 +44,8 @@ export class NodeDisk {
   #files = new MemoryDisk();
   /** Those of the last planned stop. A crash leaves them, as if none had been written since. */
   #destroys: readonly PendingDestroy[] = [];
+  /** The ids of those that a client has asked for, which the next run may therefore end. */
+  #toEnd: readonly string[] = [];
   readonly #options: DiskOptions;
   readonly #shell: DiskShell;
   readonly #node: SimNode;
@@ -110,8 +112,10 @@ export class NodeDisk {
   /** The process is gone, and with it what it had not written; maybe the power as well. */
   stop(): void {
     const { life } = this.#node;
-    if (life !== undefined && this.storesDestroys)
+    if (life !== undefined && this.storesDestroys) {
       this.#destroys = life.replica.storedDestroys.toStore(this.#now);
+      this.#toEnd = life.stores?.endsAmong(this.#destroys) ?? [];
+    }
     this.#log = undefined;
     this.#expected = this.#durable;
     this.#durable = undefined;
@@ -122,6 +126,7 @@ export class NodeDisk {
       this.#forget(() => {
         this.#files = new MemoryDisk();
         this.#destroys = [];
+        this.#toEnd = [];
       });
     }
     const past = this.#past;
@@ -140,6 +145,7 @@ export class NodeDisk {
     this.#forget(() => {
       this.#files = other.#files.copy();
       this.#destroys = other.#destroys;
+      this.#toEnd = other.#toEnd;
     });
   }
 
@@ -150,7 +156,7 @@ export class NodeDisk {
     harm();
   }
 
-  #read({ replica: { restoration, storedDestroys } }: Life): void {
+  #read({ replica: { restoration, storedDestroys }, stores }: Life): void {
     const blocks = this.#files.blocksToRestore(new BlockOpener(ring, cluster));
     const [last] = [...blocks].sort((left, right) => right.wallMs - left.wallMs);
     if (last !== undefined) {
@@ -158,6 +164,7 @@ export class NodeDisk {
       restoration.resumeTime(last, this.#node.now);
     }
     storedDestroys.recall(this.#destroys, this.#now);
+    for (const id of this.#toEnd) stores?.noteEnd(id);
     for (const { content, wallMs, file } of blocks) {
       const isRead =
         content.length === 0 || restoration.take(content, wallMs, this.#node.now, file);
