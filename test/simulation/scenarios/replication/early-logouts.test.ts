@@ -307,19 +307,21 @@ test("a logout that was stored by a clock that is still ahead spares a later ses
 });
 
 test("a logout still ends its session after a later one of that id has expired [slow]", () => {
-  const cluster = parted({}, {}, {});
-  heal(cluster);
-  isolate(cluster, 2);
-  logIn(cluster.node(2));
-  cluster.advance(1_000);
-  logOut(cluster.node(0));
-  cluster.advance(1_000);
-  const { replica, now } = cluster.node(1);
-  assert(replica.sessions.create("s", value, { ...byDefault, idleMs: 1_000 }, now).applied);
-  cluster.node(1).wake();
-  cluster.advance(60_000);
-  heal(cluster);
-  assert.equal(isAlive(cluster), false);
+  // The second wait outlasts the retention.
+  for (const awayMs of [60_000, 150_000]) {
+    const cluster = withShortRetention();
+    isolate(cluster, 2);
+    logIn(cluster.node(2));
+    cluster.advance(1_000);
+    logOut(cluster.node(0));
+    cluster.advance(1_000);
+    const { replica, now } = cluster.node(1);
+    assert(replica.sessions.create("s", value, { ...byDefault, idleMs: 1_000 }, now).applied);
+    cluster.node(1).wake();
+    cluster.advance(awayMs);
+    heal(cluster);
+    assert.equal(isAlive(cluster), false);
+  }
 });
 
 test("an old copy does not end a later session that has gone to the backing store [slow]", () => {
@@ -381,21 +383,6 @@ function withShortRetention(): VirtualCluster {
   assert(cluster.advanceUntil(() => cluster.ready, 5_000));
   return cluster;
 }
-
-test("an overtaken logout still ends its session after the retention [slow]", () => {
-  const cluster = withShortRetention();
-  isolate(cluster, 2);
-  logIn(cluster.node(2));
-  cluster.advance(1_000);
-  logOut(cluster.node(0));
-  cluster.advance(1_000);
-  const { replica, now } = cluster.node(1);
-  assert(replica.sessions.create("s", value, { ...byDefault, idleMs: 1_000 }, now).applied);
-  cluster.node(1).wake();
-  cluster.advance(150_000);
-  heal(cluster);
-  assert.equal(isAlive(cluster), false);
-});
 
 test("an old logout of its id does not save a session from its owner's logout [slow]", () => {
   for (const isRestarted of [false, true]) {
