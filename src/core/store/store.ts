@@ -334,6 +334,12 @@ export class Store {
     // The sweep reports when a live record expires. One that arrives expired is never reported.
     const isExpired = !life.alive && this.#expiryQueue.isKeptExpired(record, wallMs);
     this.#pack(record, life.alive, mayChangeOwner(delta));
+    const completesPart = held !== undefined && life.stamp.time === 0 && record.life.alive;
+    if (completesPart && isPast(this.#expiryQueue.forgetAtMs(record), wallMs)) {
+      // The part was a late write to a session that has expired. A sweep would announce that again.
+      this.#unlink(record);
+      return undefined;
+    }
     if (merged === "content" && !this.#isLoading) {
       this.#changedTime = Math.min(this.#changedTime, record.newest.time);
     }
@@ -382,15 +388,10 @@ export class Store {
 
   /** Like `apply`, for a record from the backing store, which observers do not see as created. */
   load(whole: SessionDelta, wallMs: number): ReturnType<Store["apply"]> {
-    const wasPart = this.peek(whole.id)?.life.stamp.time === 0;
     this.#isLoading = true;
     const applied = this.apply(whole, wallMs);
     this.#isLoading = false;
-    if (!wasPart || applied?.record.place !== "sessions") return applied;
-    if (!isPast(this.#expiryQueue.forgetAtMs(applied.record), wallMs)) return applied;
-    // The part was a late write to a session that has expired. A sweep would announce that again.
-    this.#unlink(applied.record);
-    return undefined;
+    return applied;
   }
 
   /** When to remove a record that was merged with this delta, but is not packed yet. */

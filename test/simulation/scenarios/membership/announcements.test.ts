@@ -211,17 +211,22 @@ test("expiries that wait for a peer use only memory that is free, and the rest a
   assert.deepEqual([events.length, counters.store.expiriesUnannounced], [2, 2]);
 });
 
-test("an expiry is not announced again if a late write makes the node load the session", () => {
-  const { cluster, stays } = site();
-  const { store } = stays.replica;
-  const whole = wholeDelta(store.peek("idle") ?? assert.fail());
-  cluster.advance(2 * idleMs);
-  const events = listen(stays);
-  const { wallMs } = stays.now;
-  const stamp = { time: stampTimeOf(wallMs - 1.5 * idleMs), tag: 1 };
-  const head = { id: "idle", life: undefined, floor: undefined, expiry: undefined };
-  assert(store.apply({ ...head, attributes: [{ name: "late", stamp, value: "1" }] }, wallMs));
-  store.load(whole, wallMs);
-  cluster.advance(idleMs);
-  assert.deepEqual(events, []);
-});
+for (const [source, take] of [
+  ["the backing store", "load"],
+  ["a peer", "apply"],
+] as const) {
+  test(`an expiry is not announced again if a late write is followed by the session from ${source}`, () => {
+    const { cluster, stays } = site();
+    const { store } = stays.replica;
+    const whole = wholeDelta(store.peek("idle") ?? assert.fail());
+    cluster.advance(2 * idleMs);
+    const events = listen(stays);
+    const { wallMs } = stays.now;
+    const stamp = { time: stampTimeOf(wallMs - 1.5 * idleMs), tag: 1 };
+    const head = { id: "idle", life: undefined, floor: undefined, expiry: undefined };
+    assert(store.apply({ ...head, attributes: [{ name: "late", stamp, value: "1" }] }, wallMs));
+    store[take](whole, wallMs);
+    cluster.advance(idleMs);
+    assert.deepEqual([events, store.has("idle")], [[], false]);
+  });
+}
