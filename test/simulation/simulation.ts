@@ -411,7 +411,7 @@ export class Simulation implements World {
     const nodes = correctNodes(this.nodes);
     const stubs = Math.max(0, ...nodes.map(({ life }) => life.replica.store.stubs.size));
     const heartbeats = Math.floor(stubs / limits.refillRangesMax) * (nodes.length - 1);
-    return heartbeats * limits.heartbeatMs + (this.#mayRefill ? limits.roundEveryMsMax : 0);
+    return heartbeats * limits.heartbeatMs + (stubs > 0 ? limits.roundEveryMsMax : 0);
   }
 
   /** Whether no node is left that others cannot agree with. */

@@ -63,7 +63,6 @@ export class Refill {
     const { inserted } = stubs;
     const now = { root: trie.root, peerStubs: peer.stubs, peerCount: peer.count, inserted };
     const pass = this.#passes.get(peer);
-    if (pass !== undefined && pass.left > 0) return pass;
     if (pass !== undefined) {
       // If the peer merely has fewer stubs, their sessions may have ended.
       const hasTakenIn = peer.stubs < pass.peerStubs && peer.count > pass.peerCount;
@@ -74,6 +73,7 @@ export class Refill {
       const pauseMs = isNews ? limits.roundEveryMs : limits.roundEveryMsMax;
       if (nowMs < pass.startMs + pauseMs) return pass;
     }
+    // A pass that is still under way is replaced too, so that its remaining rows are not pulled twice.
     const next = { ...now, row: pass?.row ?? 0, left: stubs.rows, startMs: nowMs };
     this.#passes.set(peer, next);
     return next;

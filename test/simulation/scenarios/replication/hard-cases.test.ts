@@ -1,6 +1,6 @@
 import { strict as assert } from "node:assert";
 import { test } from "node:test";
-import { limits } from "../../../support/limits.ts";
+import { limits, useLimits } from "../../../support/limits.ts";
 import { VirtualCluster, type VirtualNode } from "../../../support/virtual-cluster.ts";
 
 /** Situations that once went wrong, each as small as it gets. */
@@ -163,6 +163,29 @@ test("records evicted in a peak come back once there is room", () => {
   }
   const isBack = () => small.replica.store.live.size === 60;
   assert(cluster.advanceUntil(isBack, limits.roundEveryMsMax + 5_000));
+});
+
+test("after a change, a node asks once more for each evicted record that nobody has", (t) => {
+  useLimits({ refillRangesMax: 1 });
+  t.after(() => useLimits({}));
+  const cluster = startAll({ each: [{ countMax: 100 }, { countMax: 10 }] });
+  const [left] = cluster.nodes;
+  assert(left);
+  for (let count = 0; count < 300; count++) create(cluster, left, `session-${count}`);
+  cluster.advance(3_000);
+  const { sessions, store, counters } = left.replica;
+  const end = (from: number, to: number) => {
+    for (let count = from; count < to; count++) sessions.destroy(`session-${count}`, cluster.now);
+    left.wake();
+  };
+  end(200, 250);
+  // A pass takes a heartbeat for each stub, so it is still under way when the next one is due.
+  cluster.advance(limits.roundEveryMsMax + 5_000);
+  const before = counters.reconcile.refills;
+  end(250, 251);
+  cluster.advance(300_000);
+  const asked = counters.reconcile.refills - before;
+  assert(asked > 0 && asked <= store.stubs.size + 1, `${asked} for ${store.stubs.size} stubs`);
 });
 
 test("a leaving node first ensures that its last write has arrived", () => {
