@@ -7,8 +7,9 @@ import type { BlockOpener, BlockSealer } from "./block-seal.ts";
 import type { Directory } from "./directory.ts";
 import { limits } from "./limits.ts";
 import { codeOf, readFile } from "./restore.ts";
+import { replaceFile } from "./small-file.ts";
 
-const [whole, part, recent] = ["destroys", "destroys.part", "destroys.recent"];
+const [whole, recent] = ["destroys", "destroys.recent"];
 const entryBytes = 14;
 
 /**
@@ -87,9 +88,7 @@ export class DestroysFile {
     const { diskDestroysBytesMin, diskDestroysShare } = limits;
     const roomBytes = Math.max(diskDestroysBytesMin, bytes.length * diskDestroysShare);
     this.#recent = { sealer: this.#newSealer(), roomBytes };
-    await this.#directory.perform({ kind: "remove", files: [part] });
-    await this.#directory.perform({ kind: "append", file: part, bytes, sync: true });
-    await this.#directory.perform({ kind: "rename", file: part, to: whole });
+    await replaceFile(this.#directory, whole, bytes);
     await this.#directory.perform({ kind: "remove", files: [recent] });
   }
 }

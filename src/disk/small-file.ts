@@ -6,6 +6,18 @@ import { codeOf, readFile } from "./restore.ts";
 /** Seals content as a file of one block. */
 export type SealFile = (content: Buffer) => Buffer;
 
+/** Replaces a file atomically: after a crash it has the old content or the new. */
+export async function replaceFile(
+  directory: Directory,
+  name: string,
+  bytes: Buffer,
+): Promise<void> {
+  const part = `${name}.part`;
+  await directory.perform({ kind: "remove", files: [part] });
+  await directory.perform({ kind: "append", file: part, bytes, sync: true });
+  await directory.perform({ kind: "rename", file: part, to: name });
+}
+
 /** A file of one block beside the sessions, which is replaced atomically. */
 export class SmallFile {
   readonly #directory: Directory;
@@ -45,14 +57,10 @@ export class SmallFile {
   }
 
   async #replace(): Promise<void> {
-    const part = `${this.#name}.part`;
     try {
       while (!this.#written?.equals(this.#wanted)) {
         this.#written = this.#wanted;
-        const bytes = this.#seal(this.#wanted);
-        await this.#directory.perform({ kind: "remove", files: [part] });
-        await this.#directory.perform({ kind: "append", file: part, bytes, sync: true });
-        await this.#directory.perform({ kind: "rename", file: part, to: this.#name });
+        await replaceFile(this.#directory, this.#name, this.#seal(this.#wanted));
       }
     } catch (error) {
       // `codeOf` rethrows anything but a system error. The journal reports disk faults.
