@@ -124,6 +124,23 @@ test("a gap in the stream of a slow peer that was never away holds up no new vis
   assert.equal(site.node(0).life?.replica.reads.check("new"), undefined);
 });
 
+test("a busy peer that dies just after a node has joined fails no new visitor there", () => {
+  const site = new Site(3);
+  const [joiner, busy] = [site.node(0), site.holder];
+  for (const id of ["first", "second", "busy"]) site.save(busy, id, "v");
+  joiner.crash();
+  site.pass(5_000);
+  site.network.slow.set(site.network.linkOf(busy.index, joiner.index), 2);
+  joiner.start();
+  site.until(() => {
+    site.send(busy, "busy", "plain", () => `${site.nowMs}`);
+    site.pass(1);
+    return joiner.life?.replica.phase === "ready";
+  });
+  busy.crash();
+  assert.equal(site.read(joiner, "new").reply, "done");
+});
+
 test("a miss asks only the peer that holds more [slow]", (t) => {
   const site = new Site(3);
   site.makeDistant();
