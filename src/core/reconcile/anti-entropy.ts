@@ -84,7 +84,7 @@ export class AntiEntropy {
     const hasNothing = peer.phase === "joining" && peer.count === 0;
     if (hasNothing || this.#isEqual(peer)) syncEventsOf(peer).converged();
     else roundsOf(peer).markOutOfSync();
-    syncEventsOf(peer).differs(true, this.#parts.phase() === "joining");
+    syncEventsOf(peer).differs(true);
   }
 
   /** Starts a round without delay after repair has failed, unless the digests are equal. */

@@ -166,13 +166,12 @@ export class PeerSync {
   }
 
   /** The peer's digest differs. Lost writes count only now, or a dead peer's would fail new visitors. */
-  differs(hasReturned: boolean, isJoining = false): void {
+  differs(hasReturned: boolean): void {
     // A lossy peer has new gaps all the time, and mostly of known sessions.
     this.#isMerging = this.#mayKnowMore && (this.#isMerging || hasReturned);
     const hasLost = this.#hasGap && this.#losses > this.#lossesJudged;
     this.#lossesJudged = this.#losses;
-    // The numbers that a joining node misses at first are writes in flight, which repair brings.
-    const isMissed = hasLost || (hasReturned && !isJoining && this.#incoming.missingCount > 0);
+    const isMissed = hasLost || (hasReturned && this.#incoming.missingCount > 0);
     this.#holdsMore ||= this.#isMerging && isMissed;
   }
 

@@ -1,6 +1,8 @@
 import type { Prng } from "../../../src/base/prng.ts";
+import { holdsMore } from "../../../src/core/peer-view.ts";
 import { progressOf } from "../../../src/core/stream/peer-progress.ts";
 import { hasLife } from "../../../src/session/record.ts";
+import { limits } from "../../support/limits.ts";
 import type { Answered } from "../judges/in-reach.ts";
 import { hold } from "../judges/violation.ts";
 import { integer, prngFor } from "../world/chance.ts";
@@ -119,8 +121,22 @@ export class PlainKeys {
 
   #checkRefusal(request: Request, visit: Visit): void {
     const fact = () => `${request.node.label} refuses a request of ${request.sentMs} ms`;
-    const mayFail = !this.#apps.mustServe(request) || this.#awaitsSilentPeer(request, visit);
+    const mayFail =
+      !this.#apps.mustServe(request) ||
+      this.#awaitsSilentPeer(request, visit) ||
+      this.#lostPeerAtJoin(request, visit);
     hold(mayFail, "no-request-fails", fact);
+  }
+
+  /** Whether the node lacks the id, and has just joined beside a silent peer that may hold more. */
+  #lostPeerAtJoin({ node, life, sentMs }: Request, visit: Visit): boolean {
+    const { nodes, reach } = this.#apps;
+    const { peers, store } = life.replica;
+    if (sentMs > life.readyMs + limits.cautionMs || store.knows(visit.id)) return false;
+    const answering = nodes.filter((peer) => peer !== node && reach.answers(peer, node, sentMs));
+    if (answering.some((peer) => heldVersion(peer, visit) > 0)) return false;
+    const boots = answering.map((peer) => peer.life?.boot);
+    return [...peers.up()].some((peer) => holdsMore(peer) && !boots.includes(peer.boot));
   }
 
   /** Whether the node has a part of the session, and only a silent peer could have the rest. */

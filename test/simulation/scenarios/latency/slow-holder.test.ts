@@ -5,6 +5,7 @@ import { holdsMore, isCutOff, isSlow, mayKnowMore } from "../../../../src/core/p
 import { roundsOf } from "../../../../src/core/reconcile/rounds.ts";
 import { syncEventsOf } from "../../../../src/core/stream/peer-stream.ts";
 import { Tag } from "../../../../src/protocol/frames.ts";
+import { limits } from "../../../support/limits.ts";
 import { withoutLongTests } from "../../../support/long-tests.ts";
 import { CalmCluster } from "../calm-cluster.ts";
 
@@ -124,20 +125,28 @@ test("a gap in the stream of a slow peer that was never away holds up no new vis
   assert.equal(site.node(0).life?.replica.reads.check("new"), undefined);
 });
 
-test("a busy peer that dies just after a node has joined fails no new visitor there", () => {
+test("a node that has just joined logs out no user of a busy peer that falls silent", () => {
   const site = new Site(3);
-  const [joiner, busy] = [site.node(0), site.holder];
-  for (const id of ["first", "second", "busy"]) site.save(busy, id, "v");
+  const { holder } = site;
+  const [joiner, donor] = [site.node(0), site.node(1)];
   joiner.crash();
-  site.pass(5_000);
-  site.network.slow.set(site.network.linkOf(busy.index, joiner.index), 2);
+  site.cut(donor, holder);
+  site.pass(8_000);
+  site.save(holder, "held", "v");
+  // With these the holder is no full donor, so the join takes nothing from it.
+  for (let number = 0; number < 60; number++) site.save(donor, `other-${number}`, "v");
+  site.pass(3_000);
+  site.network.slow.set(site.network.linkOf(holder.index, joiner.index), 2);
+  site.network.slow.set(site.network.linkOf(donor.index, joiner.index), 3);
   joiner.start();
   site.until(() => {
-    site.send(busy, "busy", "plain", () => `${site.nowMs}`);
+    site.send(holder, "busy", "plain", () => `${site.nowMs}`);
     site.pass(1);
     return joiner.life?.replica.phase === "ready";
   });
-  busy.crash();
+  site.cut(joiner, holder);
+  assert.equal(site.read(joiner, "held").reply, "refused");
+  site.pass(limits.downAfterMs);
   assert.equal(site.read(joiner, "new").reply, "done");
 });
 
