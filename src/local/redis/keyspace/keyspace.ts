@@ -185,10 +185,17 @@ export class Keyspace {
     this.keys.edit(held.record.id, held, { begins: false, keeps: "all", attributes, expiresAtMs });
   }
 
-  /** Whether the key is the session of this lock, and the lock no longer has the token. */
+  /** Whether the key is the session of this lock, and the lock has ended or another holder may have saved. */
   hasLostLock(key: string, lockKey: string, token: string): boolean {
     if (key === lockKey || key !== this.#parts.rules.sessionOfLock(lockKey)) return false;
-    return this.heldLock(lockKey, token) === undefined;
+    const lock = this.heldLock(lockKey, token)?.record;
+    if (lock === undefined) return true;
+    // After a stall this node has asked its peers for the session, but not for the lock. If the
+    // backing store has failed, it has asked nobody, and may not even know how long it has stalled.
+    const session = this.keys.lookUp(idOf(this.database, key), false)?.record;
+    if (session === undefined) return this.keys.isCache;
+    const saved = session.attribute(stringName) ?? session.life;
+    return hasLapsed(lock, this.keys) && saved.stamp.time > lock.life.stamp.time;
   }
 
   /** A lock whose lease has lapsed is free, but `GET` still shows its holder the token. */

@@ -149,3 +149,34 @@ test("a save that a stall has interrupted is acknowledged only when a peer has i
     assert(holders.length > 1);
   });
 });
+
+for (const store of ["no", "a", "a failing"] as const) {
+  for (const next of ["saves", "logs out", "never comes"] as const) {
+    test(`a save that a stall has left behind, with ${store} backing store, if the next request ${next} [slow]`, async (t) => {
+      const backing = new MemoryBacking();
+      const site = new LockingSite(t, store === "no" ? {} : { backing });
+      await site.run(async () => {
+        const [first, stalled, later] = [site.worker(0, 1), site.worker(1, 1), site.worker(0, 1)];
+        assert(await first.request());
+        await site.pass(100);
+        assert(await stalled.begin());
+        const woken = site.freeze(1, 12_000);
+        assert.equal(await stalled.save(), false);
+        if (next !== "never comes") assert(await later.begin());
+        if (store === "a failing") backing.reaches = () => false;
+        if (next === "saves") assert(await later.save());
+        if (next === "logs out") assert.equal(await later.ask("DEL", sessionOf(1)), ":1");
+        await later.unlock();
+        await woken;
+        await site.pass(3_000);
+        backing.reaches = () => true;
+        await site.pass(15_000);
+        const value = await site.worker(2, 1).ask("GET", sessionOf(1));
+        if (next === "logs out") assert.equal(value, null);
+        else if (next === "saves") assert.equal(value, `,${first.token},${later.token}`);
+        else
+          assert.equal(value, `,${first.token}${store === "a failing" ? "" : `,${stalled.token}`}`);
+      });
+    });
+  }
+}
