@@ -192,10 +192,14 @@ export class Keyspace {
     if (lock === undefined) return true;
     // After a stall this node has asked its peers for the session, but not for the lock. If the
     // backing store has failed, it has asked nobody, and may not even know how long it has stalled.
-    const session = this.keys.lookUp(idOf(this.database, key), false)?.record;
-    if (session === undefined) return this.keys.isCache;
-    const saved = session.attribute(stringName) ?? session.life;
-    return hasLapsed(lock, this.keys) && saved.stamp.time > lock.life.stamp.time;
+    const id = idOf(this.database, key);
+    const session = this.keys.lookUp(id, false)?.record;
+    if (session === undefined) return this.keys.isCache && this.keys.isEvicted(id);
+    const [saved, locked] = [
+      (session.attribute(stringName) ?? session.life).stamp,
+      lock.life.stamp,
+    ];
+    return hasLapsed(lock, this.keys) && saved.tag !== locked.tag && saved.time > locked.time;
   }
 
   /** A lock whose lease has lapsed is free, but `GET` still shows its holder the token. */

@@ -180,3 +180,19 @@ for (const store of ["no", "a", "a failing"] as const) {
     });
   }
 }
+
+for (const nth of ["first", "second"]) {
+  test(`the ${nth} save of a new session outlasts a stall in which nobody else comes [slow]`, async (t) => {
+    const site = new LockingSite(t, { backing: new MemoryBacking() });
+    await site.run(async () => {
+      const worker = site.worker(1, 1);
+      assert(await worker.begin());
+      if (nth === "second") assert.equal(await worker.ask("SET", sessionOf(1), "early"), "+OK");
+      await site.pass(100);
+      void site.freeze(1, 8_000);
+      assert.equal(await worker.save(), false);
+      await site.pass(5_000);
+      assert.equal(await site.worker(2, 1).ask("GET", sessionOf(1)), `,${worker.token}`);
+    });
+  });
+}
