@@ -49,7 +49,10 @@ export class StoreModel {
   apply(delta: SessionDelta, wallMs: number): void {
     const held = this.records.get(delta.id);
     if (held !== undefined) {
+      const wasPart = held.state.life.stamp.time === 0;
       mergeInto(held, delta);
+      const isCompleted = wasPart && held.state.life.alive;
+      if (isCompleted && this.#isPast(held.state, wallMs)) this.records.delete(delta.id);
       return;
     }
     const joined = joinOf([], delta.id);
