@@ -38,6 +38,8 @@ export interface Protocol {
   dismiss?(): void;
   /** Whether `release` would undo a request, if its reply may be lost. */
   readonly undoesLostReply?: boolean;
+  /** Whether a request may be refused because its client has left; see `Connection.isInputOver`. */
+  readonly refusesAbandoned?: boolean;
   /** Called when the connection has closed. */
   release(): void;
 }
@@ -107,12 +109,7 @@ export class Connection {
     this.#context = context;
     this.#protocol = speak(this);
     readChunks(socket, (chunk) => this.#receive(chunk));
-    socket.on("end", () => {
-      this.wasClosedByClient ||= !this.hasEnded;
-      this.#mayHaveLostReply ||= this.#isBusy();
-      this.#withholdUndone();
-      this.#inputEnded();
-    });
+    socket.on("end", () => this.#clientEnded());
     socket.on("drain", () => this.#drained());
     socket.on("timeout", () => this.#timedOut());
     socket.on("error", ({ syscall }: NodeJS.ErrnoException) => {
@@ -312,8 +309,14 @@ export class Connection {
     if (this.#state === "ended") return;
     const { busyPoll, connections, counters } = this.#context;
     const protocol = this.#protocol;
+    const lastMs = this.heardMs;
     this.heardMs = performance.now();
+    const isLate = this.heardMs - lastMs >= limits.localLateRequestMs;
+    const mayBeAbandoned = isLate && protocol.refusesAbandoned && !this.#isBusy();
     protocol.input.feed(chunk);
+    // Node would report a close that follows the request only after the request has run.
+    if (mayBeAbandoned && readWaiting(this.#socket, (rest) => protocol.input.feed(rest)))
+      this.#clientEnded();
     if (this.#state === "paused" || this.#isYielding || protocol.isBlocked) this.#limitInput();
     else if (this.#isCostly || this.#isBatching() || this.#socket.destroyed) this.#continue(true);
     else {
@@ -467,6 +470,13 @@ export class Connection {
   #resume(): void {
     this.#state = "open";
     this.#continue(true);
+  }
+
+  #clientEnded(): void {
+    this.wasClosedByClient ||= !this.hasEnded;
+    this.#mayHaveLostReply ||= this.#isBusy();
+    this.#withholdUndone();
+    this.#inputEnded();
   }
 
   #inputEnded(): void {

@@ -25,6 +25,8 @@ export const limits = {
   inheritedRefusalMs: 2_000,
   /** How long a refused connection stays open, so that its client can read why. */
   localRefusalLingerMs: 1_000,
+  /** A request after this much silence may have waited through a stall until its client gave up. */
+  localLateRequestMs: 1_000,
   /** How long a sidecar that stops lets requests finish, and how often it checks on them. */
   drainMsMax: 3_000,
   drainCheckMs: 5,

@@ -40,25 +40,29 @@ export function readChunks(socket: Socket, receive: (chunk: Buffer) => void): vo
   internals._handle.useUserBuffer(incoming);
 }
 
-/** Synchronously reads what has arrived since the event loop last polled. */
-export function readWaiting(socket: Socket, receive: (chunk: Buffer) => void): void {
-  readRest((socket as unknown as SocketInternals)._handle?.fd ?? -1, receive);
+/**
+ * Synchronously reads what has arrived since the event loop last polled. Returns true if that ends
+ * with EOF, which the socket still reports later.
+ */
+export function readWaiting(socket: Socket, receive: (chunk: Buffer) => void): boolean {
+  return readRest((socket as unknown as SocketInternals)._handle?.fd ?? -1, receive);
 }
 
 /**
  * Empties the kernel's receive buffer. Node closes a socket as soon as a write fails, which would
  * lose the requests in it. The socket is non-blocking, and the buffer is smaller than the bound.
  */
-function readRest(descriptor: number, receive: (chunk: Buffer) => void): void {
+function readRest(descriptor: number, receive: (chunk: Buffer) => void): boolean {
   for (let total = 0, bytes = 0; total < limits.localFrameBytesMax; total += bytes) {
     try {
       bytes = readSync(descriptor, incoming);
     } catch {
-      return;
+      return false;
     }
-    if (bytes === 0) return;
+    if (bytes === 0) return true;
     receive(copyIncoming(bytes));
   }
+  return false;
 }
 
 function copyIncoming(bytes: number): Buffer {

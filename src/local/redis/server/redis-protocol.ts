@@ -172,6 +172,10 @@ export class RedisProtocol implements Protocol, ClientState {
     return this.takenLock?.isTold === false;
   }
 
+  get refusesAbandoned(): boolean {
+    return this.takenLock?.isTold === true;
+  }
+
   release(): void {
     if (this.takenLock) this.#context.databases.locks.closed(this.takenLock, this.connection);
     this.endWait?.();

@@ -3,9 +3,15 @@ import assert from "node:assert/strict";
 import type { Socket } from "node:net";
 import { type TestContext, test } from "node:test";
 import { setImmediate as turn } from "node:timers/promises";
+import { limits } from "../../../../src/local/socket/limits.ts";
 import { FakeSocket } from "../../../support/client/fake-socket.ts";
+import { socketPathFor } from "../../../support/client/local-server.ts";
 import { idOf } from "../../../support/generators/session-id.ts";
+import { freeTcpPort } from "../../../support/processes/free-port.ts";
+import { eventually } from "../../../support/processes/sidecar-process.ts";
+import { RedisClient } from "../../../support/redis/redis-client.ts";
 import { encodeCommand } from "../../../support/redis/redis-replies.ts";
+import { serveRedis } from "../../../support/redis/served-redis.ts";
 import { virtualRedis } from "../../../support/redis/virtual-redis.ts";
 import { MemoryBacking } from "../../../support/replica/memory-backing.ts";
 
@@ -171,3 +177,30 @@ test("a release that the peer has lost is sent again before the next heartbeat",
   await pass(30);
   assert.equal(node.replica.sessions.get(lock, node.now), undefined);
 });
+
+for (const way of ["socket", "port"]) {
+  for (const hasLeft of [true, false]) {
+    const name = hasLeft ? "is refused if its client has left" : "runs if its client waits";
+    test(`a late save without its lock ${name}, on the ${way}`, async (t) => {
+      const [path, password] = [socketPathFor(t), "a password of the port"];
+      const port = { host: "127.0.0.1", port: await freeTcpPort(), password };
+      const { server } = await serveRedis(t, { path, port });
+      const stalled = await RedisClient.connect(way === "port" ? port.port : path);
+      const later = await RedisClient.connect(path);
+      t.after(() => [stalled, later].map((client) => client.close()));
+      if (way === "port") await stalled.ask("AUTH", password);
+      assert.equal(await stalled.ask(...take), "+OK");
+      await stalled.ask("GET", session);
+      await later.ask("DEL", lock);
+      await later.ask("SET", session, "later");
+      const now = performance.now.bind(performance);
+      t.mock.method(performance, "now", () => now() + limits.localLateRequestMs);
+      // The server shares this thread, so it finds the save and the close waiting, as after a stall.
+      const { requests } = server.counters;
+      stalled.write(encodeCommand(["SETEX", session, "1440", "stalled"]));
+      if (hasLeft) stalled.close();
+      await eventually(async () => server.counters.requests > requests, "the save has run");
+      assert.equal(await later.ask("GET", session), hasLeft ? "later" : "stalled");
+    });
+  }
+}
