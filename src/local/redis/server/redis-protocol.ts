@@ -173,7 +173,7 @@ export class RedisProtocol implements Protocol, ClientState {
   }
 
   get refusesAbandoned(): boolean {
-    return this.takenLock?.isTold === true;
+    return this.takenLock?.isTold === true && !this.takenLock.isReleased;
   }
 
   release(): void {

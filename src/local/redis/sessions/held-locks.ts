@@ -33,7 +33,10 @@ export interface TakenLock {
   readonly sessionKey: string | undefined;
   /** Whether the client has got the reply. It releases only a lock that it was told about. */
   isTold: boolean;
+  /** Whether the client has sent the release. */
   isReleased?: boolean;
+  /** Whether the holder's process has ended. */
+  isOrphaned?: boolean;
   /** When renewals end because the holder's own process asks for the lock, as in `session_reset()`. */
   yieldsAtMs?: number;
   /** Whether the sidecar can see the holder's process, and so notices its end. */
@@ -60,6 +63,10 @@ export function termsOf(askedMs: number, nowMs: number, isPhp: boolean): LockTer
     askedUntilMs: nowMs + wantedMs,
     untilMs: nowMs + Math.max(wantedMs, redisLockTtlMsMax),
   };
+}
+
+function isGivenUp({ isReleased, isOrphaned }: Partial<TakenLock>): boolean {
+  return isReleased === true || isOrphaned === true;
 }
 
 export class HeldLocks {
@@ -100,7 +107,7 @@ export class HeldLocks {
   /** Notes that a client has asked in vain for the lock in this record. */
   denied(id: string, token: string): void {
     const lock = this.#byId.get(id);
-    if (lock?.token !== token || lock.isReleased || this.#threaded.get(token)) return;
+    if (lock?.token !== token || isGivenUp(lock) || this.#threaded.get(token)) return;
     // Another thread asks in just the same way, and threaded servers mostly run in containers.
     const graceMs = lock.isVisible ? 0 : limits.redisLockSelfWaitMs - limits.redisLockLeaseMs;
     if (workerOf(token) !== undefined) lock.yieldsAtMs ??= this.#service.keys.nowMs() + graceMs;
@@ -131,7 +138,7 @@ export class HeldLocks {
       if (held === undefined) continue;
       // A child of a dead worker may keep the connection open. The lease is only left to lapse, since
       // in a pod that process id may have been another container's.
-      if (lock.isVisible && !isRunningHere(lock.token)) lock.isReleased = true;
+      if (lock.isVisible && !isRunningHere(lock.token)) lock.isOrphaned = true;
       else this.#renew(lock, held);
     }
     if (this.#byId.size > 0) this.#timer?.refresh();
@@ -166,7 +173,7 @@ export class HeldLocks {
   }
 
   #stillHeld({ keyspace, key, token, tag, ...lock }: TakenLock): Held | undefined {
-    if (!lock.isOfRequest || lock.isReleased) return undefined;
+    if (!lock.isOfRequest || isGivenUp(lock)) return undefined;
     if (keyspace.keys.nowMs() > lock.terms.untilMs) return undefined;
     const held = keyspace.heldLock(key, token, tag);
     return held?.record.has(unleasedMark.name) ? undefined : held;

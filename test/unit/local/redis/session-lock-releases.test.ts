@@ -179,8 +179,11 @@ test("a release that the peer has lost is sent again before the next heartbeat",
 });
 
 for (const way of ["socket", "port"]) {
-  for (const hasLeft of [true, false]) {
-    const name = hasLeft ? "is refused if its client has left" : "runs if its client waits";
+  for (const [name, hasLeft, hasReleased, kept] of [
+    ["is refused if its client has left", true, false, "later"],
+    ["runs if its client waits", false, false, "stalled"],
+    ["runs if its client has released that itself", true, true, "stalled"],
+  ] as const) {
     test(`a late save without its lock ${name}, on the ${way}`, async (t) => {
       const [path, password] = [socketPathFor(t), "a password of the port"];
       const port = { host: "127.0.0.1", port: await freeTcpPort(), password };
@@ -191,7 +194,7 @@ for (const way of ["socket", "port"]) {
       if (way === "port") await stalled.ask("AUTH", password);
       assert.equal(await stalled.ask(...take), "+OK");
       await stalled.ask("GET", session);
-      await later.ask("DEL", lock);
+      await (hasReleased ? stalled : later).ask("DEL", lock);
       await later.ask("SET", session, "later");
       const now = performance.now.bind(performance);
       t.mock.method(performance, "now", () => now() + limits.localLateRequestMs);
@@ -200,7 +203,7 @@ for (const way of ["socket", "port"]) {
       stalled.write(encodeCommand(["SETEX", session, "1440", "stalled"]));
       if (hasLeft) stalled.close();
       await eventually(async () => server.counters.requests > requests, "the save has run");
-      assert.equal(await later.ask("GET", session), hasLeft ? "later" : "stalled");
+      assert.equal(await later.ask("GET", session), kept);
     });
   }
 }
