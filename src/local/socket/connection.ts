@@ -38,7 +38,7 @@ export interface Protocol {
   dismiss?(): void;
   /** Whether `release` would undo a request, if its reply may be lost. */
   readonly undoesLostReply?: boolean;
-  /** Whether a request may be refused because its client has left; see `Connection.isInputOver`. */
+  /** Whether a request that runs at once must know if its client has left; see `Connection.isInputOver`. */
   readonly refusesAbandoned?: boolean;
   /** Called when the connection has closed. */
   release(): void;

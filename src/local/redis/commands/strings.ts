@@ -45,8 +45,7 @@ function write(call: Call, slot: Slot, string: StringWrite): Refusal | undefined
   // A save whose client has gone is refused if its lock is lost. It may have waited through a
   // stall, while later requests have saved.
   const lock = client.connection.isInputOver ? client.takenLock : undefined;
-  if (lock !== undefined && !lock.isReleased && keyspace.hasLostLock(key, lock.key, lock.token))
-    return "lockLost";
+  if (lock !== undefined && keyspace.hasLostLock(key, lock.key, lock.token)) return "lockLost";
   const mayLock = string.isNew && string.expiresAtMs !== undefined && mayBeLeased(key);
   return mayLock ? takeLock(call, slot, string) : keyspace.setString(slot, string, client.readSet);
 }

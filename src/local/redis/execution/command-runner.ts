@@ -39,7 +39,7 @@ import {
 import { piecesOf, runPieces } from "./command-pieces.ts";
 import { findCommand } from "./command-table.ts";
 import { LeaseNeeded } from "./lease-needed.ts";
-import { LockReleases, releasesOwnLock } from "./lock-releases.ts";
+import { deletedOwnLock, LockReleases, releasesOwnLock } from "./lock-releases.ts";
 import { RecordLoader } from "./record-loader.ts";
 import type { Refusal } from "./refusals.ts";
 import { covers, type LeasePlan, planLease } from "./shared-lease.ts";
@@ -565,6 +565,8 @@ export class CommandRunner implements Runner {
     const { backing } = this.#service;
     const calls = this.#activity.callsOf(command.name);
     const startMs = calls.begin();
+    const lock = deletedOwnLock(call);
+    if (lock !== undefined) this.#databases.locks.releasing(lock);
     try {
       if (command.isAboutAll && !this.#service.knowsAll()) reply.refuse("stillJoining");
       else if (backing && !this.#admits(backing, command)) reply.refuse("backlogFull");

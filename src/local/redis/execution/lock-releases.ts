@@ -1,3 +1,4 @@
+import type { TakenLock } from "../sessions/held-locks.ts";
 import { libraries } from "../sessions/libraries.ts";
 import type { LogoutRules } from "../sessions/logout-rules.ts";
 import { type Call, isWrite } from "./command.ts";
@@ -5,6 +6,14 @@ import { type Call, isWrite } from "./command.ts";
 const suffixesRetriedSoon = libraries.flatMap(({ lockSuffix, retriesLockSoon }) =>
   lockSuffix !== undefined && retriesLockSoon ? [lockSuffix] : [],
 );
+
+/** Returns the client's session lock if the command deletes it, also in a transaction or a script. */
+export function deletedOwnLock({ command, keys, keyspace, client }: Call): TakenLock | undefined {
+  const lock = client.takenLock;
+  if (command.access !== "remove" || lock?.keyspace.database !== keyspace.database)
+    return undefined;
+  return keys.includes(lock.key) ? lock : undefined;
+}
 
 /**
  * Whether the command only releases the session lock that its client has taken. Its reply need not

@@ -172,8 +172,10 @@ export class RedisProtocol implements Protocol, ClientState {
     return this.takenLock?.isTold === false;
   }
 
+  /** After a stall a save waits for peers, but a failing backing store ends that wait at once. */
   get refusesAbandoned(): boolean {
-    return this.takenLock?.isTold === true && !this.takenLock.isReleased;
+    const lock = this.takenLock;
+    return lock?.isTold === true && !lock.isReleased && lock.keyspace.keys.isCache;
   }
 
   release(): void {

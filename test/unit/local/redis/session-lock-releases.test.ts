@@ -178,23 +178,32 @@ test("a release that the peer has lost is sent again before the next heartbeat",
   assert.equal(node.replica.sessions.get(lock, node.now), undefined);
 });
 
+const abandoned = { hasLeft: true, isCache: true, release: [] as string[][] };
+const byItself = (...release: string[][]) => ({ ...abandoned, release });
+const lateSaves = [
+  ["is refused if its client has left", abandoned, "later"],
+  ["runs if its client waits", { ...abandoned, hasLeft: false }, "stalled"],
+  ["runs after its own DEL", byItself(["DEL", lock]), "stalled"],
+  ["runs after its own DEL of several keys", byItself(["DEL", "other", lock]), "stalled"],
+  ["runs after its own DEL in MULTI", byItself(["MULTI"], ["DEL", lock], ["EXEC"]), "stalled"],
+  ["runs on a node without a backing store", { ...abandoned, isCache: false }, "stalled"],
+] as const;
+
 for (const way of ["socket", "port"]) {
-  for (const [name, hasLeft, hasReleased, kept] of [
-    ["is refused if its client has left", true, false, "later"],
-    ["runs if its client waits", false, false, "stalled"],
-    ["runs if its client has released that itself", true, true, "stalled"],
-  ] as const) {
+  for (const [name, { hasLeft, isCache, release }, kept] of lateSaves) {
     test(`a late save without its lock ${name}, on the ${way}`, async (t) => {
       const [path, password] = [socketPathFor(t), "a password of the port"];
       const port = { host: "127.0.0.1", port: await freeTcpPort(), password };
-      const { server } = await serveRedis(t, { path, port });
+      const { server, service } = await serveRedis(t, { path, port });
+      Object.assign(service.keys, { isCache });
       const stalled = await RedisClient.connect(way === "port" ? port.port : path);
       const later = await RedisClient.connect(path);
       t.after(() => [stalled, later].map((client) => client.close()));
       if (way === "port") await stalled.ask("AUTH", password);
       assert.equal(await stalled.ask(...take), "+OK");
       await stalled.ask("GET", session);
-      await (hasReleased ? stalled : later).ask("DEL", lock);
+      for (const command of release) await stalled.ask(...command);
+      await later.ask("DEL", lock);
       await later.ask("SET", session, "later");
       const now = performance.now.bind(performance);
       t.mock.method(performance, "now", () => now() + limits.localLateRequestMs);
