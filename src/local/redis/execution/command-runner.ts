@@ -148,7 +148,7 @@ export class CommandRunner implements Runner {
     const lock = client.takenLock;
     if (lock !== undefined) {
       if (key !== undefined && key === lock.sessionKey) this.#databases.locks.confirm(lock);
-      if (releasesOwnLock(call)) this.#databases.locks.releasing(lock);
+      if (deletedOwnLock(call)) this.#databases.locks.releasing(lock);
     }
     const { runStored } = command;
     const { backing } = this.#service;
@@ -565,6 +565,7 @@ export class CommandRunner implements Runner {
     const { backing } = this.#service;
     const calls = this.#activity.callsOf(command.name);
     const startMs = calls.begin();
+    // A DEL in a transaction or a script is first seen here.
     const lock = deletedOwnLock(call);
     if (lock !== undefined) this.#databases.locks.releasing(lock);
     try {

@@ -8,11 +8,18 @@ const suffixesRetriedSoon = libraries.flatMap(({ lockSuffix, retriesLockSoon }) 
 );
 
 /** Returns the client's session lock if the command deletes it, also in a transaction or a script. */
-export function deletedOwnLock({ command, keys, keyspace, client }: Call): TakenLock | undefined {
+export function deletedOwnLock({
+  command,
+  args,
+  keys,
+  keyspace,
+  client,
+}: Call): TakenLock | undefined {
   const lock = client.takenLock;
-  if (command.access !== "remove" || lock?.keyspace.database !== keyspace.database)
-    return undefined;
-  return keys.includes(lock.key) ? lock : undefined;
+  if (lock?.keyspace.database !== keyspace.database || !keys.includes(lock.key)) return undefined;
+  const { access, releasedToken } = command;
+  const deletes = releasedToken ? releasedToken(args) === lock.token : access === "remove";
+  return deletes ? lock : undefined;
 }
 
 /**

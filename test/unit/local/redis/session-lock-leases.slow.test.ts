@@ -103,6 +103,22 @@ for (const [name, token, ttlMs, seconds] of [
   });
 }
 
+for (const key of [lock, codeIgniterLock]) {
+  for (const release of [
+    ["DELIFEQ", key, "another token"],
+    ["DELEX", key, "IFEQ", "another token"],
+    ["DELEX", key, "IFNE", randomToken],
+  ]) {
+    test(`a lock stays renewed after ${release.join(" ")}, which deletes nothing`, async (t) => {
+      const { connect, pass, isFree } = siteOf(t);
+      const holder = await connect(take(key, randomToken));
+      assert.equal(await holder.send(release), ":0");
+      pass(9);
+      assert.equal(await isFree(key), false);
+    });
+  }
+}
+
 test("the lock of a killed worker lapses, though its child keeps the connection", async (t) => {
   const { connect, pass, isFree, one } = siteOf(t);
   const worker = spawn("cat");

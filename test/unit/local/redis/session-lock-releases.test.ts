@@ -178,19 +178,20 @@ test("a release that the peer has lost is sent again before the next heartbeat",
   assert.equal(node.replica.sessions.get(lock, node.now), undefined);
 });
 
-const abandoned = { hasLeft: true, isCache: true, release: [] as string[][] };
+const abandoned = { hasLeft: true, isCache: true, release: [] as string[][], isPiped: false };
 const byItself = (...release: string[][]) => ({ ...abandoned, release });
 const lateSaves = [
   ["is refused if its client has left", abandoned, "later"],
   ["runs if its client waits", { ...abandoned, hasLeft: false }, "stalled"],
   ["runs after its own DEL", byItself(["DEL", lock]), "stalled"],
+  ["runs in one pipeline with its own DEL", { ...abandoned, isPiped: true }, "stalled"],
   ["runs after its own DEL of several keys", byItself(["DEL", "other", lock]), "stalled"],
   ["runs after its own DEL in MULTI", byItself(["MULTI"], ["DEL", lock], ["EXEC"]), "stalled"],
   ["runs on a node without a backing store", { ...abandoned, isCache: false }, "stalled"],
 ] as const;
 
 for (const way of ["socket", "port"]) {
-  for (const [name, { hasLeft, isCache, release }, kept] of lateSaves) {
+  for (const [name, { hasLeft, isCache, release, isPiped }, kept] of lateSaves) {
     test(`a late save without its lock ${name}, on the ${way}`, async (t) => {
       const [path, password] = [socketPathFor(t), "a password of the port"];
       const port = { host: "127.0.0.1", port: await freeTcpPort(), password };
@@ -209,9 +210,11 @@ for (const way of ["socket", "port"]) {
       t.mock.method(performance, "now", () => now() + limits.localLateRequestMs);
       // The server shares this thread, so it finds the save and the close waiting, as after a stall.
       const { requests } = server.counters;
-      stalled.write(encodeCommand(["SETEX", session, "1440", "stalled"]));
+      const commands = [...(isPiped ? [["DEL", lock]] : []), ["SETEX", session, "1440", "stalled"]];
+      stalled.write(Buffer.concat(commands.map((command) => encodeCommand(command))));
       if (hasLeft) stalled.close();
-      await eventually(async () => server.counters.requests > requests, "the save has run");
+      const hasRun = async () => server.counters.requests >= requests + commands.length;
+      await eventually(hasRun, "the save has run");
       assert.equal(await later.ask("GET", session), kept);
     });
   }
