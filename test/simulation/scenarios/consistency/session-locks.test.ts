@@ -196,3 +196,20 @@ for (const nth of ["first", "second"]) {
     });
   });
 }
+
+test("a save that a stall has left behind after its own release replaces no later one [slow]", async (t) => {
+  const site = new LockingSite(t, {});
+  await site.run(async () => {
+    const [stalled, later] = [site.worker(1, 1), site.worker(0, 1)];
+    assert(await stalled.begin());
+    // The child of a forking request does this on their common connection when it exits.
+    assert.equal(await stalled.ask("DEL", `${sessionOf(1)}_LOCK`), ":1");
+    await site.pass(100);
+    const woken = site.freeze(1, 12_000);
+    assert.equal(await stalled.save(), false);
+    assert(await later.request());
+    await woken;
+    await site.pass(15_000);
+    assert.equal(await site.worker(2, 1).ask("GET", sessionOf(1)), `,${later.token}`);
+  });
+});
