@@ -1,6 +1,9 @@
 /** No session lock outlives its request because a node has stalled or doubts its memory. */
 import assert from "node:assert/strict";
+import { spawn } from "node:child_process";
+import { once } from "node:events";
 import type { Socket } from "node:net";
+import { hostname } from "node:os";
 import { type TestContext, test } from "node:test";
 import { setImmediate as turn } from "node:timers/promises";
 import { limits } from "../../../../src/local/socket/limits.ts";
@@ -178,10 +181,17 @@ test("a release that the peer has lost is sent again before the next heartbeat",
   assert.equal(node.replica.sessions.get(lock, node.now), undefined);
 });
 
-const abandoned = { hasLeft: true, isCache: true, release: [] as string[][], isPiped: false };
+const abandoned = {
+  hasLeft: true,
+  hasDied: false,
+  isCache: true,
+  release: [] as string[][],
+  isPiped: false,
+};
 const byItself = (...release: string[][]) => ({ ...abandoned, release });
 const lateSaves = [
   ["is refused if its client has left", abandoned, "later"],
+  ["is refused if its worker has died", { ...abandoned, hasDied: true }, "later"],
   ["runs if its client waits", { ...abandoned, hasLeft: false }, "stalled"],
   ["runs after its own DEL", byItself(["DEL", lock]), "stalled"],
   ["runs in one pipeline with its own DEL", { ...abandoned, isPiped: true }, "stalled"],
@@ -191,7 +201,7 @@ const lateSaves = [
 ] as const;
 
 for (const way of ["socket", "port"]) {
-  for (const [name, { hasLeft, isCache, release, isPiped }, kept] of lateSaves) {
+  for (const [name, { hasLeft, hasDied, isCache, release, isPiped }, kept] of lateSaves) {
     test(`a late save without its lock ${name}, on the ${way}`, async (t) => {
       const [path, password] = [socketPathFor(t), "a password of the port"];
       const port = { host: "127.0.0.1", port: await freeTcpPort(), password };
@@ -201,8 +211,16 @@ for (const way of ["socket", "port"]) {
       const later = await RedisClient.connect(path);
       t.after(() => [stalled, later].map((client) => client.close()));
       if (way === "port") await stalled.ask("AUTH", password);
-      assert.equal(await stalled.ask(...take), "+OK");
+      const worker = hasDied ? spawn("cat") : undefined;
+      t.after(() => worker?.kill());
+      const token = worker ? `${hostname()}|${worker.pid}` : "token";
+      assert.equal(await stalled.ask(...take.with(2, token)), "+OK");
       await stalled.ask("GET", session);
+      if (worker) {
+        worker.kill();
+        await once(worker, "exit");
+        server.databases.locks.renew();
+      }
       for (const command of release) await stalled.ask(...command);
       await later.ask("DEL", lock);
       await later.ask("SET", session, "later");
