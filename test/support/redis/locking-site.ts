@@ -293,7 +293,12 @@ export class Worker {
   }
 
   /** A lost connection gives the error `-closed`, and a silent one `-timeout`. */
-  async ask(...command: string[]): Promise<string | null> {
+  ask(...command: string[]): Promise<string | null> {
+    return this.pipeline([command]);
+  }
+
+  /** Sends the commands at once, and returns the first reply. */
+  async pipeline(commands: readonly string[][]): Promise<string | null> {
     const site = this.#site;
     const endMs = site.cluster.nowMs + readTimeoutMs;
     const isAwake = () => site.cluster.nowMs >= site.host(this.node).awayUntilMs;
@@ -303,8 +308,8 @@ export class Worker {
     const sent = site.until(isAwake).then(async function send(): Promise<FakeSocket> {
       if (!isAwake()) return site.until(isAwake).then(send);
       socket = used?.writable ? used : site.connect(node);
-      socket.emit("data", encodeCommand(command));
-      site.afterCommand(node, command[0] as string);
+      socket.emit("data", Buffer.concat(commands.map((command) => encodeCommand(command))));
+      for (const [name] of commands) site.afterCommand(node, name as string);
       return socket;
     });
     const hasEnded = () => socket !== undefined && (socket.taken.length > 0 || socket.destroyed);

@@ -43,10 +43,9 @@ function write(call: Call, slot: Slot, string: StringWrite): Refusal | undefined
   const { key } = slot;
   if (string.expiresAtMs === pastMs) return void keyspace.delete(key, client.readSet);
   // A save whose client has gone is refused if its lock is lost. It may have waited through a
-  // stall, while later requests have saved. After its own release, only a wait suggests that.
+  // stall, while later requests have saved.
   const lock = client.connection.isInputOver ? client.takenLock : undefined;
-  const mayBeLate = lock !== undefined && (!lock.isReleased || call.startMs !== undefined);
-  if (mayBeLate && keyspace.hasLostLock(key, lock.key, lock.token)) return "lockLost";
+  if (lock !== undefined && keyspace.hasLostLock(key, lock.key, lock.token)) return "lockLost";
   const mayLock = string.isNew && string.expiresAtMs !== undefined && mayBeLeased(key);
   return mayLock ? takeLock(call, slot, string) : keyspace.setString(slot, string, client.readSet);
 }

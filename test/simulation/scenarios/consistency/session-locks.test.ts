@@ -5,7 +5,7 @@
 import { strict as assert } from "node:assert";
 import { test } from "node:test";
 import { Prng } from "../../../../src/base/prng.ts";
-import { LockingSite, sessionOf } from "../../../support/redis/locking-site.ts";
+import { LockingSite, lockOf, sessionOf } from "../../../support/redis/locking-site.ts";
 import { MemoryBacking } from "../../../support/replica/memory-backing.ts";
 import { prngFor, scaled } from "../../world/chance.ts";
 
@@ -197,19 +197,31 @@ for (const nth of ["first", "second"]) {
   });
 }
 
-test("a save that a stall has left behind after its own release replaces no later one [slow]", async (t) => {
-  const site = new LockingSite(t, {});
-  await site.run(async () => {
-    const [stalled, later] = [site.worker(1, 1), site.worker(0, 1)];
-    assert(await stalled.begin());
-    // The child of a forking request does this on their common connection when it exits.
-    assert.equal(await stalled.ask("DEL", `${sessionOf(1)}_LOCK`), ":1");
-    await site.pass(100);
-    const woken = site.freeze(1, 12_000);
-    assert.equal(await stalled.save(), false);
-    assert(await later.request());
-    await woken;
-    await site.pass(15_000);
-    assert.equal(await site.worker(2, 1).ask("GET", sessionOf(1)), `,${later.token}`);
+const [session, lock] = [sessionOf(1), lockOf(1)];
+const save = ["SETEX", session, "1440", "stalled"];
+const script = "redis.call('del', KEYS[2]) return redis.call('setex', KEYS[1], 1440, 'stalled')";
+
+// A transaction or a script waits for peers as a whole, and the save in it does not.
+for (const [name, hasReleased, commands] of [
+  ["after its own release", true, [save]],
+  ["in a transaction after its own release", true, [["MULTI"], save, ["EXEC"]]],
+  ["in one transaction with its release", false, [["MULTI"], ["DEL", lock], save, ["EXEC"]]],
+  ["in one script with its release", false, [["EVAL", script, "2", session, lock]]],
+] satisfies [string, boolean, string[][]][]) {
+  test(`a save that a stall has left behind ${name} replaces no later one [slow]`, async (t) => {
+    const site = new LockingSite(t, {});
+    await site.run(async () => {
+      const [stalled, later] = [site.worker(1, 1), site.worker(0, 1)];
+      assert(await stalled.begin());
+      // The child of a forking request does this on their common connection when it exits.
+      if (hasReleased) assert.equal(await stalled.ask("DEL", lock), ":1");
+      await site.pass(100);
+      const woken = site.freeze(1, 12_000);
+      assert.equal(await stalled.pipeline(commands), "-timeout");
+      assert(await later.request());
+      await woken;
+      await site.pass(15_000);
+      assert.equal(await site.worker(2, 1).ask("GET", session), `,${later.token}`);
+    });
   });
-});
+}

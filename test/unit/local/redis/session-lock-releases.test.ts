@@ -194,7 +194,7 @@ const lateSaves = [
   ["is refused if its worker has died", { ...abandoned, hasDied: true }, "later"],
   ["runs if its client waits", { ...abandoned, hasLeft: false }, "stalled"],
   ["runs after its own DEL", byItself(["DEL", lock]), "stalled"],
-  ["runs in one pipeline with its own DEL", { ...abandoned, isPiped: true }, "stalled"],
+  ["is refused in one pipeline with its own DEL", { ...abandoned, isPiped: true }, "later"],
   ["runs after its own DEL of several keys", byItself(["DEL", "other", lock]), "stalled"],
   ["runs after its own DEL in MULTI", byItself(["MULTI"], ["DEL", lock], ["EXEC"]), "stalled"],
   ["runs on a node without a backing store", { ...abandoned, isCache: false }, "stalled"],
