@@ -312,12 +312,13 @@ export class Connection {
     const lastMs = this.heardMs;
     this.heardMs = performance.now();
     const isLate = this.heardMs - lastMs >= limits.localLateRequestMs;
-    const mayBeAbandoned = isLate && protocol.refusesAbandoned && !this.#isBusy();
+    const mustWait = this.#state === "paused" || this.#isYielding || protocol.isBlocked;
+    const mayBeAbandoned = isLate && protocol.refusesAbandoned && !mustWait;
     protocol.input.feed(chunk);
     // Node would report a close that follows the request only after the request has run.
     if (mayBeAbandoned && readWaiting(this.#socket, (rest) => protocol.input.feed(rest)))
       this.#clientEnded();
-    if (this.#state === "paused" || this.#isYielding || protocol.isBlocked) this.#limitInput();
+    if (mustWait) this.#limitInput();
     else if (this.#isCostly || this.#isBatching() || this.#socket.destroyed) this.#continue(true);
     else {
       const before = counters.requests;

@@ -187,11 +187,13 @@ const abandoned = {
   isCache: true,
   release: [] as string[][],
   isPiped: false,
+  bytesInTime: 0,
 };
 const byItself = (...release: string[][]) => ({ ...abandoned, release });
 const lateSaves = [
   ["is refused if its client has left", abandoned, "later"],
   ["is refused if its worker has died", { ...abandoned, hasDied: true }, "later"],
+  ["is refused if its start came in time", { ...abandoned, bytesInTime: 20 }, "later"],
   ["runs if its client waits", { ...abandoned, hasLeft: false }, "stalled"],
   ["runs after its own DEL", byItself(["DEL", lock]), "stalled"],
   ["is refused in one pipeline with its own DEL", { ...abandoned, isPiped: true }, "later"],
@@ -201,7 +203,11 @@ const lateSaves = [
 ] as const;
 
 for (const way of ["socket", "port"]) {
-  for (const [name, { hasLeft, hasDied, isCache, release, isPiped }, kept] of lateSaves) {
+  for (const [
+    name,
+    { hasLeft, hasDied, isCache, release, isPiped, bytesInTime },
+    kept,
+  ] of lateSaves) {
     test(`a late save without its lock ${name}, on the ${way}`, async (t) => {
       const [path, password] = [socketPathFor(t), "a password of the port"];
       const port = { host: "127.0.0.1", port: await freeTcpPort(), password };
@@ -224,12 +230,16 @@ for (const way of ["socket", "port"]) {
       for (const command of release) await stalled.ask(...command);
       await later.ask("DEL", lock);
       await later.ask("SET", session, "later");
+      const commands = [...(isPiped ? [["DEL", lock]] : []), ["SETEX", session, "1440", "stalled"]];
+      const bytes = Buffer.concat(commands.map((command) => encodeCommand(command)));
+      // The reply shows that the server has also read what follows the PING.
+      stalled.write(Buffer.concat([encodeCommand(["PING"]), bytes.subarray(0, bytesInTime)]));
+      assert.equal(await stalled.next(), "+PONG");
       const now = performance.now.bind(performance);
       t.mock.method(performance, "now", () => now() + limits.localLateRequestMs);
       // The server shares this thread, so it finds the save and the close waiting, as after a stall.
       const { requests } = server.counters;
-      const commands = [...(isPiped ? [["DEL", lock]] : []), ["SETEX", session, "1440", "stalled"]];
-      stalled.write(Buffer.concat(commands.map((command) => encodeCommand(command))));
+      stalled.write(bytes.subarray(bytesInTime));
       if (hasLeft) stalled.close();
       const hasRun = async () => server.counters.requests >= requests + commands.length;
       await eventually(hasRun, "the save has run");
