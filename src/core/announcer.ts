@@ -131,11 +131,16 @@ export class Announcer {
 
   /**
    * Once this node is ready, its reads do not wait for the members that outlived its last run, though
-   * those may have renewed its sessions. Subscribers also need a moment to reconnect.
+   * those may have renewed its sessions. Events do wait for those members, but only for a while. After
+   * that this node acts as one side of a partition, and announces what has expired on its side.
    */
   #isDiskInDoubt(): boolean {
-    if (this.#nowMs < (this.#startedMs ?? this.#nowMs) + limits.expiriesAfterStartMs) return true;
-    return this.#isAnyJoining() || Boolean(this.#parts.evidence.doubts()?.survivors.length);
+    const readyForMs = this.#nowMs - (this.#startedMs ?? this.#nowMs);
+    // Subscribers need a moment to reconnect.
+    if (readyForMs < limits.expiriesAfterStartMs) return true;
+    if (this.#isAnyJoining()) return true;
+    const isMemberMissing = Boolean(this.#parts.evidence.doubts()?.survivors.length);
+    return isMemberMissing && readyForMs < limits.expiriesAwaitMembersMs;
   }
 
   #isAnyJoining(): boolean {

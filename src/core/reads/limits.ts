@@ -25,6 +25,11 @@ export const limits = {
   expiriesAskPauseMs: 100,
   /** A disk's expiries wait so long after the start for subscribers. ioredis backs off for 5.2 s. */
   expiriesAfterStartMs: 6_000,
+  /**
+   * They wait so long for missing members, which may be booting too. A longer wait would make the
+   * events useless to Spring Session, which keeps an expired session's data for five minutes.
+   */
+  expiriesAwaitMembersMs: 120_000,
   /** How many operators may ask all peers for a session at once. */
   censusesMax: 16,
   /** For this long after a long pause, reads fail rather than do without peers that are heard. */

@@ -95,7 +95,7 @@ for (const delayMs of [0.2, 300]) {
   });
 }
 
-test("a node that starts in a partition announces no expiry until it meets the others", () => {
+test("a node that starts in a partition announces no expiry if it meets the others soon", () => {
   const { cluster, away, stop, goOn } = site();
   const start = stop();
   goOn();
@@ -106,6 +106,19 @@ test("a node that starts in a partition announces no expiry until it meets the o
   cluster.linked = () => true;
   cluster.advance(5_000);
   assert.deepEqual(events.sort(), news);
+});
+
+test("a member that stays away holds back the disk's expiries for two minutes", () => {
+  const { cluster, stays, away, stop } = site();
+  const start = stop();
+  stays.kill();
+  cluster.advance(2 * idleMs);
+  const events = start();
+  assert(cluster.advanceUntil(() => away.replica.phase === "ready", 10_000));
+  cluster.advance(119_000);
+  assert.equal(events.length, 0, "the member may still be booting");
+  cluster.advance(2_000);
+  assert.deepEqual(events.sort(), users.map((id) => `${id}: expired`).sort());
 });
 
 test("a member that stays away holds back no expiry of a session that this run has written", () => {
