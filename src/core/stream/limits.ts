@@ -57,6 +57,8 @@ export const limits = {
   rateJudgeDatagrams: 200,
   /** An interval with fewer datagrams is ignored. */
   rateJudgeDatagramsMin: 50,
+  /** The speed of sending is measured over windows of this length. */
+  rateWindowMs: 50,
   /** How long the rate is not raised after a cut. */
   rateRaiseAfterMs: 1_000,
   /** How long a baseline loss rate stays valid. */

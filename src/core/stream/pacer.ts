@@ -5,10 +5,11 @@ import { limits } from "./limits.ts";
 export interface Sent {
   /** The number of datagrams sent for the first time. */
   readonly datagrams: number;
-  /** All bytes that were charged. */
-  readonly bytes: number;
-  /** The time from the first datagram to the last. */
-  readonly overMs: number;
+  /**
+   * The speed at which the average byte left. Unlike the mean over the whole time, it is not lowered
+   * by a quiet time before or after a burst.
+   */
+  readonly bytesPerMs: number;
   /** Whether anything waited for the rate limit. */
   readonly limited: boolean;
 }
@@ -32,8 +33,10 @@ export class Pacer {
   #rate: number;
   #datagrams = 0;
   #bytes = 0;
-  #firstMs = Number.POSITIVE_INFINITY;
-  #lastMs = Number.NEGATIVE_INFINITY;
+  /** Speed is measured in windows of `rateWindowMs`. This is the sum of their squared bytes. */
+  #squaredBytes = 0;
+  #windowBytes = 0;
+  #windowEndMs = Number.NEGATIVE_INFINITY;
   #limited = false;
   #limitedMs = 0;
   #waitsSinceMs = Number.POSITIVE_INFINITY;
@@ -74,10 +77,7 @@ export class Pacer {
     const isOpen = this.#all.isOpen(nowMs);
     if (this.#waitsSinceMs < nowMs) this.#limitedMs += nowMs - this.#waitsSinceMs;
     this.#waitsSinceMs = isOpen ? Number.POSITIVE_INFINITY : nowMs;
-    if (isOpen) {
-      this.#firstMs = Math.min(this.#firstMs, nowMs);
-      this.#lastMs = nowMs;
-    } else this.#limited = true;
+    if (!isOpen) this.#limited = true;
     return isOpen;
   }
 
@@ -104,8 +104,19 @@ export class Pacer {
   }
 
   #charge(bytes: number, nowMs: number): void {
-    this.#bytes += bytes;
+    if (nowMs >= this.#windowEndMs) {
+      this.#closeWindow();
+      this.#windowEndMs = nowMs + limits.rateWindowMs;
+    }
+    this.#windowBytes += bytes;
     this.#all.take(bytes, nowMs);
+  }
+
+  #closeWindow(): void {
+    this.#bytes += this.#windowBytes;
+    this.#squaredBytes += this.#windowBytes ** 2;
+    this.#windowBytes = 0;
+    this.#windowEndMs = Number.NEGATIVE_INFINITY;
   }
 
   get dueMs(): number {
@@ -118,16 +129,15 @@ export class Pacer {
 
   /** Returns what was sent since the last call. */
   takeSent(): Sent {
+    this.#closeWindow();
     const sent = {
       datagrams: this.#datagrams,
-      bytes: this.#bytes,
-      overMs: Math.max(0, this.#lastMs - this.#firstMs),
+      bytesPerMs: this.#squaredBytes / Math.max(1, this.#bytes) / limits.rateWindowMs,
       limited: this.#limited,
     };
     this.#datagrams = 0;
     this.#bytes = 0;
-    this.#firstMs = Number.POSITIVE_INFINITY;
-    this.#lastMs = Number.NEGATIVE_INFINITY;
+    this.#squaredBytes = 0;
     this.#limited = false;
     return sent;
   }

@@ -7,8 +7,6 @@ import { RateControl } from "../../../src/core/stream/rate-control.ts";
 
 const datagramBytes = 1_372;
 const stepMs = 1;
-/** How long after a loss the NAK for it arrives. */
-const nakAfterMs = 8;
 
 /** One way to a receiver: a buffer that drains at a rate, and loss that no rate explains. */
 export class Link implements Receiver {
@@ -16,6 +14,8 @@ export class Link implements Receiver {
   bytesPerSecond = Number.POSITIVE_INFINITY;
   bufferBytes = 100_000;
   loss = 0;
+  /** How long after a loss the NAK for it arrives. */
+  nakAfterMs = 8;
   arrived = 0;
   #filled = 0;
   readonly #asks: { atMs: number; sequence: number }[] = [];
@@ -23,7 +23,8 @@ export class Link implements Receiver {
   send(sequence: number, prng: Prng, nowMs: number): void {
     const drains = this.bytesPerSecond === Number.POSITIVE_INFINITY;
     const isFull = !drains && this.#filled + datagramBytes > this.bufferBytes;
-    if (isFull || prng.chance(this.loss)) this.#asks.push({ atMs: nowMs + nakAfterMs, sequence });
+    if (isFull || prng.chance(this.loss))
+      this.#asks.push({ atMs: nowMs + this.nakAfterMs, sequence });
     else {
       this.#filled += datagramBytes;
       this.arrived += 1;
@@ -51,6 +52,7 @@ export class PacedSender {
   nowMs = 0;
   sent = 0;
   #offered = 0;
+  #burstBytes = 0;
 
   constructor(rateMax: number, links: readonly string[], seed = 1) {
     this.pacer = new Pacer(rateMax);
@@ -74,8 +76,17 @@ export class PacedSender {
       this.#offered = Math.min(1e9, offeredBytesPerSecond, offered);
       for (const link of this.links) link.pass(this.sent, this.nowMs);
       this.control.tick({ up: () => this.links }, this.nowMs);
-      while (this.#offered >= datagramBytes && this.pacer.mayFlush(this.nowMs)) this.#send();
+      while (this.#offered + this.#burstBytes >= datagramBytes && this.pacer.mayFlush(this.nowMs))
+        this.#send();
     }
+  }
+
+  /** Queues so many bytes at once, and returns how many milliseconds it takes to send them. */
+  burst(bytes: number): number {
+    const startMs = this.nowMs;
+    this.#burstBytes = bytes - (bytes % datagramBytes);
+    while (this.#burstBytes > 0) this.run(stepMs);
+    return this.nowMs - startMs;
   }
 
   /** How many bytes a second arrived at a link while so much time passed. */
@@ -93,7 +104,8 @@ export class PacedSender {
   }
 
   #send(): void {
-    this.#offered -= datagramBytes;
+    if (this.#burstBytes > 0) this.#burstBytes -= datagramBytes;
+    else this.#offered -= datagramBytes;
     this.sent += 1;
     this.pacer.flushed(datagramBytes, this.nowMs);
     for (const link of this.links) link.send(this.sent, this.#prng, this.nowMs);
