@@ -29,6 +29,9 @@ interface Parts extends Uses<"peers" | "outbox" | "budget" | "counters" | "phase
   readonly join: { readonly isComparing: boolean };
 }
 
+/** The level of the first digest of a slice; see `#compareSlice`. */
+const sliceLevel = 2;
+
 /** A part of the trie that differs between two nodes, and which of them has anything in it. */
 interface Difference {
   readonly range: TrieRange;
@@ -149,9 +152,9 @@ export class AntiEntropy {
     rounds.slice = (rounds.slice + 1) % 16;
     const nodes: DigestNode[] = [];
     for (let prefix = first; prefix < first + 16; prefix++) {
-      nodes.push({ prefix, children: this.#parts.store.trie.children(2, prefix) });
+      nodes.push({ prefix, children: this.#parts.store.trie.children(sliceLevel, prefix) });
     }
-    this.#sendDigests(peer, 2, nodes);
+    this.#sendDigests(peer, sliceLevel, nodes);
   }
 
   /** A node that joins without a state of its own pulls everything, and compares nothing. */
@@ -171,7 +174,12 @@ export class AntiEntropy {
 
   onDigest(peer: Peer, digest: Digest, nowMs: number): void {
     this.#parts.counters.reconcile.digestsReceived += 1;
-    if (digest.level > 0) syncEventsOf(peer).roundAnswered();
+    const rounds = roundsOf(peer);
+    if (digest.level === 0) rounds.begunByPeerMs = nowMs;
+    // A slice says nothing about the rest of the trie, where a lost write may be.
+    const isSlice =
+      digest.level === sliceLevel && nowMs >= rounds.begunByPeerMs + limits.roundEveryMs;
+    if (digest.level > 0 && !isSlice) syncEventsOf(peer).roundAnswered();
     const isBehind = this.#isBehind(nowMs);
     const isLeaving = peer.phase === "leaving";
     const isPutOff = digest.level === 0 && isBehind && !isLeaving;
@@ -195,7 +203,7 @@ export class AntiEntropy {
             : undefined;
         if (told !== undefined) {
           leaves.push(told);
-          roundsOf(peer).leavesTold += 1;
+          rounds.leavesTold += 1;
         }
         // A subtree that one side lacks altogether is not worth walking.
         else if (!isShared || isLeaf || range.level === digest.level) {

@@ -13,6 +13,8 @@ class Rounds {
   /** When the next round may start, and the pause after that one. */
   nextRoundMs = 0;
   roundPauseMs: number = limits.roundEveryMs;
+  /** When the peer last began a round over the whole trie. */
+  begunByPeerMs = Number.NEGATIVE_INFINITY;
   readonly stalledPulls = new StalledPulls();
   /** The leaves listed to the peer record by record, and when that count began. */
   leavesTold = 0;
