@@ -55,6 +55,7 @@ export class Bridge {
     const about = { kind: "reply", ticket: request.ticket } as const;
     const failure = { ...about, block: new Uint8Array(0), failed: "all" } as const;
     if (this.#status.storeId === 0) return failure;
+    this.#engine.extendTimeouts(request.extraMs ?? 0);
     try {
       const reply = await this.#records.run(request);
       const { lastError } = this.#engine;

@@ -36,6 +36,7 @@ export class Engine {
   #finding: Promise<void> | undefined;
   #layoutDueMs = 0;
   #turn = 0;
+  #extraMs = 0;
 
   constructor(options: EngineOptions) {
     this.options = options;
@@ -58,6 +59,14 @@ export class Engine {
     await within(limits.bridgeLookMs, checks);
     if (!isUp()) await checks;
     if (!isUp()) throw this.shards[0]?.error;
+  }
+
+  /** Gives the commands on the present connections this much more time. */
+  extendTimeouts(extraMs: number): void {
+    if (extraMs === 0) return;
+    this.#extraMs = extraMs;
+    for (const { redis } of this.#shards.values())
+      if (redis) redis.options.commandTimeout = limits.bridgeCommandMsMax + extraMs;
   }
 
   close(): void {
@@ -114,7 +123,7 @@ export class Engine {
     const get = async (key: string, at: number) => {
       results[at] = await this.try(key, (redis) => redis.getBuffer(key));
     };
-    await within(timeoutMs, Promise.all(this.together(() => keys.map(get))));
+    await within(timeoutMs + this.#extraMs, Promise.all(this.together(() => keys.map(get))));
     return [...results];
   }
 

@@ -9,7 +9,12 @@ import { MsgpackReader } from "../local/protocol/msgpack-reader.ts";
 import { MsgpackWriter } from "../local/protocol/msgpack-writer.ts";
 import { decodeReplyHead, decodeReportReply } from "../local/protocol/reply-codec.ts";
 import { encodeHello, encodeTrack } from "../local/protocol/request-encoder.ts";
-import { commonVersion, localVersions, versionMismatch } from "../local/protocol/versions.ts";
+import {
+  commonVersion,
+  frameBytesMaxOf,
+  localVersions,
+  versionMismatch,
+} from "../local/protocol/versions.ts";
 import { connectFailure } from "../local/socket/connect-failure.ts";
 import { clientSocketPath, isProjectSocket } from "../local/socket/socket-path.ts";
 import { limits as protocolLimits } from "../protocol/limits.ts";
@@ -101,6 +106,8 @@ export class Connection {
   /** Until then, a socket that accepts but does not greet is assumed to be held for a restart. */
   #restartUntilMs = 0;
   #isConsistent = true;
+  /** The version of the protocol. Before the sidecar's greeting, the highest one is assumed. */
+  #version = localVersions.highest;
   #link: Link | undefined;
   /** Set while requests fail at once; see `failsFast`. */
   #stallError: (() => SessioncastError) | undefined;
@@ -164,19 +171,24 @@ export class Connection {
       if (unsent > limits.clientBacklogBytesMax)
         throw unavailable("the sidecar is not reading requests fast enough");
       const requestId = this.#pending.add(decode, resolve, reject, extraMs);
-      const start = this.#writer.position;
-      encode(this.#writer, requestId);
-      if (this.#writer.position - start > frameLimits.localFrameBytesMax) {
-        this.#writer.truncate(start);
-        this.#pending.take(requestId);
-        throw new SessioncastError(
-          "SESSIONCAST_TOO_LARGE",
-          `the request exceeds the limit of ${frameLimits.localFrameBytesMax} bytes`,
-        );
-      }
-      if (!this.isReady) this.#early.push(() => encode(this.#writer, requestId));
+      if (!this.#write(encode, requestId)) return;
+      if (!this.isReady) this.#early.push(() => this.#write(encode, requestId));
       this.#send();
     });
+  }
+
+  /** Encodes a request. Returns false if it has rejected it, since it would close the connection. */
+  #write(encode: Encode, requestId: number): boolean {
+    const start = this.#writer.position;
+    encode(this.#writer, requestId);
+    const bytes = this.#writer.position - start;
+    const bytesMax = frameBytesMaxOf(this.#version);
+    if (bytes <= bytesMax) return true;
+    this.#writer.truncate(start);
+    const remedy = bytes <= frameLimits.localFrameBytesMax ? ": upgrade the sidecar" : "";
+    const message = `the request exceeds the limit of ${bytesMax} bytes${remedy}`;
+    this.#pending.take(requestId)?.reject(new SessioncastError("SESSIONCAST_TOO_LARGE", message));
+    return false;
   }
 
   /** Resolves when there is a connection, and starts one attempt when there is none. */
@@ -436,7 +448,8 @@ export class Connection {
     }
     const features = greeting?.features;
     this.#isConsistent = Array.isArray(features) && features.includes(consistencyFeature);
-    if (!this.#isConsistent) {
+    this.#version = Number(greeting?.protocol);
+    if (!this.#isConsistent || this.#version < localVersions.highest) {
       this.#writer.clear();
       for (const encode of this.#early) encode();
     }
@@ -499,6 +512,7 @@ export class Connection {
     this.#writer.renew();
     this.#early.length = 0;
     this.#isConsistent = true;
+    this.#version = localVersions.highest;
     for (const waiter of this.#waiters.splice(0)) waiter.reject(error());
     this.#pending.rejectAll(error);
   }

@@ -298,8 +298,8 @@ export const schema = {
   }),
   "sessions.bytesMax": size({
     default: 268_435_456,
-    // A session of the largest size must fit beside the one that replaces it.
-    min: 2 * protocolLimits.sessionBytesMax,
+    // The largest session of a small store must fit beside the one that replaces it.
+    min: 2 * protocolLimits.smallRecordBytesMax,
     max: 1_099_511_627_776,
     sameOnAllNodes: "should",
     meaning:

@@ -283,6 +283,7 @@ export class Dispatch {
       return;
     }
     this.#to.budget.earn();
+    if (frame.tag === Tag.fragment) this.#to.stream.largeBlocks.note(frame, monotonicMs);
     const block = frame.tag === Tag.delta ? frame.block : reassembly.add(frame, monotonicMs);
     if (block === undefined) return;
     const { intake, baseMisses } = this.#to;

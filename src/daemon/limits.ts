@@ -101,6 +101,7 @@ export const limits = {
 
   /** How many exports and imports may run at once. A further one cancels the oldest. */
   stateJobsMax: 4,
+  exportPieceBytesMax: 1_048_576,
 
   /** The size of the bridge's semi-space. Its young generation takes three times as much. */
   bridgeSemiSpaceMiB: 8,

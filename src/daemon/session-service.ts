@@ -126,6 +126,7 @@ export function keyService(
 ): KeyService {
   const { replica } = driver;
   const { keyCommands, store, backing } = replica;
+  const { largeIds } = store.memory;
   const written = wakingAfterWrites(driver);
   const mayBeBehind = () => replica.state !== "ready" || keyCommands.mayBeBehind;
   return {
@@ -161,6 +162,8 @@ export function keyService(
     markInUse: () => store.inUse.begin(),
     holdsAll: () => backing === undefined && !store.isIncomplete && !mayBeBehind(),
     unsent: () => replica.dirtyRecords,
+    sessionBytesMax: () => replica.sessions.sessionBytesMax,
+    isLarge: (id) => largeIds.size > 0 && largeIds.has(id),
     isRoomy: () => store.canRefill,
     isCache: backing !== undefined,
     mayBeBehind,

@@ -228,7 +228,7 @@ export class DiskLog {
   #journalWork({ monotonicMs: nowMs, wallMs }: Now): DiskWork | undefined {
     const hasPending = this.#pending.bytes > 0;
     this.notePending(nowMs);
-    const isFull = this.#pending.bytes >= limits.diskBlockBytes * limits.diskBlocksPerWrite;
+    const isFull = this.#pending.bytes >= limits.diskWriteBytes;
     const isDue = hasPending && (isFull || this.#isClosing || nowMs >= this.#flushDueMs());
     if (!this.#isJournaling || (!isDue && nowMs < this.#keepAliveDueMs)) return undefined;
     this.#journal ??= {
@@ -236,7 +236,7 @@ export class DiskLog {
       sealer: this.#options.newSealer(),
     };
     const { file, sealer } = this.#journal;
-    const contents = hasPending ? this.#pending.take(limits.diskBlocksPerWrite) : [emptyContent];
+    const contents = hasPending ? this.#pending.take(limits.diskWriteBytes) : [emptyContent];
     const bytes = Buffer.concat(contents.map((content) => sealer.seal(content, wallMs)));
     this.#journalWallMs = wallMs;
     this.#writingSinceMs = this.#pendingSinceMs;

@@ -1,8 +1,8 @@
 export const limits = {
   /** Records are packed into blocks of about this size, like `transferBlockBytes` between nodes. */
   diskBlockBytes: 65_536,
-  /** How many blocks are sealed per turn of the event loop, so that requests wait little. */
-  diskBlocksPerWrite: 16,
+  /** A turn of the event loop seals no further block after so many bytes, so that requests wait little. */
+  diskWriteBytes: 1_048_576,
   diskReadBytes: 1_048_576,
   /** How long restoring may run before it yields to the event loop. */
   diskReadTurnMs: 4,

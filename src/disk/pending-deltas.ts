@@ -17,12 +17,13 @@ export class PendingDeltas {
     if (this.#packer.bytes >= limits.diskBlockBytes) this.#close();
   }
 
-  /** Removes and returns the oldest blocks. */
-  take(countMax: number): Uint8Array[] {
-    if (this.#full.length < countMax && this.#packer.count > 0) this.#close();
-    const taken = this.#full.splice(0, countMax);
-    for (const { length } of taken) this.#fullBytes -= length;
-    return taken;
+  /** Removes and returns the oldest blocks, until they have this many bytes. */
+  take(bytesMin: number): Uint8Array[] {
+    if (this.#fullBytes < bytesMin && this.#packer.count > 0) this.#close();
+    let [count, bytes] = [0, 0];
+    while (bytes < bytesMin && count < this.#full.length) bytes += this.#full[count++]?.length ?? 0;
+    this.#fullBytes -= bytes;
+    return this.#full.splice(0, count);
   }
 
   drop(): void {

@@ -31,12 +31,12 @@ export class Snapshot {
   ): { readonly bytes: Buffer; readonly sync: boolean } | undefined {
     if (this.#isOver) return undefined;
     const sealed: Buffer[] = [];
-    const count = isHurried ? limits.diskBlocksPerWrite : 1;
-    while (sealed.length < count && !this.#isOver) {
+    for (let leftBytes = isHurried ? limits.diskWriteBytes : 1; leftBytes > 0 && !this.#isOver; ) {
       const { done, value } = this.#blocks.next();
       this.#isOver = done === true;
       const content = this.#isOver ? Buffer.alloc(0) : value;
       sealed.push(this.sealer.seal(content, wallMs, this.#isOver));
+      leftBytes -= content.length;
     }
     const bytes = Buffer.concat(sealed);
     this.#unsyncedBytes += bytes.length;

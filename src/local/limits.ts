@@ -13,6 +13,9 @@ export const limits = {
   startHoldNativeMs: 250,
   /** A key that is charged more is no lock, however it was written. */
   lockBytesMax: 512,
+  /** Requests over a limit are counted for so many patterns, found in so much of each key. */
+  limitRefusalPatternsMax: 64,
+  limitRefusalKeyCharsMax: 256,
   /** Evicted keys are counted for so many patterns. */
   evictedPatternsMax: 64,
   /** How many of the latest changes a survey examines each time it looks; see `KeySurvey`. */

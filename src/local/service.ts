@@ -160,6 +160,8 @@ export interface BackingService {
   refuses(isRemoval: boolean): boolean;
   /** Whether this is the one node that looks for garbage in the backing store. */
   isSweeper(): boolean;
+  /** Calls back, at once or later, when this node's writes so far are stored or have failed to be. */
+  flush(done: () => void): void;
   /** Calls back later. A scan shows all writes that were answered before its start. */
   scan(query: StoredQuery, done: (page: StoredPage | ScanFailure) => void): void;
 }
@@ -203,6 +205,10 @@ export interface KeyService {
   holdsAll(): boolean;
   /** Counts the records whose changes wait to be sent. */
   unsent(): number;
+  /** The present size limit of one session. */
+  sessionBytesMax(): number;
+  /** Whether memory has a large session under this id; see `LargeTransfers`. */
+  isLarge(id: string): boolean;
   /** Whether the store is far from evicting records. */
   isRoomy(): boolean;
   /** Whether there is a backing store, so that this is true of every id that was not read. */

@@ -32,11 +32,12 @@ export function countStored(
   done: (count: number | ScanFailure) => void,
 ): void {
   const found = new Set<string>();
-  let [pages, share] = [0, 0];
+  let [scanned, share] = [0, 0];
   const onPage = (page: StoredPage) => {
     for (const name of namesOf(page.records)) found.add(name);
     share += page.share;
-    return ++pages * limits.backingScanCount < limits.backingCountedMax;
+    scanned += page.count;
+    return scanned < limits.backingCountedMax;
   };
   scanAll(backing, { owner: undefined }, onPage, (last) => {
     if (typeof last === "string") done(last);

@@ -24,6 +24,8 @@ export interface Fit {
   /** The groups with the most keys come first. */
   readonly groups: readonly KeyGroup[];
   readonly unprotected: readonly UnprotectedPattern[];
+  /** The size of the largest string or field that an import copies. */
+  readonly largestBytes: number;
   /** A string is the reason why the server shows no command statistics. */
   readonly missing: readonly MissingCommand[] | string;
 }
@@ -48,7 +50,7 @@ export async function checkFit(
     // Without statistics, any list may have a worker.
     const hasWorkers = typeof missing === "string" || missing.some(({ use }) => use === queueUse);
     const groups = new Map<string, KeyGroup>();
-    let seen = 0;
+    let [seen, largestBytes] = [0, 0];
     const unknown = new UnprotectedKeys();
     for (const number of database === undefined ? (await redis.databases()).keys() : [database]) {
       for (const connection of await redis.primaries(number)) {
@@ -64,12 +66,13 @@ export async function checkFit(
           addTo(groups, number, keys);
           unknown.add(keys);
           seen += keys.length;
+          for (const key of keys) largestBytes = Math.max(largestBytes, key.largestBytes ?? 0);
           onProgress(seen);
         }
       }
     }
     const sorted = [...groups.values()].sort((a, b) => b.keys - a.keys);
-    return { groups: sorted, unprotected: unknown.patterns, missing };
+    return { groups: sorted, unprotected: unknown.patterns, largestBytes, missing };
   } catch (error) {
     throw redis.failure(error);
   } finally {

@@ -68,15 +68,24 @@ export class KeyCost {
     return chargeOf(this.#id, this.#attributes, textBytes) + pages * emptyRecordBytes;
   }
 
-  /** Whether a sidecar would refuse one of the items, or the transaction that writes them all. */
-  get isTooLarge(): boolean {
+  /** The size of the largest item, as the limit of a session counts it. */
+  get largestBytes(): number {
+    return this.#largest;
+  }
+
+  /**
+   * Whether a sidecar would refuse one of the items, or the transaction that writes them all. `isSession`
+   * says whether the sidecar may know the key as a session.
+   */
+  isTooLarge(isSession: boolean): boolean {
     if (this.#kind === "list") return !fitsList(this.#items, this.#itemBytes);
+    const { sessionBytesMax, smallRecordBytesMax } = protocolLimits;
     // One command may delete a key of another type, and one sets the TTL.
     const commands = Math.ceil(this.#items / limits.migrationItemsPerCommandMax) + 2;
     const commandBytes =
       redisLimits.redisQueuedCommandBytes + limits.commandFrameBytes + wordBytes(this.#key.length);
     return (
-      this.#largest > protocolLimits.sessionBytesMax ||
+      this.#largest > (isSession ? sessionBytesMax : smallRecordBytesMax) ||
       this.#sentBytes + commands * commandBytes > redisLimits.redisQueueBytesMax
     );
   }
@@ -98,9 +107,9 @@ export class KeyCost {
     if (this.#items <= 1 || this.#kind === "list") return 0;
     const mean = this.#itemBytes / this.#items;
     const fitting = (items: number, bytes: number) => Math.min(items, Math.ceil(bytes / mean));
-    const { attributesPerSessionMax, sessionBytesMax } = protocolLimits;
+    const { attributesPerSessionMax, smallRecordBytesMax } = protocolLimits;
     const perPage = fitting(redisLimits.redisPageItemsMax, redisLimits.redisPageBytesMax);
-    let left = this.#items - fitting(attributesPerSessionMax, sessionBytesMax);
+    let left = this.#items - fitting(attributesPerSessionMax, smallRecordBytesMax);
     let pages = 0;
     for (let width = 1; left > 0; width *= pageFanOut) {
       // This is the expected number of pages on this level that get at least one item.

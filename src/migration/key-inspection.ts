@@ -3,6 +3,7 @@ import type { Redis } from "ioredis";
 import type { Kind } from "../local/redis/keyspace/record-layout.ts";
 import { prefixOf } from "../local/redis/sessions/key-patterns.ts";
 import { isKeyRing, isQueueName } from "../local/redis/sessions/list-uses.ts";
+import { LogoutRules } from "../local/redis/sessions/logout-rules.ts";
 import { expiringFields, hasExpiringFields } from "./field-ttls.ts";
 import { KeyCost } from "./key-cost.ts";
 import { limits } from "./limits.ts";
@@ -15,6 +16,8 @@ export interface InspectedKey {
   readonly type: string;
   /** The memory in a sidecar, including the import's note. It is 0 if an import skips the key. */
   readonly bytes: number;
+  /** The size of its largest item, if an import copies the key. */
+  readonly largestBytes?: number;
   /** The reason why the key must stay on Redis, if there is one. */
   readonly obstacle: string | undefined;
 }
@@ -28,6 +31,9 @@ export interface Place {
   /** Whether apps take items from lists of this server, as the workers of a queue do. */
   readonly hasWorkers: boolean;
 }
+
+/** A check asks no sidecar, so it knows only the sessions that need no setting. */
+const defaultRules = new LogoutRules();
 
 /** The scan command of each type, and the number of reply elements per item. */
 const scans = { hash: ["HSCAN", 2], set: ["SSCAN", 1], zset: ["ZSCAN", 2] } as const;
@@ -58,7 +64,8 @@ async function inspectKey(place: Place, key: Buffer): Promise<InspectedKey[]> {
     if (obstacle !== undefined) return [{ ...found, bytes: 0, obstacle }];
     const bytes = cost.bytes + noteBytes(prefixOfNotes, key);
     const isSuspect = type === "list" && (await mayBeQueue(place, key));
-    return [{ ...found, bytes, obstacle: isSuspect ? "a list that may be a queue" : undefined }];
+    const sized = { ...found, bytes, largestBytes: cost.largestBytes };
+    return [{ ...sized, obstacle: isSuspect ? "a list that may be a queue" : undefined }];
   } catch (error) {
     if (String(error).includes("WRONGTYPE")) return [];
     throw error;
@@ -71,8 +78,9 @@ function isKind(type: string): type is Kind {
 
 /** Adds the key's items to `cost`, up to the first obstacle, which it returns. */
 async function measure(connection: Redis, key: Buffer, type: Kind, cost: KeyCost) {
+  const isSession = defaultRules.belongsToSessions(key.toString());
   if (type === "string") {
-    return cost.add("", await connection.strlen(key)).isTooLarge ? tooLarge : undefined;
+    return cost.add("", await connection.strlen(key)).isTooLarge(isSession) ? tooLarge : undefined;
   }
   if (type === "list") return await measureList(connection, key, cost);
   const [command, words] = scans[type];
@@ -85,7 +93,7 @@ async function measure(connection: Redis, key: Buffer, type: Kind, cost: KeyCost
     for (const [at, name] of names.entries()) {
       cost.add(name.toString("latin1"), words === 1 ? 0 : (texts[2 * at + 1] as Buffer).length);
     }
-    if (cost.isTooLarge) return tooLarge;
+    if (cost.isTooLarge(isSession)) return tooLarge;
     if (type === "hash" && (await hasExpiringFields(connection, key, names))) return expiringFields;
   } while (cursor !== "0");
   return undefined;
@@ -96,7 +104,7 @@ async function measureList(connection: Redis, key: Buffer, cost: KeyCost) {
   for (let first = 0; ; first += limits.checkBatchItems) {
     const items = await connection.lrangeBuffer(key, first, first + limits.checkBatchItems - 1);
     for (const { length } of items) cost.add("", length);
-    if (cost.isTooLarge) return "a list that is too long";
+    if (cost.isTooLarge(false)) return "a list that is too long";
     if (items.length < limits.checkBatchItems) return undefined;
   }
 }

@@ -217,7 +217,8 @@ class Mover {
       if (content === undefined) return 0;
       const cost = new KeyCost(database, key.toString("latin1"), content.type);
       for (const [name, value] of content.items) cost.add(name, value.length);
-      return cost.isTooLarge ? 0 : cost.bytes;
+      // The sidecar may have a rule for any key.
+      return cost.isTooLarge(true) ? 0 : cost.bytes;
     };
     let bytes = 0;
     for (const { key, before, after, outcome, hasNote } of steps) {

@@ -12,6 +12,10 @@ export function fragmentBytesOf(datagramBytes: number): number {
   return bodyBytesOf(datagramBytes) - 12;
 }
 
+/** The largest block of the stream, which a peer of any release can receive. */
+export const fragmentedBytesMax =
+  limits.fragmentsForAnyPeerMax * fragmentBytesOf(limits.datagramBytesMax);
+
 export function chunkBytesOf(datagramBytes: number): number {
   return bodyBytesOf(datagramBytes) - 9;
 }

@@ -26,11 +26,13 @@ export const Feature = {
   history: 256,
   /** Tombstones last as long as their sessions could live. The frame `history` has a `storage`. */
   agedTombstones: 512,
+  /** Blocks of more than 1024 fragments, so that those of a large session fit the MTU. */
+  longBlocks: 1_024,
 } as const;
 
 const ownFeatures: number = Object.values<number>(Feature).reduce((all, bit) => all | bit);
 
-/** The features of the last release. A node has no fallback for a peer that lacks one of them. */
+/** The features of 0.7.0. A node has no fallback for a peer that lacks one of them. */
 const requiredFeatures: number = 2 * Feature.agedTombstones - 1;
 
 /** Whether a peer with these features is too old to share a cluster with this node. */

@@ -34,8 +34,13 @@ export const limits = {
   attributesPerSessionMax: 256,
   /** The owner of a session, as UTF-8. */
   ownerBytesMax: 255,
-  /** The encoded session, with all its attributes. */
-  sessionBytesMax: 1_048_576,
+  /**
+   * The encoded session, with all its attributes; see `sessionBytesMaxOf`. It is just under 8 MiB,
+   * so that it fits the largest block that nodes of any release can send and receive.
+   */
+  sessionBytesMax: 8_300_000,
+  /** The limit of a record that is not known as a session. A session above it is called large. */
+  smallRecordBytesMax: 1_048_576,
   /** The longest idle or absolute time of a session: ten years. */
   durationMsMax: 315_360_000_000,
   /** The shortest configurable time for which a destroyed session is remembered. */
@@ -65,7 +70,9 @@ export const limits = {
   // The stream of deltas.
   nakRangesMax: 100,
   nakSequencesMax: 128,
-  fragmentsPerMessageMax: 1_024,
+  /** The most fragments of a block: for peers with the feature `longBlocks`, and for all others. */
+  fragmentsPerMessageMax: 8_192,
+  fragmentsForAnyPeerMax: 1_024,
   /** A write is sent in full if its edit script would exceed this share of its size. */
   differenceShareMax: 0.5,
 

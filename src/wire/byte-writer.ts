@@ -1,6 +1,8 @@
 import { assert } from "../base/assert.ts";
 import type { Native } from "../base/native-text.ts";
+import { limits } from "../protocol/limits.ts";
 
+const bytesInitialDefault = 2_048;
 /** Up to this many bytes, a loop copies faster than a native call. */
 const loopCopyBytesMax = 24;
 /** The number of values that four bytes of a varint can have. */
@@ -39,7 +41,7 @@ export class ByteWriter {
   #buffer: Native<Buffer>;
   position = 0;
 
-  constructor(bytesInitial = 2048) {
+  constructor(bytesInitial = bytesInitialDefault) {
     this.#buffer = Buffer.allocUnsafe(bytesInitial) as Native<Buffer>;
   }
 
@@ -146,6 +148,15 @@ export class ByteWriter {
     return this.#buffer.subarray(0, this.position);
   }
 
+  /** Like `written`, and starts anew. The memory of a large session is not kept for the next use. */
+  finish(): Buffer {
+    const written = this.written();
+    this.position = 0;
+    if (written.length > limits.smallRecordBytesMax)
+      this.#buffer = Buffer.allocUnsafe(bytesInitialDefault) as Native<Buffer>;
+    return written;
+  }
+
   /** Overwrites the 16 bits at `position`, for lengths that are known only later. */
   patchU16(position: number, value: number): void {
     this.#buffer.writeUInt16BE(value, position);
@@ -154,7 +165,9 @@ export class ByteWriter {
   #reserve(bytes: number): void {
     const needed = this.position + bytes;
     if (needed <= this.#buffer.length) return;
-    const grown = Buffer.allocUnsafe(Math.max(needed, this.#buffer.length * 2)) as Native<Buffer>;
+    // The margin keeps the few bytes after a large value from doubling the memory.
+    const length = Math.max(needed + (needed >>> 4), this.#buffer.length * 2);
+    const grown = Buffer.allocUnsafe(length) as Native<Buffer>;
     this.#buffer.copy(grown, 0, 0, this.position);
     this.#buffer = grown;
   }

@@ -77,14 +77,13 @@ class Packer implements DeltaPacker {
   }
 
   take(): Uint8Array {
-    return Buffer.from(this.show());
+    const block = this.show();
+    return block.buffer === this.#writer.out.memory.buffer ? Buffer.from(block) : block;
   }
 
   show(): Uint8Array {
-    const block = this.#writer.out.written();
-    this.#writer.out.position = 0;
     this.#count = 0;
-    return block;
+    return this.#writer.out.finish();
   }
 
   /**

@@ -29,7 +29,7 @@ export function differenceCodecOf(blocks: Pick<DeltaCodec, "packer" | "open">): 
     rebuild(base, { script, checksum }) {
       result.position = 0;
       if (!runScript(result, blockOf(packer, base), script)) return undefined;
-      const block = result.written();
+      const block = result.finish();
       return crc32(block) === checksum ? blocks.open(block)?.[0]?.attributes : undefined;
     },
   };
@@ -99,9 +99,7 @@ class Table implements DifferenceTable {
     if (writer.position === 0) return block;
     writer.u8(0);
     writer.bytes(block);
-    const joined = writer.written();
-    writer.position = 0;
-    return joined;
+    return writer.finish();
   }
 }
 

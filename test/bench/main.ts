@@ -11,6 +11,7 @@ import { benchSlowNode } from "./faults/slow-node.ts";
 import { benchCollections } from "./local/collections.ts";
 import { benchLocal } from "./local/local.ts";
 import { describeMachine } from "./measure.ts";
+import { benchLargeSessions } from "./replication/large-sessions.ts";
 import { benchReconcile } from "./replication/reconcile.ts";
 import { benchLoss, benchReplication } from "./replication/replication.ts";
 import { benchScale } from "./scale.ts";
@@ -29,6 +30,8 @@ import { benchMonth } from "./storage/month.ts";
  * `pages` takes `--checkout`, `--libraries php,express`, `--sizes 300,8192`, `--saves 1,10`,
  * `--pairs 5` and `--disks`.
  * `optimisations` takes `--rows differences` and `--pairs`.
+ * `large-sessions` takes `--nodes`, `--modes`, `--faults none,100mbit,lossy,no-fragments,loaded`, `--sizes`,
+ * `--parallel 50`, `--pairs`, `--disks` and `--checkout`.
  * `month` takes `--seconds` for the TTL, `--pairs` and `--checkout`.
  * `scale` takes `--nodes`, `--modes unicast,multicast`, `--faults requests,freeze` and `--checkout`.
  * `slow-node` takes `--faults deaf,distant`, `--nodes`, `--pairs` and `--checkout`, and
@@ -150,6 +153,20 @@ const benches: Record<string, () => Promise<readonly unknown[]>> = {
         nodes: Number(values.nodes ?? 4),
         repeats: Number(values.pairs ?? (quick ? 1 : 3)),
         measuredMs: quick ? 1_000 : 6_000,
+        checkout: values.checkout,
+      },
+      print,
+    ),
+  "large-sessions": () =>
+    benchLargeSessions(
+      {
+        nodes: values.nodes?.split(",").map(Number) ?? [3],
+        modes: values.modes?.split(",") ?? (quick ? ["multicast"] : ["multicast", "unicast"]),
+        faults: values.faults?.split(",") ?? (quick ? ["none"] : undefined),
+        sizes: values.sizes?.split(",").map(Number) ?? [1_000_000, 8_290_000],
+        parallel: Number(values.parallel ?? 1),
+        repeats: Number(values.pairs ?? (quick ? 1 : 5)),
+        hasDisks: values.disks === true,
         checkout: values.checkout,
       },
       print,

@@ -35,7 +35,7 @@ const timeout = 1_800_000;
 const list = <T>(count: number, make: (at: number) => T) =>
   Array.from({ length: count }, (_, at) => make(at));
 const idOf = (at: number) => `00000000-0000-4000-8000-${String(at).padStart(12, "0")}`;
-const largeValue = "x".repeat(limits.sessionBytesMax - 200);
+const largeValue = "x".repeat(limits.smallRecordBytesMax - 200);
 const script = "return redis.pcall(unpack(ARGV))";
 
 const modes: Record<string, (words: Words, keys: Words, times: number) => Words[]> = {

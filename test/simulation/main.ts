@@ -7,6 +7,7 @@
  *     npm run sim -- --runs 1000 --consistency apps that take the cluster for one store
  *     npm run sim -- --runs 1000 --backing     small nodes in front of a faulty backing store
  *     npm run sim -- --runs 1000 --races       plain writes race with conditional ones; also with --backing
+ *     npm run sim -- --runs 100 --large        sessions of up to 8 MB, lost datagrams and restarts
  *     npm run sim -- --runs 1000 --slow any    one node is throttled, deaf, ..., or of the kind named
  *     npm run sim -- --runs 1000 --overload    nodes share too little CPU for a while
  *     npm run sim -- --runs 1000 --lifetimes   lifetimes change while a node is away for long
@@ -41,6 +42,7 @@ function parse() {
       consistency: { type: "boolean", default: false },
       backing: { type: "boolean", default: false },
       races: { type: "boolean", default: false },
+      large: { type: "boolean", default: false },
       slow: { type: "string" },
       deploys: { type: "boolean", default: false },
       overload: { type: "boolean", default: false },
@@ -61,6 +63,7 @@ function parse() {
     consistency: values.consistency,
     backing: values.backing,
     races: values.races,
+    large: values.large,
     slow: values.slow === undefined ? undefined : kindOf(values.slow),
     deploys: values.deploys,
     overload: values.overload,

@@ -171,6 +171,8 @@ export interface AppOptions {
   readonly racesFromMs?: number;
   readonly thinkMs: number;
   readonly valueBytes: number;
+  /** The share of visitors' saves that are large sessions. */
+  readonly largeShare?: number;
   readonly nodesMin: number;
   readonly slow: Recurring | null;
   readonly rollEveryMs: number | null;
@@ -258,6 +260,8 @@ export interface Wishes {
   readonly backing?: boolean | undefined;
   /** More writes race, and no fault excuses a race. It goes with `backing`, or alone. */
   readonly races?: boolean | undefined;
+  /** Some of the apps' sessions are large, while datagrams are lost and nodes restart. */
+  readonly large?: boolean | undefined;
   /** One node is impaired in this way, or in any. */
   readonly slow?: Impairment["kind"] | "any" | undefined;
 }
@@ -273,6 +277,9 @@ export const retentionMsDefault = 86_400_000;
 export function drawOptions(seed: number, wishes: Wishes = {}): SimulationOptions {
   if (wishes.races === true) {
     return withRaces(drawOptions(seed, { ...wishes, races: false, consistency: true }));
+  }
+  if (wishes.large === true) {
+    return withLargeSessions(drawOptions(seed, { ...wishes, large: false, consistency: true }));
   }
   const options = drawCluster(seed, wishes);
   if (wishes.backing === true) return withBacking(withApps(options, wishes));
@@ -301,6 +308,18 @@ function withRaces(options: SimulationOptions): SimulationOptions {
       rollEveryMs: null,
     },
     backing: backing && { ...backing, rollsBack: null },
+  };
+}
+
+function withLargeSessions(options: SimulationOptions): SimulationOptions {
+  const { seed, network, node, apps } = options;
+  const prng = prngFor(seed, "large sessions");
+  const restarts = { everyMs: scaled(prng, 3_000, 8_000), forMs: 3_000, leave: 0.5 };
+  return {
+    ...options,
+    network: { ...network, loss: network.loss || 0.01 },
+    node: { ...node, crash: node.crash ?? restarts },
+    apps: { ...(apps as AppOptions), largeShare: scaled(prng, 0.02, 0.1) },
   };
 }
 

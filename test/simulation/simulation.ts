@@ -366,6 +366,7 @@ export class Simulation implements World {
           wideProbes,
           probes: paths.probesSent,
           echoes: consistency.echoes,
+          largeChunks: this.options.apps?.largeShare === undefined ? 0 : reconcile.chunksReceived,
         };
         return [node, { bytes, ...found, waits, ways, narrow, joins }];
       }),
@@ -380,8 +381,10 @@ export class Simulation implements World {
   #unrestSince(before: ReadonlyMap<SimNode, Standing>): boolean {
     if (this.#refillsSince(before)) return true;
     const standing = [...this.#standing()];
-    const rose = (count: "probes" | "echoes") =>
+    const rose = (count: "probes" | "echoes" | "largeChunks") =>
       standing.some(([node, now]) => now[count] !== before.get(node)?.[count]);
+    // Large sessions may still arrive from one peer when another one has already sent them.
+    if (rose("largeChunks")) return true;
     // The probe of a path causes an echo, and a late reply to that starts a watch of a few seconds.
     if (rose("probes") && rose("echoes")) return true;
     return standing.some(([node, { proofs, wideProbes }]) => {

@@ -14,6 +14,7 @@ import { limits } from "../../src/protocol/limits.ts";
 import { DatagramCodec } from "../../src/wire/datagram-codec.ts";
 import { deltaCodec } from "../../src/wire/delta-codec.ts";
 import { clusterIdentity } from "../../src/wire/keyring.ts";
+import { datagramBytesMaxOf } from "./replica/datagram-limit.ts";
 import { EventQueue } from "./replica/event-queue.ts";
 import type { MemoryBacking } from "./replica/memory-backing.ts";
 import { type Machine, NodeDriver } from "./replica/node-driver.ts";
@@ -406,7 +407,8 @@ export class VirtualNode implements Outbox {
 
   #encode(frames: readonly Frame[]): Buffer {
     const bytes = this.driver.encode(frames);
-    assert(bytes.length <= this.datagramBytesMax, "a datagram keeps its limit");
+    const bytesMax = datagramBytesMaxOf(frames, this.datagramBytesMax);
+    assert(bytes.length <= bytesMax, "a datagram keeps its limit");
     return bytes;
   }
 

@@ -1,6 +1,8 @@
 /** Limits that depend on each other. */
 import assert from "node:assert/strict";
 import { test } from "node:test";
+import { packedBytesMax } from "../../src/core/store/stored-record.ts";
+import { fragmentBytesOf, fragmentedBytesMax } from "../../src/protocol/datagram-room.ts";
 import { Tag } from "../../src/protocol/frames.ts";
 import { fragmentBytesMax } from "../../src/protocol/limits.ts";
 import { ByteWriter } from "../../src/wire/byte-writer.ts";
@@ -10,7 +12,17 @@ import { heartbeatOf } from "../support/replica/neighbours.ts";
 
 test("sizes and counts fit each other", () => {
   assert(
-    limits.fragmentsPerMessageMax * fragmentBytesMax > limits.sessionBytesMax,
+    limits.fragmentsPerMessageMax * fragmentBytesOf(limits.datagramBytesNarrow) >
+      fragmentedBytesMax,
+    "the fragments of the largest block fit a narrow path",
+  );
+  assert(
+    limits.fragmentsForAnyPeerMax * fragmentBytesMax > limits.smallRecordBytesMax,
+    "beside an older peer, only a large session needs fragments above the default MTU",
+  );
+  const attributes = Array(limits.attributesPerSessionMax).fill({ name: "", value: "" });
+  assert(
+    fragmentedBytesMax > limits.sessionBytesMax + packedBytesMax({ id: "", attributes }),
     "a session of the largest size fits one train of fragments",
   );
   assert(
@@ -40,14 +52,22 @@ test("sizes and counts fit each other", () => {
   );
   assert(limits.partitionsMax > limits.peersMax, "no peer in the table loses its partition");
   assert(limits.refillRangesMax <= limits.rangesWaitingMax, "all that a refill asks for may wait");
-  assert(limits.reassemblyBytesMax >= 4 * limits.sessionBytesMax, "several sessions reassemble");
+  assert(
+    limits.reassemblyBytesMax >= 2 * fragmentedBytesMax,
+    "two of the largest blocks reassemble",
+  );
   assert(limits.gapAheadMax <= limits.repairRingDatagramsMax, "no NAK for what no ring can hold");
   assert(
-    limits.localFrameBytesMax > limits.sessionBytesMax + 65_536,
-    "a session of the largest size fits one frame of the local socket",
+    limits.localFrameBytesMax > limits.sessionBytesMax + 65_536 &&
+      limits.redisQueueBytesMax > limits.sessionBytesMax + 65_536,
+    "a session of the largest size fits one frame of the local socket, and one transaction",
   );
   assert(
-    limits.eventsPerFrameMax * (limits.sessionIdBytesMax + 8) < limits.localFrameBytesMax,
+    limits.localLargeTransferBytes >= limits.localFrameBytesMax,
+    "the client whose turn it is has room for the longest frame",
+  );
+  assert(
+    limits.eventsPerFrameMax * (limits.sessionIdBytesMax + 8) < limits.localFrameBytesMaxOfVersion2,
     "events of the longest ids fit a frame",
   );
 });

@@ -10,7 +10,10 @@ export interface BackingStore {
   send(request: BackingRequest): void;
 }
 
-export type BackingRequest = Load | Save | Scan;
+export type BackingRequest = (Load | Save | Scan) & {
+  /** How much longer than usual it may take, because of large sessions. */
+  readonly extraMs?: number;
+};
 
 export interface Load {
   readonly kind: "load";

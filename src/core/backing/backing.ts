@@ -81,7 +81,7 @@ export class Backing implements BackingSeam, BacklogOwner {
   constructor(parts: BackingParts, backingStore: BackingStore) {
     const { backlog } = this;
     this.#parts = parts;
-    this.#requests = new Requests(backingStore, parts.codec, parts.awaitsTime);
+    this.#requests = new Requests(backingStore, parts);
     this.#validity = new Validity(parts.store);
     this.audit = new Audit(parts.store);
     const [requests, validity, audit] = [this.#requests, this.#validity, this.audit];
@@ -193,6 +193,12 @@ export class Backing implements BackingSeam, BacklogOwner {
 
   get isReachable(): boolean {
     return this.#requests.isReachable;
+  }
+
+  /** Calls back after the next round of saves, or at once if the backing store is unreachable. */
+  flush(done: () => void): void {
+    if (this.isReachable) this.#writes.flush(done);
+    else done();
   }
 
   get refusesDeltas(): boolean {

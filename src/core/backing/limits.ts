@@ -12,6 +12,10 @@ export const limits = {
   /** A read ends within a client's default timeout. Saves and scans may take longer. */
   backingReadMsMax: 700,
   backingSaveMsMax: 5_000,
+  /** What large sessions add to both. A read still ends within the timeout of the Node stores. */
+  backingLargeExtraMs: 3_500,
+  /** The most records that are read at once if they may be large sessions. */
+  backingLargeReadsMax: 4,
   /** The tries of a read whose record is evicted while the request is in flight. */
   backingReadTriesMax: 4,
   /** The most commands waiting for reads, and the most validated misses and tombstones. */

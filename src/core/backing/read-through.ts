@@ -38,6 +38,7 @@ export class ReadThrough {
   readonly #reads = new Map<string, Read>();
   #queue: Read[] = [];
   #waiters = 0;
+  #inFlight = 0;
 
   constructor(parts: Parts) {
     this.#parts = parts;
@@ -52,7 +53,13 @@ export class ReadThrough {
   }
 
   get dueMs(): number {
-    return this.#queue.length > 0 ? Number.NEGATIVE_INFINITY : Number.POSITIVE_INFINITY;
+    const isDue = this.#queue.length > 0 && this.#room > 0;
+    return isDue ? Number.NEGATIVE_INFINITY : Number.POSITIVE_INFINITY;
+  }
+
+  /** How many more records may be read now. */
+  get #room(): number {
+    return Math.max(0, this.#parts.requests.recordsMax - this.#inFlight);
   }
 
   /** With `force`, a read in flight is not reused. Fails at once if too many commands wait. */
@@ -74,8 +81,8 @@ export class ReadThrough {
 
   tick(now: Now): void {
     if (this.#queue.length === 0) return;
-    const queue = this.#queue;
-    this.#queue = [];
+    const queue = this.#queue.splice(0, this.#room);
+    this.#inFlight += queue.length;
     const mark = this.#parts.validity.mark(now.monotonicMs);
     for (let at = 0; at < queue.length; at += limits.backingBatchMax) {
       const reads = queue.slice(at, at + limits.backingBatchMax);
@@ -93,6 +100,7 @@ export class ReadThrough {
 
   /** The commands of one record run before the next is merged, which might evict it. */
   #answered(reads: readonly Read[], answer: Answer, mark: Mark, now: Now): void {
+    this.#inFlight -= reads.length;
     const found = new Map(answer.records.map((record) => [record.id, record]));
     const isInvalidated = mark.atMs <= this.#parts.validity.staleMs;
     for (const read of reads) {

@@ -1,7 +1,11 @@
 import type { Now } from "../../base/now.ts";
 import type { DeltaCodec } from "../../protocol/delta-codec.ts";
+import { limits as protocolLimits } from "../../protocol/limits.ts";
 import type { SessionDelta } from "../../session/record.ts";
+import type { Store } from "../store/store.ts";
+import { packedBytesMax } from "../store/stored-record.ts";
 import type { BackingReply, BackingStore, Load, Save, Scan } from "./backing-store.ts";
+import { limits } from "./limits.ts";
 
 type Asked = Omit<Load, "ticket"> | Omit<Save, "ticket"> | Omit<Scan, "ticket">;
 
@@ -10,6 +14,12 @@ export interface Answer extends Omit<BackingReply, "ticket" | "block"> {
 }
 
 type Answered = (answer: Answer, now: Now) => void;
+
+interface Parts {
+  readonly codec: DeltaCodec;
+  readonly store: Store;
+  readonly awaitsTime: () => boolean;
+}
 
 interface Pending {
   readonly answered: Answered;
@@ -25,6 +35,9 @@ const failure: Answer = { records: [], failed: "all" };
  *
  * No record is passed on while a host that has woken from a suspension waits for its peers' time.
  * Adopting that time would shift the stamps of loaded records too, past later writes of peers.
+ *
+ * All requests share one connection, on which a large session may take seconds. So once this node has
+ * met such a session, every request gets a longer timeout.
  */
 export class Requests {
   /** Whether the backing store is thought to answer. If not, requests fail at once. */
@@ -32,29 +45,40 @@ export class Requests {
   readonly #backingStore: BackingStore;
   readonly #codec: DeltaCodec;
   readonly #awaitsTime: () => boolean;
+  readonly #largeIds: ReadonlySet<string>;
+  #hasMetLarge = false;
   /** The pending requests by ticket. */
   readonly #open = new Map<number, Pending>();
   #ticket = 0;
 
-  constructor(backingStore: BackingStore, codec: DeltaCodec, awaitsTime: () => boolean) {
+  constructor(backingStore: BackingStore, { codec, awaitsTime, store }: Parts) {
     this.#backingStore = backingStore;
     this.#codec = codec;
     this.#awaitsTime = awaitsTime;
+    this.#largeIds = store.memory.largeIds;
+  }
+
+  /** The most records to read at once. Many large sessions would exceed the memory. */
+  get recordsMax(): number {
+    return this.#expectsLarge() ? limits.backingLargeReadsMax : Number.POSITIVE_INFINITY;
   }
 
   /** The callback never runs synchronously. */
   send(request: Asked, timeoutMs: number, { monotonicMs }: Now, answered: Answered): void {
     const ticket = ++this.#ticket;
-    const dueMs = monotonicMs + (this.isReachable ? timeoutMs : 0);
+    const extraMs = this.#expectsLarge() ? limits.backingLargeExtraMs : 0;
+    const dueMs = monotonicMs + (this.isReachable ? timeoutMs + extraMs : 0);
     this.#open.set(ticket, { answered, answer: failure, dueMs });
-    if (this.isReachable) this.#backingStore.send({ ...request, ticket });
+    if (this.isReachable) this.#backingStore.send({ ...request, ticket, extraMs });
   }
 
   answered(reply: BackingReply, now: Now): void {
     const open = this.#open.get(reply.ticket);
+    const records = reply.block.length === 0 ? [] : this.#codec.decode(reply.block);
+    // A late reply counts too, or a large session that is not in memory might never be read.
+    this.#hasMetLarge ||= isLarge(reply.block.length) && hasLarge(records ?? []);
     if (open === undefined) return;
     this.#open.delete(reply.ticket);
-    const records = reply.block.length === 0 ? [] : this.#codec.decode(reply.block);
     const answer = records === undefined ? failure : { ...reply, records };
     if (this.#mustHold(answer))
       this.#open.set(reply.ticket, { ...open, answer, dueMs: now.monotonicMs });
@@ -78,6 +102,11 @@ export class Requests {
     return dueMs;
   }
 
+  #expectsLarge(): boolean {
+    this.#hasMetLarge ||= this.#largeIds.size > 0;
+    return this.#hasMetLarge;
+  }
+
   #mustHold({ records }: Answer): boolean {
     return records.length > 0 && this.#awaitsTime();
   }
@@ -85,4 +114,12 @@ export class Requests {
 
 export function hasFailed({ failed }: Answer, id: string): boolean {
   return failed === "all" || failed.includes(id);
+}
+
+function isLarge(bytes: number): boolean {
+  return bytes > protocolLimits.smallRecordBytesMax;
+}
+
+function hasLarge(records: readonly SessionDelta[]): boolean {
+  return records.some((record) => isLarge(packedBytesMax(record)));
 }

@@ -51,12 +51,19 @@ export type Refusal =
   | "too_many_attributes"
   | "bad_id";
 
+export interface Excess {
+  readonly size: number;
+  readonly limit: number;
+}
+
 export interface WriteOutcome {
   /** Whether the session existed (create, set: is now stored). */
   readonly applied: boolean;
   /** The stamp of this write; undefined when nothing was written. */
   readonly stamp: Stamp | undefined;
   readonly refusal: Refusal | undefined;
+  /** With `too_large` and `too_many_attributes`: what the session would have had, and the limit. */
+  readonly excess?: Excess;
 }
 
 /** The peers that a write waits for. With "all", `timeoutMs` limits only the wait to be sent. */

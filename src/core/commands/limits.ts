@@ -1,4 +1,8 @@
 export const limits = {
+  /** One session may take this share of the store. */
+  sessionShareMax: 1 / 12,
+  /** With a backing store, it is the same share of the backlog, which is half as large. */
+  backedSessionShareMax: 1 / 24,
   /** Above this many removal markers, the next write drops the old ones. */
   removalsPerSessionMax: 64,
   /** Above this many removal markers, the next write drops all of them. */

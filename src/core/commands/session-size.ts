@@ -1,12 +1,12 @@
 import { limits } from "../../protocol/limits.ts";
 import { type Attribute, names, ownerName, valueBytesOf } from "../../session/record.ts";
 import { attributeBytes, type StoredRecord } from "../store/stored-record.ts";
-import type { Refusal } from "./commands.ts";
+import { limits as commandLimits } from "./limits.ts";
 
 const blank = { name: "", value: "" };
 
 /** The limited quantities of a session: its attributes, their bytes, and its removal markers. */
-interface Size {
+export interface Size {
   attributes: number;
   bytes: number;
   removals: number;
@@ -20,13 +20,13 @@ export function sizeOf(attributes: readonly Attribute[]): Size {
 
 /**
  * Returns the size of a session after `changes` are merged into it, or an upper bound if that is
- * within all limits. Most sessions are far below the limits, so their attributes need not be read.
+ * within the lowest limits. Most sessions are far below them, so their attributes need not be read.
  */
 export function sizeAfter(held: StoredRecord, changes: readonly Attribute[]): Size {
   const size = sizeOf(changes);
   const count = held.count + changes.length;
   const bytes = size.bytes + held.charge + held.count * attributeBytes(blank);
-  if (count <= limits.attributesPerSessionMax && bytes <= limits.sessionBytesMax) {
+  if (count <= limits.attributesPerSessionMax && bytes <= limits.smallRecordBytesMax) {
     return { attributes: count, bytes, removals: count };
   }
   for (const attribute of held.inPlace()) {
@@ -48,8 +48,20 @@ export function isKept(attribute: Attribute): boolean {
   return valueBytesOf(attribute) >= 0;
 }
 
-export function refusalOf(id: string, size: Size): Refusal | undefined {
-  if (id.length === 0) return "bad_id";
-  if (size.attributes > limits.attributesPerSessionMax) return "too_many_attributes";
-  return size.bytes > limits.sessionBytesMax ? "too_large" : undefined;
+/**
+ * Returns the size limit of one session on a node whose store has `storeBytesMax`. In a small store
+ * the limit is lower, so that a few sessions can neither evict all others nor fill the backlog.
+ */
+export function sessionBytesMaxOf(storeBytesMax: number, isCache: boolean): number {
+  const share = Math.floor(storeBytesMax * shareOf(isCache));
+  return Math.max(limits.smallRecordBytesMax, Math.min(limits.sessionBytesMax, share));
+}
+
+/** The least store in which a session may have the largest size. */
+export function roomyStoreBytes(isCache: boolean): number {
+  return limits.sessionBytesMax / shareOf(isCache);
+}
+
+function shareOf(isCache: boolean): number {
+  return isCache ? commandLimits.backedSessionShareMax : commandLimits.sessionShareMax;
 }

@@ -64,7 +64,7 @@ import { Backdating, revivalOf } from "./conditional-writes.ts";
 import { limits } from "./limits.ts";
 import { isOfOtherOwner } from "./owner-marks.ts";
 import { type Arrived, PendingDestroys, type Trace } from "./pending-destroys.ts";
-import { isKept, refusalOf, sizeAfter, sizeOf } from "./session-size.ts";
+import { isKept, type Size, sessionBytesMaxOf, sizeAfter, sizeOf } from "./session-size.ts";
 import { shedRemovals } from "./shed-removals.ts";
 
 /** What a command under a lease depends on: the values of its keys, or only that they exist. */
@@ -271,8 +271,8 @@ export class Sessions {
       if (isRemoved) attributes.push({ name, stamp, value: undefined });
     }
     const after = sizeAfter(record, attributes);
-    const refusal = refusalOf(id, after);
-    if (refusal !== undefined) return refused(refusal);
+    const refusal = this.#refusalOf(id, after);
+    if (refusal !== undefined) return refusal;
     const floor = shedRemovals(record, attributes, present.tag, wallMs, this.#hooks.mayBeBehind);
     if (floor === undefined && after.removals > limits.recentRemovalsMax) {
       // The markers are too recent for a floor. A replace drops them, but beats concurrent writes.
@@ -378,8 +378,8 @@ export class Sessions {
       attributes: kept.map(({ name, value }) => ({ name, stamp, value })),
       expiry: isFixed(expiry) ? { ...expiry, stamp } : expiryAt(stamp, expiry.idleMs, wallMs),
     };
-    const refusal = refusalOf(newId, sizeOf(moved.attributes));
-    if (refusal !== undefined) return refused(refusal);
+    const refusal = this.#refusalOf(newId, sizeOf(moved.attributes));
+    if (refusal !== undefined) return refusal;
     this.write(tombstone(id, stamp), wallMs, stamp, record);
     const outcome = this.write(moved, wallMs, stamp);
     const target = this.#store.peek(newId);
@@ -436,6 +436,22 @@ export class Sessions {
     return { sessions, cursor: "" };
   }
 
+  /** The present size limit of one session. */
+  get sessionBytesMax(): number {
+    return sessionBytesMaxOf(this.#store.memory.bytesMax, this.#store.isCache);
+  }
+
+  #refusalOf(id: string, { attributes, bytes }: Size): WriteOutcome | undefined {
+    const { attributesPerSessionMax, smallRecordBytesMax } = protocolLimits;
+    if (id.length === 0) return refused("bad_id");
+    if (attributes > attributesPerSessionMax) {
+      const excess = { size: attributes, limit: attributesPerSessionMax };
+      return { ...refused("too_many_attributes"), excess };
+    }
+    if (bytes <= smallRecordBytesMax || bytes <= this.sessionBytesMax) return undefined;
+    return { ...refused("too_large"), excess: { size: bytes, limit: this.sessionBytesMax } };
+  }
+
   #revive(id: string, wallMs: number): void {
     const record = this.#store.peek(id);
     const revival = record && revivalOf(record, this.#options.absoluteMsDefault);
@@ -461,8 +477,8 @@ export class Sessions {
   ): WriteOutcome {
     const stamp = this.stamp(wallMs);
     const attributes = stamped(values, stamp);
-    const refusal = refusalOf(id, sizeOf(attributes));
-    if (refusal !== undefined) return refused(refusal);
+    const refusal = this.#refusalOf(id, sizeOf(attributes));
+    if (refusal !== undefined) return refusal;
     const idleMs = lifetime.idleMs ?? this.#options.idleMsDefault;
     const absoluteMs = lifetime.absoluteMs ?? this.#options.absoluteMsDefault;
     const absoluteDeadlineMs = absoluteMs === 0 ? 0 : Math.floor(wallMs) + absoluteMs;
@@ -489,8 +505,8 @@ export class Sessions {
     if (owner !== undefined && !names(attributes, ownerName)) {
       attributes.push({ name: ownerName, stamp, value: owner });
     }
-    const refusal = refusalOf(record.id, sizeOf(attributes));
-    if (refusal !== undefined) return refused(refusal);
+    const refusal = this.#refusalOf(record.id, sizeOf(attributes));
+    if (refusal !== undefined) return refusal;
     const expiry = this.#used(record, nextExpiry(record, lifetime.idleMs, stamp, wallMs));
     const delta = { id: record.id, life: undefined, floor: stamp, attributes, expiry };
     return this.write(delta, wallMs, stamp, record);

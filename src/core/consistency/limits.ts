@@ -3,6 +3,8 @@ export const limits = {
   confirmationsMax: 8_192,
   confirmRetryMs: 10,
   confirmRetryMsMax: 160,
+  /** For how long after a large block a peer that is short of CPU may still be reading it. */
+  largeBlockLagMs: 5_000,
   /** The most datagrams that a slow node resends at once to a long overdue peer. */
   probedFramesMax: 8,
 } as const;

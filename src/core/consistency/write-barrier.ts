@@ -70,6 +70,10 @@ interface Parts extends Uses<"peers" | "budget" | "counters"> {
  * answers promptly. A peer that `SlowPeers` finds slow is left out in the same way while it stays
  * slow.
  *
+ * A large block fills the receive buffers of all peers, and a warning waits behind it. A peer would
+ * then be left out before it knows, and answer from memory. So for some time after any node has sent
+ * such a block, writes keep waiting for each peer that is heard.
+ *
  * A peer may confirm a write that it has given up on, or of whose session it has only a stub. It
  * knows this, and asks its peers before it answers a read. So it unblocks the write, but does not
  * count as a holder. Holders may be undercounted, never overcounted. A write can also wait for a
@@ -171,6 +175,15 @@ export class WriteBarrier {
     for (const barrier of [...this.#unsent, ...this.#sent]) {
       barrier.holderDueMs ??= nowMs + protocolLimits.barrierMsMax;
     }
+  }
+
+  /** Whether a large session may delay the writes of this turn, on their way out or at a peer. */
+  isDelayedByLarge(nowMs: number): boolean {
+    return this.#stream.hasLargeUnsent || this.#mayPeersLag(nowMs);
+  }
+
+  #mayPeersLag(nowMs: number): boolean {
+    return nowMs < this.#stream.largeBlocks.lastSeenMs + limits.largeBlockLagMs;
   }
 
   /** A record was evicted, and its writes up to this stamp time will never be sent. */
@@ -299,7 +312,9 @@ export class WriteBarrier {
 
   #beginWait(barrier: Barrier, nowMs: number): void {
     barrier.sentMs = nowMs;
-    barrier.timeoutMs = this.#slowPeers.timeoutMs;
+    barrier.timeoutMs = this.#mayPeersLag(nowMs)
+      ? protocolLimits.slowBarrierMsMax
+      : this.#slowPeers.timeoutMs;
     for (const peer of this.#peers.all()) {
       noteHolder(barrier, peer);
       const isOwed = peer.state === "up" && progressOf(peer).confirmed < barrier.last;
@@ -360,7 +375,10 @@ export class WriteBarrier {
       progress.dismissedMs = nowMs;
       progress.askedMs = Number.NEGATIVE_INFINITY;
     }
-    const leaveOutMs = progress.dismissedMs + protocolLimits.barrierMsMax;
+    const warningMs = this.#mayPeersLag(nowMs)
+      ? limits.largeBlockLagMs
+      : protocolLimits.barrierMsMax;
+    const leaveOutMs = progress.dismissedMs + warningMs;
     if (nowMs >= leaveOutMs) progress.state = "left_out";
     else if (progress.dismissedMs <= nowMs) {
       this.#remind(peer, nowMs);

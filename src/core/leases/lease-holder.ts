@@ -36,7 +36,7 @@ export interface HeldLease extends WantedLease {
  * node died, their keys would be blocked until they expired.
  *
  * A lease is timed from its request, on this node's clock, so it expires here before it expires at
- * the coordinator (Gray and Cheriton 1989).
+ * the coordinator (Gray and Cheriton 1989). Asking for a held lease again renews it in the same way.
  */
 export class LeaseHolder {
   dueMs = Number.POSITIVE_INFINITY;
@@ -136,13 +136,19 @@ export class LeaseHolder {
     for (const { ticket, askedMs: sentMs } of leases) {
       const askedMs = sentMs - this.#missedMs;
       const lease = this.#wanted.get(ticket);
-      if (lease === undefined && !this.#held.has(ticket)) this.#giveBack(ticket);
+      const held = this.#held.get(ticket);
+      if (lease === undefined && held === undefined) this.#giveBack(ticket);
+      const untilMs = Math.min(askedMs, nowMs) + protocolLimits.leaseMs;
+      // A lease that has expired stays so, since another node may have held it in between.
+      if (held !== undefined && nowMs < held.validUntilMs)
+        held.validUntilMs = Math.max(held.validUntilMs, untilMs);
       // A grant with too little time left is renewed by the next request.
       if (lease === undefined || nowMs >= askedMs + protocolLimits.leaseMs / 2) continue;
       this.#wanted.delete(ticket);
       this.#held.set(ticket, lease);
       this.#counters.acquired += 1;
-      lease.validUntilMs = Math.min(askedMs, nowMs) + protocolLimits.leaseMs;
+      lease.validUntilMs = untilMs;
+      lease.askDueMs = askedMs + limits.leaseRenewMs;
       lease.sharedUntilMs = nowMs + limits.leaseSharedMs;
       lease.isCautious = isCautious;
       lease.users = lease.waiters.length;
@@ -150,8 +156,9 @@ export class LeaseHolder {
     }
   }
 
-  tick(nowMs: number): void {
-    if (nowMs < this.dueMs) return;
+  /** `renews` says whether the held leases are renewed, because a large session delays their commands. */
+  tick(renews: boolean, nowMs: number): void {
+    if (nowMs < this.dueMs && !renews) return;
     this.dueMs = Number.POSITIVE_INFINITY;
     const due: HeldLease[] = [];
     for (const lease of this.#wanted.values()) {
@@ -166,9 +173,23 @@ export class LeaseHolder {
       this.#counters.timedOut += late.length;
       for (const { done } of late) done();
     }
+    if (renews && this.#term !== 0) due.push(...this.#dueRenewals(nowMs));
     const repeats = due.filter(({ tries }) => tries > 1).length / protocolLimits.leasesPerFrameMax;
     if (repeats > 0) this.#budgetMs = this.#budget.spend(Math.ceil(repeats), nowMs);
     while (due.length + this.#released.length > 0) this.#sendSome(due, nowMs);
+  }
+
+  #dueRenewals(nowMs: number): HeldLease[] {
+    const due: HeldLease[] = [];
+    for (const lease of this.#held.values()) {
+      if (nowMs >= lease.validUntilMs) continue;
+      if (nowMs >= lease.askDueMs) {
+        lease.askDueMs = nowMs + limits.leaseRenewMs;
+        due.push(lease);
+      }
+      this.dueMs = Math.min(this.dueMs, lease.askDueMs);
+    }
+    return due;
   }
 
   /** If so, the consent is withdrawn, and the next claim may find this node free. */

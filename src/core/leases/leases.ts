@@ -144,7 +144,7 @@ export class Leases {
     if (this.#inbox.length > 0) {
       for (const { from, frame } of this.#inbox.splice(0)) this.#take(from, frame);
     }
-    this.#holder.tick(nowMs);
+    this.#holder.tick(this.#parts.barrier.isDelayedByLarge(nowMs), nowMs);
     this.#coordinator.tick(this.#view, nowMs);
     if (!this.#cautiousReads.isIdle) this.#cautiousReads.tick(this.#sources(), nowMs);
   }
@@ -218,11 +218,16 @@ export class Leases {
         // A node that has missed a saved write reads it from the backing store.
         for (const id of ids) if (this.#parts.loader.isUnsaved(id)) this.#parts.writeBack(id);
       }
-      this.#replicate(nowMs, (peers, isEverywhere, thenMs) => {
-        const isCertain = peers + 1 >= this.#parts.nodesMin && isHeld(thenMs);
+      // A write that still waits to be sent is given up only after its lease would have expired.
+      // Behind a large session the lease is renewed, so that takes longer.
+      const isDelayed = this.#parts.barrier.isDelayedByLarge(nowMs);
+      const timeoutMs = isDelayed ? limits.confirmMsMax : limits.leaseMs;
+      this.#replicate(timeoutMs, nowMs, (peers, isEverywhere, thenMs) => {
+        const mayBeUnsent = held !== undefined && !isEverywhere && thenMs >= nowMs + timeoutMs;
+        const isInTime = isHeld(thenMs) && !mayBeUnsent;
+        const isCertain = peers + 1 >= this.#parts.nodesMin && isInTime;
         if (!isCertain) this.#parts.counters.leases.uncertain += 1;
-        const isKnown =
-          (isEverywhere || isHeld(thenMs)) && this.#parts.discovery.unmet().length === 0;
+        const isKnown = (isEverywhere || isInTime) && this.#parts.discovery.unmet().length === 0;
         const missed = isEverywhere ? [] : this.#leftOut();
         if (held !== undefined) this.#holder.release(held, isKnown ? missed : "unknown", thenMs);
         done(isCertain, peers);
@@ -232,21 +237,15 @@ export class Leases {
   }
 
   /** Waits for all peers, and then for a slow one if fewer than `nodesMin` have confirmed. */
-  #replicate(nowMs: number, done: Replicated): void {
+  #replicate(timeoutMs: number, nowMs: number, done: Replicated): void {
     const { barrier, nodesMin, peers } = this.#parts;
     const since = barrier.mark;
-    // A write that is still waiting to be sent is given up only after its lease has expired.
-    barrier.wait(
-      { peers: "all", timeoutMs: limits.leaseMs },
-      nowMs,
-      (count, isEverywhere, thenMs) => {
-        const ack = { peers: nodesMin - 1, timeoutMs: limits.slowBarrierMsMax };
-        const mayGrow =
-          count < ack.peers && [...peers.up()].some((peer) => seemsSlow(peer, thenMs));
-        const again: Replicated = (holders, _, atMs) => done(holders, isEverywhere, atMs);
-        if (!mayGrow || !barrier.wait(ack, thenMs, again, since)) done(count, isEverywhere, thenMs);
-      },
-    );
+    barrier.wait({ peers: "all", timeoutMs }, nowMs, (count, isEverywhere, thenMs) => {
+      const ack = { peers: nodesMin - 1, timeoutMs: limits.slowBarrierMsMax };
+      const mayGrow = count < ack.peers && [...peers.up()].some((peer) => seemsSlow(peer, thenMs));
+      const again: Replicated = (holders, _, atMs) => done(holders, isEverywhere, atMs);
+      if (!mayGrow || !barrier.wait(ack, thenMs, again, since)) done(count, isEverywhere, thenMs);
+    });
   }
 
   #leftOut(): BootId[] {

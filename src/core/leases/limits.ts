@@ -3,6 +3,8 @@ export const limits = {
   leaseSharedMs: 2,
   /** This leaves room in the smallest datagram for the members that have missed a write. */
   releasesPerFrameMax: 22,
+  /** How often a held lease is renewed while a large session is on its way. */
+  leaseRenewMs: 250,
   leaseRetryMs: 5,
   leaseRetryMsMax: 80,
   /** The leases that one node may wait for, and that a coordinator holds or queues. */

@@ -32,7 +32,7 @@ interface Fetch {
   readonly key: string;
   readonly waiters: ((isKnown: boolean) => void)[];
   readonly openedMs: number;
-  readonly giveUpMs: number;
+  giveUpMs: number;
   askDueMs: number;
   tries: number;
   /** The peers that hold a session too large for a datagram, each with its answer's `kept` flag. */
@@ -236,6 +236,7 @@ export class Fetcher {
     this.#wasJoining = isJoining;
     if (!isJoining && !anyMayKnowMore(this.#parts.peers)) this.#negativeCache.clear();
     else this.#negativeCache.tick(nowMs);
+    if (this.#pulls.size > 0) this.#waitForLargeSessions();
     for (const fetch of this.#byKey.values()) {
       if (this.#isHere(fetch.id)) fetch.without.clear();
       if (!this.#parts.evidence.hasMinimum) this.#end(fetch, false);
@@ -258,6 +259,20 @@ export class Fetcher {
       }
     }
     if (this.#pulls.size > 0) this.#pullLarge(nowMs);
+  }
+
+  /**
+   * While a large session arrives, the fetches that wait for that peer do not time out. Nor do they
+   * ask further peers, each of which would send the session too.
+   */
+  #waitForLargeSessions(): void {
+    for (const { pull, wanted } of this.#pulls.values()) {
+      for (const fetch of wanted) {
+        const sinceMs = Math.min(pull.largeProgressMs, fetch.openedMs + limits.largeReadMsMax);
+        fetch.giveUpMs = Math.max(fetch.giveUpMs, sinceMs + protocolLimits.fetchMsMax);
+        fetch.askDueMs = Math.max(fetch.askDueMs, sinceMs + limits.fetchRetryMsMax);
+      }
+    }
   }
 
   /** A join takes most ranges from fast donors, which may lack what a slow one holds. */

@@ -5,6 +5,8 @@ export const limits = {
   readSourcesMax: 3,
   /** A read fails if the node pauses this often before its peers have answered. */
   readPausesMax: 8,
+  /** How long a read waits at most while a large session keeps arriving from a peer. */
+  largeReadMsMax: 30_000,
   /** How many sessions may be fetched at once. */
   fetchesMax: 1_024,
   /** The fetch requests per second, each to two peers. Beyond that, clients are refused. */

@@ -68,7 +68,7 @@ export class ReadRepair {
     while (sources !== undefined && !this.isIdle) {
       const batch = this.#batch ?? this.#begin(sources.length > 0, nowMs);
       const owing = sources.filter((peer) => !batch.answeredBy.has(peer));
-      if (owing.length > 0 && nowMs < batch.beganMs + protocolLimits.readRepairMsMax) {
+      if (owing.length > 0 && nowMs < giveUpMsOf(batch)) {
         for (const peer of owing) this.#ask(peer, batch, nowMs);
         return;
       }
@@ -106,4 +106,11 @@ export class ReadRepair {
     pulls.set(peer, pull);
     if (nowMs >= pull.dueMs) pull.ask(reads, nowMs, () => answeredBy.add(peer));
   }
+}
+
+/** A large session may need longer than the usual timeout, so that starts again while it arrives. */
+function giveUpMsOf({ beganMs, pulls }: Batch): number {
+  let sinceMs = beganMs;
+  for (const { largeProgressMs } of pulls.values()) sinceMs = Math.max(sinceMs, largeProgressMs);
+  return Math.min(sinceMs + protocolLimits.readRepairMsMax, beganMs + limits.largeReadMsMax);
 }

@@ -368,7 +368,11 @@ export class AntiEntropy {
 
   #dueMsOf(peer: Peer): number {
     const rounds = roundsOf(peer);
-    return Math.max(rounds.mismatchSinceMs + this.#patienceMs, rounds.nextRoundMs);
+    // Digests differ while a large session is on its way, and a round would send it a second time.
+    const isUrgent = this.#hurries || mayKnowMore(peer);
+    const largeMs = isUrgent ? Number.NEGATIVE_INFINITY : this.#parts.stream.largeBlocks.lastSeenMs;
+    const sinceMs = Math.max(rounds.mismatchSinceMs, largeMs);
+    return Math.max(sinceMs + this.#patienceMs, rounds.nextRoundMs);
   }
 
   #eligible(peer: Peer): boolean {

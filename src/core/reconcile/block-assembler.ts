@@ -52,6 +52,11 @@ export class BlockAssembler {
     return blocks;
   }
 
+  /** The announced length of the block that is still arriving, or 0. */
+  get awaitedBytes(): number {
+    return this.#end - this.#start < headBytes ? 0 : this.#lengthAt(this.#start + 1);
+  }
+
   get empty(): boolean {
     return this.#start === this.#end;
   }

@@ -29,6 +29,8 @@ export class IncomingTransfer {
   /** Records not merged, because the store was full or their stamps were in the future. */
   skipped = 0;
   skewed = 0;
+  /** When a part of a large session last arrived. */
+  largeProgressMs = Number.NEGATIVE_INFINITY;
   readonly #assembler = new BlockAssembler();
   readonly #waiting = new Map<number, Uint8Array>();
   #next = 0;
@@ -67,6 +69,8 @@ export class IncomingTransfer {
     this.#sinceCredit += 1;
     this.#activeMs = nowMs;
     this.#notBeforeMs = nowMs;
+    if (this.#assembler.awaitedBytes > protocolLimits.smallRecordBytesMax)
+      this.largeProgressMs = nowMs;
     if (chunk.index === this.#next) return this.#advance(chunk.bytes);
     // Copies the view into the datagram. On a Buffer, `slice()` would not copy.
     this.#waiting.set(chunk.index, new Uint8Array(chunk.bytes));

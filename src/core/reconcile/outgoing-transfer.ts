@@ -198,5 +198,5 @@ function* changedSince(sinceTime: number, all: Iterable<RecordReader>): Generato
 }
 
 function records(packer: DeltaPacker): Uint8Array {
-  return framed({ kind: "records", bytes: packer.take() });
+  return framed({ kind: "records", bytes: packer.show() });
 }

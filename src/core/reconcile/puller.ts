@@ -83,8 +83,15 @@ export class Puller {
   }
 
   /** Starts a short transfer for clients immediately, regardless of the limits. */
-  read(peer: Peer, ranges: readonly TrieRange[], nowMs: number, ended: ReadEnded): void {
-    this.#reads.set(this.#begin(peer, ranges, nowMs), ended);
+  read(
+    peer: Peer,
+    ranges: readonly TrieRange[],
+    nowMs: number,
+    ended: ReadEnded,
+  ): IncomingTransfer {
+    const transfer = this.#begin(peer, ranges, nowMs);
+    this.#reads.set(transfer, ended);
+    return transfer;
   }
 
   get active(): boolean {

@@ -1,6 +1,7 @@
 import { limits as latencyLimits } from "../latency/limits.ts";
 import type { Peer } from "../membership/peer.ts";
 import type { Store } from "../store/store.ts";
+import type { IncomingTransfer } from "./incoming-transfer.ts";
 import { limits } from "./limits.ts";
 import type { Puller } from "./puller.ts";
 
@@ -15,11 +16,17 @@ export class RecordPull {
   dueMs: number;
   readonly #parts: PullParts;
   readonly #peer: Peer;
+  #transfer: IncomingTransfer | undefined;
 
   constructor(parts: PullParts, peer: Peer, nowMs: number) {
     this.#parts = parts;
     this.#peer = peer;
     this.dueMs = nowMs;
+  }
+
+  /** When a part of a large session last arrived. Readers count their timeout from then. */
+  get largeProgressMs(): number {
+    return this.#transfer?.largeProgressMs ?? Number.NEGATIVE_INFINITY;
   }
 
   /** Asks for as many of these records as one transfer takes, and passes that count to `arrived`. */
@@ -38,7 +45,7 @@ export class RecordPull {
     }
     const ranges = [...prefixes].map((prefix) => ({ level: 8, prefix }));
     this.dueMs = Number.POSITIVE_INFINITY;
-    puller.read(this.#peer, ranges, nowMs, (isComplete, skipped) => {
+    this.#transfer = puller.read(this.#peer, ranges, nowMs, (isComplete, skipped) => {
       this.dueMs = isComplete ? nowMs : nowMs + latencyLimits.questionRetryMs;
       if (isComplete) arrived(count, skipped === 0);
     });

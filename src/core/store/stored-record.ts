@@ -308,6 +308,11 @@ export class StoredRecord implements SessionState, MergeTarget {
     return chargeOf(this.id, this.#count, this.#textBytes);
   }
 
+  /** Whether the packed record has more than any record but a session may have. */
+  get isLarge(): boolean {
+    return this.#textBytes > limits.smallRecordBytesMax;
+  }
+
   get hasEnded(): boolean {
     return this.place !== "sessions" && this.place !== "none";
   }
@@ -356,6 +361,8 @@ interface Sized {
 /** The fixed bytes of a record besides its strings, including its row and its index entries. */
 const recordBytes = 92;
 const attributeOverheadBytes = 8;
+const packedHeadBytesMax = 512;
+const packedAttributeBytesMax = 24;
 /** The average fragmentation: holes take between 0 and a fifth of the records' memory. */
 const holesShare = 0.1;
 
@@ -369,6 +376,15 @@ export function measureBytes({ id, attributes }: Sized): number {
     textBytes += nameBytesOf(attribute) + Math.max(0, valueBytesOf(attribute));
   }
   return chargeOf(id, attributes.length, textBytes);
+}
+
+/** An upper bound of the bytes of a delta in a block, which has a stamp for each attribute. */
+export function packedBytesMax({ attributes }: Sized): number {
+  let bytes = packedHeadBytesMax;
+  for (const each of attributes) {
+    bytes += nameBytesOf(each) + Math.max(0, valueBytesOf(each)) + packedAttributeBytesMax;
+  }
+  return bytes;
 }
 
 export function chargeOf(id: string, attributes: number, textBytes: number): number {

@@ -9,7 +9,7 @@ import {
   type Nak,
   Tag,
 } from "../../protocol/frames.ts";
-import { fragmentBytesMax, limits as protocolLimits } from "../../protocol/limits.ts";
+import { limits as protocolLimits } from "../../protocol/limits.ts";
 import type { SessionDelta } from "../../session/record.ts";
 import type { Stamp } from "../../session/stamp.ts";
 import type { Counters } from "../counters.ts";
@@ -18,13 +18,12 @@ import type { Address, GroupOutbox } from "../outbox.ts";
 import type { StoredRecord } from "../store/stored-record.ts";
 import { DirtyQueue } from "./dirty-queue.ts";
 import type { Feedback } from "./feedback.ts";
+import { groupBytesMaxOf, LargeBlocks, splitOversized } from "./large-blocks.ts";
 import { limits } from "./limits.ts";
 import type { Pacer } from "./pacer.ts";
 import { RepairRing } from "./repair-ring.ts";
 import { StreamPacker } from "./stream-packer.ts";
 
-/** The largest block that can be fragmented. */
-const fragmentedBytesMax = protocolLimits.fragmentsPerMessageMax * fragmentBytesMax;
 /** The bytes of a datagram beside the block; a fragment has four more. */
 const overheadBytes =
   protocolLimits.headerBytes +
@@ -88,6 +87,8 @@ export interface Requester {
  * again.
  */
 export class OutgoingStream {
+  /** The large blocks of this stream, and of the peers' streams. */
+  readonly largeBlocks = new LargeBlocks();
   readonly #self: Sender;
   readonly packer: StreamPacker;
   /** Recent unicast repairs by sequence number and address, oldest first, to suppress repeats. */
@@ -98,6 +99,8 @@ export class OutgoingStream {
   readonly #ring = new RepairRing();
   readonly #dirty = new DirtyQueue();
   readonly #groups = new Map<StoredRecord, Set<StoredRecord>>();
+  /** The dirty records that are large sessions. */
+  readonly #large = new Set<StoredRecord>();
   /** The deltas queued by `send`, and how many of them are packed. */
   #deltas: SessionDelta[] = [];
   #deltasPacked = 0;
@@ -131,6 +134,7 @@ export class OutgoingStream {
   changed(record: StoredRecord, stamp: Stamp): void {
     const { dirtySince } = record;
     record.dirtySince = Math.min(dirtySince ?? stamp.time, stamp.time);
+    if (record.isLarge) this.#large.add(record);
     if (dirtySince !== undefined) return;
     this.#self.keeper.hold(record);
     if (this.#dirty.push(record)) this.#dirty.sweep((waiting) => this.#isWanted(waiting));
@@ -156,6 +160,12 @@ export class OutgoingStream {
 
   get pending(): boolean {
     return this.#sending !== undefined || this.#hasUnpacked();
+  }
+
+  /** Whether a large session is yet to be sent, which may delay later writes for seconds. */
+  get hasLargeUnsent(): boolean {
+    const sendingBytes = this.#sending?.block.length ?? 0;
+    return this.#large.size > 0 || sendingBytes > protocolLimits.smallRecordBytesMax;
   }
 
   /** Whether the last flush could not send everything. */
@@ -221,6 +231,8 @@ export class OutgoingStream {
         this.#resumeMs = nowMs + limits.sendQueueLookMs;
         break;
       }
+      // The writes of a flush count as sent only with its last block, so a large one starts its own.
+      if (this.#sequence > before && this.#isLargeNext()) break;
       if (!this.#pacer.mayFlush(nowMs)) {
         this.#resumeMs = this.#pacer.dueMs;
         break;
@@ -275,6 +287,10 @@ export class OutgoingStream {
     return nowMs >= this.#behindSinceMs + limits.mismatchMs;
   }
 
+  #isLargeNext(): boolean {
+    return this.#sending === undefined && this.#dirty.first?.isLarge === true;
+  }
+
   #sendNext(nowMs: number): void {
     this.#sending ??= this.#nextBlock();
     const sending = this.#sending;
@@ -286,7 +302,9 @@ export class OutgoingStream {
     } else {
       const bytes = block.subarray(index * pieceBytes, (index + 1) * pieceBytes);
       this.#counters.stream.fragmentsSent += 1;
-      this.#emit({ tag: Tag.fragment, sequence, index, count, bytes }, nowMs);
+      const fragment = { tag: Tag.fragment, sequence, index, count, bytes } as const;
+      this.largeBlocks.note(fragment, nowMs);
+      this.#emit(fragment, nowMs);
     }
     sending.index += 1;
     if (sending.index === count) this.#sending = undefined;
@@ -294,12 +312,11 @@ export class OutgoingStream {
 
   /** Returns undefined if nothing is left to send. */
   #nextBlock(): OutgoingBlock | undefined {
-    const { datagramBytes } = this.#outbox;
-    const blockBytesMax = blockBytesOf(datagramBytes);
+    const blockBytesMax = blockBytesOf(this.#outbox.datagramBytes);
     if (this.#deltas.length > 0) this.#packDeltas(blockBytesMax);
     else this.#packDirty(blockBytesMax);
     if (this.packer.count === 0) return undefined;
-    return splitBlock(this.packer.show(), datagramBytes);
+    return splitBlock(this.packer.show(), this.#outbox);
   }
 
   #packDeltas(bytesMax: number): void {
@@ -327,10 +344,11 @@ export class OutgoingStream {
 
   /** Packs a group of records. Those that do not fit one block follow in another. */
   #packTogether(group: Set<StoredRecord>): void {
+    const bytesMax = groupBytesMaxOf(group);
     for (const record of group) {
       // A receiver that lacked a base would take one record without the other.
       this.packer.forget(record);
-      if (record.dirtySince !== undefined && !this.#pack(record, fragmentedBytesMax)) return;
+      if (record.dirtySince !== undefined && !this.#pack(record, bytesMax)) return;
       group.delete(record);
       this.#groups.delete(record);
     }
@@ -342,8 +360,10 @@ export class OutgoingStream {
     // A peer that confirms a replaced change must have what has replaced it.
     const isAwaited = this.#confirmFrom !== undefined;
     const delta = record.since({ time: record.dirtySince ?? 0, tag: this.#self.tag }, isAwaited);
+    const parts = record.isLarge ? splitOversized(delta) : undefined;
+    if (parts !== undefined) this.#deltas.push(...parts);
     // The delta is empty if a peer's later write has replaced the change.
-    if (!isEmpty(delta)) {
+    else if (!isEmpty(delta)) {
       if (!this.packer.add(record, delta, bytesMax)) return false;
       this.#counters.stream.deltasSent += 1;
     }
@@ -354,6 +374,7 @@ export class OutgoingStream {
   #clean(record: StoredRecord): void {
     record.dirtySince = undefined;
     record.backdated = undefined;
+    if (this.#large.size > 0) this.#large.delete(record);
     this.packer.forget(record);
     this.#self.keeper.release(record);
   }
@@ -466,12 +487,15 @@ export class OutgoingStream {
   }
 }
 
-function splitBlock(block: Uint8Array, datagramBytes: number): OutgoingBlock {
+function splitBlock(
+  block: Uint8Array,
+  { datagramBytes, fragmentsMax }: GroupOutbox,
+): OutgoingBlock {
   if (block.length <= blockBytesOf(datagramBytes))
     return { block, count: 1, pieceBytes: 0, index: 0 };
-  // The number of fragments is limited, so a large block's fragments may exceed a peer's MTU.
-  // Anti-entropy then brings the block to that peer.
-  const leastBytes = Math.ceil(block.length / protocolLimits.fragmentsPerMessageMax);
+  // A peer of an older release takes so few fragments that those of a large block exceed the MTU.
+  // If they are lost, or the network drops IP fragments, anti-entropy brings the block.
+  const leastBytes = Math.ceil(block.length / fragmentsMax);
   const pieceBytes = Math.max(fragmentBytesOf(datagramBytes), leastBytes);
   const count = Math.ceil(block.length / pieceBytes);
   return { block, count, pieceBytes, index: 0 };

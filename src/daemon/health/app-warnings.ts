@@ -1,5 +1,5 @@
 /**
- * Warns of the Redis commands that were refused or dropped. A load balancer sends the one request
+ * Warns of the commands of apps that were refused or dropped. A load balancer sends the one request
  * with such a command to any server, so `doctor` asks all of them. Nothing is sent until it does, and
  * only the node concerned logs and alerts. The answer also has what speaks against a proposed rule.
  */
@@ -10,6 +10,7 @@ import type { SessionService } from "../../local/service.ts";
 import type { Driver } from "../../net/driver.ts";
 import type { LocalSockets } from "../local-sockets.ts";
 import { DroppedWriteWarnings } from "./dropped-write-warnings.ts";
+import { LimitWarnings } from "./limit-warnings.ts";
 import { RefusalWarnings } from "./refusal-warnings.ts";
 import type { Condition, Warnings } from "./warnings.ts";
 
@@ -22,7 +23,13 @@ export function watchApps(
   survey: KeySurvey,
 ): SessionService["peerWarnings"] {
   const [refusals, drops] = [new RefusalWarnings(), new DroppedWriteWarnings(survey.rules)];
+  const limits = new LimitWarnings();
+  const crowdedOut = ({ apps, redis }: LocalSockets) =>
+    (apps?.counters.clientsCrowdedOut ?? 0) + (redis?.counters.clientsCrowdedOut ?? 0);
   const look: Condition = (nowMs) => [
+    ...limits.ofRedis(sockets.redis?.refused.overLimits.all ?? [], nowMs),
+    ...limits.ofNative(sockets.apps?.overLimits.all ?? [], nowMs),
+    ...limits.ofBuffers(crowdedOut(sockets), nowMs),
     ...refusals.look(sockets.redis?.refused.all ?? [], nowMs),
     ...drops.look(sockets.redis?.databases.dropped.all ?? [], nowMs),
   ];

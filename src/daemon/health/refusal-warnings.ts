@@ -14,9 +14,6 @@ const remedies: Readonly<Record<Cause, string>> = {
   options:
     "for options or arguments that sessioncast does not know: fix the call, or keep that part " +
     "of the app on Redis",
-  limit:
-    "for a limit that stats --all names under redis.refusals: ask for less, or keep that part " +
-    "of the app on Redis",
   evicted: "since a part of a large key was evicted: raise sessions.bytesMax, and delete the key",
   lua: `since ${refusals.scriptUnknown.replace("ERR this", "a")}`,
   script:

@@ -29,6 +29,10 @@ export function backingService(backing: Backing, host: Host): BackingService {
     staleMs: () => backing.staleMs,
     refuses: (isRemoval) => backing.fullness >= (isRemoval ? limits.backlogFullForRemovals : 1),
     isSweeper: () => replica.leases.coordinator === replica.boot,
+    flush: (done) => {
+      backing.flush(done);
+      host.wake();
+    },
     scan: (query, done) => {
       backing.scans.scan(query, host.now, (page) => {
         done(typeof page === "string" ? page : { ...page, records: heldOf(page) });

@@ -15,6 +15,8 @@ import type { NodeKeys } from "../node-keys.ts";
 interface ExportJob {
   readonly sealer: BlockSealer;
   readonly blocks: Iterator<Uint8Array>;
+  /** The part of the last block that has not been returned yet. */
+  rest: Buffer;
   isOver: boolean;
 }
 
@@ -58,6 +60,7 @@ export class StateJobs implements Pick<SessionService, "exportState" | "importSt
     const running = this.#exports.peek(job);
     if (running === undefined) return unknownJob;
     const about = { job, recordsInAll: store.recordCount };
+    if (running.rest.length > 0) return { ...about, records: 0, bytes: takePiece(running) };
     if (running.isOver) {
       this.#exports.delete(job);
       return { ...about, records: 0, bytes: nothing };
@@ -66,8 +69,8 @@ export class StateJobs implements Pick<SessionService, "exportState" | "importSt
     running.isOver = done === true;
     const content = running.isOver ? nothing : (value as Uint8Array);
     const records = deltaCodec.open(content)?.filter(({ id }) => !isNote(id)).length ?? 0;
-    const bytes = running.sealer.seal(content, this.#driver.now().wallMs, running.isOver);
-    return { ...about, records, bytes };
+    running.rest = running.sealer.seal(content, this.#driver.now().wallMs, running.isOver);
+    return { ...about, records, bytes: takePiece(running) };
   };
 
   readonly importState = (asked: number, evenOld: boolean, bytes: Buffer): StateReport | string => {
@@ -110,7 +113,7 @@ export class StateJobs implements Pick<SessionService, "exportState" | "importSt
     const { store, time } = this.#driver.replica;
     const { use } = new Keyring(material);
     const sealer = new BlockSealer(use, cluster, newSalt(), time);
-    return { sealer, blocks: walkState(store), isOver: false };
+    return { sealer, blocks: walkState(store), rest: nothing, isOver: false };
   }
 
   #newImport({ material }: NodeKeys): ImportJob {
@@ -135,6 +138,13 @@ export class StateJobs implements Pick<SessionService, "exportState" | "importSt
 }
 
 const nothing = Buffer.alloc(0);
+
+/** A block with a large session would exceed the frames of older clients. */
+function takePiece(job: ExportJob): Buffer {
+  const piece = job.rest.subarray(0, limits.exportPieceBytesMax);
+  job.rest = job.rest.subarray(piece.length);
+  return piece;
+}
 
 function unreadReason({ faults }: BlockScanner): string | undefined {
   if (faults.keylessBytes > 0) {

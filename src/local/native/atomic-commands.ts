@@ -1,6 +1,6 @@
-import type { PackedView, Refusal, SessionView } from "../../core/commands/commands.ts";
+import type { PackedView, SessionView, WriteOutcome } from "../../core/commands/commands.ts";
 import type { Value } from "../../session/record.ts";
-import { type RefusalReason, Verb } from "../protocol/messages.ts";
+import { Verb } from "../protocol/messages.ts";
 import { MsgpackReader } from "../protocol/msgpack-reader.ts";
 import { MsgpackWriter } from "../protocol/msgpack-writer.ts";
 import type { IncrementRequest, LockRequest } from "../protocol/requests.ts";
@@ -8,54 +8,44 @@ import type { SessionService } from "../service.ts";
 
 /** Commands that read and write a session in one step. Their caller holds a lease on it. */
 
-export const reasonOf: Readonly<Record<Refusal, RefusalReason>> = {
-  exists: "sessionExists",
-  changed: "sessionChanged",
-  other_owner: "ownerChanged",
-  too_large: "sessionTooLarge",
-  too_many_attributes: "attributesTooMany",
-  bad_id: "idInvalid",
-};
-
 export const holderName = "holder";
 const reader = new MsgpackReader();
 const writer = new MsgpackWriter(64);
 
-/** Returns the new number. A missing session or attribute counts as 0. */
+/** Returns the new number, or the refused write. A missing session or attribute counts as 0. */
 export function increment(
   service: SessionService,
   { id, name, by, lifetime }: IncrementRequest,
-): number | RefusalReason {
+): number | "counterInvalid" | WriteOutcome {
   const session = service.get(id);
   const value = attributeOf(session, name);
   const before = value === undefined ? 0 : unpackNumber(value);
   const after = before + by;
   if (!Number.isSafeInteger(before) || !Number.isSafeInteger(after)) return "counterInvalid";
   const set = [{ name, value: packNumber(after) }];
-  const { refusal } =
+  const outcome =
     session === undefined
       ? service.create(id, set, lifetime)
       : service.patch(id, set, [], undefined);
-  return refusal === undefined ? after : reasonOf[refusal];
+  return outcome.refusal === undefined ? after : outcome;
 }
 
-/** Shows the session to `show`, and ends it. */
+/** Shows the session to `show`, and ends it unless `show` returns false. */
 export function take(
   service: SessionService,
   id: string,
-  show: (view: PackedView | undefined) => void,
+  show: (view: PackedView | undefined) => boolean,
 ): void {
   const view = service.read(id);
-  show(view);
   // A destroy of a missing session would end one that another node is just starting.
-  if (view !== undefined) service.destroy(id);
+  if (show(view) && view !== undefined) service.destroy(id);
 }
 
 /** Takes, extends or releases a lock. Returns false if it is not to be had, or not this holder's. */
 export function lock(
   service: SessionService,
   { verb, id, holder, ttlMs }: LockRequest,
-): boolean | RefusalReason {
+): boolean | WriteOutcome {
   const session = service.get(id);
   const isAllowed =
     session === undefined ? verb === Verb.lock : attributeOf(session, holderName) === holder;
@@ -64,8 +54,8 @@ export function lock(
   if (session !== undefined) service.destroy(id, { isMinor: true });
   if (ttlMs === 0) return true;
   const attributes = [{ name: holderName, value: holder }];
-  const { refusal } = service.create(id, attributes, { idleMs: 0, absoluteMs: ttlMs });
-  return refusal === undefined || reasonOf[refusal];
+  const outcome = service.create(id, attributes, { idleMs: 0, absoluteMs: ttlMs });
+  return outcome.refusal === undefined || outcome;
 }
 
 function attributeOf(session: SessionView | undefined, name: string): Value | undefined {

@@ -1,9 +1,15 @@
 import type { NamedValue } from "../../core/commands/commands.ts";
+import { limits as protocolLimits } from "../../protocol/limits.ts";
 import { encodeWatchEvents } from "../protocol/event-codec.ts";
 import { nameOf, type RefusalReason, Verb } from "../protocol/messages.ts";
 import type { MsgpackWriter } from "../protocol/msgpack-writer.ts";
 import type { BadRequest, HelloRequest, Request } from "../protocol/requests.ts";
-import { commonVersion, type Versions, versionMismatch } from "../protocol/versions.ts";
+import {
+  commonVersion,
+  frameBytesMaxOf,
+  type Versions,
+  versionMismatch,
+} from "../protocol/versions.ts";
 import type { Connection, LogFields, Protocol } from "../socket/connection.ts";
 import type { ClientRole } from "../socket/connections.ts";
 import { limits as socketLimits } from "../socket/limits.ts";
@@ -21,6 +27,7 @@ export interface NativeContext {
   readonly writer: MsgpackWriter;
   readonly counters: ServerCounters;
   readonly versions: Versions;
+  readonly requestBytesMax: number;
   readonly keyKinds: KeyKinds;
   readonly helloMsMax: number;
   readonly shortStayMsMax: number;
@@ -32,12 +39,15 @@ export class NativeProtocol implements Protocol, Caller {
   readonly subscription: Subscription;
   readonly input: RequestStream;
   waitingBytes = 0;
+  frameBytesMax = 0;
   role: ClientRole = "unknown";
   readonly #context: NativeContext;
   readonly #isReserved: boolean;
   readonly #recentKeys = new RecentKeys();
   #isGreeted = false;
   #helloId = 0;
+  /** The number of large requests whose turns have ended; see `LargeTransfers`. */
+  #largeRequestsEnded = 0;
   /** Whether the client is yet to be told that the sidecar stops. */
   #owesNotice = false;
   #lastVerb: Request["verb"] | 0 = 0;
@@ -48,7 +58,7 @@ export class NativeProtocol implements Protocol, Caller {
     this.connection = connection;
     this.#context = context;
     this.#isReserved = isReserved;
-    this.input = new RequestStream(() => context.handler.beginBatch());
+    this.input = new RequestStream(() => context.handler.beginBatch(), context.requestBytesMax);
     this.subscription = context.feed.subscribe(() => connection.wake());
     this.#timer = setTimeout(() => this.refuse("helloMissing"), context.helloMsMax).unref();
   }
@@ -88,6 +98,7 @@ export class NativeProtocol implements Protocol, Caller {
     const request = this.input.next(countMax);
     if (request === undefined) {
       if (this.input.oversize) this.refuse("oversizeFrame");
+      else this.#takeLargeTurns();
       return 0;
     }
     this.#context.counters.requests += 1;
@@ -113,6 +124,18 @@ export class NativeProtocol implements Protocol, Caller {
     this.subscription.close();
   }
 
+  /** All whole requests have been handled, but a large one may still wait for peers. */
+  #takeLargeTurns(): void {
+    const { large } = this.connection;
+    const { largeRequests, awaitedBytes } = this.input;
+    const { smallRecordBytesMax } = protocolLimits;
+    if (largeRequests > this.#largeRequestsEnded && this.waitingBytes <= smallRecordBytesMax) {
+      this.#largeRequestsEnded = largeRequests;
+      large.requestEnded();
+    }
+    if (awaitedBytes > smallRecordBytesMax) large.requestBegun();
+  }
+
   #runUnusual(request: Request | BadRequest): void {
     const { requestId } = request;
     if (request.verb === 0 && request.reason === "malformedFrame") {
@@ -130,6 +153,7 @@ export class NativeProtocol implements Protocol, Caller {
       return;
     }
     this.#isGreeted = true;
+    this.frameBytesMax = frameBytesMaxOf(version);
     this.#helloId = requestId;
     if (this.#owesNotice) this.connection.wake();
     clearTimeout(this.#timer);

@@ -1,9 +1,25 @@
-import { unreachable } from "../../base/assert.ts";
+import { assert, unreachable } from "../../base/assert.ts";
 import { limits as backingLimits } from "../../core/backing/limits.ts";
-import type { Ack, ListPage, ListQuery, WriteOutcome } from "../../core/commands/commands.ts";
+import type {
+  Ack,
+  Excess,
+  ListPage,
+  ListQuery,
+  PackedView,
+  Refusal,
+  WriteOutcome,
+} from "../../core/commands/commands.ts";
 import type { Held } from "../../core/commands/key-commands.ts";
 import { type Doubt, doubts, type Need } from "../../core/reads/doubts.ts";
-import { consistencyFeature, type RefusalReason, Verb } from "../protocol/messages.ts";
+import { LimitRefusals } from "../limit-refusals.ts";
+import { frameHeaderBytes } from "../protocol/framing.ts";
+import {
+  consistencyFeature,
+  nameOf,
+  type RefusalReason,
+  refusals,
+  Verb,
+} from "../protocol/messages.ts";
 import type { MsgpackWriter } from "../protocol/msgpack-writer.ts";
 import {
   type AllDestroyed,
@@ -37,7 +53,7 @@ import type { BackingService, Lease, ScanFailure, SessionService } from "../serv
 import type { Connection } from "../socket/connection.ts";
 import { countStored, StoredLists, scanAll } from "../stored-queries.ts";
 import type { WaitHistogram, Waits } from "../waits.ts";
-import { increment, lock, reasonOf, take } from "./atomic-commands.ts";
+import { increment, lock, take } from "./atomic-commands.ts";
 import type { Subscription } from "./change-feed.ts";
 import { limits } from "./limits.ts";
 import type { ServerCounters } from "./server-counters.ts";
@@ -46,16 +62,30 @@ import type { ServerCounters } from "./server-counters.ts";
 export interface Caller {
   readonly connection: Connection;
   readonly subscription: Subscription;
-  /** The memory of its requests that wait for all peers or for a lease. */
+  /** The memory of its requests that wait for peers or for a lease. */
   waitingBytes: number;
+  /** The longest frame that its version of the protocol allows. */
+  readonly frameBytesMax: number;
 }
 
+export type NativeLimit = "sessionTooLarge" | "attributesTooMany" | "replyTooLarge";
+
 type PlainRequest = GetRequest | WriteRequest;
+
+const reasonOf = {
+  exists: "sessionExists",
+  changed: "sessionChanged",
+  other_owner: "ownerChanged",
+  too_large: "sessionTooLarge",
+  too_many_attributes: "attributesTooMany",
+  bad_id: "idInvalid",
+} as const satisfies Record<Refusal, RefusalReason>;
 
 const noneDestroyed: AllDestroyed = { count: 0, stamp: undefined, complete: true };
 
 /** Passes valid requests to the service, and writes the replies. */
 export class RequestHandler {
+  readonly overLimits = new LimitRefusals<NativeLimit>();
   readonly #service: SessionService;
   readonly #writer: MsgpackWriter;
   readonly #counters: ServerCounters;
@@ -94,6 +124,7 @@ export class RequestHandler {
     }
     if (!("id" in request)) this.#handle(request, caller);
     else if (!isPlain(request) || "atomic" in request) this.#handleAtomically(request, caller);
+    else if (this.#isLargeRead(request)) this.#readInTurn(request, caller);
     else if (this.#hasDoubt(request)) this.#resolveThenHandle(request, caller);
     else this.#handlePlain(request, caller, undefined);
   }
@@ -147,17 +178,50 @@ export class RequestHandler {
   }
 
   #resolveThenHandle(request: PlainRequest, caller: Caller): void {
-    const need = needOf(request);
     const ids = request.verb === Verb.rotate ? [request.id, request.newId] : [request.id];
     const startMs = performance.now();
-    resolveThenRun(this.#service, caller.connection, ids, need, (failure) => {
-      if (failure === undefined) return this.#handlePlain(request, caller, startMs);
-      this.#waitsOf(request).end(startMs);
-      // A client that has named a write may go on without it, and knows that by the error's code.
-      if (typeof need === "string" || failure === "cache_stale") {
-        this.#refuseFor(request.requestId, failure);
-      } else this.refuse(request.requestId, "writeNotHere", doubts[failure]);
+    const bytes = valueBytesOf(request);
+    caller.waitingBytes += bytes;
+    resolveThenRun(this.#service, caller.connection, ids, needOf(request), (failure) => {
+      caller.waitingBytes -= bytes;
+      // The session may have arrived while the request waited for it.
+      if (failure === undefined && this.#isLargeRead(request)) this.#readInTurn(request, caller);
+      else this.#handleResolved(request, caller, failure, startMs);
     });
+  }
+
+  #handleResolved(
+    request: PlainRequest,
+    caller: Caller,
+    failure: Doubt | undefined,
+    startMs: number,
+  ): void {
+    if (failure === undefined) {
+      this.#handlePlain(request, caller, startMs);
+      return;
+    }
+    this.#waitsOf(request).end(startMs);
+    // A client that has named a write may go on without it, and knows that by the error's code.
+    if (typeof needOf(request) === "string" || failure === "cache_stale") {
+      this.#refuseFor(request.requestId, failure);
+    } else this.refuse(request.requestId, "writeNotHere", doubts[failure]);
+  }
+
+  #isLargeRead({ verb, id }: PlainRequest): boolean {
+    return verb === Verb.get && this.#service.keys.isLarge(id);
+  }
+
+  /** Later requests of the client pass a read that waits for its turn; see `LargeTransfers`. */
+  #readInTurn(request: PlainRequest, caller: Caller): void {
+    const { connection } = caller;
+    const startMs = performance.now();
+    const answer = defer(caller, 0);
+    const read = () =>
+      resolveThenRun(this.#service, connection, [request.id], needOf(request), (failure) => {
+        this.#handleResolved(request, caller, failure, startMs);
+        connection.large.replyWritten();
+      });
+    connection.large.awaitReplyTurn(() => answer(read));
   }
 
   #refuseFor(requestId: number, doubt: Doubt): void {
@@ -184,7 +248,7 @@ export class RequestHandler {
       case Verb.take:
       case Verb.lock:
       case Verb.extendLock:
-        if (this.#mayWrite(request)) this.#runAtomic(request);
+        if (this.#mayWrite(request)) this.#runAtomic(request, caller);
         break;
       case Verb.list:
         if (this.#knowsAll(requestId)) this.#list(request, caller);
@@ -251,17 +315,18 @@ export class RequestHandler {
     encodeRefusal(this.#writer, requestId, reason, detail);
   }
 
-  #runAtomic(request: AtomicRequest): void {
+  #runAtomic(request: AtomicRequest, caller: Caller): void {
     const { requestId } = request;
     const service = this.#service;
     const writer = this.#writer;
     if (request.verb === Verb.take) {
-      take(service, request.id, (view) => encodeGetReply(writer, requestId, view));
+      take(service, request.id, (view) => this.#show(request, view, caller));
       return;
     }
     const result =
       request.verb === Verb.increment ? increment(service, request) : lock(service, request);
     if (typeof result === "string") this.refuse(requestId, result);
+    else if (typeof result === "object") this.#refuseWrite(request, result);
     else if (typeof result === "number") encodeCountReply(writer, requestId, result);
     else encodeBooleanReply(writer, requestId, result);
   }
@@ -292,10 +357,44 @@ export class RequestHandler {
     else encodeReportReply(this.#writer, requestId, { ...report });
   }
 
-  #get({ requestId, id }: GetRequest, { subscription }: Caller): void {
-    const view = this.#service.read(id);
-    encodeGetReply(this.#writer, requestId, view);
-    if (view !== undefined) subscription.read(id);
+  #get(request: GetRequest, caller: Caller): void {
+    const view = this.#service.read(request.id);
+    if (this.#show(request, view, caller) && view !== undefined)
+      caller.subscription.read(request.id);
+  }
+
+  /** Replies with a session. Returns false if it has sent an error, since no frame holds the session. */
+  #show(
+    request: GetRequest | AtomicRequest,
+    view: PackedView | undefined,
+    caller: Caller,
+  ): boolean {
+    const writer = this.#writer;
+    const start = writer.position;
+    encodeGetReply(writer, request.requestId, view);
+    const size = writer.position - start - frameHeaderBytes;
+    if (size <= caller.frameBytesMax) return true;
+    writer.truncate(start);
+    this.#refuseOverLimit(request, "replyTooLarge", { size, limit: caller.frameBytesMax });
+    return false;
+  }
+
+  #refuseWrite(request: WriteRequest | AtomicRequest, { refusal, excess }: WriteOutcome): void {
+    assert(refusal !== undefined, "only a refused write gets an error");
+    const reason = reasonOf[refusal];
+    if (excess === undefined) this.refuse(request.requestId, reason);
+    else this.#refuseOverLimit(request, reason as NativeLimit, excess);
+  }
+
+  #refuseOverLimit(
+    request: PlainRequest | AtomicRequest,
+    reason: NativeLimit,
+    excess: Excess,
+  ): void {
+    this.overLimits.note(reason, nameOf(request.verb), request.id, excess);
+    const [, sentence] = refusals[reason];
+    const detail = reason === "sessionTooLarge" ? `${sentence} of ${excess.limit} bytes` : sentence;
+    this.refuse(request.requestId, reason, detail);
   }
 
   /** A joining node does not know all sessions yet, and must not present a part as all. */
@@ -431,7 +530,7 @@ export class RequestHandler {
     const outcome = mayDefer(request)
       ? runWrite(service, request)
       : service.undeferred(() => runWrite(service, request));
-    if (outcome.refusal !== undefined) this.refuse(requestId, reasonOf[outcome.refusal]);
+    if (outcome.refusal !== undefined) this.#refuseWrite(request, outcome);
     else if (ack === undefined) encodeWriteReply(this.#writer, requestId, outcome);
     else {
       const write = (holders: number) =>

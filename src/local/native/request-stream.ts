@@ -1,3 +1,4 @@
+import { limits as protocolLimits } from "../../protocol/limits.ts";
 import { FrameSplitter } from "../protocol/framing.ts";
 import { limits } from "../protocol/limits.ts";
 import { MsgpackReader } from "../protocol/msgpack-reader.ts";
@@ -8,6 +9,7 @@ import { limits as socketLimits } from "../socket/limits.ts";
 type Requests = readonly (Request | BadRequest)[];
 
 const none: Requests = [];
+const noBytes = Buffer.alloc(0);
 
 /**
  * The requests of one client, in their order. Several are decoded before the first of them is
@@ -16,15 +18,26 @@ const none: Requests = [];
  * from there.
  */
 export class RequestStream {
+  /** Counts the decoded requests that were large; see `LargeTransfers`. */
+  largeRequests = 0;
   readonly #decoded: (requests: Requests) => void;
-  readonly #splitter = new FrameSplitter(limits.localFrameBytesMax);
+  readonly #splitter: FrameSplitter;
   readonly #reader = new MsgpackReader();
   #ahead = none;
   #taken = 0;
 
   /** `decoded` is called with the requests that come next, if there are several. */
-  constructor(decoded: (requests: Requests) => void) {
+  constructor(
+    decoded: (requests: Requests) => void,
+    frameBytesMax: number = limits.localFrameBytesMax,
+  ) {
     this.#decoded = decoded;
+    this.#splitter = new FrameSplitter(frameBytesMax);
+  }
+
+  /** The announced length of a request that is still arriving, or 0. */
+  get awaitedBytes(): number {
+    return this.#splitter.awaitedBytes;
   }
 
   /** Bytes that were fed and have not been decoded yet. */
@@ -77,6 +90,13 @@ export class RequestStream {
     const splitter = this.#splitter;
     if (!splitter.next()) return undefined;
     this.#reader.reset(splitter.buffer, splitter.start, splitter.end);
-    return decodeRequest(this.#reader);
+    const request = decodeRequest(this.#reader);
+    if (splitter.end - splitter.start > protocolLimits.smallRecordBytesMax) {
+      this.largeRequests += 1;
+      // An idle client must not keep the memory of its last frame.
+      splitter.buffer = noBytes;
+      this.#reader.reset(noBytes, 0, 0);
+    }
+    return request;
   }
 }

@@ -1,6 +1,6 @@
 import { lockIdPrefix, type Verb } from "../protocol/messages.ts";
 import { MsgpackWriter } from "../protocol/msgpack-writer.ts";
-import { localVersions, type Versions } from "../protocol/versions.ts";
+import { frameBytesMaxOf, localVersions, type Versions } from "../protocol/versions.ts";
 import type { SessionService } from "../service.ts";
 import type { Connection, Protocol } from "../socket/connection.ts";
 import { limits as socketLimits } from "../socket/limits.ts";
@@ -46,6 +46,10 @@ export class LocalServer extends SocketServer<ServerCounters> {
       ),
       handler: new RequestHandler(service, writer, counters, this.waits, options.verbs),
       versions: options.versions ?? localVersions,
+      // A socket that serves only some verbs gets no sessions, and may be open to more users.
+      requestBytesMax: frameBytesMaxOf(
+        options.verbs ? localVersions.lowest : localVersions.highest,
+      ),
       keyKinds: {
         isSession: () => true,
         isHeldLock: (id) => id.startsWith(lockIdPrefix) && service.get(id) !== undefined,
@@ -61,6 +65,10 @@ export class LocalServer extends SocketServer<ServerCounters> {
 
   get isCrowded(): boolean {
     return this.connections.isNearlyFull;
+  }
+
+  get overLimits(): RequestHandler["overLimits"] {
+    return this.#context.handler.overLimits;
   }
 
   /** The number of sessions in the near caches of clients. */

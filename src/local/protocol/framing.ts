@@ -45,6 +45,11 @@ export class FrameSplitter {
     return this.#chunkEnd - this.#position;
   }
 
+  /** The announced length of a frame that is still arriving, or 0. */
+  get awaitedBytes(): number {
+    return this.#assembly === undefined ? 0 : this.#bodyBytes;
+  }
+
   /** Bytes held in memory of frames that were not returned yet. */
   get heldBytes(): number {
     return this.unread + (this.#assembly?.length ?? 0);

@@ -1,5 +1,7 @@
 export const limits = {
-  localFrameBytesMax: 2_097_152,
+  /** The longest frame, and the same in version 2 of the protocol. */
+  localFrameBytesMax: 12_582_912,
+  localFrameBytesMaxOfVersion2: 2_097_152,
   /** How deep reports may nest, which stops one that refers to itself. */
   reportDepthMax: 16,
   localCursorBytesMax: 512,

@@ -132,10 +132,7 @@ export const refusals = {
     ErrorCode.tooLarge,
     `the session exceeds the limit of ${protocolLimits.attributesPerSessionMax} attributes`,
   ],
-  sessionTooLarge: [
-    ErrorCode.tooLarge,
-    `the session exceeds the limit of ${protocolLimits.sessionBytesMax} bytes`,
-  ],
+  sessionTooLarge: [ErrorCode.tooLarge, "the session exceeds the limit"],
   replyTooLarge: [ErrorCode.tooLarge, "the reply exceeds the size limit of a frame"],
   sessionExists: [ErrorCode.conflict, "a session with this id already exists"],
   sessionChanged: [ErrorCode.conflict, "another write came first: the stamp is not the latest"],

@@ -44,7 +44,8 @@ export type AllDestroyed = Omit<DestroyedAll, "more">;
 
 /**
  * Encodes the reply that matters most for speed: it makes no object and no string, but copies the
- * attributes from the store to where the kernel will read them.
+ * attributes from the store to where the kernel will read them. The caller checks that the reply
+ * fits a frame of its client.
  */
 export function encodeGetReply(
   writer: MsgpackWriter,
@@ -85,7 +86,7 @@ export function encodeGetReply(
     writer.copyText(bytes, record.nameAt + 1, nameBytes);
     writer.copyValue(bytes, record.valueAt, record.valueBytes);
   }
-  endFrame(writer, requestId, body);
+  writer.endFrame(body);
 }
 
 /** Whether there is a value that is a text, and can be an owner. */
@@ -94,12 +95,9 @@ function isText(bytes: Uint8Array, at: number, length: number): boolean {
   return isUtf8(bytes.subarray(at, at + length));
 }
 
-/**
- * Ends a frame. The merged attributes of several writers may be larger than any of them could
- * write.
- */
+/** Ends the frame of a report, which clients of all versions must be able to read. */
 function endFrame(writer: MsgpackWriter, requestId: number, body: number): void {
-  if (writer.position - body <= limits.localFrameBytesMax) {
+  if (writer.position - body <= limits.localFrameBytesMaxOfVersion2) {
     writer.endFrame(body);
     return;
   }

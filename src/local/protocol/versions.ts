@@ -1,3 +1,5 @@
+import { limits } from "./limits.ts";
+
 /** The versions of the local protocol that a program speaks: these two, and all between. */
 export interface Versions {
   readonly lowest: number;
@@ -5,7 +7,12 @@ export interface Versions {
 }
 
 /** The versions that this code speaks, on either side of the socket. */
-export const localVersions: Versions = { lowest: 2, highest: 2 };
+export const localVersions: Versions = { lowest: 2, highest: 3 };
+
+/** Version 3 differs from version 2 only in that its frames have room for the largest session. */
+export function frameBytesMaxOf(version: number): number {
+  return version >= 3 ? limits.localFrameBytesMax : limits.localFrameBytesMaxOfVersion2;
+}
 
 /** The version that both are to speak; undefined: there is none. */
 export function commonVersion(one: Versions, other: Versions): number | undefined {

@@ -92,8 +92,8 @@ export const limits = {
   /** How often a script may restart for a key in doubt, and for a key without a lease. */
   scriptFetchesMax: 32,
   scriptLeasesMax: 3,
-  /** The bytes of the commands between MULTI and EXEC, and the overhead of each. */
-  redisQueueBytesMax: 7_340_032,
+  /** The bytes of the commands between MULTI and EXEC, and the overhead of each. A session fits. */
+  redisQueueBytesMax: 9_437_184,
   redisQueuedCommandBytes: 256,
   /** The longest pattern. It has room for the longest key with every byte escaped. */
   redisPatternBytesMax: 32_768,

@@ -2,6 +2,7 @@ import type { Socket } from "node:net";
 import type { OutputBuffer } from "../protocol/output-buffer.ts";
 import type { BusyPoll } from "./busy-poll.ts";
 import type { ClientRole, Connections } from "./connections.ts";
+import { LargeTransfers, type TransferQueues } from "./large-transfers.ts";
 import { limits } from "./limits.ts";
 import type { Drain } from "./recent-keys.ts";
 import type { ReplyBurst } from "./reply-burst.ts";
@@ -53,6 +54,7 @@ export interface ConnectionContext {
   readonly connections: Connections;
   readonly turns: TurnQueue;
   readonly burst: ReplyBurst;
+  readonly largeTransfers: TransferQueues;
   /** With more clients than this, all wait for their turn and get their replies in a burst. */
   readonly directClientsMax: number;
   readonly requestsPerTurnMax: number;
@@ -74,6 +76,7 @@ export type DeferredReply = (wasHeld: boolean) => void;
  * still runs, since a logout may be among it.
  */
 export class Connection {
+  readonly large: LargeTransfers;
   readonly #socket: Socket;
   readonly #context: ConnectionContext;
   readonly #protocol: Protocol;
@@ -107,6 +110,7 @@ export class Connection {
   constructor(socket: Socket, context: ConnectionContext, speak: (on: Connection) => Protocol) {
     this.#socket = socket;
     this.#context = context;
+    this.large = new LargeTransfers(this, context.largeTransfers, () => this.wake());
     this.#protocol = speak(this);
     readChunks(socket, (chunk) => this.#receive(chunk));
     socket.on("end", () => this.#clientEnded());
@@ -124,6 +128,10 @@ export class Connection {
 
   get heldBytes(): number {
     return this.#unsentBytes() + this.#protocol.heldBytes;
+  }
+
+  get chargedBytes(): number {
+    return Math.max(0, this.heldBytes - this.large.exemptBytes);
   }
 
   get bytesRead(): number {
@@ -182,6 +190,11 @@ export class Connection {
   /** Whether `reply` would write at once. */
   get canReply(): boolean {
     return this.#isRunning || (this.#state === "open" && this.#canBuffer());
+  }
+
+  /** Whether a reply waits for peers or for a backing store. */
+  get awaitsReply(): boolean {
+    return this.#deferred > 0 || this.#gates.isClosed;
   }
 
   /** Whether the reply to an earlier request is still held back. */
@@ -289,6 +302,7 @@ export class Connection {
 
   #isBusy(): boolean {
     const isAnswering = this.#deferred > 0 || this.#isYielding || this.#gates.isClosed;
+    if (this.large.blocksInput) return true;
     return isAnswering || this.#held.length + this.#unsentBytes() + this.#protocol.input.unread > 0;
   }
 
@@ -332,7 +346,7 @@ export class Connection {
 
   readonly #takeTurn = (): void => {
     if (this.#state !== "open") return;
-    if (this.#socket.isPaused()) this.#socket.resume();
+    if (this.#socket.isPaused() && !this.large.blocksInput) this.#socket.resume();
     if (!this.#isBatching()) {
       this.#serve();
       return;
@@ -383,6 +397,7 @@ export class Connection {
   #continue(more: boolean): void {
     if (this.#state !== "open") return;
     this.#isYielding = more || this.#held.length > 0;
+    if (this.large.blocksInput) this.#socket.pause();
     if (!this.#canBuffer()) {
       this.#state = "paused";
       this.#context.counters.clientsPaused += 1;
@@ -439,6 +454,7 @@ export class Connection {
   #sent(): void {
     if (this.#socket.writableCorked > 0) this.#socket.uncork();
     const unsentBytes = this.#unsentBytes() - this.#gates.bytes;
+    this.large.sent(this.#unsentBytes());
     if (this.#gates.bytes > limits.localUnreadBytesMax)
       this.#context.connections.grew(this.#gates.bytes);
     const wasBehind = this.behindSinceMs !== Number.POSITIVE_INFINITY;
@@ -465,6 +481,7 @@ export class Connection {
 
   #drained(): void {
     this.#caughtUp();
+    this.large.sent(this.#unsentBytes());
     if (this.#state === "paused") this.#resume();
   }
 
@@ -495,6 +512,7 @@ export class Connection {
   /** Stops running requests. The client counts against the limit until its socket has closed. */
   #end(): void {
     this.#state = "ended";
+    this.large.close();
     if (this.#socket.writable && !this.#gates.isClosed) this.#socket.end();
     if (!this.#isClosed) return;
     const { busyPoll, connections, turns } = this.#context;

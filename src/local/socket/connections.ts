@@ -22,6 +22,8 @@ interface Client extends Traffic, Drainable {
   readonly role: ClientRole;
   /** The buffered bytes of incomplete requests, and of unsent replies and events. */
   readonly heldBytes: number;
+  /** Those of them that count against the shared limit; see `LargeTransfers`. */
+  readonly chargedBytes: number;
   /** Since when the client has had unread replies (monotonic), or Infinity if it has none. */
   readonly behindSinceMs: number;
   drop(reason: string): void;
@@ -108,14 +110,14 @@ export class Connections {
   #enforceLimit(): void {
     // The headroom avoids recomputing the total for each further byte.
     const targetBytes = (this.#heldBytesMax * 15) / 16;
-    let held = this.heldBytes;
+    let held = [...this.#all].reduce((sum, { chargedBytes }) => sum + chargedBytes, 0);
     if (held > targetBytes) {
       const nowMs = performance.now();
-      const weightOf = ({ heldBytes, behindSinceMs }: Client) =>
-        heldBytes * Math.max(1, nowMs - behindSinceMs);
+      const weightOf = ({ chargedBytes, behindSinceMs }: Client) =>
+        chargedBytes * Math.max(1, nowMs - behindSinceMs);
       for (const client of [...this.#all].sort((one, two) => weightOf(two) - weightOf(one))) {
         if (held <= targetBytes) break;
-        held -= client.heldBytes;
+        held -= client.chargedBytes;
         this.#counters.clientsCrowdedOut += 1;
         client.drop("total client buffer limit exceeded");
       }

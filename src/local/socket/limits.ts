@@ -12,6 +12,8 @@ export const limits = {
    */
   localHeldBytesMax: 33_554_432,
   localStatsHeldBytesMax: 4_194_304,
+  /** A client may buffer this much more while it has the turn for a large request, or for a reply. */
+  localLargeTransferBytes: 12_582_912,
   /** The memory charged for a pending event, including its id. */
   localEventBytes: 128,
   /** The connections reserved for an operator's commands, and how long each may be used. */

@@ -2,11 +2,13 @@ import type { Socket } from "node:net";
 import { setTimeout as delay } from "node:timers/promises";
 import type { OperatorError } from "../../base/operator-error.ts";
 import type { OutputBuffer } from "../protocol/output-buffer.ts";
+import type { SessionService } from "../service.ts";
 import { BusyPoll } from "./busy-poll.ts";
 import { Connection, type ConnectionContext, type LogFields, type Protocol } from "./connection.ts";
 import { Connections, type Drainable } from "./connections.ts";
 import { InheritedListener } from "./inherited-listener.ts";
 import type { InheritedSockets } from "./inherited-sockets.ts";
+import { TransferQueue, whenReplicated } from "./large-transfers.ts";
 import { limits } from "./limits.ts";
 import { Listener, type ListenerOptions } from "./listener.ts";
 import type { Drain } from "./recent-keys.ts";
@@ -49,7 +51,11 @@ export abstract class SocketServer<Counters extends SocketCounters> {
   #listener: Listener | InheritedListener | undefined;
   #closing: Promise<void> | undefined;
 
-  constructor(options: SocketOptions, counters: Counters, output: OutputBuffer) {
+  constructor(
+    options: SocketOptions & { readonly service: Pick<SessionService, "replicate" | "backing"> },
+    counters: Counters,
+    output: OutputBuffer,
+  ) {
     this.#options = options;
     this.path = options.path;
     this.counters = counters;
@@ -57,6 +63,8 @@ export abstract class SocketServer<Counters extends SocketCounters> {
     const heldBytesMax = options.heldBytesMax ?? limits.localHeldBytesMax;
     this.connections = new Connections(counters, this.clientsMax, heldBytesMax);
     const burst = new ReplyBurst(output);
+    const { service } = options;
+    const stalledMsMax = options.stalledMsMax ?? limits.localStalledMsMax;
     this.#context = {
       output,
       counters,
@@ -67,7 +75,11 @@ export abstract class SocketServer<Counters extends SocketCounters> {
       directClientsMax: options.directClientsMax ?? Number.POSITIVE_INFINITY,
       requestsPerTurnMax: options.requestsPerTurnMax ?? limits.localRequestsPerTurnMax,
       unsentBytesMax: options.unsentBytesMax ?? limits.localUnsentBytesMax,
-      stalledMsMax: options.stalledMsMax ?? limits.localStalledMsMax,
+      stalledMsMax,
+      largeTransfers: {
+        requests: new TransferQueue(stalledMsMax, (next) => whenReplicated(service, next)),
+        replies: new TransferQueue(stalledMsMax),
+      },
       log: (event, fields) => options.log?.(event, { socket: options.path, ...fields }),
     };
   }

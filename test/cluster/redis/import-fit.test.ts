@@ -95,14 +95,14 @@ test("an import fails if the sidecar evicts keys meanwhile", { skip }, async (t)
 
 test("check and import agree on both sides of each limit", { skip }, async (t) => {
   const [{ redis, url }, { run }] = await Promise.all([startRedis(t), startSidecar(t)]);
-  const { sessionBytesMax, redisKeyBytesMax } = limits;
+  const { smallRecordBytesMax, redisKeyBytesMax } = limits;
   for (const [over, p] of ["fits", "over"].entries()) {
-    await fill(redis, 1, `'SET', '${p}:string', ${text(sessionBytesMax - 39 + over)}`);
+    await fill(redis, 1, `'SET', '${p}:string', ${text(smallRecordBytesMax - 39 + over)}`);
     await fill(redis, 1, `'SET', '${p}:' .. ${text(redisKeyBytesMax - 34 + over)}, 1`);
     await fill(redis, 810 + 5 * over, `'HSET', '${p}:hash', i, ${text(9_000)}`);
     await fill(redis, 67_500 + 500 * over, `'SADD', '${p}:set', 100000 + i .. ${text(94)}`);
     await fill(redis, 5_000, `'HSET', '${p}:field', i, i`);
-    await fill(redis, 1, `'HSET', '${p}:field', 'f', ${text(sessionBytesMax - 22 + over)}`);
+    await fill(redis, 1, `'HSET', '${p}:field', 'f', ${text(smallRecordBytesMax - 22 + over)}`);
   }
   const { stdout } = await check(url);
   assert.match(

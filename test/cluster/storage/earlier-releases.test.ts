@@ -28,6 +28,7 @@ const releases = [
   { version: "0.5.0", commit: "15e6bd2f", hasBackingStore: true },
   { version: "0.6.0", commit: "38175b00", hasBackingStore: true },
   { version: "0.7.0", commit: "8b5434ca", hasBackingStore: true },
+  { version: "0.8.0", commit: "f14f85bb", hasBackingStore: true },
 ];
 
 const users = Array.from({ length: 60 }, (_, user) => user);

@@ -24,7 +24,7 @@ const timeoutMs = 60_000;
 const owner = ({ user }: { user?: string }) => user;
 const fail = () => assert.fail("of the app");
 const objectId = { toJSON: () => "65f0c0ffee" };
-const large = "x".repeat(1_100_000);
+const large = "x".repeat(8_400_000);
 const circle: Record<string, unknown> = {};
 circle.self = circle;
 

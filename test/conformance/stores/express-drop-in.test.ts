@@ -254,7 +254,7 @@ test("a login that has run into its deadline does not end the retry's session", 
 test("an error page has no header that a listener has made for the withdrawn page", async (t) => {
   const { app, origin } = await open(t, { earlier: headerListener("earlier") });
   app.get("/", (request, response) => {
-    valuesOf(request).large = "x".repeat(1_100_000);
+    valuesOf(request).large = "x".repeat(8_400_000);
     response.send("page");
   });
   const { status, headers } = await fetch(origin);
@@ -277,7 +277,7 @@ test("reloads and new ids add no hooks to an open response", async (t) => {
 test("the error page for a failed save is readable behind compression", async (t) => {
   const { app, origin } = await open(t, { earlier: require("compression")() });
   app.get("/:status", (request, response) => {
-    valuesOf(request).large = "x".repeat(1_100_000);
+    valuesOf(request).large = "x".repeat(8_400_000);
     response.status(Number(request.params.status)).send("y".repeat(5_000));
   });
   for (const status of [200, 204]) {
@@ -294,7 +294,7 @@ test("the error page for a failed save is readable behind compression", async (t
 test("the error page has its own status behind middleware that defers the headers", async (t) => {
   const { app, origin } = await open(t, { earlier: deferringHead });
   app.get("/", (request, response) => {
-    valuesOf(request).large = "x".repeat(1_100_000);
+    valuesOf(request).large = "x".repeat(8_400_000);
     response.send("page");
   });
   const response = await fetch(origin);

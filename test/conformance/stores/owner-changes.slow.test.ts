@@ -24,7 +24,7 @@ const routes: Routes = async (path, session, gate) => {
   if (action === "code") session.data().hasCode = true;
   if (action === "put") session.data()[String(value)] = 1;
   if (action === "fail")
-    Object.assign(session.data(), { user: undefined, large: "x".repeat(1_100_000) });
+    Object.assign(session.data(), { user: undefined, large: "x".repeat(8_400_000) });
   if (action === "steps") {
     Object.assign(session.data(), { user: value, hasCode: false });
     await session.save();

@@ -108,11 +108,11 @@ const bounds = {
   },
 } satisfies Record<string, Record<(typeof boundedChecks)[number], Bound>>;
 
-function kindOf({ races, backing, slow, consistency }: Wishes): keyof typeof bounds {
+function kindOf({ races, backing, slow, consistency, large }: Wishes): keyof typeof bounds {
   if (races) return backing ? "backedRaces" : "races";
   if (backing) return "backing";
   if (slow) return slow === "deaf" || slow === "mute" ? "oneWay" : "slow";
-  return consistency ? "consistency" : "swarm";
+  return consistency || large ? "consistency" : "swarm";
 }
 
 /** However few the seeds are, their judges may excuse no more than this share. */

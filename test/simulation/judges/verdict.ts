@@ -339,6 +339,8 @@ export interface Standing {
   readonly wideProbes: number;
   readonly probes: number;
   readonly echoes: number;
+  /** The chunks of transfers, in a run with large sessions. */
+  readonly largeChunks: number;
   readonly joins: boolean;
 }
 

@@ -1,3 +1,5 @@
+import { largeSessions } from "./large-session-bugs.ts";
+
 /** A mutation of the compiled core, by text: the simulator has to notice it. */
 export interface PlantedBug {
   readonly name: string;
@@ -1436,7 +1438,7 @@ const slowNodes: readonly PlantedBug[] = [
   {
     name: "slow node: a slow peer is left out before it is told",
     file: "core/consistency/write-barrier.js",
-    find: "progress.dismissedMs + protocolLimits.barrierMsMax",
+    find: "progress.dismissedMs + warningMs",
     replace: "progress.dismissedMs",
     why: "it answers from memory without a write",
     test: "simulation/scenarios/latency/slow-peers",
@@ -1444,8 +1446,8 @@ const slowNodes: readonly PlantedBug[] = [
   {
     name: "slow node: a slow node leaves the healthy ones out",
     file: "core/consistency/write-barrier.js",
-    find: "barrier.timeoutMs = this.#slowPeers.timeoutMs",
-    replace: "barrier.timeoutMs = protocolLimits.barrierMsMax",
+    find: ": this.#slowPeers.timeoutMs;",
+    replace: ": protocolLimits.barrierMsMax;",
     why: "they ask it before each read",
     seeds: "slow=any",
   },
@@ -2009,4 +2011,5 @@ export const plantedBugs: readonly PlantedBug[] = [
   ...stubs,
   ...security,
   ...logins,
+  ...largeSessions,
 ];

@@ -1,10 +1,11 @@
 import type { Prng } from "../../../src/base/prng.ts";
 import { anyMayKnowMore } from "../../../src/core/reads/fetcher.ts";
+import { limits } from "../../support/limits.ts";
 import type { InReach, InReachShell } from "../judges/in-reach.ts";
 import type { Tally } from "../judges/tally.ts";
 import { hold } from "../judges/violation.ts";
 import type { AppOptions, SimulationOptions } from "../options.ts";
-import { exponential, prngFor } from "../world/chance.ts";
+import { between, exponential, oneOf, prngFor } from "../world/chance.ts";
 import type { Faults } from "../world/faults.ts";
 import { type Reply, Request } from "../world/request.ts";
 import type { SimBacking } from "../world/sim-backing.ts";
@@ -36,6 +37,8 @@ export class Apps {
   readonly #renewed: RenewedKeys;
   readonly #open = new Set<Request>();
   operations = 0;
+  /** Once this is set, requests may wait for a large session, as "Sizing" says. */
+  hasLargeSessions = false;
 
   constructor(shell: AppsShell, options: AppOptions, isOver: (atMs: number) => boolean) {
     const { seed } = shell.options;
@@ -135,6 +138,15 @@ export class Apps {
   /** A number as a value of the run's size. */
   padded(number: number): string {
     return String(number).padEnd(this.#prng.below(this.#options.valueBytes));
+  }
+
+  /** Like `padded`, but some values are large. Half of those resemble the one before. */
+  sessionValue(version: number): string {
+    const { largeShare } = this.#options;
+    if (largeShare === undefined || !this.#prng.chance(largeShare)) return this.padded(version);
+    this.hasLargeSessions = true;
+    const bytes = between(this.#prng, limits.smallRecordBytesMax, limits.sessionBytesMax - 100);
+    return String(version).padEnd(bytes, oneOf(this.#prng, [" ", "\t"]));
   }
 
   /** Whether the node was ready, ran, and had enough nodes in reach all through the request. */

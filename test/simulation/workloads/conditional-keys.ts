@@ -50,6 +50,8 @@ interface Key {
 const stepsPerKey = 25;
 /** What is "at once" under loss. */
 const promptMsMax = 1_000;
+/** A command may also wait while large sessions are sent, or read from peers. */
+const behindLargeMsMax = 4_000;
 /** The manual lets a command fail only if no lease has come in this time. */
 const leaseWaitMs = 5_000;
 
@@ -235,7 +237,8 @@ export class ConditionalKeys {
     const isCalm = faults.lostMs < sentMs - failoverMsMax && this.#contestedMs < sentMs;
     const sinceMs = Math.max(sentMs, faults.lostMs, faults.lossyUntilMs);
     const mostMs = isCalm ? promptMsMax : failoverMsMax;
-    hold(nowMs <= sinceMs + mostMs, "conditional-commands-go-on", fact);
+    const largeMs = this.#apps.hasLargeSessions ? behindLargeMsMax : 0;
+    hold(nowMs <= sinceMs + mostMs + largeMs, "conditional-commands-go-on", fact);
     const isLate = nowMs >= sentMs + leaseWaitMs;
     const mayRefuse = reply === "refused" && this.#isAloneWithPart(request, keys);
     hold(reply === "done" || isLate || mayRefuse, "conditional-commands-succeed", fact);

@@ -21,7 +21,7 @@ interface Visit {
 
 /** What the manual allows a dead or slow peer to cost. */
 const delayMsMax = 200;
-/** What it allows on a node that is the slow one. */
+/** What it allows on a node that is the slow one, and behind large sessions. */
 const slowDelayMsMax = 10_000;
 /** Differences of times are rounded. */
 const roundingMs = 1e-6;
@@ -83,7 +83,7 @@ export class PlainKeys {
       if (!this.#checkRead(visit, visit.answered, request)) return;
       writtenMs = apps.nowMs;
       visit.isEnded = version > visit.lastVersion;
-      request.put(visit.id, version > visit.lastVersion ? undefined : apps.padded(version));
+      request.put(visit.id, version > visit.lastVersion ? undefined : apps.sessionValue(version));
     });
   }
 
@@ -124,15 +124,19 @@ export class PlainKeys {
     const mayFail =
       !this.#apps.mustServe(request) ||
       this.#awaitsSilentPeer(request, visit) ||
-      this.#lostPeerAtJoin(request, visit);
+      this.#lostHolder(request, visit);
     hold(mayFail, "no-request-fails", fact);
   }
 
-  /** Whether the node lacks the id, and has just joined beside a silent peer that may hold more. */
-  #lostPeerAtJoin({ node, life, sentMs }: Request, visit: Visit): boolean {
-    const { nodes, reach } = this.#apps;
+  /**
+   * Whether the node lacks the id, while a silent peer may hold more (`absent-holders`). That needs a
+   * recent join, or a large session that has not arrived.
+   */
+  #lostHolder({ node, life, sentMs }: Request, visit: Visit): boolean {
+    const { nodes, reach, hasLargeSessions } = this.#apps;
     const { peers, store } = life.replica;
-    if (sentMs > life.readyMs + limits.cautionMs || store.knows(visit.id)) return false;
+    const mayLack = hasLargeSessions || sentMs <= life.readyMs + limits.cautionMs;
+    if (!mayLack || store.knows(visit.id)) return false;
     const answering = nodes.filter((peer) => peer !== node && reach.answers(peer, node, sentMs));
     if (answering.some((peer) => heldVersion(peer, visit) > 0)) return false;
     const boots = answering.map((peer) => peer.life?.boot);
@@ -161,14 +165,14 @@ export class PlainKeys {
   }
 
   #checkDelay({ node, life }: Request, writtenMs: number): void {
-    const { nowMs, faults, reach } = this.#apps;
+    const { nowMs, faults, reach, hasLargeSessions } = this.#apps;
     const delayMs = nowMs - writtenMs;
     if (delayMs < delayMsMax - roundingMs || node.inbox.troubledMs >= writtenMs) return;
     const fact = () => `${node.label} answers a write of ${writtenMs} ms after ${delayMs} ms`;
     const isSlow = life.patientMs > writtenMs - slowDelayMsMax && reach.wasImpaired(node);
-    const mostMs = isSlow ? slowDelayMsMax : delayMsMax;
+    const mostMs = isSlow || hasLargeSessions ? slowDelayMsMax : delayMsMax;
     hold(delayMs <= mostMs + roundingMs, "writes-wait-briefly", fact);
-    if (isSlow || this.#wasRepairPutOff(node, life, writtenMs)) return;
+    if (isSlow || hasLargeSessions || this.#wasRepairPutOff(node, life, writtenMs)) return;
     const before = this.#delayed.get(life);
     if (before !== undefined && writtenMs < before.answeredMs) return;
     this.#delayed.set(life, { writtenMs, answeredMs: nowMs });

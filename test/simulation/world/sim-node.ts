@@ -13,6 +13,7 @@ import { DatagramCodec } from "../../../src/wire/datagram-codec.ts";
 import { deltaCodec } from "../../../src/wire/delta-codec.ts";
 import { clusterIdentity, Keyring, keyBytes } from "../../../src/wire/keyring.ts";
 import { limits } from "../../support/limits.ts";
+import { datagramBytesMaxOf } from "../../support/replica/datagram-limit.ts";
 import { type Machine, NodeDriver } from "../../support/replica/node-driver.ts";
 import { FetchWatch } from "../judges/fetch-watch.ts";
 import { GuardWatch } from "../judges/guard-watch.ts";
@@ -581,7 +582,7 @@ export class SimNode implements Outbox {
     const seal = this.#world.options.seal === null ? limits.sealBytes : 0;
     this.#world.sealed(life.boot, bytes);
     hold(
-      bytes.length + seal <= this.datagramBytesMax,
+      bytes.length + seal <= datagramBytesMaxOf(frames, this.datagramBytesMax),
       "datagrams-keep-their-size",
       () => `${this.label} sends ${bytes.length} bytes`,
     );

@@ -133,6 +133,12 @@ export class NetworkLab {
     for (const host of other) for (const { address } of one) this.#drop(host, from(address));
   }
 
+  /** As some clouds and firewalls do, this host drops IP fragments. */
+  dropFragments(host: LabHost): void {
+    nft(host, "add chain inet lab early { type filter hook prerouting priority -450; }");
+    nft(host, "add rule inet lab early ip frag-off & 0x3fff != 0 drop");
+  }
+
   /** No multicast arrives at this host any more. */
   deafen(host: LabHost): void {
     this.#drop(host, "ip daddr 224.0.0.0/4 drop");

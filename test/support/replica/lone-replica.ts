@@ -42,7 +42,7 @@ export class LoneReplica {
         boot: "00000000aaaa000000000001",
         name: "self",
         hashKey,
-        bytesMax: 1 << 26,
+        bytesMax: 1 << 27,
         countMax: 100_000,
         tombstonesMax: 1_000,
         stubsMax: 1_000,

@@ -43,7 +43,7 @@ test("a destroy wins over earlier saves that are still pending", async (t) => {
 test("the next save repeats the changes of a failed one", async (t) => {
   const { begun, save, stored } = await openEngine(t);
   const mine = begun();
-  const tooLarge = save(mine, { a: "x".repeat(1_100_000) });
+  const tooLarge = save(mine, { a: "x".repeat(8_400_000) });
   const next = save(mine, { a: 1 });
   await assert.rejects(tooLarge, { code: "SESSIONCAST_TOO_LARGE" });
   await next;

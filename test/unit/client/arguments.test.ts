@@ -163,16 +163,16 @@ test("an oversized value is rejected, naming the attribute and the limit", async
   const name = "n".repeat(300);
   const wrong: readonly (readonly [() => Promise<unknown>, string, string])[] = [
     [
-      () => client.create("s", { ...small, photo: Buffer.alloc(1_100_000) }),
+      () => client.create("s", { ...small, photo: Buffer.alloc(8_400_000) }),
       "TOO_LARGE",
-      "the session exceeds the limit of 1048576 bytes; " +
-        'of the 2 attributes given, the largest is "photo" with 1100005 bytes',
+      "the session exceeds the limit of 8300000 bytes; " +
+        'of the 2 attributes given, the largest is "photo" with 8400005 bytes',
     ],
     [
-      () => client.patch("s", { set: { ...small, photo: Buffer.alloc(3_000_000) } }),
+      () => client.patch("s", { set: { ...small, photo: Buffer.alloc(13_000_000) } }),
       "TOO_LARGE",
-      "the request exceeds the limit of 2097152 bytes; " +
-        'of the 2 attributes given, the largest is "photo" with 3000005 bytes',
+      "the request exceeds the limit of 12582912 bytes; " +
+        'of the 2 attributes given, the largest is "photo" with 13000005 bytes',
     ],
     [
       () => client.set("s", { [name]: 1 }),

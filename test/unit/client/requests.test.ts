@@ -140,7 +140,7 @@ test("the sidecar reports its own state", async (t) => {
   assert.deepEqual(await client.stats(), stats);
   service.state = "leaving";
   assert.deepEqual(await client.hello(), {
-    protocol: 2,
+    protocol: 3,
     version: "0.1.0-test",
     node: "app-1",
     cluster: "test",
@@ -180,8 +180,8 @@ test("an invalid request rejects, and the connection stays open", async (t) => {
     ["a symbol", () => client.set("s", { a: Symbol("x") }), "INVALID"],
     ["a cycle", () => client.set("s", { cycle }), "INVALID"],
     ["a list of none", () => client.list({ limit: 0 }), "INVALID"],
-    ["a session too large", () => client.set("s", { a: Buffer.alloc(1_100_000) }), "TOO_LARGE"],
-    ["a frame too large", () => client.set("s", { a: Buffer.alloc(3_000_000) }), "TOO_LARGE"],
+    ["a session too large", () => client.set("s", { a: Buffer.alloc(8_400_000) }), "TOO_LARGE"],
+    ["a frame too large", () => client.set("s", { a: Buffer.alloc(13_000_000) }), "TOO_LARGE"],
   ];
   for (const [what, ask, code] of wrong) {
     await assert.rejects(ask, refusal(`SESSIONCAST_${code}`), what);

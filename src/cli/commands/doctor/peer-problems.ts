@@ -24,7 +24,7 @@ export async function examinePeers(
   };
 }
 
-/** All servers run the same app, so warnings that differ only in their counts are shown once. */
+/** All servers run the same app, so warnings that differ only in counts and sizes are shown once. */
 export function problemsOf(answers: readonly Fields[]): Problem[] {
   const kinds = new Map<
     string,
@@ -32,7 +32,7 @@ export function problemsOf(answers: readonly Fields[]): Problem[] {
   >();
   for (const { node, warnings } of answers) {
     for (const { code, text, isRemark } of listOf(warnings).map(recordOf)) {
-      const kind = String(text).replace(/ \(\d+\)/g, "");
+      const kind = String(text).replace(/( with \d+ \w+)? \(\d+\)/g, "");
       const first = kinds.get(kind);
       if (first !== undefined) first.others.push(node);
       else

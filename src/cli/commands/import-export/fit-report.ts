@@ -18,12 +18,12 @@ export function needsRedis({ groups, missing }: Fit): boolean {
   );
 }
 
-export function describeFit({ groups, unprotected, missing }: Fit): string {
+export function describeFit({ groups, unprotected, largestBytes, missing }: Fit): string {
   const moving = groups.filter(({ obstacles }) => obstacles.size === 0);
   const staying = groups.filter(({ obstacles }) => obstacles.size > 0);
   // An import also copies the other keys of a group that must stay.
   const sessionBytes = sumOf(groups, "bytes");
-  const { bytesMax, memoryLimit } = sizing({ sessionBytes });
+  const { bytesMax, memoryLimit } = sizing({ sessionBytes, largestBytes });
   return [
     section("Keys that move", moving, "MEMORY", (some) => formatSize(sumOf(some, "bytes"))),
     section("Keys that must stay on Redis", staying, "BECAUSE OF", (some) =>

@@ -25,6 +25,8 @@ export interface StoreMemory {
   /** The present limit for sessions. */
   readonly bytesMax: number;
   readonly countMax: number;
+  /** The ids of the large sessions; see `StoredRecord.isLarge`. */
+  readonly largeIds: ReadonlySet<string>;
   /** While this is set, merges and sweeps evict and drop nothing. Its setter enforces the limits. */
   defersLimits: boolean;
   /** The first limit that is exceeded: of memory or rows, of expired records, or of tombstones. */
@@ -79,6 +81,7 @@ export class StoreCapacity implements StoreMemory {
   readonly #segments: Segments;
   readonly classify: Classifier;
   readonly #tombstones: TombstoneSizes;
+  readonly largeIds = new Set<string>();
   #memoryMax = Number.POSITIVE_INFINITY;
   defersLimits = false;
 
@@ -230,6 +233,7 @@ export class StoreCapacity implements StoreMemory {
   /** Takes the session off its LRU list, and stops charging for it. */
   remove(record: StoredRecord): void {
     if (record.place === "sessions") this.#segments.remove(record.row, record.bytes);
+    if (this.largeIds.size > 0) this.largeIds.delete(record.id);
     record.place = "none";
   }
 
@@ -314,6 +318,7 @@ export class StoreCapacity implements StoreMemory {
     }
     record.place = "sessions";
     this.#segments.add(record.row, bytes, segment);
+    if (record.isLarge) this.largeIds.add(record.id);
     // Large sessions have pages of their own, and the number of pages is limited.
     while (this.#packed.isFull) this.#evictOldest(this.#rowShortage(segment, isLoaded), record);
     if (this.defersLimits) return;

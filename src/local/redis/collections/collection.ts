@@ -6,7 +6,7 @@ import { type Attribute, copyOf, type Value, valueBytesOf } from "../../../sessi
 import { compareStamps, type Stamp } from "../../../session/stamp.ts";
 import { settledTime } from "../../../session/write-stamps.ts";
 import type { KeyService } from "../../service.ts";
-import type { Refusal } from "../execution/refusals.ts";
+import type { Oversize, Refusal } from "../execution/refusals.ts";
 import { reservedPrefix, treePrefix } from "../keyspace/key-ids.ts";
 import type { Keyspace } from "../keyspace/keyspace.ts";
 import {
@@ -191,7 +191,7 @@ export class Collection {
   #hasAdded = false;
   /** The number of pages that the last `#trim` had to keep. */
   #changedPages = 0;
-  #refusal: Refusal | undefined;
+  #refusal: Oversize | undefined;
 
   constructor(
     keyspace: Keyspace,
@@ -252,7 +252,7 @@ export class Collection {
     if (holder !== undefined && value === undefined) return false;
     const packed = packItem(name, item, value ?? emptyText);
     const bytes = bytesOf(name, packed);
-    if (bytes > protocolLimits.sessionBytesMax) this.#refusal ??= "tooLarge";
+    this.#refusal ??= this.#keyspace.oversizeOf(this.#slot.key, bytes);
     for (const page of others) page.set(name, undefined);
     const grownBytes = bytes - (holder?.bytesOf(name) ?? 0);
     const stays = holder !== undefined && (grownBytes <= 0 || this.#fits(holder, grownBytes));
@@ -271,7 +271,7 @@ export class Collection {
   }
 
   /** Writes all changes or none. For `isNew`, see `StringWrite`. A transaction may use the new pages again. */
-  commit(readSet: ReadSet, isNew: boolean, inUse?: InUseMarks): Refusal | undefined {
+  commit(readSet: ReadSet, isNew: boolean, inUse?: InUseMarks): Refusal | Oversize | undefined {
     if (this.#refusal !== undefined || !(this.existed || this.#hasAdded)) return this.#refusal;
     inUse?.add(this.#pages.keys());
     const outcome = this.#keyspace.change(this.#slot, this.#kind, changesOf(this.#top), {
@@ -385,8 +385,10 @@ export class Collection {
     return page;
   }
 
+  /** A large session stays one record, so that peers get each save as a whole. */
   #fits(page: Page, bytes: number): boolean {
-    return page.load(this.#keys.nowMs()).bytes + bytes <= protocolLimits.sessionBytesMax;
+    const size = page.load(this.#keys.nowMs()).bytes + bytes;
+    return this.#keyspace.oversizeOf(this.#slot.key, size) === undefined;
   }
 
   #pageFor(name: string, bytes: number): Page {

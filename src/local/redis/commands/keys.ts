@@ -13,7 +13,7 @@ import {
   replyOk,
   updatesKey,
 } from "../execution/command.ts";
-import type { Refusal } from "../execution/refusals.ts";
+import type { Oversize, Refusal } from "../execution/refusals.ts";
 import { type Entry, isCollection, isNative } from "../keyspace/record-layout.ts";
 import { storedValue } from "../keyspace/stored-value.ts";
 import { scoreText } from "../resp/numbers.ts";
@@ -46,7 +46,11 @@ const object: Run = (call) => {
 };
 
 /** The page ids of a chain contain its key, so a chained set is renamed by copying its members. */
-function move({ client, keyspace }: Call, source: Entry, newKey: string): Refusal | undefined {
+function move(
+  { client, keyspace }: Call,
+  source: Entry,
+  newKey: string,
+): Refusal | Oversize | undefined {
   const { key, kind, held } = source;
   if (!isCollection(kind) || chainOf(keyspace.keys, held).length === 0) {
     return keyspace.rename(source, newKey, client.readSet);

@@ -4,7 +4,7 @@ import { limits as backingLimits } from "../../../core/backing/limits.ts";
 import type { Held } from "../../../core/commands/key-commands.ts";
 import { limits as commandsLimits } from "../../../core/commands/limits.ts";
 import { limits as frameLimits } from "../../protocol/limits.ts";
-import type { BackingService, ScanFailure } from "../../service.ts";
+import type { BackingService, ScanFailure, StoredPage } from "../../service.ts";
 import { countStored, scanAll } from "../../stored-queries.ts";
 import {
   type Call,
@@ -107,17 +107,17 @@ function keysStored(call: Call, backing: BackingService, finish: Finish): void {
   }
   const query = { glob: new Glob(call.args.raw(1)), type: undefined };
   const keys = new Set<string>();
-  let [pages, bytes] = [0, 0];
+  let [scanned, bytes] = [0, 0];
   const isSmall = () =>
     keys.size <= limits.redisKeysMax &&
     bytes <= limits.redisKeysBytesMax &&
-    pages * backingLimits.backingScanCount <= backingLimits.backingKeysScannedMax;
-  const onPage = ({ records }: { records: readonly Held[] }) => {
+    scanned <= backingLimits.backingKeysScannedMax;
+  const onPage = ({ records, count }: StoredPage) => {
     for (const key of keysAmong(call, records, query)) {
       keys.add(key);
       bytes += key.length;
     }
-    pages += 1;
+    scanned += count;
     return isSmall();
   };
   scanAll(backing, { owner: undefined }, onPage, (last) =>

@@ -15,8 +15,8 @@ import {
   updatesKey,
   writesKey,
 } from "../execution/command.ts";
-import type { Refusal } from "../execution/refusals.ts";
-import { refusalOfString, type StringWrite } from "../keyspace/keyspace.ts";
+import type { Oversize, Refusal } from "../execution/refusals.ts";
+import type { StringWrite } from "../keyspace/keyspace.ts";
 import { type Entry, type Slot, stringOf } from "../keyspace/record-layout.ts";
 import { rawOf, storedValue } from "../keyspace/stored-value.ts";
 import { type TakenLock, termsOf } from "../sessions/held-locks.ts";
@@ -38,7 +38,7 @@ function reading(run: (call: Call, found: Entry | undefined) => void): Run {
   };
 }
 
-function write(call: Call, slot: Slot, string: StringWrite): Refusal | undefined {
+function write(call: Call, slot: Slot, string: StringWrite): Refusal | Oversize | undefined {
   const { client, keyspace } = call;
   const { key } = slot;
   if (string.expiresAtMs === pastMs) return void keyspace.delete(key, client.readSet);
@@ -54,7 +54,7 @@ function takeLock(
   { client, keyspace, databases }: Call,
   slot: Slot,
   string: StringWrite,
-): Refusal | undefined {
+): Refusal | Oversize | undefined {
   const [{ key, id }, token, nowMs] = [slot, rawOf(string.value), keyspace.keys.nowMs()];
   const php = phpLockOf(keyspace, key, token);
   if (php === undefined && !keyspace.isSessionLock(key))
@@ -212,7 +212,7 @@ function setMany(isNew: boolean): Run {
     if (isNew && keys.some((key) => keyspace.find(key) !== undefined)) return reply.integer(0);
     const pairs = keys.map((key, index) => [key, args.value(2 * index + 2)] as const);
     for (const [key, value] of pairs) {
-      const refusal = refusalOfString(key, value);
+      const refusal = keyspace.refusalOfString(key, value);
       if (refusal !== undefined) return reply.refuse(refusal);
     }
     for (const [key, value] of pairs)

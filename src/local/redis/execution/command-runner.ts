@@ -297,6 +297,7 @@ export class CommandRunner implements Runner {
   #dispatch(call: Call): void {
     if (!fitsOneStep(sizeOf(call), call.keyspace)) this.#refuseAfterWait(call, "itemsTooMany");
     else if (this.#outrunsSending(call)) this.#awaitSending(call);
+    else if (this.#needsLargeTurn(call)) this.#awaitLargeTurn(call);
     else if (!this.#releasesDespiteDoubt(call)) this.#startOrAsk(call);
     this.#endRetention(call.client);
   }
@@ -335,6 +336,19 @@ export class CommandRunner implements Runner {
     });
   }
 
+  /** Any command on a large session may have a large reply, or make a peer send the session. */
+  #needsLargeTurn({ ids, client }: Call): boolean {
+    return !client.hasLargeTurn && ids.some(this.#service.keys.isLarge);
+  }
+
+  #awaitLargeTurn(call: Call): void {
+    const { client } = call;
+    client.hasLargeTurn = true;
+    this.suspend(call, (finish) =>
+      client.connection.large.awaitReplyTurn(() => finish(() => this.#dispatch(call))),
+    );
+  }
+
   #endRetention(client: ClientState): void {
     if (client.inUse === undefined || client.isBlocked) return;
     client.inUse.release();
@@ -355,6 +369,11 @@ export class CommandRunner implements Runner {
   }
 
   #start(call: Call): void {
+    // The session may have arrived while the command waited for it.
+    if (call.startMs !== undefined && this.#needsLargeTurn(call)) {
+      this.#awaitLargeTurn(call);
+      return;
+    }
     if (this.#needsLease(call)) {
       const shared = call.client.sharedLease;
       if (shared && covers(shared, call) && !this.#hasDoubt(call)) this.#runLeased(call, shared);

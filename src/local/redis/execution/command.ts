@@ -15,7 +15,7 @@ import type { ReplyWriter } from "../resp/reply-writer.ts";
 import type { ClientState } from "../server/client-state.ts";
 import { isLockField } from "../sessions/logout-rules.ts";
 import type { RecordLoader } from "./record-loader.ts";
-import type { Refusal } from "./refusals.ts";
+import type { Oversize, Refusal } from "./refusals.ts";
 
 /** One execution of a command. It writes exactly one reply. */
 export interface Call {
@@ -336,7 +336,7 @@ export function refuseCount({ args, reply }: Pick<Call, "args" | "reply">): void
   reply.refuse("wrongArguments", `ERR wrong number of arguments for '${name}' command`);
 }
 
-export function replyOk({ reply }: Call, refusal: Refusal | undefined): void {
+export function replyOk({ reply }: Call, refusal: Refusal | Oversize | undefined): void {
   if (refusal === undefined) reply.ok();
   else reply.refuse(refusal);
 }

@@ -1,3 +1,4 @@
+import type { Excess } from "../../../core/commands/commands.ts";
 import { limits as protocolLimits } from "../../../protocol/limits.ts";
 import { limits } from "../limits.ts";
 
@@ -49,7 +50,7 @@ export const refusals = {
     "ERR too many keys or items for one atomic step with the memory of this node; " +
     "send fewer at once",
   replyTooLarge: `ERR the reply exceeds the limit of ${limits.redisReplyBytesMax} bytes; read less at once`,
-  tooLarge: `ERR the value with its name and header exceeds the limit of ${protocolLimits.sessionBytesMax} bytes`,
+  tooLarge: "ERR the value with its name and header exceeds the limit",
   listTooLong:
     `ERR the list would exceed the limit of ${limits.redisListItemsMax} items or ` +
     `${limits.redisListBytesMax} bytes; shorten it with LTRIM, or keep it on Redis`,
@@ -94,6 +95,13 @@ const retired =
   );
 
 export type Refusal = keyof typeof refusals;
+
+/** A value that exceeds the size limit of its key. Its client gets the error `tooLarge`. */
+export interface Oversize extends Excess {
+  readonly key: string;
+  readonly isSession: boolean;
+}
+
 export type RefusalCounters = Record<Refusal, number>;
 
 export function createRefusalCounters(): RefusalCounters {

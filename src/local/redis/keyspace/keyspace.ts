@@ -8,7 +8,7 @@ import { stampWallMs } from "../../../session/stamp.ts";
 import type { KeyService, SessionService } from "../../service.ts";
 import type { Indexes } from "../collections/indexes.ts";
 import { chainOf, linksOf, ownerIdName, ownerIdValue } from "../collections/pages.ts";
-import type { Refusal } from "../execution/refusals.ts";
+import type { Oversize, Refusal } from "../execution/refusals.ts";
 import { limits as redisLimits } from "../limits.ts";
 import { accessNamesOf } from "../sessions/access-times.ts";
 import type { DroppedWrites } from "../sessions/dropped-writes.ts";
@@ -150,6 +150,21 @@ export class Keyspace {
     return this.#parts.rules.belongsToSessions(key);
   }
 
+  /**
+   * Checks the size of a string, or of one record of a collection. Only a known session may be large,
+   * since each large write delays the saves of all users.
+   */
+  oversizeOf(key: string, size: number): Oversize | undefined {
+    if (size <= limits.smallRecordBytesMax) return undefined;
+    const isSession = this.belongsToSessions(key);
+    const limit = isSession ? this.keys.sessionBytesMax() : limits.smallRecordBytesMax;
+    return size > limit ? { key, isSession, size, limit } : undefined;
+  }
+
+  refusalOfString(key: string, value: Value): Refusal | Oversize | undefined {
+    return this.oversizeOf(key, attributeBytes({ name: stringName, value })) ?? refusalOf(key);
+  }
+
   /** Whether a logout rule keeps the key from coming back. */
   isProtected(key: string): boolean {
     return this.#parts.rules.isProtected(key);
@@ -235,10 +250,10 @@ export class Keyspace {
   }
 
   /** Sets a key of any type to a string. A write that a logout rule drops counts as a success. */
-  setString(slot: Slot, write: StringWrite, readSet: ReadSet): Refusal | undefined {
+  setString(slot: Slot, write: StringWrite, readSet: ReadSet): Refusal | Oversize | undefined {
     const { key, held } = slot;
     const string = { name: stringName, value: write.value };
-    const refusal = refusalOfString(key, write.value);
+    const refusal = this.refusalOfString(key, write.value);
     if (refusal !== undefined) return refusal;
     const begins = !this.exists(slot);
     // PHP stores an empty session when it has found none, which may just be on its way from a peer.
@@ -531,9 +546,4 @@ function contentOf(held: Held): Change[] {
 function refusalOf(key: string): Refusal | undefined {
   const max = limits.redisKeyBytesMax;
   return 3 * key.length > max && bytesOfKey(key).length > max ? "keyInvalid" : undefined;
-}
-
-export function refusalOfString(key: string, value: Value): Refusal | undefined {
-  const isLarge = attributeBytes({ name: stringName, value }) > limits.sessionBytesMax;
-  return isLarge ? "tooLarge" : refusalOf(key);
 }

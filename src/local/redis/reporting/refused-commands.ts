@@ -1,13 +1,39 @@
+import { LimitRefusals } from "../../limit-refusals.ts";
 import { loggedNameOf } from "../execution/command-names.ts";
-import type { Refusal } from "../execution/refusals.ts";
+import { findCommand } from "../execution/command-table.ts";
+import type { Oversize, Refusal } from "../execution/refusals.ts";
+import type { Keyspace } from "../keyspace/keyspace.ts";
 import type { Arguments } from "../resp/arguments.ts";
+import type { Overlong } from "../resp/command-stream.ts";
+
+/** These refusals are for limits that Redis lacks, or sets far higher. */
+const limitRefusals = [
+  "keyInvalid",
+  "tooLarge",
+  "itemsTooMany",
+  "patternTooLong",
+  "namesTooMany",
+  "keyTooLarge",
+  "keysDoNotFit",
+  "replyTooLarge",
+  "listTooLong",
+  "messageTooLarge",
+  "keysTooMany",
+  "channelsTooMany",
+  "queueTooLong",
+  "cursorUnknown",
+] as const satisfies readonly Refusal[];
+
+type OfLimit = (typeof limitRefusals)[number];
+
+/** A value that is `tooLarge` counts as `sessionTooLarge` if its key is known as a session. */
+export type RedisLimit = OfLimit | "sessionTooLarge" | "commandTooLong";
 
 /** Why a command that may work with Redis was refused here. Each cause has its own remedy. */
 export type Cause =
   | "unsupported"
   | "caching"
   | "options"
-  | "limit"
   | "evicted"
   | "lua"
   | "script"
@@ -38,20 +64,6 @@ const causes: Partial<Record<Refusal, Cause>> = {
   clientCaching: "caching",
   syntax: "options",
   wrongArguments: "options",
-  keyInvalid: "limit",
-  tooLarge: "limit",
-  itemsTooMany: "limit",
-  patternTooLong: "limit",
-  namesTooMany: "limit",
-  keyTooLarge: "limit",
-  keysDoNotFit: "limit",
-  replyTooLarge: "limit",
-  listTooLong: "limit",
-  messageTooLarge: "limit",
-  keysTooMany: "limit",
-  channelsTooMany: "limit",
-  queueTooLong: "limit",
-  cursorUnknown: "limit",
   pageMissing: "evicted",
   scriptUnknown: "lua",
   keyUndeclared: "script",
@@ -60,7 +72,7 @@ const causes: Partial<Record<Refusal, Cause>> = {
   scriptTooLarge: "script",
   wrongPassword: "password",
   passwordMissing: "password",
-} satisfies Record<Exclude<Refusal, Ordinary | Noticed>, Cause>;
+} satisfies Record<Exclude<Refusal, Ordinary | Noticed | OfLimit>, Cause>;
 
 export interface RefusedCommand {
   readonly command: string;
@@ -73,9 +85,11 @@ export interface RefusedCommand {
  * nobody else would notice. The names come from a fixed list, which bounds the table.
  */
 export class RefusedCommands {
+  readonly overLimits = new LimitRefusals<RedisLimit>();
   readonly #all = new Map<string, RefusedCommand>();
 
-  note(reason: Refusal, args: Arguments): void {
+  note(reason: Refusal, args: Arguments, oversize?: Oversize): void {
+    if (isOfLimit(reason)) this.#noteLimit(reason, args, oversize);
     const cause = causes[reason];
     if (cause === undefined) return;
     const name = reason === "wrongPassword" ? "AUTH" : loggedNameOf(args);
@@ -88,10 +102,26 @@ export class RefusedCommands {
     this.#all.set(key, refused);
   }
 
+  /** Such a command ends its connection, and PHP then only logs that it could not save. */
+  noteOverlong({ start, argumentBytes }: Overlong, keyspace: Keyspace): void {
+    const key = firstKeyOf(start);
+    const oversize = key === undefined ? undefined : keyspace.oversizeOf(key, argumentBytes);
+    this.#noteLimit(oversize ? "tooLarge" : "commandTooLong", start, oversize);
+  }
+
+  #noteLimit(reason: RedisLimit, args: Arguments, oversize: Oversize | undefined): void {
+    const name = args.count === 0 ? "other commands" : loggedNameOf(args);
+    if (name === undefined) return;
+    const limit = oversize?.isSession ? "sessionTooLarge" : reason;
+    const excess = oversize && { size: oversize.size, limit: oversize.limit };
+    this.overLimits.note(limit, name, oversize?.key ?? firstKeyOf(args), excess);
+  }
+
   /** The count of each command, whatever the cause. */
   get counts(): Record<string, number> {
     const counts: Record<string, number> = {};
-    for (const { command, count } of this.all) counts[command] = (counts[command] ?? 0) + count;
+    for (const { command, count } of [...this.all, ...this.overLimits.all])
+      counts[command] = (counts[command] ?? 0) + count;
     return counts;
   }
 
@@ -99,4 +129,14 @@ export class RefusedCommands {
   get all(): readonly Readonly<RefusedCommand>[] {
     return [...this.#all.values()];
   }
+}
+
+function isOfLimit(reason: Refusal): reason is OfLimit {
+  return limitRefusals.includes(reason as OfLimit);
+}
+
+/** Other arguments may be secrets, so only a command that begins with its key shows one. */
+function firstKeyOf(args: Arguments): string | undefined {
+  const keys = args.count > 1 ? findCommand(args)?.keys : undefined;
+  return keys?.[0] === 1 ? args.raw(1) : undefined;
 }

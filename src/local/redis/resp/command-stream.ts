@@ -17,6 +17,13 @@ const newline = 0x0a;
 const incomplete = -2;
 const invalid = -3;
 
+/** A command that exceeds the limit of its size or of its arguments. */
+export interface Overlong {
+  /** The arguments before the one that was too long. */
+  readonly start: Arguments;
+  readonly argumentBytes: number;
+}
+
 /**
  * Parses a client's bytes into commands. It keeps its place in an incomplete command, so each byte
  * is read once, however small the chunks are. The caller calls `feed` with a chunk, then `next`.
@@ -43,6 +50,7 @@ export class CommandStream {
   /** The length of the next argument, or -1 until that is read. */
   #argumentBytes = -1;
   #fault: string | undefined;
+  #overlong: Overlong | undefined;
   /** The bytes of empty lines and empty commands since the last real one. */
   #skippedBytes = 0;
 
@@ -54,6 +62,16 @@ export class CommandStream {
   /** The protocol error that ends this client's input, in Redis' words. */
   get fault(): string | undefined {
     return this.#taken < this.#ahead.length ? undefined : this.#fault;
+  }
+
+  /** The command that has caused the `fault` by its length, if any. */
+  get overlong(): Overlong | undefined {
+    return this.#overlong;
+  }
+
+  /** The announced length of an argument that is still arriving, or -1. */
+  get awaitedBytes(): number {
+    return this.#argumentBytes;
   }
 
   /** Bytes that were fed and belong to no command that `next` has returned. */
@@ -84,14 +102,7 @@ export class CommandStream {
     }
     if (!this.#isOwn || this.#end + chunk.length > this.#buffer.length) {
       const needed = unread + chunk.length;
-      const grown = Buffer.allocUnsafe(needed + Math.min(needed, limits.redisInputSpareBytesMax));
-      this.#buffer.copy(grown, 0, this.#base, this.#end);
-      this.#buffer = grown;
-      this.#isOwn = true;
-      this.#isAscii = false;
-      this.#position -= this.#base;
-      this.#base = 0;
-      this.#end = unread;
+      this.#moveTo(Buffer.allocUnsafe(needed + Math.min(needed, limits.redisInputSpareBytesMax)));
     }
     chunk.copy(this.#buffer, this.#end);
     this.#end += chunk.length;
@@ -122,6 +133,26 @@ export class CommandStream {
   /** The commands that were parsed ahead, in the order in which `next` will return them. */
   get upcoming(): readonly Arguments[] {
     return this.#ahead.slice(this.#taken);
+  }
+
+  /** Lets go of the memory of the commands that `next` has returned, which must no longer be used. */
+  releaseCommands(): void {
+    // Later commands are copied, since they would keep the whole buffer.
+    this.#ahead = this.upcoming.map((command) => command.copy());
+    this.#taken = 0;
+    for (const command of this.#pool) command.locate(noBytes, 0);
+    if (this.#isOwn && this.unread > 0) this.#moveTo(Buffer.allocUnsafe(this.unread));
+  }
+
+  #moveTo(buffer: Buffer): void {
+    const { unread } = this;
+    this.#buffer.copy(buffer, 0, this.#base, this.#end);
+    this.#buffer = buffer;
+    this.#isOwn = true;
+    this.#isAscii = false;
+    this.#position -= this.#base;
+    this.#base = 0;
+    this.#end = unread;
   }
 
   #parseOne(): Arguments | undefined {
@@ -167,6 +198,7 @@ export class CommandStream {
   #readCount(): boolean {
     const count = this.#readNumber();
     if (count === incomplete) return false;
+    if (count > limits.redisArgumentsMax) this.#noteOverlong(0);
     if (count === invalid || count > limits.redisArgumentsMax) {
       return this.#fail("invalid multibulk length");
     }
@@ -184,9 +216,9 @@ export class CommandStream {
       const bytes = this.#readNumber();
       if (bytes === incomplete) return false;
       const start = this.#position - this.#base;
-      if (bytes < 0 || start + bytes > limits.redisCommandBytesMax) {
-        return this.#fail("invalid bulk length");
-      }
+      const isOverlong = start + bytes > limits.redisCommandBytesMax;
+      if (isOverlong) this.#noteOverlong(bytes);
+      if (bytes < 0 || isOverlong) return this.#fail("invalid bulk length");
       this.#argumentBytes = bytes;
     }
     const end = this.#position + this.#argumentBytes;
@@ -236,6 +268,11 @@ export class CommandStream {
     }
     this.#current().locate(Buffer.from(line, "latin1"), 0);
     return true;
+  }
+
+  #noteOverlong(argumentBytes: number): void {
+    this.#current().locate(this.#buffer, this.#base);
+    this.#overlong = { start: this.#current().copy(), argumentBytes };
   }
 
   #fail(fault: string): false {

@@ -1,12 +1,17 @@
 import type { Value } from "../../../session/record.ts";
 import { OutputBuffer } from "../../protocol/output-buffer.ts";
-import { type Refusal, type RefusalCounters, refusals } from "../execution/refusals.ts";
+import {
+  type Oversize,
+  type Refusal,
+  type RefusalCounters,
+  refusals,
+} from "../execution/refusals.ts";
 import { headerBytesOf } from "../keyspace/stored-value.ts";
 import type { Arguments } from "./arguments.ts";
 
 const zero = 0x30;
 
-type OnRefused = (reason: Refusal, command: Arguments) => void;
+type OnRefused = (reason: Refusal, command: Arguments, oversize?: Oversize) => void;
 
 /** Writes replies in RESP2 or RESP3, whichever the client has asked for. */
 export class ReplyWriter extends OutputBuffer {
@@ -52,10 +57,9 @@ export class ReplyWriter extends OutputBuffer {
   }
 
   /** `text` replaces the reason's usual error. */
-  refuse(reason: Refusal, text: string = refusals[reason]): void {
-    this.#counters[reason] += 1;
-    if (this.command !== undefined) this.#onRefused?.(reason, this.command);
-    this.latin1(`-${text.replace(/[\r\n]/g, " ")}\r\n`);
+  refuse(reason: Refusal | Oversize, text?: string): void {
+    if (typeof reason === "string") this.#error(reason, text ?? refusals[reason]);
+    else this.#error("tooLarge", `${refusals.tooLarge} of ${reason.limit} bytes`, reason);
   }
 
   integer(value: number | bigint): void {
@@ -155,6 +159,12 @@ export class ReplyWriter extends OutputBuffer {
     if (this.end + bytes <= this.buffer.length) return;
     if (this.isOver) this.truncate(this.positionMax + 1);
     super.reserve(bytes);
+  }
+
+  #error(reason: Refusal, text: string, oversize?: Oversize): void {
+    this.#counters[reason] += 1;
+    if (this.command !== undefined) this.#onRefused?.(reason, this.command, oversize);
+    this.latin1(`-${text.replace(/[\r\n]/g, " ")}\r\n`);
   }
 
   #header(tag: number, count: number): void {

@@ -65,6 +65,8 @@ export interface ClientState extends Subscriber {
   readonly connection: Connection;
   /** Whether a command is suspended. Later commands wait for it. */
   isBlocked: boolean;
+  /** Whether its current command has the turn for a large reply, or waits for it. */
+  hasLargeTurn: boolean;
   /** Says that the suspended command no longer waits; see lock-releases.ts. */
   endWait: (() => void) | undefined;
   readonly input: { readonly upcoming: readonly Arguments[] };

@@ -1,3 +1,4 @@
+import { limits as protocolLimits } from "../../../protocol/limits.ts";
 import type { Connection, Protocol } from "../../socket/connection.ts";
 import type { ClientRole, Connections } from "../../socket/connections.ts";
 import { limits as socketLimits } from "../../socket/limits.ts";
@@ -10,6 +11,7 @@ import type { Refusal } from "../execution/refusals.ts";
 import type { Databases } from "../keyspace/databases.ts";
 import { limits } from "../limits.ts";
 import type { Channels } from "../pubsub/channels.ts";
+import type { RefusedCommands } from "../reporting/refused-commands.ts";
 import type { Arguments } from "../resp/arguments.ts";
 import { CommandStream } from "../resp/command-stream.ts";
 import type { ReplyWriter } from "../resp/reply-writer.ts";
@@ -24,6 +26,7 @@ export interface RedisContext {
   readonly channels: Channels;
   readonly databases: Databases;
   readonly reply: ReplyWriter;
+  readonly refused: RefusedCommands;
   readonly counters: SocketCounters;
   readonly connections: Connections;
 }
@@ -44,6 +47,7 @@ export class RedisProtocol implements Protocol, ClientState {
   readonly logins: Logins | undefined;
   isAuthenticated: boolean;
   isBlocked = false;
+  hasLargeTurn = false;
   endWait: ClientState["endWait"];
   sharedLease: ClientState["sharedLease"];
   inUse: ClientState["inUse"];
@@ -72,6 +76,8 @@ export class RedisProtocol implements Protocol, ClientState {
   #command: Arguments | undefined;
   /** The memory that a long command holds between its slices. */
   #sliceBytes = 0;
+  /** Whether it has sent a large command whose turn has not ended; see `LargeTransfers`. */
+  #hasLargeCommand = false;
   /** The number of commands since it was last authenticated. */
   #unauthenticatedCommands = 0;
 
@@ -122,16 +128,14 @@ export class RedisProtocol implements Protocol, ClientState {
   runNext(countMax: number): number {
     if (this.isBlocked) return 0;
     if (this.slices !== undefined) return this.#runSlice(this.slices);
+    if (this.hasLargeTurn || this.#hasLargeCommand) this.#endLargeTurns();
     // Parsing ahead looks up keys, which a client without the password must not cause.
     const args = this.input.next(this.isAuthenticated ? countMax : 1);
     if (args === undefined) {
-      const { fault, bytesSinceCommand } = this.input;
-      if (fault !== undefined) this.refuse("protocolError", `ERR Protocol error: ${fault}`);
-      else if (!this.isAuthenticated && bytesSinceCommand > limits.redisUnauthenticatedBytesMax) {
-        this.refuse("unauthenticatedTooLong");
-      }
+      this.#checkIncomplete();
       return 0;
     }
+    this.#hasLargeCommand ||= args.bytes > protocolLimits.smallRecordBytesMax;
     this.#context.counters.requests += 1;
     if (this.takenLock?.isTold === false) this.takenLock.isTold = !this.connection.holdsReplies;
     this.#context.reply.command = args;
@@ -185,6 +189,32 @@ export class RedisProtocol implements Protocol, ClientState {
     this.endLoan?.();
     endSubscriptions(this, this.#context.channels);
     this.logins?.delete(this.connection);
+  }
+
+  /** Looks at the input when it has no whole command. */
+  #checkIncomplete(): void {
+    const { fault, overlong, bytesSinceCommand, awaitedBytes } = this.input;
+    if (overlong !== undefined && this.isAuthenticated) {
+      const keyspace = this.#context.databases.get(this.database);
+      this.#context.refused.noteOverlong(overlong, keyspace);
+    }
+    if (fault !== undefined) this.refuse("protocolError", `ERR Protocol error: ${fault}`);
+    else if (!this.isAuthenticated) {
+      if (bytesSinceCommand > limits.redisUnauthenticatedBytesMax)
+        this.refuse("unauthenticatedTooLong");
+    } else if (awaitedBytes > protocolLimits.smallRecordBytesMax)
+      this.connection.large.requestBegun();
+  }
+
+  /** The last command has ended. A transaction keeps a copy of it until EXEC. */
+  #endLargeTurns(): void {
+    const { large } = this.connection;
+    if (this.hasLargeTurn) large.replyWritten();
+    this.hasLargeTurn = false;
+    if (!this.#hasLargeCommand || this.transaction !== undefined) return;
+    this.#hasLargeCommand = false;
+    this.input.releaseCommands();
+    large.requestEnded();
   }
 
   /** A slice costs a whole turn. */

@@ -49,14 +49,15 @@ export class RedisServer extends SocketServer<RedisCounters> {
   constructor(options: RedisServerOptions) {
     const counters = new RedisCounters();
     const refused = new RefusedCommands();
-    const reply = new ReplyWriter(counters.refusals, (why, args) => refused.note(why, args));
+    const reply = new ReplyWriter(counters.refusals, (...refusal) => refused.note(...refusal));
     super({ directClientsMax: limits.redisDirectClientsMax, ...options }, counters, reply);
     const { connections } = this;
     const channels = new Channels(options);
     this.databases = new Databases(options, channels, counters);
     const activity = new Activity(this, options.port?.port ?? 0);
     const runner = new CommandRunner(options, reply, channels, this.databases, activity);
-    this.#context = { reply, counters, connections, channels, runner, databases: this.databases };
+    const { databases } = this;
+    this.#context = { reply, refused, counters, connections, channels, runner, databases };
     this.#options = options;
     this.refused = refused;
     this.#logins = options.port && new Logins(options.port, connections, counters.refusals);

@@ -5,6 +5,7 @@ import type { StoredRecord } from "../../../../src/core/store/stored-record.ts";
 import { Feedback } from "../../../../src/core/stream/feedback.ts";
 import { OutgoingStream } from "../../../../src/core/stream/outgoing-stream.ts";
 import { Pacer } from "../../../../src/core/stream/pacer.ts";
+import { fragmentBytesOf } from "../../../../src/protocol/datagram-room.ts";
 import { type SequenceRange, Tag } from "../../../../src/protocol/frames.ts";
 import { fragmentBytesMax, framesBytesMax } from "../../../../src/protocol/limits.ts";
 import { ByteWriter } from "../../../../src/wire/byte-writer.ts";
@@ -177,6 +178,15 @@ test("the largest session is sent in as many fragments as one block may have", (
   const fragments = sender.outbox.framesOf(Tag.fragment);
   assert(fragments.length <= limits.fragmentsPerMessageMax);
   assert(sender.stream.ringBytes <= limits.repairRingBytesMax);
+});
+
+test("unsent changes that exceed the largest block are sent in several [slow]", () => {
+  const sender = new Sender();
+  for (const name of ["a", "b"]) sender.write("s", name, "v".repeat(limits.sessionBytesMax));
+  sender.flush();
+  const fragments = sender.outbox.framesOf(Tag.fragment);
+  assert.equal(fragments.filter(({ index }) => index === 0).length, 2);
+  assert(fragments.every(({ bytes }) => bytes.length <= fragmentBytesOf(limits.datagramBytesMax)));
 });
 
 test("the first NAK is answered by unicast, with the original datagram", () => {

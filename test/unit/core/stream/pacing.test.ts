@@ -251,7 +251,7 @@ test("only the first NAK for a sequence number counts as loss", () => {
 
 test("changes made together that exceed one block are sent in several", () => {
   const paced = new Paced(1e12);
-  const most = "v".repeat(limits.sessionBytesMax - 100);
+  const most = "v".repeat(limits.smallRecordBytesMax - 100);
   const records = ["a", "b", "c"].map((id) => paced.write(id, most));
   const [a, b, c] = records;
   assert(a && b && c);

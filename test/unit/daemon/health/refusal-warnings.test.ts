@@ -36,7 +36,6 @@ test("the warning lists only refused commands, with their counts and a remedy", 
     "CLIENT TRACKING on",
   ]);
   await send(["MULTI", "SET secret secret secret", "EXEC", "MULTI", "XADD secret * a b", "EXEC"]);
-  await send([`APPEND secret ${"x".repeat(limits.sessionBytesMax)}`]);
   await send(["HELLO 3 AUTH default secret", "AUTH secret", "LPOP secret"], port);
   const texts = look();
   assert.deepEqual(
@@ -45,7 +44,6 @@ test("the warning lists only refused commands, with their counts and a remedy", 
       "XADD (1), JSON.* (1), other commands (1), RPOP (2)",
       "CLIENT TRACKING (1)",
       "SET (1)",
-      "APPEND (1)",
       "commands before AUTH (1), AUTH (2)",
     ],
   );

@@ -205,9 +205,9 @@ test("the first request must be hello, of a version that is known", async (t) =>
   assert.equal(server.counters.refusals.helloMissing, 1);
 
   const newer = await RawClient.connect(t, path);
-  const answer = (await newer.ask([1, 1, 3])) as unknown[];
+  const answer = (await newer.ask([1, 1, 4])) as unknown[];
   assert.deepEqual(answer.slice(0, 3), [1, 1, "SESSIONCAST_PROTOCOL"]);
-  assert.match(String(answer[3]), /version 2 .*version 3: upgrade the sidecar/);
+  assert.match(String(answer[3]), /versions 2 to 3 .*version 4: upgrade the sidecar/);
   await newer.closed;
   assert.equal(server.counters.refusals.versionUnknown, 1);
 });
@@ -275,7 +275,7 @@ const refused: [string, unknown[], string][] = [
   ["257 attributes", [4, "s", many, null, null], "TOO_LARGE"],
   [
     "more than the service takes",
-    [4, "s", { a: Buffer.alloc(1_048_577) }, null, null],
+    [4, "s", { a: Buffer.alloc(limits.sessionBytesMax + 1) }, null, null],
     "TOO_LARGE",
   ],
   ["a create of what exists", [3, "there", {}, null, null], "CONFLICT"],

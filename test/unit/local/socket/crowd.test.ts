@@ -93,10 +93,10 @@ test("the largest user of the shared buffer budget is dropped first, and reporte
 });
 
 test("a partial request counts against the budget like unread output", async (t) => {
-  const { path, server } = await serveFake(t, { heldBytesMax: 1_000_000 });
+  const { path, server } = await serveFake(t, { heldBytesMax: 500_000 });
   const client = await RawClient.greet(t, path);
-  const half = frameOf([2, 3, "s", { a: Buffer.alloc(1_500_000) }, null, null]);
-  client.send(half.subarray(0, 1_400_000));
+  const half = frameOf([2, 3, "s", { a: Buffer.alloc(900_000) }, null, null]);
+  client.send(half.subarray(0, 800_000));
   await client.closed;
   assert.equal(server.counters.clientsCrowdedOut, 1);
 });

@@ -1,0 +1,120 @@
+/** Warns of requests that a limit has refused. PHP and others answer with 200 all the same. */
+import { roomyStoreBytes } from "../../core/commands/session-size.ts";
+import type { LimitRefusal } from "../../local/limit-refusals.ts";
+import type { NativeLimit } from "../../local/native/request-handler.ts";
+import { refusals as nativeRefusals } from "../../local/protocol/messages.ts";
+import { refusals as redisRefusals } from "../../local/redis/execution/refusals.ts";
+import { limits as redisLimits } from "../../local/redis/limits.ts";
+import type { RedisLimit } from "../../local/redis/reporting/refused-commands.ts";
+import { limits as protocolLimits } from "../../protocol/limits.ts";
+import { limits } from "../limits.ts";
+import { RecentCounts } from "./recent-counts.ts";
+import type { Warning } from "./warnings.ts";
+
+type Refused<Reason> = Readonly<LimitRefusal<Reason>>;
+
+const mebi = 1_048_576;
+const orRedis = "or keep that part of the app on Redis";
+
+export class LimitWarnings {
+  readonly #recent = new RecentCounts<Refused<string>>();
+  readonly #crowdedOut = { count: 0 };
+  readonly #recentDrops = new RecentCounts<{ count: number }>();
+
+  ofRedis(all: readonly Refused<RedisLimit>[], nowMs: number): Warning[] {
+    return this.#look("commands of Redis clients", all, explainRedis, nowMs);
+  }
+
+  ofNative(all: readonly Refused<NativeLimit>[], nowMs: number): Warning[] {
+    return this.#look("requests of Node apps", all, explainNative, nowMs);
+  }
+
+  /** `count` clients were disconnected so far, because all clients together held too much. */
+  ofBuffers(count: number, nowMs: number): Warning[] {
+    this.#crowdedOut.count = count;
+    if (count === 0 || this.#recentDrops.among([this.#crowdedOut], nowMs).length === 0) return [];
+    const text =
+      `clients were disconnected (${count}), because the pending requests and unread replies of ` +
+      "all clients exceeded the limit of their socket: let apps send or read less at once. " +
+      "The log has each of them as client_dropped";
+    return [{ code: "commands_refused", text, about: [`buffers ${String(count).length}`] }];
+  }
+
+  /** Returns one warning for each limit, which lists the newest kinds of requests first. */
+  #look<Reason extends string>(
+    subject: string,
+    all: readonly Refused<Reason>[],
+    explain: (refused: Refused<Reason>) => string,
+    nowMs: number,
+  ): Warning[] {
+    const recent = this.#recent.among(all, nowMs) as Refused<Reason>[];
+    return [...new Set(recent.map(explain))].map((explanation) => {
+      const some = recent.filter((refused) => explain(refused) === explanation).reverse();
+      const shown = some.slice(0, limits.refusedShownMax);
+      const more = some.length > shown.length ? ` and ${some.length - shown.length} more` : "";
+      const list = shown.map(describe).join(", ");
+      return {
+        code: "commands_refused",
+        text: `${subject} were refused, since ${explanation}. They are ${list}${more}`,
+        // The warning is logged again each time a count gains a digit.
+        about: shown.map(
+          (each) => `${each.reason} ${each.command} ${each.keys} ${String(each.count).length}`,
+        ),
+      };
+    });
+  }
+}
+
+function describe({ reason, command, keys, excess, count }: Refused<string>): string {
+  const unit = reason === "attributesTooMany" ? "attributes" : "bytes";
+  const size = excess === undefined ? "" : ` with ${excess.size} ${unit}`;
+  return `${command}${keys === "" ? "" : ` on ${keys}`}${size} (${count})`;
+}
+
+function explainRedis({ reason, excess }: Refused<RedisLimit>): string {
+  if (reason === "sessionTooLarge") return explainSessionSize(excess?.limit ?? 0);
+  if (reason === "tooLarge") {
+    return (
+      `a key that is not known as a session exceeds the limit of ${sizeText(excess?.limit ?? 0)}. ` +
+      "If these keys are sessions, give them a rule in local.redisLogoutRules on every node, " +
+      `which allows up to ${sizeText(protocolLimits.sessionBytesMax)}. Otherwise store less, ${orRedis}`
+    );
+  }
+  if (reason === "commandTooLong") {
+    return (
+      `a command exceeds the limit of ${sizeText(redisLimits.redisCommandBytesMax)} or ` +
+      `${redisLimits.redisArgumentsMax} arguments, which closes its connection: send less at once, ${orRedis}`
+    );
+  }
+  // Most errors have the form "ERR fact; remedy".
+  const [fact, remedy = `ask for less, ${orRedis}`] = redisRefusals[reason].slice(4).split("; ");
+  return `${fact}: ${remedy}`;
+}
+
+const nativeRemedies: Readonly<Record<Exclude<NativeLimit, "sessionTooLarge">, string>> = {
+  attributesTooMany: "keep such values together in one attribute, as an object",
+  replyTooLarge: "upgrade the package sessioncast in the app, or keep less in the session",
+};
+
+function explainNative({ reason, excess }: Refused<NativeLimit>): string {
+  if (reason === "sessionTooLarge") return explainSessionSize(excess?.limit ?? 0);
+  return `${nativeRefusals[reason][1]}: ${nativeRemedies[reason]}`;
+}
+
+function explainSessionSize(limit: number): string {
+  const { sessionBytesMax } = protocolLimits;
+  const fact =
+    `a session exceeds the limit of ${sizeText(limit)}, ` +
+    "so that it is not saved and its user may be logged out";
+  const keepLess = "keep less in the session, or use another store for that app";
+  if (limit === sessionBytesMax) return `${fact}: ${keepLess}`;
+  const [alone, backed] = [false, true].map((each) => Math.ceil(roomyStoreBytes(each) / mebi));
+  return (
+    `${fact}: give every node a sessions.bytesMax of ${alone} MiB, or ${backed} MiB with a ` +
+    `backing store, and the memory for that, which allows ${sizeText(sessionBytesMax)}. Otherwise ${keepLess}`
+  );
+}
+
+function sizeText(bytes: number): string {
+  return `${bytes} bytes (${Number((bytes / mebi).toFixed(1))} MiB)`;
+}

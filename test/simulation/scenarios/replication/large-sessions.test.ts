@@ -1,0 +1,236 @@
+/** Sessions that take longer to send than the timeouts of reads, writes and leases. */
+import { strict as assert } from "node:assert";
+import { test } from "node:test";
+import { fragmentedBytesMax } from "../../../../src/protocol/datagram-room.ts";
+import { Feature } from "../../../../src/protocol/features.ts";
+import { limits } from "../../../support/limits.ts";
+import { MemoryBacking } from "../../../support/replica/memory-backing.ts";
+import { commandCluster } from "../../../support/replica/virtual-commands.ts";
+import type { VirtualNode } from "../../../support/virtual-cluster.ts";
+
+const largest = "v".repeat(limits.sessionBytesMax - 100);
+const lifetime = { idleMs: 0, absoluteMs: 0 };
+const dropsIpFragments = () => limits.datagramBytesUsual;
+
+/** Lets the node take its peers for 0.8.0, to which a large block goes in fragments above the MTU. */
+function seeOlderPeers({ replica }: VirtualNode): void {
+  for (const peer of replica.peers.all()) peer.announceFeatures(Feature.longBlocks - 1);
+}
+
+test("the limit of a session is a twelfth of a small store, but at least 1 MiB", () => {
+  const sizes = [2, 12, 48, 95, 256].map((mebi) => {
+    const { nodes, write } = commandCluster({ replica: { bytesMax: mebi * 1_048_576 } });
+    return write(nodes[0], "s", `${largest}${largest}`).excess?.limit;
+  });
+  assert.deepEqual(sizes, [1_048_576, 1_048_576, 4_194_304, 8_300_000, 8_300_000]);
+  const backed = { backing: new MemoryBacking(), replica: { bytesMax: 48 * 1_048_576 } };
+  const { nodes, write } = commandCluster(backed);
+  assert.equal(write(nodes[0], "s", largest).excess?.limit, 2_097_152);
+});
+
+test("a large session needs no IP fragments, and its lost datagrams are repaired", () => {
+  const { cluster, nodes, save, held } = commandCluster();
+  cluster.passes = dropsIpFragments;
+  cluster.faults.loss = 0.02;
+  assert.equal(save(nodes[0], "s", largest).result, 2);
+  for (const node of nodes) {
+    assert(held(node, "s") === largest);
+    assert.equal(node.replica.counters.reconcile.chunksReceived, 0);
+  }
+});
+
+test("an older peer gets a large session in as few fragments as it accepts", () => {
+  const { nodes, save } = commandCluster();
+  seeOlderPeers(nodes[0]);
+  assert.equal(save(nodes[0], "s", largest).result, 2);
+  assert.equal(nodes[0].replica.counters.stream.fragmentsSent, limits.fragmentsForAnyPeerMax);
+});
+
+test("anti-entropy does not send a large session that is still on its way", () => {
+  const { cluster, nodes, write, held } = commandCluster({
+    replica: { rateBytesPerSecondMax: 2e6 },
+  });
+  write(nodes[0], "s", largest);
+  nodes[0].wake();
+  const writtenMs = cluster.nowMs;
+  assert(cluster.advanceUntil(() => cluster.converged, 10_000));
+  assert(cluster.nowMs - writtenMs > 2 * limits.mismatchMs, "digests differed for long");
+  for (const node of nodes) {
+    assert(held(node, "s") === largest);
+    assert.equal(node.replica.counters.reconcile.rounds, 0);
+  }
+});
+
+test("a read waits for a large session that its node has missed, while that keeps arriving", () => {
+  const { cluster, nodes, save, read } = commandCluster();
+  cluster.passes = dropsIpFragments;
+  cluster.faults.delayMs = 10;
+  save(nodes[0], "s", "old");
+  seeOlderPeers(nodes[0]);
+  save(nodes[0], "s", largest);
+  const askedMs = cluster.nowMs;
+  assert(read(nodes[1], "s") === largest);
+  assert(cluster.nowMs - askedMs > limits.readRepairMsMax, "it took longer than other reads may");
+});
+
+test("a joining node fetches a large session for longer than other fetches may take", () => {
+  const { cluster, nodes, write, read } = commandCluster();
+  write(nodes[0], "s", largest);
+  nodes[0].wake();
+  assert(cluster.advanceUntil(() => cluster.converged, 5_000));
+  cluster.faults.delayMs = 3;
+  nodes[2].start();
+  cluster.advance(300);
+  const askedMs = cluster.nowMs;
+  assert(read(nodes[2], "s") === largest);
+  assert(cluster.nowMs - askedMs > limits.fetchMsMax);
+});
+
+test("a lease lasts while its write waits behind a large session", () => {
+  const slowLink = { rateBytesPerSecondMax: 2_000_000 };
+  const { cluster, nodes, write, lease, release, held } = commandCluster({ replica: slowLink });
+  const [, holder, rival] = nodes;
+  const taken = lease(holder, "lock").result;
+  write(holder, "s", largest);
+  write(holder, "lock", "taken");
+  const seen: unknown[] = [];
+  rival.replica.leases.acquire(["lock"], rival.now.monotonicMs, () =>
+    seen.push(held(rival, "lock")),
+  );
+  rival.wake();
+  const releasedMs = cluster.nowMs;
+  assert.equal(release(holder, taken), true, "the outcome is certain");
+  assert(cluster.nowMs - releasedMs > limits.leaseMs);
+  cluster.advance(100);
+  assert.deepEqual(seen, ["taken"]);
+});
+
+test("a lease lasts while its command waits for a large session to arrive", () => {
+  const { cluster, nodes, write, lease } = commandCluster({
+    replica: { rateBytesPerSecondMax: 2e6 },
+  });
+  const [, holder, writer] = nodes;
+  const taken = lease(holder, "lock").result;
+  write(writer, "s", largest);
+  writer.wake();
+  cluster.advance(1.5 * limits.leaseMs);
+  assert(taken?.isValid(holder.now.monotonicMs));
+  cluster.advance(limits.largeBlockLagMs + 2 * limits.leaseMs);
+  assert(!taken?.isValid(holder.now.monotonicMs), "afterwards it expires as usual");
+});
+
+test("a save does not wait for a large session that is written after it", () => {
+  const { cluster, nodes, write } = commandCluster({ replica: { rateBytesPerSecondMax: 2e6 } });
+  const [node] = nodes;
+  let holders: number | undefined;
+  write(node, "small", "v");
+  node.replica.barrier.wait({ peers: "all", timeoutMs: 10_000 }, node.now.monotonicMs, (count) => {
+    holders = count;
+  });
+  write(node, "large", largest);
+  node.wake();
+  cluster.advance(100);
+  assert.equal(holders, 2);
+});
+
+test("for some seconds after a large session, saves of all nodes wait for a peer that lags", () => {
+  const { cluster, nodes, save } = commandCluster();
+  const holdersWhileOneLags = () => {
+    nodes[2].pause(3 * limits.barrierMsMax, "both", 100);
+    return save(nodes[1], "small", `at ${cluster.nowMs}`).result;
+  };
+  save(nodes[0], "large", largest);
+  assert.equal(holdersWhileOneLags(), 2);
+  cluster.advance(limits.largeBlockLagMs);
+  assert.equal(holdersWhileOneLags(), 1);
+});
+
+test("a session that merges have made larger than any block still reaches a joining node", () => {
+  const { cluster, nodes, held } = commandCluster();
+  const half = "v".repeat(fragmentedBytesMax * 0.6);
+  nodes[0].replica.sessions.create("s", [], lifetime, nodes[0].now);
+  nodes[0].wake();
+  cluster.advance(100);
+  for (const [at, { replica, now }] of nodes.slice(0, 2).entries())
+    replica.sessions.patch("s", [{ name: `of-${at}`, value: half }], [], now);
+  for (const node of nodes) node.wake();
+  assert(cluster.advanceUntil(() => cluster.converged, 5_000));
+  const { store } = nodes[0].replica;
+  assert((store.peek("s")?.bytes ?? 0) > fragmentedBytesMax);
+  nodes[2].start();
+  assert(cluster.advanceUntil(() => cluster.ready && cluster.converged, 30_000));
+  assert(held(nodes[2], "s") === half);
+});
+
+test("a node that has lost a write keeps asking while its writer compares only slices", () => {
+  const { cluster, nodes, save, write, read } = commandCluster({
+    each: [{ rateBytesPerSecondMax: 500_000 }],
+  });
+  const [writer, reader, third] = nodes;
+  third.leave();
+  cluster.advance(limits.cautionMs);
+  save(writer, "s", "old");
+  seeOlderPeers(writer);
+  const value = "v".repeat(2_000_000);
+  let isSaved = false;
+  write(writer, "s", value);
+  writer.replica.barrier.wait({ peers: "all", timeoutMs: 60_000 }, writer.now.monotonicMs, () => {
+    isSaved = true;
+  });
+  // This backlog keeps the writer from answering whole rounds.
+  write(writer, "backlog", largest);
+  writer.wake();
+  cluster.advance(2 * limits.mismatchMs);
+  cluster.passes = (_, to) => (to === reader.index ? dropsIpFragments() : limits.datagramBytesMax);
+  assert(cluster.advanceUntil(() => isSaved, 60_000));
+  cluster.passes = () => limits.datagramBytesMax;
+  cluster.advance(limits.sliceEveryMs + limits.roundEveryMs);
+  assert(read(reader, "s") === value);
+});
+
+test("reads of a backing store may take longer once a node has met a large session", () => {
+  const backing = new MemoryBacking();
+  const { cluster, nodes, save, read } = commandCluster({ backing });
+  const [node] = nodes;
+  const readSlowly = (id: string) => {
+    const { delayMs } = backing;
+    backing.delayMs = limits.backingReadMsMax;
+    const value = read(node, id);
+    cluster.advance(2 * limits.backingReadMsMax);
+    backing.delayMs = delayMs;
+    return value;
+  };
+  assert.equal(readSlowly("first visitor"), false, "without one, the read fails");
+  save(nodes[1], "large", largest);
+  assert.equal(readSlowly("second visitor"), undefined);
+
+  // After a restart of all nodes, only the late reply shows that the session is large.
+  for (const each of nodes) each.kill();
+  node.start();
+  assert(cluster.advanceUntil(() => cluster.ready, 60_000));
+  assert.equal(readSlowly("large"), false);
+  assert(readSlowly("large") === largest);
+});
+
+test("a node that has met a large session reads few records of a backing store at once", () => {
+  const { cluster, nodes, save } = commandCluster({ backing: new MemoryBacking() });
+  const [node] = nodes;
+  const ids = Array.from({ length: 20 }, (_, at) => `visitor-${at}`);
+  save(node, "large", largest);
+  const { backing, counters } = node.replica;
+  const readsBefore = counters.backing.reads;
+  const outcomes = ids.map((id) => node.resolve(id));
+  assert.equal(counters.backing.reads - readsBefore, limits.backingLargeReadsMax);
+  let count: unknown;
+  const query = { owner: undefined, cursor: "", count: limits.backingScanCount };
+  backing?.scans.scan(
+    query,
+    () => node.now,
+    (page) => {
+      count = typeof page === "string" ? page : page.count;
+    },
+  );
+  cluster.advance(1_000);
+  assert(outcomes.every((outcome) => outcome() === "known"));
+  assert.equal(count, limits.backingLargeReadsMax);
+});

@@ -1,0 +1,157 @@
+/** Many clients with large sessions share the buffer of one socket, and none is dropped for it. */
+import { strict as assert } from "node:assert";
+import { connect } from "node:net";
+import { type TestContext, test } from "node:test";
+import { setTimeout as delay } from "node:timers/promises";
+import { Redis } from "ioredis";
+import { connect as connectClient } from "../../../../src/client/connect.ts";
+import { Verb } from "../../../../src/local/protocol/messages.ts";
+import { serveFake } from "../../../support/client/local-server.ts";
+import { frameOf, RawClient } from "../../../support/client/raw-client.ts";
+import { served } from "../../../support/client/served-client.ts";
+import { limits } from "../../../support/limits.ts";
+import { RedisClient } from "../../../support/redis/redis-client.ts";
+import { encodeCommand } from "../../../support/redis/redis-replies.ts";
+import { serveRedis } from "../../../support/redis/served-redis.ts";
+import { until } from "../../../support/until.ts";
+
+const large = Buffer.alloc(limits.sessionBytesMax - 1_000, "v");
+/** Together they have more than the socket may buffer, and fit the store. */
+const users = Array.from({ length: 6 }, (_, user) => `sess:user-${user}`);
+
+function redisAt(t: TestContext, path: string): Redis {
+  const redis = new Redis({ path, retryStrategy: () => null });
+  t.after(() => redis.disconnect());
+  return redis;
+}
+
+test("Redis clients save and read large sessions at once", async (t) => {
+  const { server } = await serveRedis(t);
+  const visit = async (key: string) => {
+    const redis = redisAt(t, server.path);
+    assert.equal(await redis.setex(key, 60, large), "OK");
+    assert((await redis.getBuffer(key))?.equals(large));
+  };
+  await Promise.all(users.map(visit));
+  const pipelined = redisAt(t, server.path);
+  for (const value of await Promise.all(users.map((key) => pipelined.getBuffer(key))))
+    assert(value?.equals(large));
+  assert.equal(server.counters.clientsCrowdedOut, 0);
+});
+
+test("Spring saves large attributes at once, also in transactions", async (t) => {
+  const { server } = await serveRedis(t);
+  const visit = async (user: string) => {
+    const [redis, key] = [redisAt(t, server.path), `spring:session:sessions:${user.slice(5)}`];
+    const fields = { creationTime: "1", "sessionAttr:tree": large };
+    await redis.multi().hset(key, fields).pexpire(key, 60_000).exec();
+    assert((await redis.hgetallBuffer(key))["sessionAttr:tree"]?.equals(large));
+  };
+  await Promise.all(users.map(visit));
+  assert.equal(server.counters.clientsCrowdedOut, 0);
+});
+
+test("Node clients save and read large sessions at once, also on one connection", async (t) => {
+  const { client: shared, path, server } = await served(t);
+  const visit = async (id: string) => {
+    const client = await connectClient({ socket: path, timeoutMs: 60_000 });
+    t.after(() => client.close());
+    await client.create(id, { large });
+    assert.deepEqual((await client.get(id))?.attributes, { large });
+  };
+  await Promise.all(users.map(visit));
+  for (const session of await Promise.all(users.map((id) => shared.get(id))))
+    assert.deepEqual(session?.attributes, { large });
+  assert.equal(server.counters.clientsCrowdedOut, 0);
+});
+
+test("a client that stalls its large save delays no small one, and is dropped for a large one", async (t) => {
+  const { server } = await serveRedis(t, { stalledMsMax: 200 });
+  const stalling = await RedisClient.connect(server.path);
+  const save = encodeCommand(["SET", "sess:stalled", large.toString()]);
+  stalling.write(save.subarray(0, 2_000_000));
+  await until(() => server.heldBytes >= 2_000_000);
+  const other = redisAt(t, server.path);
+  assert.equal(await other.set("sess:small", "v"), "OK");
+  assert.equal(server.clients, 2);
+  assert.equal(await other.set("sess:large", large), "OK");
+  await stalling.ended();
+});
+
+test("a large save begins when peers have the last one, and nobody is dropped for that wait", async (t) => {
+  const stalledMsMax = 20;
+  const { server, service } = await serveRedis(t, { stalledMsMax });
+  const [first, second] = [redisAt(t, server.path), redisAt(t, server.path)];
+  await Promise.all([first.ping(), second.ping()]);
+  const { check } = service;
+  service.check = (id, need) => (id === "sess:first" ? "joining" : check(id, need));
+  const resolving: (() => void)[] = [];
+  service.resolve = (_ids, _need, done) => void resolving.push(() => done());
+  const confirming: (() => void)[] = [];
+  service.replicate = (_ack, done) => confirming.push(() => done(1, true)) > 0;
+
+  const saves = [first.set("sess:first", large)];
+  await until(() => resolving.length > 0);
+  saves.push(second.set("sess:second", large));
+  const { heldBytes } = server;
+  await until(() => server.heldBytes > heldBytes);
+  // A timer that is set later, and is longer, fires after that of the turn.
+  await delay(2 * stalledMsMax);
+  assert.equal(server.counters.clientsDropped, 0);
+
+  service.check = check;
+  resolving.pop()?.();
+  await until(() => confirming.length >= 2);
+  assert.equal(service.get("sess:second"), undefined);
+  await until(() => {
+    for (const confirm of confirming.splice(0)) confirm();
+    return service.get("sess:second") !== undefined;
+  });
+  for (const confirm of confirming.splice(0)) confirm();
+  assert.deepEqual(await Promise.all(saves), ["OK", "OK"]);
+});
+
+test("a client that closes during its turn passes the turn on", async (t) => {
+  const { server } = await serveRedis(t, { stalledMsMax: 3_600_000 });
+  const other = redisAt(t, server.path);
+  await other.set("sess:large", large);
+  for (const command of [
+    encodeCommand(["SET", "sess:gone", large.toString()]).subarray(0, 2_000_000),
+    encodeCommand(["GET", "sess:large"]),
+  ]) {
+    const leaving = connect(server.path).pause();
+    leaving.write(command);
+    await until(() => server.heldBytes > limits.smallRecordBytesMax);
+    const [saved, read] = [other.set("sess:large", large), other.getBuffer("sess:large")];
+    leaving.destroy();
+    assert.deepEqual([await saved, (await read)?.length], ["OK", large.length]);
+  }
+});
+
+test("a client of protocol version 2 gets an error for a larger session, and goes on", async (t) => {
+  const { client, path } = await served(t);
+  await client.create("large", { large });
+  const older = await RawClient.connect(t, path);
+  await older.ask([1, Verb.hello, 2]);
+  for (const verb of [Verb.get, Verb.take]) {
+    const reply = (await older.ask([2, verb, "large"])) as unknown[];
+    assert.deepEqual(reply.slice(0, 3), [2, 1, "SESSIONCAST_TOO_LARGE"]);
+  }
+  assert.deepEqual(await older.ask([3, Verb.ping]), [3, 0, null]);
+  assert(await client.get("large"), "a take that fails ends no session");
+  older.send(frameOf([4, Verb.get, "missing"]));
+  assert.deepEqual(await older.reply(), [4, 0, null]);
+});
+
+test("a client does not send a sidecar of version 2 what would close the connection", async (t) => {
+  const { path, server } = await serveFake(t, { versions: { lowest: 2, highest: 2 } });
+  const client = await connectClient({ socket: path, timeoutMs: 60_000 });
+  t.after(() => client.close());
+  const saved = client.create("small", { a: 1 });
+  await assert.rejects(client.create("large", { large }), {
+    code: "SESSIONCAST_TOO_LARGE",
+    message: /exceeds the limit of 2097152 bytes: upgrade the sidecar/,
+  });
+  assert((await saved).applied);
+  assert.equal(server.counters.refusals.oversizeFrame, 0);
+});
