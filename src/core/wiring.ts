@@ -163,6 +163,7 @@ export function wireParts(
       tag,
       keeper: store.records,
       makesDifferences: node.areDifferencesOfUse,
+      awaitPeers: (nowMs, done) => barrier.waitForSent(nowMs, done),
       givenUp: (record) => {
         barrier.givenUp(Math.max(latestOf(record), record.dirtySince ?? 0));
         backing.unsent(now());

@@ -56,6 +56,7 @@ test("sizes and counts fit each other", () => {
     limits.reassemblyBytesMax >= 2 * fragmentedBytesMax,
     "two of the largest blocks reassemble",
   );
+  assert(limits.largePartWaitMsMax < limits.reassemblyMs, "peers keep a block while it pauses");
   assert(limits.gapAheadMax <= limits.repairRingDatagramsMax, "no NAK for what no ring can hold");
   assert(
     limits.localFrameBytesMax > limits.sessionBytesMax + 65_536 &&

@@ -19,8 +19,16 @@ import { limits } from "./limits.ts";
 
 export const ackOfAll: Ack = { peers: "all", timeoutMs: protocolLimits.confirmMsMax };
 
-/** `holders`: the peers that hold the writes. `isEverywhere`: every ready peer knows of them. */
-export type Replicated = (holders: number, isEverywhere: boolean, nowMs: number) => void;
+/**
+ * `holders`: the peers that hold the writes. `isEverywhere`: every ready peer knows of them.
+ * `isSent` is false if the timeout has passed before they could be sent.
+ */
+export type Replicated = (
+  holders: number,
+  isEverywhere: boolean,
+  nowMs: number,
+  isSent: boolean,
+) => void;
 
 /** The beginning of a turn: later writes have this sequence number or more, and a later stamp. */
 export interface Mark {
@@ -41,7 +49,10 @@ interface Barrier {
   sentMs: number;
   /** How long the barrier waits for one peer. */
   timeoutMs: number;
-  readonly giveUpMs: number;
+  readonly beganMs: number;
+  giveUpMs: number;
+  /** Whether it only waits for a part of a large block, and so for no write. */
+  readonly isPart?: true;
   /** Until this time a peer also has to hold the writes. Only the first pause sets it. */
   holderDueMs?: number;
   /** The peers that hold the writes, or undefined if a write may have been evicted unsent. */
@@ -133,9 +144,17 @@ export class WriteBarrier {
     }
     const barrier = this.#barrierFor(ack, since, nowMs);
     barrier.time = this.#clock.time;
-    if (ack.peers === "all" && this.#peers.isEmpty) done(0, true, nowMs);
+    if (ack.peers === "all" && this.#peers.isEmpty) done(0, true, nowMs, true);
     else barrier.waiters.push(done);
     return true;
+  }
+
+  /** Waits until all peers have confirmed the frames sent so far, which may end within a block. */
+  waitForSent(nowMs: number, done: () => void): void {
+    const [first, last] = [this.#settled() + 1, this.#stream.sequence];
+    const barrier = newBarrier(ackOfAll, this.#mark, first, nowMs);
+    this.#beginWait({ ...barrier, last, isPart: true, waiters: [done] }, nowMs);
+    this.#stream.askToConfirm(first, last);
   }
 
   get mark(): Mark {
@@ -272,21 +291,7 @@ export class WriteBarrier {
     const open = this.#thisTurn;
     const isSame = open?.ack.peers === ack.peers && open.ack.timeoutMs === ack.timeoutMs;
     if (isSame && open.since === since) return open;
-    const [first, last] = [this.#stream.sequence + 1, Number.POSITIVE_INFINITY];
-    const giveUpMs = nowMs + ack.timeoutMs;
-    const holders = new Set<Peer>();
-    this.#thisTurn = {
-      ack,
-      since,
-      time: 0,
-      first,
-      last,
-      sentMs: 0,
-      timeoutMs: 0,
-      giveUpMs,
-      holders,
-      waiters: [],
-    };
+    this.#thisTurn = newBarrier(ack, since, this.#stream.sequence + 1, nowMs);
     this.#unsent.push(this.#thisTurn);
     return this.#thisTurn;
   }
@@ -299,6 +304,7 @@ export class WriteBarrier {
     this.#unsent = this.#unsent.filter((barrier) => {
       if (barrier.time < unsentTime) barrier.last = Math.min(barrier.last, stream.sequenceTaken);
       if (this.#givenUpTime > barrier.since.time) barrier.holders = undefined;
+      if (stream.hasLargeUnsent) restartTimeout(barrier, nowMs);
       if (barrier.last <= stream.sequence) {
         last = Math.max(last, barrier.last);
         this.#beginWait(barrier, nowMs);
@@ -482,10 +488,38 @@ export class WriteBarrier {
     if (ack.peers !== "all") {
       this.#countingWaiters -= waiters.length;
       if (lacksHolders(barrier)) this.#counters.confirmations.tooFew += waiters.length;
-    } else if (!isEverywhere) this.#counters.consistency.unconfirmed += waiters.length;
+    } else if (!isEverywhere && !barrier.isPart)
+      this.#counters.consistency.unconfirmed += waiters.length;
     const holders = countHolders(barrier);
-    for (const done of waiters) done(holders, isEverywhere, nowMs);
+    const isSent = barrier.last <= this.#stream.sequence;
+    for (const done of waiters) done(holders, isEverywhere, nowMs, isSent);
   }
+}
+
+function newBarrier(ack: Ack, since: Mark, first: number, nowMs: number): Barrier {
+  return {
+    ack,
+    since,
+    time: 0,
+    first,
+    last: Number.POSITIVE_INFINITY,
+    sentMs: 0,
+    timeoutMs: 0,
+    beganMs: nowMs,
+    giveUpMs: nowMs + ack.timeoutMs,
+    holders: new Set(),
+    waiters: [],
+  };
+}
+
+/**
+ * The wait behind a large session does not count against the timeout of a save. That would be answered
+ * unsent, and its user's next request would find the old session on another node.
+ */
+function restartTimeout(barrier: Barrier, nowMs: number): void {
+  const { ack, beganMs } = barrier;
+  if (ack.peers !== "all") return;
+  barrier.giveUpMs = Math.min(nowMs + ack.timeoutMs, beganMs + protocolLimits.confirmMsMax);
 }
 
 /** A slow node may read its socket seconds late, so it keeps waiting for a peer that it hears. */

@@ -218,13 +218,9 @@ export class Leases {
         // A node that has missed a saved write reads it from the backing store.
         for (const id of ids) if (this.#parts.loader.isUnsaved(id)) this.#parts.writeBack(id);
       }
-      // A write that still waits to be sent is given up only after its lease would have expired.
-      // Behind a large session the lease is renewed, so that takes longer.
-      const isDelayed = this.#parts.barrier.isDelayedByLarge(nowMs);
-      const timeoutMs = isDelayed ? limits.confirmMsMax : limits.leaseMs;
-      this.#replicate(timeoutMs, nowMs, (peers, isEverywhere, thenMs) => {
-        const mayBeUnsent = held !== undefined && !isEverywhere && thenMs >= nowMs + timeoutMs;
-        const isInTime = isHeld(thenMs) && !mayBeUnsent;
+      this.#replicate(nowMs, (peers, isEverywhere, thenMs, isSent) => {
+        // A renewed lease may outlast the wait to be sent.
+        const isInTime = isHeld(thenMs) && (isSent || held === undefined);
         const isCertain = peers + 1 >= this.#parts.nodesMin && isInTime;
         if (!isCertain) this.#parts.counters.leases.uncertain += 1;
         const isKnown = (isEverywhere || isInTime) && this.#parts.discovery.unmet().length === 0;
@@ -237,14 +233,16 @@ export class Leases {
   }
 
   /** Waits for all peers, and then for a slow one if fewer than `nodesMin` have confirmed. */
-  #replicate(timeoutMs: number, nowMs: number, done: Replicated): void {
+  #replicate(nowMs: number, done: Replicated): void {
     const { barrier, nodesMin, peers } = this.#parts;
     const since = barrier.mark;
-    barrier.wait({ peers: "all", timeoutMs }, nowMs, (count, isEverywhere, thenMs) => {
+    const ackOfLease = { peers: "all", timeoutMs: limits.leaseMs } as const;
+    barrier.wait(ackOfLease, nowMs, (count, isEverywhere, thenMs, isSent) => {
       const ack = { peers: nodesMin - 1, timeoutMs: limits.slowBarrierMsMax };
       const mayGrow = count < ack.peers && [...peers.up()].some((peer) => seemsSlow(peer, thenMs));
-      const again: Replicated = (holders, _, atMs) => done(holders, isEverywhere, atMs);
-      if (!mayGrow || !barrier.wait(ack, thenMs, again, since)) done(count, isEverywhere, thenMs);
+      const again: Replicated = (holders, _, atMs) => done(holders, isEverywhere, atMs, isSent);
+      if (!mayGrow || !barrier.wait(ack, thenMs, again, since))
+        done(count, isEverywhere, thenMs, isSent);
     });
   }
 

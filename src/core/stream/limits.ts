@@ -29,6 +29,10 @@ export const limits = {
   repairSharedMs: 50,
   /** A shared loss is repaired for the whole group if that takes no more datagrams than this. */
   repairFanOutMax: 2,
+  /** A large block is confirmed in parts of this size. The sender waits for the oldest of so many. */
+  largePartBytes: 262_144,
+  largePartsInFlightMax: 2,
+  largePartWaitMsMax: 2_000,
   reassemblyBytesMax: 16_777_216,
   reassemblyMessagesMax: 64,
   reassemblyMs: 3_000,

@@ -22,6 +22,7 @@ import { groupBytesMaxOf, LargeBlocks, splitOversized } from "./large-blocks.ts"
 import { limits } from "./limits.ts";
 import type { Pacer } from "./pacer.ts";
 import { RepairRing } from "./repair-ring.ts";
+import { type AwaitPeers, SendWindow } from "./send-window.ts";
 import { StreamPacker } from "./stream-packer.ts";
 
 /** The bytes of a datagram beside the block; a fragment has four more. */
@@ -62,6 +63,7 @@ export interface Sender {
   makesDifferences(): boolean;
   /** A record was evicted, and its unsent changes will never be sent. */
   givenUp(record: StoredRecord): void;
+  readonly awaitPeers: AwaitPeers;
 }
 
 /** A peer that asks for repairs. */
@@ -94,6 +96,7 @@ export class OutgoingStream {
   /** Recent unicast repairs by sequence number and address, oldest first, to suppress repeats. */
   readonly #repairedMs = new Map<string, number>();
   readonly #pacer: Pacer;
+  readonly #window: SendWindow;
   readonly #outbox: GroupOutbox;
   readonly #counters: Counters;
   readonly #ring = new RepairRing();
@@ -126,6 +129,7 @@ export class OutgoingStream {
     this.#self = self;
     this.packer = new StreamPacker(self, codec, counters);
     this.#pacer = pacer;
+    this.#window = new SendWindow(self.awaitPeers);
     this.#outbox = outbox;
     this.#counters = counters;
   }
@@ -164,8 +168,15 @@ export class OutgoingStream {
 
   /** Whether a large session is yet to be sent, which may delay later writes for seconds. */
   get hasLargeUnsent(): boolean {
-    const sendingBytes = this.#sending?.block.length ?? 0;
-    return this.#large.size > 0 || sendingBytes > protocolLimits.smallRecordBytesMax;
+    return this.#large.size > 0 || this.#isSendingLarge();
+  }
+
+  #isSendingLarge(): boolean {
+    return (this.#sending?.block.length ?? 0) > protocolLimits.smallRecordBytesMax;
+  }
+
+  #windowOpensMs(): number {
+    return this.#isSendingLarge() ? this.#window.opensMs : Number.NEGATIVE_INFINITY;
   }
 
   /** Whether the last flush could not send everything. */
@@ -179,7 +190,9 @@ export class OutgoingStream {
 
   /** When `flush` has something to do; -Infinity: as soon as possible. */
   get dueMs(): number {
-    return this.pending ? this.#resumeMs : Number.POSITIVE_INFINITY;
+    return this.pending
+      ? Math.max(this.#resumeMs, this.#windowOpensMs())
+      : Number.POSITIVE_INFINITY;
   }
 
   /** The highest sequence number that was sent. */
@@ -233,6 +246,7 @@ export class OutgoingStream {
       }
       // The writes of a flush count as sent only with its last block, so a large one starts its own.
       if (this.#sequence > before && this.#isLargeNext()) break;
+      if (nowMs < this.#windowOpensMs()) break;
       if (!this.#pacer.mayFlush(nowMs)) {
         this.#resumeMs = this.#pacer.dueMs;
         break;
@@ -305,6 +319,7 @@ export class OutgoingStream {
       const fragment = { tag: Tag.fragment, sequence, index, count, bytes } as const;
       this.largeBlocks.note(fragment, nowMs);
       this.#emit(fragment, nowMs);
+      if (this.#isSendingLarge()) this.#window.sent(bytes.length, nowMs);
     }
     sending.index += 1;
     if (sending.index === count) this.#sending = undefined;

@@ -3,9 +3,9 @@
  * clients would be dropped. So large transfers take turns: a socket receives one large request at a
  * time, and buffers one large reply. Smaller requests and replies never wait for a turn.
  *
- * The next large request begins when all peers have confirmed the last one. Otherwise they would
- * lose more datagrams than repair can bring, and the saves of other users would queue behind many
- * large sessions. With a backing store the last one must also be stored, or the backlog would fill.
+ * The next large request begins when all peers have confirmed the last one. So the saves of other
+ * users queue behind one large session, however many clients save one. With a backing store the last
+ * one must also be stored, or the backlog would fill.
  */
 import { ackOfAll } from "../../core/consistency/write-barrier.ts";
 import { limits as protocolLimits } from "../../protocol/limits.ts";

@@ -3,6 +3,7 @@ import { strict as assert } from "node:assert";
 import { test } from "node:test";
 import { fragmentedBytesMax } from "../../../../src/protocol/datagram-room.ts";
 import { Feature } from "../../../../src/protocol/features.ts";
+import { fragmentBytesMax } from "../../../../src/protocol/limits.ts";
 import { limits } from "../../../support/limits.ts";
 import { MemoryBacking } from "../../../support/replica/memory-backing.ts";
 import { commandCluster } from "../../../support/replica/virtual-commands.ts";
@@ -39,6 +40,27 @@ test("a large session needs no IP fragments, and its lost datagrams are repaired
   }
 });
 
+test("a large session is sent no faster than its peers read it", () => {
+  const { cluster, nodes, write, held } = commandCluster();
+  const { counters } = nodes[0].replica;
+  nodes[2].pause(1_000, "both", 1_000);
+  write(nodes[0], "s", largest);
+  nodes[0].wake();
+  cluster.advance(900);
+  const windowBytes = limits.largePartBytes * limits.largePartsInFlightMax;
+  assert.equal(counters.stream.fragmentsSent, Math.ceil(windowBytes / fragmentBytesMax));
+  cluster.advance(1_000);
+  assert(held(nodes[2], "s") === largest);
+});
+
+test("a dead peer delays a large session only once", () => {
+  const { nodes, save } = commandCluster();
+  nodes[2].kill();
+  const { result, ms } = save(nodes[0], "s", largest);
+  assert.equal(result, 1);
+  assert(ms < limits.slowBarrierMsMax + 500, `${ms} ms`);
+});
+
 test("an older peer gets a large session in as few fragments as it accepts", () => {
   const { nodes, save } = commandCluster();
   seeOlderPeers(nodes[0]);
@@ -64,7 +86,7 @@ test("anti-entropy does not send a large session that is still on its way", () =
 test("a read waits for a large session that its node has missed, while that keeps arriving", () => {
   const { cluster, nodes, save, read } = commandCluster();
   cluster.passes = dropsIpFragments;
-  cluster.faults.delayMs = 10;
+  cluster.faults.delayMs = 18;
   save(nodes[0], "s", "old");
   seeOlderPeers(nodes[0]);
   save(nodes[0], "s", largest);
@@ -78,6 +100,9 @@ test("a joining node fetches a large session for longer than other fetches may t
   write(nodes[0], "s", largest);
   nodes[0].wake();
   assert(cluster.advanceUntil(() => cluster.converged, 5_000));
+  // A joining node would ask the writer before each read, and not fetch.
+  nodes[0].leave();
+  cluster.advance(limits.cautionMs);
   cluster.faults.delayMs = 3;
   nodes[2].start();
   cluster.advance(300);
@@ -117,6 +142,29 @@ test("a lease lasts while its command waits for a large session to arrive", () =
   assert(taken?.isValid(holder.now.monotonicMs));
   cluster.advance(limits.largeBlockLagMs + 2 * limits.leaseMs);
   assert(!taken?.isValid(holder.now.monotonicMs), "afterwards it expires as usual");
+});
+
+test("a save behind a large session is not answered before it is sent", () => {
+  const { nodes, write, save, held } = commandCluster({ replica: { rateBytesPerSecondMax: 2e6 } });
+  write(nodes[0], "large", largest);
+  const { result, ms } = save(nodes[0], "small", "v");
+  assert(ms > limits.confirmMsDefault, "it has waited for longer than the Node stores ask");
+  assert.deepEqual([result, held(nodes[1], "small")], [2, "v"]);
+});
+
+test("a command whose write is never sent is uncertain, although its lease was renewed", () => {
+  const { cluster, nodes, write, lease } = commandCluster({
+    replica: { rateBytesPerSecondMax: 500_000 },
+  });
+  const [, holder] = nodes;
+  const taken = lease(holder, "lock").result;
+  write(holder, "s", largest);
+  write(holder, "lock", "taken");
+  const outcomes: boolean[] = [];
+  taken?.release(holder.now.monotonicMs, (isCertain) => outcomes.push(isCertain));
+  holder.wake();
+  cluster.advance(limits.confirmMsMax + 100);
+  assert.deepEqual(outcomes, [false]);
 });
 
 test("a save does not wait for a large session that is written after it", () => {
@@ -164,24 +212,24 @@ test("a session that merges have made larger than any block still reaches a join
 
 test("a node that has lost a write keeps asking while its writer compares only slices", () => {
   const { cluster, nodes, save, write, read } = commandCluster({
-    each: [{ rateBytesPerSecondMax: 500_000 }],
+    each: [{ rateBytesPerSecondMax: 250_000 }],
   });
   const [writer, reader, third] = nodes;
   third.leave();
   cluster.advance(limits.cautionMs);
   save(writer, "s", "old");
-  seeOlderPeers(writer);
-  const value = "v".repeat(2_000_000);
+  const value = "v".repeat(1_000_000);
   let isSaved = false;
   write(writer, "s", value);
   writer.replica.barrier.wait({ peers: "all", timeoutMs: 60_000 }, writer.now.monotonicMs, () => {
     isSaved = true;
   });
   // This backlog keeps the writer from answering whole rounds.
-  write(writer, "backlog", largest);
+  for (const id of ["a", "b", "c", "d"]) write(writer, id, value);
   writer.wake();
   cluster.advance(2 * limits.mismatchMs);
-  cluster.passes = (_, to) => (to === reader.index ? dropsIpFragments() : limits.datagramBytesMax);
+  cluster.passes = (_, to) =>
+    to === reader.index ? limits.datagramBytesNarrow : limits.datagramBytesMax;
   assert(cluster.advanceUntil(() => isSaved, 60_000));
   cluster.passes = () => limits.datagramBytesMax;
   cluster.advance(limits.sliceEveryMs + limits.roundEveryMs);
