@@ -28,6 +28,8 @@ export interface HeldLease extends WantedLease {
   sharedUntilMs: number;
   validUntilMs: number;
   isCautious: boolean;
+  /** Whether a command has run under it, and waits for peers. */
+  awaitsPeers: boolean;
 }
 
 /**
@@ -156,7 +158,7 @@ export class LeaseHolder {
     }
   }
 
-  /** `renews` says whether the held leases are renewed, because a large session delays their commands. */
+  /** `renews` says whether a large session delays the writes under leases, so that these are renewed. */
   tick(renews: boolean, nowMs: number): void {
     if (nowMs < this.dueMs && !renews) return;
     this.dueMs = Number.POSITIVE_INFINITY;
@@ -182,7 +184,8 @@ export class LeaseHolder {
   #dueRenewals(nowMs: number): HeldLease[] {
     const due: HeldLease[] = [];
     for (const lease of this.#held.values()) {
-      if (nowMs >= lease.validUntilMs) continue;
+      // A command that has yet to run can try again, and must not keep other nodes waiting.
+      if (!lease.awaitsPeers || nowMs >= lease.validUntilMs) continue;
       if (nowMs >= lease.askDueMs) {
         lease.askDueMs = nowMs + limits.leaseRenewMs;
         due.push(lease);
@@ -214,6 +217,7 @@ export class LeaseHolder {
       sharedUntilMs: Number.NEGATIVE_INFINITY,
       validUntilMs: Number.NEGATIVE_INFINITY,
       isCautious: false,
+      awaitsPeers: false,
     };
     this.#wanted.set(lease.ticket, lease);
     this.#byKey.set(key, lease);

@@ -218,6 +218,7 @@ export class Leases {
         // A node that has missed a saved write reads it from the backing store.
         for (const id of ids) if (this.#parts.loader.isUnsaved(id)) this.#parts.writeBack(id);
       }
+      if (held !== undefined) held.awaitsPeers = true;
       this.#replicate(nowMs, (peers, isEverywhere, thenMs, isSent) => {
         // A renewed lease may outlast the wait to be sent.
         const isInTime = isHeld(thenMs) && (isSent || held === undefined);

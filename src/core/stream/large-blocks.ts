@@ -4,20 +4,23 @@ import { fragmentBytesMax, limits } from "../../protocol/limits.ts";
 import { copyOf, type SessionDelta } from "../../session/record.ts";
 import { packedBytesMax, type StoredRecord } from "../store/stored-record.ts";
 
+/** Only a large session makes a longer block, which is called a large block. */
+export const ordinaryBlockBytesMax = limits.fragmentsForAnyPeerMax * fragmentBytesMax;
+
 /** Remembers when a large session was last on its way between nodes, which delays other frames. */
 export class LargeBlocks {
   lastSeenMs = Number.NEGATIVE_INFINITY;
 
   /** Call it with each fragment that is sent or received. */
   note({ count, bytes }: Fragment, nowMs: number): void {
-    if (count * bytes.length > limits.smallRecordBytesMax) this.lastSeenMs = nowMs;
+    if ((count - 1) * bytes.length > ordinaryBlockBytesMax) this.lastSeenMs = nowMs;
   }
 }
 
-/** The size limit of the block of a group. Only a large session may make a longer one than usual. */
+/** The size limit of the block of a group. */
 export function groupBytesMaxOf(group: ReadonlySet<StoredRecord>): number {
   for (const { isLarge } of group) if (isLarge) return fragmentedBytesMax;
-  return limits.fragmentsForAnyPeerMax * fragmentBytesMax;
+  return ordinaryBlockBytesMax;
 }
 
 /**

@@ -18,7 +18,12 @@ import type { Address, GroupOutbox } from "../outbox.ts";
 import type { StoredRecord } from "../store/stored-record.ts";
 import { DirtyQueue } from "./dirty-queue.ts";
 import type { Feedback } from "./feedback.ts";
-import { groupBytesMaxOf, LargeBlocks, splitOversized } from "./large-blocks.ts";
+import {
+  groupBytesMaxOf,
+  LargeBlocks,
+  ordinaryBlockBytesMax,
+  splitOversized,
+} from "./large-blocks.ts";
 import { limits } from "./limits.ts";
 import type { Pacer } from "./pacer.ts";
 import { RepairRing } from "./repair-ring.ts";
@@ -172,7 +177,7 @@ export class OutgoingStream {
   }
 
   #isSendingLarge(): boolean {
-    return (this.#sending?.block.length ?? 0) > protocolLimits.smallRecordBytesMax;
+    return (this.#sending?.block.length ?? 0) > ordinaryBlockBytesMax;
   }
 
   #windowOpensMs(): number {
@@ -311,6 +316,8 @@ export class OutgoingStream {
     if (sending === undefined) return;
     const sequence = this.#sequence + 1;
     const { block, count, pieceBytes, index } = sending;
+    // A cut that was made at a low speed could make a large block take a minute.
+    if (index === 0 && this.#isSendingLarge()) this.#pacer.setRate(this.#pacer.rateMax, nowMs);
     if (count === 1) {
       this.#emit({ tag: Tag.delta, sequence, block }, nowMs);
     } else {

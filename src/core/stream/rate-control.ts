@@ -6,13 +6,9 @@ import type { Pacer, Sent } from "./pacer.ts";
 /** A cut lowers the rate to the worst receiver's throughput less a margin, at most to `cutMin`. */
 const cutMargin = 0.9;
 const cutMin = 0.5;
-/** An interval is a lull if it has less than this share of the speed of a recent one. */
-const lullShare = 0.25;
 /** A raise adds the smaller of these shares of the maximum and of the current rate. */
 const raiseShareOfMax = 0.025;
 const raiseShareOfRate = 0.1;
-/** While no delta waits for the rate, each interval multiplies it by this. */
-const liftFactor = 2;
 /** A cut has failed if the loss fell by less than this fraction of the expected drop. */
 const effectMin = 1 / 3;
 /** Above this loss rate no single cut shows an effect, so congestion is assumed. */
@@ -38,9 +34,6 @@ interface Trial {
  * does not, the cut is undone and this loss becomes the receiver's baseline, above which loss
  * counts from then on. A baseline expires after a while and is found again by another trial, which
  * costs half a second at a lower rate.
- *
- * The lull after a burst is not judged. The NAKs for the burst still arrive then, and would look like
- * heavy loss at a low speed. A cut to that speed would make the next large session take a minute.
  */
 export class RateControl {
   readonly #pacer: Pacer;
@@ -48,8 +41,6 @@ export class RateControl {
   #startMs = Number.NEGATIVE_INFINITY;
   #raiseFromMs = Number.NEGATIVE_INFINITY;
   #trial: Trial | undefined;
-  /** The highest speed of the recent intervals, and when it was measured. */
-  #peak = { bytesPerMs: 0, atMs: 0 };
 
   constructor(pacer: Pacer, counters: Counters) {
     this.#pacer = pacer;
@@ -70,22 +61,13 @@ export class RateControl {
     // A small sample is unreliable, and a long interval is out of date.
     const telling =
       sent.datagrams >= limits.rateJudgeDatagramsMin && forMs < 2 * limits.rateJudgeMsMax;
-    const counted = telling ? excludeOutliers(peers, this.#counters, startMs, nowMs) : [];
-    if (!telling) for (const { feedback } of peers) feedback.outlierMs = 0;
-    const isLull = this.#noteSpeed(sent, startMs, nowMs);
-    if (telling && !isLull) this.#judge(counted, sent, nowMs);
-    else if (this.#trial !== undefined) this.#undo(peers, this.#trial, nowMs);
-    // A cut that holds nothing back is lifted, or it would slow down a large session weeks later.
-    if (!sent.limited && nowMs >= this.#raiseFromMs && this.#trial === undefined)
-      this.#pacer.setRate(this.#pacer.rate * liftFactor, nowMs);
-  }
-
-  /** Returns whether the interval since `startMs` was a lull. */
-  #noteSpeed({ bytesPerMs, limited }: Sent, startMs: number, nowMs: number): boolean {
-    const isPeakOld = startMs >= this.#peak.atMs + limits.rateJudgeMsMax;
-    if (isPeakOld || bytesPerMs >= this.#peak.bytesPerMs) this.#peak = { bytesPerMs, atMs: nowMs };
-    // An interval that has waited for the rate, but is far slower, only ends with the start of a burst.
-    return bytesPerMs < (limited ? this.#pacer.rate / 1_000 : this.#peak.bytesPerMs) * lullShare;
+    if (telling) {
+      const counted = excludeOutliers(peers, this.#counters, startMs, nowMs);
+      this.#judge(counted, sent, nowMs);
+    } else {
+      for (const { feedback } of peers) feedback.outlierMs = 0;
+      if (this.#trial !== undefined) this.#undo(peers, this.#trial, nowMs);
+    }
   }
 
   #judge(receivers: readonly Receiver[], sent: Sent, nowMs: number): void {

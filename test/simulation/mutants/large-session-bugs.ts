@@ -124,11 +124,11 @@ export const largeSessions: readonly PlantedBug[] = [
     test: scenarios,
   },
   {
-    name: "large sessions: late NAKs cut the rate to that of a lull",
-    file: "core/stream/rate-control.js",
-    find: " && !isLull",
-    replace: "",
-    why: "the next large session holds up all saves for seconds",
-    test: "unit/core/stream/rate-control",
+    name: "large sessions: an earlier cut of the rate stays",
+    file: "core/stream/outgoing-stream.js",
+    find: "index === 0 && this.#isSendingLarge()",
+    replace: "false",
+    why: "the session holds up all saves for half a minute",
+    test: "unit/core/stream/pacing",
   },
 ];

@@ -81,9 +81,10 @@ export class PacedSender {
     }
   }
 
-  /** Queues so many bytes at once, and returns how many milliseconds it takes to send them. */
+  /** Queues a large block as the stream does, and returns how many milliseconds it takes to send them. */
   burst(bytes: number): number {
     const startMs = this.nowMs;
+    this.pacer.setRate(this.pacer.rateMax, startMs);
     this.#burstBytes = bytes - (bytes % datagramBytes);
     while (this.#burstBytes > 0) this.run(stepMs);
     return this.nowMs - startMs;

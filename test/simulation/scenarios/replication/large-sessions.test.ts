@@ -53,6 +53,15 @@ test("a large session is sent no faster than its peers read it", () => {
   assert(held(nodes[2], "s") === largest);
 });
 
+test("after the largest ordinary key, a dead peer delays a save as briefly as ever", () => {
+  const { cluster, nodes, write, save } = commandCluster();
+  write(nodes[0], "cache", "v".repeat(limits.smallRecordBytesMax - 17));
+  nodes[0].wake();
+  cluster.advance(100);
+  nodes[2].kill();
+  assert(save(nodes[0], "small", "v").ms < 2 * limits.barrierMsMax);
+});
+
 test("a dead peer delays a large session only once", () => {
   const { nodes, save } = commandCluster();
   nodes[2].kill();
@@ -130,7 +139,7 @@ test("a lease lasts while its write waits behind a large session", () => {
   assert.deepEqual(seen, ["taken"]);
 });
 
-test("a lease lasts while its command waits for a large session to arrive", () => {
+test("a lease whose command has not run expires as usual beside a large session", () => {
   const { cluster, nodes, write, lease } = commandCluster({
     replica: { rateBytesPerSecondMax: 2e6 },
   });
@@ -139,9 +148,7 @@ test("a lease lasts while its command waits for a large session to arrive", () =
   write(writer, "s", largest);
   writer.wake();
   cluster.advance(1.5 * limits.leaseMs);
-  assert(taken?.isValid(holder.now.monotonicMs));
-  cluster.advance(limits.largeBlockLagMs + 2 * limits.leaseMs);
-  assert(!taken?.isValid(holder.now.monotonicMs), "afterwards it expires as usual");
+  assert.equal(taken?.isValid(holder.now.monotonicMs), false);
 });
 
 test("a save behind a large session is not answered before it is sent", () => {

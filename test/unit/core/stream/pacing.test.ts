@@ -249,6 +249,17 @@ test("only the first NAK for a sequence number counts as loss", () => {
   assert.equal(feedback.share, 0.16);
 });
 
+test("a large session starts at the highest rate, whatever was cut before", () => {
+  const paced = new Paced(1e9);
+  paced.pacer.setRate(limits.rateBytesPerSecondMin, paced.nowMs);
+  paced.write("small", "v".repeat(1_000));
+  paced.stream.flush(paced.nowMs);
+  assert.equal(paced.pacer.rate, limits.rateBytesPerSecondMin);
+  paced.write("large", "v".repeat(2_000_000));
+  paced.stream.flush(paced.nowMs);
+  assert.equal(paced.pacer.rate, 1e9);
+});
+
 test("changes made together that exceed one block are sent in several", () => {
   const paced = new Paced(1e12);
   const most = "v".repeat(limits.smallRecordBytesMax - 100);

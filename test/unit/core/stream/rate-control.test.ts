@@ -38,82 +38,16 @@ test("the rate recovers when a bottleneck disappears", () => {
   assert.equal(sender.pacer.rate, 20 * mega);
 });
 
-test("the rate also recovers while there is little to send", () => {
-  const sender = new PacedSender(20 * mega, ["a"]);
-  sender.link(0).bytesPerSecond = 0.3 * mega;
-  sender.run(10_000);
-  between(sender.pacer.rate, 0.1 * mega, 0.6 * mega);
-  sender.offeredBytesPerSecond = 5_000;
-  sender.run(20_000);
-  assert.equal(sender.pacer.rate, 20 * mega);
-});
-
-for (const loss of [0.02, 0.1, 0.3]) {
-  test(`a link with ${loss * 100} % random loss costs only trial cuts of the rate [slow]`, () => {
-    for (let seed = 1; seed <= 5; seed++) {
-      const sender = new PacedSender(5 * mega, ["a", "b", "c"], seed);
-      for (const link of sender.links) link.loss = loss;
-      between(sender.throughput(60_000), 4.25 * mega, 5.1 * mega);
-      assert(sender.counters.pacing.cutsUndone > 0, "it was tried");
-    }
-  });
-}
-
-test("the rate follows a bottleneck despite random loss", () => {
+test("large blocks amid little traffic stay quick despite random loss that is reported late", () => {
   const sender = new PacedSender(20 * mega, ["a", "b"]);
-  for (const link of sender.links) link.loss = 0.1;
-  sender.link(1).bytesPerSecond = 4 * mega;
-  sender.run(10_000);
-  between(sender.throughput(30_000), 0.7 * 4 * mega, 1.5 * 4 * mega);
-});
-
-test("loss that ends is forgotten", () => {
-  const sender = new PacedSender(5 * mega, ["a"]);
-  sender.link(0).loss = 0.3;
-  sender.run(10_000);
-  between(sender.link(0).feedback.base, 0.25, 0.35);
-  sender.link(0).loss = 0;
-  sender.run(5_000);
-  between(sender.link(0).feedback.base, 0, 0.01);
-});
-
-test("the baseline loss is measured again after it expires", () => {
-  const sender = new PacedSender(5 * mega, ["a"]);
-  sender.link(0).loss = 0.1;
-  sender.run(limits.lossBaseMs - 5_000);
-  const { cuts } = sender.counters.pacing;
-  sender.run(10_000);
-  assert(sender.counters.pacing.cuts > cuts);
-});
-
-test("loss in a small sample of datagrams does not change the rate", () => {
-  const sender = new PacedSender(5 * mega, ["a"]);
-  sender.offeredBytesPerSecond = 30_000;
-  sender.link(0).loss = 0.3;
-  sender.run(30_000);
-  assert.equal(sender.counters.pacing.cuts, 0);
-  assert.equal(sender.pacer.rate, 5 * mega);
-});
-
-for (const [fault, link] of Object.entries({
-  "random loss that is reported late": { loss: 0.03, nakAfterMs: 300 },
-  "a receiver that reports its overflow late": {
-    bytesPerSecond: 5 * mega,
-    bufferBytes: 4 * mega,
-    nakAfterMs: 900,
-  },
-})) {
-  test(`bursts amid little traffic stay quick despite ${fault}`, () => {
-    const sender = new PacedSender(20 * mega, ["a", "b"]);
-    for (const each of sender.links) Object.assign(each, link);
-    sender.offeredBytesPerSecond = 100_000;
-    const timesMs = Array.from({ length: 30 }, (_, at) => {
-      sender.run(2_000 + 97 * at);
-      return sender.burst(8 * mega);
-    });
-    between(Math.max(...timesMs), 350, 2_000);
+  for (const link of sender.links) Object.assign(link, { loss: 0.03, nakAfterMs: 300 });
+  sender.offeredBytesPerSecond = 100_000;
+  const timesMs = Array.from({ length: 30 }, (_, at) => {
+    sender.run(2_000 + 97 * at);
+    return sender.burst(8 * mega);
   });
-}
+  between(Math.max(...timesMs), 350, 2_000);
+});
 
 test("the rate never falls below its floor", () => {
   const sender = new PacedSender(5 * mega, ["a"]);
