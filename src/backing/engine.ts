@@ -61,9 +61,8 @@ export class Engine {
     if (!isUp()) throw this.shards[0]?.error;
   }
 
-  /** Gives the commands on the present connections this much more time. */
+  /** Gives further commands this much more time than usual. */
   extendTimeouts(extraMs: number): void {
-    if (extraMs === 0) return;
     this.#extraMs = extraMs;
     for (const { redis } of this.#shards.values())
       if (redis) redis.options.commandTimeout = limits.bridgeCommandMsMax + extraMs;
@@ -114,14 +113,22 @@ export class Engine {
     return this.ask(key, command).catch(this.#note);
   }
 
-  /** Returns each key's value, or null if the key does not exist. */
-  async get(keys: readonly string[], timeoutMs: number): Promise<Each<Buffer | null>> {
-    if (this.kind !== "cluster" && keys[0] !== undefined) {
-      return await this.ask(keys[0], (redis) => redis.mgetBuffer([...keys]));
-    }
+  /** Returns each key's value, cut after `bytesMax` unless that is 0, or null if the key does not exist. */
+  async get(
+    keys: readonly string[],
+    timeoutMs: number,
+    bytesMax = 0,
+  ): Promise<Each<Buffer | null>> {
+    const read = (key: string) => async (redis: Redis) => {
+      // The last index is -1, and no stored value is empty.
+      const value = await redis.getrangeBuffer(key, 0, bytesMax - 1);
+      return value.length === 0 ? null : value;
+    };
+    if (this.kind !== "cluster")
+      return await Promise.all(this.together(() => keys.map((key) => this.ask(key, read(key)))));
     const results: Each<Buffer | null> = keys.map(() => undefined);
     const get = async (key: string, at: number) => {
-      results[at] = await this.try(key, (redis) => redis.getBuffer(key));
+      results[at] = await this.try(key, read(key));
     };
     await within(timeoutMs + this.#extraMs, Promise.all(this.together(() => keys.map(get))));
     return [...results];

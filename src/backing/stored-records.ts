@@ -1,5 +1,11 @@
 import { createHash } from "node:crypto";
-import type { BackingReply, BackingRequest, Save, Scan } from "../core/backing/backing-store.ts";
+import type {
+  BackingReply,
+  BackingRequest,
+  Load,
+  Save,
+  Scan,
+} from "../core/backing/backing-store.ts";
 import { mergeStored, stateOf } from "../core/backing/merge-stored.ts";
 import { forgetAtMs } from "../core/store/expiry/lifetime.ts";
 import {
@@ -22,6 +28,7 @@ import { headBytes, isSealedAfter, type KeyNames } from "./record-seal.ts";
 import { script } from "./script.ts";
 
 type Reply = Omit<BackingReply, "ticket">;
+type Page = Pick<Scan, "cursor" | "count">;
 
 /** The deltas that a save has for one record. */
 interface Change {
@@ -52,6 +59,8 @@ interface Outcome {
   readonly failed: string[];
   readonly written: string[];
   readonly more: SessionDelta[];
+  /** The changes whose stored values are large sessions. They are saved one at a time. */
+  readonly large: Change[];
 }
 
 const nothing = Buffer.alloc(0);
@@ -89,6 +98,8 @@ export class StoredRecords {
   readonly #meta: Meta;
   readonly #marks: Marks;
   readonly #packer = deltaCodec.packer();
+  /** The pages of scans shrink until each has at most one large session, and grow again without any. */
+  #scanCountMax = Number.POSITIVE_INFINITY;
 
   constructor({ engine, names, chain, meta, marks }: Parts) {
     this.#engine = engine;
@@ -100,21 +111,33 @@ export class StoredRecords {
 
   /** Rejects if the whole request has failed. */
   run(request: BackingRequest): Promise<Reply> {
-    if (request.kind === "load") return this.#load(request.ids);
+    if (request.kind === "load") return this.#load(request);
     return request.kind === "save" ? this.#save(request) : this.#scan(request);
   }
 
-  async #load(ids: readonly string[]): Promise<Reply> {
+  async #load({ ids, takesLarge = false }: Load): Promise<Reply> {
     const keys = ids.map((id) => this.#names.record(id));
-    const values = await this.#engine.get(keys, limits.bridgeReadMsMax);
-    const failed: string[] = [];
+    const values = await this.#get(keys, limits.bridgeReadMsMax, takesLarge);
+    const [failed, large]: [string[], string[]] = [[], []];
     const records: SessionDelta[] = [];
     for (const [at, value] of values.entries()) {
-      const record = value && this.#open(keys[at] as string, value);
-      if (record === undefined || typeof record === "string") failed.push(ids[at] as string);
+      const record = value === "large" ? value : value && this.#open(keys[at] as string, value);
+      if (record === "large") large.push(ids[at] as string);
+      else if (record === undefined || typeof record === "string") failed.push(ids[at] as string);
       else if (record !== null) records.push(record);
     }
-    return { block: this.#pack(records), failed };
+    return { block: this.#pack(records), failed, large };
+  }
+
+  /** Reads values. Unless it `takesLarge`, it only tells which of them are large sessions. */
+  async #get(
+    keys: readonly string[],
+    timeoutMs: number,
+    takesLarge: boolean,
+  ): Promise<Each<Buffer | null | "large">> {
+    if (takesLarge) return await this.#engine.get(keys, timeoutMs);
+    const values = await this.#engine.get(keys, timeoutMs, limits.bridgeValueBytesMax);
+    return values.map((value) => (value?.length === limits.bridgeValueBytesMax ? "large" : value));
   }
 
   async #save(save: Save): Promise<Reply> {
@@ -125,25 +148,31 @@ export class StoredRecords {
       byId.set(id, change);
       change.deltas.push(delta);
     }
-    const outcome: Outcome = { failed: [], written: [], more: [] };
-    let open = [...byId.values()];
+    const outcome: Outcome = { failed: [], written: [], more: [], large: [] };
+    await this.#saveTogether([...byId.values()], save, outcome);
+    for (const change of outcome.large) await this.#saveTogether([change], save, outcome);
+    return { block: this.#pack(outcome.more), failed: outcome.failed, written: outcome.written };
+  }
+
+  async #saveTogether(changes: Change[], save: Save, outcome: Outcome): Promise<void> {
+    let open = changes;
     for (let tries = 0; open.length > 0 && tries < limits.bridgeSwapTriesMax; tries++) {
       open = await this.#trySave(open, save, outcome);
     }
-    const failed = [...outcome.failed, ...open.map(({ id }) => id)];
-    return { block: this.#pack(outcome.more), failed, written: outcome.written };
+    outcome.failed.push(...open.map(({ id }) => id));
   }
 
   /** Reads, merges, and writes by compare-and-set. Returns the changes that lost a race. */
   async #trySave(
-    changes: readonly Change[],
+    all: readonly Change[],
     save: Save,
-    { failed, written, more }: Outcome,
+    { failed, written, more, large }: Outcome,
   ): Promise<Change[]> {
-    const values = await this.#engine.get(
-      changes.map(({ key }) => key),
-      limits.bridgeCommandMsMax,
-    );
+    const keys = all.map(({ key }) => key);
+    const found = await this.#get(keys, limits.bridgeCommandMsMax, all.length === 1);
+    large.push(...all.filter((_, at) => found[at] === "large"));
+    const changes = all.filter((_, at) => found[at] !== "large");
+    const values = found.filter((value) => value !== "large");
     const records = values.map((value, at) => value && this.#open(changes[at]?.key ?? "", value));
     const knowsKeys = records.includes("foreign") && (await this.#readKeys());
     const swaps: Swap[] = [];
@@ -222,13 +251,22 @@ export class StoredRecords {
   }
 
   async #scan(scan: Scan): Promise<Reply> {
-    const { owner } = scan;
+    const { owner, cursor } = scan;
+    const page = { cursor, count: Math.min(scan.count, this.#scanCountMax) };
     const step = await (owner === undefined
-      ? this.#nextKeys(scan)
-      : this.#nextOfOwner(owner, scan));
+      ? this.#nextKeys(page)
+      : this.#nextOfOwner(owner, page));
     if (step === undefined) return { block: nothing, failed: [], cursor: undefined };
     const { keys, ...place } = step;
-    const values = await this.#engine.get(keys, limits.bridgeCommandMsMax);
+    const found = await this.#get(keys, limits.bridgeCommandMsMax, false);
+    const large = keys.filter((_, at) => found[at] === "large");
+    if (large.length > 1 && page.count > 1) {
+      this.#scanCountMax = Math.ceil(page.count / large.length);
+      return await this.#scan(scan);
+    }
+    if (large.length === 0) this.#scanCountMax *= 2;
+    const wholes = await this.#engine.get(large, limits.bridgeCommandMsMax);
+    const values = found.map((value) => (value === "large" ? wholes.shift() : value));
     const opened = values.map((value, at) => value && this.#open(keys[at] as string, value));
     if (opened.includes(undefined)) fail("a record of a scan cannot be read");
     const records = opened.flatMap((record) =>
@@ -239,7 +277,7 @@ export class StoredRecords {
   }
 
   /** Scans keys. The cursor holds a hash of the layout, a primary's index, and its SCAN cursor. */
-  async #nextKeys({ cursor, count }: Scan) {
+  async #nextKeys({ cursor, count }: Page) {
     const nodes = this.#engine.shards;
     const runs = JSON.stringify(nodes.map(({ run, primary }) => [run, primary.slots]));
     const layout = createHash("sha256").update(runs).digest("hex").slice(0, 8);
@@ -260,7 +298,7 @@ export class StoredRecords {
   }
 
   /** The cursor is the last member, which stays valid when the index moves to another server. */
-  async #nextOfOwner(owner: Value, { cursor, count }: Scan) {
+  async #nextOfOwner(owner: Value, { cursor, count }: Page) {
     const index = this.#names.owner(owner);
     const all = await this.#engine.ask(index, (redis) =>
       redis.zrangebyscore(index, "-inf", "+inf"),

@@ -36,7 +36,7 @@ export function countStored(
   const onPage = (page: StoredPage) => {
     for (const name of namesOf(page.records)) found.add(name);
     share += page.share;
-    scanned += page.count;
+    scanned += page.scanned;
     return scanned < limits.backingCountedMax;
   };
   scanAll(backing, { owner: undefined }, onPage, (last) => {

@@ -19,6 +19,8 @@ export interface Load {
   readonly kind: "load";
   readonly ticket: number;
   readonly ids: readonly string[];
+  /** Without this, the reply only names the large sessions. Many at once would exceed the memory. */
+  readonly takesLarge?: boolean;
 }
 
 /** Merges the records of the block in their order; see `mergeStored`. */
@@ -39,6 +41,7 @@ export interface Scan {
   readonly owner: Value | undefined;
   /** The cursor of the last reply, or empty at the start. */
   readonly cursor: string;
+  /** A page has fewer records than this if it would otherwise have several large sessions. */
   readonly count: number;
 }
 
@@ -48,6 +51,8 @@ export interface BackingReply {
   readonly block: Uint8Array;
   /** The ids that could not be read or written. `all`: the whole request has failed. */
   readonly failed: readonly string[] | "all";
+  /** After a load: the ids of the large sessions, which were left out. */
+  readonly large?: readonly string[];
   /** After a save: the ids whose stored records changed. */
   readonly written?: readonly string[];
   /** The next cursor: empty at the end, and undefined if the given cursor was invalid. */

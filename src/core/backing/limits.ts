@@ -12,10 +12,9 @@ export const limits = {
   /** A read ends within a client's default timeout. Saves and scans may take longer. */
   backingReadMsMax: 700,
   backingSaveMsMax: 5_000,
-  /** What large sessions add to both. A read still ends within the timeout of the Node stores. */
+  /** What large sessions add to both, and for how long after the last one. */
   backingLargeExtraMs: 3_500,
-  /** The most records that are read at once if they may be large sessions. */
-  backingLargeReadsMax: 4,
+  backingLargeRecentMs: 60_000,
   /** The tries of a read whose record is evicted while the request is in flight. */
   backingReadTriesMax: 4,
   /** The most commands waiting for reads, and the most validated misses and tombstones. */

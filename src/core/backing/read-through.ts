@@ -31,14 +31,18 @@ export function mayRetry(tries: number, isInvalidated: boolean, waitedMs: number
   );
 }
 
-/** Reads cache misses from the backing store, batched per turn and without duplicate ids. */
+/**
+ * Reads cache misses from the backing store, batched per turn and without duplicate ids. A batch
+ * leaves out large sessions, which are then read one at a time beside the batches.
+ */
 export class ReadThrough {
   readonly #parts: Parts;
   /** The latest read of each id. */
   readonly #reads = new Map<string, Read>();
   #queue: Read[] = [];
+  readonly #largeQueue: Read[] = [];
+  #isReadingLarge = false;
   #waiters = 0;
-  #inFlight = 0;
 
   constructor(parts: Parts) {
     this.#parts = parts;
@@ -53,13 +57,8 @@ export class ReadThrough {
   }
 
   get dueMs(): number {
-    const isDue = this.#queue.length > 0 && this.#room > 0;
+    const isDue = this.#queue.length > 0 || (this.#largeQueue.length > 0 && !this.#isReadingLarge);
     return isDue ? Number.NEGATIVE_INFINITY : Number.POSITIVE_INFINITY;
-  }
-
-  /** How many more records may be read now. */
-  get #room(): number {
-    return Math.max(0, this.#parts.requests.recordsMax - this.#inFlight);
   }
 
   /** With `force`, a read in flight is not reused. Fails at once if too many commands wait. */
@@ -80,31 +79,42 @@ export class ReadThrough {
   }
 
   tick(now: Now): void {
-    if (this.#queue.length === 0) return;
-    const queue = this.#queue.splice(0, this.#room);
-    this.#inFlight += queue.length;
-    const mark = this.#parts.validity.mark(now.monotonicMs);
-    for (let at = 0; at < queue.length; at += limits.backingBatchMax) {
-      const reads = queue.slice(at, at + limits.backingBatchMax);
-      for (const read of reads) {
-        read.isSent = true;
-        read.beganMs ??= now.monotonicMs;
-      }
-      this.#parts.counters.backing.reads += reads.length;
-      const request = { kind: "load", ids: reads.map(({ id }) => id) } as const;
-      this.#parts.requests.send(request, limits.backingReadMsMax, now, (answer, then) =>
-        this.#answered(reads, answer, mark, then),
-      );
+    if (this.#largeQueue.length > 0 && !this.#isReadingLarge) {
+      this.#isReadingLarge = true;
+      this.#send(this.#largeQueue.splice(0, 1), true, now);
     }
+    if (this.#queue.length === 0) return;
+    const queue = this.#queue;
+    this.#queue = [];
+    for (let at = 0; at < queue.length; at += limits.backingBatchMax)
+      this.#send(queue.slice(at, at + limits.backingBatchMax), false, now);
+  }
+
+  #send(reads: readonly Read[], takesLarge: boolean, now: Now): void {
+    const mark = this.#parts.validity.mark(now.monotonicMs);
+    for (const read of reads) {
+      read.isSent = true;
+      read.beganMs ??= now.monotonicMs;
+    }
+    this.#parts.counters.backing.reads += reads.length;
+    const request = { kind: "load", ids: reads.map(({ id }) => id), takesLarge } as const;
+    this.#parts.requests.send(request, limits.backingReadMsMax, now, (answer, then) => {
+      if (takesLarge) this.#isReadingLarge = false;
+      this.#answered(reads, answer, mark, then);
+    });
   }
 
   /** The commands of one record run before the next is merged, which might evict it. */
   #answered(reads: readonly Read[], answer: Answer, mark: Mark, now: Now): void {
-    this.#inFlight -= reads.length;
     const found = new Map(answer.records.map((record) => [record.id, record]));
     const isInvalidated = mark.atMs <= this.#parts.validity.staleMs;
     for (const read of reads) {
       const { id } = read;
+      if (answer.large?.includes(id)) {
+        read.isSent = false;
+        this.#largeQueue.push(read);
+        continue;
+      }
       const isFailed = hasFailed(answer, id);
       const isNew = found.has(id) && !this.#parts.validity.isUsable(id);
       const isValid = !isFailed && this.#parts.cache.take(id, found.get(id), mark, now);

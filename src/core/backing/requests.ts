@@ -36,8 +36,8 @@ const failure: Answer = { records: [], failed: "all" };
  * No record is passed on while a host that has woken from a suspension waits for its peers' time.
  * Adopting that time would shift the stamps of loaded records too, past later writes of peers.
  *
- * All requests share one connection, on which a large session may take seconds. So once this node has
- * met such a session, every request gets a longer timeout.
+ * All requests share one connection, on which a large session may take seconds. So while this node
+ * holds such a session, or has just met one, every request gets a longer timeout.
  */
 export class Requests {
   /** Whether the backing store is thought to answer. If not, requests fail at once. */
@@ -46,7 +46,7 @@ export class Requests {
   readonly #codec: DeltaCodec;
   readonly #awaitsTime: () => boolean;
   readonly #largeIds: ReadonlySet<string>;
-  #hasMetLarge = false;
+  #metLargeMs = Number.NEGATIVE_INFINITY;
   /** The pending requests by ticket. */
   readonly #open = new Map<number, Pending>();
   #ticket = 0;
@@ -58,15 +58,12 @@ export class Requests {
     this.#largeIds = store.memory.largeIds;
   }
 
-  /** The most records to read at once. Many large sessions would exceed the memory. */
-  get recordsMax(): number {
-    return this.#expectsLarge() ? limits.backingLargeReadsMax : Number.POSITIVE_INFINITY;
-  }
-
   /** The callback never runs synchronously. */
   send(request: Asked, timeoutMs: number, { monotonicMs }: Now, answered: Answered): void {
     const ticket = ++this.#ticket;
-    const extraMs = this.#expectsLarge() ? limits.backingLargeExtraMs : 0;
+    if (this.#largeIds.size > 0) this.#metLargeMs = monotonicMs;
+    const expectsLarge = monotonicMs < this.#metLargeMs + limits.backingLargeRecentMs;
+    const extraMs = expectsLarge ? limits.backingLargeExtraMs : 0;
     const dueMs = monotonicMs + (this.isReachable ? timeoutMs + extraMs : 0);
     this.#open.set(ticket, { answered, answer: failure, dueMs });
     if (this.isReachable) this.#backingStore.send({ ...request, ticket, extraMs });
@@ -76,7 +73,7 @@ export class Requests {
     const open = this.#open.get(reply.ticket);
     const records = reply.block.length === 0 ? [] : this.#codec.decode(reply.block);
     // A late reply counts too, or a large session that is not in memory might never be read.
-    this.#hasMetLarge ||= isLarge(reply.block.length) && hasLarge(records ?? []);
+    if (hasLarge(reply, records ?? [])) this.#metLargeMs = now.monotonicMs;
     if (open === undefined) return;
     this.#open.delete(reply.ticket);
     const answer = records === undefined ? failure : { ...reply, records };
@@ -102,11 +99,6 @@ export class Requests {
     return dueMs;
   }
 
-  #expectsLarge(): boolean {
-    this.#hasMetLarge ||= this.#largeIds.size > 0;
-    return this.#hasMetLarge;
-  }
-
   #mustHold({ records }: Answer): boolean {
     return records.length > 0 && this.#awaitsTime();
   }
@@ -116,10 +108,8 @@ export function hasFailed({ failed }: Answer, id: string): boolean {
   return failed === "all" || failed.includes(id);
 }
 
-function isLarge(bytes: number): boolean {
-  return bytes > protocolLimits.smallRecordBytesMax;
-}
-
-function hasLarge(records: readonly SessionDelta[]): boolean {
-  return records.some((record) => isLarge(packedBytesMax(record)));
+function hasLarge({ large = [], block }: BackingReply, records: readonly SessionDelta[]): boolean {
+  const isLarge = (bytes: number) => bytes > protocolLimits.smallRecordBytesMax;
+  if (large.length > 0) return true;
+  return isLarge(block.length) && records.some((record) => isLarge(packedBytesMax(record)));
 }

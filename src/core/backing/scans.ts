@@ -25,8 +25,8 @@ export interface ScanPage {
   readonly records: readonly SessionState[];
   /** Empty: this is the last page. */
   readonly cursor: string;
-  /** How many keys were asked for. It is less than in the query if they may be large sessions. */
-  readonly count: number;
+  /** How many keys the backing store has examined for this page. */
+  readonly scanned: number;
   /** The approximate fraction of the backing store that the page covers. */
   readonly share: number;
   /** The number of records that were skipped because they cannot be read. */
@@ -101,7 +101,7 @@ export class Scans {
 
   /** Reads one record without loading it into memory, so that even an expired one is returned. */
   peek(id: string, now: Now, done: (found: SessionState | "none" | "unavailable") => void): void {
-    const load = { kind: "load", ids: [id] } as const;
+    const load = { kind: "load", ids: [id], takesLarge: true } as const;
     this.#parts.requests.send(load, limits.backingReadMsMax, now, (answer) => {
       const [record] = answer.records;
       done(hasFailed(answer, id) ? "unavailable" : record === undefined ? "none" : stateOf(record));
@@ -110,8 +110,7 @@ export class Scans {
 
   #ask(query: ScanQuery, now: Now, done: (outcome: ScanOutcome, now: Now) => void): void {
     const { requests, cache } = this.#parts;
-    const { owner, onLoaded } = query;
-    const count = Math.min(query.count, requests.recordsMax);
+    const { owner, count, onLoaded } = query;
     const scan = { kind: "scan", owner, cursor: query.cursor, count } as const;
     requests.send(scan, limits.backingSaveMsMax, now, (answer, then) => {
       const { records, cursor, scanned = 0, total = 0, unreadable = 0 } = answer;
@@ -123,7 +122,7 @@ export class Scans {
       }
       const missing = query.isKept ? records.filter((one) => !cache.keep(one, then)).length : 0;
       const share = scanned / Math.max(1, total);
-      done({ records: records.map(stateOf), cursor, count, share, unreadable, missing }, then);
+      done({ records: records.map(stateOf), cursor, scanned, share, unreadable, missing }, then);
     });
   }
 }

@@ -39,6 +39,7 @@ export class NativeProtocol implements Protocol, Caller {
   readonly subscription: Subscription;
   readonly input: RequestStream;
   waitingBytes = 0;
+  awaitsLargeTurn = false;
   frameBytesMax = 0;
   role: ClientRole = "unknown";
   readonly #context: NativeContext;
@@ -65,7 +66,7 @@ export class NativeProtocol implements Protocol, Caller {
 
   /** Replies name their requests, so later ones may pass those that wait, up to a limit. */
   get isBlocked(): boolean {
-    return this.waitingBytes > limits.localWaitingBytesMax;
+    return this.waitingBytes > limits.localWaitingBytesMax || this.awaitsLargeTurn;
   }
 
   get heldBytes(): number {

@@ -64,6 +64,8 @@ export interface Caller {
   readonly subscription: Subscription;
   /** The memory of its requests that wait for peers or for a lease. */
   waitingBytes: number;
+  /** Whether a read waits for the turn of a large reply; see `LargeTransfers`. */
+  awaitsLargeTurn: boolean;
   /** The longest frame that its version of the protocol allows. */
   readonly frameBytesMax: number;
 }
@@ -211,17 +213,23 @@ export class RequestHandler {
     return verb === Verb.get && this.#service.keys.isLarge(id);
   }
 
-  /** Later requests of the client pass a read that waits for its turn; see `LargeTransfers`. */
+  /** Later requests of the client wait with the read, which must not see their writes. */
   #readInTurn(request: PlainRequest, caller: Caller): void {
     const { connection } = caller;
     const startMs = performance.now();
     const answer = defer(caller, 0);
+    caller.awaitsLargeTurn = true;
     const read = () =>
       resolveThenRun(this.#service, connection, [request.id], needOf(request), (failure) => {
         this.#handleResolved(request, caller, failure, startMs);
         connection.large.replyWritten();
       });
-    connection.large.awaitReplyTurn(() => answer(read));
+    connection.large.awaitReplyTurn(() =>
+      answer(() => {
+        caller.awaitsLargeTurn = false;
+        read();
+      }),
+    );
   }
 
   #refuseFor(requestId: number, doubt: Doubt): void {

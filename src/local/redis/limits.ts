@@ -1,6 +1,8 @@
 export const limits = {
   /** The longest command of the Redis protocol, with all its arguments. */
   redisCommandBytesMax: 12_582_912,
+  /** So many arguments of a large command are searched for a session's key, which a script has late. */
+  redisLargeKeyArgumentsMax: 8,
   redisArgumentsMax: 262_144,
   /** The longest reply that is not sent in slices. It fits the buffer that all clients share. */
   redisReplyBytesMax: 15_728_640,

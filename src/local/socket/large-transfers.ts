@@ -126,7 +126,11 @@ export class LargeTransfers {
 
   /** Calls `begin` at once or later. The caller must then call `replyWritten`, also after an error. */
   awaitReplyTurn(begin: () => void): void {
-    this.#queues.replies.enter(this.#client, begin);
+    // A client that sends a whole pipeline before it reads would wait for its own turn for ever.
+    if (this.#isReplyWritten) {
+      this.#isReplyWritten = false;
+      begin();
+    } else this.#queues.replies.enter(this.#client, begin);
   }
 
   replyWritten(): void {

@@ -62,12 +62,30 @@ test("a join, a disk and an export carry a large session", async (t) => {
   await assertHeldBy(empty);
 });
 
-test("a backing store carries a large session", { skip: withoutRedis() }, async (t) => {
+test("a backing store carries, lists and ends large sessions", {
+  skip: withoutRedis(),
+}, async (t) => {
   const site = await backedSite(t, (await startEngine(t)).url);
-  await saveOn(await site.start());
+  const first = await site.start();
+  await saveOn(first);
+  const ids = Array.from({ length: 24 }, (_, at) => `ada-${at}`);
+  const writer = await first.client();
+  for (const [at, id] of ids.entries()) {
+    const value = large.subarray(0, at % 4 === 0 ? 2_000_000 : 10);
+    await patiently(() => writer.create(id, { value }, { owner: "ada" }));
+  }
   await site.stored();
   await site.killAll();
-  await assertHeldBy(await site.start());
+
+  const node = await site.start();
+  const client = await node.client();
+  assert.equal(await patiently(() => client.count()), ids.length + 1);
+  await assertHeldBy(node);
+  assert.equal((await patiently(() => client.destroyAll({ owner: "ada" }))).count, ids.length);
+  await site.stored();
+  await site.killAll();
+  const last = await (await site.start()).client();
+  assert.equal(await patiently(() => last.count()), 1);
 });
 
 test("a large session moves from Redis and back with the advised memory", {

@@ -1,6 +1,7 @@
 import type { BackingReply, BackingRequest } from "../../../src/core/backing/backing-store.ts";
 import { mergeStored, stateOf } from "../../../src/core/backing/merge-stored.ts";
 import { forgetAtMs } from "../../../src/core/store/expiry/lifetime.ts";
+import { packedBytesMax } from "../../../src/core/store/stored-record.ts";
 import {
   findAttribute,
   ownerName,
@@ -50,8 +51,13 @@ export class MemoryBacking {
     if (request.kind === "load") {
       const failed = request.ids.filter((id) => this.fails(id) || this.unreadable.has(id));
       const found = request.ids.filter((id) => !this.fails(id)).map((id) => this.#get(id, wallMs));
+      const isLeftOut = (state: SessionState | undefined): state is SessionState =>
+        !request.takesLarge &&
+        state !== undefined &&
+        packedBytesMax(state) > limits.bridgeValueBytesMax;
       this.reads += request.ids.length;
-      return { ticket, failed, block: pack(found) };
+      const large = found.filter(isLeftOut).map(({ id }) => id);
+      return { ticket, failed, large, block: pack(found.filter((state) => !isLeftOut(state))) };
     }
     if (request.kind === "scan") {
       const { owner, cursor, count } = request;

@@ -112,12 +112,12 @@ function keysStored(call: Call, backing: BackingService, finish: Finish): void {
     keys.size <= limits.redisKeysMax &&
     bytes <= limits.redisKeysBytesMax &&
     scanned <= backingLimits.backingKeysScannedMax;
-  const onPage = ({ records, count }: StoredPage) => {
-    for (const key of keysAmong(call, records, query)) {
+  const onPage = (page: StoredPage) => {
+    for (const key of keysAmong(call, page.records, query)) {
       keys.add(key);
       bytes += key.length;
     }
-    scanned += count;
+    scanned += page.scanned;
     return isSmall();
   };
   scanAll(backing, { owner: undefined }, onPage, (last) =>

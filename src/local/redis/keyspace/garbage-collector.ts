@@ -31,8 +31,6 @@ export class GarbageCollector {
   #flushCursor: string | undefined;
   /** The cursor in the backing store. It is undefined while a scan is in flight. */
   #storedCursor: string | undefined = "";
-  /** The first pages are short, since a node that starts cannot know whether sessions are large. */
-  #storedCount: number = backingLimits.backingLargeReadsMax;
   #timer: NodeJS.Timeout | undefined;
 
   constructor(service: SessionService, flushes: Flushes, indexes: Indexes) {
@@ -88,9 +86,7 @@ export class GarbageCollector {
       return;
     }
     this.#storedCursor = undefined;
-    const count = this.#storedCount;
-    this.#storedCount = Math.min(2 * count, backingLimits.backingScanCount);
-    backing.scan({ owner: undefined, cursor, count }, (page) => {
+    backing.scan({ owner: undefined, cursor, count: backingLimits.backingScanCount }, (page) => {
       if (typeof page === "string") this.#storedCursor = page === "unavailable" ? cursor : "";
       else {
         this.#storedCursor = page.cursor;

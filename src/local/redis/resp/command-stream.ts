@@ -74,6 +74,12 @@ export class CommandStream {
     return this.#argumentBytes;
   }
 
+  /** The arguments of the incomplete command that have arrived. They are valid until the next `feed`. */
+  get arrived(): Arguments {
+    this.#current().locate(this.#buffer, this.#base);
+    return this.#current();
+  }
+
   /** Bytes that were fed and belong to no command that `next` has returned. */
   get unread(): number {
     return this.#end - this.#base;
@@ -271,8 +277,7 @@ export class CommandStream {
   }
 
   #noteOverlong(argumentBytes: number): void {
-    this.#current().locate(this.#buffer, this.#base);
-    this.#overlong = { start: this.#current().copy(), argumentBytes };
+    this.#overlong = { start: this.arrived.copy(), argumentBytes };
   }
 
   #fail(fault: string): false {

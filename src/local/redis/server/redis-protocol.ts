@@ -202,8 +202,19 @@ export class RedisProtocol implements Protocol, ClientState {
     else if (!this.isAuthenticated) {
       if (bytesSinceCommand > limits.redisUnauthenticatedBytesMax)
         this.refuse("unauthenticatedTooLong");
-    } else if (awaitedBytes > protocolLimits.smallRecordBytesMax)
+    } else if (awaitedBytes > protocolLimits.smallRecordBytesMax && this.#namesSession())
       this.connection.large.requestBegun();
+  }
+
+  /** Whether the arriving command is for a session. Messages and caches must not wait for a turn. */
+  #namesSession(): boolean {
+    const { arrived } = this.input;
+    const keyspace = this.#context.databases.get(this.database);
+    for (let at = 1; at < Math.min(arrived.count, limits.redisLargeKeyArgumentsMax); at++) {
+      const mayBeKey = arrived.bytesOf(at) <= protocolLimits.redisKeyBytesMax;
+      if (mayBeKey && keyspace.belongsToSessions(arrived.raw(at))) return true;
+    }
+    return false;
   }
 
   /** The last command has ended. A transaction keeps a copy of it until EXEC. */

@@ -243,7 +243,7 @@ test("a node that has lost a write keeps asking while its writer compares only s
   assert(read(reader, "s") === value);
 });
 
-test("reads of a backing store may take longer once a node has met a large session", () => {
+test("reads of a backing store may take longer only around a large session", () => {
   const backing = new MemoryBacking();
   const { cluster, nodes, save, read } = commandCluster({ backing });
   const [node] = nodes;
@@ -265,27 +265,29 @@ test("reads of a backing store may take longer once a node has met a large sessi
   assert(cluster.advanceUntil(() => cluster.ready, 60_000));
   assert.equal(readSlowly("large"), false);
   assert(readSlowly("large") === largest);
+
+  save(node, "large", "small again");
+  cluster.advance(limits.backingLargeRecentMs + 1_000);
+  assert.equal(readSlowly("third visitor"), false);
 });
 
-test("a node that has met a large session reads few records of a backing store at once", () => {
-  const { cluster, nodes, save } = commandCluster({ backing: new MemoryBacking() });
+test("large sessions come from a backing store one at a time, and no small one waits for them", () => {
+  const backing = new MemoryBacking();
+  const { cluster, nodes, save } = commandCluster({ backing });
   const [node] = nodes;
-  const ids = Array.from({ length: 20 }, (_, at) => `visitor-${at}`);
-  save(node, "large", largest);
-  const { backing, counters } = node.replica;
-  const readsBefore = counters.backing.reads;
-  const outcomes = ids.map((id) => node.resolve(id));
-  assert.equal(counters.backing.reads - readsBefore, limits.backingLargeReadsMax);
-  let count: unknown;
-  const query = { owner: undefined, cursor: "", count: limits.backingScanCount };
-  backing?.scans.scan(
-    query,
-    () => node.now,
-    (page) => {
-      count = typeof page === "string" ? page : page.count;
-    },
-  );
+  const ids = ["large-1", "large-2", "large-3", "small"];
+  for (const id of ids) save(node, id, id === "small" ? "v" : "v".repeat(2_000_000));
   cluster.advance(1_000);
-  assert(outcomes.every((outcome) => outcome() === "known"));
-  assert.equal(count, limits.backingLargeReadsMax);
+  for (const each of nodes) each.kill();
+  node.start();
+  assert(cluster.advanceUntil(() => cluster.ready, 60_000));
+  backing.delayMs = 50;
+  const outcomes = ids.map((id) => node.resolve(id));
+  cluster.advance(10);
+  const known = ids.map(() => {
+    cluster.advance(2 * backing.delayMs);
+    return ids.filter((_, at) => outcomes[at]?.() === "known").join();
+  });
+  assert.deepEqual(known.slice(0, 3), ["small", "large-1,small", "large-1,large-2,small"]);
+  assert.equal(known[3], ids.join());
 });

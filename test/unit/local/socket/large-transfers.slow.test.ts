@@ -65,6 +65,35 @@ test("Node clients save and read large sessions at once, also on one connection"
   assert.equal(server.counters.clientsCrowdedOut, 0);
 });
 
+test("a pipelined read of a large session does not see the writes behind it", async (t) => {
+  const { client } = await served(t);
+  for (const id of ["a", "b"]) await client.create(id, { large });
+  const [, second] = await Promise.all([client.get("a"), client.get("b"), client.destroy("b")]);
+  assert(second !== undefined, "the read came before the destroy");
+});
+
+test("a client may send its whole pipeline before it reads a large session", async (t) => {
+  const { server, service } = await serveRedis(t, { stalledMsMax: 3_600_000 });
+  await redisAt(t, server.path).set("sess:large", large.subarray(0, 2_000_000));
+  const sending = connect(server.path).pause();
+  t.after(() => sending.destroy());
+  const last = ["SET", "other", "v".repeat(900_000)];
+  for (const command of [["GET", "sess:large"], ["TTL", "sess:large"], last])
+    sending.write(encodeCommand(command));
+  await until(() => service.get("other") !== undefined);
+});
+
+test("a large message or cache value waits for no turn", async (t) => {
+  const { server } = await serveRedis(t, { stalledMsMax: 3_600_000 });
+  const stalling = await RedisClient.connect(server.path);
+  t.after(() => stalling.close());
+  stalling.write(encodeCommand(["SET", "sess:stalled", large.toString()]).subarray(0, 2_000_000));
+  await until(() => server.heldBytes >= 2_000_000);
+  const [other, value] = [redisAt(t, server.path), large.subarray(0, 2_000_000)];
+  await assert.rejects(other.set("cache", value), /exceeds the limit of 1048576/);
+  assert.equal(await other.publish("news", value), 0);
+});
+
 test("a client that stalls its large save delays no small one, and is dropped for a large one", async (t) => {
   const { server } = await serveRedis(t, { stalledMsMax: 200 });
   const stalling = await RedisClient.connect(server.path);
