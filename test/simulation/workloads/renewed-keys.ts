@@ -129,6 +129,9 @@ export class RenewedKeys {
     const { reach } = this.#apps;
     const lacks = (step: Step) => step.writer !== node && (endOn(node, id) ?? 0) < step.endMs;
     const missed = steps.filter(lacks);
+    // By a clock that is behind, a renewal that is still on its way may also have an earlier end.
+    const last = steps.at(-1);
+    if (last?.way === "at once" && endOn(node, id) !== last.endMs) return "renewal-race";
     if (missed.some(({ way }) => way === "at once")) return "renewal-race";
     return missed.some((step) => reach.excuseMiss(node, step, sentMs)) ? "split-write" : undefined;
   }
