@@ -135,7 +135,8 @@ export class RedisProtocol implements Protocol, ClientState {
       this.#checkIncomplete();
       return 0;
     }
-    this.#hasLargeCommand ||= args.bytes > protocolLimits.smallRecordBytesMax;
+    const isLarge = args.bytes > protocolLimits.smallRecordBytesMax;
+    this.#hasLargeCommand ||= isLarge;
     this.#context.counters.requests += 1;
     if (this.takenLock?.isTold === false) this.takenLock.isTold = !this.connection.holdsReplies;
     this.#context.reply.command = args;
@@ -145,6 +146,8 @@ export class RedisProtocol implements Protocol, ClientState {
     else if (this.isAuthenticated) this.#context.runner.run(args, this);
     else this.#runUnauthenticated(args);
     this.#command = this.isBlocked || this.slices !== undefined ? args : undefined;
+    // The transaction has a copy, and both together could exceed the socket's buffer.
+    if (isLarge && this.transaction !== undefined && !this.#command) this.input.releaseCommands();
     if (this.slices !== undefined) return socketLimits.localRequestsPerTurnMax;
     return 1 + Math.floor(args.bytes / socketLimits.localBytesPerRequest);
   }

@@ -51,6 +51,14 @@ test("Spring saves large attributes at once, also in transactions", async (t) =>
   assert.equal(server.counters.clientsCrowdedOut, 0);
 });
 
+test("a transaction may have its largest size in one command of small values", async (t) => {
+  const { server } = await serveRedis(t, { heldBytesMax: limits.localHeldBytesMax / 2 });
+  const fields = Array.from({ length: 1_000 }, (_, at) => [String(at), "v".repeat(9_000)]);
+  const saving = redisAt(t, server.path).multi().hset("hash", fields.flat());
+  const replies = await saving.hset("hash", "last", "v".repeat(300_000)).exec();
+  assert.deepEqual(replies?.flat(), [null, 1_000, null, 1]);
+});
+
 test("Node clients save and read large sessions at once, also on one connection", async (t) => {
   const { client: shared, path, server } = await served(t);
   const visit = async (id: string) => {
