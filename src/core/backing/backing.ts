@@ -187,6 +187,10 @@ export class Backing implements BackingSeam, BacklogOwner {
     return this.#validity.isStale(record);
   }
 
+  markWhole(id: string): void {
+    this.#validity.markUsable(id);
+  }
+
   get staleMs(): number {
     return this.#validity.staleMs;
   }

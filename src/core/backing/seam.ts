@@ -78,6 +78,7 @@ export function noBacking(counters: Counters, sessionCount: () => number): Backi
     reload: ignore,
     leaving: ignore,
     freed: ignore,
+    markWhole: ignore,
     restored: ignore,
     wrote: ignore,
     streamed: ignore,

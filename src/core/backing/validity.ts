@@ -110,6 +110,10 @@ export class Validity {
   inherit(record: StoredRecord): void {
     const { id, leaf } = record;
     if (latestOf(record) < (this.#leftTimes[leaf] as number)) return;
+    this.markUsable(id);
+  }
+
+  markUsable(id: string): void {
     if (!this.isUsable(id)) this.validate(id, this.#staleMs + justAfterMs);
   }
 

@@ -55,6 +55,8 @@ export interface Edit extends RecordEdit {
   readonly expiresAtMs: number | undefined;
   /** Whether the configured absolute lifetime does not apply. */
   readonly isUnlimited?: true;
+  /** Whether it makes a page to which nothing has linked, so that a backing store has no more of it. */
+  readonly isNewPage?: true;
   /** Whether readers use the stamp as a timestamp, so that it must not be backdated. */
   readonly isTimed?: true;
   /** Whether readers notice a change only by the times of the attributes' stamps. */
@@ -147,6 +149,7 @@ export class KeyCommands {
     const early = !edit.isTimed && this.#sessions.backdating(id, stamp, wallMs, edit.begins);
     if (early) delta = backdated(delta, stamp, early, record, edit);
     this.#sessions.write(delta, wallMs, since, record, effect);
+    if (edit.isNewPage) this.#store.backing.markWhole(id);
     return stamp;
   }
 

@@ -65,6 +65,8 @@ export interface StoreBacking {
   freed(row: number): void;
   /** Whether the backing store may have a newer state, so that clients must not see this one. */
   isStale(record: StoredRecord): boolean;
+  /** Lets clients see a new record before the backing store was asked for its id. */
+  markWhole(id: string): void;
   /** Called for a record that was read from a disk or an imported file. */
   restored(record: StoredRecord): void;
   /** About how many records may be in the memory of nodes only. */

@@ -328,7 +328,7 @@ export class Collection {
       });
     } else if (id.startsWith(reservedPrefix)) {
       const edit = { begins: true, keeps: "all", attributes, expiresAtMs: 0 } as const;
-      this.#keys.edit(id, undefined, { ...edit, isUnlimited: true });
+      this.#keys.edit(id, undefined, { ...edit, isUnlimited: true, isNewPage: true });
     } else {
       const expiresAtMs = this.#top.held?.expiresAtMs ?? 0;
       const edit = { begins: true, keeps: "concurrent", attributes, expiresAtMs } as const;

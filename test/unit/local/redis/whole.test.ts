@@ -77,6 +77,16 @@ test("a transaction loads the pages that each of its commands uses [slow]", asyn
   assert.deepEqual(await transact(one, "RENAME s t", "SREM t m53"), ["+OK", ":1"]);
 });
 
+test("a transaction or script may use the pages that it has just made", async (t) => {
+  const { one } = backed(t);
+  const [first, second] = [members(24).slice(0, 16), members(24).slice(16)];
+  const lines = [`SADD s ${first.join(" ")}`, `SADD s ${second.join(" ")}`, "SCARD s"];
+  assert.deepEqual(await transact(one, ...lines), [":16", ":8", ":24"]);
+  const script = `for _, member in ipairs(ARGV) do redis.call('hset', KEYS[1], member, 1) end
+    return redis.call('hlen', KEYS[1])`;
+  assert.equal(await one("EVAL", script, 1, "h", ...members(24)), ":24");
+});
+
 test("a script loads the pages of its keys, and its own writes do not evict them [slow]", async (t) => {
   const { one, fill, evictPages } = backed(t);
   await fill("SADD", "s", members(60));
