@@ -1,4 +1,5 @@
-import { createHash } from "node:crypto";
+import { isAscii } from "node:buffer";
+import { hash } from "node:crypto";
 import type { Redis } from "ioredis";
 import { fitsList } from "../local/redis/keyspace/list-value.ts";
 import { limits as redisLimits } from "../local/redis/limits.ts";
@@ -35,7 +36,7 @@ export class NotMoved extends Error {}
 /** The key is a session of the native socket. */
 export class NativeSession extends NotMoved {}
 
-/** A key has changed or moved to another node during the copy, or a batch spans several hash slots. */
+/** A key has changed or moved to another node during the copy, or a batch has to be split. */
 export class Conflict extends Error {}
 
 export interface Change {
@@ -47,12 +48,16 @@ export interface Change {
 
 /** Reads and writes whole keys of one database, in pipelines. */
 export class KeyAccess {
+  /** The size of the values that `read` has returned so far. */
+  bytesRead = 0;
   readonly #endpoint: Endpoint;
   readonly #database: number;
   readonly #byNode = new Map<string | undefined, Redis>();
   #node: Host | undefined;
   /** Servers before Redis 7.4 and Valkey 9 have no field TTLs, and neither has a sidecar. */
   #mayHaveFieldTtls: boolean;
+  /** Whether the last batch had only strings. The next is then read without asking for its types. */
+  #expectsStrings = false;
 
   constructor(endpoint: Endpoint, database: number) {
     this.#endpoint = endpoint;
@@ -66,7 +71,13 @@ export class KeyAccess {
   }
 
   async read(keys: readonly Buffer[]): Promise<(Content | NotMoved | undefined)[]> {
-    const types = await this.#typesOf(keys);
+    // At the first import, a sidecar has none of the keys.
+    if (this.#endpoint.isSidecar && (await this.ask([["EXISTS", ...keys]]))[0] === 0)
+      return keys.map(() => undefined);
+    const types = this.#expectsStrings ? keys.map(() => "string") : await this.#typesOf(keys);
+    const wasExpected = this.#expectsStrings;
+    // A key of another type fails this try.
+    this.#expectsStrings = false;
     const commands = keys.flatMap((key, at): Command[] => {
       const type = types[at] as string;
       if (!isMovable(type)) return [];
@@ -83,13 +94,17 @@ export class KeyAccess {
       if (!isMovable(type)) return type === "none" ? undefined : new NotMoved(`of type ${type}`);
       const [value, leftMs] = replies.splice(0, 2) as [Buffer | Buffer[] | null, number];
       const texts = [value ?? []].flat().map((bytes) => bytes.toString("latin1"));
+      if (texts.length === 0 && leftMs === -2) return undefined;
       if (texts.length === 0 || leftMs === -2) throw new Conflict();
       const obstacle = type === "list" ? this.#listObstacle(keys[at] as Buffer, texts) : undefined;
       if (obstacle !== undefined) return obstacle;
+      for (const { length } of texts) this.bytesRead += length;
       const items = itemsOf(type, texts);
       const endMs = leftMs < 0 ? Number.POSITIVE_INFINITY : Date.now() + leftMs;
       return { type, items, endMs, digest: digestOf(type, items) };
     });
+    this.#expectsStrings = keys.length > 1 && types.every((type) => type === "string");
+    if (wasExpected) return contents;
     const check = async (content: (typeof contents)[number], at: number) =>
       (await this.#hasFieldTtls(keys[at] as Buffer, content))
         ? new NotMoved(`with ${expiringFields}, which a sidecar would keep for ever`)
@@ -130,8 +145,9 @@ export class KeyAccess {
   /**
    * Applies the changes in one transaction, and returns the keys that the server has refused. A
    * hash or set is changed in place, because a sidecar treats the deletion of a session as a logout.
+   * The key `watched` is watched again from the end of the transaction.
    */
-  async write(changes: readonly Change[]): Promise<Map<Buffer, NotMoved>> {
+  async write(changes: readonly Change[], watched?: Buffer): Promise<Map<Buffer, NotMoved>> {
     const refused = new Map<Buffer, NotMoved>();
     if (changes.length === 0) return refused;
     const commands = changes.flatMap(({ key, before, after }): Command[] => {
@@ -144,7 +160,9 @@ export class KeyAccess {
     if (this.#endpoint.isSidecar && queuedBytes(commands) > redisLimits.redisQueueBytesMax) {
       throw new NotMoved("too large");
     }
-    const replies = (await this.ask([["MULTI"], ...commands, ["EXEC"]])).at(-1);
+    const next: Command[] = watched === undefined ? [] : [["WATCH", watched]];
+    const all = await this.ask([["MULTI"], ...commands, ["EXEC"], ...next]);
+    const replies = all[commands.length + 1];
     if (!Array.isArray(replies)) throw new Conflict();
     for (const [at, reply] of replies.entries()) {
       if (!(reply instanceof Error)) continue;
@@ -157,8 +175,11 @@ export class KeyAccess {
   async ask(commands: readonly Command[]): Promise<unknown[]> {
     const connection = await this.#connection();
     const pipeline = connection.pipeline();
-    for (const [name, ...words] of commands) pipeline.callBuffer(name, words);
-    return ((await this.#endpoint.ask(pipeline.exec())) ?? []).map(([error, reply]) => {
+    for (const [name, ...words] of commands) pipeline.callBuffer(name, words.map(quickForm));
+    const stall = () => connection.stream.destroy(new Error("Command timed out"));
+    const timer = setTimeout(stall, limits.migrationReplyMsMax);
+    const replies = await this.#endpoint.ask(pipeline.exec()).finally(() => clearTimeout(timer));
+    return (replies ?? []).map(([error, reply]) => {
       if (error === null) return reply;
       throw this.#errorOf(error, connection);
     });
@@ -168,6 +189,8 @@ export class KeyAccess {
     const name = this.#node && nameOf(this.#node);
     const connection =
       this.#byNode.get(name) ?? (await this.#endpoint.connect(this.#database, this.#node));
+    // A timer for each command would cost a tenth of the run, so `ask` has one for each pipeline.
+    connection.options.commandTimeout = undefined;
     this.#byNode.set(name, connection);
     return connection;
   }
@@ -181,6 +204,11 @@ export class KeyAccess {
       ? new NotMoved(`refused: ${reason}`)
       : this.#endpoint.failure(error);
   }
+}
+
+/** ioredis encodes a command much faster if all its words are strings. */
+function quickForm(word: string | Buffer): string | Buffer {
+  return typeof word !== "string" && isAscii(word) ? word.toString("latin1") : word;
 }
 
 /** Returns the size of a transaction as a sidecar counts it. */
@@ -211,10 +239,30 @@ function itemsOf(type: Content["type"], texts: string[]): Map<string, string> {
   return items;
 }
 
+/** Returns the names of the items that a change writes, and then of those that it removes. */
+export function changedItemsOf({ before, after }: Change): string[] {
+  const old = before?.type === after?.type ? before?.items : undefined;
+  const written = [...(after?.items ?? [])].filter(([name, value]) => old?.get(name) !== value);
+  const removed = [...(old?.keys() ?? [])].filter((name) => !after?.items.has(name));
+  return [...written.map(([name]) => name), ...removed];
+}
+
+/** Returns the content of a collection after the first `count` items of a change. */
+export function partlyChanged(change: Change, count: number): Content | undefined {
+  const { before, after } = change;
+  if (after === undefined) return undefined;
+  const items = new Map(before?.type === after.type ? before.items : []);
+  for (const name of changedItemsOf(change).slice(0, count)) {
+    const value = after.items.get(name);
+    if (value === undefined) items.delete(name);
+    else items.set(name, value);
+  }
+  return { ...after, items, digest: digestOf(after.type, items) };
+}
+
 function digestOf(type: string, items: ReadonlyMap<string, string>): string {
-  const hash = createHash("sha256").update(type);
-  for (const name of [...items.keys()].sort()) hash.update(JSON.stringify([name, items.get(name)]));
-  return hash.digest("base64url").slice(0, 22);
+  const texts = [...items.keys()].sort().map((name) => JSON.stringify([name, items.get(name)]));
+  return hash("sha256", type + texts.join(""), "base64url").slice(0, 22);
 }
 
 function changesOf(key: Buffer, before: Content | undefined, after: Content): Command[] {
@@ -229,12 +277,15 @@ function changesOf(key: Buffer, before: Content | undefined, after: Content): Co
     }
   };
   const changed = [...items].filter(([name, value]) => before?.items.get(name) !== value);
-  if (type === "string" || type === "list")
+  if (type === "string") {
+    const expiry = Number.isFinite(endMs) ? ["PX", leftMs] : [];
+    if (changed[0] !== undefined) return [["SET", key, bytes(changed[0][1]), ...expiry]];
+  } else if (type === "list") {
     inParts(
-      type === "list" ? kinds.list.add : "SET",
+      kinds.list.add,
       changed.map(([, value]) => [value]),
     );
-  else {
+  } else {
     const entry = ([name, value]: [string, string]) =>
       type === "hash" ? [name, value] : type === "zset" ? [value, name] : [name];
     inParts(kinds[type].add, changed.map(entry));

@@ -2,7 +2,7 @@
  * Copies keys between a Redis and the cluster, in either direction, while apps use both. The cluster
  * keeps a note with each key's version after the last run, so any host can do the next run.
  */
-import { createHash } from "node:crypto";
+import { hash } from "node:crypto";
 import type { Redis } from "ioredis";
 import { importNotePrefix } from "../local/redis/sessions/key-patterns.ts";
 import type { Endpoint } from "./endpoint.ts";
@@ -10,15 +10,24 @@ import {
   type Change,
   Conflict,
   type Content,
+  changedItemsOf,
   KeyAccess,
   NativeSession,
   NotMoved,
+  partlyChanged,
 } from "./key-access.ts";
 import { KeyCost } from "./key-cost.ts";
 import { limits } from "./limits.ts";
-import { Notes, noteBytes, notesDatabase, prefixOfNotes } from "./notes.ts";
+import {
+  type Note,
+  Notes,
+  noteBytes,
+  notesDatabase,
+  prefixOfNotes,
+  prefixOfServer,
+} from "./notes.ts";
 import { noRoomError, SidecarRoom } from "./sidecar-room.ts";
-import { merge, type Outcome } from "./three-way.ts";
+import { isAsNoted, merge, type Outcome, type Version } from "./three-way.ts";
 
 export interface Move {
   readonly direction: "import" | "export";
@@ -67,9 +76,10 @@ async function databasesOf(move: Move, summary: Summary): Promise<number[]> {
     else summary.notMoved.set(`in database ${database}, above 15`, keys);
   }
   const notes = await move.sidecar.connect(notesDatabase);
-  for (let database = 1; database <= notesDatabase; database++) {
-    const first = await scan(move.sidecar, notes, `${prefixOfNotes(move.redis, database)}*`).next();
-    if (!first.done) databases.add(database);
+  const prefix = prefixOfServer(move.redis);
+  for await (const page of scan(move.sidecar, notes, `${prefix}[1-9]*`)) {
+    for (const note of page)
+      databases.add(Number.parseInt(note.toString().slice(prefix.length), 10));
   }
   return [...databases];
 }
@@ -78,54 +88,78 @@ async function* scan(
   endpoint: Endpoint,
   connection: Redis,
   pattern: string,
-): AsyncGenerator<Buffer> {
+): AsyncGenerator<Buffer[]> {
   let cursor = "0";
   do {
     const page = connection.scanBuffer(cursor, "MATCH", pattern, "COUNT", 1_000);
     const [next, keys] = await endpoint.ask(page);
     cursor = next.toString();
-    yield* keys;
+    yield keys;
   } while (cursor !== "0");
 }
 
 /** Yields each key of the source once, and then the keys of the last run that the source no longer has. */
-async function* keysOf(move: Move, source: Endpoint, database: number): AsyncGenerator<Buffer> {
+async function* keysOf(
+  move: Move,
+  source: Endpoint,
+  database: number,
+  isFirstRun: boolean,
+): AsyncGenerator<Buffer[]> {
   const seen = new Set<string>();
   const isNew = (key: Buffer) => {
-    const digest = createHash("sha256").update(key).digest().toString("latin1", 0, 16);
-    return !seen.has(digest) && seen.add(digest) && !key.toString().startsWith(importNotePrefix);
+    const text = key.toString("latin1");
+    const name = text.length > limits.migrationSeenBytesMax ? hash("sha256", key, "base64") : text;
+    return !seen.has(name) && seen.add(name) && !text.startsWith(importNotePrefix);
   };
   for (const node of await source.primaries(database)) {
-    for await (const key of scan(source, node, move.pattern)) if (isNew(key)) yield key;
+    for await (const page of scan(source, node, move.pattern)) yield page.filter(isNew);
   }
+  if (isFirstRun) return;
+  for await (const page of notedKeys(move, database)) yield page.filter(isNew);
+}
+
+async function* notedKeys(move: Move, database: number): AsyncGenerator<Buffer[]> {
   const prefix = prefixOfNotes(move.redis, database);
   const notes = await move.sidecar.connect(notesDatabase);
-  for await (const note of scan(move.sidecar, notes, prefix + move.pattern)) {
-    if (isNew(note.subarray(prefix.length))) yield note.subarray(prefix.length);
+  for await (const page of scan(move.sidecar, notes, prefix + move.pattern)) {
+    if (page.length > 0) yield page.map((note) => note.subarray(prefix.length));
   }
 }
 
-async function* inBatches(keys: AsyncIterable<Buffer>): AsyncGenerator<Buffer[]> {
-  const batch: Buffer[] = [];
-  for await (const key of keys) {
-    if (batch.push(key) === limits.migrationBatchKeys) yield batch.splice(0);
+async function* inBatches(
+  pages: AsyncIterable<Buffer[]>,
+  size: { readonly keys: number },
+): AsyncGenerator<Buffer[]> {
+  const waiting: Buffer[] = [];
+  for await (const page of pages) {
+    waiting.push(...page);
+    while (waiting.length >= size.keys) yield waiting.splice(0, size.keys);
   }
-  if (batch.length > 0) yield batch;
+  while (waiting.length > 0) yield waiting.splice(0, size.keys);
 }
 
 /** Returns false if keys were left out for lack of room. */
 async function moveDatabase(move: Move, database: number, summary: Summary): Promise<boolean> {
   const [source, target] =
     move.direction === "import" ? [move.redis, move.sidecar] : [move.sidecar, move.redis];
-  const batches = inBatches(keysOf(move, source, database));
+  const size: { keys: number } = { keys: limits.migrationBatchKeys };
+  const isFirstRun = (await notedKeys(move, database).next()).done === true;
+  const batches = inBatches(keysOf(move, source, database, isFirstRun), size);
   const isGuarded = move.direction === "import" && !move.mayEvict;
   const room = isGuarded ? await SidecarRoom.open(move.sidecar) : undefined;
   const work = async () => {
     const [from, to] = [new KeyAccess(source, database), new KeyAccess(target, database)];
-    const notes = new Notes(move.sidecar, prefixOfNotes(move.redis, database), move.isFresh);
+    const prefix = prefixOfNotes(move.redis, database);
+    const notes = new Notes(move.sidecar, prefix, move.isFresh || isFirstRun);
     const mover = new Mover({ from, to, target, notes, room, database }, summary);
     for await (const keys of batches) {
+      const bytesBefore = from.bytesRead;
       await mover.move(keys);
+      // Batches of small values grow, since each costs several round trips.
+      const isSmall = from.bytesRead - bytesBefore < limits.migrationBatchBytes;
+      size.keys = isSmall
+        ? Math.min(2 * size.keys, limits.migrationBatchKeysMax)
+        : limits.migrationBatchKeys;
       move.onProgress(summary);
     }
   };
@@ -145,6 +179,30 @@ interface Route {
   readonly database: number;
 }
 
+/** A key as the source has it, and as its note from the last run describes it. */
+interface Found<Base = Version> {
+  readonly key: Buffer;
+  readonly source: Content | NotMoved | undefined;
+  readonly base: Base | undefined;
+}
+
+function isSettled({ source, base }: Found<Note>, nowMs: number): boolean {
+  if (source === undefined || source instanceof NotMoved || base === undefined) return false;
+  return !base.needsRenewal && isAsNoted(source, base, nowMs);
+}
+
+/** Like `Promise.all`, but leaves no request in flight after a failure. */
+async function both<One, Other>(one: Promise<One>, other: Promise<Other>): Promise<[One, Other]> {
+  await Promise.allSettled([one, other]);
+  return [await one, await other];
+}
+
+function costOf(database: number, key: Buffer, content: Content): KeyCost {
+  const cost = new KeyCost(database, key.toString("latin1"), content.type);
+  for (const [name, value] of content.items) cost.add(name, value.length);
+  return cost;
+}
+
 interface Step extends Change {
   readonly outcome: Outcome;
   readonly hasNote: boolean;
@@ -160,27 +218,41 @@ class Mover {
     this.#summary = summary;
   }
 
-  /** A failed batch is retried key by key, so that one key cannot block the others. */
+  /** A failed batch is retried in parts and then key by key, so that one key cannot block the others. */
   async move(keys: readonly Buffer[], tries = 1): Promise<void> {
     try {
       await this.#moveTogether(keys);
     } catch (error) {
       if (!(error instanceof Conflict || error instanceof NotMoved)) throw error;
-      if (keys.length > 1) for (const key of keys) await this.move([key]);
-      else if (error instanceof NotMoved) this.#countNotMoved(error.message);
+      const count = keys.length > limits.migrationBatchKeys ? limits.migrationBatchKeys : 1;
+      if (keys.length > 1) {
+        for (let at = 0; at < keys.length; at += count) await this.move(keys.slice(at, at + count));
+      } else if (error instanceof NotMoved) this.#countNotMoved(error.message);
       else if (tries < limits.migrationTriesMax) await this.move(keys, tries + 1);
       else this.#countNotMoved("that kept changing during the copy");
     }
   }
 
   async #moveTogether(keys: readonly Buffer[]): Promise<void> {
-    const { from, to, notes, room, database } = this.#route;
-    const bases = await notes.get(keys);
-    await to.watch(keys);
-    const [sources, targets] = [await from.read(keys), await to.read(keys)];
+    const { from, notes, target } = this.#route;
+    const [bases, sources] = await both(notes.get(keys), from.read(keys));
+    const all = keys.map((key, at) => ({ key, source: sources[at], base: bases[at] }));
+    // A repeated import need not look at most keys in the cluster. An export does, to notice an emptied Redis.
+    const nowMs = Date.now();
+    const open = target.isSidecar ? all.filter((each) => !isSettled(each, nowMs)) : all;
+    if (open.length > 0) await this.#copy(open);
+    this.#summary.counts.unchanged += all.length - open.length;
+  }
+
+  /** `written` is the part of a collection that the last call has written, and still watches. */
+  async #copy(found: readonly Found[], written?: Content): Promise<void> {
+    const { to, notes, room, database } = this.#route;
+    const keys = found.map(({ key }) => key);
+    if (written === undefined) await to.watch(keys);
+    const targets = written === undefined ? await to.read(keys) : [written];
     const notMoved: NotMoved[] = [];
-    const steps = keys.flatMap((key, at): Step[] => {
-      const [source, target, base] = [sources[at], targets[at], bases[at]];
+    const steps = found.flatMap(({ key, source, base }, at): Step[] => {
+      const target = targets[at];
       if (source instanceof NotMoved) notMoved.push(source);
       else if (target instanceof NativeSession && base !== undefined) {
         // A store for Node has saved this session since it was imported.
@@ -192,22 +264,47 @@ class Mover {
       }
       return [];
     });
-    let taken = steps.filter(({ outcome }) => outcome !== "kept");
+    const part = this.#firstPartOf(steps);
+    let taken = part ? [part] : steps.filter(({ outcome }) => outcome !== "kept");
     const growth = room === undefined ? 0 : this.#growthOf(taken);
     const refused = await this.#route.target.serialized(async () => {
       // Logouts need no room, and must reach a full sidecar too.
       if (growth > 0 && (await room?.fits(growth)) === false)
         taken = taken.filter(({ outcome }) => outcome === "removed");
-      const refused = await to.write(taken.filter(({ outcome }) => outcome !== "unchanged"));
+      const changes = taken.filter(({ outcome }) => outcome !== "unchanged");
+      const refused = await to.write(changes, part?.key);
       await notes.set(taken.filter(({ key }) => !refused.has(key)));
       if (this.#route.target.isSidecar) await notes.markSessions(database, taken);
       return refused;
     });
     for (const { message } of [...notMoved, ...refused.values()]) this.#countNotMoved(message);
+    if (part !== undefined && taken.length > 0 && refused.size === 0) {
+      await this.#copy(
+        found.map((each) => ({ ...each, base: part.after })),
+        part.after,
+      );
+      return;
+    }
     for (const { key, before, outcome } of steps) {
       if (!refused.has(key)) this.#summary.counts[outcome] += 1;
       if (outcome === "kept" && before === undefined) this.#summary.deleted += 1;
     }
+  }
+
+  /**
+   * A long transaction would block a sidecar, and outlast its lease. So a large collection is written
+   * in parts, each with its own note, from which a later run can go on.
+   */
+  #firstPartOf(steps: readonly Step[]): Step | undefined {
+    const { target, database } = this.#route;
+    const copied = target.isSidecar ? steps.filter(({ outcome }) => outcome === "copied") : [];
+    const items = copied.reduce((sum, step) => sum + changedItemsOf(step).length, 0);
+    const [step] = copied;
+    if (items <= limits.migrationItemsPerTransactionMax || step?.after === undefined)
+      return undefined;
+    if (steps.length > 1) throw new Conflict();
+    if (costOf(database, step.key, step.after).isTooLarge(true)) throw new NotMoved("too large");
+    return { ...step, after: partlyChanged(step, limits.migrationItemsPerTransactionMax) };
   }
 
   /** Returns the memory that these steps add to a sidecar. A key that it will refuse adds none. */
@@ -215,8 +312,7 @@ class Mover {
     const { database, notes } = this.#route;
     const bytesOf = (key: Buffer, content: Content | undefined) => {
       if (content === undefined) return 0;
-      const cost = new KeyCost(database, key.toString("latin1"), content.type);
-      for (const [name, value] of content.items) cost.add(name, value.length);
+      const cost = costOf(database, key, content);
       // The sidecar may have a rule for any key.
       return cost.isTooLarge(true) ? 0 : cost.bytes;
     };

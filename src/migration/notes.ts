@@ -9,13 +9,22 @@ import { limits } from "./limits.ts";
 import type { Version } from "./three-way.ts";
 
 export const notesDatabase = importMarksDatabase;
-/** A note holds a digest, a space and a time in milliseconds. */
-const noteValueBytes = 22 + 1 + 13;
+/** A note holds a digest, the key's end in milliseconds, and the hour in which it was written. */
+const noteValueBytes = 22 + 1 + 13 + 1 + 6;
+const hourMs = 3_600_000;
+
+export interface Note extends Version {
+  readonly needsRenewal: boolean;
+}
+
+/** Returns the prefix of the notes for this Redis. */
+export function prefixOfServer(redis: Endpoint): string {
+  return `${importNotePrefix}${createHash("sha256").update(redis.name).digest("hex").slice(0, 8)}:`;
+}
 
 /** Returns the prefix of the notes for one database of this Redis. */
 export function prefixOfNotes(redis: Endpoint, database: number): string {
-  const server = createHash("sha256").update(redis.name).digest("hex").slice(0, 8);
-  return `${importNotePrefix}${server}:${database}:`;
+  return `${prefixOfServer(redis)}${database}:`;
 }
 
 /** A note's name includes its key, and a key cannot be moved without a note. */
@@ -41,21 +50,26 @@ export class Notes {
     this.#isFresh = isFresh;
   }
 
-  async get(keys: readonly Buffer[]): Promise<(Version | undefined)[]> {
+  async get(keys: readonly Buffer[]): Promise<(Note | undefined)[]> {
     const names = keys.map((key) => this.#nameOf(key));
     if (this.#isFresh) return [];
     const [notes] = await this.#access.ask([["MGET", ...names]]);
+    const renewedAfterMs = Date.now() - limits.migrationNoteRenewalMs;
     return (notes as (Buffer | null)[]).map((note) => {
-      const [digest, endMs] = note?.toString().split(" ") ?? [];
-      return digest === undefined ? undefined : { digest, endMs: Number(endMs) };
+      // Releases up to 0.8.0 have written no hour.
+      const [digest, endMs, hour = "0"] = note?.toString().split(" ") ?? [];
+      if (digest === undefined) return undefined;
+      return { digest, endMs: Number(endMs), needsRenewal: Number(hour) * hourMs < renewedAfterMs };
     });
   }
 
   async set(changes: readonly Change[]): Promise<void> {
+    const hour = Math.floor(Date.now() / hourMs);
+    const ttlMs = String(limits.migrationNoteMs + limits.migrationNoteRenewalMs);
     const commands = changes.map(({ key, after }): Command => {
       const name = this.#nameOf(key);
       if (after === undefined) return ["DEL", name];
-      return ["SET", name, `${after.digest} ${after.endMs}`, "PX", `${limits.migrationNoteMs}`];
+      return ["SET", name, `${after.digest} ${after.endMs} ${hour}`, "PX", ttlMs];
     });
     await this.#access.ask(commands);
   }

@@ -12,6 +12,12 @@ export type Outcome = "copied" | "removed" | "prolonged" | "unchanged" | "kept";
 /** Expiry times that were read at different moments differ by the latency of a reply. */
 const slackMs = 1_000;
 
+/** Whether the source is as after the last run. Then `merge` changes nothing, whatever the target has. */
+export function isAsNoted(source: Version, base: Version, nowMs: number): boolean {
+  const isSameEnd = source.endMs === base.endMs || Math.abs(source.endMs - base.endMs) <= slackMs;
+  return source.digest === base.digest && isSameEnd && base.endMs > nowMs + slackMs;
+}
+
 /**
  * Decides by a three-way merge what happens to a key in the target. Redis does not record when a key
  * was written, so only the version from the last run shows which side has changed it.

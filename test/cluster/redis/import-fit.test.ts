@@ -99,8 +99,8 @@ test("check and import agree on both sides of each limit", { skip }, async (t) =
   for (const [over, p] of ["fits", "over"].entries()) {
     await fill(redis, 1, `'SET', '${p}:string', ${text(smallRecordBytesMax - 39 + over)}`);
     await fill(redis, 1, `'SET', '${p}:' .. ${text(redisKeyBytesMax - 34 + over)}, 1`);
-    await fill(redis, 810 + 5 * over, `'HSET', '${p}:hash', i, ${text(9_000)}`);
-    await fill(redis, 67_500 + 500 * over, `'SADD', '${p}:set', 100000 + i .. ${text(94)}`);
+    await fill(redis, 1_043 + 5 * over, `'HSET', '${p}:hash', i, ${text(9_000)}`);
+    await fill(redis, 87_000 + 500 * over, `'SADD', '${p}:set', 100000 + i .. ${text(94)}`);
     await fill(redis, 5_000, `'HSET', '${p}:field', i, i`);
     await fill(redis, 1, `'HSET', '${p}:field', 'f', ${text(smallRecordBytesMax - 22 + over)}`);
   }

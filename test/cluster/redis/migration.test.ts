@@ -8,10 +8,12 @@ import { join } from "node:path";
 import { test } from "node:test";
 import { createSecureContext, createServer } from "node:tls";
 import { limits } from "../../support/limits.ts";
+import { runCommand } from "../../support/processes/command-line.ts";
 import { freeTcpPort } from "../../support/processes/free-port.ts";
 import { binPath, eventually } from "../../support/processes/sidecar-process.ts";
 import { each, startRedis, startSidecar } from "../../support/redis/migration-site.ts";
 import { withoutRedis } from "../../support/redis/redis-process.ts";
+import { RedisSite } from "../../support/redis/redis-site.ts";
 import { sortedItems } from "../../support/redis/virtual-redis.ts";
 
 const skip = withoutRedis();
@@ -124,6 +126,67 @@ test("a refused key does not block the rest of its batch", { skip }, async (t) =
   assert.match(summary ?? "", /^1 copied 300 keys, removed 0, prolonged 0; 0 unchanged/);
   assert.match(reasons.sort().join(), /^.* 1 key refused: ERR .*,.* 1 key whose name is too long$/);
   assert.deepEqual(await ours.ask("MGET", ...keysOf(300)), { type: "*", items: keysOf(300) });
+});
+
+test("a large set moves in parts and follows changes, also with a backing store", {
+  skip,
+}, async (t) => {
+  const [{ redis, url }, store] = [await startRedis(t), await startRedis(t)];
+  const site = await RedisSite.sealed(1, { settings: { SESSIONCAST_BACKING_URL: store.url } });
+  t.after(() => site.close());
+  const ours = await site.connect(0);
+  await eventually(async () => (await ours.ask("GET", "none")) === null, "it reaches its store");
+  const members = keysOf(3 * limits.migrationItemsPerTransactionMax);
+  const assertMoved = async () => {
+    const { stdout, stderr } = await runCommand([
+      "import",
+      url,
+      "--redis-socket",
+      site.socketOf(0),
+    ]);
+    assert.match(stdout, /^copied 1 key, .* 0 newer/, stderr);
+    const [here, there] = [await ours.ask("SMEMBERS", "set"), await redis.ask("SMEMBERS", "set")];
+    assert.equal(sortedItems(here).join(), sortedItems(there).join());
+  };
+  await redis.ask("SADD", "set", ...members.slice(0, members.length / 2));
+  await assertMoved();
+  assert.match(String(await ours.ask("INFO", "commandstats")), /cmdstat_exec:calls=2,/);
+  await redis.ask("SADD", "set", ...members.slice(members.length / 2));
+  await redis.ask("SREM", "set", ...members.slice(0, 3_000));
+  await assertMoved();
+});
+
+test("a repeated import writes only what Redis has changed, and renews old notes", {
+  skip,
+}, async (t) => {
+  const [{ redis, url }, { ours, run }] = await Promise.all([startRedis(t), startSidecar(t)]);
+  const sets = async () =>
+    Number(/cmdstat_set:calls=(\d+)/.exec(String(await ours.ask("INFO", "commandstats")))?.[1]);
+  await each(redis, ...keysOf(2_000).map((key) => `SET ${key} old EX 600`));
+  await each(redis, "HSET late field 1");
+  assert.match(await run("import", url), /^0 copied 2001 keys/);
+  await each(redis, "SET sess:1 new EX 600", "DEL sess:2", "EXPIRE sess:3 6000");
+  const before = await sets();
+  assert.match(await run("import", url), /^0 copied 1 key, removed 1, prolonged 1; 1998 unchanged/);
+  assert.equal((await sets()) - before, 3, "one key and two notes");
+  assert.deepEqual(
+    [await ours.ask("GET", "sess:1"), await ours.ask("GET", "sess:2")],
+    ["new", null],
+  );
+  assert.match(String(await ours.ask("TTL", "sess:3")), /^:\d{4}$/);
+
+  // A note of 0.8.0 does not say when it was written.
+  await ours.ask("SELECT", "15");
+  const [note = ""] = sortedItems(await ours.ask("KEYS", "*:0:sess:4")).map(String);
+  await ours.ask(
+    "SET",
+    note,
+    String(await ours.ask("GET", note)).replace(/ \d+$/, ""),
+    "EX",
+    "600",
+  );
+  assert.match(await run("import", url), /^0 copied 0 keys, .* 2000 unchanged/);
+  assert(Number(String(await ours.ask("PTTL", note)).slice(1)) > limits.migrationNoteMs);
 });
 
 test("an export leaves out the sessions that a copy would garble", { skip }, async (t) => {
