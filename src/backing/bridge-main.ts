@@ -1,5 +1,6 @@
 /** The entry point of the bridge process. A sidecar starts it, and it exits with that sidecar. */
 import { setTimeout as pause } from "node:timers/promises";
+import { groupSignals } from "../base/group-signals.ts";
 import { Bridge } from "./bridge.ts";
 import type { FromBridge, ToBridge } from "./bridge-messages.ts";
 import { limits } from "./limits.ts";
@@ -35,5 +36,4 @@ process.on("message", (message: ToBridge) => {
   }
 });
 process.on("disconnect", () => process.exit(0));
-// These signals often go to a whole process group, and a stopping sidecar still has to save.
-for (const signal of ["SIGTERM", "SIGINT", "SIGHUP"]) process.on(signal, () => {});
+for (const signal of groupSignals) process.on(signal, () => {});

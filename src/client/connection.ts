@@ -16,7 +16,8 @@ import {
   versionMismatch,
 } from "../local/protocol/versions.ts";
 import { connectFailure } from "../local/socket/connect-failure.ts";
-import { clientSocketPath, isProjectSocket } from "../local/socket/socket-path.ts";
+import { isProjectSocket } from "../local/socket/project-files.ts";
+import { clientSocketPath } from "../local/socket/socket-path.ts";
 import { limits as protocolLimits } from "../protocol/limits.ts";
 import {
   errorOfReply,

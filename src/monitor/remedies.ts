@@ -2,7 +2,7 @@ import { existsSync } from "node:fs";
 import { resolve } from "node:path";
 import { codeOf } from "../base/error-code.ts";
 import { shellWord } from "../base/shell-word.ts";
-import { startProject, withoutAdvice } from "../local/socket/connect-failure.ts";
+import { projectAdviceOf, withoutAdvice } from "../local/socket/connect-failure.ts";
 import { socketCandidates } from "../local/socket/socket-path.ts";
 
 /** An error of the client library. */
@@ -47,7 +47,8 @@ export function remedyOf(error: CodedError): string | undefined {
   }
   if (error.message.includes("backing store")) return "See sessioncast doctor";
   if (error.code !== "SESSIONCAST_UNAVAILABLE") return remedies.get(error.code);
-  if (error.message.endsWith(startProject)) return startProject;
+  const projectAdvice = projectAdviceOf(error.message);
+  if (projectAdvice !== undefined) return projectAdvice;
   if (isServiceDown(error)) {
     return "journalctl --unit sessioncast shows why the service stopped; then run systemctl start sessioncast, or on a new server sessioncast setup";
   }

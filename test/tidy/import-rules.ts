@@ -55,6 +55,7 @@ const allowedImports: Readonly<Record<string, Allowed>> = {
       "local/protocol",
       "local/socket/socket-path.ts",
       "local/socket/connect-failure.ts",
+      "local/socket/project-files.ts",
     ],
     packages: ["lru-cache", "msgpackr"],
     builtins: "any",

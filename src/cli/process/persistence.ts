@@ -5,7 +5,7 @@ import { OperatorError } from "../../base/operator-error.ts";
 import { hasKey, type LoadedConfiguration } from "../../configuration/configuration.ts";
 import { createKeyFile } from "../../keys/key-file.ts";
 import { limits } from "../../local/socket/limits.ts";
-import { projectFiles } from "../../local/socket/socket-path.ts";
+import { type ProjectFiles, projectFiles } from "../../local/socket/project-files.ts";
 import { UsageError } from "../arguments/command.ts";
 import { isOnLoopback, joinsOthers, loneGossip } from "./isolation.ts";
 import { announceProject } from "./running-projects.ts";
@@ -24,7 +24,7 @@ export async function persistent(
     );
   }
   // `run` tells its app the socket, so only the apps of `start` need the claim.
-  const { directory, socket } = prepare(command === "start" && local.socket === "");
+  const { directory, socket, disk } = prepare(command === "start" && local.socket === "");
   if (!hasKey(gossip)) {
     gossip = { ...(await loneGossip(loaded)), keyFile: join(directory, "key") };
     if (!existsSync(gossip.keyFile)) createKeyFile(gossip.keyFile);
@@ -33,12 +33,12 @@ export async function persistent(
   const own = {
     gossip,
     local: { ...local, socket: local.socket || socket },
-    sessions: { ...sessions, directory: sessions.directory || join(directory, "disk") },
+    sessions: { ...sessions, directory: sessions.directory || disk },
   };
   return { ...loaded, configuration: { ...configuration, ...own } };
 }
 
-function prepare(claims: boolean): ReturnType<typeof projectFiles> {
+function prepare(claims: boolean): ProjectFiles {
   let place = "the home directory";
   try {
     const files = projectFiles(process.cwd());

@@ -26,7 +26,7 @@ export async function runSidecar(
   try {
     const loaded = await load();
     // The handlers are installed first, so that a signal during startup leaves no socket file behind.
-    const stopped = nextSignal(loaded.configuration.gossip.keyFile !== "");
+    const stopped = nextSignal(hasClusterKeyFile(loaded));
     const onStart = (sidecar: Sidecar) => printIfPossible(describeStart(loaded, sidecar));
     await serveUntil(stopped, loaded, onStart, inherited);
   } catch (error) {
@@ -96,6 +96,12 @@ function reloadOnSignal(starting: Promise<{ reloadKeys(): void }>): void {
 
 const exitCodeOfSecondSignal = 1;
 
+/** The key that `--persist` makes is for a node that runs alone, and nobody rotates it. */
+function hasClusterKeyFile({ configuration, origins }: LoadedConfiguration): boolean {
+  return configuration.gossip.keyFile !== "" && origins["gossip.keyFile"] !== "default";
+}
+
+/** A node with a cluster's key file outlives its terminal, since SIGHUP reloads that file. */
 function nextSignal(hasKeys: boolean): Promise<string> {
   return new Promise((resolve) => {
     let isStopping = false;

@@ -1,20 +1,14 @@
-/** Keeps a file for each running sidecar of a project, so that commands can say which one they use. */
-import { existsSync, mkdirSync, readdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
+/** Keeps a file for each running sidecar of a project, so that apps and commands can tell that it runs. */
+import { mkdirSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { shellWord } from "../../base/shell-word.ts";
-import { clientSocketPath, stateDirectory } from "../../local/socket/socket-path.ts";
-
-interface Project {
-  readonly directory: string;
-  readonly socket: string;
-}
-
-const folder = (): string => join(stateDirectory(), "running");
+import { runningDirectory, runningProjects } from "../../local/socket/project-files.ts";
+import { clientSocketPath } from "../../local/socket/socket-path.ts";
 
 export function announceProject(socket: string): void {
   try {
-    const file = join(folder(), String(process.pid));
-    mkdirSync(folder(), { recursive: true, mode: 0o700 });
+    const file = join(runningDirectory(), String(process.pid));
+    mkdirSync(runningDirectory(), { recursive: true, mode: 0o700 });
     writeFileSync(file, JSON.stringify({ directory: process.cwd(), socket }));
     process.once("exit", () => rmSync(file, { force: true }));
   } catch {
@@ -36,23 +30,4 @@ export function describeChoice(): string | undefined {
       ({ directory, socket }) => `  for ${directory}, add --socket ${shellWord(socket)}`,
     ),
   ].join("\n");
-}
-
-function runningProjects(): Project[] {
-  try {
-    return readdirSync(folder()).flatMap(projectOf);
-  } catch {
-    return [];
-  }
-}
-
-function projectOf(pid: string): Project[] {
-  try {
-    // This throws if the process was killed, and has left its file behind.
-    process.kill(Number(pid), 0);
-    const project: Project = JSON.parse(readFileSync(join(folder(), pid), "utf8"));
-    return existsSync(project.socket) ? [project] : [];
-  } catch {
-    return [];
-  }
 }

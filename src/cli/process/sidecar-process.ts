@@ -4,6 +4,7 @@
  * because the app must save its sessions first. So the parent sends a message if the app got SIGTERM.
  */
 import { once } from "node:events";
+import { groupSignals } from "../../base/group-signals.ts";
 import type { LoadedConfiguration } from "../../configuration/configuration.ts";
 import { handleOutputErrors } from "../output/output.ts";
 import { reportCrashes, reportError } from "../output/report-error.ts";
@@ -11,7 +12,7 @@ import { serveUntil } from "./run-sidecar.ts";
 
 handleOutputErrors();
 reportCrashes();
-for (const name of ["SIGTERM", "SIGINT"]) process.on(name, () => {});
+for (const name of groupSignals) process.on(name, () => {});
 let reason = "disconnect";
 process.on("message", (message) => {
   if (message === "SIGTERM") reason = message;

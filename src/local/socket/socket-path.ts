@@ -1,9 +1,14 @@
-import { createHash } from "node:crypto";
 import { existsSync, lstatSync, statSync } from "node:fs";
-import { homedir, tmpdir } from "node:os";
+import { tmpdir } from "node:os";
 import { dirname, isAbsolute, join } from "node:path";
 import { codeOf } from "../../base/error-code.ts";
 import { expandPath } from "../../files/typed-path.ts";
+import {
+  findProject,
+  type ProjectFiles,
+  runningProjects,
+  stateDirectory,
+} from "./project-files.ts";
 
 /** The inputs for choosing a socket path; by default those of this process. */
 export interface PathContext {
@@ -19,7 +24,6 @@ export interface PathContext {
 
 export const systemDirectory = "/run/sessioncast";
 const fileName = "sessioncast.sock";
-const projectFileName = "project.sock";
 export const systemPath = join(systemDirectory, fileName);
 
 /** A sidecar's default path: the first candidate whose directory this user can own. */
@@ -61,40 +65,14 @@ export function socketCandidates(context = processContext()): string[] {
   return ofSession === undefined ? others : [ofSession, ...others];
 }
 
-/** Where this user's sidecars keep what outlasts them. Throws if the user has no home. */
-export function stateDirectory(): string {
-  const { XDG_STATE_HOME: named = "" } = process.env;
-  return join(isAbsolute(named) ? named : join(homedir(), ".local", "state"), "sessioncast");
-}
-
-/**
- * The files of `--persist`. They lie outside the project, where no deploy deletes them, no image or
- * commit takes the key, and the socket's path is short enough. While `claim` exists, the project's
- * apps use no other sidecar, even if theirs is restarting.
- */
-export function projectFiles(project: string): Record<"directory" | "socket" | "claim", string> {
-  const name = createHash("sha256").update(project).digest("hex").slice(0, 12);
-  const directory = join(stateDirectory(), name);
-  return { directory, socket: join(directory, projectFileName), claim: join(directory, "claim") };
-}
-
-export function isProjectSocket(path: string): boolean {
-  return path.endsWith(`/${projectFileName}`);
-}
-
 /** Returns the socket of `--persist` for the working directory, or for the nearest one above it. */
 function findProjectSocket(): string | undefined {
-  try {
-    if (!isOwn(stateDirectory(), processContext())) return undefined;
-    for (let project = process.cwd(); ; project = dirname(project)) {
-      const { socket, claim } = projectFiles(project);
-      if (existsSync(socket) || existsSync(claim)) return socket;
-      if (project === dirname(project)) return undefined;
-    }
-  } catch {
-    // The process has no home or working directory, or may not look at them.
-    return undefined;
-  }
+  // A sidecar that was killed leaves its socket behind.
+  const isInUse = ({ socket, claim }: ProjectFiles) =>
+    existsSync(claim) ||
+    (existsSync(socket) && runningProjects().some((running) => running.socket === socket));
+  return findProject((files) => isInUse(files) && isOwn(stateDirectory(), processContext()))
+    ?.socket;
 }
 
 function sessionPath(environment: PathContext["environment"]): string | undefined {

@@ -1,78 +1,95 @@
 /** Sidecars of projects on one machine. */
 import assert from "node:assert/strict";
-import { mkdirSync, readFileSync, realpathSync } from "node:fs";
-import { dirname, join } from "node:path";
-import { type TestContext, test } from "node:test";
-import { socketPathFor } from "../../support/client/local-server.ts";
-import { binPath } from "../../support/processes/sidecar-process.ts";
-import { TestProcess } from "../../support/processes/test-process.ts";
+import { existsSync, readdirSync } from "node:fs";
+import { join } from "node:path";
+import { test } from "node:test";
+import { Machine, sessioncast } from "../../support/processes/machine.ts";
+import { withoutTerminal } from "../../support/processes/terminal.ts";
+import { eventually } from "../../support/until.ts";
 
-const command = [process.execPath, binPath];
+const idle = ["--", process.execPath, "-e", "console.log('app'); setInterval(() => {}, 1e3)"];
+const runGet = ["run", "--persist", "--", ...sessioncast, "get", "s"];
 
-function machine(t: TestContext) {
-  const all: TestProcess[] = [];
-  t.after(() => Promise.all(all.map((each) => each.stop())));
-  const home = realpathSync(dirname(socketPathFor(t)));
-  const spawn = (project: string, ...words: string[]) => {
-    const cwd = join(home, project);
-    mkdirSync(cwd, { recursive: true });
-    const child = TestProcess.spawn([...command, ...words], { cwd, env: { XDG_STATE_HOME: home } });
-    all.push(child);
-    return child;
-  };
-  const ask = async (project: string, ...words: string[]) => {
-    const child = spawn(project, ...words);
-    return `${await child.ended} ${child.output}`;
-  };
-  return { home, spawn, ask };
+async function start(machine: Machine, project: string) {
+  const sidecar = machine.spawn(project, [...sessioncast, "start", "--persist"]);
+  await sidecar.until(() => /\bready\b/.test(sidecar.output), "it is ready");
+  return sidecar;
 }
 
-test("the line for PM2 keeps sessions across a restart, and two projects apart", async (t) => {
-  const page = readFileSync(join(binPath, "../../config/manual/deploying.md"), "utf8");
-  const words = /^pm2 start .* -- (.*)/m.exec(page)?.[1]?.split(" ") ?? [];
-  assert(words.includes("--persist"));
-  const { spawn, ask } = machine(t);
-  const start = async (project: string) => {
-    const sidecar = spawn(project, ...words);
-    await sidecar.until(() => /\bready\b/.test(sidecar.output), "it is ready");
-    return sidecar;
-  };
-  const [shop] = await Promise.all([start("shop"), start("blog")]);
-  const set = await ask("shop/src", "set", "s", "user=ada");
+/** Starts `run --persist`, and saves a session that is written to its disk only at a clean stop. */
+async function runWithSession(machine: Machine) {
+  const words = [...sessioncast, "run", "--persist", ...idle];
+  const run = machine.spawn("shop", words, { SESSIONCAST_SESSIONS_FLUSH_MS: "1m" });
+  await run.until(() => /^app$/m.test(run.output), "the app runs");
+  assert.match(await machine.ask("shop", "set", "s", "user=ada"), /^0 /);
+  return run;
+}
+
+test("--persist keeps sessions across a restart, and two projects apart", async (t) => {
+  const machine = new Machine(t);
+  const [shop] = await Promise.all([start(machine, "shop"), start(machine, "blog")]);
+  const set = await machine.ask("shop/src", "set", "s", "user=ada");
   assert.match(set, /using the sidecar of \S+shop\n {2}for \S+blog, add --socket/);
-  assert.doesNotMatch(await ask("blog", "get", "s"), /^0 /);
+  assert.doesNotMatch(await machine.ask("blog", "get", "s"), /^0 /);
   await shop.stop("SIGINT");
-  assert.match(await ask("shop", "get", "s"), /^1 .*no sidecar answers at \S+project.sock/s);
-  assert.match(
-    await ask("shop", "run", "--persist", "--", ...command, "get", "s"),
-    /^0 .*\bada\b/s,
-  );
+  const down = await machine.ask("shop", "get", "s");
+  assert.match(down, /^1 .*no sidecar answers at \S+project.sock.*--persist/s);
+  assert.match(await machine.ask("shop", ...runGet), /^0 .*\bada\b/s);
+});
+
+for (const signal of ["SIGUSR2", "SIGQUIT"] as const) {
+  test(`the sidecar of run writes its disk when all processes get ${signal}`, async (t) => {
+    const machine = new Machine(t);
+    await machine.signal(await runWithSession(machine), signal);
+    assert.match(await machine.ask("shop", ...runGet), /^0 .*\bada\b/s);
+  });
+}
+
+test("the socket of a killed run hides no other sidecar", async (t) => {
+  const machine = new Machine(t);
+  await machine.signal(await runWithSession(machine), "SIGKILL");
+  const folders = join(machine.home, "sessioncast");
+  const sockets = readdirSync(folders).map((name) => join(folders, name, "project.sock"));
+  assert(sockets.some(existsSync), "it has left its socket behind");
+  const usual = join(folders, "sessioncast.sock");
+  const plain = machine.spawn("shop", [...sessioncast, "start", "--socket", usual], {
+    SESSIONCAST_CLUSTER: `test-${process.pid}`,
+  });
+  await plain.until(() => /\bready\b/.test(plain.output), "it is ready");
+  assert.match(await machine.ask("shop", "set", "other", "user=bob"), /^0 /);
+});
+
+test("start --persist stops when its terminal closes", { skip: withoutTerminal }, async (t) => {
+  const machine = new Machine(t);
+  const line = `exec ${sessioncast.join(" ")} start --persist`;
+  const words = ["script", "--quiet", "--command", line, "/dev/null"];
+  const terminal = machine.spawn("shop", words, { SHELL: "/bin/sh" });
+  await terminal.until(() => /\bready\b/.test(terminal.output), "it is ready");
+  const pid = Number(/process +(\d+)/.exec(terminal.output)?.[1]);
+  t.after(() => existsSync(`/proc/${pid}`) && process.kill(pid, "SIGKILL"));
+  process.kill(pid, "SIGHUP");
+  await terminal.until(() => /keys_reloaded/.test(terminal.output), "SIGHUP alone reloads");
+  await terminal.stop("SIGKILL");
+  await eventually(() => !existsSync(`/proc/${pid}`), "it ends");
+  await start(machine, "shop");
 });
 
 test("run seals a sidecar that runs alone", async (t) => {
-  const { home, ask } = machine(t);
-  const said = await ask(
-    "shop",
-    "run",
-    "--socket",
-    join(home, "s"),
-    "--",
-    ...command,
-    "stats",
-    "--json",
-  );
+  const machine = new Machine(t);
+  const app = [...sessioncast, "stats", "--json"];
+  const said = await machine.ask("shop", "run", "--socket", join(machine.home, "s"), "--", ...app);
   assert.match(said, /"uses": ?"[0-9a-f]{8}"/);
   assert.doesNotMatch(said, /no_key/);
 });
 
 test("--persist makes up no key for a cluster", async (t) => {
-  const said = await machine(t).ask("shop", "start", "--persist", "--cluster", "site");
+  const said = await new Machine(t).ask("shop", "start", "--persist", "--cluster", "site");
   assert.match(said, /^2 .*add the cluster's --key-file/s);
 });
 
 test("run makes no backup with a key that ends with it", async (t) => {
-  const { home, ask } = machine(t);
-  const app = [...command, "export", "backup"];
-  const said = await ask("shop", "run", "--socket", join(home, "s"), "--", ...app);
+  const machine = new Machine(t);
+  const app = [...sessioncast, "export", "backup"];
+  const said = await machine.ask("shop", "run", "--socket", join(machine.home, "s"), "--", ...app);
   assert.match(said, /^1 .*--key-file/s);
 });

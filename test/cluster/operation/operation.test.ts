@@ -1,9 +1,10 @@
 import { strict as assert } from "node:assert";
-import { execFile, spawnSync } from "node:child_process";
+import { execFile } from "node:child_process";
 import { existsSync } from "node:fs";
 import { test } from "node:test";
 import { promisify } from "node:util";
 import { binPath, eventually, ProcessCluster } from "../../support/processes/sidecar-process.ts";
+import { withoutTerminal } from "../../support/processes/terminal.ts";
 
 const execute = promisify(execFile);
 
@@ -142,8 +143,6 @@ test("SIGHUP without keys does not stop the sidecar", async () => {
     await cluster.close();
   }
 });
-
-const withoutTerminal = spawnSync("script", ["--version"]).status !== 0 && "script is missing";
 
 test("a sidecar without keys exits when its terminal closes", {
   skip: withoutTerminal,
