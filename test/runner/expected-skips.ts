@@ -34,7 +34,7 @@ const downloads = [
 
 /** `.ci/run` installs these programs, so they may be missing only if that has failed. */
 const programs = [
-  /^(?:redis-server|nginx|phpredis|php-fpm|systemd|bun|deno|rpmbuild) is not installed/,
+  /^(?:redis-server|nginx|phpredis|php-fpm|systemd|bun|deno|pm2|pnpm|rpmbuild) is not installed/,
   /^there is no (?:Chromium|promtool) /,
   /^the program faketime is not there/,
   /^this does not work here: (?:php|ruby) /,
