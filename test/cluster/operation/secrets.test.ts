@@ -7,6 +7,7 @@ import { test } from "node:test";
 import { inspect } from "node:util";
 import { Prng } from "../../../src/base/prng.ts";
 import { connect, createClient } from "../../../src/client/connect.ts";
+import { limits } from "../../support/limits.ts";
 import {
   binPath,
   eventually,
@@ -109,8 +110,9 @@ async function provoke(node: SidecarProcess): Promise<[what: string, error: stri
   await fails("conflict", "CONFLICT", () => client.create(id, { value }));
   await fails("rotate", "CONFLICT", () => client.rotate(id, other));
   await fails("stamp", "CONFLICT", () => client.patch(id, { set: { value }, ifStamp: stamp }));
-  await fails("size", "TOO_LARGE", () => client.set(id, { value: value.repeat(40_000) }));
-  await fails("frame", "TOO_LARGE", () => client.set(id, { value: value.repeat(120_000) }));
+  const longerThan = (bytes: number) => ({ value: value.repeat(bytes / value.length + 1) });
+  await fails("size", "TOO_LARGE", () => client.set(id, longerThan(limits.sessionBytesMax)));
+  await fails("frame", "TOO_LARGE", () => client.set(id, longerThan(limits.localFrameBytesMax)));
   await fails("id", "INVALID", () => client.get(id.repeat(9)));
   await fails("surrogate", "INVALID", () => client.get(`${id}\ud800`));
   await fails("cycle", "INVALID", () => client.set(id, { cycle }));

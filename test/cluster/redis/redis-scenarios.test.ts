@@ -5,6 +5,7 @@
 import { strict as assert } from "node:assert";
 import { after, test } from "node:test";
 import { idOf } from "../../support/generators/session-id.ts";
+import { limits } from "../../support/limits.ts";
 import { eventually } from "../../support/processes/sidecar-process.ts";
 import type { RedisClient } from "../../support/redis/redis-client.ts";
 import type { RedisReply } from "../../support/redis/redis-replies.ts";
@@ -250,7 +251,8 @@ test("a new id has the data and lifetime of the old id, which becomes invalid", 
 test("any bytes round-trip, and a value one byte over the limit changes nothing", async () => {
   const key = "session:bytes";
   const bytes = Buffer.from(Array.from({ length: 256 }, (_, byte) => byte)).toString("latin1");
-  const largest = bytes.repeat(4_096).slice(39);
+  const recordOverheadBytes = 39;
+  const largest = "".padEnd(limits.sessionBytesMax - recordOverheadBytes, bytes);
   for (const value of [bytes, "", largest]) {
     await one.ask("SET", key, value, "EX", "1800");
     const isSame = (await site.settled("GET", key)).map((found) => found === value);

@@ -61,7 +61,7 @@ test("a transaction of 10 000 commands runs, and one beyond the limit is refused
   const run = async (count: number, command: string[]) =>
     (await sides[0].pipeline([["MULTI"], ...Array(count).fill(command), ["EXEC"]])).at(-1);
   await run(10_000, ["INCR", "n"]);
-  assert.match(String(await run(8, ["SET", "n", "v".repeat(1_000_000)])), /^-EXECABORT/);
+  assert.match(String(await run(10, ["SET", "n", "v".repeat(1_000_000)])), /^-EXECABORT/);
   assert.equal(await two("GET", "n"), "10000");
 });
 
