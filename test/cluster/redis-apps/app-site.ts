@@ -28,6 +28,8 @@ export interface Server {
   readonly port: number;
   /** A directory of its own. */
   readonly home: string;
+  /** The site's own idle timeout. Programs find it in the variable IDLE_SECONDS. */
+  readonly idleSeconds?: number;
 }
 
 /** What the supervisor of a server does with its sidecar. */
@@ -179,7 +181,7 @@ export class AppSite {
 
   /** Starts a program in the server's directory, and resolves when it listens on `port`. */
   async start(
-    { home }: Server,
+    { home, idleSeconds }: Server,
     port: number,
     command: readonly string[],
     environment: Readonly<Record<string, string>> = {},
@@ -189,6 +191,7 @@ export class AppSite {
       PATH,
       REDIS_PASSWORD: this.password,
       GATE_PORT: String(this.gate.port),
+      ...(idleSeconds && { IDLE_SECONDS: String(idleSeconds) }),
       ...environment,
     };
     const program = TestProcess.spawn(command, { cwd: home, env, detached: true });

@@ -3,11 +3,13 @@ import { strict as assert } from "node:assert";
 import { type TestContext, test } from "node:test";
 import { NginxProcess } from "../../support/processes/nginx-process.ts";
 import type { SidecarProcess } from "../../support/processes/sidecar-process.ts";
-import { type AppSite, type Server, unlessWanted, withSite } from "./app-site.ts";
+import { type AppSite, appTest, type Server, unlessWanted, withSite } from "./app-site.ts";
+import { preparePython } from "./django-app.ts";
 import { betterAuth } from "./logouts/node-stacks.ts";
 import { oauth2Proxy, saToken } from "./logouts/redis-stacks.ts";
 import { showsUser } from "./logouts/scenario.ts";
 import { behaviours, cacheLargeValue, races } from "./ordinary-use/behaviours.ts";
+import { keepsIdleTimeout } from "./ordinary-use/idle-timeout.ts";
 import { outages } from "./ordinary-use/outages.ts";
 import {
   Bystander,
@@ -31,7 +33,7 @@ import { Visitor } from "./visitor.ts";
 const stacks: readonly Stack[] = [
   { ...shops.php(0), failure: 503, locks: true },
   { ...shops.php(1), failure: 503, locks: true },
-  { ...shops.laravel, failure: 500, caches: true },
+  { ...shops.laravel, failure: 500, caches: true, idleSeconds: 60 },
   { ...shops.django, failure: 500, workers: 1, caches: true },
   { ...shops.flask(), failure: 500, workers: 1 },
   { ...shops.rails, failure: 500 },
@@ -41,8 +43,8 @@ const stacks: readonly Stack[] = [
   { ...shops.springMvc, failure: 503, refusesOldId: true, caches: true },
   { ...shops.springWithRedis, failure: 503, refusesOldId: true, caches: true },
   { ...shops.webFlux, failure: 503, refusesOldId: true },
-  { ...shops.tomcat(), failure: 500, neighbour: "/other" },
-  { ...shops.tomcat("4.8.0"), failure: 500, neighbour: "/other" },
+  { ...shops.tomcat(), failure: 500, neighbour: "/other", lateExpirySeconds: 60 },
+  { ...shops.tomcat("4.8.0"), failure: 500, neighbour: "/other", lateExpirySeconds: 60 },
 ];
 
 type Check = (name: string, run: (t: TestContext) => Promise<unknown>) => Promise<unknown>;
@@ -71,6 +73,10 @@ for (const stack of stacks) {
     const shop = await behind(t, shippedNginx, { site, stack, ports });
     const check = judging(shop, plainCheck);
     await compareWithDefaultStore(shop, check, t);
+    await check("an idle timeout, with the default store", () =>
+      keepsIdleTimeout(site, stack, () => undefined),
+    );
+    await check("an idle timeout", () => keepsIdleTimeout(site, stack));
     await check("a second site", () => addSecondSite(site, stack, ports));
     if (stack.locks)
       await check("a restart under a second site", () => restartUnderSecondSite(site, stack));
@@ -93,6 +99,11 @@ for (const stack of stacks) {
     }
   });
 }
+
+// This site's control is the Redis that it came from.
+appTest(`the idle timeout of ${shops.flaskFromRedis.name}`, "socket", preparePython, (site) =>
+  keepsIdleTimeout(site, shops.flaskFromRedis),
+);
 
 // These keep logins only, and have no shop.
 for (const stack of [saToken, betterAuth, oauth2Proxy()]) {

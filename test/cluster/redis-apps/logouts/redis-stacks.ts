@@ -133,7 +133,7 @@ export const redisStacks: readonly Stack[] = [
   php,
   laravel,
   django,
-  ...[shops.flask("--threads=8"), shops.rails, shops.scs].map((shop) => ({
+  ...[shops.flask("--threads=8"), shops.flaskFromRedis, shops.rails, shops.scs].map((shop) => ({
     ...plainPages,
     ...shop,
   })),

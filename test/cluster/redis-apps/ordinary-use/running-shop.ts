@@ -18,6 +18,10 @@ export interface Stack extends Shop {
   readonly caches?: true;
   /** Its library refuses a request whose session id has changed meanwhile, as its guide says. */
   readonly refusesOldId?: boolean;
+  /** Its shortest idle timeout, if that is more than a few seconds. */
+  readonly idleSeconds?: number;
+  /** Its library accepts a session for this long after the idle timeout, also with Redis. */
+  readonly lateExpirySeconds?: number;
   /** The path of another app in the same app server. */
   readonly neighbour?: string;
 }

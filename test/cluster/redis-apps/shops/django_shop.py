@@ -14,6 +14,9 @@ ROOT_URLCONF = __name__
 DATABASES = {"default": {"ENGINE": "django.db.backends.sqlite3", "NAME": "shop.sqlite3"}}
 INSTALLED_APPS = ["django.contrib.sessions"]
 MIDDLEWARE = ["django.contrib.sessions.middleware.SessionMiddleware"]
+if "IDLE_SECONDS" in os.environ:
+    SESSION_COOKIE_AGE = int(os.environ["IDLE_SECONDS"])
+    SESSION_SAVE_EVERY_REQUEST = True
 # The test puts the manual's code here.
 
 

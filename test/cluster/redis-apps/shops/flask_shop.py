@@ -7,6 +7,8 @@ import flask_login
 
 app = flask.Flask("shop")
 app.secret_key = "the same on both servers"
+if "IDLE_SECONDS" in os.environ:
+    app.config["PERMANENT_SESSION_LIFETIME"] = int(os.environ["IDLE_SECONDS"])
 # The test puts the manual's code here.
 
 
@@ -31,6 +33,9 @@ def show(page):
             gate.recv(1)
     if page == "login":
         flask_login.login_user(User(query["user"]))
+        # Flask-Session's default makes every session permanent, so a site that had it lacks this line.
+        if "IDLE_SECONDS" in os.environ and "HAD_FLASK_SESSION" not in os.environ:
+            flask.session.permanent = True
     elif page == "logout":
         flask_login.logout_user()
         # The session is empty at the logout, and this message would then keep its key.

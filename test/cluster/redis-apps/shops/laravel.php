@@ -30,7 +30,8 @@ $app->instance("config", new Config\Repository([
     "cache" => ["prefix" => "laravel_cache", "stores" => ["redis" => ["driver" => "redis", "connection" => "cache"]]],
     "session" => [
         "driver" => $env["SESSION_DRIVER"] ?? "file", "connection" => $env["SESSION_CONNECTION"] ?? null,
-        "files" => __DIR__ . "/sessions", "lifetime" => 120, "expire_on_close" => false, "lottery" => [2, 100],
+        "files" => __DIR__ . "/sessions", "lifetime" => (getenv("IDLE_SECONDS") ?: 7200) / 60,
+        "expire_on_close" => false, "lottery" => [2, 100],
         "cookie" => "laravel-session", "path" => "/", "domain" => null,
     ],
     "database" => ["redis" => [

@@ -18,6 +18,10 @@ class Shop < Rails::Application
 end
 
 # The test puts the manual's code here.
+if ENV["IDLE_SECONDS"]
+  Shop.config.session_store :cookie_store, key: "_shop_session" unless Shop.config.session_store?
+  Shop.config.session_options[:expire_after] = ENV["IDLE_SECONDS"].to_i.seconds
+end
 
 class User
   include ActiveModel::Model

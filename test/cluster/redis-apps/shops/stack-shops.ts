@@ -28,6 +28,9 @@ export const php = (strictMode: 0 | 1): Shop => ({
       `session.save_path = ${server.home}`,
       `sys_temp_dir = ${server.home}`,
       `session.use_strict_mode = ${strictMode}`,
+      // Sessions in files end only when the garbage collector runs.
+      server.idleSeconds &&
+        `session.gc_maxlifetime = ${server.idleSeconds}\nsession.gc_probability = 1\nsession.gc_divisor = 1`,
       ours?.replaceAll("/usr/share/sessioncast", resolve("config")),
     ];
     cpSync(`${sources}/shops/shop.php`, `${server.home}/index.php`);
@@ -90,10 +93,23 @@ export const flask = (...options: string[]): Shop => ({
     gunicorn("flask_shop:app", ...options),
     "flask_shop.py",
     "django-and-flask",
-    "SESSION_TYPE",
+    "should_set_storage",
     "user_logged_out",
   ),
 });
+
+/** A site that had Flask-Session before takes the guide's first block. */
+export const flaskFromRedis: Shop = {
+  name: "Flask that had Flask-Session",
+  prepare: preparePython,
+  start: script(
+    gunicorn("flask_shop:app", "--threads=8", "--env=HAD_FLASK_SESSION=1"),
+    "flask_shop.py",
+    "django-and-flask",
+    "SESSION_TYPE",
+    "user_logged_out",
+  ),
+};
 
 export const rails: Shop = {
   name: "Rails with Devise",
@@ -129,7 +145,7 @@ export const scs = go("scs", "goredisstore");
 export const gorilla = go(
   "gorilla",
   "NewRediStore",
-  "load, err := sessions.NewCookieStore([]byte(secret)).Get, error(nil)",
+  "store := sessions.NewCookieStore([]byte(secret)); load, err := store.Get, error(nil)",
 );
 
 export const connectRedis: Shop = {
@@ -142,7 +158,9 @@ export const connectRedis: Shop = {
       import { createClient } from "redis";
       const [app, secret] = [express(), process.env.SESSION_SECRET];
       ${guide("others", "RedisStore") ?? inMemory}`;
-    const file = site.write(server, "app.mjs", withSettings("passport-shop.mjs", code));
+    const own = server.idleSeconds && `rolling: true, cookie: { maxAge: ${server.idleSeconds}000 }`;
+    const settings = own ? code.replace("resave: false", `${own}, $&`) : code;
+    const file = site.write(server, "app.mjs", withSettings("passport-shop.mjs", settings));
     return startNode(site, server, file);
   },
 };
@@ -162,7 +180,10 @@ const spring = (
   name,
   prepare: () => buildJava(folder),
   async start(site, server, guide = manual(site, server)) {
-    site.write(server, "application.properties", await propertiesOf(guide, site, server));
+    const idle = server.idleSeconds
+      ? `server.reactive.session.timeout=${server.idleSeconds}s\n`
+      : "";
+    site.write(server, "application.properties", idle + (await propertiesOf(guide, site, server)));
     site.write(server, "redis-password", `${site.password}\n`);
     for (const each of classes) {
       const code = guide("spring-boot", `class ${each}`);

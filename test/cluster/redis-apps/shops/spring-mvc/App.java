@@ -45,6 +45,7 @@ public class App {
       case "login" -> {
         request.changeSessionId();
         session.setAttribute("user", user);
+        if (System.getenv("IDLE_SECONDS") != null) session.setMaxInactiveInterval(Integer.parseInt(System.getenv("IDLE_SECONDS")));
       }
       case "put" -> session.setAttribute(key, "saved");
       case "get" -> { return Objects.toString(session.getAttribute(key), "missing"); }

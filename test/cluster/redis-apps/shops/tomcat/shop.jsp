@@ -9,6 +9,7 @@
     case "/login":
       request.changeSessionId();
       session.setAttribute("user", request.getParameter("user"));
+      if (System.getenv("IDLE_SECONDS") != null) session.setMaxInactiveInterval(Integer.parseInt(System.getenv("IDLE_SECONDS")));
       break;
     case "/put":
       session.setAttribute(key, "saved");

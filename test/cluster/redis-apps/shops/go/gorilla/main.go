@@ -8,6 +8,7 @@ import (
 	"net/http"
 	"os"
 	"shop/gate"
+	"strconv"
 	"time"
 
 	"github.com/boj/redistore"
@@ -20,13 +21,30 @@ const secret = "the same on both servers"
 // Only the manual's code needs these imports.
 var _, _, _ = redistore.NewRediStore, redis.Dial, time.Second
 
+func setMaxAge(store sessions.Store, seconds int) {
+	if cookies, ok := store.(*sessions.CookieStore); ok {
+		cookies.MaxAge(seconds)
+	} else {
+		// SetMaxAge would also end the cookie, which would hide whether the key expires.
+		store.(*redistore.RediStore).Options.MaxAge = seconds
+	}
+}
+
 func main() {
 	// The test puts the manual's code here.
 	if err != nil {
 		panic(err)
 	}
+	idleSeconds, _ := strconv.Atoi(os.Getenv("IDLE_SECONDS"))
+	if idleSeconds > 0 {
+		setMaxAge(store, idleSeconds)
+	}
 	page := func(w http.ResponseWriter, r *http.Request) {
 		session, err := load(r, "shop")
+		// A browser would not have sent a cookie that has expired.
+		if cause, ok := err.(interface{ IsDecode() bool }); ok && cause.IsDecode() && idleSeconds > 0 {
+			err = nil
+		}
 		if r.FormValue("wait") != "" {
 			gate.Wait()
 		}
@@ -50,7 +68,7 @@ func main() {
 			fmt.Fprint(w, "welcome")
 			return
 		}
-		if err == nil && r.URL.Path != "/me" {
+		if err == nil && (r.URL.Path != "/me" || idleSeconds > 0) {
 			err = session.Save(r, w)
 		}
 		if err != nil {

@@ -16,10 +16,11 @@ import (
 )
 
 // Only the manual's code needs these imports.
-var _, _, _ = goredisstore.New, redis.NewClient, time.Second
+var _, _ = goredisstore.New, redis.NewClient
 
 func main() {
 	sessions := scs.New()
+	sessions.IdleTimeout, _ = time.ParseDuration(os.Getenv("IDLE_SECONDS") + "s")
 	// The test puts the manual's code here.
 	page := func(w http.ResponseWriter, r *http.Request) {
 		var err error
