@@ -9,14 +9,19 @@ patches:
     target: { kind: Deployment, labelSelector: sessioncast=enabled }
   - path: settings.yaml
     target: { kind: Deployment, labelSelector: sessioncast=enabled }
+  # The ConfigMaps are named after the cluster too. Since a patch renames this one first, an overlay
+  # can still merge settings into it as `sessioncast`.
+  - patch: |
+      - { op: replace, path: /metadata/name, value: shop-sessioncast }
+    target: { kind: ConfigMap, name: sessioncast }
 replacements:
   # A patch could not mount the socket without knowing the names of the app's containers.
-  - source: { kind: ConfigMap, name: sessioncast-mount, fieldPath: data.path }
+  - source: { kind: ConfigMap, name: shop-sessioncast-mount, fieldPath: data.path }
     targets:
       - select: { kind: Deployment, labelSelector: sessioncast=enabled }
         fieldPaths: ["spec.template.spec.containers.*.volumeMounts.[name=sessioncast].mountPath"]
         options: { create: true }
-  # The cluster's name replaces "shop", so that two apps in a namespace stay apart.
+  # The cluster's name replaces "shop", so that two apps stay apart in a namespace, and under one parent.
   - source: { kind: ConfigMap, name: sessioncast, fieldPath: data.SESSIONCAST_CLUSTER }
     targets:
       - select: { kind: Deployment, labelSelector: sessioncast=enabled }
@@ -24,7 +29,14 @@ replacements:
           - spec.template.metadata.labels.sessioncast
           - spec.template.metadata.annotations.sessioncast-peers
           - spec.template.metadata.annotations.sessioncast-ready-peers
+          - spec.template.spec.initContainers.[name=sessioncast].envFrom.0.configMapRef.name
           - spec.template.spec.volumes.[name=sessioncast-key].secret.secretName
+        options: { delimiter: "-" }
+      - select: { kind: ConfigMap, name: shop-sessioncast-mount }
+        fieldPaths: [metadata.name]
+        options: { delimiter: "-" }
+      - select: { kind: ConfigMap, name: sessioncast }
+        fieldPaths: [metadata.name]
         options: { delimiter: "-" }
       - select: { kind: Service, name: shop-sessioncast-ready }
         fieldPaths: [metadata.name, spec.selector.sessioncast]
@@ -33,7 +45,7 @@ replacements:
         fieldPaths: [metadata.name, spec.selector.sessioncast]
         options: { delimiter: "-" }
 configMapGenerator:
-  - name: sessioncast-mount
+  - name: shop-sessioncast-mount
     literals: [path=/run/sessioncast]
     options:
       annotations: { config.kubernetes.io/local-config: "true" }

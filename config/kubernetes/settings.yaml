@@ -15,7 +15,7 @@ spec:
         # A patch moves the containers that it names to the front.
         - name: sessioncast-exporter
         - name: sessioncast
-          envFrom: [{ configMapRef: { name: sessioncast } }]
+          envFrom: [{ configMapRef: { name: shop-sessioncast } }]
           env:
             - { name: SESSIONCAST_CLUSTER, $patch: delete }
             - name: SESSIONCAST_GOSSIP_PEERS

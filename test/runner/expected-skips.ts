@@ -20,6 +20,7 @@ const platform = [
   /^this machine has no IPv6 loopback address$/,
   /^systemd does not run here$|^services do not see |^this systemd-analyze cannot judge a file$/,
   /^(?:systemd-analyze|setpriv|script) is missing$|^openssl is not installed$/,
+  /^(?:kubectl|helm) is missing$/,
   /^there is no C compiler$/,
   /^this Node needs shared libraries$/,
   /^this server has no TTLs of fields$/,

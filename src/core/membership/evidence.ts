@@ -20,6 +20,14 @@ export interface Doubts {
   readonly survivors: readonly string[];
 }
 
+/** What keeps a search going without a time limit. At least one of the lists is not empty. */
+export interface Blockers {
+  /** Configured names that do not resolve. */
+  readonly names: readonly string[];
+  /** Addresses that are listed as ready, and at which nobody answers. */
+  readonly readyAddresses: readonly Address[];
+}
+
 /**
  * Decides whether a joining node knows enough about the cluster to become ready. Silence does not
  * prove that there are no sessions. A ready member settles the question, since it lists all others.
@@ -91,7 +99,7 @@ export class Evidence {
       const up = [...this.#peers.up()];
       if (up.some((peer) => peer.phase === "ready" && peer.listRequest.isAnswered))
         this.#state = "found";
-      if (this.isHeld) this.#heldUntilMs = nowMs + limits.readySeedsGraceMs;
+      if (this.blockers() !== undefined) this.#heldUntilMs = nowMs + limits.readySeedsGraceMs;
     } else if (this.#state === "timed_out" && nowMs >= this.#reviewMs) {
       this.#reviewMs = nowMs + limits.seedSearchMs;
       const isOld = nowMs >= this.#timeoutMs() + limits.peerForgetMs;
@@ -100,14 +108,15 @@ export class Evidence {
   }
 
   /**
-   * Whether ready nodes may be out of reach, so that the search has no time limit. A name of ready
-   * nodes fails both if there are none and if DNS is down. The other names tell which it is.
+   * Returns the signs that ready nodes may be out of reach, or undefined if there are none. A name of
+   * ready nodes fails both if no node is ready and if DNS is down. The other names tell which it is.
    */
-  get isHeld(): boolean {
-    const { seeds, readySeeds } = this.#discovery;
-    if (this.#state !== "searching" || !readySeeds.areConfigured) return false;
-    if (seeds.unresolved.length > 0) return true;
-    return this.doubts()?.addresses.some((address) => readySeeds.listed.has(address)) === true;
+  blockers(): Blockers | undefined {
+    const { readySeeds } = this.#discovery;
+    if (this.#state !== "searching" || !readySeeds.areConfigured) return undefined;
+    const { names = [], addresses = [] } = this.doubts() ?? {};
+    const readyAddresses = addresses.filter((address) => readySeeds.listed.has(address));
+    return names.length + readyAddresses.length > 0 ? { names, readyAddresses } : undefined;
   }
 
   /** The listed members that fell silent during the join. They matter if they may still be ready. */

@@ -27,7 +27,7 @@ export interface MembershipOptions extends EvidenceOptions {
   readonly mode?: GossipMode;
   /** The configured peers, as names for the I/O layer to look up; see `Replica.takeLookups`. */
   readonly seeds?: readonly string[];
-  /** Names that resolve to those of them that are ready; see `Evidence.isHeld`. */
+  /** Names that resolve to those of them that are ready; see `Evidence.blockers`. */
   readonly readySeeds?: readonly string[];
 }
 

@@ -1,4 +1,4 @@
-import type { Doubts } from "../../core/membership/evidence.ts";
+import type { Blockers, Doubts } from "../../core/membership/evidence.ts";
 import { limits } from "../../core/membership/limits.ts";
 import type { Replica } from "../../core/replica.ts";
 import type { Warning } from "./warnings.ts";
@@ -40,13 +40,8 @@ function searchWarnings(replica: Replica, nowMs: number): Warning[] {
   if (join.phase === "joining") {
     const search = join.isStalled(nowMs) && evidence.hasMinimum && describeSearch(replica);
     if (!search) return [];
-    if (evidence.isHeld) {
-      const text =
-        `not ready while gossip.readyPeers may list nodes that have sessions (${search}): check ` +
-        "that firewalls and NetworkPolicies pass DNS and UDP, that gossip.peers lists this node, " +
-        "and that its key (the Secret) and cluster name are those of the running nodes";
-      return [{ code: "join_stalled", text, about: ["gossip.readyPeers"] }];
-    }
+    const blockers = evidence.blockers();
+    if (blockers !== undefined) return [blockedWarning(blockers)];
     const text =
       `not ready until gossip.discoveryMs is over, as other nodes may have sessions (${search}): ` +
       remedy;
@@ -58,6 +53,22 @@ function searchWarnings(replica: Replica, nowMs: number): Warning[] {
     "this node serves without the logins and logouts that other nodes may have " +
     `(${describeDoubts(doubts)}): ${remedy}`;
   return [{ code: "discovery_timeout", text }];
+}
+
+/** Each kind of blocker has causes of its own. A new blocker is logged, as it may be the lasting one. */
+function blockedWarning({ names, readyAddresses }: Blockers): Warning {
+  const clauses = [
+    names.length > 0 &&
+      `${names.join(", ")} cannot be resolved: check that its Service has not been deleted, that ` +
+        "firewalls and NetworkPolicies pass DNS, and that no service mesh keeps DNS from init containers",
+    readyAddresses.length > 0 &&
+      `nobody answers at ${readyAddresses.join(", ")}, which gossip.readyPeers lists as ready: ` +
+        "check that no pod without a sidecar has the label that the Service selects, that " +
+        "firewalls and NetworkPolicies pass UDP, and that this node's key (the Secret) and cluster " +
+        "name are those of the running nodes",
+  ];
+  const text = `not ready, and waits without a time limit, because ${clauses.filter(Boolean).join("; and ")}`;
+  return { code: "join_stalled", text, about: ["gossip.readyPeers", ...names, ...readyAddresses] };
 }
 
 function shortfallWarnings({ join: { shortfall } }: Replica): Warning[] {

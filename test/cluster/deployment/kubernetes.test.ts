@@ -4,24 +4,24 @@ import { readFileSync, rmSync, writeFileSync } from "node:fs";
 import { describe, test } from "node:test";
 import { setTimeout as pause } from "node:timers/promises";
 import { parse, stringify } from "yaml";
+import {
+  appService,
+  followSteps,
+  plainApp,
+  plainDeployment,
+  securityContext,
+  writeChart,
+  writeColours,
+} from "../../support/kubernetes/layouts.ts";
 import { blockWith } from "../../support/kubernetes/page.ts";
 import { atLast, isReady, type RealPod, readCgroup, Site } from "../../support/kubernetes/site.ts";
 import { limits } from "../../support/limits.ts";
-import {
-  appSpec,
-  deployment,
-  manifestText,
-  podSpec,
-  resources,
-  sidecarSpec,
-} from "../../support/pods/kubernetes-manifest.ts";
+import { manifestText, podSpec, sidecarSpec } from "../../support/pods/kubernetes-manifest.ts";
 import { TestProcess } from "../../support/processes/test-process.ts";
 
 const work = process.env.KUBERNETES_WORK;
 const restart = "kubectl rollout restart deployment/shop";
 const twoPods = manifestText.replace("replicas: 3", "replicas: 2");
-const securityContext = { runAsNonRoot: true, seccompProfile: { type: "RuntimeDefault" } };
-const plainApp = { ...appSpec, env: undefined, volumeMounts: undefined };
 const sleeper = { ...plainApp, command: ["sleep", "infinity"] };
 let chosenCount = 0;
 
@@ -47,22 +47,6 @@ function podManifest(name: string, labels: object, spec: object): string {
   return stringify({ apiVersion: "v1", kind: "Pod", metadata: { name, labels }, spec });
 }
 
-function plainDeployment(app: object): string {
-  const spec = { securityContext, containers: [{ ...plainApp, ...app }] };
-  const template = { metadata: { labels: { app: "shop" } }, spec };
-  const head = { apiVersion: "apps/v1", kind: "Deployment", metadata: { name: "shop" } };
-  return stringify({ ...head, spec: { ...deployment, strategy: undefined, template } });
-}
-
-/** Writes the files of the page's steps, for a Deployment without a sidecar. */
-async function followSteps(site: Site): Promise<void> {
-  site.write("plain.yaml", plainDeployment({}));
-  site.write("lines.yaml", blockWith("# add"));
-  site.write("kustomization.yaml", blockWith("components:"));
-  await site.sh(`cp -r "$CHECKOUT/config/kubernetes" sessioncast
-    kubectl patch --local --filename plain.yaml --patch-file lines.yaml -o yaml >shop.yaml`);
-}
-
 function signal(pod: RealPod, container: string, name: NodeJS.Signals): void {
   process.kill(Number.parseInt(readCgroup(pod, container, "cgroup.procs"), 10), name);
 }
@@ -79,7 +63,6 @@ function textAt(url: string): Promise<string> {
 }
 
 async function adding(site: Site): Promise<void> {
-  const service = resources.find(({ kind, spec }) => kind === "Service" && !spec.clusterIP);
   const spec = { securityContext, containers: [sleeper], restartPolicy: "Never" };
   const template = { metadata: { labels: { app: "shop" } }, spec };
   const job = {
@@ -88,12 +71,12 @@ async function adding(site: Site): Promise<void> {
     metadata: { name: "job" },
     spec: { template },
   };
-  await site.apply(`${stringify(service)}---\n${stringify(job)}`);
+  await site.apply(`${stringify(appService)}---\n${stringify(job)}`);
   const envFrom = [{ secretRef: { name: "shop" } }];
-  await site.deploy(plainDeployment({ command: ["node", "plain.mjs"], envFrom }));
+  await site.deploy(plainDeployment({ container: { command: ["node", "plain.mjs"], envFrom } }));
   await followSteps(site);
   await site.measure("the sidecar is added", async () => {
-    await site.sh(blockWith("--kustomize"));
+    await site.sh(blockWith("--kustomize ."));
     await site.settled();
   });
   for (const pod of await site.pods()) {
@@ -105,20 +88,11 @@ async function adding(site: Site): Promise<void> {
     "a setting for Redis clients",
     `
     sed -i 's|=shop|&, SESSIONCAST_LOCAL_REDIS_SOCKET=/run/sessioncast/redis.sock|' kustomization.yaml
-    ${blockWith("--kustomize")}`,
+    ${blockWith("--kustomize .")}`,
   );
   const ping = `net.connect("/run/sessioncast/redis.sock").end("PING\\r\\n").pipe(process.stdout)`;
   const { name } = (await site.somePod()).metadata;
   assert.equal(await site.sh(`kubectl exec ${name} -- node -e '${ping}'`), "+PONG\r\n");
-}
-
-async function names(site: Site): Promise<void> {
-  await followSteps(site);
-  const own = blockWith("components:").replace("=shop", "=my-blog");
-  site.write("kustomization.yaml", `${own}namePrefix: test-\n`);
-  const made = await site.sh("kubectl kustomize .");
-  assert.doesNotMatch(made, /shop-sessioncast|(?:sessioncast|value): shop/);
-  assert.equal(made.match(/(?:name|peers): test-my-blog-sessioncast(?:-ready)?$/gm)?.length, 4);
 }
 
 async function metrics(site: Site): Promise<void> {
@@ -208,10 +182,10 @@ async function crashes(site: Site): Promise<void> {
   }
 }
 
-/** Starts a rollout, and asserts that its first pod still waits well after gossip.discoveryMs. */
-async function stalledRollout(site: Site, reason: RegExp): Promise<void> {
+/** Causes new pods, and asserts that the first of them still waits well after gossip.discoveryMs. */
+async function stalled(site: Site, cause: () => Promise<unknown>, reason: RegExp): Promise<void> {
   const old = (await site.pods()).map(({ metadata }) => metadata.name);
-  await site.sh(restart);
+  await cause();
   await atLast("the new pod has waited", async () => {
     const next = (await site.pods()).find(({ metadata }) => !old.includes(metadata.name));
     if (next === undefined) return false;
@@ -219,9 +193,21 @@ async function stalledRollout(site: Site, reason: RegExp): Promise<void> {
     assert(!/^sessioncast_ready 1/m.test(page), "the new pod is ready without the sessions");
     const seconds = Number(/^sessioncast_uptime_seconds (\S+)/m.exec(page)?.[1] ?? 0);
     if (seconds * 1_000 < limits.discoveryMsDefault + 2 * limits.readySeedsGraceMs) return false;
-    assert.match(await site.logOf(next), reason);
+    const warning = (await site.logOf(next)).match(/join_stalled .*/g)?.at(-1) ?? "";
+    site.say(warning);
+    assert.match(warning, reason);
     return true;
   });
+}
+
+function stalledRollout(site: Site, reason: RegExp): Promise<void> {
+  return stalled(site, () => site.sh(restart), reason);
+}
+
+/** The sidecars are frozen first, so that they hand nothing over. */
+async function killAllPods(site: Site): Promise<void> {
+  for (const pod of await site.pods()) signal(pod, "sessioncast", "SIGSTOP");
+  await site.sh("kubectl delete pods --selector app=shop --now");
 }
 
 /** No plugin enforces policies here. Like one, these rules let established flows go on. */
@@ -310,10 +296,83 @@ async function unattended(site: Site): Promise<void> {
     await site.settled();
   });
   await site.measure("all pods die", async () => {
-    for (const pod of await site.pods()) signal(pod, "sessioncast", "SIGSTOP");
-    await site.sh("kubectl delete pods --selector app=shop --now");
+    await killAllPods(site);
     await site.settled();
   });
+}
+
+async function deployComponent(site: Site): Promise<void> {
+  await site.apply(stringify(appService));
+  await site.sh(blockWith("--kustomize ."));
+  await site.logUsersIn();
+}
+
+async function worker(site: Site): Promise<void> {
+  const spec = { securityContext, containers: [{ ...sleeper, readinessProbe: undefined }] };
+  await site.apply(podManifest("worker", { app: "worker" }, spec));
+  await followSteps(site, ".", { replicas: 2 });
+  await site.sh("kubectl wait --for condition=Ready pod/worker --timeout 10m");
+  const address = (await site.pods("app=worker"))[0]?.status.podIP;
+  await deployComponent(site);
+  await site.sh("kubectl label pod worker sessioncast=shop");
+  await site.survives("a rollout beside the worker", restart);
+  const reason = new RegExp(`nobody answers at [^ ]*${address}:45883.*pod without a sidecar`);
+  await stalled(site, () => killAllPods(site), reason);
+  await site.measure("the site starts anyway", async () => {
+    await site.sh(blockWith("kubectl set env"));
+    await site.settled();
+  });
+  await site.sh("kubectl label pod worker sessioncast-");
+  await site.survives("the files are applied again", blockWith("--kustomize ."));
+  assert.match(await site.sh("kubectl get pods -o yaml"), /SESSIONCAST_GOSSIP_READY_PEERS/);
+}
+
+async function services(site: Site): Promise<void> {
+  await site.deploy(twoPods);
+  await site.sh("kubectl delete service shop-sessioncast shop-sessioncast-ready");
+  const reason = /shop-sessioncast cannot be resolved: .*Service has not been deleted/;
+  await stalled(site, () => killAllPods(site), reason);
+  await site.measure("the Services are back", () => site.apply(twoPods).then(() => site.settled()));
+}
+
+/** `lines` gives a block of the page in the form for Kustomize or for Helm. */
+async function switchColours(site: Site, lines: (words: string) => string): Promise<void> {
+  const [start, switchOver] = [lines("--kustomize green"), lines("--kustomize blue")];
+  const selector = { ...appService.spec.selector, color: "blue" };
+  await site.apply(stringify({ ...appService, spec: { ...appService.spec, selector } }));
+  await site.sh(start.replaceAll("green", "blue"));
+  await site.logUsersIn();
+  const blue = await site.pods();
+  await site.survives("green starts", async () => {
+    const peers = await site.sh(start);
+    for (const { metadata } of blue) assert(peers.includes(metadata.name), peers);
+  });
+  await site.survives("the switch, and the removal of blue", switchOver);
+  await site.survives("a rollout of green", `${restart}-green`);
+}
+
+async function colours(site: Site): Promise<void> {
+  await writeColours(site, "folders");
+  await switchColours(site, blockWith);
+}
+
+async function helm(site: Site): Promise<void> {
+  writeChart(site);
+  await switchColours(site, (words) => blockWith(words).replace(/.*# with Helm: /, ""));
+}
+
+async function component(site: Site): Promise<void> {
+  await followSteps(site, ".", { replicas: 2 });
+  const use = (checkout: string, tag: string) => `rm -r sessioncast
+    cp -r "${checkout}/config/kubernetes" sessioncast
+    sed -i 's/newTag: ".*"/newTag: "${tag}"/' kustomization.yaml
+    `;
+  const [released, apply] = [use(`${work}/0.8.0`, "0.8.0"), blockWith("--kustomize .")];
+  await site.sh(released);
+  await deployComponent(site);
+  await site.survives("the new component and image", use("$CHECKOUT", "1") + apply);
+  assert.equal(await site.sh("kubectl get replicasets -o name | wc -l"), "2\n");
+  await site.survives("the way back", released + apply);
 }
 
 async function machine(site: Site): Promise<void> {
@@ -335,14 +394,14 @@ async function machine(site: Site): Promise<void> {
 }
 
 async function upgrade(site: Site): Promise<void> {
-  const earlier = readFileSync(`${work}/released.yaml`, "utf8").replace(
+  const earlier = readFileSync(`${work}/0.7.0/config/kubernetes.yaml`, "utf8").replace(
     /( +)image: .*shop:1/,
     "$&\n$1envFrom: [{ secretRef: { name: shop } }]",
   );
-  const released = earlier.replace("sessioncast:1", "sessioncast:released");
+  const released = earlier.replace("sessioncast:1", "sessioncast:0.7.0");
   const label = blockWith("kubectl label");
   await site.deploy(released);
-  await site.survives("a rollout of the last release", restart);
+  await site.survives("a rollout of 0.7.0", restart);
   await site.survives("the new manifest and image", () =>
     site.sh(label).then(() => site.apply(manifestText)),
   );
@@ -350,17 +409,19 @@ async function upgrade(site: Site): Promise<void> {
   await site.survives("the way back", () => site.apply(released));
   await site.survives("the new image alone", () => site.apply(earlier));
   await followSteps(site);
-  await site.survives("the component", label + blockWith("--kustomize"));
+  await site.survives("the component", label + blockWith("--kustomize ."));
 }
 
 const skip = work === undefined && ".ci/long kubernetes runs it";
 
 describe("sites that have the cluster to themselves", { skip }, () => {
-  scenario("names", "the component follows the cluster's name and a prefix", names);
   scenario("adding", "a running Deployment gets the sidecar beside a Job", adding);
   scenario("metrics", "probes are cheap, and Prometheus scrapes the pods", metrics);
   scenario("weekly", "ordinary operations log nobody out", weekly);
-  scenario("upgrade", "users stay logged in from the last release and back", upgrade);
+  scenario("upgrade", "users stay logged in from the manifest of 0.7.0 and back", upgrade);
+  scenario("component", "users stay logged in from the component of 0.8.0 and back", component);
+  scenario("colours", "a switch between two folders logs nobody out", colours);
+  scenario("helm", "a switch between two Helm releases logs nobody out", helm);
   scenario("policy", "blocked UDP or DNS stops a rollout until it passes", policy);
   scenario("machine", "the site comes back while its machine is dead", machine);
 });
@@ -371,6 +432,8 @@ describe("sites that mostly wait", { skip, concurrency: 3 }, () => {
   scenario("late", "the last pods wait for their successors", late);
   scenario("crashes", "a dead or frozen container is restarted alone", crashes);
   scenario("unattended", "the site starts beside a pod that never does", unattended);
+  scenario("worker", "a cold start names a pod without a sidecar, and can be forced", worker);
+  scenario("services", "a cold start names a deleted Service, and ends when it is back", services);
   scenario("deaf", "an app that ignores SIGTERM logs nobody out", deaf);
 });
 

@@ -1,7 +1,6 @@
 # Writes the cluster's images to $1/images.tar, without a registry or an engine. A sidecar's image
 # repeats the last stage of its Dockerfile, on a stand-in for the base image that has little but Node.
 set -euo pipefail
-release=8b5434ca
 checkout=$PWD
 work=$1
 export npm_config_audit=false npm_config_fund=false npm_config_loglevel=error
@@ -46,14 +45,19 @@ echo 'hosts: files dns' >base/etc/nsswitch.conf
 layer base
 image pause:1 '"Entrypoint":["/bin/sleep","infinity"],"User":"65535:65535"' base
 
-if [ ! -d "$work/$release/dist/programs" ]; then
-  mkdir -p "$work/$release"
-  git -C "$checkout" archive $release . ':!test' | tar -x -C "$work/$release"
-  ln -sfn "$checkout/node_modules" "$work/$release/node_modules"
-  (cd "$work/$release" && npm run build)
-fi
-cp "$work/$release/config/kubernetes.yaml" "$work/released.yaml"
-sidecar released "$work/$release"
+# The arguments are a version and its commit. Tests find its files in $work/VERSION.
+release() {
+  if [ ! -d "$work/$1/dist/programs" ]; then
+    mkdir -p "$work/$1"
+    git -C "$checkout" archive "$2" . ':!test' | tar -x -C "$work/$1"
+    ln -sfn "$checkout/node_modules" "$work/$1/node_modules"
+    (cd "$work/$1" && npm run build)
+  fi
+  sidecar "$1" "$work/$1"
+}
+
+release 0.7.0 8b5434ca
+release 0.8.0 f14f85bb
 sidecar 1 "$checkout"
 
 # deaf.mjs is the README's app, with patience for a slow machine. app.mjs also handles SIGTERM, and

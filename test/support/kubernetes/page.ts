@@ -12,3 +12,9 @@ export function blockWith(words: string): string {
   assert(found !== undefined && others.length === 0, `not exactly one block has "${words}"`);
   return found;
 }
+
+/** Returns the code in the second cell of the table's row that begins with these words. */
+export function cellBeside(words: string): string {
+  const row = page.split("\n").find((line) => line.startsWith(`| ${words}`));
+  return row?.split("|")[2]?.match(/`(.+)`/)?.[1] ?? assert.fail(`no row begins with "${words}"`);
+}

@@ -1,8 +1,8 @@
 import { strict as assert } from "node:assert";
 import { execFile } from "node:child_process";
-import { mkdtempSync, readFileSync, writeFileSync } from "node:fs";
+import { mkdirSync, mkdtempSync, readFileSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
-import { join } from "node:path";
+import { dirname, join } from "node:path";
 import { setTimeout as pause } from "node:timers/promises";
 import { promisify } from "node:util";
 import { manifestText } from "../pods/kubernetes-manifest.ts";
@@ -67,14 +67,22 @@ export class Site {
 
   async sh(lines: string): Promise<string> {
     const script = `kubectl() { command kubectl --namespace ${this.name} "$@"; }
+      helm() { command helm --namespace ${this.name} "$@"; }
       npx() { node "$CHECKOUT/bin/$1.js" "\${@:2}"; }
       ${lines}`;
-    const env = { ...process.env, HOME: this.home, CHECKOUT: ownCheckout };
+    // Outside the cluster of .ci/kubernetes, the variable would name a cluster of the developer.
+    const KUBECONFIG = process.env.KUBERNETES_WORK ? process.env.KUBECONFIG : "/dev/null";
+    const env = { ...process.env, HOME: this.home, CHECKOUT: ownCheckout, KUBECONFIG };
     const words = ["--norc", "-eo", "pipefail", "-c", script];
     return (await promisify(execFile)("bash", words, { cwd: this.home, env })).stdout;
   }
 
+  read(file: string): string {
+    return readFileSync(join(this.home, file), "utf8");
+  }
+
   write(file: string, content: string): void {
+    mkdirSync(dirname(join(this.home, file)), { recursive: true });
     writeFileSync(join(this.home, file), content);
   }
 
@@ -90,6 +98,10 @@ export class Site {
   /** Starts the site, and logs its users in. */
   async deploy(manifest: string = manifestText): Promise<void> {
     await this.apply(manifest);
+    await this.logUsersIn();
+  }
+
+  async logUsersIn(): Promise<void> {
     await this.measure("first deploy", async () => {
       await this.settled();
       this.#users.start(await this.sh("kubectl get service shop -o jsonpath={.spec.clusterIP}"));
@@ -108,13 +120,14 @@ export class Site {
     return this.sh(`kubectl logs ${metadata.name} --container sessioncast`);
   }
 
-  /** Waits until the rollout is over and its old pods have gone. */
+  /** Waits until all rollouts are over and their old pods have gone. */
   async settled(): Promise<void> {
-    await this.sh("kubectl rollout status deployment/shop --timeout 10m");
-    const count = await this.sh("kubectl get deployment shop -o jsonpath={.spec.replicas}");
+    await this.sh("kubectl rollout status deployments --timeout 10m");
+    const replicas = await this.sh("kubectl get deployments -o jsonpath={.items[*].spec.replicas}");
+    const count = replicas.split(" ").reduce((sum, each) => sum + Number(each), 0);
     await atLast("only ready pods are left", async () => {
       const pods = await this.pods();
-      return pods.length === Number(count) && pods.every(isReady);
+      return pods.length === count && pods.every(isReady);
     });
   }
 

@@ -388,6 +388,23 @@ test("a node waits for one that is listed as ready until it answers, also while 
   assert.equal(next.replica.store.live.size, 3);
 });
 
+test("a node that waits without a limit says which name or ready address it waits for", () => {
+  const { pods, dns, next } = walledRollout();
+  const unready = pods.launch();
+  pods.linked = () => false;
+  dns.service = ["node:0", "node:1", unready.address];
+  pods.advance(limits.discoveryMsDefault);
+  const silent = warnings(next);
+  assert.match(silent, /nobody answers at node:0, which .* as ready: .*pod without a sidecar/);
+  assert.doesNotMatch(silent, /node:2|DNS/);
+  dns.service = undefined;
+  dns.ready = undefined;
+  pods.advance(limits.readySeedsGraceMs);
+  const unresolved = warnings(next);
+  assert.match(unresolved, /service cannot be resolved: .*Service has not been deleted.*mesh/);
+  assert.doesNotMatch(unresolved, /node:0|Secret/);
+});
+
 test("a node starts alone once a silent one is no longer listed as ready", () => {
   const { pods, dns, next } = walledRollout();
   assert(!pods.advanceUntil(() => pods.ready, 2 * limits.discoveryMsDefault));

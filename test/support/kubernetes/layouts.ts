@@ -1,0 +1,100 @@
+/** Writes the files of a user who follows the manual's page, in each layout that the page covers. */
+import { readFileSync } from "node:fs";
+import { join } from "node:path";
+import { stringify } from "yaml";
+import { appSpec, deployment, resources } from "../pods/kubernetes-manifest.ts";
+import { ownCheckout } from "../pods/pod-image.ts";
+import { blockWith, cellBeside } from "./page.ts";
+import type { Site } from "./site.ts";
+
+export const securityContext = { runAsNonRoot: true, seccompProfile: { type: "RuntimeDefault" } };
+export const plainApp = { ...appSpec, env: undefined, volumeMounts: undefined };
+export const appService = resources.find(({ kind, spec }) => kind === "Service" && !spec.clusterIP);
+
+interface App {
+  readonly name?: string;
+  readonly namespace?: string;
+  readonly replicas?: number;
+  /** Fields that replace those of the app's container. */
+  readonly container?: object;
+}
+
+/** A Deployment without a sidecar. */
+export function plainDeployment({
+  name = "shop",
+  namespace,
+  replicas = 3,
+  container,
+}: App): string {
+  const labels = { app: name };
+  const spec = { securityContext, containers: [{ ...plainApp, ...container }] };
+  return stringify({
+    apiVersion: "apps/v1",
+    kind: "Deployment",
+    metadata: { name, namespace },
+    spec: {
+      ...deployment,
+      replicas,
+      strategy: undefined,
+      selector: { matchLabels: { ...labels } },
+      template: { metadata: { labels }, spec },
+    },
+  });
+}
+
+/** Writes the files of steps 1, 4 and 5 into a folder, for a Deployment that names its namespace. */
+export async function followSteps(site: Site, folder = ".", app: App = {}): Promise<void> {
+  const own = (words: string) =>
+    blockWith(words)
+      .replaceAll("shop", app.name ?? "shop")
+      .replace("namespace: web", `namespace: ${site.name}`);
+  site.write(`${folder}/plain.yaml`, plainDeployment({ ...app, namespace: site.name }));
+  site.write(`${folder}/lines.yaml`, own("# add"));
+  site.write(`${folder}/kustomization.yaml`, own("components:"));
+  await site.sh(`cd ${folder}; cp -r "$CHECKOUT/config/kubernetes" sessioncast
+    kubectl patch --local --filename plain.yaml --patch-file lines.yaml -o yaml >${app.name ?? "shop"}.yaml`);
+}
+
+/** Writes the folders `blue` and `green`. Each is an overlay of `base`, or has its own copy of the files. */
+export async function writeColours(site: Site, layout: "overlays" | "folders"): Promise<void> {
+  if (layout === "overlays") await followSteps(site, "base", { replicas: 2 });
+  for (const colour of ["blue", "green"]) {
+    if (layout === "folders") await followSteps(site, colour, { replicas: 2 });
+    const file = `${colour}/kustomization.yaml`;
+    const own = layout === "folders" ? site.read(file) : "resources: [../base]\n";
+    site.write(file, own + blockWith("nameSuffix").replaceAll("green", colour));
+  }
+}
+
+/** Writes the chart `chart`, whose pods have the label `color` from the name of their release. */
+export function writeChart(site: Site): void {
+  const template = (file: string) =>
+    readFileSync(join(ownCheckout, "config/kubernetes", file), "utf8")
+      .replace(/(?<=(?: name|PEERS, value): )shop/g, cellBeside("the Services' names"))
+      .replace(/\bshop\b/g, cellBeside("the Services' selectors"));
+  const labels = ["app: shop", 'color: {{ trimPrefix "shop-" .Release.Name }}'];
+  const app = Object.entries(plainApp).flatMap(([field, value]) =>
+    field === "name" || value === undefined ? [] : `\n          ${field}: ${JSON.stringify(value)}`,
+  );
+  const pod = blockWith("# Paste")
+    .replace("labels:", `$&${labels.map((label) => `\n        ${label}`).join("")}`)
+    .replace("fsGroup: 1000", `$&, ${JSON.stringify(securityContext).slice(1, -1)}`)
+    .replace("- name: app", `$&${app.join("")}`)
+    .replace(
+      / +# Paste.*/,
+      () => /^ +initContainers:.*/ms.exec(template("sidecar.yaml"))?.[0] ?? "",
+    );
+  site.write("chart/Chart.yaml", "apiVersion: v2\nname: shop\nversion: 1.0.0\n");
+  site.write("chart/values.yaml", "sessioncastCluster: shop\n");
+  site.write("chart/templates/services.yaml", template("services.yaml"));
+  site.write(
+    "chart/templates/deployment.yaml",
+    `apiVersion: apps/v1
+kind: Deployment
+metadata: { name: {{ .Release.Name }} }
+spec:
+  replicas: 2
+  selector: { matchLabels: { ${labels.join(", ")} } }
+${pod}`,
+  );
+}
