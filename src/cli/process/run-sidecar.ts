@@ -111,7 +111,8 @@ function nextSignal(hasKeys: boolean): Promise<string> {
       resolve(signal);
     };
     for (const name of ["SIGTERM", "SIGINT"]) process.on(name, onSignal);
-    if (!hasKeys) onTerminalGone(() => onSignal("SIGHUP"));
+    // Both the shell and the kernel report a closed terminal, so SIGHUP is never a second signal.
+    if (!hasKeys) onTerminalGone(() => resolve("SIGHUP"));
   });
 }
 

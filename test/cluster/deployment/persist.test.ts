@@ -1,6 +1,7 @@
 /** Sidecars of projects on one machine. */
 import assert from "node:assert/strict";
 import { existsSync, readdirSync } from "node:fs";
+import { constants } from "node:os";
 import { join } from "node:path";
 import { test } from "node:test";
 import { Machine, sessioncast } from "../../support/processes/machine.ts";
@@ -63,15 +64,31 @@ test("start --persist stops when its terminal closes", { skip: withoutTerminal }
   const machine = new Machine(t);
   const line = `exec ${sessioncast.join(" ")} start --persist`;
   const words = ["script", "--quiet", "--command", line, "/dev/null"];
-  const terminal = machine.spawn("shop", words, { SHELL: "/bin/sh" });
+  const env = { SHELL: "/bin/sh", SESSIONCAST_SESSIONS_FLUSH_MS: "1m" };
+  const terminal = machine.spawn("shop", words, env);
   await terminal.until(() => /\bready\b/.test(terminal.output), "it is ready");
   const pid = Number(/process +(\d+)/.exec(terminal.output)?.[1]);
   t.after(() => existsSync(`/proc/${pid}`) && process.kill(pid, "SIGKILL"));
   process.kill(pid, "SIGHUP");
   await terminal.until(() => /keys_reloaded/.test(terminal.output), "SIGHUP alone reloads");
+  assert.match(await machine.ask("shop", "set", "s", "user=ada"), /^0 /);
+  // Frozen, it gets the kernel's signal only at the start of those that a shell would add.
+  process.kill(pid, "SIGSTOP");
   await terminal.stop("SIGKILL");
+  const shell = `kill -CONT ${pid}; for n in $(seq 20000); do kill -HUP ${pid} || break; done`;
+  await machine.sh("", shell).ended;
   await eventually(() => !existsSync(`/proc/${pid}`), "it ends");
-  await start(machine, "shop");
+  assert.match(await machine.ask("shop", ...runGet), /^0 .*\bada\b/s);
+});
+
+test("run ends without an app if nodemon restarts it while its sidecar starts", async (t) => {
+  const machine = new Machine(t);
+  const words = [...sessioncast, "run", "--persist", ...idle];
+  // Alone, the sidecar never reaches this minimum, and so the app never starts.
+  const run = machine.spawn("shop", words, { SESSIONCAST_GOSSIP_NODES_MIN: "2" });
+  await run.until(() => /\bstarted\b/.test(run.output), "the sidecar starts");
+  await machine.signal(run, "SIGUSR2");
+  assert.equal(await run.ended, 128 + constants.signals.SIGUSR2);
 });
 
 test("run seals a sidecar that runs alone", async (t) => {

@@ -24,6 +24,7 @@ export async function runApp(
 ): Promise<number> {
   const sidecar = new AppSidecar(loaded);
   let app: ChildProcess | undefined;
+  let isStarting = true;
   /** The signals received while no app was running. The first stops the sidecar, and the next kills it. */
   const own: NodeJS.Signals[] = [];
   const hasTerminal = [0, 1, 2].some((descriptor) => isatty(descriptor));
@@ -31,6 +32,12 @@ export async function runApp(
     if (!hasTerminal || !terminalSignals.includes(signal)) app?.kill(signal);
   };
   for (const name of otherSignals) process.on(name, pass);
+  // nodemon restarts with this signal, so an app that starts after it would be an orphan.
+  process.on("SIGUSR2", () => {
+    if (!isStarting || own.length > 0) return;
+    own.push("SIGUSR2");
+    sidecar.stop();
+  });
   for (const name of endingSignals) {
     process.on(name, () => {
       if (app !== undefined && name === "SIGTERM") sidecar.noteTermination();
@@ -41,6 +48,7 @@ export async function runApp(
   }
   try {
     const socket = await sidecar.ready();
+    isStarting = false;
     if (own.length === 0) app = startApp(command, socket);
     if (app !== undefined) return await exitCodeOf(app);
   } catch (error) {
