@@ -77,14 +77,19 @@ test("one recipe keeps the sessions of each project through a deploy", { skip },
 
 test("the changelog's commands keep the sessions of a release folder", { skip }, async (t) => {
   const machine = machineWithPackage(t);
+  await install(machine, "blog", installers.npm);
   await deploy(machine, "shop", 1, installers.npm);
   const earlierLine =
     "pm2 start node_modules/.bin/sessioncast --kill-timeout 130000 -- start --persist";
-  await machine.run("shop/current", earlierLine);
-  assert.match(await machine.ask("shop/current", "wait", "--timeout", "2m"), /^0 /);
-  assert.match(await machine.ask("shop/current", "set", "s", "user=ada"), /^0 /);
+  for (const app of ["blog", "shop/current"]) {
+    await machine.run(app, earlierLine);
+    assert.match(await machine.ask(app, "wait", "--timeout", "2m"), /^0 /);
+    assert.match(await machine.ask(app, "set", "s", "user=ada"), /^0 /);
+  }
   await deploy(machine, "shop", 2, installers.npm);
-  await machine.run("", blockFor("shop", "CHANGELOG.md", "### What to do"));
+  assert.match(await machine.run("", "pm2 describe sessioncast"), /id 1 .*exec cwd.*\/shop\//s);
+  await machine.run("", blockFor("shop", "CHANGELOG.md", "### What to do").replace(" ID ", " 1 "));
+  assert.match(await machine.ask("blog", "get", "s"), /\bada\b/);
   await startSidecar(machine, "shop");
   assert.match(await userIn(machine, "shop/current"), /\bada\b/);
 });
