@@ -59,8 +59,9 @@ function searchWarnings(replica: Replica, nowMs: number): Warning[] {
 function blockedWarning({ names, readyAddresses }: Blockers): Warning {
   const clauses = [
     names.length > 0 &&
-      `${names.join(", ")} cannot be resolved: check that its Service has not been deleted, that ` +
-        "firewalls and NetworkPolicies pass DNS, and that no service mesh keeps DNS from init containers",
+      `${names.join(", ")} cannot be resolved: check that its Service has not been deleted and ` +
+        "selects this pod, that firewalls and NetworkPolicies pass DNS, and that no service " +
+        "mesh keeps DNS from init containers",
     readyAddresses.length > 0 &&
       `nobody answers at ${readyAddresses.join(", ")}, which gossip.readyPeers lists as ready: ` +
         "check that no pod without a sidecar has the label that the Service selects, that " +

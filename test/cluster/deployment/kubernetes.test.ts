@@ -7,6 +7,7 @@ import { parse, stringify } from "yaml";
 import {
   appService,
   followSteps,
+  helmBlockWith,
   plainApp,
   plainDeployment,
   securityContext,
@@ -337,7 +338,7 @@ async function services(site: Site): Promise<void> {
 
 /** `lines` gives a block of the page in the form for Kustomize or for Helm. */
 async function switchColours(site: Site, lines: (words: string) => string): Promise<void> {
-  const [start, switchOver] = [lines("--kustomize green"), lines("--kustomize blue")];
+  const start = lines("--kustomize green");
   const selector = { ...appService.spec.selector, color: "blue" };
   await site.apply(stringify({ ...appService, spec: { ...appService.spec, selector } }));
   await site.sh(start.replaceAll("green", "blue"));
@@ -347,7 +348,8 @@ async function switchColours(site: Site, lines: (words: string) => string): Prom
     const peers = await site.sh(start);
     for (const { metadata } of blue) assert(peers.includes(metadata.name), peers);
   });
-  await site.survives("the switch, and the removal of blue", switchOver);
+  await site.survives("the switch", lines("kubectl patch service"));
+  await site.survives("the removal of blue", lines("--kustomize blue"));
   await site.survives("a rollout of green", `${restart}-green`);
 }
 
@@ -357,8 +359,8 @@ async function colours(site: Site): Promise<void> {
 }
 
 async function helm(site: Site): Promise<void> {
-  writeChart(site);
-  await switchColours(site, (words) => blockWith(words).replace(/.*# with Helm: /, ""));
+  await writeChart(site);
+  await switchColours(site, helmBlockWith);
 }
 
 async function component(site: Site): Promise<void> {

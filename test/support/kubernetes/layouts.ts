@@ -1,7 +1,8 @@
 /** Writes the files of a user who follows the manual's page, in each layout that the page covers. */
+import { strict as assert } from "node:assert";
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
-import { stringify } from "yaml";
+import { parse, stringify } from "yaml";
 import { appSpec, deployment, resources } from "../pods/kubernetes-manifest.ts";
 import { ownCheckout } from "../pods/pod-image.ts";
 import { blockWith, cellBeside } from "./page.ts";
@@ -66,35 +67,35 @@ export async function writeColours(site: Site, layout: "overlays" | "folders"): 
   }
 }
 
-/** Writes the chart `chart`, whose pods have the label `color` from the name of their release. */
-export function writeChart(site: Site): void {
+/** Writes the chart `shop`: the one that `helm create` makes, with the page's lines. */
+export async function writeChart(site: Site): Promise<void> {
+  await site.sh("helm create shop");
   const template = (file: string) =>
     readFileSync(join(ownCheckout, "config/kubernetes", file), "utf8")
       .replace(/(?<=(?: name|PEERS, value): )shop/g, cellBeside("the Services' names"))
       .replace(/\bshop\b/g, cellBeside("the Services' selectors"));
-  const labels = ["app: shop", 'color: {{ trimPrefix "shop-" .Release.Name }}'];
-  const app = Object.entries(plainApp).flatMap(([field, value]) =>
-    field === "name" || value === undefined ? [] : `\n          ${field}: ${JSON.stringify(value)}`,
-  );
-  const pod = blockWith("# Paste")
-    .replace("labels:", `$&${labels.map((label) => `\n        ${label}`).join("")}`)
-    .replace("fsGroup: 1000", `$&, ${JSON.stringify(securityContext).slice(1, -1)}`)
-    .replace("- name: app", `$&${app.join("")}`)
-    .replace(
-      / +# Paste.*/,
-      () => /^ +initContainers:.*/ms.exec(template("sidecar.yaml"))?.[0] ?? "",
-    );
-  site.write("chart/Chart.yaml", "apiVersion: v2\nname: shop\nversion: 1.0.0\n");
-  site.write("chart/values.yaml", "sessioncastCluster: shop\n");
-  site.write("chart/templates/services.yaml", template("services.yaml"));
-  site.write(
-    "chart/templates/deployment.yaml",
-    `apiVersion: apps/v1
-kind: Deployment
-metadata: { name: {{ .Release.Name }} }
-spec:
-  replicas: 2
-  selector: { matchLabels: { ${labels.join(", ")} } }
-${pod}`,
-  );
+  const line = (key: string) =>
+    blockWith("# Paste").match(new RegExp(`^ +${key}:.*\n`, "m"))?.[0] ?? assert.fail(key);
+  const [deploymentFile, valuesFile] = ["shop/templates/deployment.yaml", "shop/values.yaml"];
+  const own = site
+    .read(deploymentFile)
+    .replace(/^ {4}spec:\n/m, `${line("sessioncast")}$&${line("terminationGracePeriodSeconds")}`)
+    .replace(/^ +image: .*\n/m, `$&${line("envFrom")}${line("volumeMounts")}`);
+  site.write(deploymentFile, own + template("sidecar.yaml").match(/^ +initContainers:.*/ms));
+  site.write("shop/templates/sessioncast.yaml", template("services.yaml"));
+  const values = {
+    replicaCount: 2,
+    image: { repository: "registry.example/shop", tag: "1" },
+    service: { type: "ClusterIP", port: 3000 },
+    podLabels: { app: "shop" },
+    // The chart has this key already, so the page's line is merged into it.
+    podSecurityContext: { ...securityContext, ...parse(line("securityContext")).securityContext },
+    securityContext: appSpec.securityContext,
+  };
+  site.write(valuesFile, stringify({ ...parse(site.read(valuesFile)), ...values }));
+}
+
+/** Returns a block of the page with the commands that its comments give for Helm. */
+export function helmBlockWith(words: string): string {
+  return blockWith(words).replace(/.*# with Helm: /, "");
 }
