@@ -53,7 +53,9 @@ export class Sweep {
     } else if (isDue || this.#state !== "done" || store.isSweeping) {
       store.sweep(wallMs);
       restoration.swept(wallMs);
-      this.#state = store.isSweeping || store.memory.defersLimits ? "running" : "done";
+      // A restore that still enforces the limits evicts its next batch after the next sweep.
+      const hasMore = store.isSweeping || store.memory.enforcedBy === "restore";
+      this.#state = hasMore ? "running" : "done";
     }
   }
 }

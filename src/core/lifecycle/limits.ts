@@ -7,6 +7,8 @@ export const limits = {
   joinAloneMs: 500,
   /** How long a node with a state from disk compares digests before it pulls everything. */
   joinCompareMsMax: 10_000,
+  /** The sweeps that end a restore. A record that the last block shows expired is due only at the second. */
+  restoreSweeps: 2,
   /** A journal's block is taken to be dated at most this much later than its changes. */
   replayLagMs: 60_000,
   /** While a disk is restored, the store may hold so many times its limits. */

@@ -1,6 +1,6 @@
 import type { Now } from "../../base/now.ts";
 import type { DeltaCodec, RecordReader } from "../../protocol/delta-codec.ts";
-import { limits } from "../../protocol/limits.ts";
+import { limits as protocolLimits } from "../../protocol/limits.ts";
 import type { HybridClock } from "../../session/hybrid-clock.ts";
 import { joinDeltas } from "../../session/join-deltas.ts";
 import { isNote, latestTime, type SessionDelta } from "../../session/record.ts";
@@ -9,6 +9,7 @@ import type { Sessions } from "../commands/sessions.ts";
 import { RecordCopier } from "../store/record-copier.ts";
 import type { Store } from "../store/store.ts";
 import { type ClusterTime, isAdoptable, type Written } from "../time/cluster-time.ts";
+import { limits } from "./limits.ts";
 import { ReplayRoom } from "./replay-room.ts";
 
 /** The file that a block comes from. Of an `outdated` one, only the deletions count. */
@@ -30,27 +31,47 @@ interface Parts {
   followTime(aheadMs: number, now: Now): void;
 }
 
+type Stage = "reading" | "sweeping" | "done";
+
 /**
  * Restores the state that this node had before its restart. The deltas are merged like a peer's, in
- * any order, but each as of the time when it was written: a session that seems expired may have
- * been extended by a delta that is yet to be read. So no record expires until everything has been
- * read, unless `ReplayRoom` needs its memory.
+ * any order, but each as of the time when it was written. The restore races with expiry:
  *
- * Peers may have destroyed or changed these sessions in the meantime. So while this node is
+ * 1. The last run creates a session for 30 minutes at 9:00, and renews the session at 9:20.
+ * 2. The node restarts at 9:40, and reads the create. The session seems to have expired at 9:30.
+ * 3. A sweep at this moment would remove the session, and tell clients that it has expired.
+ * 4. The node reads the renewal, which has neither the session's life nor its attributes.
+ *
+ * So the node sweeps only after the last block. A restore has these stages:
+ *
+ * - "reading", from `begin` to `end`. `take` merges the blocks. The node does not become ready, and
+ *   `Sweep` waits. No record expires, unless `ReplayRoom` needs its memory.
+ * - "sweeping", until `restoreSweeps` sweeps are complete and everything fits. `Sweep` goes on waiting
+ *   while the cluster time is in doubt. The disk has brought back records that the last run had
+ *   swept, and `sweptUntilMs` keeps `Announcer` from announcing their expiries a second time.
+ * - "done", which is also the stage of a node without a disk.
+ *
+ * A disk that becomes readable only after the join is merged by `takeLate`, and leads straight to
+ * "sweeping". The node serves clients by then, so what does not fit becomes a stub.
+ *
+ * Peers may have destroyed or changed the restored sessions in the meantime. So while this node is
  * joining, it asks a peer before it answers for any of them.
  */
 export class Restoration {
   readonly copier: RecordCopier;
   readonly #parts: Parts;
   readonly #room: ReplayRoom;
-  #isOpen = false;
+  #stage: Stage = "done";
+  /** The complete sweeps that count towards `restoreSweeps`. */
+  #sweeps = 0;
   #untilMs = 0;
-  #lastMs = 0;
+  /** The write time of the disk's last block, which is known before that block is merged. */
+  #lastBlockMs = 0;
+  #sweptUntilMs = 0;
   #deltas = 0;
   #withoutRoom = 0;
+  /** This is set only within one call of `#replay`. Clients and peers write between the blocks. */
   #isReplaying = false;
-  #sweptUntilMs = 0;
-  #hasSwept = false;
 
   constructor(parts: Parts) {
     this.#parts = parts;
@@ -63,7 +84,7 @@ export class Restoration {
     return this.#isReplaying;
   }
 
-  /** The last run has swept the records that expired by this time. It is 0 once this run has, too. */
+  /** The last run has swept the records that expired by this time. It is 0 once the restore is done. */
   get sweptUntilMs(): number {
     return this.#sweptUntilMs;
   }
@@ -75,7 +96,7 @@ export class Restoration {
 
   /** Keeps the node from becoming ready until `end`. The cluster time is unchanged. */
   begin(): void {
-    this.#isOpen = true;
+    this.#stage = "reading";
   }
 
   /**
@@ -83,18 +104,19 @@ export class Restoration {
    * since the start are shifted with it, so call it before `take`.
    */
   resumeTime(last: Written, now: Now): void {
-    this.#lastMs = last.wallMs;
+    this.#lastBlockMs = last.wallMs;
     // The errors of a host's clock add up over restarts, and could lead beyond the last stamp.
     const resumedMs = this.#parts.time.since(last, now);
     this.#parts.followTime((isAdoptable(resumedMs) ? resumedMs : last.wallMs) - now.wallMs, now);
   }
 
   end(): void {
-    this.#isOpen = false;
+    if (this.#stage === "reading") this.#stage = "sweeping";
   }
 
+  /** Whether the node is reading its disk, so that more blocks may follow. */
   get isOpen(): boolean {
-    return this.#isOpen;
+    return this.#stage === "reading";
   }
 
   /** The number of restored deltas. */
@@ -109,16 +131,17 @@ export class Restoration {
 
   /** Like `untilMs`, but including the blocks that are yet to be read. */
   get lastWrittenMs(): number {
-    return Math.max(this.#lastMs, this.#untilMs);
+    return Math.max(this.#lastBlockMs, this.#untilMs);
   }
 
   /** Merges a block that was written at this time. Returns false if it is invalid. */
   take(block: Uint8Array, writtenMs: number, now: Now, file = wholeJournal): boolean {
     // The end of a file may have been damaged, so that `resumeTime` was told of an earlier time.
     const at = { monotonicMs: now.monotonicMs, wallMs: Math.max(now.wallMs, writtenMs) };
-    this.#room.beforeBlock(writtenMs, file.kind === "journal");
+    // An outdated file counts as a snapshot: it brings no live sessions, so no sweeps need repeating.
+    this.#room.beforeBlock(writtenMs, file.kind === "journal" ? "journal" : "snapshot");
     const news = this.#replay(() =>
-      this.#open(block, file, writtenMs, at.wallMs)?.filter((delta) =>
+      this.#deltasToMerge(block, file, writtenMs, at.wallMs)?.filter((delta) =>
         this.#merge(delta, writtenMs, at.wallMs, true),
       ),
     );
@@ -126,30 +149,27 @@ export class Restoration {
     if (now.wallMs < writtenMs) this.#parts.time.move(writtenMs - now.wallMs);
     this.#untilMs = Math.max(this.#untilMs, writtenMs);
     this.#sweptUntilMs = this.lastWrittenMs;
+    // A client may have destroyed one of these sessions since the start.
     for (const delta of news) this.#parts.sessions.arrived(delta, delta, at);
     this.makeRoom(at.wallMs);
     return true;
   }
 
-  /** Returns the deltas that are to be merged. Most records of a snapshot are copied instead. */
-  #open(
+  /** Decodes a block. Most records of a snapshot are copied into the store instead, and left out. */
+  #deltasToMerge(
     block: Uint8Array,
     { kind, takes }: DiskFile,
     writtenMs: number,
     wallMs: number,
   ): SessionDelta[] | undefined {
-    const { codec, store, clock, sessions } = this.#parts;
-    const isLeft = (reader: RecordReader): boolean => {
-      if (kind === "snapshot") {
-        const mayCopy =
-          sessions.pendingDestroys.isEmpty && clock.observe(reader.latestTime, wallMs);
-        return !(mayCopy && this.copier.copy(reader, writtenMs));
-      }
+    const { codec, store } = this.#parts;
+    const needsMerge = (reader: RecordReader): boolean => {
+      if (kind === "snapshot") return !this.#copy(reader, writtenMs, wallMs);
       const idHash = store.records.hashOfPacked(reader);
       return idHash === undefined || takes?.(idHash.high >>> 16) === true;
     };
     const filter = (reader: RecordReader): boolean => {
-      const isKept = isLeft(reader);
+      const isKept = needsMerge(reader);
       if (!isKept) this.#deltas += 1;
       return isKept;
     };
@@ -159,36 +179,60 @@ export class Restoration {
     return kind === "journal" ? deltas && joinDeltas(deltas) : deltas;
   }
 
+  /** Copies a packed record into the store, which is faster than a merge. Returns false if it may not. */
+  #copy(reader: RecordReader, writtenMs: number, wallMs: number): boolean {
+    const { clock, sessions } = this.#parts;
+    // Only a merged record is checked against the pending destroys.
+    if (!sessions.pendingDestroys.isEmpty) return false;
+    // The record is stamped too far ahead, and the merge will refuse it.
+    if (!clock.observe(reader.latestTime, wallMs)) return false;
+    return this.copier.copy(reader, writtenMs);
+  }
+
   /** Merges a block of a disk that has become readable after the start, and whose last block is of `lastMs`. */
   takeLate(block: Uint8Array, writtenMs: number, lastMs: number, now: Now): void {
-    this.#lastMs = this.#sweptUntilMs = Math.min(lastMs, now.wallMs);
-    this.#hasSwept = false;
+    this.#lastBlockMs = this.#sweptUntilMs = Math.min(lastMs, now.wallMs);
+    this.#sweeps = 0;
     this.#replay(() => this.bring(block, writtenMs, now));
   }
 
   /** Enforces the store's limits. Call it in each tick in which the store may not be swept. */
   makeRoom(wallMs: number): void {
-    this.#room.make(this.#untilMs, wallMs, this.#isOpen);
+    if (this.#stage === "reading") this.#room.makeWhileReading(this.#untilMs, wallMs);
+    else this.#room.makeAfterReading(this.#untilMs, wallMs);
   }
 
   /** Call it after each batch of a sweep. */
   swept(wallMs: number): void {
     this.#room.swept(wallMs);
+    if (this.#stage !== "sweeping") return;
     const { isSweeping, memory } = this.#parts.store;
-    if (isSweeping || memory.defersLimits) return;
-    // A record that the last block has shown to be expired is due only at the second sweep.
-    if (this.#hasSwept) this.#sweptUntilMs = 0;
-    this.#hasSwept = this.#sweptUntilMs > 0;
+    // Only a complete sweep counts.
+    if (isSweeping) return;
+    // `ReplayRoom` has more to evict.
+    if (memory.enforcedBy === "restore") return;
+    this.#sweeps += 1;
+    // An empty disk has brought back nothing that a further sweep could find.
+    const sweepsNeeded = this.#sweptUntilMs > 0 ? limits.restoreSweeps : 1;
+    if (this.#sweeps < sweepsNeeded) return;
+    this.#stage = "done";
+    this.#sweeps = 0;
+    this.#sweptUntilMs = 0;
   }
 
+  /** Merges from this node's own disk, which needs no second copy of these changes in its journal. */
   #replay<T>(merge: () => T): T {
+    if (this.#stage === "done") this.#stage = "sweeping";
     this.#isReplaying = true;
     const result = this.#parts.store.journal.without(merge);
     this.#isReplaying = false;
     return result;
   }
 
-  /** A tombstone learns from the writes before it how long their session could live. */
+  /**
+   * Whether a delta is a deletion, or a write from before a known deletion. A tombstone learns from
+   * those writes how long their session could live.
+   */
   #isOfEnd(delta: SessionDelta): boolean {
     if (delta.life?.alive === false) return true;
     const life = this.#parts.store.peek(delta.id)?.life;
@@ -203,7 +247,8 @@ export class Restoration {
     const deltas = this.#parts.codec.open(block);
     const aheadMs = writtenMs - now.wallMs;
     for (const written of deltas ?? []) {
-      const delta = aheadMs > limits.timeApartMs ? restampDelta(written, -aheadMs) : written;
+      const delta =
+        aheadMs > protocolLimits.timeApartMs ? restampDelta(written, -aheadMs) : written;
       const atMs = Math.min(writtenMs, now.wallMs);
       if (this.#merge(delta, atMs, now.wallMs, false))
         this.#parts.sessions.arrived(delta, delta, now);
@@ -212,24 +257,35 @@ export class Restoration {
   }
 
   /**
-   * A restore takes every record and evicts afterwards, since only a later delta shows that a user
-   * returned. Without `mayEvict`, a session that does not fit becomes a stub.
+   * Returns whether a record has changed. A restore takes every record and evicts afterwards, since
+   * only a later delta shows that a user returned. Without `mayEvict`, a session that does not fit
+   * becomes a stub.
    */
   #merge(delta: SessionDelta, writtenMs: number, wallMs: number, mayEvict: boolean): boolean {
-    const store = this.#parts.store;
+    const { store, clock } = this.#parts;
     // Valid stamps are within the clock drift that peers accepted when they were written.
-    if (!this.#parts.clock.observe(latestTime(delta), wallMs)) return false;
-    if (mayEvict || store.has(delta.id) || store.eviction.admits(delta, writtenMs)) {
-      if (delta.life !== undefined || !store.hasStub(delta.id)) {
-        const applied = store.apply(delta, writtenMs);
-        if (applied?.changed) store.backing.restored(applied.record);
-        return applied?.changed === true;
-      }
-      store.markStubStale(delta);
-    } else if (delta.life !== undefined) {
-      const isNew = store.eviction.storeAsStub(delta, writtenMs);
-      if (delta.life.alive && (isNew !== false || store.hasStub(delta.id))) this.#withoutRoom += 1;
+    if (!clock.observe(latestTime(delta), wallMs)) return false;
+    const hasRoom = mayEvict || store.has(delta.id) || store.eviction.admits(delta, writtenMs);
+    if (!hasRoom) {
+      this.#keepAsStub(delta, writtenMs);
+      return false;
     }
-    return false;
+    // The session was evicted, and a delta without a life is too little to rebuild the session.
+    if (delta.life === undefined && store.hasStub(delta.id)) {
+      store.markStubStale(delta);
+      return false;
+    }
+    const applied = store.apply(delta, writtenMs);
+    if (!applied?.changed) return false;
+    store.backing.restored(applied.record);
+    return true;
+  }
+
+  #keepAsStub(delta: SessionDelta, writtenMs: number): void {
+    const { store } = this.#parts;
+    // A stub stands for a whole record.
+    if (delta.life === undefined) return;
+    const isNew = store.eviction.storeAsStub(delta, writtenMs);
+    if (delta.life.alive && (isNew !== false || store.hasStub(delta.id))) this.#withoutRoom += 1;
   }
 }

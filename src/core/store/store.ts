@@ -535,7 +535,7 @@ export class Store {
     this.#wallMs = wallMs;
     this.stubs.sweep(currentSlot(untilMs));
     for (const record of this.#expiryQueue.past(wallMs, untilMs)) this.#forget(record, untilMs);
-    if (!this.#capacity.defersLimits) this.#capacity.enforceLimits();
+    if (this.#capacity.enforcedBy === "store") this.#capacity.enforceLimits();
     this.records.compact();
   }
 

@@ -14,7 +14,7 @@ export function fullnessWarnings(
   const share = Math.max(store.bytes / bytesMax, size / countMax);
   if (share < limits.nearlyFullShare || store.stubs.size > 0) return [];
   // A restore may exceed the limits for a moment, with sessions that have long expired.
-  if (store.memory.defersLimits) return [];
+  if (store.memory.enforcedBy === "restore") return [];
   const which = size / countMax === share ? "countMax" : "bytesMax";
   const text =
     `${size} sessions use ${Math.floor(share * 100)} % of the limit, and eviction starts at ` +

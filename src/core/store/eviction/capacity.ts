@@ -27,8 +27,11 @@ export interface StoreMemory {
   readonly countMax: number;
   /** The ids of the large sessions; see `StoredRecord.isLarge`. */
   readonly largeIds: ReadonlySet<string>;
-  /** While this is set, merges and sweeps evict and drop nothing. Its setter enforces the limits. */
-  defersLimits: boolean;
+  /**
+   * Who enforces the limits. The store does so in each merge and sweep. A restore does so between
+   * its blocks (see `ReplayRoom`), and until it ends the store may exceed them.
+   */
+  enforcedBy: "store" | "restore";
   /** The first limit that is exceeded: of memory or rows, of expired records, or of tombstones. */
   readonly excess: "memory" | "expired" | "tombstones" | undefined;
   /** Whether all records fit into `memoryMax`, and into this multiple of the other limits. */
@@ -83,7 +86,7 @@ export class StoreCapacity implements StoreMemory {
   readonly #tombstones: TombstoneSizes;
   readonly largeIds = new Set<string>();
   #memoryMax = Number.POSITIVE_INFINITY;
-  defersLimits = false;
+  enforcedBy: StoreMemory["enforcedBy"] = "store";
 
   constructor(
     bounds: CapacityBounds,
@@ -211,7 +214,7 @@ export class StoreCapacity implements StoreMemory {
   /** Charges for a record that was just packed, and evicts to fit. `isLoaded`: see `Shortage`. */
   put(record: StoredRecord, isLoaded = false): void {
     if (record.hasEnded) {
-      if (!this.defersLimits) this.enforceLimits(undefined, record);
+      if (this.enforcedBy === "store") this.enforceLimits(undefined, record);
       return;
     }
     const bytes = record.charge;
@@ -311,7 +314,8 @@ export class StoreCapacity implements StoreMemory {
   #putSession(record: StoredRecord, segment: Segment, isLoaded: boolean): void {
     const { bytes } = record;
     // Evict before adding, or a record that is alone in its segment might evict itself.
-    const fits = this.defersLimits ? bytes <= this.bytesMax : this.#free(bytes, segment, isLoaded);
+    const fits =
+      this.enforcedBy === "restore" ? bytes <= this.bytesMax : this.#free(bytes, segment, isLoaded);
     if (!fits) {
       this.#evict(record, segment);
       return;
@@ -321,7 +325,7 @@ export class StoreCapacity implements StoreMemory {
     if (record.isLarge) this.largeIds.add(record.id);
     // Large sessions have pages of their own, and the number of pages is limited.
     while (this.#packed.isFull) this.#evictOldest(this.#rowShortage(segment, isLoaded), record);
-    if (this.defersLimits) return;
+    if (this.enforcedBy === "restore") return;
     this.#limitExpired();
     while (this.#tombstones.bytes > this.#tombstoneBytesMax()) this.#hooks.dropTombstone("all");
   }
