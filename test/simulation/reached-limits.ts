@@ -7,11 +7,14 @@ import type { Counters } from "../../src/core/counters.ts";
 import type { limits } from "../support/limits.ts";
 import { prngFor, scaled } from "./world/chance.ts";
 
+/** A limit is drawn by its name, unless it has a label here. Another label would change what seeds run. */
+const labels: Readonly<Record<string, string>> = { pendingDestroysMax: "earlyEndsMax" };
+
 const ranges = {
   // Sessions that are edited, ended and replaced for months.
   removalsPerSessionMax: [4, 16],
   recentRemovalsMax: [16, 64],
-  earlyEndsMax: [4, 64],
+  pendingDestroysMax: [4, 64],
   shortLivesMax: [2, 32],
   sweptPerTurnMax: [1, 16],
   destroyAllPerTurnMax: [1, 8],
@@ -45,7 +48,7 @@ export function drawReachedLimits(seed: number): Record<string, number> {
   if (!prngFor(seed, "reached limits").chance(0.25)) return {};
   const drawn: Record<string, number> = {};
   for (const [name, [low, high]] of Object.entries(ranges)) {
-    const prng = prngFor(seed, `limit ${name}`);
+    const prng = prngFor(seed, `limit ${labels[name] ?? name}`);
     if (prng.chance(1 / 3)) drawn[name] = Math.round(scaled(prng, low, high));
   }
   return drawn;

@@ -11,8 +11,11 @@ export const limits = {
   deletionRemovalsMax: 192,
   /** From this session age on, a read tells peers that the user has returned. */
   returnToldAfterMs: 1_000,
-  /** The most pending destroys of sessions, of other keys, and of owners. Each takes 150 bytes. */
-  earlyEndsMax: 32_768,
+  /**
+   * The most pending destroys of sessions, of other keys, and of owners. Raising it costs 150 bytes
+   * of memory for each destroy, and lengthens the file that holds those of sessions.
+   */
+  pendingDestroysMax: 32_768,
   /** Sessions of one owner that are ended in one turn. */
   destroyAllPerTurnMax: 2_000,
   listScanMax: 20_000,

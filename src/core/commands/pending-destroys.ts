@@ -80,10 +80,10 @@ export class PendingDestroys {
   readonly #counters: Counters;
   readonly #hashOf: (id: string) => Hash64;
   /** The keys are hashed ids, since a stub has nothing else. */
-  readonly #ofSessions = lru<string, SessionEnd>(limits.earlyEndsMax);
+  readonly #ofSessions = lru<string, SessionEnd>(limits.pendingDestroysMax);
   /** Apps delete missing cache keys all the time, which must not displace logouts. */
-  readonly #ofOtherKeys = lru<string, SessionEnd>(limits.earlyEndsMax);
-  readonly #ofOwners = lru<Value, OwnerEnd>(limits.earlyEndsMax);
+  readonly #ofOtherKeys = lru<string, SessionEnd>(limits.pendingDestroysMax);
+  readonly #ofOwners = lru<Value, OwnerEnd>(limits.pendingDestroysMax);
 
   constructor(
     tag: number,
@@ -214,7 +214,7 @@ export class PendingDestroys {
   }
 
   #note<T extends {}>(ends: Lru<string, T>, key: string, end: T): void {
-    if (ends.size >= limits.earlyEndsMax && !ends.has(key))
+    if (ends.size >= limits.pendingDestroysMax && !ends.has(key))
       this.#counters.store.earlyEndsDropped += 1;
     ends.set(key, end);
   }

@@ -55,7 +55,7 @@ export class StoredDestroys {
   toStore(now: Now): PendingDestroy[] {
     const own = this.#parts.sessions.pendingDestroys.ofSessions(now);
     if (this.#recalled.length === 0) return own;
-    const newest = lru<string, PendingDestroy>(limits.earlyEndsMax);
+    const newest = lru<string, PendingDestroy>(limits.pendingDestroysMax);
     for (const each of [...this.#corrected(now), ...own]) newest.set(hashText(each.idHash), each);
     return [...newest.values()].reverse();
   }

@@ -87,17 +87,17 @@ test("each update stores the new pending destroys of sessions, and only those", 
 });
 
 test("a full list of pending destroys is rarely rewritten, and its files stay bounded [slow]", async () => {
-  const { disk, destroy, run, held, afterCrash } = open(limits.earlyEndsMax);
+  const { disk, destroy, run, held, afterCrash } = open(limits.pendingDestroysMax);
   await run(2_000);
   const wholeBytes = disk.bytes;
   await run(3_600_000, () => destroy());
   assert(disk.bytes < 8 * wholeBytes, `${disk.bytes} bytes were written in an hour`);
   assert(Buffer.concat([...disk.files.values()]).length < 1.6 * wholeBytes);
-  assert.deepEqual((await afterCrash()).slice(-limits.earlyEndsMax), held());
+  assert.deepEqual((await afterCrash()).slice(-limits.pendingDestroysMax), held());
 });
 
 test("a stop during the join stores no more pending destroys than memory holds [slow]", () => {
-  const { destroy, held, recall } = open(limits.earlyEndsMax);
+  const { destroy, held, recall } = open(limits.pendingDestroysMax);
   recall();
   const before = held();
   destroy();

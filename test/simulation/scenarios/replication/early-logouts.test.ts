@@ -130,7 +130,7 @@ test("deletions of missing cache keys displace no logout, but other logouts do [
     cluster.advance(1_000);
     logOut(cluster.node(0));
     const { replica, now } = cluster.node(0);
-    for (let count = 0; count < limits.earlyEndsMax; count++)
+    for (let count = 0; count < limits.pendingDestroysMax; count++)
       replica.sessions.destroy(`missing-${count}`, now, { ...confirmed, isMinor });
     heal(cluster);
     assert.equal(isAlive(cluster), !isMinor);
@@ -408,7 +408,7 @@ test("ids that are deleted and used again displace no logout [slow]", () => {
   logIn(cluster.node(1));
   cluster.advance(1_000);
   logOut(here);
-  for (let count = 0; count < limits.earlyEndsMax; count++) {
+  for (let count = 0; count < limits.pendingDestroysMax; count++) {
     logOut(here, `reused-${count}`);
     here.replica.sessions.create(`reused-${count}`, value, byDefault, here.now);
   }
@@ -419,7 +419,7 @@ test("a full list of stored logouts displaces none that was made since [slow]", 
   const cluster = parted({}, {});
   const here = cluster.node(0);
   logIn(cluster.node(1));
-  for (let count = 0; count < limits.earlyEndsMax; count++)
+  for (let count = 0; count < limits.pendingDestroysMax; count++)
     here.replica.sessions.destroy(`missing-${count}`, here.now, confirmed);
   cluster.advance(1_000);
   storeDestroys(here)();

@@ -169,9 +169,9 @@ test("destroyAll also destroys the owner's earlier sessions that arrive later", 
 
 test("the latest pending destroys are kept, and dropped ones are counted", () => {
   const lone = withReadyPeer();
-  const { earlyEndsMax } = limits;
+  const { pendingDestroysMax } = limits;
   const time = lone.peerTime;
-  for (let count = 0; count <= earlyEndsMax; count++)
+  for (let count = 0; count <= pendingDestroysMax; count++)
     lone.replica.sessions.destroy(`s${count}`, lone.now);
   assert.equal(lone.replica.counters.store.earlyEndsDropped, 1);
   lone.receiveDeltas(1, created("s0", time), created("s1", time), created("s2", time));
