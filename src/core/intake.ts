@@ -8,7 +8,7 @@ import type { HybridClock } from "../session/hybrid-clock.ts";
 import { latestTime, type SessionDelta, wholeDelta } from "../session/record.ts";
 import { compareStamps, stampTimeOf, stampWallMs } from "../session/stamp.ts";
 import type { BackingSeam } from "./backing/seam.ts";
-import type { Arrived, Trace } from "./commands/pending-destroys.ts";
+import type { Arrived, HeldBefore } from "./commands/pending-destroys.ts";
 import type { Counters } from "./counters.ts";
 import type { Peer } from "./membership/peer.ts";
 import { sharesTime } from "./peer-view.ts";
@@ -36,7 +36,7 @@ export interface IntakeHooks {
   /** A peer has written to this session, whether or not this node kept the write. */
   written(id: string): void;
   /** The delta has changed the local record, or is a whole record that does not fit. */
-  arrived(session: Arrived, delta: SessionDelta, now: Now, trace?: Trace): void;
+  arrived(session: Arrived, delta: SessionDelta, now: Now, held?: HeldBefore): void;
   /** A peer's stub stands for a state that this node has not seen. */
   stubArrived(idHash: Hash64): void;
   wholeArrived(idHash: Hash64): void;

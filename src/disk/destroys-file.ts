@@ -12,19 +12,32 @@ import { replaceFile } from "./small-file.ts";
 const [whole, recent] = ["destroys", "destroys.recent"];
 const entryBytes = 14;
 
+type NextWrite =
+  /** All destroys go to a new `whole` file, and the `recent` file is removed. */
+  | { readonly kind: "replace" }
+  /** The new destroys are appended to the `recent` file, which has room for so many more bytes. */
+  | { readonly kind: "append"; readonly sealer: BlockSealer; roomBytes: number };
+
 /**
  * Stores the pending destroys of this node. FORMAT.md describes the files. Most logins destroy an
- * unknown id, so the list is often full, and rewriting it for each change would wear the disk. New
- * entries are therefore appended to a second file, until that has grown.
+ * unknown id, so the list is often full, and rewriting it for each change would wear the disk. So:
+ *
+ * 1. The first write replaces both files.
+ * 2. Later writes append only the new destroys to the `recent` file.
+ * 3. When the `recent` file has used up its room, or after `invalidate` or a failure, the next write
+ *    replaces both files again.
+ *
+ * Only one write runs at a time. A destroy or an `invalidate` that comes during a write is left to
+ * the first `update` after that write.
  */
 export class DestroysFile {
   failures = 0;
   readonly #directory: Directory;
   readonly #newSealer: () => BlockSealer;
   readonly #destroys: StoredDestroys;
+  /** The version of the destroys that the files have, or will have after the write in progress. */
   #version = 0;
-  /** The file that is appended to. It is undefined if the next write must replace both files. */
-  #recent: { readonly sealer: BlockSealer; roomBytes: number } | undefined;
+  #next: NextWrite = { kind: "replace" };
   #retryAtMs = Number.NEGATIVE_INFINITY;
   #writing: Promise<void> | undefined;
 
@@ -34,7 +47,7 @@ export class DestroysFile {
     this.#destroys = destroys;
   }
 
-  /** A file or a block that is missing or unreadable has none. */
+  /** Recalls the stored destroys. A file or a block that is missing or unreadable is skipped. */
   async read(opener: BlockOpener, now: Now): Promise<void> {
     const blocks: PendingDestroy[][] = [];
     for (const name of [whole, recent])
@@ -46,14 +59,18 @@ export class DestroysFile {
   /** Makes the next `update` write all destroys, if there are any. */
   invalidate(): void {
     this.#version = 0;
-    this.#recent = undefined;
+    this.#next = { kind: "replace" };
     this.#retryAtMs = Number.NEGATIVE_INFINITY;
   }
 
-  /** Writes the new destroys, unless a write is in progress or has just failed. */
+  /** Writes the new destroys. Call it regularly, since it may leave them to a later call. */
   async update(now: Now): Promise<void> {
-    const isDue = this.#destroys.version !== this.#version && now.monotonicMs >= this.#retryAtMs;
-    if (!isDue || this.#writing !== undefined) return;
+    // The files are up to date.
+    if (this.#destroys.version === this.#version) return;
+    // A write has just failed, and each retry rewrites the whole list.
+    if (now.monotonicMs < this.#retryAtMs) return;
+    // Two writes at once could append to a file that is being removed.
+    if (this.#writing !== undefined) return;
     this.#writing = this.#write(now).finally(() => {
       this.#writing = undefined;
     });
@@ -67,12 +84,13 @@ export class DestroysFile {
 
   async #write(now: Now): Promise<void> {
     const written = this.#version;
-    const file = this.#recent;
+    const next = this.#next;
     this.#version = this.#destroys.version;
     try {
-      if (file === undefined || file.roomBytes <= 0) return await this.#replace(now);
-      const bytes = file.sealer.seal(encode(this.#destroys.since(written, now)), now.wallMs);
-      file.roomBytes -= bytes.length;
+      if (next.kind === "replace") return await this.#replace(now);
+      const bytes = next.sealer.seal(encode(this.#destroys.since(written, now)), now.wallMs);
+      next.roomBytes -= bytes.length;
+      if (next.roomBytes <= 0) this.#next = { kind: "replace" };
       await this.#directory.perform({ kind: "append", file: recent, bytes, sync: true });
     } catch (error) {
       // `codeOf` rethrows anything but a system error. The journal warns of disk faults.
@@ -87,7 +105,7 @@ export class DestroysFile {
     const bytes = this.#newSealer().seal(encode(this.#destroys.toStore(now)), now.wallMs, true);
     const { diskDestroysBytesMin, diskDestroysShare } = limits;
     const roomBytes = Math.max(diskDestroysBytesMin, bytes.length * diskDestroysShare);
-    this.#recent = { sealer: this.#newSealer(), roomBytes };
+    this.#next = { kind: "append", sealer: this.#newSealer(), roomBytes };
     await replaceFile(this.#directory, whole, bytes);
     await this.#directory.perform({ kind: "remove", files: [recent] });
   }

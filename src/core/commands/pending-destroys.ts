@@ -23,8 +23,17 @@ export interface Arrived {
   readonly attributes: readonly Attribute[];
 }
 
-/** What a node had of an arriving session, if that may hide a later life. */
-export type Trace = "expired" | "stub" | "restored";
+/**
+ * What this node held of a session before it arrived, if that may hide a later life of its id:
+ *
+ * - "expired": an update has revived an expired record. The update may belong to a later life, whose
+ *   create it has overtaken.
+ * - "stub": the node had only a stub, which may stand for a later life. Or its table of stubs is
+ *   full, so that a later life may have passed without leaving one.
+ * - "restored": the record was here before its destroy came back from the disk. A later life may
+ *   have begun while this node was stopped.
+ */
+export type HeldBefore = "expired" | "stub" | "restored";
 
 /** Sessions with this id that were created up to this cluster time count as destroyed. */
 export interface PendingDestroy {
@@ -32,58 +41,81 @@ export interface PendingDestroy {
   readonly endedMs: number;
 }
 
-/** The time up to which sessions are ended, by the monotonic clock and by the cluster time then. */
-interface SessionEnd {
-  readonly atMs: number;
+type State =
+  /** No later life of the id has arrived. */
+  | "waiting"
+  /** A later life has arrived, and was spared. A copy of the earlier life may still follow. */
+  | "overtaken"
+  /** The destroy is of an earlier run, so a later life may have begun unseen. This state is final. */
+  | "recalled";
+
+/** A pending destroy of one id. It ends the lives that began up to its cutoff; see `cutoffMsOf`. */
+interface IdDestroy {
+  state: State;
+  /** The cutoff by the monotonic clock. */
+  readonly monotonicMs: number;
+  /** The cutoff by the cluster time, as of the destroy or of the last later life that arrived. */
   wallMs: number;
-  /** Whether `wallMs` counts even if the cluster time has stepped forward since. */
-  isFixed: boolean;
-  /** The value of `noted` after this destroy, or `recalled` for one of an earlier run. */
-  readonly serial: number;
+  /** The value of `version` after this destroy. */
+  readonly version: number;
 }
 
-const recalled = -1;
+/** A recalled destroy is older than every destroy of this run. */
+const recalledVersion = -1;
 
-interface OwnerEnd {
-  readonly atMs: number;
+/** A pending destroy of all sessions of an owner but one. */
+interface OwnerDestroy {
+  readonly monotonicMs: number;
   readonly except: string | undefined;
 }
 
 /**
- * Remembers destroy commands for sessions that this node does not have. Most such ids belong to no
- * session (old cookies, bots), so peers are not told: a tombstone for each would cost every node
- * memory for a day. Asking the peers first would cost a round trip, and would miss a session that
- * is still in transit. If the session does arrive later, from the network or after a partition, it
- * is destroyed in the whole cluster.
+ * Remembers destroy commands for sessions that this node does not have, and says which arriving
+ * sessions they end. A logout can overtake its session:
  *
- * Only sessions created before the destroy are ended. With clock skew, a session may be stamped
- * later than a destroy that followed it. Ids are almost never reused, so for an id anything within
- * the largest accepted skew counts as earlier. Owners log in again at once, so for an owner the
- * stamps are compared exactly. A client whose writes wait for all peers has seen every earlier
- * session, unless there is a partition. Its destroy ends only records that are older by the whole
- * skew, and so never a lock or cache entry that was created again.
+ * 1. A user logs in on node A. The session is delayed on its way to node B, or a partition holds it back.
+ * 2. The user logs out on B. B does not know the id, so it only remembers the destroy and a cutoff time.
+ * 3. The session arrives on B. `ends` finds that its life began before the cutoff.
+ * 4. `Sessions.arrived` writes a tombstone, which ends the session in the whole cluster.
  *
- * A node behind a partition goes on serving an owner's sessions, and may give them new ids. Records
- * do not tell what they stem from, since frameworks and other languages make a new id by a create
- * and a destroy. So whatever a node starts for the owner is ended as well, if that node has been
- * partitioned since the destroy. That includes real logins there, which cannot be told apart.
+ * B tells no peer in step 2, because most unknown ids belong to no session (old cookies, bots), and a
+ * tombstone for each would cost every node memory for a day. Asking the peers first would cost a
+ * round trip, and would miss a session that is still in transit.
  *
- * Only the most recent destroys are remembered, and only those of sessions reach the disk; see
- * `StoredDestroys`. Their times use the monotonic clock, since the wall clock may be corrected before
- * the session arrives.
+ * The id may also be used again, and that later life has to survive:
+ *
+ * 1. B remembers a destroy, as above.
+ * 2. Node C creates a session with the same id, after the cutoff. B spares this later life when it
+ *    arrives, and the destroy is now "overtaken".
+ * 3. B evicts the later life. With a backing store, not even a stub of that life stays on B. Then a
+ *    copy of the earlier life arrives from A.
+ * 4. A tombstone with the present time would end both lives. So `backdatedMs` dates the tombstone
+ *    back to the cutoff, whenever B has a sign of a later life.
+ *
+ * "Log out everywhere" is remembered by its owner, and races with a partition:
+ *
+ * 1. A client of B ends all sessions of an owner, while A is cut off.
+ * 2. A goes on serving one of those sessions, and gives it a new id. Frameworks and other languages
+ *    do that by a create and a destroy, so the new record does not tell what it stems from.
+ * 3. The partition ends, and the new record arrives on B with a stamp after the destroy.
+ * 4. B ends the record, because its writer has been partitioned since the destroy. That also ends
+ *    the owner's real logins on A, which cannot be told apart.
+ *
+ * Only the latest `pendingDestroysMax` destroys of each kind are remembered. `StoredDestroys` carries
+ * those of sessions through a restart, and `StubChecks` fetches a session that arrives only as a stub.
  */
 export class PendingDestroys {
   /** Grows with each new destroy of a session, so that a caller can tell whether there are any. */
-  noted = 0;
+  version = 0;
   readonly #tag: number;
   readonly #partitions: Pick<Partitions, "wasPartitioned">;
   readonly #counters: Counters;
   readonly #hashOf: (id: string) => Hash64;
   /** The keys are hashed ids, since a stub has nothing else. */
-  readonly #ofSessions = lru<string, SessionEnd>(limits.pendingDestroysMax);
+  readonly #ofSessions = lru<string, IdDestroy>(limits.pendingDestroysMax);
   /** Apps delete missing cache keys all the time, which must not displace logouts. */
-  readonly #ofOtherKeys = lru<string, SessionEnd>(limits.pendingDestroysMax);
-  readonly #ofOwners = lru<Value, OwnerEnd>(limits.pendingDestroysMax);
+  readonly #ofOtherKeys = lru<string, IdDestroy>(limits.pendingDestroysMax);
+  readonly #ofOwners = lru<Value, OwnerDestroy>(limits.pendingDestroysMax);
 
   constructor(
     tag: number,
@@ -97,138 +129,195 @@ export class PendingDestroys {
     this.#counters = counters;
   }
 
+  /** Remembers a destroy of an id. It replaces an earlier destroy of that id, and is "waiting". */
   endSession(id: string, { isConfirmed, isMinor }: Ending, now: Now): void {
     const key = hashText(this.#hashOf(id));
+    // An id that is listed as a session stays in that list, since `#find` looks there first.
     const isOfSession = !isMinor || this.#ofSessions.has(key);
-    if (isOfSession) this.noted += 1;
-    const wallMs = now.wallMs + (isConfirmed ? -1 : 1) * protocolLimits.clockDriftMsMax;
-    const end = endAt(wallMs, now, this.noted, false);
-    this.#note(isOfSession ? this.#ofSessions : this.#ofOtherKeys, key, end);
+    if (isOfSession) this.version += 1;
+    // With clock skew, a session may be stamped later than a destroy that followed it. Ids are almost
+    // never reused, so the cutoff is later by the largest accepted skew. But a client whose writes
+    // wait for all peers has seen every earlier session, unless there is a partition. Its cutoff is
+    // earlier by that skew, so that it never ends a lock or cache entry that was created again.
+    const skewMs = protocolLimits.clockDriftMsMax;
+    const cutoffMs = isConfirmed ? now.wallMs - skewMs : now.wallMs + skewMs;
+    const destroy = idDestroy("waiting", cutoffMs, this.version, now);
+    this.#remember(isOfSession ? this.#ofSessions : this.#ofOtherKeys, key, destroy);
   }
 
+  /** Remembers a destroy of an owner. It has no margin for skew, since owners log in again at once. */
   endOwner(owner: Value, except: string | undefined, { monotonicMs }: Now): void {
-    this.#note(this.#ofOwners, owner, { atMs: monotonicMs, except });
+    this.#remember(this.#ofOwners, owner, { monotonicMs, except });
   }
 
-  get isEmpty(): boolean {
-    return this.#ofSessions.size + this.#ofOtherKeys.size + this.#ofOwners.size === 0;
-  }
-
-  /** The owners for which `endOwner` was called at this monotonic time or later. */
-  *ownersSince(sinceMs: number): Generator<Value> {
-    for (const [owner, { atMs }] of [...this.#ofOwners].reverse()) if (atMs >= sinceMs) yield owner;
-  }
-
-  /**
-   * Returns those of sessions that came after `noted` had this value, the oldest first. None covers
-   * a session that is created from now on, since `forget` cannot cancel a copy. If the cluster time
-   * has stepped, the earlier reading counts.
-   */
-  ofSessions(now: Now, noted = Number.NEGATIVE_INFINITY): PendingDestroy[] {
-    const latestMs = now.wallMs - protocolLimits.clockDriftMsMax;
-    const destroys: PendingDestroy[] = [];
-    for (const [key, { atMs, wallMs, serial }] of this.#ofSessions) {
-      if (serial <= noted) break;
-      const endedMs = Math.max(0, Math.floor(Math.min(wallThen(atMs, now), wallMs, latestMs)));
-      destroys.push({ idHash: hashOfText(key), endedMs });
-    }
-    return destroys.reverse();
-  }
-
-  /** Adds destroys of an earlier run, which are displaced before those of this one. */
-  recall(destroys: readonly PendingDestroy[], now: Now): void {
-    const newer = [...this.#ofSessions].reverse();
-    for (const { idHash, endedMs } of destroys)
-      this.#ofSessions.set(hashText(idHash), endAt(endedMs, now, recalled, true));
-    for (const [key, end] of newer) this.#ofSessions.set(key, end);
-    this.noted += 1;
-  }
-
-  /** Cancels a pending destroy, because a local client has created the session again. */
-  forget(id: string): void {
+  /** Cancels the pending destroy of an id, as when a local client has created the session again. */
+  cancel(id: string): void {
     if (this.isEmpty) return;
     const key = hashText(this.#hashOf(id));
     this.#ofSessions.delete(key);
     this.#ofOtherKeys.delete(key);
   }
 
+  get isEmpty(): boolean {
+    return this.#ofSessions.size + this.#ofOtherKeys.size + this.#ofOwners.size === 0;
+  }
+
   has(idHash: Hash64): boolean {
     return this.#find(idHash) !== undefined;
   }
 
-  #find(idHash: Hash64): SessionEnd | undefined {
+  /** The owners for which `endOwner` was called at this monotonic time or later. */
+  *ownersSince(sinceMs: number): Generator<Value> {
+    for (const [owner, { monotonicMs }] of [...this.#ofOwners].reverse())
+      if (monotonicMs >= sinceMs) yield owner;
+  }
+
+  /** Returns the destroys of sessions that came after this `version`, for the disk, the oldest first. */
+  toStore(now: Now, afterVersion = Number.NEGATIVE_INFINITY): PendingDestroy[] {
+    // `cancel` cannot reach the disk's copy, so that copy must end no session created from now on.
+    const latestMs = now.wallMs - protocolLimits.clockDriftMsMax;
+    const destroys: PendingDestroy[] = [];
+    for (const [key, { monotonicMs, wallMs, version }] of this.#ofSessions) {
+      if (version <= afterVersion) break;
+      // If the cluster time has stepped, the earlier of the two readings counts.
+      const cutoffMs = Math.min(wallThen(monotonicMs, now), wallMs, latestMs);
+      destroys.push({ idHash: hashOfText(key), endedMs: Math.max(0, Math.floor(cutoffMs)) });
+    }
+    return destroys.reverse();
+  }
+
+  /** Adds destroys of an earlier run. Those of this run win for an id, and are displaced later. */
+  addRecalled(destroys: readonly PendingDestroy[], now: Now): void {
+    const newer = [...this.#ofSessions].reverse();
+    for (const { idHash, endedMs } of destroys)
+      this.#ofSessions.set(hashText(idHash), idDestroy("recalled", endedMs, recalledVersion, now));
+    for (const [key, destroy] of newer) this.#ofSessions.set(key, destroy);
+    this.version += 1;
+  }
+
+  /**
+   * Whether a pending destroy ends this session, which has arrived with `delta`. Call it for each
+   * arrival, since it also notices a later life. A destroy stays pending after it has ended a session.
+   */
+  ends(session: Arrived, delta: SessionDelta, now: Now, retentionMs: number): boolean {
+    const { life } = session;
+    // The session has ended already, or its create is yet to arrive and will be judged then.
+    if (life?.alive !== true) return false;
+    // A delta without a life changes a session whose life was judged when it arrived.
+    if (delta.life !== undefined && this.#endsById(session.id, life, now, retentionMs)) return true;
+    return this.#endsByOwner(session, life, delta, now);
+  }
+
+  #endsById(id: string, life: Life, now: Now, retentionMs: number): boolean {
+    const destroy = this.#ofId(id);
+    if (destroy === undefined) return false;
+    const cutoffMs = cutoffMsOf(destroy, now);
+    // A recalled destroy's tombstone is dated at the cutoff, and no node keeps a tombstone that old.
+    if (destroy.state === "recalled" && cutoffMs <= now.wallMs - retentionMs) {
+      this.cancel(id);
+      return false;
+    }
+    if (stampWallMs(life.stamp.time) <= cutoffMs) return true;
+    // This is a later life. From now on the cutoff must not move past it; see `ignoresForwardSteps`.
+    destroy.wallMs = cutoffMs;
+    if (destroy.state === "waiting") destroy.state = "overtaken";
+    return false;
+  }
+
+  #endsByOwner({ id, attributes }: Arrived, life: Life, delta: SessionDelta, now: Now): boolean {
+    // This spares nearly every arrival the search for its owner.
+    if (this.#ofOwners.size === 0) return false;
+    // The session's owner was judged when it arrived.
+    if (!mayChangeOwner(delta)) return false;
+    const owner = attributes.find(({ name }) => name === ownerName);
+    if (owner === undefined) return false;
+    const destroy = this.#ofOwners.peek(owner.value ?? "");
+    if (destroy === undefined) return false;
+    // The user has asked to stay logged in with this session.
+    if (destroy.except === id) return false;
+    // This node has ended its own sessions already, and knows which ones were started since.
+    if (owner.stamp.tag === this.#tag) return false;
+    // The user has logged in since the destroy.
+    if (!this.#predates(owner.stamp, destroy, now)) return false;
+    // A whole save restamps the owner, so the owner's stamp alone could end a valid login that was
+    // made since. The session's start must predate the destroy too.
+    return this.#predates(life.stamp, destroy, now);
+  }
+
+  /** Whether a write was made before its writer could know of the destroy. */
+  #predates({ time, tag }: Stamp, { monotonicMs }: OwnerDestroy, now: Now): boolean {
+    const laterMs = stampWallMs(time) - wallThen(monotonicMs, now);
+    if (laterMs <= 0) return true;
+    // This node knew of its own destroy at once.
+    if (tag === this.#tag) return false;
+    // A stamp tells only the millisecond of the write, and the partition has to cover all of that.
+    return this.#partitions.wasPartitioned(tag, monotonicMs, monotonicMs + laterMs + 1);
+  }
+
+  /**
+   * For a session that `ends` has chosen, returns the time to which its tombstone is dated back,
+   * so that it spares a later life of the id. Returns undefined if the tombstone gets the present time.
+   */
+  backdatedMs(
+    id: string,
+    held: HeldBefore | undefined,
+    now: Now,
+    retentionMs: number,
+  ): number | undefined {
+    const destroy = this.#ofId(id);
+    // Only a destroy of the owner has ended the session, and that says nothing about its id.
+    if (destroy === undefined) return undefined;
+    // This node has no sign of a later life.
+    if (destroy.state === "waiting" && held === undefined) return undefined;
+    const cutoffMs = cutoffMsOf(destroy, now);
+    // The later life may have begun just after the cutoff, and the earlier life had expired anyway.
+    if (held === "expired") return cutoffMs;
+    // The later life may have begun at any time while this node was stopped.
+    if (destroy.state === "recalled") return cutoffMs;
+    // Retention counts from a tombstone's stamp, and must not run out before peers receive it. The
+    // price is that a later life also ends if it is older than half the retention.
+    return Math.max(cutoffMs, now.wallMs - retentionMs / 2);
+  }
+
+  #ofId(id: string): IdDestroy | undefined {
+    return this.isEmpty ? undefined : this.#find(this.#hashOf(id));
+  }
+
+  #find(idHash: Hash64): IdDestroy | undefined {
     const key = hashText(idHash);
     return this.#ofSessions.peek(key) ?? this.#ofOtherKeys.peek(key);
   }
 
-  /** Sessions with this id that were created up to this wall-clock time count as destroyed. */
-  endedMs(id: string, now: Now): number | undefined {
-    const end = this.#endOf(id);
-    return end && endedMsOf(end, now);
-  }
-
-  /** Why the id may have a later life: one has arrived, or the destroy is of an earlier run. */
-  doubtOf(id: string): "overtaken" | "recalled" | undefined {
-    const end = this.#endOf(id);
-    if (end?.isFixed !== true) return undefined;
-    return end.serial === recalled ? "recalled" : "overtaken";
-  }
-
-  #endOf(id: string): SessionEnd | undefined {
-    return this.isEmpty ? undefined : this.#find(this.#hashOf(id));
-  }
-
-  /**
-   * Whether a client here destroyed this session before it arrived with `delta`. The tombstone of a
-   * recalled destroy is backdated in full, so that counts only for the retention of tombstones.
-   */
-  include(session: Arrived, delta: SessionDelta, now: Now, retentionMs: number): boolean {
-    const { id, life } = session;
-    if (life?.alive !== true) return false;
-    const pending = delta.life && this.#endOf(id);
-    if (pending !== undefined) {
-      const endedMs = endedMsOf(pending, now);
-      if (pending.serial === recalled && endedMs <= now.wallMs - retentionMs) this.forget(id);
-      else if (stampWallMs(life.stamp.time) <= endedMs) return true;
-      // The time that a suspended node makes up must not carry the destroy past this later life.
-      pending.wallMs = endedMs;
-      pending.isFixed = true;
-    }
-    if (this.#ofOwners.size === 0 || !mayChangeOwner(delta)) return false;
-    const owner = session.attributes.find(({ name }) => name === ownerName);
-    const end = this.#ofOwners.peek(owner?.value ?? "");
-    if (owner === undefined || end === undefined || end.except === id) return false;
-    // This node has ended its own sessions already, and knows which ones were started since.
-    if (owner.stamp.tag === this.#tag) return false;
-    // Check the session's start too. A whole save restamps the owner, so the owner's stamp alone
-    // could end a valid login that was made since.
-    return this.#predates(owner.stamp, end, now) && this.#predates(life.stamp, end, now);
-  }
-
-  /** Whether a write was made before its writer could know of the destroy. */
-  #predates({ time, tag }: Stamp, { atMs }: OwnerEnd, now: Now): boolean {
-    const laterMs = stampWallMs(time) - wallThen(atMs, now);
-    if (laterMs <= 0) return true;
-    // A stamp tells only the millisecond of the write, and the partition has to cover all of that.
-    return tag !== this.#tag && this.#partitions.wasPartitioned(tag, atMs, atMs + laterMs + 1);
-  }
-
-  #note<T extends {}>(ends: Lru<string, T>, key: string, end: T): void {
-    if (ends.size >= limits.pendingDestroysMax && !ends.has(key))
+  #remember<T extends {}>(destroys: Lru<string, T>, key: string, destroy: T): void {
+    if (destroys.size >= limits.pendingDestroysMax && !destroys.has(key))
       this.#counters.store.earlyEndsDropped += 1;
-    ends.set(key, end);
+    destroys.set(key, destroy);
   }
 }
 
-function endAt(wallMs: number, now: Now, serial: number, isFixed: boolean): SessionEnd {
-  return { atMs: now.monotonicMs + (wallMs - now.wallMs), wallMs, isFixed, serial };
+function idDestroy(state: State, cutoffMs: number, version: number, now: Now): IdDestroy {
+  const monotonicMs = now.monotonicMs + (cutoffMs - now.wallMs);
+  return { state, monotonicMs, wallMs: cutoffMs, version };
 }
 
-function endedMsOf({ atMs, wallMs, isFixed }: SessionEnd, now: Now): number {
-  return isFixed ? Math.min(wallThen(atMs, now), wallMs) : wallThen(atMs, now);
+/**
+ * The cutoff in the present cluster time. It follows the monotonic clock, since the cluster time may
+ * be corrected before the session arrives.
+ */
+function cutoffMsOf(destroy: IdDestroy, now: Now): number {
+  const followedMs = wallThen(destroy.monotonicMs, now);
+  return ignoresForwardSteps(destroy) ? Math.min(followedMs, destroy.wallMs) : followedMs;
 }
 
-/** The wall-clock time of an earlier monotonic time, by the present setting of the clock. */
+/**
+ * The cluster time also steps forward when a suspended node makes up the time that it has missed.
+ * That step would carry the cutoff past a later life, so it is ignored once there may be one.
+ */
+function ignoresForwardSteps({ state }: IdDestroy): boolean {
+  return state !== "waiting";
+}
+
+/** The cluster time of an earlier monotonic time, by the present setting of the clock. */
 function wallThen(atMs: number, { monotonicMs, wallMs }: Now): number {
   return wallMs - (monotonicMs - atMs);
 }

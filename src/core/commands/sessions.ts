@@ -63,7 +63,7 @@ import type {
 import { Backdating, revivalOf } from "./conditional-writes.ts";
 import { limits } from "./limits.ts";
 import { isOfOtherOwner } from "./owner-marks.ts";
-import { type Arrived, PendingDestroys, type Trace } from "./pending-destroys.ts";
+import { type Arrived, type HeldBefore, PendingDestroys } from "./pending-destroys.ts";
 import { isKept, type Size, sessionBytesMaxOf, sizeAfter, sizeOf } from "./session-size.ts";
 import { shedRemovals } from "./shed-removals.ts";
 
@@ -335,24 +335,28 @@ export class Sessions {
     return this.#discovery.unreachable().length > 0;
   }
 
-  /** Applies pending destroys after a peer's delta, and revives a key whose deletion yielded. */
-  arrived(session: Arrived, delta: SessionDelta, now: Now, trace?: Trace): void {
-    if (session.life && isYielding(session.life)) this.#revive(session.id, now.wallMs);
+  /**
+   * Call it when `delta` has brought news of a session from a peer, a disk or the backing store. It
+   * revives a key whose deletion yielded, and ends a session that a client here has destroyed before
+   * it arrived. `PendingDestroys` tells that race.
+   */
+  arrived(session: Arrived, delta: SessionDelta, now: Now, held?: HeldBefore): void {
+    const { id } = session;
+    // Only a part of the record is here. The session is judged when its life arrives.
+    if (session.life === undefined) return;
+    // The delta may be the plain write to which a conditional deletion yields.
+    if (isYielding(session.life)) this.#revive(id, now.wallMs);
     const retentionMs = this.#store.tombstoneRetentionMs;
-    if (!this.pendingDestroys.include(session, delta, now, retentionMs)) return;
-    let stamp = this.stamp(now.wallMs);
-    // An update of an expired record may belong to a later life, whose create it has overtaken.
-    // A stub may stand for a later life, too, and one may have begun while this node was stopped.
-    // A later life that this node has evicted to the backing store leaves no trace at all.
-    const doubt = this.pendingDestroys.doubtOf(session.id);
-    let endedMs = (trace ?? doubt) && this.pendingDestroys.endedMs(session.id, now);
-    // Retention counts from a tombstone's stamp, and must not run out before peers receive it.
-    if (endedMs !== undefined && trace !== "expired" && doubt !== "recalled")
-      endedMs = Math.max(endedMs, now.wallMs - retentionMs / 2);
-    if (endedMs !== undefined && session.life)
-      stamp = lateDestroyStamp(session.life.stamp, endedMs, stamp);
-    this.write(tombstone(session.id, stamp), now.wallMs, stamp);
-    if (!isNote(session.id)) this.#counters.store.endedOnArrival += 1;
+    if (!this.pendingDestroys.ends(session, delta, now, retentionMs)) return;
+    const present = this.stamp(now.wallMs);
+    // A tombstone with the present time would also end a later life of this id.
+    const backdatedMs = this.pendingDestroys.backdatedMs(id, held, now, retentionMs);
+    const stamp =
+      backdatedMs === undefined
+        ? present
+        : lateDestroyStamp(session.life.stamp, backdatedMs, present);
+    this.write(tombstone(id, stamp), now.wallMs, stamp);
+    if (!isNote(id)) this.#counters.store.endedOnArrival += 1;
   }
 
   /**
@@ -550,7 +554,7 @@ export class Sessions {
     held?: StoredRecord,
     effect: Effect | "hidden" = isUse(delta) ? "touched" : "saved",
   ): WriteOutcome {
-    if (delta.life?.alive === true) this.pendingDestroys.forget(delta.id);
+    if (delta.life?.alive === true) this.pendingDestroys.cancel(delta.id);
     this.writes += 1;
     if (effect === "saved") this.saves += 1;
     if (held !== undefined) this.#hooks.willChange(held, delta);

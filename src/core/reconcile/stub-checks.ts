@@ -9,17 +9,23 @@ import type { PullParts } from "./record-pull.ts";
 /** One pass over the unchecked stubs, with one peer. */
 interface Pass {
   readonly startMs: number;
-  /** The state of both nodes when the pass began. */
-  readonly state: string;
+  /** This node's digest and the peer's number of stubs when the pass began. */
+  readonly holdings: string;
   /** The peer has answered for the stubs up to this serial number. */
   answered: number;
-  isAsking: boolean;
+  state: "idle" | "asking";
 }
 
 /**
- * Pulls the records behind stubs that a pending destroy may apply to. A stub does not tell when its
- * session was created, and it makes the digests equal, so nothing else brings the record to a full
- * node. Each peer is asked once, and again after a minute if the record may have moved.
+ * Pulls the records behind stubs that a pending destroy may apply to:
+ *
+ * 1. A client destroys a session that has not reached this node.
+ * 2. This node is full, or its peer has evicted the session, so only a stub arrives.
+ * 3. The stub does not tell when its session was created, so the destroy cannot be applied. And the
+ *    stub makes the digests equal, so nothing else would bring the record to a full node.
+ * 4. This class asks the peers for the whole record, which `Sessions.arrived` then judges.
+ *
+ * Each peer is asked once for each stub, and again after a minute if the record may have moved.
  */
 export class StubChecks {
   readonly #parts: PullParts;
@@ -48,14 +54,21 @@ export class StubChecks {
 
   /** Pulls the next records from the peer. Called on each of its heartbeats. */
   from(peer: Peer, nowMs: number): void {
-    if (this.#unchecked.size === 0 || peer.state !== "up" || peer.phase === "joining") return;
+    if (this.#unchecked.size === 0) return;
+    if (peer.state !== "up") return;
+    // A joining peer may not have the record yet, and its answer would count for a whole pass.
+    if (peer.phase === "joining") return;
     const { store, puller } = this.#parts;
     const pass = this.#passWith(peer, nowMs);
-    if (pass.isAsking || pass.answered === this.#serial) return;
+    // A peer gets one question at a time.
+    if (pass.state === "asking") return;
+    // The peer has answered for every stub.
+    if (pass.answered === this.#serial) return;
     const prefixes = new Set<number>();
     let last = this.#serial;
     for (const { idHash, serial } of [...this.#unchecked.values()].reverse()) {
       if (serial <= pass.answered) continue;
+      // A stub that is gone has expired, was dropped, or has been replaced by its record.
       if (store.stubs.has(idHash)) prefixes.add(idHash.high >>> 0);
       else this.checked(idHash);
       if (prefixes.size < limits.readRepairBatchMax) continue;
@@ -64,23 +77,26 @@ export class StubChecks {
     }
     const ranges = [...prefixes].map((prefix) => ({ level: recordLevel, prefix }));
     const ended = (isComplete: boolean): void => {
-      pass.isAsking = false;
+      pass.state = "idle";
       if (isComplete) pass.answered = last;
     };
-    pass.isAsking = true;
+    pass.state = "asking";
     if (ranges.length === 0) ended(true);
     else puller.read(peer, ranges, nowMs, ended);
   }
 
   #passWith(peer: Peer, nowMs: number): Pass {
-    const state = `${hashText(this.#parts.store.trie.root)} ${peer.stubs}`;
+    const holdings = `${hashText(this.#parts.store.trie.root)} ${peer.stubs}`;
     const pass = this.#passes.get(peer);
     if (pass !== undefined) {
-      const isOver =
-        pass.answered === this.#serial && nowMs >= pass.startMs + limits.roundEveryMsMax;
-      if (!isOver || pass.state === state) return pass;
+      // The pass has stubs left to ask for.
+      if (pass.answered !== this.#serial) return pass;
+      // A stub whose record no peer has stays unchecked, and must not cost a pull for each heartbeat.
+      if (nowMs < pass.startMs + limits.roundEveryMsMax) return pass;
+      // No record has moved, so the peer would give the same answers.
+      if (pass.holdings === holdings) return pass;
     }
-    const next = { startMs: nowMs, state, answered: 0, isAsking: false };
+    const next: Pass = { startMs: nowMs, holdings, answered: 0, state: "idle" };
     this.#passes.set(peer, next);
     return next;
   }

@@ -337,7 +337,7 @@ const dataModel: readonly PlantedBug[] = [
   {
     name: "a restart forgets a pending logout",
     file: "core/lifecycle/stored-destroys.js",
-    find: "sessions.pendingDestroys.recall(destroys, now);",
+    find: "sessions.pendingDestroys.addRecalled(destroys, now);",
     replace: "",
     why: "who logs out on a cut-off node is logged in again if that node restarts",
     test: "simulation/scenarios/replication/early-logouts",
