@@ -75,7 +75,7 @@ export class CookieSessions {
     // An object that no framework has made replaces any session with its id, also an imported one.
     const replaces = baseline.standing === "absent" && !("regenerate" in session);
     await this.#engine.save(baseline, { attributes, idleMs, owner, isWhole });
-    if (replaces) await this.#engine.imported?.close(baseline.id).catch(ignoreOutage);
+    if (replaces) await this.#engine.imported?.destroyKey(baseline.id).catch(ignoreOutage);
   }
 
   /** Whether a save would do more than renew the session or create an empty one. */

@@ -18,6 +18,18 @@ interface Source {
   readonly version: string;
 }
 
+/** What the sidecar holds under the store's own id of a session. */
+type Held =
+  | { readonly state: "nothing" }
+  /** A session of separate attributes, as a store writes it. */
+  | { readonly state: "native"; readonly stored: Session }
+  /** A string with this store's prefix beside it: the store has adopted the string, or saved beside it. */
+  | { readonly state: "own_string"; readonly stored: Session }
+  /** Any other string. It may be an imported session, or a key of an app that uses the Redis socket. */
+  | { readonly state: "unclaimed_string"; readonly stored: Session };
+
+type ReadOwnId = () => Promise<Session | undefined>;
+
 type OwnerOf = (session: Session) => string | undefined;
 
 /** The sessions that `decoded` has made from a string. */
@@ -30,9 +42,33 @@ export function isImported(session: Session): boolean {
 
 /**
  * Gives a store the sessions that `import` has copied from a connect-redis with the same prefix and
- * database. Each is a JSON string until a save replaces it. The first read adopts it, and renames
- * it if its key differs from the store's id. That needs the import's mark: such a key may otherwise
- * belong to an app that uses the Redis socket, or hold a login that a store up to 0.7.0 has ended.
+ * database. Each is one JSON string under its imported key, until a save replaces the string.
+ *
+ * The first read adopts the session: it writes the store's prefix and the session's owner beside the
+ * string. That needs the import's mark. Without the mark, such a key may belong to an app that uses
+ * the Redis socket, or hold a login that a store up to 0.7.0 has ended.
+ *
+ * If the imported key is the store's own id, the adoption races with other writes:
+ *
+ * 1. Request A reads the string.
+ * 2. Request B adopts the string, and saves a logout that keeps the id.
+ * 3. A's adoption would now bring back the former owner. So it applies only to the version that A
+ *    has read, and after a conflict A starts again.
+ *
+ * Otherwise the adoption also renames the key to the store's own id, which races with other reads:
+ *
+ * 1. Requests A and B both find nothing under the store's own id.
+ * 2. A renames the key.
+ * 3. B finds the key gone, or its own rename is refused. Either way B reads the store's own id again,
+ *    and finds the session there.
+ *
+ * The rename also races with a logout:
+ *
+ * 1. Request A reads the imported key.
+ * 2. Request B logs out, and destroys the store's own id, under which nothing is stored yet.
+ * 3. A renames the key, which would undo the logout.
+ * 4. So B calls `destroyKey`, after which no node can rename the key. Then B destroys the store's own
+ *    id again, which ends the session if A's rename came first.
  */
 export class ImportedSessions {
   readonly #client: Client;
@@ -41,10 +77,13 @@ export class ImportedSessions {
   readonly #ownerOf: OwnerOf;
   readonly #keyPrefix: string;
   readonly #database: number;
+  /** Whether the options alone show that each imported key is the store's own id. */
   readonly #isInPlace: boolean;
   /** Whether the app has said that connect-redis used the sidecar itself, which leaves no mark. */
   readonly #needsNoMark: boolean;
+  /** The last answer of `#readSource`, which may have been that there is no import. */
   #last: { readonly source: Source | undefined } | undefined;
+  /** The import for which `assignOwners` has run or is running. */
   #owners: { readonly version: string; readonly assigned: Promise<void> } | undefined;
 
   constructor(
@@ -67,42 +106,82 @@ export class ImportedSessions {
     this.#needsNoMark = this.#isInPlace && Number(options.importedDatabase ?? -1) === 0;
   }
 
-  /** Reads a session with `read`, and takes it over first if only the import has it. */
-  async load(id: string, read: () => Promise<Session | undefined>): Promise<Session | undefined> {
-    const stored = await read();
-    if (stored !== undefined && !(stringName in stored.attributes)) return stored;
-    if (stored?.attributes[markName] === this.#sessions.prefix) return decoded(stored);
-    const [key, ownId] = [await this.#keyOf(id), this.#sessions.idOf(id)];
-    if (key === undefined || (key !== ownId && stored !== undefined)) return undefined;
-    const found = key === ownId ? stored && decoded(stored) : await this.#read(key);
-    if (found !== undefined && isImported(found)) {
-      const set = { [markName]: this.#sessions.prefix, [adoptedName]: true };
-      const adoption = { set, owner: this.#ownerOf(found) };
-      if (key !== ownId) {
-        const patched = this.#client.patch(key, adoption);
-        await Promise.all([
-          patched,
-          this.#client.rotate(key, ownId, this.#ack).catch(ignoreConflict),
-        ]);
-      } else if (await this.#source()) {
-        const patched = this.#client.patch(key, { ...adoption, ifStamp: found.stamp });
-        if (!(await patched.catch(ignoreConflict))) return this.load(id, read);
-      } else return undefined;
-    } else if (key === ownId) return found;
-    // A parallel request may have renamed it since the first read.
-    const adopted = await read();
-    return adopted && decoded(adopted);
+  /** Reads a session with `read`, and adopts it first if only the import has it. */
+  async load(id: string, read: ReadOwnId): Promise<Session | undefined> {
+    const held = this.#heldOf(await read());
+    // Nearly every read ends here, without a further question to the sidecar.
+    if (held.state === "native") return held.stored;
+    // The string needs the import's mark no longer, so the mark's eviction logs nobody out.
+    if (held.state === "own_string") return decoded(held.stored);
+    const key = await this.#keyOf(id);
+    // No import can have brought a session with this id.
+    if (key === undefined) return undefined;
+    const isOwnId = key === this.#sessions.idOf(id);
+    // The session can only be under another key, if there is one.
+    if (held.state === "nothing") return isOwnId ? undefined : this.#adoptByRename(key, id, read);
+    // The import has put its sessions elsewhere, so this string is another app's.
+    if (!isOwnId) return undefined;
+    return this.#adoptInPlace(held.stored, id, read);
+  }
+
+  #heldOf(stored: Session | undefined): Held {
+    if (stored === undefined) return { state: "nothing" };
+    if (!(stringName in stored.attributes)) return { state: "native", stored };
+    const isOwn = stored.attributes[markName] === this.#sessions.prefix;
+    return { state: isOwn ? "own_string" : "unclaimed_string", stored };
+  }
+
+  async #adoptInPlace(stored: Session, id: string, read: ReadOwnId): Promise<Session | undefined> {
+    const session = decoded(stored);
+    // The string is no session of connect-redis.
+    if (session === undefined) return undefined;
+    // A store up to 0.7.0 has saved its own session beside the string, and that session counts.
+    if (!isImported(session)) return session;
+    // Without the import's mark, the string may be another app's session or an ended login.
+    if ((await this.#source()) === undefined) return undefined;
+    const adoption = { ...this.#adoptionOf(session), ifStamp: session.stamp };
+    const patched = await this.#client
+      .patch(this.#sessions.idOf(id), adoption)
+      .catch(ignoreConflict);
+    // Another request has written to the session since the first read.
+    if (patched === undefined) return this.load(id, read);
+    return readDecoded(read);
+  }
+
+  /** The import's mark needs no check here: `#keyOf` returns such a key only if it finds the mark. */
+  async #adoptByRename(key: string, id: string, read: ReadOwnId): Promise<Session | undefined> {
+    const session = await this.#readKey(key);
+    if (session !== undefined && isImported(session)) {
+      // The sidecar runs both in order, so the rename carries the adoption along. A conflict means
+      // that a parallel request has stored the session under the store's own id first.
+      await Promise.all([
+        this.#client.patch(key, this.#adoptionOf(session)),
+        this.#client.rotate(key, this.#sessions.idOf(id), this.#ack).catch(ignoreConflict),
+      ]);
+    }
+    // Even if the key was gone, a parallel request may have renamed it since the first read.
+    return readDecoded(read);
+  }
+
+  #adoptionOf(session: Session): { set: Record<string, unknown>; owner: string | undefined } {
+    const set = { [markName]: this.#sessions.prefix, [adoptedName]: true };
+    return { set, owner: this.#ownerOf(session) };
   }
 
   /**
-   * Deletes a session's imported key, and waits for all nodes, so that none renames it from now on.
+   * Destroys a session's imported key, and waits for all nodes, so that none renames it from now on.
    * Returns whether the key existed, or undefined if no key can be renamed to this id.
    */
-  async close(id: string): Promise<boolean | undefined> {
+  async destroyKey(id: string): Promise<boolean | undefined> {
     const key = await this.#keyOf(id);
-    if (key === undefined || key === this.#sessions.idOf(id)) return undefined;
+    // No import can have brought a session with this id.
+    if (key === undefined) return undefined;
+    // The key is the session itself, which is never renamed.
+    if (key === this.#sessions.idOf(id)) return undefined;
     const found = await this.#sessions.read(key);
+    // The key holds something else than a session of connect-redis, so it is another app's.
     if (found !== undefined && !parseSession(found.attributes[stringName])) return undefined;
+    // A key that is missing here is destroyed too, since it may be on its way from another node.
     return (await this.#client.destroy(key, this.#ack)).applied;
   }
 
@@ -142,21 +221,30 @@ export class ImportedSessions {
 
   async #assignOwners(prefix: string): Promise<void> {
     const assign = async (session: Session | undefined): Promise<void> => {
-      const owner = session && !session.owner && this.#ownerOf(session);
-      if (!session || !owner) return;
+      // The key was destroyed, renamed or replaced after a conflict.
+      if (session === undefined) return;
+      // An adoption or an earlier call has stored the owner.
+      if (session.owner) return;
+      const owner = this.#ownerOf(session);
+      // Nobody is logged in.
+      if (!owner) return;
       const patch = this.#client.patch(session.id, { owner, ifStamp: session.stamp });
-      if (!(await patch.catch(ignoreConflict))) await assign(await this.#read(session.id));
+      // A conflicting write may have changed the user, so the session is read again.
+      if (!(await patch.catch(ignoreConflict))) await assign(await this.#readKey(session.id));
     };
     for await (const page of this.#pages(prefix)) await Promise.all(page.map(assign));
   }
 
   async *#pages(prefix: string | undefined): AsyncGenerator<Session[]> {
     const hasImport = (await this.#source()) !== undefined;
-    // Without a prefix, what an earlier store has saved into a key is listed only among the keys.
-    if (prefix === undefined || (prefix !== "" && !hasImport)) return;
+    // No import has told where its keys are.
+    if (prefix === undefined) return;
+    // Without an import, only the empty prefix needs a look: there, what an earlier store has saved
+    // into a key is listed only among the keys.
+    if (!hasImport && prefix !== "") return;
     for await (const { keys } of this.#sessions.pages(prefix)) {
       const own = keys.filter((key) => this.#isId(key.slice(prefix.length)));
-      const found = await Promise.all(own.map((key) => this.#read(key)));
+      const found = await Promise.all(own.map((key) => this.#readKey(key)));
       yield found.flatMap((each) => (each && (hasImport || !isImported(each)) ? each : []));
     }
   }
@@ -166,15 +254,22 @@ export class ImportedSessions {
     return this.#keyPrefix !== "" || !/[:#]/.test(id);
   }
 
-  async #read(key: string): Promise<Session | undefined> {
+  async #readKey(key: string): Promise<Session | undefined> {
     const stored = await this.#sessions.read(key);
     return stored && stringName in stored.attributes ? decoded(stored) : undefined;
   }
 
+  /** Returns the key that an import would have given this session, or undefined if there is none. */
   async #keyOf(id: string): Promise<string | undefined> {
-    const prefix = this.#sessions.canHold(id) && this.#isId(id) ? await this.#prefix() : undefined;
-    if (prefix === undefined || Buffer.byteLength(prefix + id) > limits.idBytesMax)
-      return undefined;
+    // Apps pass whatever a cookie held, which may be no text at all.
+    if (!this.#sessions.canHold(id)) return undefined;
+    // The key would be another app's, or of another database.
+    if (!this.#isId(id)) return undefined;
+    const prefix = await this.#prefix();
+    // No import has left its mark.
+    if (prefix === undefined) return undefined;
+    // The sidecar holds no key of this length, and would refuse the question.
+    if (Buffer.byteLength(prefix + id) > limits.idBytesMax) return undefined;
     return prefix + id;
   }
 
@@ -187,7 +282,9 @@ export class ImportedSessions {
     try {
       this.#last = { source: await this.#readSource() };
     } catch (error) {
-      if (this.#last === undefined || !isUnavailable(error)) throw error;
+      if (!isUnavailable(error)) throw error;
+      // A guess that there is no import would log the imported users out.
+      if (this.#last === undefined) throw error;
     }
     return this.#last.source;
   }
@@ -201,6 +298,11 @@ export class ImportedSessions {
     if (found === undefined) return this.#needsNoMark ? { prefix, version: "" } : undefined;
     return { prefix, version: String(found.attributes[stringName]) };
   }
+}
+
+async function readDecoded(read: ReadOwnId): Promise<Session | undefined> {
+  const stored = await read();
+  return stored && decoded(stored);
 }
 
 /** Unpacks an imported session. Returns a native one as it is, and undefined for any other string. */

@@ -277,7 +277,7 @@ export class SessionEngine {
 
   async #checkImported(baseline: Baseline): Promise<void> {
     // Another node's rename of the same key would undo the save.
-    await this.imported?.close(baseline.id);
+    await this.imported?.destroyKey(baseline.id);
     const stored = await this.client.get(this.sessions.idOf(baseline.id));
     baseline.isImported = stored !== undefined && stringName in stored.attributes;
   }
@@ -443,8 +443,8 @@ export class SessionEngine {
     this.#endings.add(ending);
     try {
       const wasLive = await destroy();
-      const closing = this.imported?.close(id);
-      const wasImported = await (wasLive ? closing?.catch(ignoreOutage) : closing);
+      const destroying = this.imported?.destroyKey(id);
+      const wasImported = await (wasLive ? destroying?.catch(ignoreOutage) : destroying);
       // Another request may have renamed the imported key after the first destroy.
       if (wasImported !== undefined && !ending.isReused) await destroy();
       return wasLive || wasImported === true;
