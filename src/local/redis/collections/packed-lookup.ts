@@ -182,7 +182,8 @@ export class PackedIndex implements Index {
       const parts = open();
       const sliceMax = Math.min(left, limits.redisSliceIds);
       let bytes = 0;
-      // Each slice reads the shared pages anew, and must get on however many they are.
+      // Each slice reads the shared pages anew. Those pages are not charged, so every slice makes
+      // progress, however many of them there are.
       let shared: number | undefined;
       const cost = () =>
         Math.max(parts.pagesRead - (shared ?? 0), bytes / limits.redisPageBytesMax);
