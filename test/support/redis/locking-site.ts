@@ -81,14 +81,14 @@ export class LockingSite {
     for (const endMs = this.cluster.nowMs + 600_000; !isOver; await turn()) {
       assert(this.cluster.nowMs < endMs, "the story ends");
       this.cluster.advance(1);
-      this.#renewLeases();
+      this.#renewLocks();
       for (const look of this.#waits) look();
       if (Math.round(this.cluster.nowMs) % 50 === 0) this.#judgeLocks();
     }
     await told;
   }
 
-  #renewLeases(): void {
+  #renewLocks(): void {
     const { nowMs } = this.cluster;
     for (const host of this.hosts) {
       if (nowMs < Math.max(host.awayUntilMs, host.renewedMs + redisLimits.redisLockRenewMs))
@@ -213,7 +213,7 @@ export class LockingSite {
 
   /**
    * As the manual says, a request shares its session with others once a crash or a stall of its
-   * sidecar has outlasted its lease. This excuses the saves of requests that have overlapped with it.
+   * sidecar has let its lock lapse. This excuses the saves of requests that have overlapped with it.
    */
   #hasSharedLock(token: string): boolean {
     const { user, lockedMs, savedMs } = this.#workers.get(token) as Worker;
@@ -221,7 +221,7 @@ export class LockingSite {
       (other) =>
         other.user === user &&
         other.wasInterrupted &&
-        other.savedMs > other.lockedMs + redisLimits.redisLockLeaseMs &&
+        other.savedMs > other.lockedMs + redisLimits.redisLockKeepAliveTimeoutMs &&
         other.lockedMs <= savedMs &&
         lockedMs <= other.savedMs,
     );

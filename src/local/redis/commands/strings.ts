@@ -20,7 +20,7 @@ import type { StringWrite } from "../keyspace/keyspace.ts";
 import { type Entry, type Slot, stringOf } from "../keyspace/record-layout.ts";
 import { rawOf, storedValue } from "../keyspace/stored-value.ts";
 import { type TakenLock, termsOf } from "../sessions/held-locks.ts";
-import { mayBeLeased } from "../sessions/lock-keys.ts";
+import { mayHaveKeepAlive } from "../sessions/lock-keys.ts";
 import { isCodeIgniterLock, phpLockOf, sessionOfPhpLock } from "../sessions/php-locks.ts";
 import { expireAt } from "./expiry.ts";
 import { type ExpiryUnit, isExpiryUnit, pastMs, readExpiry } from "./expiry-option.ts";
@@ -46,7 +46,7 @@ function write(call: Call, slot: Slot, string: StringWrite): Refusal | Oversize 
   // stall, while later requests have saved.
   const lock = client.connection.isInputOver ? client.takenLock : undefined;
   if (lock !== undefined && keyspace.hasLostLock(key, lock.key, lock.token)) return "lockLost";
-  const mayLock = string.isNew && string.expiresAtMs !== undefined && mayBeLeased(key);
+  const mayLock = string.isNew && string.expiresAtMs !== undefined && mayHaveKeepAlive(key);
   return mayLock ? takeLock(call, slot, string) : keyspace.setString(slot, string, client.readSet);
 }
 
@@ -62,7 +62,7 @@ function takeLock(
   const isOfRequest = php === "certain" || isCodeIgniterLock(keyspace, key);
   const terms = termsOf(string.expiresAtMs ?? 0, nowMs, php !== undefined);
   const expiresAtMs = isOfRequest && terms.ttlMs ? nowMs + terms.ttlMs : string.expiresAtMs;
-  const write = { ...string, expiresAtMs, isLeased: isOfRequest };
+  const write = { ...string, expiresAtMs, hasKeepAlive: isOfRequest };
   const refusal = keyspace.setString(slot, write, client.readSet);
   if (refusal !== undefined) return refusal;
   const lock: TakenLock = {

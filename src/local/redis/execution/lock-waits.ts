@@ -1,7 +1,7 @@
 /** phpredis polls for its session lock, and goes on without it, and unable to save, after its last try. */
 import type { Connection } from "../../socket/connection.ts";
 import type { Keyspace } from "../keyspace/keyspace.ts";
-import { type Entry, leaseMark } from "../keyspace/record-layout.ts";
+import { type Entry, keepAliveMark } from "../keyspace/record-layout.ts";
 import { limits } from "../limits.ts";
 import type { Arguments } from "../resp/arguments.ts";
 import type { HeldLocks } from "../sessions/held-locks.ts";
@@ -37,7 +37,8 @@ export class LockWait {
     this.#hasFailed = false;
     if (rival === undefined) return;
     databases.locks.denied(rival.id, args.raw(2));
-    if (!rival.held.record.has(leaseMark.name) && awaitedBy(args, keyspace) !== "certain") return;
+    if (!rival.held.record.has(keepAliveMark.name) && awaitedBy(args, keyspace) !== "certain")
+      return;
     // An earlier release stores a lock without a TTL, and its holder may be dead.
     if (rival.held.expiresAtMs === 0) keyspace.renewLock(rival.held, limits.redisLockTtlMsMax);
     const [deadlineMs, nowMs] = [rival.held.record.expiry.idleDeadlineMs, keyspace.keys.nowMs()];

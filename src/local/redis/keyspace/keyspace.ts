@@ -19,7 +19,7 @@ import {
   isLock,
   isLockLike,
   isRenewedLock,
-  mayBeLeased,
+  mayHaveKeepAlive,
   phpLockSuffix,
 } from "../sessions/lock-keys.ts";
 import { isLockField, isPartialSpringSave, type LogoutRules } from "../sessions/logout-rules.ts";
@@ -38,10 +38,10 @@ import {
   type Entry,
   isCollection,
   isMarked,
+  keepAliveMark,
   keyName,
   kindNames,
   kindOf,
-  leaseMark,
   lockMark,
   type Slot,
   stringName,
@@ -74,7 +74,7 @@ export interface StringWrite {
   /** Whether it cannot be a save of an old session, as with NX. No logout rule applies then. */
   readonly isNew?: boolean;
   /** Whether it takes the lock of a request; see held-locks.ts. */
-  readonly isLeased?: boolean;
+  readonly hasKeepAlive?: boolean;
 }
 
 export interface CollectionWrite {
@@ -217,10 +217,10 @@ export class Keyspace {
     return hasLapsed(lock, this.keys) && saved.tag !== locked.tag && saved.time > locked.time;
   }
 
-  /** A lock whose lease has lapsed is free, but `GET` still shows its holder the token. */
+  /** A session lock that has lapsed is free, but `GET` still shows its holder the token. */
   exists(slot: Slot): slot is Entry {
     if (slot.kind === undefined || slot.held === undefined) return false;
-    if (mayBeLeased(slot.key) && hasLapsed(slot.held.record, this.keys))
+    if (mayHaveKeepAlive(slot.key) && hasLapsed(slot.held.record, this.keys))
       return this.#parts.locks.isRenewing(slot.id);
     return !isCollection(slot.kind) || this.indexes.hasItems(this.keys, slot.held, slot.kind);
   }
@@ -275,7 +275,7 @@ export class Keyspace {
       ? isSet && this.#takesLock(slot, attributes, write.isNew)
       : isRenewedLock(slot, write.value);
     if (takesLock) attributes.push(lockMark);
-    if (write.isLeased) attributes.push(leaseMark);
+    if (write.hasKeepAlive) attributes.push(keepAliveMark);
     if (write.isNew && write.expiresAtMs === undefined) this.#parts.uses.note(key, "counted");
     const isHeir = begins
       ? !isBlank && readSet.succession.begins(key, this.keys)

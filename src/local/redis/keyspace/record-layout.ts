@@ -63,10 +63,13 @@ export const databaseMark: Change = { name: "\0", value: undefined };
 /** Marks a key that was created like a lock, so that it is evicted last. No client sees it. */
 export const lockMark: Change = { name: `${reservedPrefix}lock`, value: undefined };
 
-/** The lock of a request lapses unless this mark is written again; see held-locks.ts. */
-export const leaseMark: Change = { name: `${reservedPrefix}lease`, value: undefined };
-/** With this mark as well, the lock lasts for its TTL. */
-export const unleasedMark: Change = { name: `${reservedPrefix}unleased`, value: undefined };
+/**
+ * The lock of a request lapses unless this mark is written again; see held-locks.ts. The stored names
+ * of this mark and the next say "lease", but neither concerns the coordinator.
+ */
+export const keepAliveMark: Change = { name: `${reservedPrefix}lease`, value: undefined };
+/** With this mark as well, the lock needs no more keep-alives, and lasts for its TTL. */
+export const keepAliveEndMark: Change = { name: `${reservedPrefix}unleased`, value: undefined };
 
 export const memberPrefix = "=";
 /** A binary or long item is named by its hash, and its full name is stored before the value. */

@@ -106,7 +106,7 @@ export class RedisServer extends SocketServer<RedisCounters> {
   override close(): Promise<void> {
     this.#logins?.shutDown();
     this.databases.garbage.stop();
-    this.databases.locks.endLeases();
+    this.databases.locks.endKeepAlives();
     return super.close();
   }
 

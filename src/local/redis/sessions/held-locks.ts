@@ -2,9 +2,9 @@
  * Makes the session lock of a request end with its holder, as the lock of a file does. Such a request
  * has a connection of its own, so the lock is released when the client closes that.
  *
- * The sidecar may die along with the holder, so the lock is also a lease, which it renews. The lease
+ * The sidecar may die along with the holder, so the lock lapses without keep-alives. That timeout
  * is not the key's TTL: phpredis may refuse to save once its lock has gone, and a crash of the sidecar
- * alone must not cost a request its changes. So a lapsed lease only lets another request take the lock.
+ * alone must not cost a request its changes. So a lapse only lets another request take the lock.
  */
 import { hostname } from "node:os";
 import { lru } from "../../../base/lru.ts";
@@ -14,9 +14,9 @@ import type { SessionService } from "../../service.ts";
 import type { Connection } from "../../socket/connection.ts";
 import { idOf } from "../keyspace/key-ids.ts";
 import type { Keyspace } from "../keyspace/keyspace.ts";
-import { type Change, leaseMark, unleasedMark } from "../keyspace/record-layout.ts";
+import { type Change, keepAliveEndMark, keepAliveMark } from "../keyspace/record-layout.ts";
 import { limits } from "../limits.ts";
-import { hasLapsed, leaseAgeMs } from "./lock-keys.ts";
+import { hasLapsed, keepAliveAgeMs } from "./lock-keys.ts";
 import { workerOf } from "./php-locks.ts";
 
 /** The last session lock that a client has taken. */
@@ -41,7 +41,7 @@ export interface TakenLock {
   yieldsAtMs?: number;
   /** Whether the sidecar can see the holder's process, and so notices its end. */
   isVisible?: boolean;
-  /** Whether the lease had lapsed in the last round of renewals. */
+  /** Whether the lock had lapsed in the last round of renewals. */
   hasLapsed?: boolean;
 }
 
@@ -84,18 +84,18 @@ export class HeldLocks {
   /** `previous` is the lock that the same client has taken before. */
   add(lock: TakenLock, previous: TakenLock | undefined): void {
     if (previous !== undefined && this.#delete(previous) && previous.key !== lock.key)
-      this.#endLease(previous);
+      this.#endKeepAlive(previous);
     lock.isVisible = isRunningHere(lock.token);
     this.#byId.set(idOf(lock.keyspace.database, lock.key), lock);
     this.#timer ??= setTimeout(() => this.renew(), limits.redisLockRenewMs).unref();
   }
 
-  /** Begins the lease of a `possible` lock, once its client uses the session. */
+  /** Begins the keep-alives of a `possible` lock, once its client uses the session. */
   confirm(lock: TakenLock): void {
     if (lock.isOfRequest) return;
     lock.isOfRequest = true;
     const held = this.#stillHeld(lock);
-    if (held !== undefined) this.#write(lock, held, [leaseMark]);
+    if (held !== undefined) this.#write(lock, held, [keepAliveMark]);
   }
 
   /** Whether this node goes on renewing the lock in this record, even if a stall has made it late. */
@@ -109,7 +109,9 @@ export class HeldLocks {
     const lock = this.#byId.get(id);
     if (lock?.token !== token || isGivenUp(lock) || this.#threaded.get(token)) return;
     // Another thread asks in just the same way, and threaded servers mostly run in containers.
-    const graceMs = lock.isVisible ? 0 : limits.redisLockSelfWaitMs - limits.redisLockLeaseMs;
+    const graceMs = lock.isVisible
+      ? 0
+      : limits.redisLockSelfWaitMs - limits.redisLockKeepAliveTimeoutMs;
     if (workerOf(token) !== undefined) lock.yieldsAtMs ??= this.#service.keys.nowMs() + graceMs;
   }
 
@@ -124,19 +126,19 @@ export class HeldLocks {
     if (!this.#delete(lock)) return;
     const isUnknownToClient = mayHaveLostReply && !lock.isTold;
     if (isUnknownToClient || (wasClosedByClient && lock.isOfRequest)) this.#release(lock);
-    else this.#endLease(lock);
+    else this.#endKeepAlive(lock);
   }
 
   /** The requests of a sidecar that stops as planned go on, so their locks fall back on their TTLs. */
-  endLeases(): void {
-    for (const lock of this.#byId.values()) this.#endLease(lock);
+  endKeepAlives(): void {
+    for (const lock of this.#byId.values()) this.#endKeepAlive(lock);
   }
 
   renew(): void {
     for (const lock of this.#byId.values()) {
       const held = this.#stillHeld(lock);
       if (held === undefined) continue;
-      // A child of a dead worker may keep the connection open. The lease is only left to lapse, since
+      // A child of a dead worker may keep the connection open. The lock is only left to lapse, since
       // in a pod that process id may have been another container's.
       if (lock.isVisible && !isRunningHere(lock.token)) lock.isOrphaned = true;
       else this.#renew(lock, held);
@@ -152,13 +154,14 @@ export class HeldLocks {
     const hadLapsed = lock.hasLapsed;
     lock.hasLapsed = hasLapsed(held.record, keys);
     if (lock.hasLapsed && !hadLapsed) return;
-    if ((leaseAgeMs(held.record, keys) ?? redisLockYoungMs) < redisLockYoungMs) return;
-    this.#write(lock, held, this.#isWanted(lock) ? [leaseMark] : []);
+    if ((keepAliveAgeMs(held.record, keys) ?? redisLockYoungMs) < redisLockYoungMs) return;
+    this.#write(lock, held, this.#isWanted(lock) ? [keepAliveMark] : []);
   }
 
   #isWanted(lock: TakenLock): boolean {
     if (this.#hasYielded(lock)) return false;
-    const lapsesMs = this.#service.keys.nowMs() + limits.redisLockLeaseMs - limits.redisLockRenewMs;
+    const lapsesMs =
+      this.#service.keys.nowMs() + limits.redisLockKeepAliveTimeoutMs - limits.redisLockRenewMs;
     return lapsesMs < lock.terms.askedUntilMs || workerOf(lock.token) !== undefined;
   }
 
@@ -166,17 +169,17 @@ export class HeldLocks {
     return yieldsAtMs !== undefined && this.#service.keys.nowMs() >= yieldsAtMs;
   }
 
-  #endLease(lock: TakenLock): void {
+  #endKeepAlive(lock: TakenLock): void {
     const held = this.#stillHeld(lock);
     if (held === undefined || this.#hasYielded(lock)) return;
-    if (!hasLapsed(held.record, this.#service.keys)) this.#write(lock, held, [unleasedMark]);
+    if (!hasLapsed(held.record, this.#service.keys)) this.#write(lock, held, [keepAliveEndMark]);
   }
 
   #stillHeld({ keyspace, key, token, tag, ...lock }: TakenLock): Held | undefined {
     if (!lock.isOfRequest || isGivenUp(lock)) return undefined;
     if (keyspace.keys.nowMs() > lock.terms.untilMs) return undefined;
     const held = keyspace.heldLock(key, token, tag);
-    return held?.record.has(unleasedMark.name) ? undefined : held;
+    return held?.record.has(keepAliveEndMark.name) ? undefined : held;
   }
 
   #write({ keyspace, terms }: TakenLock, held: Held, marks: readonly Change[]): void {

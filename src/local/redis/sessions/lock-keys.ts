@@ -7,11 +7,11 @@ import { limits as localLimits } from "../../limits.ts";
 import type { KeyService } from "../../service.ts";
 import {
   type Change,
-  leaseMark,
+  keepAliveEndMark,
+  keepAliveMark,
   lockMark,
   type Slot,
   stringName,
-  unleasedMark,
   valueIn,
 } from "../keyspace/record-layout.ts";
 import { limits } from "../limits.ts";
@@ -30,12 +30,12 @@ export function isLockLike(
 export function isLock(record: StoredRecord): boolean {
   if (!record.has(lockMark.name)) return false;
   if (record.charge <= localLimits.lockBytesMax) return true;
-  const attributes = record.inPlace().filter((each) => !isKeepMark(each) && !isLeaseMark(each));
+  const attributes = record.inPlace().filter((each) => !isKeepMark(each) && !isKeepAliveMark(each));
   return measureBytes({ id: record.id, attributes }) <= localLimits.lockBytesMax;
 }
 
-function isLeaseMark({ name }: Change): boolean {
-  return name === leaseMark.name || name === unleasedMark.name;
+function isKeepAliveMark({ name }: Change): boolean {
+  return name === keepAliveMark.name || name === keepAliveEndMark.name;
 }
 
 /** Redlock extends a lock by setting the same value again. */
@@ -43,21 +43,21 @@ export function isRenewedLock({ held }: Slot, value: Value): boolean {
   return held?.record.has(lockMark.name) === true && valueIn(held.record, stringName) === value;
 }
 
-/** The time since the lease of a lock was begun or renewed, or undefined if it has none. */
-export function leaseAgeMs(record: StoredRecord, keys: KeyService): number | undefined {
-  const mark = record.attribute(leaseMark.name);
-  if (mark === undefined || record.has(unleasedMark.name)) return undefined;
+/** The time since the last keep-alive of a lock, or undefined if the lock lasts for its TTL. */
+export function keepAliveAgeMs(record: StoredRecord, keys: KeyService): number | undefined {
+  const mark = record.attribute(keepAliveMark.name);
+  if (mark === undefined || record.has(keepAliveEndMark.name)) return undefined;
   // A conditional write backdates its attributes, but not the start of the record.
   return keys.ageMs(Math.max(mark.stamp.time, record.life.stamp.time));
 }
 
 export function hasLapsed(record: StoredRecord, keys: KeyService): boolean {
-  return (leaseAgeMs(record, keys) ?? 0) > limits.redisLockLeaseMs;
+  return (keepAliveAgeMs(record, keys) ?? 0) > limits.redisLockKeepAliveTimeoutMs;
 }
 
 export const phpLockSuffix = "_LOCK";
 
 /** Whether the key is named like a lock of phpredis or CodeIgniter. Every lookup runs this test. */
-export function mayBeLeased(key: string): boolean {
+export function mayHaveKeepAlive(key: string): boolean {
   return key.endsWith(phpLockSuffix) || key.endsWith(":lock");
 }

@@ -148,7 +148,7 @@ for (const [name, key, release] of [
 }
 
 for (const isTaken of [false, true]) {
-  test(`after a stall, ${isTaken ? "the next holder keeps the lock" : "the lease is taken up again"}`, async (t) => {
+  test(`after a stall, ${isTaken ? "the next holder keeps the lock" : "the keep-alives go on"}`, async (t) => {
     const { connect, renew, pass, node, cluster, isFree, one } = siteOf(t);
     const holder = await connect(take(lock, visibleWorker));
     const wakesMs = cluster.nowMs + 12_000;
@@ -217,7 +217,7 @@ test("a lock that another thread waits for outlasts a sidecar that stops as plan
   const { connect, server, node, cluster, isFree } = siteOf(t);
   await connect(take(lock, containedWorker));
   await connect(take(lock, containedWorker));
-  server.databases.locks.endLeases();
+  server.databases.locks.endKeepAlives();
   node.leave();
   cluster.advance(9_000);
   assert.equal(await isFree(), false);
@@ -247,7 +247,7 @@ for (const isRenewed of [true, false]) {
   test(`a request ${isRenewed ? "goes on waiting for a renewed" : "fails at an orphaned"} lock`, async (t) => {
     const { connect, pass, server } = siteOf(t);
     await connect(take(lock, containedWorker, 300_000));
-    if (!isRenewed) server.databases.locks.endLeases();
+    if (!isRenewed) server.databases.locks.endKeepAlives();
     const { socket, send } = await connect();
     for (let round = 0; round < 4; round++) {
       await send(take(lock, "rival"));
@@ -290,7 +290,7 @@ for (const [name, session, token, rules, isRead, isPhps] of [
   });
 }
 
-test("the lock of a stored session without a rule is a lease from the start", async (t) => {
+test("the lock of a stored session without a rule needs keep-alives from the start", async (t) => {
   const { connect, node, cluster, isFree } = siteOf(t);
   await connect(["SETEX", own, "1440", "user"], take(`${own}_LOCK`, containedWorker));
   node.kill();
