@@ -1979,7 +1979,7 @@ const absences: readonly PlantedBug[] = [
   {
     name: "a disconnect releases every lock of the client",
     file: "local/redis/sessions/held-locks.js",
-    find: "wasClosedByClient && lock.isOfRequest",
+    find: "wasClosedByClient && isOfRequest(lock)",
     replace: "true",
     why: "phpredis reconnects and saves, while another request holds the lock",
     test: "unit/local/redis/session-lock-releases",

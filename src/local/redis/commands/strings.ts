@@ -19,9 +19,11 @@ import type { Oversize, Refusal } from "../execution/refusals.ts";
 import type { StringWrite } from "../keyspace/keyspace.ts";
 import { type Entry, type Slot, stringOf } from "../keyspace/record-layout.ts";
 import { rawOf, storedValue } from "../keyspace/stored-value.ts";
-import { type TakenLock, termsOf } from "../sessions/held-locks.ts";
 import { mayHaveKeepAlive } from "../sessions/lock-keys.ts";
+import type { TakenLock } from "../sessions/lock-state.ts";
+import { termsOf } from "../sessions/lock-terms.ts";
 import { isCodeIgniterLock, phpLockOf, sessionOfPhpLock } from "../sessions/php-locks.ts";
+import { isRunningHere } from "../sessions/php-workers.ts";
 import { expireAt } from "./expiry.ts";
 import { type ExpiryUnit, isExpiryUnit, pastMs, readExpiry } from "./expiry-option.ts";
 
@@ -71,12 +73,14 @@ function takeLock(
     token,
     tag: keyspace.keys.lookUp(id, false, true)?.record.life.stamp.tag ?? 0,
     terms,
-    isOfRequest,
     sessionKey: php === "possible" ? sessionOfPhpLock(key) : undefined,
-    isTold: false,
+    isWorkerVisible: isRunningHere(token),
+    state: isOfRequest ? "held" : "unconfirmed",
+    yieldsAtMs: undefined,
   };
   databases.locks.add(lock, client.takenLock);
   client.takenLock = lock;
+  client.awaitsGrant = true;
   return undefined;
 }
 

@@ -147,8 +147,8 @@ export class CommandRunner implements Runner {
     if (key !== undefined) client.recentKeys.note(key, isWrite(command), client.connection.heardMs);
     const lock = client.takenLock;
     if (lock !== undefined) {
-      if (key !== undefined && key === lock.sessionKey) this.#databases.locks.confirm(lock);
-      if (deletedOwnLock(call)) this.#databases.locks.releasing(lock);
+      if (key !== undefined && key === lock.sessionKey) this.#databases.locks.sessionUsed(lock);
+      if (deletedOwnLock(call)) this.#databases.locks.releaseSent(lock);
     }
     const { runStored } = command;
     const { backing } = this.#service;
@@ -586,7 +586,7 @@ export class CommandRunner implements Runner {
     const startMs = calls.begin();
     // A DEL in a transaction or a script is first seen here.
     const lock = deletedOwnLock(call);
-    if (lock !== undefined) this.#databases.locks.releasing(lock);
+    if (lock !== undefined) this.#databases.locks.releaseSent(lock);
     try {
       if (command.isAboutAll && !this.#service.knowsAll()) reply.refuse("stillJoining");
       else if (backing && !this.#admits(backing, command)) reply.refuse("backlogFull");

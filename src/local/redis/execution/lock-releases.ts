@@ -1,5 +1,5 @@
-import type { TakenLock } from "../sessions/held-locks.ts";
 import { libraries } from "../sessions/libraries.ts";
+import type { TakenLock } from "../sessions/lock-state.ts";
 import type { LogoutRules } from "../sessions/logout-rules.ts";
 import { type Call, isWrite } from "./command.ts";
 

@@ -58,7 +58,7 @@ export interface KeyspaceParts {
   readonly rules: LogoutRules;
   readonly dropped: DroppedWrites;
   readonly uses: KeyUses;
-  readonly locks: { isRenewing(id: string): boolean };
+  readonly locks: { isKeptAlive(id: string): boolean };
   /** Whether writes do not wait for peers. */
   readonly isLocal: boolean;
   /** Whether all numbers name one database. */
@@ -217,11 +217,14 @@ export class Keyspace {
     return hasLapsed(lock, this.keys) && saved.tag !== locked.tag && saved.time > locked.time;
   }
 
-  /** A session lock that has lapsed is free, but `GET` still shows its holder the token. */
+  /**
+   * A session lock that has lapsed is free, unless this node is itself only late with the keep-alive.
+   * `GET` uses `locateString` first, and so still shows the holder its token.
+   */
   exists(slot: Slot): slot is Entry {
     if (slot.kind === undefined || slot.held === undefined) return false;
     if (mayHaveKeepAlive(slot.key) && hasLapsed(slot.held.record, this.keys))
-      return this.#parts.locks.isRenewing(slot.id);
+      return this.#parts.locks.isKeptAlive(slot.id);
     return !isCollection(slot.kind) || this.indexes.hasItems(this.keys, slot.held, slot.kind);
   }
 

@@ -8,7 +8,7 @@ import type { LockWait } from "../execution/lock-waits.ts";
 import type { Keyspace } from "../keyspace/keyspace.ts";
 import type { Subscriber } from "../pubsub/channels.ts";
 import type { Arguments } from "../resp/arguments.ts";
-import type { TakenLock } from "../sessions/held-locks.ts";
+import type { TakenLock } from "../sessions/lock-state.ts";
 import type { ReadSet } from "../sessions/read-set.ts";
 import type { Logins } from "./logins.ts";
 
@@ -58,6 +58,8 @@ export interface ClientState extends Subscriber {
   watchedBytes: number;
   readonly readSet: ReadSet;
   takenLock: TakenLock | undefined;
+  /** Whether it has taken a lock, and no later command shows that it has got the reply. */
+  awaitsGrant: boolean;
   readonly lockWait: LockWait;
   readonly recentKeys: RecentKeys;
   readonly channels: Set<string>;

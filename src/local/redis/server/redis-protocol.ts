@@ -15,6 +15,7 @@ import type { RefusedCommands } from "../reporting/refused-commands.ts";
 import type { Arguments } from "../resp/arguments.ts";
 import { CommandStream } from "../resp/command-stream.ts";
 import type { ReplyWriter } from "../resp/reply-writer.ts";
+import { isReleaseSent } from "../sessions/lock-state.ts";
 import { ReadSet } from "../sessions/read-set.ts";
 import { mayNameSession } from "../sessions/session-signs.ts";
 import type { ClientState, Slices, Transaction, Watch } from "./client-state.ts";
@@ -64,6 +65,7 @@ export class RedisProtocol implements Protocol, ClientState {
   watchedBytes = 0;
   readonly readSet: ReadSet;
   takenLock: ClientState["takenLock"];
+  awaitsGrant = false;
   readonly lockWait = new LockWait();
   readonly recentKeys = new RecentKeys();
   readonly channels = new Set<string>();
@@ -138,7 +140,7 @@ export class RedisProtocol implements Protocol, ClientState {
     const isLarge = args.bytes > protocolLimits.smallRecordBytesMax;
     this.#hasLargeCommand ||= isLarge;
     this.#context.counters.requests += 1;
-    if (this.takenLock?.isTold === false) this.takenLock.isTold = !this.connection.holdsReplies;
+    this.awaitsGrant &&= this.connection.holdsReplies;
     this.#context.reply.command = args;
     const keyspace = this.#context.databases.get(this.database);
     if (this.isAuthenticated && !this.transaction && this.lockWait.isHopeless(args, keyspace))
@@ -176,17 +178,26 @@ export class RedisProtocol implements Protocol, ClientState {
   }
 
   get undoesLostReply(): boolean {
-    return this.takenLock?.isTold === false;
+    return this.awaitsGrant;
   }
 
   /** After a stall a save waits for peers, but a failing backing store ends that wait at once. */
   get refusesAbandoned(): boolean {
     const lock = this.takenLock;
-    return lock?.isTold === true && !lock.isReleased && lock.keyspace.keys.isCache;
+    // Only a client that knows of its lock saves under it.
+    if (lock === undefined || this.awaitsGrant) return false;
+    // A client that has sent its release saves without a lock, as it could with Redis.
+    if (isReleaseSent(lock)) return false;
+    // Without a backing store, the save waits for peers until the close has been reported.
+    return lock.keyspace.keys.isCache;
   }
 
   release(): void {
-    if (this.takenLock) this.#context.databases.locks.closed(this.takenLock, this.connection);
+    if (this.takenLock !== undefined) {
+      const { wasClosedByClient, mayHaveLostReply } = this.connection;
+      const mayHaveLostGrant = mayHaveLostReply && this.awaitsGrant;
+      this.#context.databases.locks.closed(this.takenLock, { wasClosedByClient, mayHaveLostGrant });
+    }
     this.endWait?.();
     this.inUse?.release();
     this.endLoan?.();

@@ -1,77 +1,65 @@
 /**
- * Makes the session lock of a request end with its holder, as the lock of a file does. Such a request
- * has a connection of its own, so the lock is released when the client closes that.
+ * Makes the session lock of a PHP request end with its holder, as the lock of a file does. A client
+ * takes the lock with `SET key token NX`, and each request has a connection of its own. Three rules
+ * apply on top of the key's TTL:
  *
- * The sidecar may die along with the holder, so the lock lapses without keep-alives. That timeout
- * is not the key's TTL: phpredis may refuse to save once its lock has gone, and a crash of the sidecar
- * alone must not cost a request its changes. So a lapse only lets another request take the lock.
+ * 1. While the holder's connection is open, its sidecar writes a keep-alive into the lock every 1.5 s.
+ *    A lock that gets no keep-alive for 6 s has lapsed.
+ * 2. When the client closes its connection, the sidecar releases the lock.
+ * 3. A lapsed lock is free for `SET NX`, but `GET` still shows its token; see `Keyspace.exists`.
+ *
+ * lock-state.ts has the states of a lock, and lock-waits.ts the side of a request that waits for it.
+ * In these races, request A holds the lock, and request B wants it.
+ *
+ * The sidecar crashes, and A goes on:
+ * 1. The keep-alives stop, and the lock lapses. No node can tell whether A has died too.
+ * 2. If B comes now, B takes the lock, so a dead server blocks a user for only 6 s.
+ * 3. If nobody has come, A reconnects, finds its token with `GET`, and saves. phpredis may refuse to
+ *    save once its lock has gone, which is why the 6 s are not simply the key's TTL.
+ *
+ * The sidecar stalls for longer than 6 s:
+ * 1. A sends its save, gets no reply, and closes its connection. The save waits in the socket.
+ * 2. The lock lapses. B takes it on another node, and saves.
+ * 3. The sidecar wakes, and still has A's lock in memory. A keep-alive could now override B's lock, so
+ *    the first round only notes the lapse. By the next round, the peers have sent B's lock.
+ * 4. The sidecar reads A's save, which would replace B's. It refuses that save, because the client has
+ *    gone and the lock is lost; see `Keyspace.hasLostLock`.
+ *
+ * A's worker is killed, but a child process has inherited the connection:
+ * 1. The connection stays open, so rule 2 does not apply.
+ * 2. If the token names a process that the sidecar could see, the next round finds that process gone.
+ * 3. The keep-alives stop, and B takes the lock when it has lapsed.
+ *
+ * A calls `session_reset()`, and so waits for itself:
+ * 1. PHP opens a second connection, and asks for the lock with the token that already holds it.
+ * 2. The sidecar denies that, and the lock yields: its keep-alives stop, at once if the sidecar can
+ *    see the process, and otherwise after 24 s. The second connection takes the lock when it has lapsed.
+ * 3. PHP closes the first connection. That releases nothing, since the lock now belongs to the second.
+ * 4. Two threads of one process also share a token, and look the same in step 1. But a thread goes on
+ *    to release its lock, which a request that waits for itself cannot do. From then on, the locks with
+ *    that token no longer yield.
  */
-import { hostname } from "node:os";
 import { lru } from "../../../base/lru.ts";
 import type { Held } from "../../../core/commands/key-commands.ts";
 import { ackOfAll } from "../../../core/consistency/write-barrier.ts";
 import type { SessionService } from "../../service.ts";
-import type { Connection } from "../../socket/connection.ts";
 import { idOf } from "../keyspace/key-ids.ts";
-import type { Keyspace } from "../keyspace/keyspace.ts";
-import { type Change, keepAliveEndMark, keepAliveMark } from "../keyspace/record-layout.ts";
+import { keepAliveEndMark, keepAliveMark } from "../keyspace/record-layout.ts";
 import { limits } from "../limits.ts";
 import { hasLapsed, keepAliveAgeMs } from "./lock-keys.ts";
-import { workerOf } from "./php-locks.ts";
+import { advance, isGivenUp, isOfRequest, type TakenLock } from "./lock-state.ts";
+import { isRunningHere, namesWorker } from "./php-workers.ts";
 
-/** The last session lock that a client has taken. */
-export interface TakenLock {
-  readonly keyspace: Keyspace;
-  readonly key: string;
-  readonly token: string;
-  /** The tag of this node, which tells the lock from another node's with the same token. */
-  readonly tag: number;
-  readonly terms: LockTerms;
-  /** Whether one request uses the lock's connection. A pool may close one while its lock is in use. */
-  isOfRequest: boolean;
-  /** The key whose use shows that this is the lock of a request after all; see `phpLockOf`. */
-  readonly sessionKey: string | undefined;
-  /** Whether the client has got the reply. It releases only a lock that it was told about. */
-  isTold: boolean;
-  /** Whether the client has sent the release. */
-  isReleased?: boolean;
-  /** Whether the holder's process has ended. */
-  isOrphaned?: boolean;
-  /** When renewals end because the holder's own process asks for the lock, as in `session_reset()`. */
-  yieldsAtMs?: number;
-  /** Whether the sidecar can see the holder's process, and so notices its end. */
-  isVisible?: boolean;
-  /** Whether the lock had lapsed in the last round of renewals. */
-  hasLapsed?: boolean;
-}
-
-interface LockTerms {
-  /** The TTL that each renewal sets, if any. */
-  readonly ttlMs: number | undefined;
-  /** A holder with a random token gets no more, since it may be waiting for itself unnoticed. */
-  readonly askedUntilMs: number;
-  readonly untilMs: number;
-}
-
-/** `askedMs` is the expiry that the client asks for, or 0. A short TTL is the site's own choice, and stays. */
-export function termsOf(askedMs: number, nowMs: number, isPhp: boolean): LockTerms {
-  const { redisLockTtlMsMin, redisLockTtlMsMax, redisLockRenewedMsMax } = limits;
-  const wantedMs = Math.min((askedMs || Number.POSITIVE_INFINITY) - nowMs, redisLockRenewedMsMax);
-  const isExtended = isPhp && wantedMs >= redisLockTtlMsMin;
-  return {
-    ttlMs: isExtended ? Math.min(wantedMs, redisLockTtlMsMax) : undefined,
-    askedUntilMs: nowMs + wantedMs,
-    untilMs: nowMs + Math.max(wantedMs, redisLockTtlMsMax),
-  };
-}
-
-function isGivenUp({ isReleased, isOrphaned }: Partial<TakenLock>): boolean {
-  return isReleased === true || isOrphaned === true;
+/** How the connection of a lock's holder has ended. */
+export interface Close {
+  readonly wasClosedByClient: boolean;
+  /** Whether the client may have missed the reply that granted the lock. */
+  readonly mayHaveLostGrant: boolean;
 }
 
 export class HeldLocks {
   readonly #service: SessionService;
-  /** A worker always uses the same token, so only its latest connection holds the lock. */
+  /** The latest lock of each key, by record id. A worker uses one token on all its connections. */
   readonly #byId = new Map<string, TakenLock>();
   /** The tokens of processes that run requests in threads, where one rightly waits for another. */
   readonly #threaded = lru<string, true>(limits.redisLockThreadedTokensMax);
@@ -83,49 +71,54 @@ export class HeldLocks {
 
   /** `previous` is the lock that the same client has taken before. */
   add(lock: TakenLock, previous: TakenLock | undefined): void {
-    if (previous !== undefined && this.#delete(previous) && previous.key !== lock.key)
-      this.#endKeepAlive(previous);
-    lock.isVisible = isRunningHere(lock.token);
+    if (previous !== undefined) this.#replace(previous, lock);
     this.#byId.set(idOf(lock.keyspace.database, lock.key), lock);
     this.#timer ??= setTimeout(() => this.renew(), limits.redisLockRenewMs).unref();
   }
 
-  /** Begins the keep-alives of a `possible` lock, once its client uses the session. */
-  confirm(lock: TakenLock): void {
-    if (lock.isOfRequest) return;
-    lock.isOfRequest = true;
-    const held = this.#stillHeld(lock);
-    if (held !== undefined) this.#write(lock, held, [keepAliveMark]);
+  /** Notes that the client uses the lock's session. An unconfirmed lock gets its first keep-alive. */
+  sessionUsed(lock: TakenLock): void {
+    if (isOfRequest(lock)) return;
+    advance(lock, "sessionUsed");
+    const held = this.#renewable(lock);
+    if (held !== undefined) lock.keyspace.renewLock(held, lock.terms.ttlMs, [keepAliveMark]);
   }
 
-  /** Whether this node goes on renewing the lock in this record, even if a stall has made it late. */
-  isRenewing(id: string): boolean {
-    const lock = this.#byId.get(id);
-    return lock !== undefined && this.#isWanted(lock) && this.#stillHeld(lock) !== undefined;
-  }
-
-  /** Notes that a client has asked in vain for the lock in this record. */
+  /** Notes that a client with this token has asked in vain for the lock in this record. */
   denied(id: string, token: string): void {
     const lock = this.#byId.get(id);
-    if (lock?.token !== token || isGivenUp(lock) || this.#threaded.get(token)) return;
-    // Another thread asks in just the same way, and threaded servers mostly run in containers.
-    const graceMs = lock.isVisible
-      ? 0
-      : limits.redisLockSelfWaitMs - limits.redisLockKeepAliveTimeoutMs;
-    if (workerOf(token) !== undefined) lock.yieldsAtMs ??= this.#service.keys.nowMs() + graceMs;
+    // A client with another token is another request, which has to wait.
+    if (lock?.token !== token) return;
+    // Equal tokens that name no process do not show that the holder itself is asking.
+    if (!namesWorker(token)) return;
+    // The holder has finished, so the same worker is asking for its next request.
+    if (isGivenUp(lock)) return;
+    // This process is known to have threads, so the holder is another thread, and will finish.
+    if (this.#threaded.get(token)) return;
+    // Threaded servers mostly run in containers, so a process that is out of sight gets time to finish.
+    const { redisLockSelfWaitMs, redisLockKeepAliveTimeoutMs } = limits;
+    const graceMs = lock.isWorkerVisible ? 0 : redisLockSelfWaitMs - redisLockKeepAliveTimeoutMs;
+    lock.yieldsAtMs ??= this.#service.keys.nowMs() + graceMs;
   }
 
-  /** A persistent connection outlives its request, also if the release is refused. */
-  releasing(lock: TakenLock): void {
+  /**
+   * Notes that the client has sent the release. The keep-alives stop even if the release is refused,
+   * since a persistent connection outlives its request.
+   */
+  releaseSent(lock: TakenLock): void {
+    // The holder has finished while its own process waited, so that process has threads.
     if (lock.yieldsAtMs !== undefined) this.#threaded.set(lock.token, true);
-    lock.isReleased = true;
+    advance(lock, "releaseSent");
   }
 
-  /** If the sidecar has closed the connection, the request goes on and keeps its lock. */
-  closed(lock: TakenLock, { wasClosedByClient, mayHaveLostReply }: Connection): void {
-    if (!this.#delete(lock)) return;
-    const isUnknownToClient = mayHaveLostReply && !lock.isTold;
-    if (isUnknownToClient || (wasClosedByClient && lock.isOfRequest)) this.#release(lock);
+  closed(lock: TakenLock, { wasClosedByClient, mayHaveLostGrant }: Close): void {
+    // A later connection has taken the key, perhaps with the same token.
+    if (!this.#forget(lock)) return;
+    // A client never releases a lock that it was not told about.
+    if (mayHaveLostGrant) this.#release(lock);
+    // The request has ended, or its worker has died.
+    else if (wasClosedByClient && isOfRequest(lock)) this.#release(lock);
+    // The request goes on if the sidecar has closed the connection, or if a pool has.
     else this.#endKeepAlive(lock);
   }
 
@@ -134,77 +127,102 @@ export class HeldLocks {
     for (const lock of this.#byId.values()) this.#endKeepAlive(lock);
   }
 
+  /** Whether this node means to keep the lock in this record alive, even if a stall has made it late. */
+  isKeptAlive(id: string): boolean {
+    const lock = this.#byId.get(id);
+    if (lock === undefined) return false;
+    return this.#getsKeepAlive(lock) && this.#renewable(lock) !== undefined;
+  }
+
+  /** Runs one round of keep-alives. */
   renew(): void {
-    for (const lock of this.#byId.values()) {
-      const held = this.#stillHeld(lock);
-      if (held === undefined) continue;
-      // A child of a dead worker may keep the connection open. The lock is only left to lapse, since
-      // in a pod that process id may have been another container's.
-      if (lock.isVisible && !isRunningHere(lock.token)) lock.isOrphaned = true;
-      else this.#renew(lock, held);
-    }
+    for (const lock of this.#byId.values()) this.#renew(lock);
     if (this.#byId.size > 0) this.#timer?.refresh();
     else this.#timer = undefined;
   }
 
-  #renew(lock: TakenLock, held: Held): void {
+  #renew(lock: TakenLock): void {
     const { keys } = this.#service;
-    const { redisLockYoungMs } = limits;
+    const held = this.#renewable(lock);
+    if (held === undefined) return;
+    // The lock is left to lapse and is not released, since in a pod the process that has ended may have
+    // been another container's, with the same id.
+    if (lock.isWorkerVisible && !isRunningHere(lock.token)) {
+      advance(lock, "foundWorkerDead");
+      return;
+    }
+    const before = lock.state;
+    advance(lock, hasLapsed(held.record, keys) ? "foundLapsed" : "foundFresh");
     // A node that wakes from a stall may not know the next holder yet, so it waits for one round.
-    const hadLapsed = lock.hasLapsed;
-    lock.hasLapsed = hasLapsed(held.record, keys);
-    if (lock.hasLapsed && !hadLapsed) return;
-    if ((keepAliveAgeMs(held.record, keys) ?? redisLockYoungMs) < redisLockYoungMs) return;
-    this.#write(lock, held, this.#isWanted(lock) ? [keepAliveMark] : []);
+    if (before === "held" && lock.state === "lapsed") return;
+    // Most requests are short, and should cost no further write.
+    const ageMs = keepAliveAgeMs(held.record, keys);
+    if (ageMs !== undefined && ageMs < limits.redisLockYoungMs) return;
+    const { keyspace, terms } = lock;
+    if (this.#getsKeepAlive(lock)) keyspace.renewLock(held, terms.ttlMs, [keepAliveMark]);
+    // The lock is left to lapse, but its key stays, so that the holder can save if nobody takes it.
+    else if (terms.ttlMs !== undefined) keyspace.renewLock(held, terms.ttlMs);
   }
 
-  #isWanted(lock: TakenLock): boolean {
+  /** Returns the lock's record, unless this node must no longer write to it. */
+  #renewable(lock: TakenLock): Held | undefined {
+    // The connection of a pool or a job says nothing about the holder, so only the TTL counts.
+    if (!isOfRequest(lock)) return undefined;
+    // The holder has sent its release, or has died.
+    if (isGivenUp(lock)) return undefined;
+    // A request that hangs must not block its user for ever.
+    if (lock.keyspace.keys.nowMs() > lock.terms.untilMs) return undefined;
+    const held = lock.keyspace.heldLock(lock.key, lock.token, lock.tag);
+    // The key has expired or was deleted, or another request has taken it.
+    if (held === undefined) return undefined;
+    // The lock has fallen back on its TTL, which is final.
+    if (held.record.has(keepAliveEndMark.name)) return undefined;
+    return held;
+  }
+
+  #getsKeepAlive(lock: TakenLock): boolean {
+    // The holder's own process waits for the lock to lapse.
     if (this.#hasYielded(lock)) return false;
-    const lapsesMs =
-      this.#service.keys.nowMs() + limits.redisLockKeepAliveTimeoutMs - limits.redisLockRenewMs;
-    return lapsesMs < lock.terms.askedUntilMs || workerOf(lock.token) !== undefined;
+    // If this holder began to wait for itself, `denied` would notice.
+    if (namesWorker(lock.token)) return true;
+    // Any other holder may be waiting for itself unnoticed. So its lock has to lapse within one round
+    // of the end of the TTL that it has asked for.
+    const lapsesAtMs = this.#service.keys.nowMs() + limits.redisLockKeepAliveTimeoutMs;
+    return lapsesAtMs < lock.terms.askedUntilMs + limits.redisLockRenewMs;
   }
 
   #hasYielded({ yieldsAtMs }: TakenLock): boolean {
     return yieldsAtMs !== undefined && this.#service.keys.nowMs() >= yieldsAtMs;
   }
 
+  /** Only a client's last lock is kept alive, so the one before falls back on its TTL. */
+  #replace(previous: TakenLock, next: TakenLock): void {
+    // A later connection has taken that key.
+    if (!this.#forget(previous)) return;
+    // The client has taken the same key again, so the record is that of the new lock.
+    if (previous.key === next.key) return;
+    this.#endKeepAlive(previous);
+  }
+
+  /** Lets the lock last for its TTL without keep-alives. */
   #endKeepAlive(lock: TakenLock): void {
-    const held = this.#stillHeld(lock);
-    if (held === undefined || this.#hasYielded(lock)) return;
-    if (!hasLapsed(held.record, this.#service.keys)) this.#write(lock, held, [keepAliveEndMark]);
-  }
-
-  #stillHeld({ keyspace, key, token, tag, ...lock }: TakenLock): Held | undefined {
-    if (!lock.isOfRequest || isGivenUp(lock)) return undefined;
-    if (keyspace.keys.nowMs() > lock.terms.untilMs) return undefined;
-    const held = keyspace.heldLock(key, token, tag);
-    return held?.record.has(keepAliveEndMark.name) ? undefined : held;
-  }
-
-  #write({ keyspace, terms }: TakenLock, held: Held, marks: readonly Change[]): void {
-    if (marks.length > 0 || terms.ttlMs !== undefined) keyspace.renewLock(held, terms.ttlMs, marks);
+    const held = this.#renewable(lock);
+    if (held === undefined) return;
+    // The holder's own process would have to wait for the whole TTL.
+    if (this.#hasYielded(lock)) return;
+    // Another request may have taken the lock, unknown to this node.
+    if (hasLapsed(held.record, this.#service.keys)) return;
+    lock.keyspace.renewLock(held, lock.terms.ttlMs, [keepAliveEndMark]);
   }
 
   #release({ keyspace, key, token, tag }: TakenLock): void {
+    // Nobody waits for the receipts, but a lost release is sent again sooner if they are asked for.
     if (keyspace.releaseLock(key, token, tag)) this.#service.replicate(ackOfAll, () => {});
   }
 
-  #delete(lock: TakenLock): boolean {
+  /** Returns false, and changes nothing, if the lock is not the latest of its key. */
+  #forget(lock: TakenLock): boolean {
     const id = idOf(lock.keyspace.database, lock.key);
     return this.#byId.get(id) === lock && this.#byId.delete(id);
-  }
-}
-
-/** Whether the token names a process that the sidecar can see. One in another container is not. */
-function isRunningHere(token: string): boolean {
-  const worker = workerOf(token);
-  // The containers of a pod share their host name, and each has a process 1.
-  if (worker?.host !== hostname() || worker.pid === 1) return false;
-  try {
-    // Signal 0 is never delivered.
-    return process.kill(worker.pid, 0);
-  } catch (error) {
-    return (error as NodeJS.ErrnoException).code === "EPERM";
   }
 }

@@ -3,6 +3,10 @@ import type { Keyspace } from "../keyspace/keyspace.ts";
 import { limits } from "../limits.ts";
 import { phpId } from "./libraries.ts";
 import { phpLockSuffix } from "./lock-keys.ts";
+import { namesWorker } from "./php-workers.ts";
+
+/** A lock that is only `possible` begins as `unconfirmed`; see lock-state.ts. */
+export type Certainty = "certain" | "possible";
 
 const endsWithPhpId = new RegExp(`(?:${phpId})${phpLockSuffix}$`);
 /** An app may choose other ids than PHP does, but names of jobs fit this too. */
@@ -12,34 +16,28 @@ export function isCodeIgniterLock(keyspace: Keyspace, key: string): boolean {
   return key.startsWith("ci_session:") && keyspace.isSessionLock(key);
 }
 
-/**
- * Tells whether a key is the lock of phpredis, which is named after its session. Under a site's own
- * prefix, a job's key may look the same. So it takes two of three signs: an id, a logout rule, and the
- * token of phpredis up to 6.3. It is only `possible` until that session is stored or its client reads it.
- */
-export function phpLockOf(
-  keyspace: Keyspace,
-  key: string,
-  token: string,
-): "certain" | "possible" | undefined {
+/** Tells how surely a key is a session lock of phpredis, or returns undefined if it is none. */
+export function phpLockOf(keyspace: Keyspace, key: string, token: string): Certainty | undefined {
+  // phpredis names a lock after its session, with this suffix.
   if (!key.endsWith(phpLockSuffix)) return undefined;
+  // Nothing else uses the default prefix of phpredis.
   if (key.startsWith("PHPREDIS_SESSION:")) return "certain";
-  const isOfWorker = workerOf(token) !== undefined;
+  // Under a site's own prefix, the lock of a job may look the same, and must outlast its connection.
+  if (!hasTwoSigns(keyspace, key, token)) return undefined;
+  // The session that the lock is named after exists.
+  if (keyspace.locate(sessionOfPhpLock(key), false).kind === "string") return "certain";
+  // A new session is not stored yet. If the lock is a session's, its client reads that session next.
+  return "possible";
+}
+
+/** The three signs are a session id in the key, a logout rule for it, and a token that names a worker. */
+function hasTwoSigns(keyspace: Keyspace, key: string, token: string): boolean {
+  const isOfWorker = namesWorker(token);
   const endsWithId = isOfWorker ? endsWithAnyId : endsWithPhpId;
   const hasId = key.length <= limits.redisLibraryKeyCharsMax && endsWithId.test(key);
-  const signs = [hasId, keyspace.isSessionLock(key), isOfWorker];
-  if (signs.filter(Boolean).length < 2) return undefined;
-  return keyspace.locate(sessionOfPhpLock(key), false).kind === "string" ? "certain" : "possible";
+  return [hasId, keyspace.isSessionLock(key), isOfWorker].filter(Boolean).length >= 2;
 }
 
 export function sessionOfPhpLock(key: string): string {
   return key.slice(0, -phpLockSuffix.length);
-}
-
-/** Up to version 6.3, phpredis makes its token of the host's name and the id of its process. */
-export function workerOf(token: string): { host: string; pid: number } | undefined {
-  const at = token.lastIndexOf("|");
-  const pid = token.slice(at + 1);
-  if (at < 0 || !/^[1-9]\d{0,8}$/.test(pid)) return undefined;
-  return { host: token.slice(0, at), pid: Number(pid) };
 }

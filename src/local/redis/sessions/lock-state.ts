@@ -1,0 +1,69 @@
+/** The states of a session lock that a client of this node has taken; held-locks.ts has the rules. */
+import type { Keyspace } from "../keyspace/keyspace.ts";
+import type { LockTerms } from "./lock-terms.ts";
+
+/**
+ * What this node knows of the holder. Whether the lock is still stored is a separate question, which
+ * only its record answers.
+ *
+ * - `unconfirmed`: the lock may be that of a connection pool or a job, so it only has its TTL.
+ * - `withdrawn`: the client has sent the release of an unconfirmed lock.
+ * - `held`: the lock belongs to one request, and gets keep-alives.
+ * - `lapsed`: the same, but the last round of keep-alives came too late, as after a stall.
+ * - `orphaned`: the holder's process has ended, though its connection is open.
+ * - `released`: the request has sent the release, which may still be waiting or have been refused.
+ */
+export type LockState = "unconfirmed" | "withdrawn" | "held" | "lapsed" | "orphaned" | "released";
+
+/**
+ * - `sessionUsed`: the client has sent a command for the session that the lock is named after.
+ * - `releaseSent`: the client has sent a command that deletes the lock.
+ * - `foundLapsed`, `foundFresh`, `foundWorkerDead`: what a round of keep-alives has found.
+ */
+type LockEvent = "sessionUsed" | "releaseSent" | "foundLapsed" | "foundFresh" | "foundWorkerDead";
+
+/** An event that a state does not list leaves that state as it is. */
+const transitions: Record<LockState, Partial<Record<LockEvent, LockState>>> = {
+  unconfirmed: { sessionUsed: "held", releaseSent: "withdrawn" },
+  withdrawn: { sessionUsed: "released" },
+  held: { foundLapsed: "lapsed", foundWorkerDead: "orphaned", releaseSent: "released" },
+  lapsed: { foundFresh: "held", foundWorkerDead: "orphaned", releaseSent: "released" },
+  orphaned: { releaseSent: "released" },
+  released: {},
+};
+
+/** The last session lock that a client has taken. */
+export interface TakenLock {
+  readonly keyspace: Keyspace;
+  readonly key: string;
+  readonly token: string;
+  /** The tag of this node, which tells the lock from another node's with the same token. */
+  readonly tag: number;
+  readonly terms: LockTerms;
+  /** The key whose use confirms that the lock belongs to one request; see `phpLockOf`. */
+  readonly sessionKey: string | undefined;
+  /** Whether the sidecar can see the holder's process, and so notices when that process ends. */
+  readonly isWorkerVisible: boolean;
+  /** It begins as `held` or `unconfirmed`, and only `advance` changes it. */
+  state: LockState;
+  /** When the keep-alives stop because the holder's own process has asked for the lock. */
+  yieldsAtMs: number | undefined;
+}
+
+export function advance(lock: TakenLock, event: LockEvent): void {
+  lock.state = transitions[lock.state][event] ?? lock.state;
+}
+
+/** Whether one request uses the lock's connection. A pool may close one while its lock is in use. */
+export function isOfRequest({ state }: TakenLock): boolean {
+  return state !== "unconfirmed" && state !== "withdrawn";
+}
+
+export function isReleaseSent({ state }: TakenLock): boolean {
+  return state === "released" || state === "withdrawn";
+}
+
+/** Whether the holder no longer needs the lock. */
+export function isGivenUp(lock: TakenLock): boolean {
+  return isReleaseSent(lock) || lock.state === "orphaned";
+}
