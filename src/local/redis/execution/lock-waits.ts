@@ -1,11 +1,27 @@
-/** phpredis polls for its session lock, and goes on without it, and unable to save, after its last try. */
+/**
+ * Watches a request that waits for its session lock; held-locks.ts has the side of the holder.
+ *
+ * phpredis repeats `SET key token NX` up to `lock_retries` times, whatever the reply. After the last
+ * try, the request goes on without the lock, and cannot save. Only a lost connection ends the tries
+ * early, and fails the request. The sidecar steps in twice:
+ *
+ * The holder runs for long:
+ * 1. Each try is denied, and the tries would run out before the holder has finished.
+ * 2. So after the first 1000 denials the sidecar delays each reply, and the remaining tries last longer.
+ *
+ * The lock will not come soon:
+ * 1. A try ends with an error, or the lock's TTL has not been renewed for 31 s, so its holder may be dead.
+ * 2. phpredis would go on trying, and the waiting requests would take all workers of the server.
+ * 3. So the sidecar answers the next try by closing the connection.
+ */
 import type { Connection } from "../../socket/connection.ts";
 import type { Keyspace } from "../keyspace/keyspace.ts";
 import { type Entry, keepAliveMark } from "../keyspace/record-layout.ts";
 import { limits } from "../limits.ts";
 import type { Arguments } from "../resp/arguments.ts";
 import type { HeldLocks } from "../sessions/held-locks.ts";
-import { phpLockOf } from "../sessions/php-locks.ts";
+import { phpLockSuffix } from "../sessions/lock-keys.ts";
+import { type Certainty, phpLockOf } from "../sessions/php-locks.ts";
 
 interface LockCall {
   readonly args: Arguments;
@@ -14,45 +30,78 @@ interface LockCall {
   readonly databases: { readonly locks: HeldLocks };
 }
 
+/**
+ * What has become of the client's last command.
+ *
+ * | state      | the last command                    | entered by | a further try |
+ * | ---------- | ----------------------------------- | ---------- | ------------- |
+ * | `idle`     | was no try                          | `admit`    | runs          |
+ * | `asked`    | is a try that runs, or has failed   | `admit`    | is hopeless   |
+ * | `answered` | was a try, and got `OK` or a denial | `answered` | runs          |
+ * | `overdue`  | was a try that has waited too long  | `answered` | is hopeless   |
+ */
+type WaitState = "idle" | "asked" | "answered" | "overdue";
+
 export class LockWait {
-  /** A delayed reply would cross the close of a sidecar that stops. */
+  /** This is false while the sidecar stops, since a delayed reply would cross the close. */
   mayDelay = true;
-  /** Whether the last try has ended with an error, or has waited too long for an orphaned lock. */
-  #hasFailed = false;
+  #state: WaitState = "idle";
+  /** The denials since the client last sent anything but a try. */
   #denials = 0;
-  /** The deadline of the awaited lock, and since when it has been the same. */
+  /** When the awaited lock expires, and since when no renewal has changed that. */
   #seen = { deadlineMs: 0, sinceMs: 0 };
 
-  /** Whether the command repeats a try that has failed. Only a lost connection ends that loop. */
-  isHopeless(args: Arguments, keyspace: Keyspace): boolean {
-    const hadFailed = this.#hasFailed;
-    this.#hasFailed = awaitedBy(args, keyspace) !== undefined;
-    if (!this.#hasFailed) this.#denials = 0;
-    return hadFailed && this.#hasFailed;
+  /** Notes the client's next command. After a hopeless one, the caller has to close the connection. */
+  admit(args: Arguments, keyspace: Keyspace): "runs" | "hopeless" {
+    if (triedLockOf(args, keyspace) === undefined) {
+      this.#state = "idle";
+      this.#denials = 0;
+      return "runs";
+    }
+    const before = this.#state;
+    this.#state = "asked";
+    return before === "asked" || before === "overdue" ? "hopeless" : "runs";
   }
 
   /** Notes a reply to `SET` that is no error. `rival` is the lock, if another request has it. */
-  answered({ args, client, databases, keyspace }: LockCall, rival: Entry | undefined): void {
-    if (!this.#hasFailed) return;
-    this.#hasFailed = false;
+  answered(call: LockCall, rival: Entry | undefined): void {
+    const { args, databases, keyspace } = call;
+    // This `SET` was no try for a session lock.
+    if (this.#state !== "asked") return;
+    this.#state = "answered";
+    // The client has got the lock.
     if (rival === undefined) return;
     databases.locks.denied(rival.id, args.raw(2));
-    if (!rival.held.record.has(keepAliveMark.name) && awaitedBy(args, keyspace) !== "certain")
-      return;
+    // The key may be the lock of a job, whose TTL and whose waiting clients are left alone.
+    if (!isSurelySessionLock(call, rival)) return;
     // An earlier release stores a lock without a TTL, and its holder may be dead.
     if (rival.held.expiresAtMs === 0) keyspace.renewLock(rival.held, limits.redisLockTtlMsMax);
-    const [deadlineMs, nowMs] = [rival.held.record.expiry.idleDeadlineMs, keyspace.keys.nowMs()];
-    if (this.#denials === 0 || deadlineMs !== this.#seen.deadlineMs)
+    this.#denied(call, rival);
+  }
+
+  #denied({ client, keyspace }: LockCall, rival: Entry): void {
+    const deadlineMs = rival.held.record.expiry.idleDeadlineMs;
+    const nowMs = keyspace.keys.nowMs();
+    this.#denials += 1;
+    // The wait counts from the first denial, or from the last renewal, which shows a live holder.
+    if (this.#denials === 1 || deadlineMs !== this.#seen.deadlineMs)
       this.#seen = { deadlineMs, sinceMs: nowMs };
-    this.#hasFailed = nowMs > this.#seen.sinceMs + limits.redisLockOrphanWaitMs;
+    if (nowMs > this.#seen.sinceMs + limits.redisLockOrphanWaitMs) this.#state = "overdue";
     // Slower replies make a limited number of tries outlast a long request.
-    if (++this.#denials > limits.redisLockQuickTriesMax && this.mayDelay)
+    if (this.#denials > limits.redisLockQuickTriesMax && this.mayDelay)
       setTimeout(client.connection.holdReplies(), limits.redisLockSlowTryMs).unref();
   }
 }
 
-/** Tells whether the command asks for a lock of phpredis. */
-function awaitedBy(args: Arguments, keyspace: Keyspace): ReturnType<typeof phpLockOf> {
-  if (args.count < 4 || !args.id.endsWith("_LOCK") || args.word(0) !== "SET") return undefined;
-  return args.word(3) === "NX" ? phpLockOf(keyspace, args.id, args.raw(2)) : undefined;
+/** A lock that has had a keep-alive was confirmed by the node of its holder. */
+function isSurelySessionLock({ args, keyspace }: LockCall, rival: Entry): boolean {
+  return rival.held.record.has(keepAliveMark.name) || triedLockOf(args, keyspace) === "certain";
+}
+
+/** Tells how surely the command asks for a lock of phpredis, or returns undefined if it does not. */
+function triedLockOf(args: Arguments, keyspace: Keyspace): Certainty | undefined {
+  // Every command passes here, so the cheapest tests come first.
+  if (args.count < 4 || !args.id.endsWith(phpLockSuffix)) return undefined;
+  if (args.word(0) !== "SET" || args.word(3) !== "NX") return undefined;
+  return phpLockOf(keyspace, args.id, args.raw(2));
 }

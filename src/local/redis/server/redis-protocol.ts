@@ -143,10 +143,10 @@ export class RedisProtocol implements Protocol, ClientState {
     this.awaitsGrant &&= this.connection.holdsReplies;
     this.#context.reply.command = args;
     const keyspace = this.#context.databases.get(this.database);
-    if (this.isAuthenticated && !this.transaction && this.lockWait.isHopeless(args, keyspace))
+    if (!this.isAuthenticated) this.#runUnauthenticated(args);
+    else if (!this.transaction && this.lockWait.admit(args, keyspace) === "hopeless")
       this.connection.drop("cannot get its session lock");
-    else if (this.isAuthenticated) this.#context.runner.run(args, this);
-    else this.#runUnauthenticated(args);
+    else this.#context.runner.run(args, this);
     this.#command = this.isBlocked || this.slices !== undefined ? args : undefined;
     // The transaction has a copy, and both together could exceed the socket's buffer.
     if (isLarge && this.transaction !== undefined && !this.#command) this.input.releaseCommands();
