@@ -39,7 +39,7 @@ import {
 import { piecesOf, runPieces } from "./command-pieces.ts";
 import { findCommand } from "./command-table.ts";
 import { LeaseNeeded } from "./lease-needed.ts";
-import { deletedOwnLock, LockReleases, releasesOwnLock } from "./lock-releases.ts";
+import { deletedOwnLock, isAnsweredAtOnce, LockReleases } from "./lock-releases.ts";
 import { RecordLoader } from "./record-loader.ts";
 import type { Refusal } from "./refusals.ts";
 import { covers, type LeasePlan, planLease } from "./shared-lease.ts";
@@ -391,7 +391,7 @@ export class CommandRunner implements Runner {
     const { client, startMs } = call;
     const { saves } = this.#waits;
     if (this.#isLocal) saves.end(startMs);
-    else if (releasesOwnLock(call)) {
+    else if (isAnsweredAtOnce(call)) {
       // Without receipts, a lost release would be noticed only at the next heartbeat.
       this.#service.replicate(ackOfAll, () => {});
       saves.end(startMs);

@@ -23,15 +23,16 @@ export function deletedOwnLock({
 }
 
 /**
- * Whether the command only releases the session lock that its client has taken. Its reply need not
- * wait for peers: until one has the release, it merely makes the next request try again. That is
- * no bargain with a library that sleeps for a second first, as CodeIgniter 3 does.
+ * Whether the command is a release whose reply need not wait for peers. A peer that does not have the
+ * release yet merely makes the next request try again.
  */
-export function releasesOwnLock({ command, args, keys, keyspace, client }: Call): boolean {
-  const lock = client.takenLock;
-  if (keys.length !== 1 || lock?.keyspace !== keyspace || lock.key !== keys[0]) return false;
-  if (!suffixesRetriedSoon.some((suffix) => lock.key.endsWith(suffix))) return false;
-  return command.access === "remove" || command.releasedToken?.(args) !== undefined;
+export function isAnsweredAtOnce(call: Call): boolean {
+  const lock = deletedOwnLock(call);
+  if (lock === undefined) return false;
+  // Another key of the command may be a session, and a logout has to wait for peers.
+  if (call.keys.length > 1) return false;
+  // A further try is costly with a library that sleeps for a second first, as CodeIgniter 3 does.
+  return suffixesRetriedSoon.some((suffix) => lock.key.endsWith(suffix));
 }
 
 /**

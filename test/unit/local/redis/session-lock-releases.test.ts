@@ -148,6 +148,8 @@ test("a lock is released by its token, and only by that, while the backing store
 for (const [name, key, release, isAtOnce] of [
   ["DEL of a client's session lock", lock, ["DEL", lock], true],
   ["DELIFEQ of a client's session lock", lock, ["DELIFEQ", lock, "token"], true],
+  ["DELEX of a client's session lock by its token", lock, ["DELEX", lock, "IFEQ", "token"], true],
+  ["DELEX of a client's session lock without its token", lock, ["DELEX", lock], false],
   ["DEL of a session with its lock", lock, ["DEL", lock, session], false],
   ["DEL of CodeIgniter's session lock", slowLock, ["DEL", slowLock], false],
   ["DEL of another kind of lock", "job_LOCK", ["DEL", "job_LOCK"], false],
