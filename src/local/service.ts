@@ -154,6 +154,8 @@ export interface BackingService {
   isReachable(): boolean;
   /** Whether memory has all that the backing store has of this id. */
   isValid(id: string): boolean;
+  /** Whether memory lacks no known write to this id, so that it may answer if the backing store fails. */
+  isUsable(id: string): boolean;
   /** Records that were read up to this moment may lack writes, and are not shown. */
   staleMs(): number;
   /** Whether the backlog has no room for a write. Removals have more. */
@@ -195,7 +197,7 @@ export interface KeyService {
   /** The first ids with this prefix behind `after`, in order. Some may have just expired. */
   ids(prefix: string, after: string, countMax: number): string[];
   count(prefix: string): number;
-  /** Whether there may be such a record, which this node has evicted. */
+  /** Whether there may be such a record, which this node has evicted. A backing store is asked for it. */
   isEvicted(id: string): boolean;
   /** The approximate stamp time of a deletion whose tombstone this node has dropped, or undefined. */
   droppedTombstoneTime(id: string): number | undefined;

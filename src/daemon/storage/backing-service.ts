@@ -26,6 +26,7 @@ export function backingService(backing: Backing, host: Host): BackingService {
   return {
     isReachable: () => backing.isReachable,
     isValid: (id) => backing.isValid(id),
+    isUsable: (id) => backing.isUsable(id),
     staleMs: () => backing.staleMs,
     refuses: (isRemoval) => backing.fullness >= (isRemoval ? limits.backlogFullForRemovals : 1),
     isSweeper: () => replica.leases.coordinator === replica.boot,

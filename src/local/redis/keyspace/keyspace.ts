@@ -202,19 +202,23 @@ export class Keyspace {
 
   /** Whether the key is the session of this lock, and the lock has ended or another holder may have saved. */
   hasLostLock(key: string, lockKey: string, token: string): boolean {
+    // The lock protects only its session.
     if (key === lockKey || key !== this.#parts.rules.sessionOfLock(lockKey)) return false;
     const lock = this.heldLock(lockKey, token)?.record;
+    // The lock was released or has expired, or another request has taken it.
     if (lock === undefined) return true;
-    // After a stall this node has asked its peers for the session, but not for the lock. If the
-    // backing store has failed, it has asked nobody, and may not even know how long it has stalled.
+    // After a stall this node has asked its peers for the session, but not for the lock. So only the
+    // session can show that another request has had the lock meanwhile.
     const id = idOf(this.database, key);
     const session = this.keys.lookUp(id, false)?.record;
-    if (session === undefined) return this.keys.isCache && this.keys.isEvicted(id);
-    const [saved, locked] = [
-      (session.attribute(stringName) ?? session.life).stamp,
-      lock.life.stamp,
-    ];
-    return hasLapsed(lock, this.keys) && saved.tag !== locked.tag && saved.time > locked.time;
+    // If the backing store has failed, this node has asked nobody, and any request may have saved.
+    if (session === undefined) return this.#parts.service.backing?.isUsable(id) === false;
+    // No other request can have taken a lock that has not lapsed.
+    if (!hasLapsed(lock, this.keys)) return false;
+    const saved = (session.attribute(stringName) ?? session.life).stamp;
+    const locked = lock.life.stamp;
+    // Another node has saved the session since the lock was taken.
+    return saved.tag !== locked.tag && saved.time > locked.time;
   }
 
   /**

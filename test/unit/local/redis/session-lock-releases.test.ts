@@ -145,6 +145,20 @@ test("a lock is released by its token, and only by that, while the backing store
   for (const { node } of sides) assert.equal(node.replica.sessions.get(lock, node.now), undefined);
 });
 
+test("asking whether a lock is lost reads nothing from the backing store", async (t) => {
+  const backing = new MemoryBacking();
+  const { cluster, sides, two } = virtualRedis(t, {}, { backing });
+  const keyspace = sides[1].server.databases.get(0);
+  assert.equal(await two(...take), "+OK");
+  cluster.advance(1_000);
+  const { reads } = backing;
+  assert.equal(keyspace.hasLostLock(session, lock, "token"), true, "the session is unknown");
+  cluster.advance(1_000);
+  assert.equal(backing.reads, reads);
+  assert.equal(await two("GET", session), null);
+  assert.equal(keyspace.hasLostLock(session, lock, "token"), false, "nobody has saved it");
+});
+
 for (const [name, key, release, isAtOnce] of [
   ["DEL of a client's session lock", lock, ["DEL", lock], true],
   ["DELIFEQ of a client's session lock", lock, ["DELIFEQ", lock, "token"], true],
