@@ -16,8 +16,11 @@ export function deletedOwnLock({
   client,
 }: Call): TakenLock | undefined {
   const lock = client.takenLock;
-  if (lock?.keyspace.database !== keyspace.database || !keys.includes(lock.key)) return undefined;
+  // A script has its own view of a keyspace, so the numbers of the databases are compared.
+  if (lock?.keyspace.database !== keyspace.database) return undefined;
+  if (!keys.includes(lock.key)) return undefined;
   const { access, releasedToken } = command;
+  // A release with another request's token leaves this client's lock in use.
   const deletes = releasedToken ? releasedToken(args) === lock.token : access === "remove";
   return deletes ? lock : undefined;
 }

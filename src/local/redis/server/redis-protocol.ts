@@ -181,7 +181,14 @@ export class RedisProtocol implements Protocol, ClientState {
     return this.awaitsGrant;
   }
 
-  /** After a stall a save waits for peers, but a failing backing store ends that wait at once. */
+  /**
+   * A save that a stall has left behind is refused only if its client is known to have gone:
+   * 1. The save and the client's close both wait in the socket, and Node reports the close one turn later.
+   * 2. After a stall the save normally waits for peers, so the close is seen in time.
+   * 3. An unreachable backing store ends that wait at once, so the connection has to read ahead.
+   *
+   * The stall alone can make the backing store unreachable: a bridge that has stalled too is restarted.
+   */
   get refusesAbandoned(): boolean {
     const lock = this.takenLock;
     // Only a client that knows of its lock saves under it.
