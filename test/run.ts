@@ -1,7 +1,8 @@
 /**
- * Runs compiled tests: `node dist/test/run.js [folder...] [--quick | --rest] [--grep pattern] [--verbose]`.
+ * Runs compiled tests:
+ * `node dist/test/run.js [folder...] [--quick | --rest] [--shard 1/2] [--grep pattern] [--verbose]`.
  * Without a folder it runs the quick tests, and `all` names every layer. `--quick` takes only those
- * of the folders, and `--rest` leaves them out.
+ * of the folders, and `--rest` leaves them out. `--shard` takes a part of the files.
  *
  * `node --test` does not fit: a folder as its argument works on Node 20 and fails on 22, and a
  * quoted glob does the opposite. Its time limit ends a hanging file on Node 20 and 22, but only the
@@ -22,6 +23,7 @@ import {
   namePatternOf,
   type Share,
   scriptOf,
+  shardOf,
   testFilesIn,
 } from "./runner/plan.ts";
 import { Report, type TestEvent } from "./runner/report.ts";
@@ -37,6 +39,7 @@ const { values, positionals } = parseArgs({
     grep: { type: "string" },
     quick: { type: "boolean" },
     rest: { type: "boolean" },
+    shard: { type: "string", default: "1/1" },
     verbose: { type: "boolean" },
   },
 });
@@ -93,7 +96,7 @@ function chosenFiles(): string[] {
 
 async function main(): Promise<void> {
   if (share === "quick") process.env.PROPERTY_PERCENT ??= "5";
-  const jobs = jobsOf(chosenFiles());
+  const jobs = shardOf(jobsOf(chosenFiles()), values.shard);
   const clusters = jobs.filter(({ name }) => ["cluster", "load"].includes(layerOf(name)));
   const others = jobs.filter((job) => !clusters.includes(job));
   const scratch = mkdtempSync(join(tmpdir(), "sessioncast-tests-"));

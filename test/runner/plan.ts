@@ -1,7 +1,8 @@
-/** Decides which test files run, and which of them share a process. */
+/** Decides which test files run, in which order, and which of them share a process. */
 import { existsSync, readdirSync, readFileSync, writeFileSync } from "node:fs";
 import { dirname, join, sep } from "node:path";
 import { fileURLToPath, pathToFileURL } from "node:url";
+import { slowestFiles } from "./slowest-files.ts";
 
 const compiledFolder = fileURLToPath(new URL("../", import.meta.url));
 const sourceFolder = fileURLToPath(new URL("../../../test/", import.meta.url));
@@ -54,13 +55,23 @@ export function namePatternOf({ files }: Job, share: Share, grep?: string): RegE
   return conditions.length === 0 ? undefined : new RegExp(`^${conditions.join("")}`);
 }
 
-/** Lists the sources, because a compiled test may be left over from an earlier build. */
+/**
+ * Lists the sources, because a compiled test may be left over from an earlier build.
+ * The name of one test file may stand in place of a folder.
+ */
 export function testFilesIn(folder: string): string[] {
+  if (existsSync(join(sourceFolder, `${folder}.test.ts`))) return [folder];
   if (!existsSync(join(sourceFolder, folder))) throw new Error(`there is no test/${folder}`);
   return readdirSync(join(sourceFolder, folder), { recursive: true, encoding: "utf8" })
     .filter((name) => name.endsWith(".test.ts"))
     .map((name) => join(folder, name.slice(0, -".test.ts".length)).replaceAll(sep, "/"))
     .sort();
+}
+
+/** Returns the place of the job's slowest file in `slowestFiles`. Other jobs come after the list. */
+function rankOf({ files }: Job): number {
+  const rank = slowestFiles.findIndex((file) => files.includes(file));
+  return rank === -1 ? slowestFiles.length : rank;
 }
 
 /** Loading modules takes longer than most tests, so the quick files of a folder share a process. */
@@ -72,10 +83,17 @@ export function jobsOf(files: readonly string[]): Job[] {
     const name = isShared ? `${dirname(file)}/` : file;
     jobs.set(name, [...(jobs.get(name) ?? []), file]);
   }
-  // Large jobs start first, so that the cores finish together.
+  // The slowest jobs start first, and then those with most files, so that the cores finish together.
   return [...jobs]
     .map(([name, files]) => ({ name, files }))
-    .sort((one, other) => other.files.length - one.files.length);
+    .sort((one, other) => rankOf(one) - rankOf(other) || other.files.length - one.files.length);
+}
+
+/** Returns one shard, such as "1/2". The shards take jobs in turns, so each gets some slow ones. */
+export function shardOf(jobs: readonly Job[], shard: string): Job[] {
+  const [number = 0, count = 0] = /^(\d+)\/(\d+)$/.exec(shard)?.slice(1).map(Number) ?? [];
+  if (number < 1 || number > count) throw new Error(`there is no shard ${shard}`);
+  return jobs.filter((_, index) => index % count === number - 1);
 }
 
 /** Returns the script that runs the job. For several files, it writes one into `scratch`. */

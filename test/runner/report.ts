@@ -88,8 +88,10 @@ export class Report {
   #count(job: Job, script: string, { type, data }: TestEvent): string | undefined {
     if (type !== "test:pass" && type !== "test:fail") return undefined;
     const { name = "", file, line = 1, details } = data;
-    if (data.nesting === 0 && file !== undefined)
-      increment(this.#msByFile, relative(".", file), details?.duration_ms ?? 0);
+    // Node names the module that has called `test`, which may be a helper of several test files.
+    const testFile = job.files.length === 1 ? script : file;
+    if (data.nesting === 0 && testFile !== undefined)
+      increment(this.#msByFile, relative(".", testFile), details?.duration_ms ?? 0);
     const fail = (text: string): string => {
       const place = file === undefined ? job.name : `${relative(".", file)}:${line}`;
       this.#failures.push(`✖ ${name}\n  at ${place}\n${indented(text)}`);
