@@ -1,12 +1,12 @@
 /** Generated calls, with odd arguments. What returns in connect-redis or in a release returns now. */
 import assert from "node:assert/strict";
 import { createRequire } from "node:module";
-import { dirname, join } from "node:path";
+import { join } from "node:path";
 import { type TestContext, test } from "node:test";
 import { promisify } from "node:util";
 import { RedisStore } from "connect-redis";
 import { createClient } from "redis";
-import { serveFake, socketPathFor } from "../../support/client/local-server.ts";
+import { serveFake } from "../../support/client/local-server.ts";
 import { fc, tries } from "../../support/generators/seeded-fast-check.ts";
 import { withoutLongTests } from "../../support/long-tests.ts";
 import { buildRelease, withoutCommit } from "../../support/processes/old-release.ts";
@@ -100,10 +100,7 @@ const releases = { "0.5.0": "15e6bd2f", "0.6.0": "38175b00", "0.7.0": "8b5434ca"
 for (const [version, commit] of Object.entries(releases)) {
   const skip = withoutLongTests || withoutCommit(commit);
   test(`a call that returned in ${version} does not fail`, { skip }, async (t) => {
-    const adapters = join(
-      buildRelease(commit, dirname(socketPathFor(t))),
-      "../../dist/cjs/adapters",
-    );
+    const adapters = join(buildRelease(commit), "dist/cjs/adapters");
     const calls = fc.oneof(
       call("set touch", anyId, anySession),
       call("get load destroy", anyId),

@@ -1,10 +1,9 @@
 /** Real sidecars carry sessions of the largest size everywhere, also beside older releases. */
 import assert from "node:assert/strict";
 import { randomBytes } from "node:crypto";
-import { mkdtempSync, readFileSync, rmSync } from "node:fs";
-import { tmpdir } from "node:os";
-import { dirname, join } from "node:path";
-import { after, before, describe, test } from "node:test";
+import { readFileSync } from "node:fs";
+import { join } from "node:path";
+import { before, describe, test } from "node:test";
 import type { Client } from "../../../src/client/connect.ts";
 import { sizing } from "../../../src/daemon/memory/sizing.ts";
 import { limits } from "../../support/limits.ts";
@@ -12,7 +11,7 @@ import { withoutLongTests } from "../../support/long-tests.ts";
 import { backedSite, patiently } from "../../support/processes/backed-site.ts";
 import { runCommand } from "../../support/processes/command-line.ts";
 import { DiskSite } from "../../support/processes/disk-site.ts";
-import { buildRelease, withoutCommit } from "../../support/processes/old-release.ts";
+import { buildRelease, releaseBin, withoutCommit } from "../../support/processes/old-release.ts";
 import { eventually, type SidecarProcess } from "../../support/processes/sidecar-process.ts";
 import { startRedis as startEngine } from "../../support/redis/engine-server.ts";
 import { newPhpKey, saveAndReadBack, startBystanders } from "../../support/redis/large-sessions.ts";
@@ -141,12 +140,10 @@ for (const [version, commit] of Object.entries(olderReleases)) {
 }
 
 function testBeside(commit: string): void {
-  const directory = mkdtempSync(join(tmpdir(), "sessioncast-release-"));
   let bin = "";
   before(() => {
-    bin = buildRelease(commit, directory);
+    bin = releaseBin(commit);
   });
-  after(() => rmSync(directory, { recursive: true }));
 
   test("an old node takes a large session, passes it on, and opens it from a disk", async (t) => {
     const site = await DiskSite.open();
@@ -174,7 +171,7 @@ function testBeside(commit: string): void {
     t.after(() => site.close());
     const node = await site.add("new").start();
     await saveOn(node);
-    const library = await import(join(dirname(bin), "../dist/src/client/connect.js"));
+    const library = await import(join(buildRelease(commit), "dist/src/client/connect.js"));
     const client: Client = await library.connect({ socket: node.socket, timeoutMs: 60_000 });
     t.after(() => client.close());
     const [read, other] = [client.get("admin"), client.set("small", { a: 1 })];

@@ -1,9 +1,7 @@
 /** A rolling upgrade from the previous release to this checkout, and the rollback, under load. */
 import assert from "node:assert/strict";
-import { mkdtempSync, rmSync } from "node:fs";
-import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { after, before, test } from "node:test";
+import { before, test } from "node:test";
 import { setTimeout as pause } from "node:timers/promises";
 import { type Client, createClient } from "../../../src/client/connect.ts";
 import { readVersion } from "../../../src/daemon/version.ts";
@@ -19,7 +17,7 @@ import {
   judgeRounds,
   refusedOr,
 } from "../../support/processes/judged-rounds.ts";
-import { buildRelease, withoutCommit } from "../../support/processes/old-release.ts";
+import { buildRelease, releaseBin, withoutCommit } from "../../support/processes/old-release.ts";
 import {
   binPath,
   eventually,
@@ -36,19 +34,13 @@ const previous = { commit: "8b5434ca", version: "0.7.0+8b5434ca" };
 /** Its nodes do not share a cluster with these, but its clients and directories have to work. */
 const oldest = { commit: "7bb69f0" };
 const skip = withoutCommit(previous.commit) || withoutCommit(oldest.commit);
-const previousDirectory = mkdtempSync(join(tmpdir(), "sessioncast-release-"));
-const oldestDirectory = mkdtempSync(join(tmpdir(), "sessioncast-release-"));
 let previousBin = "";
 let oldestBin = "";
 
 before(() => {
   if (skip) return;
-  previousBin = buildRelease(previous.commit, previousDirectory);
-  oldestBin = buildRelease(oldest.commit, oldestDirectory);
-});
-after(() => {
-  for (const directory of [previousDirectory, oldestDirectory])
-    rmSync(directory, { recursive: true });
+  previousBin = releaseBin(previous.commit);
+  oldestBin = releaseBin(oldest.commit);
 });
 
 /** Users behind a load balancer. Each logs in and updates a cart, and some log out. */
@@ -185,7 +177,7 @@ test("clients and sidecars of 0.1.0 work with those of this release", { skip }, 
 
   await older.kill("SIGKILL");
   await newer.start();
-  const library = await import(join(oldestDirectory, "dist/src/client/connect.js"));
+  const library = await import(join(buildRelease(oldest.commit), "dist/src/client/connect.js"));
   const oldClient: Client = await library.connect({ socket: newer.socket, timeoutMs: 60_000 });
   context.after(() => oldClient.close());
   const { stamp } = await oldClient.create("t", { a: 1 }, { owner: "bob" });

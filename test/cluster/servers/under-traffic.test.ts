@@ -1,6 +1,6 @@
 /** The built .deb on two booted servers, installed by the manual's command lines, under traffic. */
 import { strict as assert } from "node:assert";
-import { existsSync, mkdirSync, readFileSync } from "node:fs";
+import { cpSync, existsSync, readFileSync } from "node:fs";
 import { join } from "node:path";
 import { type TestContext, test } from "node:test";
 import { buildRelease } from "../../support/processes/old-release.ts";
@@ -37,8 +37,7 @@ function prepare(stack: Stack): void {
   assert.equal(withoutServers() || stack.prepare(), undefined);
   if (existsSync(shared.previous)) return;
   buildDeb(shared.packages);
-  mkdirSync(shared.previous);
-  buildRelease(previousCommit, shared.previous);
+  cpSync(buildRelease(previousCommit), shared.previous, { recursive: true });
   buildDeb(shared.previous, shared.previous);
   build(["ln", "-sfn", "/opt/checkout/node_modules", join(shared.previous, "node_modules")]);
 }

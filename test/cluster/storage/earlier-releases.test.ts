@@ -10,7 +10,7 @@ import { withoutLongTests } from "../../support/long-tests.ts";
 import { backedSite, patiently } from "../../support/processes/backed-site.ts";
 import { runCommand } from "../../support/processes/command-line.ts";
 import { DiskSite } from "../../support/processes/disk-site.ts";
-import { buildRelease, withoutCommit } from "../../support/processes/old-release.ts";
+import { releaseBin, withoutCommit } from "../../support/processes/old-release.ts";
 import {
   binPath,
   eventually,
@@ -80,7 +80,7 @@ for (const { version, commit, hasBackingStore } of releases) {
   describe(`the data of ${version}`, { skip }, () => {
     let bin = "";
     before(() => {
-      bin = buildRelease(commit, mkdtempSync(join(root, version)));
+      bin = releaseBin(commit);
     });
 
     test("opens from its directory after a crash", async (context) => {
@@ -150,7 +150,7 @@ async function outlastRetention(client: Client): Promise<void> {
 test("of two old disks of 0.6.0, only the newer is loaded", {
   skip: withoutLongTests || withoutCommit("38175b00"),
 }, async (context) => {
-  const bin = buildRelease("38175b00", mkdtempSync(join(root, "unaged")));
+  const bin = releaseBin("38175b00");
   const site = await DiskSite.open();
   context.after(() => site.close());
   const [early, last] = [site.add("app-1", shortRetention), site.add("app-2", shortRetention)];

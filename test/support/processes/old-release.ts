@@ -1,5 +1,14 @@
 import { execFileSync, spawnSync } from "node:child_process";
-import { readFileSync, symlinkSync, writeFileSync } from "node:fs";
+import { randomUUID } from "node:crypto";
+import {
+  existsSync,
+  mkdirSync,
+  readFileSync,
+  renameSync,
+  rmSync,
+  symlinkSync,
+  writeFileSync,
+} from "node:fs";
 import { join } from "node:path";
 import { fileURLToPath } from "node:url";
 
@@ -11,18 +20,53 @@ export function withoutCommit(commit: string): string | false {
   return status === 0 ? false : `git is missing, or its history lacks commit ${commit}`;
 }
 
-/** Builds a commit in an empty directory, with this checkout's packages. Returns its program. */
-export function buildRelease(commit: string, directory: string): string {
+/**
+ * Returns the directory of a commit that is built with this checkout's packages. The build stays
+ * in `dist/releases` for other test files and later runs, so a test must not change it.
+ */
+export function buildRelease(commit: string): string {
+  const directory = join(root, "dist/releases", commit);
+  if (existsSync(directory)) return directory;
+  // Test files run in parallel, so the directory gets its name only when the build is complete.
+  const draft = `${directory}.${randomUUID()}`;
+  try {
+    build(commit, draft);
+    renameSync(draft, directory);
+  } catch (error) {
+    // The rename fails if another process has finished the same build first.
+    if (!existsSync(directory)) throw error;
+  } finally {
+    rmSync(draft, { recursive: true, force: true });
+  }
+  return directory;
+}
+
+/** Returns the program `sessioncast` of a commit. */
+export function releaseBin(commit: string): string {
+  return join(buildRelease(commit), "bin/sessioncast.js");
+}
+
+function build(commit: string, directory: string): void {
+  mkdirSync(directory, { recursive: true });
   const archive = join(directory, "release.tar");
   // Its tests may need packages that this checkout no longer has.
   execFileSync("git", ["archive", "--output", archive, commit, ":!test/*.ts"], { cwd: root });
   execFileSync("tar", ["-xf", archive], { cwd: directory });
+  rmSync(archive);
   // A checkout keeps the last release's number until the next one, and tests must tell them apart.
-  const manifestPath = join(directory, "package.json");
-  const manifest = JSON.parse(readFileSync(manifestPath, "utf8"));
-  manifest.version += `+${commit}`;
-  writeFileSync(manifestPath, JSON.stringify(manifest));
-  symlinkSync(join(root, "node_modules"), join(directory, "node_modules"));
+  editJson(join(directory, "package.json"), (manifest: { version: string }) => {
+    manifest.version += `+${commit}`;
+  });
+  // Checking the types takes a third of the build's time, and does not change its output.
+  editJson(join(directory, "tsconfig.json"), (config: { compilerOptions: object }) => {
+    Object.assign(config.compilerOptions, { noCheck: true });
+  });
+  symlinkSync("../../../node_modules", join(directory, "node_modules"));
   execFileSync("npm", ["run", "build"], { cwd: directory });
-  return join(directory, "bin/sessioncast.js");
+}
+
+function editJson<Content>(path: string, edit: (content: Content) => void): void {
+  const content = JSON.parse(readFileSync(path, "utf8"));
+  edit(content);
+  writeFileSync(path, JSON.stringify(content));
 }
