@@ -43,8 +43,26 @@ jobs:
           path: release/
           if-no-files-found: error
 
+  earlier-releases:
+    runs-on: ubuntu-24.04
+    timeout-minutes: 45
+    env:
+      # The job fails if a test is skipped for lack of a commit or of Redis.
+      TEST_SKIPS: equipped
+    steps:
+      - uses: actions/checkout@v6
+        with:
+          # The tests build earlier releases from the history.
+          fetch-depth: 0
+          persist-credentials: false
+      - uses: actions/setup-node@v6
+        with:
+          node-version-file: .nvmrc
+      - run: sudo apt-get update -qq && sudo apt-get install -y -qq redis-server
+      - run: .ci/long releases
+
   publish:
-    needs: build
+    needs: [build, earlier-releases]
     runs-on: ubuntu-24.04
     timeout-minutes: 15
     # Only this job may write, and it installs no dependency.

@@ -33,9 +33,13 @@ jobs:
       - run: npm test
 
   all:
-    name: .ci/run
+    name: .ci/run ${{ matrix.part }}
     runs-on: ubuntu-latest
     timeout-minutes: 45
+    strategy:
+      fail-fast: false
+      matrix:
+        part: [cluster-1, cluster-2, rest]
     # The script installs Debian's packages as root, and its tests make network namespaces.
     container:
       image: node:24-bookworm
@@ -58,7 +62,7 @@ jobs:
         with:
           go-version: stable
           cache: false
-      - run: .ci/run
+      - run: .ci/run ${{ matrix.part }}
 
   containers:
     runs-on: ubuntu-latest
