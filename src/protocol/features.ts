@@ -32,7 +32,10 @@ export const Feature = {
 
 const ownFeatures: number = Object.values<number>(Feature).reduce((all, bit) => all | bit);
 
-/** The features of 0.7.0. A node has no fallback for a peer that lacks one of them. */
+/**
+ * The features of 0.7.0. A node has no fallback for a peer that lacks one of them. Every release
+ * from 0.7.0 on shares a cluster with every later one, so a new feature is never added here.
+ */
 const requiredFeatures: number = 2 * Feature.agedTombstones - 1;
 
 /** Whether a peer with these features is too old to share a cluster with this node. */
