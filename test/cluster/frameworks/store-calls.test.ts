@@ -12,6 +12,7 @@ import { withoutLongTests } from "../../support/long-tests.ts";
 import { buildRelease, withoutCommit } from "../../support/processes/old-release.ts";
 import { startRedis } from "../../support/redis/engine-server.ts";
 import { withoutRedis } from "../../support/redis/redis-process.ts";
+import { releasesFrom } from "../../support/releases.ts";
 
 type Call = readonly [method: string, ...given: unknown[]];
 
@@ -96,8 +97,7 @@ test("the Express store answers as connect-redis does", { skip: withoutRedis() }
   await fc.assert(isSame, tries(100));
 });
 
-const releases = { "0.5.0": "15e6bd2f", "0.6.0": "38175b00", "0.7.0": "8b5434ca" };
-for (const [version, commit] of Object.entries(releases)) {
+for (const { version, commit } of releasesFrom("0.5.0")) {
   const skip = withoutLongTests || withoutCommit(commit);
   test(`a call that returned in ${version} does not fail`, { skip }, async (t) => {
     const adapters = join(buildRelease(commit), "dist/cjs/adapters");

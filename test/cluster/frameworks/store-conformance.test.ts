@@ -1,13 +1,14 @@
 /** What every store has to do, with its real framework, on two real nodes that have a key. */
 import assert from "node:assert/strict";
 import { createRequire } from "node:module";
-import { after, before, type TestContext, test } from "node:test";
+import { after, before, describe, type TestContext, test } from "node:test";
 import { createCookie } from "react-router";
 import { type SessioncastStorage, sessioncastStorage } from "../../../src/adapters/better-auth.ts";
 import type { SharedOptions } from "../../../src/adapters/engine/shared-engine.ts";
 import type { Client } from "../../../src/client/connect.ts";
 import { CookieJar } from "../../support/frameworks/cookie-jar.ts";
 import { frameworks, type Site } from "../../support/frameworks/framework-sites.ts";
+import { type Adapters, adaptersOf } from "../../support/frameworks/release-adapters.ts";
 import { webFrameworks } from "../../support/frameworks/web-sites.ts";
 import {
   accountOf,
@@ -16,21 +17,24 @@ import {
   serveBetterAuth,
   serveUnstorage,
 } from "../../support/frameworks/whole-session-sites.ts";
+import { withoutLongTests } from "../../support/long-tests.ts";
+import { releaseBin, withoutCommit } from "../../support/processes/old-release.ts";
 import { ProcessCluster, type SidecarProcess } from "../../support/processes/sidecar-process.ts";
+import { oldestPeer, peerReleases } from "../../support/releases.ts";
 
 interface Subject {
   readonly name: string;
   /** Whether the interface lets the store tell what a request has changed. */
   readonly merges: boolean;
-  serve(t: TestContext, options: SharedOptions): Promise<Site>;
+  serve(t: TestContext, options: SharedOptions, older?: Adapters): Promise<Site>;
 }
 
 const subjects: readonly Subject[] = [
   ...[...frameworks, ...webFrameworks].map((framework) => ({
     name: framework.name,
     merges: true,
-    serve(t: TestContext, options: SharedOptions) {
-      const store = framework.openStore(options);
+    serve(t: TestContext, options: SharedOptions, older?: Adapters) {
+      const store = framework.openStore(options, older);
       t.after(() => store.close());
       return framework.serve(t, store);
     },
@@ -72,9 +76,11 @@ async function holdRequest(site: Site, jar: CookieJar): Promise<() => Promise<un
   };
 }
 
-for (const { name, merges, serve } of subjects) {
-  const open = (t: TestContext) => Promise.all(onBoth((options) => serve(t, options)));
-
+/** `open` serves the subject's site twice, each time on another node. */
+function testTwoSites(
+  { name, merges }: Subject,
+  open: (t: TestContext) => Promise<[Site, Site]>,
+): void {
   test(`${name}: each request sees the last one on the other node, also after a new login`, async (t) => {
     const [one, two] = await open(t);
     const jar = new CookieJar();
@@ -116,6 +122,41 @@ for (const { name, merges, serve } of subjects) {
     for (const site of [two, one]) {
       assert.deepEqual(await visit(site, "/show", old.copy()), {});
       assert.deepEqual(await visit(site, "/show", jar), { user: "bob" });
+    }
+  });
+}
+
+for (const subject of subjects) {
+  testTwoSites(subject, (t) => Promise.all(onBoth((options) => subject.serve(t, options))));
+}
+
+for (const release of peerReleases) {
+  const { version, commit } = release;
+  const skip = (release !== oldestPeer && withoutLongTests) || withoutCommit(commit);
+  describe(`an app of ${version} on a new sidecar, and a new app on one of ${version}`, {
+    skip,
+  }, () => {
+    let mixed: ProcessCluster;
+    let newer: SidecarProcess;
+    let older: SidecarProcess;
+    let adapters: Adapters;
+    before(async () => {
+      adapters = await adaptersOf(commit);
+      mixed = await ProcessCluster.sealed();
+      newer = mixed.add("new");
+      older = Object.assign(mixed.add("old"), { bin: releaseBin(commit) });
+      await Promise.all([newer.start(), older.start()]);
+      await mixed.converged(0);
+    });
+    after(() => mixed.close());
+
+    for (const subject of subjects) {
+      testTwoSites(subject, (t) =>
+        Promise.all([
+          subject.serve(t, { socket: newer.socket, timeoutMs }, adapters),
+          subject.serve(t, { socket: older.socket, timeoutMs }),
+        ]),
+      );
     }
   });
 }

@@ -18,6 +18,7 @@ import { newPhpKey, saveAndReadBack, startBystanders } from "../../support/redis
 import { startRedis, startSidecar } from "../../support/redis/migration-site.ts";
 import { withoutRedis } from "../../support/redis/redis-process.ts";
 import { RedisSite } from "../../support/redis/redis-site.ts";
+import { releaseOf } from "../../support/releases.ts";
 
 const large = randomBytes(limits.sessionBytesMax - 1_000);
 const tooLarge = { code: "SESSIONCAST_TOO_LARGE" };
@@ -131,9 +132,10 @@ test("50 users save large sessions at once within the advised memory, and bystan
 });
 
 /** These releases let their own apps save only 1 MiB. */
-const olderReleases = { "0.7.0": "8b5434ca", "0.8.0": "f14f85bb" };
+/** These releases share a cluster with this one, and limit a session to 1 MiB. */
+const olderReleases = ["0.7.0", "0.8.0"].map(releaseOf);
 
-for (const [version, commit] of Object.entries(olderReleases)) {
+for (const { version, commit } of olderReleases) {
   describe(`beside ${version}`, { skip: withoutLongTests || withoutCommit(commit) }, () =>
     testBeside(commit),
   );

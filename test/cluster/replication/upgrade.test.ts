@@ -1,4 +1,7 @@
-/** A rolling upgrade from the previous release to this checkout, and the rollback, under load. */
+/**
+ * Rolling upgrades to this checkout and their rollbacks, under load. They start from the oldest
+ * release that shares a cluster with it, and from the previous release.
+ */
 import assert from "node:assert/strict";
 import { join } from "node:path";
 import { before, test } from "node:test";
@@ -29,29 +32,48 @@ import { RedisClient } from "../../support/redis/redis-client.ts";
 import { withoutRedis } from "../../support/redis/redis-process.ts";
 import type { RedisReply } from "../../support/redis/redis-replies.ts";
 import { RedisSite } from "../../support/redis/redis-site.ts";
+import {
+  oldestPeer,
+  peerReleases,
+  previousRelease,
+  type Release,
+  releaseOf,
+} from "../../support/releases.ts";
 
-const previous = { commit: "8b5434ca", version: "0.7.0+8b5434ca" };
 /** Its nodes do not share a cluster with these, but its clients and directories have to work. */
-const oldest = { commit: "7bb69f0" };
-const skip = withoutCommit(previous.commit) || withoutCommit(oldest.commit);
-let previousBin = "";
-let oldestBin = "";
+const first = releaseOf("0.1.0");
+const skip =
+  [first, ...peerReleases].map(({ commit }) => withoutCommit(commit)).find(Boolean) ?? false;
 
+// A build blocks this process, so all are made before a test starts its nodes.
 before(() => {
-  if (skip) return;
-  previousBin = releaseBin(previous.commit);
-  oldestBin = releaseBin(oldest.commit);
+  if (!skip) for (const { commit } of [first, ...peerReleases]) buildRelease(commit);
 });
 
-/** Users behind a load balancer. Each logs in and updates a cart, and some log out. */
+async function connectAs({ commit }: Release, { socket }: SidecarProcess): Promise<Client> {
+  const library = await import(join(buildRelease(commit), "dist/src/client/connect.js"));
+  return await library.connect({ socket, timeoutMs: 60_000 });
+}
+
+/**
+ * Users behind a load balancer. Each logs in and updates a cart, and some log out.
+ * Each node serves two apps: one has the client of this checkout, and one that of an older release.
+ */
 class Users {
   /** The acknowledged attributes of each session, or undefined after its logout. */
   readonly expected = new Map<string, object | undefined>();
+  readonly #older: Release;
   #turn = 0;
+
+  constructor(older: Release) {
+    this.#older = older;
+  }
 
   /** Sends requests to these nodes until `work` is done. */
   async during(nodes: readonly SidecarProcess[], work: () => Promise<unknown>): Promise<void> {
-    const clients = await Promise.all(nodes.map((node) => node.client()));
+    const newClients = await Promise.all(nodes.map((node) => node.client()));
+    const oldClients = await Promise.all(nodes.map((node) => connectAs(this.#older, node)));
+    const clients = [...newClients, ...oldClients];
     let isDone = false;
     const load = async () => {
       while (!isDone) {
@@ -64,7 +86,9 @@ class Users {
       isDone = true;
     });
     // Both must have ended before a failed test cleans up, or `work` could start a sidecar later.
-    for (const result of await Promise.allSettled([worked, load()])) {
+    const results = await Promise.allSettled([worked, load()]);
+    await Promise.all(oldClients.map((client) => client.close()));
+    for (const result of results) {
       if (result.status === "rejected") throw result.reason;
     }
   }
@@ -118,9 +142,9 @@ async function addNodes(site: DiskSite, mode: string): Promise<SidecarProcess[]>
   );
 }
 
-async function assertHealthy(node: SidecarProcess): Promise<void> {
+async function assertHealthy(node: SidecarProcess, older: Release): Promise<void> {
   const { version, datagrams, warningCodes } = await node.stats();
-  assert.equal(version, node.bin === binPath ? readVersion() : previous.version);
+  assert.equal(version, node.bin === binPath ? readVersion() : `${older.version}+${older.commit}`);
   assert.equal(datagrams.rejected.bad_frame ?? 0, 0, `${node.node} (${version}) counts bad_frame`);
   const logged = node.log.match(/(?<=^\S+ (?:warn|error) )\w+/gm) ?? [];
   // A join stalls on a slow machine with any release. One that never ends still fails.
@@ -130,9 +154,9 @@ async function assertHealthy(node: SidecarProcess): Promise<void> {
   assert.deepEqual(raised, [], node.log);
 }
 
-async function allHaveMet(nodes: readonly SidecarProcess[]): Promise<void> {
+async function allHaveMet(nodes: readonly SidecarProcess[], older: Release): Promise<void> {
   await eventually(async () => {
-    for (const node of nodes) await assertHealthy(node);
+    for (const node of nodes) await assertHealthy(node, older);
     const all = await Promise.all(nodes.map((node) => node.stats()));
     return all.every(({ peers }) => peers.filter(({ state }) => state === "up").length === 2);
   }, "each node sees the other two");
@@ -149,7 +173,7 @@ test("clients and sidecars of 0.1.0 work with those of this release", { skip }, 
   const site = await DiskSite.open();
   context.after(() => site.close());
   const [older, newer] = (await addNodes(site, "multicast")) as [SidecarProcess, SidecarProcess];
-  older.bin = oldestBin;
+  older.bin = releaseBin(first.commit);
   await older.start();
   const warnings = context.mock.method(process, "emitWarning", () => {});
   const client = createClient({ socket: older.socket, timeoutMs: 60_000 });
@@ -177,27 +201,34 @@ test("clients and sidecars of 0.1.0 work with those of this release", { skip }, 
 
   await older.kill("SIGKILL");
   await newer.start();
-  const library = await import(join(buildRelease(oldest.commit), "dist/src/client/connect.js"));
-  const oldClient: Client = await library.connect({ socket: newer.socket, timeoutMs: 60_000 });
+  const oldClient = await connectAs(first, newer);
   context.after(() => oldClient.close());
   const { stamp } = await oldClient.create("t", { a: 1 }, { owner: "bob" });
   assert((await oldClient.patch("t", { set: { a: 2 }, ifStamp: stamp, ack: 1 })).applied);
   assert.equal((await oldClient.destroyAll({ owner: "bob" })).count, 1);
 });
 
-for (const mode of ["unicast", "multicast"]) {
-  const options = { skip };
-  test(`a rolling upgrade and its rollback lose nothing: ${mode}`, options, async (context) => {
-    assert.notEqual(readVersion(), previous.version);
+/** The nodes have disks in unicast mode only. The short run has each release and each mode once. */
+const upgrades = [
+  { older: oldestPeer, mode: "unicast", isLong: false },
+  { older: oldestPeer, mode: "multicast", isLong: true },
+  { older: previousRelease, mode: "unicast", isLong: true },
+  { older: previousRelease, mode: "multicast", isLong: false },
+];
+
+for (const { older, mode, isLong } of upgrades) {
+  const name = `a rolling upgrade from ${older.version} and its rollback lose nothing: ${mode}`;
+  test(name, { skip: skip || (isLong && withoutLongTests) }, async (context) => {
+    const olderBin = releaseBin(older.commit);
     const site = await DiskSite.open();
     context.after(() => site.close());
     const nodes = await addNodes(site, mode);
-    for (const node of nodes) node.bin = previousBin;
+    for (const node of nodes) node.bin = olderBin;
     await Promise.all(nodes.map((node) => node.start()));
-    await allHaveMet(nodes);
-    const users = new Users();
+    await allHaveMet(nodes, older);
+    const users = new Users(older);
 
-    for (const bin of [binPath, previousBin]) {
+    for (const bin of [binPath, olderBin]) {
       for (const node of nodes) {
         const others = nodes.filter((other) => other !== node);
         await users.during(others, async () => {
@@ -209,11 +240,11 @@ for (const mode of ["unicast", "multicast"]) {
         });
         // Under endless load, a join from disk can compare digests for ten seconds.
         await site.cluster.converged();
-        await allHaveMet(nodes);
+        await allHaveMet(nodes, older);
         await allGossip(nodes);
         await users.during(nodes, () => users.visited(20));
         await site.cluster.converged();
-        for (const each of nodes) await assertHealthy(each);
+        for (const each of nodes) await assertHealthy(each, older);
       }
       await Promise.all(nodes.map((node) => users.assertHeldBy(node)));
     }
@@ -221,11 +252,20 @@ for (const mode of ["unicast", "multicast"]) {
   });
 }
 
-for (const olderCount of [1, 2]) {
-  test(`saves, WAIT and counters hold with ${olderCount} of 3 nodes of the previous release`, {
-    skip,
-  }, async (context) => {
-    const bins = new Array<string>(olderCount).fill(previousBin);
+/** The older nodes of a cluster of three. The other nodes run this checkout. */
+const mixtures = [
+  { older: [oldestPeer], isLong: false },
+  { older: [oldestPeer, previousRelease], isLong: false },
+  { older: [oldestPeer, oldestPeer], isLong: true },
+  { older: [previousRelease], isLong: true },
+  { older: [previousRelease, previousRelease], isLong: true },
+];
+
+for (const { older, isLong } of mixtures) {
+  const versions = older.map(({ version }) => version).join(" and ");
+  const name = `saves, WAIT and counters hold on three nodes, with ${versions} among them`;
+  test(name, { skip: skip || (isLong && withoutLongTests) }, async (context) => {
+    const bins = older.map(({ commit }) => releaseBin(commit));
     const settings = { SESSIONCAST_GOSSIP_NODES_MIN: "2" };
     const site = await RedisSite.sealed(3, { loss: 0.05, bins, settings });
     const stalls = new StallWatch(site);
@@ -295,7 +335,7 @@ test("Redis keys in 0.1.0 directories are found through their database", {
     for (const node of nodes) node.bin = bin;
     await Promise.all(nodes.map((node) => node.start()));
   };
-  for (const node of nodes) node.bin = oldestBin;
+  for (const node of nodes) node.bin = releaseBin(first.commit);
   await Promise.all(nodes.map((node) => node.start()));
   await store(a, "old");
   await restart(binPath);
@@ -307,26 +347,29 @@ test("Redis keys in 0.1.0 directories are found through their database", {
   assert.equal(await ask(b, 1, "DBSIZE"), ":0");
 });
 
-test("a backing store is fully readable after an upgrade and after its rollback", {
-  skip: skip || withoutRedis() || withoutLongTests,
-}, async (context) => {
-  const site = await backedSite(context, (await startRedis(context)).url);
-  const expected = new Map<string, object | undefined>();
-  for (const [turn, bin] of [previousBin, binPath, previousBin, binPath].entries()) {
-    const client = await (await Object.assign(site.add(), { bin }).start()).client();
-    for (const [id, attributes] of expected) {
-      assert.deepEqual((await patiently(() => client.get(id)))?.attributes, attributes, id);
+for (const { version, commit } of peerReleases) {
+  test(`a backing store is fully readable after an upgrade from ${version} and its rollback`, {
+    skip: skip || withoutRedis() || withoutLongTests,
+  }, async (context) => {
+    const olderBin = releaseBin(commit);
+    const site = await backedSite(context, (await startRedis(context)).url);
+    const expected = new Map<string, object | undefined>();
+    for (const [turn, bin] of [olderBin, binPath, olderBin, binPath].entries()) {
+      const client = await (await Object.assign(site.add(), { bin }).start()).client();
+      for (const [id, attributes] of expected) {
+        assert.deepEqual((await patiently(() => client.get(id)))?.attributes, attributes, id);
+      }
+      for (let user = 0; user < 50; user++) {
+        const id = `${turn}-${user}`;
+        await patiently(() => client.create(id, { user }));
+        if (user % 5 === 0) await client.destroy(id);
+        expected.set(id, user % 5 === 0 ? undefined : { user });
+      }
+      await site.stored();
+      await site.killAll();
     }
-    for (let user = 0; user < 50; user++) {
-      const id = `${turn}-${user}`;
-      await patiently(() => client.create(id, { user }));
-      if (user % 5 === 0) await client.destroy(id);
-      expected.set(id, user % 5 === 0 ? undefined : { user });
-    }
-    await site.stored();
-    await site.killAll();
-  }
-});
+  });
+}
 
 test("a node warns of a peer that is too old, until that is upgraded", {
   skip,
@@ -336,9 +379,9 @@ test("a node warns of a peer that is too old, until that is upgraded", {
   const [older, newer] = (await addNodes(site, "multicast")) as [SidecarProcess, SidecarProcess];
   const warns = async () => (await newer.stats()).warningCodes.includes("peer_too_old");
   await newer.start();
-  await Object.assign(older, { bin: oldestBin }).launch();
+  await Object.assign(older, { bin: releaseBin(first.commit) }).launch();
   await eventually(warns, "the node warns");
   await older.kill("SIGKILL");
-  await Object.assign(older, { bin: previousBin }).start();
+  await Object.assign(older, { bin: releaseBin(oldestPeer.commit) }).start();
   await eventually(async () => !(await warns()), "the warning is over");
 });

@@ -19,17 +19,7 @@ import {
 import { startRedis } from "../../support/redis/engine-server.ts";
 import { RedisClient } from "../../support/redis/redis-client.ts";
 import { withoutRedis } from "../../support/redis/redis-process.ts";
-
-const releases = [
-  { version: "0.1.0", commit: "7bb69f0", hasBackingStore: false },
-  { version: "0.2.0", commit: "c0074d3", hasBackingStore: true },
-  { version: "0.3.0", commit: "533158f", hasBackingStore: true },
-  { version: "0.4.0", commit: "d461297b", hasBackingStore: true },
-  { version: "0.5.0", commit: "15e6bd2f", hasBackingStore: true },
-  { version: "0.6.0", commit: "38175b00", hasBackingStore: true },
-  { version: "0.7.0", commit: "8b5434ca", hasBackingStore: true },
-  { version: "0.8.0", commit: "f14f85bb", hasBackingStore: true },
-];
+import { peerReleases, releaseOf, releases, releasesFrom } from "../../support/releases.ts";
 
 const users = Array.from({ length: 60 }, (_, user) => user);
 const isLoggedOut = (user: number) => user % 5 === 0;
@@ -75,7 +65,8 @@ async function assertHeldBy(node: SidecarProcess): Promise<void> {
   assert.equal((await client.destroyAll({ owner: "owner-1" })).count, owned.length);
 }
 
-for (const { version, commit, hasBackingStore } of releases) {
+for (const release of releases) {
+  const { version, commit } = release;
   const skip = withoutLongTests || withoutCommit(commit);
   describe(`the data of ${version}`, { skip }, () => {
     let bin = "";
@@ -94,7 +85,7 @@ for (const { version, commit, hasBackingStore } of releases) {
       await assertHeldBy(await older.start());
     });
 
-    if (commit === releases.at(-1)?.commit)
+    if (peerReleases.includes(release))
       test("includes what this release has written, after a rollback", async (context) => {
         const site = await DiskSite.open();
         context.after(() => site.close());
@@ -120,7 +111,7 @@ for (const { version, commit, hasBackingStore } of releases) {
       await assertHeldBy(newer);
     });
 
-    if (!hasBackingStore) return;
+    if (!releasesFrom("0.2.0").includes(release)) return;
     test("opens from its backing store", { skip: withoutRedis() }, async (context) => {
       const site = await backedSite(context, (await startRedis(context)).url);
       const older = await Object.assign(site.add(settings), { bin }).start();
@@ -148,9 +139,9 @@ async function outlastRetention(client: Client): Promise<void> {
 }
 
 test("of two old disks of 0.6.0, only the newer is loaded", {
-  skip: withoutLongTests || withoutCommit("38175b00"),
+  skip: withoutLongTests || withoutCommit(releaseOf("0.6.0").commit),
 }, async (context) => {
-  const bin = releaseBin("38175b00");
+  const bin = releaseBin(releaseOf("0.6.0").commit);
   const site = await DiskSite.open();
   context.after(() => site.close());
   const [early, last] = [site.add("app-1", shortRetention), site.add("app-2", shortRetention)];

@@ -15,6 +15,7 @@ import { SessioncastStore as ExpressStore } from "../../../src/adapters/express.
 import { SessioncastStore as FastifyStore } from "../../../src/adapters/fastify.ts";
 import { SessioncastStore as KoaStore } from "../../../src/adapters/koa.ts";
 import { metadataName } from "../../../src/adapters/login/fastify-generations.ts";
+import type { Adapters } from "./release-adapters.ts";
 
 /** What the site may do with the session of a request, whichever framework it is of. */
 export interface SessionAccess {
@@ -90,7 +91,8 @@ export interface Framework {
   readonly cookieName: string;
   /** Whether a regenerated session starts empty. */
   readonly startsEmpty?: boolean;
-  openStore(options: StoreOptions): FrameworkStore;
+  /** With `older`, the store is that of an earlier release. */
+  openStore(options: StoreOptions, older?: Adapters): FrameworkStore;
   serve(t: TestContext, store: FrameworkStore, options?: SiteOptions): Promise<Site>;
 }
 
@@ -184,7 +186,7 @@ export const onExpress: Framework = {
   name: "express-session",
   cookieName: "connect.sid",
   startsEmpty: true,
-  openStore: (options) => new ExpressStore(options),
+  openStore: (options, older) => new (older?.express.SessioncastStore ?? ExpressStore)(options),
   serve(t, store, options) {
     const own = store as ExpressStore;
     const around = <M extends object>(middleware: M) => own.consistent(middleware as never) as M;
@@ -209,7 +211,7 @@ const fastifyWith = (name: string, plugin: typeof fastifySession, isWrapped = tr
   name,
   cookieName: "sessionId",
   startsEmpty: true,
-  openStore: (options) => new FastifyStore(options),
+  openStore: (options, older) => new (older?.fastify.SessioncastStore ?? FastifyStore)(options),
   async serve(
     t,
     store,
@@ -266,7 +268,7 @@ function koaAccess(ctx: Koa.Context): SessionAccess {
 export const onKoa: Framework = {
   name: "koa-session",
   cookieName: "koa.sess",
-  openStore: (options) => new KoaStore(options),
+  openStore: (options, older) => new (older?.koa.SessioncastStore ?? KoaStore)(options),
   async serve(
     t,
     store,

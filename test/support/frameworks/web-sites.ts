@@ -74,8 +74,10 @@ function closable<S extends { readonly client: Client }>(store: S, isLent: boole
 const onRequests: Framework = {
   name: "standard requests",
   cookieName: "sessioncast.id",
-  openStore: (options) =>
-    closable(new WebStore(options as RequestSessionOptions), "client" in options),
+  openStore(options, older) {
+    const Store = older?.web.SessioncastStore ?? WebStore;
+    return closable(new Store(options as RequestSessionOptions), "client" in options);
+  },
   serve: (t, store, { routes = act } = {}) =>
     servePages(t, async (path, request, headers, gate) => {
       const session = await (store as unknown as WebStore).open(request, headers);
@@ -88,8 +90,10 @@ const onRequests: Framework = {
 const onHono: Framework = {
   name: "Hono",
   cookieName: "sessioncast.id",
-  openStore: (options) =>
-    closable(new HonoStore(options as RequestSessionOptions), "client" in options),
+  openStore(options, older) {
+    const Store = older?.hono.SessioncastStore ?? HonoStore;
+    return closable(new Store(options as RequestSessionOptions), "client" in options);
+  },
   async serve(t, store, { routes = act } = {}) {
     const gate = new Gate();
     const errors: Errors = [];
@@ -104,9 +108,10 @@ const onHono: Framework = {
 const onReactRouter: Framework = {
   name: "React Router",
   cookieName: "__session",
-  openStore(options) {
+  openStore(options, older) {
     const cookie = createCookie("__session", { secrets: ["of the test"], maxAge: 600 });
-    const storage = new SessioncastStorage({ ...(options as RequestSessionOptions), cookie });
+    const Storage = older?.reactRouter.SessioncastStorage ?? SessioncastStorage;
+    const storage = new Storage({ ...(options as RequestSessionOptions), cookie });
     return closable(storage, "client" in options);
   },
   serve(t, store, { routes = act } = {}) {

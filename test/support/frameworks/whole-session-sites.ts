@@ -9,11 +9,16 @@ import { cookiesIn } from "../../../src/adapters/engine/consistency.ts";
 import type { SharedOptions } from "../../../src/adapters/engine/shared-engine.ts";
 import sessioncastDriver from "../../../src/adapters/unstorage.ts";
 import { act, type Site } from "./framework-sites.ts";
+import type { Adapters } from "./release-adapters.ts";
 import { servePages } from "./web-sites.ts";
 
 /** Uses the storage as Astro does: it draws a new id for a missing session, and at a login. */
-export function serveUnstorage(t: TestContext, options: SharedOptions): Promise<Site> {
-  const driver = sessioncastDriver(options);
+export function serveUnstorage(
+  t: TestContext,
+  options: SharedOptions,
+  older?: Adapters,
+): Promise<Site> {
+  const driver = (older?.unstorage.default ?? sessioncastDriver)(options);
   t.after(() => driver.getInstance().close());
   const storage = createStorage({ driver: { ...driver } });
   return servePages(t, async (path, request, headers, gate) => {
@@ -74,8 +79,12 @@ export function accountOf(name: string) {
 
 const shopAuth = betterAuthApp();
 
-export function serveBetterAuth(t: TestContext, options: SharedOptions): Promise<Site> {
-  const storage = sessioncastStorage(options);
+export function serveBetterAuth(
+  t: TestContext,
+  options: SharedOptions,
+  older?: Adapters,
+): Promise<Site> {
+  const storage = (older?.betterAuth.sessioncastStorage ?? sessioncastStorage)(options);
   t.after(() => storage.client.close());
   let beforeNextSet: (() => Promise<void>) | undefined;
   const set: typeof storage.set = async (...given) => {
