@@ -4,6 +4,7 @@ import { cpSync, existsSync, readFileSync } from "node:fs";
 import { join } from "node:path";
 import { type TestContext, test } from "node:test";
 import { buildRelease } from "../../support/processes/old-release.ts";
+import { peerReleases, previousRelease, type Release } from "../../support/releases.ts";
 import { type BootedServer, withoutServers } from "../../support/servers/booted-server.ts";
 import { build, built } from "../redis-apps/app-builds.ts";
 import { buildDeb } from "./deb.ts";
@@ -28,16 +29,21 @@ import { blockOf, express, pastedPhp, php, type Stack, spring } from "./stacks.t
 import { Traffic } from "./traffic.ts";
 
 const skip = !process.env.TEST_APPS && "TEST_APPS=1 runs whole apps";
-const previousCommit = "8b5434ca";
-const shared = { packages: join(built, "packages"), previous: join(built, "previous") };
+const ownPackages = join(built, "packages");
 const manual = "config/manual/deploying.md";
 
+/** The folders that the servers see below `/opt`. There, `previous` is the release to upgrade from. */
+function sharedOf({ version }: Release) {
+  return { packages: ownPackages, previous: join(built, version) };
+}
+
 /** These tests run only on request, so what is missing fails them. */
-function prepare(stack: Stack): void {
+function prepare(stack: Stack, older: Release): void {
+  const shared = sharedOf(older);
   assert.equal(withoutServers() || stack.prepare(), undefined);
+  if (!existsSync(shared.packages)) buildDeb(shared.packages);
   if (existsSync(shared.previous)) return;
-  buildDeb(shared.packages);
-  cpSync(buildRelease(previousCommit), shared.previous, { recursive: true });
+  cpSync(buildRelease(older.commit), shared.previous, { recursive: true });
   buildDeb(shared.previous, shared.previous);
   build(["ln", "-sfn", "/opt/checkout/node_modules", join(shared.previous, "node_modules")]);
 }
@@ -49,7 +55,7 @@ function follow(server: BootedServer, text: string, options: string): Promise<st
   return server.run(`cp /opt/packages/*.deb .; scp() { :; }\n${lines}`);
 }
 
-/** Installs the package of the last release as its manual says. A disk is added later. */
+/** Installs the package of the older release as its manual says. A disk is added later. */
 async function installPreviousPackage({ servers }: ServerSite, options: string): Promise<void> {
   const [first, second] = servers;
   const setup = `apt install -y /opt/previous/*.deb; sessioncast setup --app-user www-data ${options}`;
@@ -139,15 +145,16 @@ function siteTest(
   stack: Stack,
   install: (site: ServerSite) => Promise<void>,
   rows: Readonly<Record<string, Mishap>>,
-  nginxRelease?: string,
+  { older = previousRelease, hasOlderNginxFile = false } = {},
 ): void {
   test(`${stack.name} ${name}`, { skip }, (t) => {
-    prepare(stack);
+    prepare(stack, older);
     const work = async (site: ServerSite) => {
       await withLogs(t, site, () => install(site).then(() => installApps(site, stack)));
       await goThrough(t, site, rows);
     };
-    return withServers(t, shared, work, nginxRelease);
+    const shared = sharedOf(older);
+    return withServers(t, shared, work, hasOlderNginxFile ? shared.previous : undefined);
   });
 }
 
@@ -166,10 +173,12 @@ for (const stack of [php, express, spring]) {
   siteTest("with listed peers and disks", stack, install, rows);
   siteTest("between releases", stack, (site) => installByHand(site, "/opt/previous"), releases);
 }
-siteTest(
-  "between packages",
-  pastedPhp,
-  (site) => installPreviousPackage(site, php.option),
-  packages,
-  shared.previous,
-);
+for (const older of peerReleases) {
+  siteTest(
+    `between packages, from ${older.version}`,
+    pastedPhp,
+    (site) => installPreviousPackage(site, php.option),
+    packages,
+    { older, hasOlderNginxFile: true },
+  );
+}
