@@ -194,6 +194,7 @@ export class SidecarProcess {
       env: {
         PATH: process.env.PATH ?? "",
         ...memorySettingsOf(this.bin),
+        ...this.#compileCache(),
         SESSIONCAST_NODE: this.node,
         SESSIONCAST_CLUSTER: name,
         SESSIONCAST_GOSSIP_PORT: String(port),
@@ -210,6 +211,15 @@ export class SidecarProcess {
       this.log += text;
     });
     return this.#process;
+  }
+
+  /**
+   * Node's compile cache saves about a quarter of a start's CPU time. A sidecar with a prefix gets
+   * none, because a prefix may change its user, limit its files or trace its system calls.
+   */
+  #compileCache(): Record<string, string> {
+    const directory = process.env.TEST_COMPILE_CACHE;
+    return directory && this.#prefix.length === 0 ? { NODE_COMPILE_CACHE: directory } : {};
   }
 
   get running(): boolean {
