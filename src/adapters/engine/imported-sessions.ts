@@ -44,9 +44,12 @@ export function isImported(session: Session): boolean {
  * Gives a store the sessions that `import` has copied from a connect-redis with the same prefix and
  * database. Each is one JSON string under its imported key, until a save replaces the string.
  *
- * The first read adopts the session: it writes the store's prefix and the session's owner beside the
- * string. That needs the import's mark. Without the mark, such a key may belong to an app that uses
- * the Redis socket, or hold a login that a store up to 0.7.0 has ended.
+ * The store's own id is the id under which the store keeps a session in the sidecar. The import's mark
+ * is a separate key, which `import` leaves to show that it has run; see import-marks.ts.
+ *
+ * The first read adopts the session: it adds the store's prefix (`markName`) and the session's owner
+ * to the record that holds the string. An adoption needs the import's mark. Without that mark, the key
+ * may belong to an app that uses the Redis socket, or hold a login that a store up to 0.7.0 has ended.
  *
  * If the imported key is the store's own id, the adoption races with other writes:
  *
@@ -82,7 +85,7 @@ export class ImportedSessions {
   /** Whether the app has said that connect-redis used the sidecar itself, which leaves no mark. */
   readonly #needsNoMark: boolean;
   /** The last answer of `#readSource`, which may have been that there is no import. */
-  #last: { readonly source: Source | undefined } | undefined;
+  #lastAnswer: { readonly source: Source | undefined } | undefined;
   /** The import for which `assignOwners` has run or is running. */
   #owners: { readonly version: string; readonly assigned: Promise<void> } | undefined;
 
@@ -176,7 +179,7 @@ export class ImportedSessions {
     const key = await this.#keyOf(id);
     // No import can have brought a session with this id.
     if (key === undefined) return undefined;
-    // The key is the session itself, which is never renamed.
+    // The imported key is the store's own id, so nothing renames the key.
     if (key === this.#sessions.idOf(id)) return undefined;
     const found = await this.#sessions.read(key);
     // The key holds something else than a session of connect-redis, so it is another app's.
@@ -239,8 +242,8 @@ export class ImportedSessions {
     const hasImport = (await this.#source()) !== undefined;
     // No import has told where its keys are.
     if (prefix === undefined) return;
-    // Without an import, only the empty prefix needs a look: there, what an earlier store has saved
-    // into a key is listed only among the keys.
+    // A store up to 0.7.0 may have saved its session beside a string. Under the empty prefix, the
+    // sidecar lists such a record only as a key of Redis, so the keys are read even without an import.
     if (!hasImport && prefix !== "") return;
     for await (const { keys } of this.#sessions.pages(prefix)) {
       const own = keys.filter((key) => this.#isId(key.slice(prefix.length)));
@@ -277,19 +280,25 @@ export class ImportedSessions {
     return this.#isInPlace ? this.#keyPrefix : (await this.#source())?.prefix;
   }
 
-  /** While the backing store is down, the last answer holds, since a missing mark cannot be read. */
+  /**
+   * While the backing store is down, the sidecar cannot tell whether a mark exists that its memory
+   * lacks. The last answer holds then.
+   */
   async #source(): Promise<Source | undefined> {
     try {
-      this.#last = { source: await this.#readSource() };
+      this.#lastAnswer = { source: await this.#readSource() };
     } catch (error) {
       if (!isUnavailable(error)) throw error;
       // A guess that there is no import would log the imported users out.
-      if (this.#last === undefined) throw error;
+      if (this.#lastAnswer === undefined) throw error;
     }
-    return this.#last.source;
+    return this.#lastAnswer.source;
   }
 
-  /** If the sidecar's databases are shared, each key is its own id. */
+  /**
+   * Looks for the import's mark under both ids that it can have. If the sidecar's databases are
+   * separate, the id of a key names its database, unless that is 0. If they are shared, the id is the key.
+   */
   async #readSource(): Promise<Source | undefined> {
     const ids = importMarkIds(this.#database, this.#keyPrefix);
     const [separate, shared] = await Promise.all(ids.map((id) => this.#client.get(id)));

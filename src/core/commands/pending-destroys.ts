@@ -27,7 +27,7 @@ export interface Arrived {
  * What this node held of a session before it arrived, if that may hide a later life of its id:
  *
  * - "expired": an update has revived an expired record. The update may belong to a later life, whose
- *   create it has overtaken.
+ *   create is still on its way.
  * - "stub": the node had only a stub, which may stand for a later life. Or its table of stubs is
  *   full, so that a later life may have passed without leaving one.
  * - "restored": the record was here before its destroy came back from the disk. A later life may
@@ -35,7 +35,7 @@ export interface Arrived {
  */
 export type HeldBefore = "expired" | "stub" | "restored";
 
-/** Sessions with this id that were created up to this cluster time count as destroyed. */
+/** Sessions with this id that were created up to the cutoff `endedMs`, a cluster time, are destroyed. */
 export interface PendingDestroy {
   readonly idHash: Hash64;
   readonly endedMs: number;
@@ -105,7 +105,7 @@ interface OwnerDestroy {
  * those of sessions through a restart, and `StubChecks` fetches a session that arrives only as a stub.
  */
 export class PendingDestroys {
-  /** Grows with each new destroy of a session, so that a caller can tell whether there are any. */
+  /** Grows with each new destroy of a session, so that the disk can tell whether there are new ones. */
   version = 0;
   readonly #tag: number;
   readonly #partitions: Pick<Partitions, "wasPartitioned">;
@@ -136,9 +136,10 @@ export class PendingDestroys {
     const isOfSession = !isMinor || this.#ofSessions.has(key);
     if (isOfSession) this.version += 1;
     // With clock skew, a session may be stamped later than a destroy that followed it. Ids are almost
-    // never reused, so the cutoff is later by the largest accepted skew. But a client whose writes
-    // wait for all peers has seen every earlier session, unless there is a partition. Its cutoff is
-    // earlier by that skew, so that it never ends a lock or cache entry that was created again.
+    // never reused, so the cutoff is later than the destroy by the largest accepted skew, 500 ms.
+    // With `isConfirmed`, the client's writes wait for all peers, so the client has seen every earlier
+    // session, unless there is a partition. The cutoff is then earlier by that skew, so that the
+    // destroy never ends a lock or cache entry that was created again.
     const skewMs = protocolLimits.clockDriftMsMax;
     const cutoffMs = isConfirmed ? now.wallMs - skewMs : now.wallMs + skewMs;
     const destroy = idDestroy("waiting", cutoffMs, this.version, now);
@@ -186,7 +187,10 @@ export class PendingDestroys {
     return destroys.reverse();
   }
 
-  /** Adds destroys of an earlier run. Those of this run win for an id, and are displaced later. */
+  /**
+   * Adds destroys of an earlier run. If this run has a destroy of the same id, that destroy counts.
+   * A full list drops the destroys of the earlier run first.
+   */
   addRecalled(destroys: readonly PendingDestroy[], now: Now): void {
     const newer = [...this.#ofSessions].reverse();
     for (const { idHash, endedMs } of destroys)
@@ -212,7 +216,8 @@ export class PendingDestroys {
     const destroy = this.#ofId(id);
     if (destroy === undefined) return false;
     const cutoffMs = cutoffMsOf(destroy, now);
-    // A recalled destroy's tombstone is dated at the cutoff, and no node keeps a tombstone that old.
+    // A recalled destroy's tombstone is dated at the cutoff, so its retention would be over already.
+    // A later date could end a life that began while this node was stopped. So the destroy is dropped.
     if (destroy.state === "recalled" && cutoffMs <= now.wallMs - retentionMs) {
       this.cancel(id);
       return false;
@@ -225,7 +230,7 @@ export class PendingDestroys {
   }
 
   #endsByOwner({ id, attributes }: Arrived, life: Life, delta: SessionDelta, now: Now): boolean {
-    // This spares nearly every arrival the search for its owner.
+    // Most of the time no owner has a pending destroy, and the search for the owner is skipped.
     if (this.#ofOwners.size === 0) return false;
     // The session's owner was judged when it arrived.
     if (!mayChangeOwner(delta)) return false;
@@ -270,12 +275,15 @@ export class PendingDestroys {
     // This node has no sign of a later life.
     if (destroy.state === "waiting" && held === undefined) return undefined;
     const cutoffMs = cutoffMsOf(destroy, now);
-    // The later life may have begun just after the cutoff, and the earlier life had expired anyway.
+    // The update may belong to a life that began just after the cutoff. The earlier life may still be
+    // in use on a node that was cut off, but even a tombstone past its retention ends that life: this
+    // node has the record, so the tombstone stays as an aged one while an older copy could be alive.
     if (held === "expired") return cutoffMs;
     // The later life may have begun at any time while this node was stopped.
     if (destroy.state === "recalled") return cutoffMs;
-    // Retention counts from a tombstone's stamp, and must not run out before peers receive it. The
-    // price is that a later life also ends if it is older than half the retention.
+    // Retention counts from a tombstone's stamp, and must not run out before peers receive it. So the
+    // tombstone is dated back by at most half the retention. A later life that began before that date
+    // ends too.
     return Math.max(cutoffMs, now.wallMs - retentionMs / 2);
   }
 

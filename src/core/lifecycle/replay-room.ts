@@ -7,7 +7,7 @@ import { limits } from "./limits.ts";
 type LruOrder =
   /** The lists are in the order of the last writes. */
   | "sorted"
-  /** The latest block was of a snapshot. Its next block would spoil a sort. */
+  /** The latest block was of a snapshot. A sort is useless yet, since more of the snapshot may follow. */
   | "in_snapshot"
   /** A journal has followed the snapshot, so a sort lasts. */
   | "after_snapshot";
@@ -140,7 +140,8 @@ export class ReplayRoom {
       const atMs = this.#sweepTimes[this.#repeated];
       if (atMs === undefined || atMs > untilMs) return;
       const { excess } = store.memory;
-      // Expired records may be at their limit for good, so their excess is not worth a recent sweep.
+      // A recent sweep may cost a live session. An excess of expired records is not worth that risk,
+      // since a node may be at that limit all the time.
       const isNeeded = excess === "memory" || (excess === "expired" && age === "old");
       if (!isNeeded) return;
       store.sweep(wallMs, atMs);
@@ -150,7 +151,7 @@ export class ReplayRoom {
     }
   }
 
-  /** Journals bring back the sessions that the last run had evicted, and those should go first again. */
+  /** Journals bring back the sessions that the last run had evicted. The sort has them evicted first. */
   #sortForEviction(): void {
     const { memory } = this.#store;
     if (this.#order === "sorted") return;

@@ -39,8 +39,8 @@ type Stage = "reading" | "sweeping" | "done";
  *
  * 1. The last run creates a session for 30 minutes at 9:00, and renews the session at 9:20.
  * 2. The node restarts at 9:40, and reads the create. The session seems to have expired at 9:30.
- * 3. A sweep at this moment would remove the session, and tell clients that it has expired.
- * 4. The node reads the renewal, which has neither the session's life nor its attributes.
+ * 3. Suppose that a sweep ran now. It would remove the session, and tell clients that it has expired.
+ * 4. The node reads the renewal. A renewal has only the new expiry, so it cannot bring the session back.
  *
  * So the node sweeps only after the last block. A restore has these stages:
  *
@@ -94,7 +94,7 @@ export class Restoration {
     return this.#withoutRoom;
   }
 
-  /** Keeps the node from becoming ready until `end`. The cluster time is unchanged. */
+  /** Keeps the node from becoming ready until `end`. This call does not change the cluster time. */
   begin(): void {
     this.#stage = "reading";
   }
@@ -105,7 +105,7 @@ export class Restoration {
    */
   resumeTime(last: Written, now: Now): void {
     this.#lastBlockMs = last.wallMs;
-    // The errors of a host's clock add up over restarts, and could lead beyond the last stamp.
+    // The errors of a host's clock add up over restarts, and could lead to a time that no stamp can hold.
     const resumedMs = this.#parts.time.since(last, now);
     this.#parts.followTime((isAdoptable(resumedMs) ? resumedMs : last.wallMs) - now.wallMs, now);
   }
@@ -140,17 +140,17 @@ export class Restoration {
     const at = { monotonicMs: now.monotonicMs, wallMs: Math.max(now.wallMs, writtenMs) };
     // An outdated file counts as a snapshot: it brings no live sessions, so no sweeps need repeating.
     this.#room.beforeBlock(writtenMs, file.kind === "journal" ? "journal" : "snapshot");
-    const news = this.#replay(() =>
+    const changes = this.#replay(() =>
       this.#deltasToMerge(block, file, writtenMs, at.wallMs)?.filter((delta) =>
         this.#merge(delta, writtenMs, at.wallMs, true),
       ),
     );
-    if (news === undefined) return false;
+    if (changes === undefined) return false;
     if (now.wallMs < writtenMs) this.#parts.time.move(writtenMs - now.wallMs);
     this.#untilMs = Math.max(this.#untilMs, writtenMs);
     this.#sweptUntilMs = this.lastWrittenMs;
     // A client may have destroyed one of these sessions since the start.
-    for (const delta of news) this.#parts.sessions.arrived(delta, delta, at);
+    for (const delta of changes) this.#parts.sessions.arrived(delta, delta, at);
     this.makeRoom(at.wallMs);
     return true;
   }
@@ -174,7 +174,8 @@ export class Restoration {
       return isKept;
     };
     const all = codec.open(block, kind === "snapshot" || takes ? filter : undefined);
-    const deltas = kind === "outdated" ? all?.filter((delta) => this.#isOfEnd(delta)) : all;
+    const deltas =
+      kind === "outdated" ? all?.filter((delta) => this.#isNeededByTombstone(delta)) : all;
     this.#deltas += deltas?.length ?? 0;
     return kind === "journal" ? deltas && joinDeltas(deltas) : deltas;
   }
@@ -233,15 +234,16 @@ export class Restoration {
    * Whether a delta is a deletion, or a write from before a known deletion. A tombstone learns from
    * those writes how long their session could live.
    */
-  #isOfEnd(delta: SessionDelta): boolean {
+  #isNeededByTombstone(delta: SessionDelta): boolean {
     if (delta.life?.alive === false) return true;
     const life = this.#parts.store.peek(delta.id)?.life;
     return life?.alive === false && latestTime(delta) < life.stamp.time;
   }
 
   /**
-   * Merges a block that arrives while this node runs. If it is dated in the future, its writer's
-   * clock was ahead. Returns the number of its deltas without notes, or undefined if the block is invalid.
+   * Merges a block that arrives while this node runs, from `takeLate` or from an imported state. If
+   * the block is dated in the future, its writer's clock was ahead. Returns the number of its deltas
+   * without notes, or undefined if the block is invalid.
    */
   bring(block: Uint8Array, writtenMs: number, now: Now): number | undefined {
     const deltas = this.#parts.codec.open(block);
@@ -286,6 +288,7 @@ export class Restoration {
     // A stub stands for a whole record.
     if (delta.life === undefined) return;
     const isNew = store.eviction.storeAsStub(delta, writtenMs);
+    // `isNew` is undefined if not even a stub fits. The session counts as dropped then too.
     if (delta.life.alive && (isNew !== false || store.hasStub(delta.id))) this.#withoutRoom += 1;
   }
 }

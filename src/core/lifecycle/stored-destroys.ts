@@ -56,7 +56,7 @@ export class StoredDestroys {
     return this.#parts.sessions.pendingDestroys.version;
   }
 
-  /** Returns at most what memory would hold, so that stops during a join cannot grow the file. */
+  /** Returns at most what memory would hold, so that restarts during a join cannot grow the file. */
   toStore(now: Now): PendingDestroy[] {
     const own = this.#parts.sessions.pendingDestroys.toStore(now);
     if (this.#recalled === undefined) return own;

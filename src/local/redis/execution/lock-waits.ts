@@ -43,7 +43,7 @@ interface LockCall {
 type WaitState = "idle" | "asked" | "answered" | "overdue";
 
 export class LockWait {
-  /** This is false while the sidecar stops, since a delayed reply would cross the close. */
+  /** This is false while the sidecar stops, since it could close the connection before a delayed reply. */
   mayDelay = true;
   #state: WaitState = "idle";
   /** The denials since the client last sent anything but a try. */
@@ -51,7 +51,7 @@ export class LockWait {
   /** When the awaited lock expires, and since when no renewal has changed that. */
   #seen = { deadlineMs: 0, sinceMs: 0 };
 
-  /** Notes the client's next command. After a hopeless one, the caller has to close the connection. */
+  /** Notes the client's next command. If that is a hopeless try, the caller has to close the connection. */
   admit(args: Arguments, keyspace: Keyspace): "runs" | "hopeless" {
     if (triedLockOf(args, keyspace) === undefined) {
       this.#state = "idle";
@@ -74,12 +74,12 @@ export class LockWait {
     databases.locks.denied(rival.id, args.raw(2));
     // The key may be the lock of a job, whose TTL and whose waiting clients are left alone.
     if (!isSurelySessionLock(call, rival)) return;
-    // An earlier release stores a lock without a TTL, and its holder may be dead.
+    // An older version of the sidecar may store a lock without a TTL, and the holder may be dead.
     if (rival.held.expiresAtMs === 0) keyspace.renewLock(rival.held, limits.redisLockTtlMsMax);
-    this.#denied(call, rival);
+    this.#countDenial(call, rival);
   }
 
-  #denied({ client, keyspace }: LockCall, rival: Entry): void {
+  #countDenial({ client, keyspace }: LockCall, rival: Entry): void {
     const deadlineMs = rival.held.record.expiry.idleDeadlineMs;
     const nowMs = keyspace.keys.nowMs();
     this.#denials += 1;

@@ -4,7 +4,7 @@
  * apply on top of the key's TTL:
  *
  * 1. While the holder's connection is open, its sidecar writes a keep-alive into the lock every 1.5 s.
- *    A lock that gets no keep-alive for 6 s has lapsed.
+ *    One such pass over all locks is a round. A lock that gets no keep-alive for 6 s has lapsed.
  * 2. When the client closes its connection, the sidecar releases the lock.
  * 3. A lapsed lock is free for `SET NX`, but `GET` still shows its token; see `Keyspace.exists`.
  *
@@ -71,7 +71,7 @@ export class HeldLocks {
 
   /** `previous` is the lock that the same client has taken before. */
   add(lock: TakenLock, previous: TakenLock | undefined): void {
-    if (previous !== undefined) this.#replace(previous, lock);
+    if (previous !== undefined) this.#retirePrevious(previous, lock);
     this.#byId.set(idOf(lock.keyspace.database, lock.key), lock);
     this.#timer ??= setTimeout(() => this.renew(), limits.redisLockRenewMs).unref();
   }
@@ -114,11 +114,11 @@ export class HeldLocks {
   closed(lock: TakenLock, { wasClosedByClient, mayHaveLostGrant }: Close): void {
     // A later connection has taken the key, perhaps with the same token.
     if (!this.#forget(lock)) return;
-    // A client never releases a lock that it was not told about.
+    // A client that has missed the grant will never send a release, so the sidecar releases the lock.
     if (mayHaveLostGrant) this.#release(lock);
     // The request has ended, or its worker has died.
     else if (wasClosedByClient && isOfRequest(lock)) this.#release(lock);
-    // The request goes on if the sidecar has closed the connection, or if a pool has.
+    // The sidecar or a connection pool has closed the connection, so the holder may still be running.
     else this.#endKeepAlive(lock);
   }
 
@@ -196,7 +196,7 @@ export class HeldLocks {
   }
 
   /** Only a client's last lock is kept alive, so the one before falls back on its TTL. */
-  #replace(previous: TakenLock, next: TakenLock): void {
+  #retirePrevious(previous: TakenLock, next: TakenLock): void {
     // A later connection has taken that key.
     if (!this.#forget(previous)) return;
     // The client has taken the same key again, so the record is that of the new lock.
@@ -208,7 +208,7 @@ export class HeldLocks {
   #endKeepAlive(lock: TakenLock): void {
     const held = this.#renewable(lock);
     if (held === undefined) return;
-    // The holder's own process would have to wait for the whole TTL.
+    // A lock that has yielded must lapse. Otherwise the holder's process would wait for the whole TTL.
     if (this.#hasYielded(lock)) return;
     // Another request may have taken the lock, unknown to this node.
     if (hasLapsed(held.record, this.#service.keys)) return;

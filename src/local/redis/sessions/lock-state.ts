@@ -9,7 +9,8 @@ import type { LockTerms } from "./lock-terms.ts";
  * - `unconfirmed`: the lock may be that of a connection pool or a job, so it only has its TTL.
  * - `withdrawn`: the client has sent the release of an unconfirmed lock.
  * - `held`: the lock belongs to one request, and gets keep-alives.
- * - `lapsed`: the same, but the last round of keep-alives came too late, as after a stall.
+ * - `lapsed`: the lock belongs to one request, but the last round found that the lock had lapsed, as
+ *   after a stall. Other nodes do not see this state; they ask `hasLapsed` about the record.
  * - `orphaned`: the holder's process has ended, though its connection is open.
  * - `released`: the request has sent the release, which may still be waiting or have been refused.
  */
@@ -54,7 +55,10 @@ export function advance(lock: TakenLock, event: LockEvent): void {
   lock.state = transitions[lock.state][event] ?? lock.state;
 }
 
-/** Whether one request uses the lock's connection. A pool may close one while its lock is in use. */
+/**
+ * Whether the lock's connection is known to belong to a single request. Otherwise the connection may
+ * belong to a pool, which may close the connection while the lock is in use.
+ */
 export function isOfRequest({ state }: TakenLock): boolean {
   return state !== "unconfirmed" && state !== "withdrawn";
 }

@@ -14,7 +14,7 @@ export function namesWorker(token: string): boolean {
   return workerOf(token) !== undefined;
 }
 
-/** Whether the token names a process that the sidecar can see. One in another container is not. */
+/** Whether the token names a running process that the sidecar can see. It sees no other container. */
 export function isRunningHere(token: string): boolean {
   const worker = workerOf(token);
   if (worker?.host !== hostname()) return false;
