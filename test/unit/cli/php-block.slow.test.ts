@@ -6,6 +6,7 @@ import { dirname, join } from "node:path";
 import { type TestContext, test } from "node:test";
 import { phpBlock } from "../../../src/cli/commands/setup/php-block.ts";
 import { phpSites } from "../../../src/cli/commands/setup/php-sites.ts";
+import { packaged } from "../../../src/cli/service/shipped-units.ts";
 import { programRoot } from "../../../src/files/program-files.ts";
 import { settingOf, settingsOf } from "../../support/processes/unit-file.ts";
 
@@ -23,14 +24,20 @@ const apache = {
   [hostFile]: "<VirtualHost *:80>\n</VirtualHost>\n",
 };
 
-/** Pastes the block of the site `shop` twice, on a server with these files. */
-function paste(t: TestContext, files: Record<string, string>) {
+/** Returns the root of a server with these files. */
+function serverWith(t: TestContext, files: Record<string, string>): string {
   const root = mkdtempSync(join(tmpdir(), "php-sites-"));
   t.after(() => rmSync(root, { recursive: true }));
   for (const [path, text] of Object.entries(files)) {
     mkdirSync(dirname(join(root, path)), { recursive: true });
     writeFileSync(join(root, path), text.replace("{root}", root));
   }
+  return root;
+}
+
+/** Pastes the block of the site `shop` twice, on a server with these files. */
+function paste(t: TestContext, files: Record<string, string>) {
+  const root = serverWith(t, files);
   const [remarks] = [1, 2].map(() => {
     const site = phpSites(root).find(({ name }) => name === "shop") ?? assert.fail();
     const { commands, remarks } = phpBlock(site, config, "/run/own.sock");
@@ -131,4 +138,16 @@ test("the file that servers link has the block's settings, and keeps strict mode
   const lines = readFileSync(join(config, "php-sessions.ini"), "utf8").match(/^\w.*/gm) ?? [];
   for (const line of [...lines, "session.use_strict_mode = 1", "auto_prepend_file = /usr"])
     assert(linked.includes(`\n${line}`), line);
+});
+
+test("the guide for PHP shows the block that setup prints for Debian's default pool", (t) => {
+  const root = serverWith(t, {
+    "usr/sbin/php-fpm8.2": "",
+    [`${fpm}/pool.d/www.conf`]: "[www]\nuser = www-data\nlisten = /run/php/php8.2-fpm.sock\n",
+  });
+  const [site = assert.fail()] = phpSites(root);
+  const { commands } = phpBlock(site, config, "/run/sessioncast/redis.sock");
+  const block = commands.join(" &&\n").replaceAll(root, "").replaceAll(config, packaged.config);
+  const guide = readFileSync(join(config, "manual/stacks/php.md"), "utf8");
+  assert.equal(/^```sh\n(.*?)\n```/ms.exec(guide)?.[1], block);
 });
