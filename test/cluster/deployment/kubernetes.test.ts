@@ -14,7 +14,7 @@ import {
   writeChart,
   writeColours,
 } from "../../support/kubernetes/layouts.ts";
-import { blockWith } from "../../support/kubernetes/page.ts";
+import { blockWith, upgradeBlockWith } from "../../support/kubernetes/page.ts";
 import { atLast, isReady, type RealPod, readCgroup, Site } from "../../support/kubernetes/site.ts";
 import { limits } from "../../support/limits.ts";
 import { manifestText, podSpec, sidecarSpec } from "../../support/pods/kubernetes-manifest.ts";
@@ -401,7 +401,7 @@ async function upgrade(site: Site): Promise<void> {
     "$&\n$1envFrom: [{ secretRef: { name: shop } }]",
   );
   const released = earlier.replace("sessioncast:1", "sessioncast:0.7.0");
-  const label = blockWith("kubectl label");
+  const label = upgradeBlockWith("kubectl label");
   await site.deploy(released);
   await site.survives("a rollout of 0.7.0", restart);
   await site.survives("the new manifest and image", () =>

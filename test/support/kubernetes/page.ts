@@ -3,11 +3,21 @@ import { readFileSync } from "node:fs";
 import { join } from "node:path";
 import { ownCheckout } from "../pods/pod-image.ts";
 
-const page = readFileSync(join(ownCheckout, "config/manual/kubernetes.md"), "utf8");
+const read = (name: string) => readFileSync(join(ownCheckout, "config/manual", name), "utf8");
+const page = read("kubernetes.md");
 
-/** Returns the code block of the manual's page that contains these words. */
+/** Returns the code block of the manual's page on Kubernetes that contains these words. */
 export function blockWith(words: string): string {
-  const blocks = [...page.matchAll(/^```\w+\n(.*?)^```/gms)].map(([, code = ""]) => code);
+  return onlyBlock(page, words);
+}
+
+/** Returns the code block of the manual's page on upgrades that contains these words. */
+export function upgradeBlockWith(words: string): string {
+  return onlyBlock(read("upgrading.md"), words);
+}
+
+function onlyBlock(text: string, words: string): string {
+  const blocks = [...text.matchAll(/^```\w+\n(.*?)^```/gms)].map(([, code = ""]) => code);
   const [found, ...others] = blocks.filter((code) => code.includes(words));
   assert(found !== undefined && others.length === 0, `not exactly one block has "${words}"`);
   return found;
