@@ -1,6 +1,6 @@
 /**
- * The rows of config/manual/guarantees.md by which a judge may excuse a lost write or a stale read.
- * What fits none of them is a fault, so a new excuse needs a row there first.
+ * The rows of config/manual/reference/failure-cases.md by which a judge may excuse a lost write or a
+ * stale read. What fits none of them is a fault, so a new excuse needs a row there first.
  */
 export const excuses = [
   "unsent-renewal",

@@ -36,7 +36,7 @@ export function withoutPorcupine(): string | false {
   return status === 0 ? false : "Go is not installed, or cannot fetch Porcupine";
 }
 
-/** A judge's findings. config/manual/guarantees.md names the excuses for unreachable nodes. */
+/** A judge's findings. The manual's failure-cases.md names the excuses for unreachable nodes. */
 export interface Verdict {
   /** The answers that were held to the whole promise. */
   readonly judged: readonly Operation[];

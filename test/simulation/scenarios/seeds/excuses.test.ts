@@ -17,19 +17,34 @@ import type { SimBacking } from "../../world/sim-backing.ts";
 import type { Life, SimNode } from "../../world/sim-node.ts";
 import { CalmCluster } from "../calm-cluster.ts";
 
+const sections = readFileSync(
+  new URL("../../../../../config/manual/reference/failure-cases.md", import.meta.url),
+  "utf8",
+).split(/^## /m);
+const names = sections
+  .filter((section) => /^When an .* can be /.test(section))
+  .flatMap((section) => section.match(/(?<=^\| )(?!name |---)\S+/gm) ?? []);
+
 test("each row of the manual's tables has its own name, and each excuse is one of them", () => {
-  const page = readFileSync(
-    new URL("../../../../../config/manual/guarantees.md", import.meta.url),
-    "utf8",
-  );
-  const names = page
-    .split(/^## /m)
-    .filter((section) => /^When an .* can be /.test(section))
-    .flatMap((section) => section.match(/(?<=^\| )(?!name |---)\S+/gm) ?? []);
   for (const name of names) assert.match(name, /^`[a-z-]+`$/);
   assert.deepEqual([...new Set(names)], names);
   assert.deepEqual(
     excuses.filter((excuse) => !names.includes(`\`${excuse}\``)),
+    [],
+  );
+});
+
+test("the list of undone logouts names only rows, and each row that loses a logout", () => {
+  const list = sections.find((section) => section.startsWith("A logout can be undone if")) ?? "";
+  const listed = new Set(list.match(/`[a-z-]+`/g));
+  assert.deepEqual(
+    [...listed].filter((name) => !names.includes(name)),
+    [],
+  );
+  // `reused-id` mentions a logout only because `why` seems to deny it.
+  const losing = sections.join("").match(/(?<=^\| )`[a-z-]+`(?= \|[^|]*\|[^|]*\blogouts?\b)/gm);
+  assert.deepEqual(
+    losing?.filter((name) => name !== "`reused-id`" && !listed.has(name)),
     [],
   );
 });
