@@ -69,18 +69,19 @@ export const schema = {
     default: "",
     emptyMeans: "the host name",
     sameOnAllNodes: "must differ",
-    meaning: "Name of this node.",
+    meaning: "The name of this node, as it appears in logs, metrics and the output of commands.",
   }),
   cluster: name({
     default: "default",
     sameOnAllNodes: "must",
-    meaning: "Cluster name. Nodes of other clusters are ignored.",
+    meaning: "The name of the cluster. A node ignores all nodes that have another cluster name.",
   }),
   "local.socket": path({
     emptyMeans: "the default place",
     bytesMax: socketPathBytesMax,
     sameOnAllNodes: "no",
-    meaning: "Unix socket for apps and commands.",
+    meaning:
+      "The path of the Unix socket through which Node apps and `sessioncast` commands reach the sidecar. The [default path](files.md#the-default-path) depends on the sidecar's user.",
   }),
   "local.socketMode": mode({
     default: "0660",
@@ -89,7 +90,7 @@ export const schema = {
     forms: socketModeForms,
     sameOnAllNodes: "no",
     meaning:
-      "File mode of the socket, which [controls access](../network-and-keys.md#who-may-use-the-socket).",
+      "The file mode of `local.socket` and `local.redisSocket`. Anyone who [can open these sockets](../network-and-keys.md#who-may-use-the-socket) can read and change all sessions.",
   }),
   "local.directoryMode": mode({
     default: "0750",
@@ -97,20 +98,20 @@ export const schema = {
     pattern: directoryModes,
     forms: "`0700` to `0770`, nothing for others",
     sameOnAllNodes: "no",
-    meaning: "Mode of directories that the sidecar creates for a socket.",
+    meaning: "The file mode of any directory that the sidecar creates for a socket.",
   }),
   "local.insecureDirectory": flag({
     default: false,
     sameOnAllNodes: "no",
     meaning:
-      "Accepts [world-writable](files.md#unsafe-paths) directories for sockets and sessions.",
+      "With `true`, the sidecar accepts a [world-writable directory](files.md#unsafe-paths) for its sockets and session files. Any user of the host could then replace the socket, and receive the apps' sessions.",
   }),
   "local.statsSocket": path({
     emptyMeans: "none",
     bytesMax: socketPathBytesMax,
     sameOnAllNodes: "no",
     meaning:
-      "A second socket, [for monitoring only](../network-and-keys.md#who-may-use-the-socket).",
+      "The path of an extra Unix socket [for monitoring tools](../network-and-keys.md#who-may-use-the-socket). This socket reveals no session ids or values.",
   }),
   "local.statsSocketMode": mode({
     default: "0660",
@@ -118,36 +119,45 @@ export const schema = {
     pattern: socketModes,
     forms: socketModeForms,
     sameOnAllNodes: "no",
-    meaning: "File mode of the stats socket.",
+    meaning: "The file mode of `local.statsSocket`, the socket for monitoring tools.",
   }),
   "local.redisSocket": path({
     emptyMeans: "none",
     bytesMax: socketPathBytesMax,
     sameOnAllNodes: "no",
-    meaning: "Socket for [Redis clients](../redis-clients.md). It also uses `local.socketMode`.",
+    meaning:
+      "The path of a Unix socket on which the sidecar serves [Redis clients](../redis-clients.md). `local.socketMode` sets its file mode.",
   }),
   "local.redisPort": loopbackAddress({
     sameOnAllNodes: "no",
-    meaning: "Loopback port for Redis clients that cannot use a Unix socket. Needs a password.",
+    meaning:
+      "A TCP port on loopback, for Redis clients that cannot use a Unix socket. The port needs a password, from `local.redisPasswordFile` or `local.redisPassword`.",
   }),
   "local.redisPasswordFile": path({
     emptyMeans: "none",
     bytesMax: pathBytesMax,
     sameOnAllNodes: "no",
-    meaning: "File with the password for that port.",
+    meaning:
+      "The path of a file with the password that Redis clients must give on `local.redisPort`.",
   }),
-  "local.redisPassword": secret({ sameOnAllNodes: "no", meaning: "That password itself." }),
+  "local.redisPassword": secret({
+    sameOnAllNodes: "no",
+    meaning:
+      "The password that Redis clients must give on `local.redisPort`. Use it in place of `local.redisPasswordFile` where you cannot provide a file.",
+  }),
   "local.redisConsistency": choice({
     default: "all",
     choices: ["all", "local"],
     sameOnAllNodes: "should",
-    meaning: "With `local`, Redis writes do not wait for peers, and are atomic on this node only.",
+    meaning:
+      "With `all`, a Redis client's write returns when all reachable nodes have it. With `local`, the write returns at once, so the next request may miss it on another node. Locks and counters are then atomic only among the clients of one node.",
   }),
   "local.redisDatabases": choice({
     default: "separate",
     choices: ["separate", "shared"],
     sameOnAllNodes: "should",
-    meaning: "With `shared`, all `SELECT` numbers refer to one database.",
+    meaning:
+      "With `separate`, each database number that a Redis client can `SELECT` has its own keys, as in Redis. With `shared`, all numbers refer to one database.",
   }),
   "local.redisLogoutRules": list({
     allowed:
@@ -157,38 +167,40 @@ export const schema = {
     emptyMeans: "the defaults",
     sameOnAllNodes: "should",
     meaning:
-      "Which keys are sessions, so that a [write after a logout](logout-rules.md) is dropped.",
+      "Your own [logout rules](logout-rules.md), each written as `rule=pattern`. A rule marks the Redis keys that match its pattern as sessions, so that the sidecar drops a slow request's save after a logout.",
   }),
   "local.busyPollMicros": integer({
     default: 50,
     min: 0,
     max: 10_000,
     sameOnAllNodes: "no",
-    meaning: "How long to [poll](../sizing.md#busy-polling) for the next request; 0 disables it.",
+    meaning:
+      "How many microseconds the sidecar [polls for the next request](../sizing.md#busy-polling) before it sleeps, while an app sends requests back to back. A higher value costs CPU. 0 turns polling off.",
   }),
   "local.lingerMs": duration({
     default: limits.lingerMsDefault,
     sameOnAllNodes: "no",
     meaning:
-      "Longest wait after SIGTERM for apps to disconnect, or for a successor. See [shutdown](../operating.md#shutdown).",
+      "How long the sidecar waits at most, [after SIGTERM](../operating.md#shutdown), for its apps to disconnect. The last node with sessions also waits this long for a new node to appear. A higher value can delay a stop, and may need a longer grace period in the supervisor.",
   }),
   "gossip.mode": choice({
     default: "multicast",
     choices: gossipModes,
     sameOnAllNodes: "should",
-    meaning: "Send one datagram to the multicast group, or one to each peer.",
+    meaning:
+      "How this node sends a change to the other nodes. `multicast` sends one datagram to the multicast group. `unicast` sends one datagram to each node, and needs `gossip.peers`.",
   }),
   "gossip.peers": hosts({
     emptyMeans: "multicast finds them",
     sameOnAllNodes: "no",
     meaning:
-      "Addresses of the other nodes. See [without multicast](../network-and-keys.md#without-multicast).",
+      "The host names or addresses at which this node looks for the other nodes. You need this list on a [network without multicast](../network-and-keys.md#without-multicast).",
   }),
   "gossip.readyPeers": hosts({
     emptyMeans: "none",
     sameOnAllNodes: "no",
     meaning:
-      "Names that resolve to only the ready nodes of `gossip.peers`. A new node [waits for these](../operating.md#startup) without a time limit.",
+      "DNS names that resolve only to nodes that are ready, such as a Kubernetes Service of the ready pods. A starting node [waits for those nodes](../operating.md#startup) without a time limit, so that it does not serve without their sessions.",
   }),
   "gossip.nodesExpected": integer({
     default: 0,
@@ -196,7 +208,7 @@ export const schema = {
     max: protocolLimits.peersMax + 1,
     sameOnAllNodes: "should",
     meaning:
-      "Intended cluster size, including this node. The node warns after a minute with fewer. With 0 it misses only nodes that it has met.",
+      "How many nodes the cluster should have, including this node. If fewer are up for a minute, the node warns with `nodes_missing`. With 0, the node warns only if a node that it has met dies and is not replaced.",
   }),
   "gossip.nodesMin": integer({
     default: 1,
@@ -204,13 +216,13 @@ export const schema = {
     max: protocolLimits.peersMax + 1,
     sameOnAllNodes: "should",
     meaning:
-      "With fewer reachable nodes, including this one, the node is not ready and apps get errors. See [partitions](../guarantees.md#partitions).",
+      "How many nodes this node must reach to serve its apps, counting itself. With fewer, the node is not ready and its apps get errors. Set it to more than half of the nodes to [let only one side of a partition serve](../guarantees.md#errors-instead-of-stale-reads). The higher the value, the fewer failed nodes the cluster survives.",
   }),
   "gossip.discoveryMs": duration({
     default: membershipLimits.discoveryMsDefault,
     sameOnAllNodes: "no",
     meaning:
-      "Longest wait at [startup](../operating.md#startup) for members that may exist. Then the node serves and warns.",
+      "How long a [starting node](../operating.md#startup) waits at most for other nodes that may have sessions but do not answer. The node then serves without their sessions, and warns with `discovery_timeout`. A higher value delays the start when those nodes are really gone.",
   }),
   "gossip.group": text({
     default: "239.255.83.67",
@@ -218,7 +230,8 @@ export const schema = {
     accept: isMulticastAddress,
     forms: "`224.0.0.0` to `239.255.255.255`, or IPv6 such as `ff15::5343`",
     sameOnAllNodes: "must",
-    meaning: "Multicast group. Its address selects IPv4 or IPv6.",
+    meaning:
+      "The address of the multicast group that the nodes send to. An IPv6 address makes the nodes use IPv6.",
   }),
   "gossip.port": integer({
     default: 45_883,
@@ -226,7 +239,7 @@ export const schema = {
     max: 65_535,
     sameOnAllNodes: "must",
     meaning:
-      "Port of the group and of this node. [Firewalls](../network-and-keys.md#firewalls) must allow it.",
+      "The UDP port for the traffic between nodes, both multicast and unicast. [Firewalls](../network-and-keys.md#firewalls) must allow this port.",
   }),
   "gossip.interface": text({
     default: "loopback",
@@ -235,7 +248,7 @@ export const schema = {
     forms: "`loopback`, `auto`, an interface name, an address or subnet of this host",
     sameOnAllNodes: "no",
     meaning:
-      "Network to the peers. `loopback` is this machine only; `auto` [picks one](../network-and-keys.md#the-interface).",
+      "The network interface through which this node reaches the other nodes. With `loopback`, it reaches only nodes on the same host. With `auto`, the node [chooses an interface](../network-and-keys.md#the-interface).",
   }),
   "gossip.ttl": integer({
     default: 1,
@@ -243,14 +256,15 @@ export const schema = {
     max: 255,
     sameOnAllNodes: "should",
     meaning:
-      "Multicast TTL: 0 stays on this host, 1 on the local network, and more crosses routers.",
+      "The time to live (hop limit) of multicast datagrams. 0 keeps them on this host, and 1 on the local network. A higher value lets them cross routers.",
   }),
   "gossip.receiveBufferBytes": size({
     default: 4_194_304,
     min: 8_192,
     max: 1_073_741_824,
     sameOnAllNodes: "no",
-    meaning: "Requested UDP receive buffer. It uses memory, and the system may grant less.",
+    meaning:
+      "The size of the UDP receive buffer that the node asks the kernel for. A larger buffer loses fewer datagrams in a burst, and uses more memory. If the kernel grants less, `doctor` reports `receive_buffer_small`.",
   }),
   "gossip.rateBytesPerSecondMax": size({
     default: streamLimits.rateBytesPerSecondDefault,
@@ -258,43 +272,45 @@ export const schema = {
     max: 1_099_511_627_776,
     sameOnAllNodes: "no",
     meaning:
-      "Send rate limit, including unicast copies. Changes that must wait are merged. A higher rate costs receivers CPU, and causes loss if they cannot keep up.",
+      "How many bytes a second this node may send to the other nodes, counting each unicast copy. Above this rate, changes wait, and waiting changes to one session are merged. A higher rate costs the receivers CPU, and they lose datagrams if they cannot keep up.",
   }),
   "gossip.differences": flag({
     default: true,
     sameOnAllNodes: "no",
     meaning:
-      "Sends a changed value as a difference from its last version. See [what sizes reveal](../../../SECURITY.md#limits).",
+      "With `true`, the node sends only the changed parts of a value, which saves bandwidth. The sizes of the encrypted datagrams then [reveal something about the changes](../../../SECURITY.md#limits). With `false`, the node sends the whole value.",
   }),
   "gossip.handoverMs": duration({
     default: lifecycleLimits.handoverMsDefault,
     sameOnAllNodes: "no",
     meaning:
-      "Longest wait at [shutdown](../operating.md#shutdown) for another node to have all sessions and logouts.",
+      "How long a [stopping node](../operating.md#shutdown) waits at most until another node has all its sessions and logouts. A higher value can delay a stop, and needs a longer grace period in the supervisor.",
   }),
   "gossip.keyFile": path({
     emptyMeans: "no key",
     bytesMax: pathBytesMax,
     sameOnAllNodes: "no",
     meaning:
-      "File with the [encryption keys](../network-and-keys.md#keys); its content must match on all nodes. Without it no datagram leaves this host.",
+      "The path of the file with the cluster's [encryption keys](../network-and-keys.md#keys). The path may differ between nodes, but the content must be the same. Without a key, the node sends nothing to other hosts, unless you set `gossip.insecurePlaintext`.",
   }),
   "gossip.key": secret({
     sameOnAllNodes: "must",
-    meaning: "The [content of that file](../containers.md#secrets).",
+    meaning:
+      "The content of the cluster's key file. Use it in place of `gossip.keyFile` on a platform that [passes secrets as environment variables](../containers.md#secrets).",
   }),
   "gossip.insecurePlaintext": flag({
     default: false,
     sameOnAllNodes: "must",
     meaning:
-      "Allows unencrypted traffic to other hosts. For labs only: anyone on the network can read and forge sessions.",
+      "With `true`, a node without a key may talk to other hosts, unencrypted. Use it only in a lab, because anyone on the network can then read and forge sessions.",
   }),
   "gossip.faultDropRate": fraction({
     default: 0,
     min: 0,
     max: 0.9,
     sameOnAllNodes: "no",
-    meaning: "Fraction of incoming datagrams to drop, for drills. Never set it in production.",
+    meaning:
+      "The fraction of incoming datagrams that the node drops on purpose, to simulate a bad network in a drill. Never set it in production.",
   }),
   "sessions.bytesMax": size({
     default: 268_435_456,
@@ -303,38 +319,42 @@ export const schema = {
     max: 1_099_511_627_776,
     sameOnAllNodes: "should",
     meaning:
-      "Memory limit for sessions, beyond which the node [evicts](../storage.md#eviction). The process [needs more](../sizing.md#memory).",
+      "How much memory the node may use for sessions and other keys. At this limit, the node [evicts](../storage.md#eviction) some of them. If you raise it, also raise the [memory limit of the process](../sizing.md#memory), which must be well above this value.",
   }),
   "sessions.countMax": integer({
     default: entriesMax,
     min: 1,
     max: entriesMax,
     sameOnAllNodes: "should",
-    meaning: "The same limit as a number of sessions.",
+    meaning:
+      "How many sessions and other keys the node may hold in memory. At this limit, the node [evicts](../storage.md#eviction) some of them, as it does at `sessions.bytesMax`.",
   }),
   "sessions.idleMs": duration({
     default: 1_800_000,
     sameOnAllNodes: "should",
-    meaning: "Idle timeout, unless the app sets its own; 0 means never.",
+    meaning:
+      "How long a session may go unused before it expires, unless the app sets its own timeout. 0 means that unused sessions do not expire. A higher value keeps more sessions in memory.",
   }),
   "sessions.absoluteMs": duration({
     default: 0,
     sameOnAllNodes: "should",
-    meaning: "Maximum lifetime from creation, unless the app sets its own; 0 means unlimited.",
+    meaning:
+      "How long after its creation a session expires even if it is in use, unless the app sets its own lifetime. 0 means no such limit.",
   }),
   "sessions.tombstoneRetentionMs": duration({
     default: 86_400_000,
     min: protocolLimits.tombstoneRetentionMsMin,
     sameOnAllNodes: "should",
     meaning:
-      "How long a deleted id is refused, and the least time for which it is remembered. The longest value in the cluster applies.",
+      "How long the nodes refuse late saves of a deleted session. They also remember each logout for [at least this long](../guarantees.md#a-node-that-was-away-for-long). A higher value costs memory for the remembered logouts. If the nodes have different values, the longest applies.",
   }),
   "sessions.tombstonesMax": integer({
     default: 1_000_000,
     min: 1,
     max: entriesMax,
     sameOnAllNodes: "should",
-    meaning: "How many deleted sessions the node remembers, at up to 100 bytes each.",
+    meaning:
+      "How many deleted sessions the node remembers, at up to 100 bytes of memory each. Above this limit, the node [forgets the oldest deletions](../storage.md#limits-on-stubs-and-tombstones), so an old copy of a session could undo a logout.",
   }),
   "sessions.stubsMax": integer({
     default: 4_000_000,
@@ -342,7 +362,7 @@ export const schema = {
     max: entriesMax,
     sameOnAllNodes: "no",
     meaning:
-      "How many [evicted](../storage.md#eviction) sessions the node keeps track of, at 32 bytes each.",
+      "How many [evicted](../storage.md#eviction) sessions the node keeps a note of, at 32 bytes of memory each. Above this limit, the node [must ask its peers](../storage.md#limits-on-stubs-and-tombstones) about every session id that it does not hold.",
   }),
   "sessions.evictLast": list({
     allowed: `a list of at most ${limits.evictLastMax} patterns such as "token:*,refresh:*"`,
@@ -351,24 +371,27 @@ export const schema = {
     emptyMeans: "none",
     sameOnAllNodes: "should",
     meaning:
-      "Keys that a full node [keeps](../storage.md#eviction) like the sessions of returning users.",
+      "Patterns of keys that are costly to lose, such as API tokens. A full node [evicts](../storage.md#eviction) these keys as late as the sessions of returning users, and so after cache entries.",
   }),
   "sessions.deferRenewals": flag({
     default: true,
     sameOnAllNodes: "no",
-    meaning: "Sends [TTL renewals](../guarantees.md#renewals) in batches, within a second.",
+    meaning:
+      "With `true`, the node acknowledges a [write that only extends a session's TTL](../guarantees.md#renewals) at once, and sends such writes to the other nodes in a batch within a second. With `false`, it sends each of them like any other write.",
   }),
   "sessions.directory": path({
     emptyMeans: "none",
     bytesMax: directoryPathBytesMax,
     sameOnAllNodes: "no",
-    meaning: "Where to keep [sessions on disk](../storage.md#on-disk). Needs a key.",
+    meaning:
+      "The directory in which the node keeps [sessions on disk](../storage.md#on-disk), so that they survive a restart of all nodes. The files are encrypted, so the node also needs `gossip.keyFile` or `gossip.key`.",
   }),
   "sessions.flushMs": duration({
     default: 1_000,
     min: 10,
     sameOnAllNodes: "no",
-    meaning: "Longest time until a change is written to disk.",
+    meaning:
+      "How long a change waits at most before the node writes it to `sessions.directory`. With a higher value, a crash of all nodes loses more of the latest changes.",
   }),
   "backing.url": text({
     default: "",
@@ -382,27 +405,32 @@ export const schema = {
     emptyMeans: "no backing store",
     sameOnAllNodes: "must",
     meaning:
-      "The Valkey or Redis that serves as the [backing store](../storage.md#backing-store). Needs a key.",
+      "The URL of the Valkey or Redis server that holds all sessions as the cluster's [backing store](../storage.md#backing-store). The stored sessions are encrypted, so the node also needs `gossip.keyFile` or `gossip.key`.",
   }),
   "backing.passwordFile": path({
     emptyMeans: "none",
     bytesMax: pathBytesMax,
     sameOnAllNodes: "no",
-    meaning: "File with the backing store's password.",
+    meaning: "The path of a file with the password for the server in `backing.url`.",
   }),
-  "backing.password": secret({ sameOnAllNodes: "no", meaning: "That password itself." }),
+  "backing.password": secret({
+    sameOnAllNodes: "no",
+    meaning:
+      "The password for the server in `backing.url`. Use it in place of `backing.passwordFile` where you cannot provide a file.",
+  }),
   "backing.caFile": path({
     emptyMeans: "the system's",
     bytesMax: pathBytesMax,
     sameOnAllNodes: "no",
-    meaning: "CA certificates to trust with `rediss://`, in PEM.",
+    meaning:
+      "The path of a PEM file with the CA certificates that the node trusts when `backing.url` uses TLS (`rediss://`).",
   }),
   "log.level": choice({
     default: "info",
     choices: logLevels,
     synonyms: { warning: "warn" },
     sameOnAllNodes: "no",
-    meaning: "Lowest level that is logged.",
+    meaning: "The lowest level of [events](warnings.md#log-events) that the sidecar logs.",
   }),
 } as const;
 
