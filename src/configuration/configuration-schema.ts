@@ -150,7 +150,7 @@ export const schema = {
     choices: ["all", "local"],
     sameOnAllNodes: "should",
     meaning:
-      "With `all`, a Redis client's write returns when all reachable nodes have it. With `local`, the write returns at once, so the next request may miss it on another node. Locks and counters are then atomic only among the clients of one node.",
+      "With `all`, a Redis client's write returns when all reachable nodes have it. With `local`, the write returns at once, so the next request may miss it on another node. `local` also makes locks and counters atomic only among the clients of one node.",
   }),
   "local.redisDatabases": choice({
     default: "separate",
@@ -167,7 +167,7 @@ export const schema = {
     emptyMeans: "the defaults",
     sameOnAllNodes: "should",
     meaning:
-      "Your own [logout rules](logout-rules.md), each written as `rule=pattern`. A rule marks the Redis keys that match its pattern as sessions, so that the sidecar drops a slow request's save after a logout.",
+      "Your own [logout rules](logout-rules.md), each written as `rule=pattern`. The pattern says which Redis keys are sessions. The rule says which writes to such a key the sidecar drops after a logout, so that a slow request cannot undo the logout.",
   }),
   "local.busyPollMicros": integer({
     default: 50,
@@ -208,7 +208,7 @@ export const schema = {
     max: protocolLimits.peersMax + 1,
     sameOnAllNodes: "should",
     meaning:
-      "How many nodes the cluster should have, including this node. If fewer are up for a minute, the node warns with `nodes_missing`. With 0, the node warns only if a node that it has met dies and is not replaced.",
+      "How many nodes the cluster should have, including this node. If fewer are up for a minute, the node warns with `nodes_missing`. With 0, that warning comes only when a known peer dies and is not replaced. A cluster supports up to 64 nodes, although this setting accepts more.",
   }),
   "gossip.nodesMin": integer({
     default: 1,
@@ -216,7 +216,7 @@ export const schema = {
     max: protocolLimits.peersMax + 1,
     sameOnAllNodes: "should",
     meaning:
-      "How many nodes this node must reach to serve its apps, counting itself. With fewer, the node is not ready and its apps get errors. Set it to more than half of the nodes to [let only one side of a partition serve](../guarantees.md#errors-instead-of-stale-reads). The higher the value, the fewer failed nodes the cluster survives.",
+      "How many nodes this node must reach, counting itself. With fewer, the node is not ready and its apps get errors. A value above half of your nodes [lets only one side of a partition serve](../guarantees.md#errors-instead-of-stale-reads), but the cluster then survives fewer failed nodes.",
   }),
   "gossip.discoveryMs": duration({
     default: membershipLimits.discoveryMsDefault,
@@ -272,7 +272,7 @@ export const schema = {
     max: 1_099_511_627_776,
     sameOnAllNodes: "no",
     meaning:
-      "How many bytes a second this node may send to the other nodes, counting each unicast copy. Above this rate, changes wait, and waiting changes to one session are merged. A higher rate costs the receivers CPU, and they lose datagrams if they cannot keep up.",
+      "How many bytes a second this node may send to the other nodes, counting each unicast copy. If apps write faster, their changes wait, and several changes to one session are then sent as one. A higher rate costs the receivers CPU, and they lose datagrams if they cannot keep up.",
   }),
   "gossip.differences": flag({
     default: true,
@@ -333,20 +333,20 @@ export const schema = {
     default: 1_800_000,
     sameOnAllNodes: "should",
     meaning:
-      "How long a session may go unused before it expires, unless the app sets its own timeout. 0 means that unused sessions do not expire. A higher value keeps more sessions in memory.",
+      "The default idle timeout of sessions that the Node client or `sessioncast set` creates. It [does not apply](#which-sessions-the-timeouts-apply-to) to the session stores for Node, or to Redis clients. 0 means no idle timeout. A higher value keeps more sessions in memory.",
   }),
   "sessions.absoluteMs": duration({
     default: 0,
     sameOnAllNodes: "should",
     meaning:
-      "How long after its creation a session expires even if it is in use, unless the app sets its own lifetime. 0 means no such limit.",
+      "How long after its creation a session or Redis key expires, even if it is in use. A longer cookie `maxAge` or Redis TTL [does not override this limit](#which-sessions-the-timeouts-apply-to). 0 means no limit.",
   }),
   "sessions.tombstoneRetentionMs": duration({
     default: 86_400_000,
     min: protocolLimits.tombstoneRetentionMsMin,
     sameOnAllNodes: "should",
     meaning:
-      "How long the nodes refuse late saves of a deleted session. They also remember each logout for [at least this long](../guarantees.md#a-node-that-was-away-for-long). A higher value costs memory for the remembered logouts. If the nodes have different values, the longest applies.",
+      "How long after a logout the nodes refuse a slow request's save of that session. They also [remember the logout](../guarantees.md#a-node-that-was-away-for-long) for at least this long, so a higher value costs memory. If the nodes have different values, the longest applies.",
   }),
   "sessions.tombstonesMax": integer({
     default: 1_000_000,
@@ -362,7 +362,7 @@ export const schema = {
     max: entriesMax,
     sameOnAllNodes: "no",
     meaning:
-      "How many [evicted](../storage.md#eviction) sessions the node keeps a note of, at 32 bytes of memory each. Above this limit, the node [must ask its peers](../storage.md#limits-on-stubs-and-tombstones) about every session id that it does not hold.",
+      "How many stubs the node keeps. A stub is a 32-byte note that a session exists, although this node has [evicted](../storage.md#eviction) it. Above this limit, the node no longer knows which sessions exist, so it [must ask its peers](../storage.md#limits-on-stubs-and-tombstones) about every id that it does not hold.",
   }),
   "sessions.evictLast": list({
     allowed: `a list of at most ${limits.evictLastMax} patterns such as "token:*,refresh:*"`,
@@ -371,13 +371,13 @@ export const schema = {
     emptyMeans: "none",
     sameOnAllNodes: "should",
     meaning:
-      "Patterns of keys that are costly to lose, such as API tokens. A full node [evicts](../storage.md#eviction) these keys as late as the sessions of returning users, and so after cache entries.",
+      "Patterns of keys that are costly to lose, such as API tokens. A full node treats these keys like the sessions of returning users, and [evicts](../storage.md#eviction) cache entries first.",
   }),
   "sessions.deferRenewals": flag({
     default: true,
     sameOnAllNodes: "no",
     meaning:
-      "With `true`, the node acknowledges a [write that only extends a session's TTL](../guarantees.md#renewals) at once, and sends such writes to the other nodes in a batch within a second. With `false`, it sends each of them like any other write.",
+      "With `true`, the node acknowledges a [write that only extends a session's TTL](../guarantees.md#renewals) at once. It sends such renewals to the other nodes in a batch, within a second. With `false`, the node treats a renewal like any other write.",
   }),
   "sessions.directory": path({
     emptyMeans: "none",
