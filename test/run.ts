@@ -9,7 +9,7 @@
  * current test on 24. So each process is a `run()` of its own, with our own watchdog.
  */
 import { mkdtempSync, rmSync } from "node:fs";
-import { availableParallelism, tmpdir } from "node:os";
+import { availableParallelism, getPriority, tmpdir } from "node:os";
 import { join } from "node:path";
 import { run } from "node:test";
 import { setTimeout as sleep } from "node:timers/promises";
@@ -28,8 +28,11 @@ import {
 } from "./runner/plan.ts";
 import { Report, type TestEvent } from "./runner/report.ts";
 
-/** A process that has reported nothing for this long hangs, however slow the machine is. */
-const silenceMsMax = 600_000;
+/**
+ * A process that has reported nothing for this long hangs, however slow the machine is. Under `nice`,
+ * it may get almost no CPU until the other steps of .ci/run have ended.
+ */
+const silenceMsMax = getPriority() > 0 ? 3_600_000 : 600_000;
 /** A process that was told to stop may take this long, for instance because its child lives on. */
 const stopMsMax = 5_000;
 

@@ -5,15 +5,16 @@
  */
 export const slowestFiles: readonly string[] = [
   "cluster/network/network",
-  "cluster/redis/import-fit",
-  "cluster/redis/redis-libraries",
   "cluster/redis/migration",
   "cluster/replication/upgrade",
+  "cluster/redis/redis-libraries",
   "cluster/frameworks/stores",
   "cluster/storage/disk",
   "cluster/storage/backing",
   "cluster/servers/php-servers",
   "cluster/deployment/pm2",
+  "cluster/redis/redis-differential",
+  "cluster/redis/import-fit",
 
   "fuzz/fuzz",
   "simulation/scenarios/consistency/session-locks",

@@ -93,7 +93,9 @@ test("an import fails if the sidecar evicts keys meanwhile", { skip }, async (t)
   assert.match(await run("import", url), /^1 .*has evicted \d+.*countMax.*--fresh/s);
 });
 
-test("check and import agree on both sides of each limit", { skip }, async (t) => {
+test("check and import agree on both sides of each limit", {
+  skip: skip || withoutLongTests,
+}, async (t) => {
   const [{ redis, url }, { run }] = await Promise.all([startRedis(t), startSidecar(t)]);
   const { smallRecordBytesMax, redisKeyBytesMax } = limits;
   for (const [over, p] of ["fits", "over"].entries()) {
