@@ -94,7 +94,7 @@ const gauges: readonly Row[] = [
   ["session_stubs", "sessions.stubs", "sessions", "Sessions that exist in the cluster, but that this node has evicted from its memory."],
   ["tombstones", "sessions.tombstones", "sessions", "Deleted sessions and keys that this node remembers, so that old copies cannot bring them back."],
   ["tombstone_bytes", "sessions.tombstoneBytes", "sessions", "Memory that this node uses to remember deleted sessions and keys. It includes sessioncast_expired_record_bytes."],
-  ["expired_records", "sessions.keptExpired", "sessions", "Expired sessions and keys that this node still keeps, because a write had shortened their TTL. Otherwise an old copy with the longer TTL could bring them back."],
+  ["expired_records", "sessions.keptExpired", "sessions", "Sessions and keys that expired after a write shortened their TTL. The node keeps them so that an old copy with the longer TTL cannot bring them back."],
   ["expired_record_bytes", "sessions.keptExpiredBytes", "sessions", "Memory that the sessions and keys in sessioncast_expired_records use. It counts against sessions.bytesMax."],
   ["backing_up", "backing.isReachable", "storage", "1 if the backing store responds to this node, otherwise 0."],
   ["backing_shards_down", "backing.shardsDown", "storage", "Primaries (shards) of the backing store that do not respond to this node."],
