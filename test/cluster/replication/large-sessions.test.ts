@@ -131,7 +131,6 @@ test("50 users save large sessions at once within the advised memory, and bystan
   }
 });
 
-/** These releases let their own apps save only 1 MiB. */
 /** These releases share a cluster with this one, and limit a session to 1 MiB. */
 const olderReleases = ["0.7.0", "0.8.0"].map(releaseOf);
 

@@ -4,7 +4,7 @@ import { cpSync, existsSync, readFileSync } from "node:fs";
 import { join } from "node:path";
 import { type TestContext, test } from "node:test";
 import { buildRelease } from "../../support/processes/old-release.ts";
-import { peerReleases, previousRelease, type Release } from "../../support/releases.ts";
+import { peerReleases, previousRelease, type Release, releaseOf } from "../../support/releases.ts";
 import { type BootedServer, withoutServers } from "../../support/servers/booted-server.ts";
 import { build, built } from "../redis-apps/app-builds.ts";
 import { buildDeb } from "./deb.ts";
@@ -22,10 +22,11 @@ import {
   installByHand,
   installRelease,
   type ServerSite,
+  User,
   withLogs,
   withServers,
 } from "./server-site.ts";
-import { blockOf, express, pastedPhp, php, type Stack, spring } from "./stacks.ts";
+import { blockOf, express, fpm, pastedPhp, php, type Stack, spring } from "./stacks.ts";
 import { Traffic } from "./traffic.ts";
 
 const skip = !process.env.TEST_APPS && "TEST_APPS=1 runs whole apps";
@@ -123,6 +124,41 @@ const packages = {
   "the only running server restarts from that disk": maintenance,
 } satisfies Record<string, Mishap>;
 
+/** PHP whose page `/?grow` adds 7 MiB to the session. */
+const growingPhp: Stack = {
+  ...pastedPhp,
+  async install(server) {
+    await pastedPhp.install(server);
+    const grow = `if (isset($_GET["grow"])) $_SESSION["large"] = random_bytes(7 << 20);`;
+    await server.run(`echo '${grow}' >> /srv/index.php; systemctl restart ${fpm}`);
+  },
+};
+
+/** The moves between packages, beside one user whose session is too large for the older release. */
+function packagesWithLargeSession(): Record<string, Mishap> {
+  let admin: User | undefined;
+  const thenAdminGets =
+    (outcome: string, move: Mishap): Mishap =>
+    async (site, audience) => {
+      await move(site, audience);
+      if (admin === undefined) {
+        admin = await User.logIn(site);
+        await admin.load("GET", "/?grow");
+      }
+      // The first page shows what was saved before the move, and the later ones what is saved now.
+      assert.match(await admin.visit("GET"), /^ok|^write lost/);
+      for (let page = 0; page < 4; page++) assert.equal(await admin.visit("GET"), outcome);
+    };
+  return {
+    "the upgrade": thenAdminGets("ok", toThisPackage),
+    "the rollback": thenAdminGets("write lost", toPreviousPackage),
+    "the upgrade again": thenAdminGets("ok", packages["the upgrade again, and a disk"]),
+    "the rollback with a disk": thenAdminGets("write lost", toPreviousPackage),
+    "a restart from that disk": thenAdminGets("write lost", maintenance),
+    "the last upgrade": thenAdminGets("ok", toThisPackage),
+  };
+}
+
 async function goThrough(t: TestContext, site: ServerSite, rows: Readonly<Record<string, Mishap>>) {
   const traffic = new Traffic();
   await traffic.start(site);
@@ -182,3 +218,10 @@ for (const older of peerReleases) {
     { older, hasOlderNginxFile: true },
   );
 }
+siteTest(
+  "between packages, with a session of 7 MiB",
+  growingPhp,
+  (site) => installPreviousPackage(site, php.option),
+  packagesWithLargeSession(),
+  { older: releaseOf("0.8.0"), hasOlderNginxFile: true },
+);
