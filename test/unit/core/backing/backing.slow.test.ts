@@ -278,6 +278,29 @@ test("a full backlog refuses writes but not logouts, and drops nothing", async (
   assert.deepEqual([await two("GET", `k${count - 1}`), await two("SET", "more", "1")], [null, ok]);
 });
 
+test("reads do not add a peer's unsaved writes to a backlog that is full", async (t) => {
+  const { one, two, backing, cluster } = backed(t);
+  const { backing: own } = cluster.node(1).replica;
+  const run = backing.run.bind(backing);
+  const readOnly = t.mock.method(backing, "run", (...[request, wallMs]: Parameters<typeof run>) => {
+    backing.fails = () => request.kind === "save";
+    return run(request, wallMs);
+  });
+  Object.defineProperty(own, "fullness", { value: limits.backlogFullForPeers, configurable: true });
+  const ids = Array.from({ length: 10 }, (_, at) => `user:${at}`);
+  for (const id of ids) {
+    await one("SET", id, id);
+    cluster.advance(100);
+    assert.equal(await two("GET", id), id);
+  }
+  assert.equal(own?.backlog.size, 0);
+  Reflect.deleteProperty(own, "fullness");
+  readOnly.mock.restore();
+  backing.fails = () => false;
+  cluster.advance(limits.backingTakeoverMs);
+  assert(ids.every((id) => backing.records.has(id)));
+});
+
 test("eviction skips unsaved records", async (t) => {
   const { one, backing, cluster, isHeld } = backed(t);
   for (let index = 0; index < room; index++) {
