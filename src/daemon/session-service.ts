@@ -78,8 +78,8 @@ export function sessionService(
       written(replica.sessions.create(id, attributes, lifetime, clock.now())),
     set: (id, attributes, lifetime) =>
       written(replica.sessions.set(id, attributes, lifetime, clock.now())),
-    patch: (id, set, unset, ifStamp) =>
-      written(replica.sessions.patch(id, set, unset, clock.now(), ifStamp)),
+    patch: (id, set, unset, ifStamp, bytesMax) =>
+      written(replica.sessions.patch(id, set, unset, clock.now(), ifStamp, bytesMax)),
     touch: (id, idleMs) => written(replica.sessions.touch(id, idleMs, clock.now())),
     destroy: (id, ending) => written(replica.sessions.destroy(id, clock.now(), ending)),
     rotate: (id, newId) => written(replica.sessions.rotate(id, newId, clock.now())),

@@ -246,13 +246,17 @@ export class Sessions {
     return this.#replace(held, attributes, lifetime, wallMs);
   }
 
-  /** `ifStamp`: the patch applies only if this is the latest write that the session holds here. */
+  /**
+   * `ifStamp`: the patch applies only if this is the latest write that the session holds here.
+   * `bytesMax`: the client's own limit for the session's size, if that is lower than this node's.
+   */
   patch(
     id: string,
     set: readonly NamedValue[],
     unset: readonly string[],
     now: Now,
     ifStamp?: Stamp,
+    bytesMax?: number,
   ): WriteOutcome {
     const { wallMs } = now;
     const record = this.#visible(id, wallMs);
@@ -271,7 +275,7 @@ export class Sessions {
       if (isRemoved) attributes.push({ name, stamp, value: undefined });
     }
     const after = sizeAfter(record, attributes);
-    const refusal = this.#refusalOf(id, after);
+    const refusal = this.#refusalOf(id, after, bytesMax);
     if (refusal !== undefined) return refusal;
     const floor = shedRemovals(record, attributes, present.tag, wallMs, this.#hooks.mayBeBehind);
     if (floor === undefined && after.removals > limits.recentRemovalsMax) {
@@ -445,15 +449,20 @@ export class Sessions {
     return sessionBytesMaxOf(this.#store.memory.bytesMax, this.#store.isCache);
   }
 
-  #refusalOf(id: string, { attributes, bytes }: Size): WriteOutcome | undefined {
+  #refusalOf(
+    id: string,
+    { attributes, bytes }: Size,
+    bytesMax: number = protocolLimits.sessionBytesMax,
+  ): WriteOutcome | undefined {
     const { attributesPerSessionMax, smallRecordBytesMax } = protocolLimits;
     if (id.length === 0) return refused("bad_id");
     if (attributes > attributesPerSessionMax) {
       const excess = { size: attributes, limit: attributesPerSessionMax };
       return { ...refused("too_many_attributes"), excess };
     }
-    if (bytes <= smallRecordBytesMax || bytes <= this.sessionBytesMax) return undefined;
-    return { ...refused("too_large"), excess: { size: bytes, limit: this.sessionBytesMax } };
+    if (bytes <= smallRecordBytesMax) return undefined;
+    const limit = Math.min(this.sessionBytesMax, bytesMax);
+    return bytes <= limit ? undefined : { ...refused("too_large"), excess: { size: bytes, limit } };
   }
 
   #revive(id: string, wallMs: number): void {

@@ -2,6 +2,7 @@
 import { roomyStoreBytes } from "../../core/commands/session-size.ts";
 import type { LimitRefusal } from "../../local/limit-refusals.ts";
 import type { NativeLimit } from "../../local/native/request-handler.ts";
+import { limits as frameLimits } from "../../local/protocol/limits.ts";
 import { refusals as nativeRefusals } from "../../local/protocol/messages.ts";
 import { refusals as redisRefusals } from "../../local/redis/execution/refusals.ts";
 import { limits as redisLimits } from "../../local/redis/limits.ts";
@@ -97,8 +98,11 @@ const nativeRemedies: Readonly<Record<Exclude<NativeLimit, "sessionTooLarge">, s
 };
 
 function explainNative({ reason, excess }: Refused<NativeLimit>): string {
-  if (reason === "sessionTooLarge") return explainSessionSize(excess?.limit ?? 0);
-  return `${nativeRefusals[reason][1]}: ${nativeRemedies[reason]}`;
+  if (reason !== "sessionTooLarge")
+    return `${nativeRefusals[reason][1]}: ${nativeRemedies[reason]}`;
+  const limit = excess?.limit ?? 0;
+  if (limit !== frameLimits.sessionBytesMaxOfVersion2) return explainSessionSize(limit);
+  return `a session exceeds the limit of ${sizeText(limit)}: ${nativeRemedies.replyTooLarge}`;
 }
 
 function explainSessionSize(limit: number): string {

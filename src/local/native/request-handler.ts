@@ -13,6 +13,7 @@ import type { Held } from "../../core/commands/key-commands.ts";
 import { type Doubt, doubts, type Need } from "../../core/reads/doubts.ts";
 import { LimitRefusals } from "../limit-refusals.ts";
 import { frameHeaderBytes } from "../protocol/framing.ts";
+import { limits as frameLimits } from "../protocol/limits.ts";
 import {
   consistencyFeature,
   nameOf,
@@ -536,8 +537,8 @@ export class RequestHandler {
     const { requestId, ack } = request;
     const service = this.#service;
     const outcome = mayDefer(request)
-      ? runWrite(service, request)
-      : service.undeferred(() => runWrite(service, request));
+      ? runWrite(service, request, caller)
+      : service.undeferred(() => runWrite(service, request, caller));
     if (outcome.refusal !== undefined) this.#refuseWrite(request, outcome);
     else if (ack === undefined) encodeWriteReply(this.#writer, requestId, outcome);
     else {
@@ -583,7 +584,13 @@ function mayDefer({ verb, ack }: WriteRequest): boolean {
   return ack === undefined || (verb === Verb.set && ack.peers === "all");
 }
 
-function runWrite(service: SessionService, request: WriteRequest): WriteOutcome {
+/** A client must not patch a session beyond what it can read, or its user could not even log out. */
+function patchBytesMaxOf({ frameBytesMax }: Caller): number | undefined {
+  const isOld = frameBytesMax < frameLimits.localFrameBytesMax;
+  return isOld ? frameLimits.sessionBytesMaxOfVersion2 : undefined;
+}
+
+function runWrite(service: SessionService, request: WriteRequest, caller: Caller): WriteOutcome {
   const { id } = request;
   switch (request.verb) {
     case Verb.create:
@@ -591,7 +598,13 @@ function runWrite(service: SessionService, request: WriteRequest): WriteOutcome 
     case Verb.set:
       return service.set(id, request.attributes, request.lifetime);
     case Verb.patch:
-      return service.patch(id, request.set, request.unset, request.ifStamp);
+      return service.patch(
+        id,
+        request.set,
+        request.unset,
+        request.ifStamp,
+        patchBytesMaxOf(caller),
+      );
     case Verb.touch:
       return service.touch(id, request.idleMs);
     case Verb.destroy:

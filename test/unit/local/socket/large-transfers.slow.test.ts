@@ -4,7 +4,9 @@ import { connect } from "node:net";
 import { type TestContext, test } from "node:test";
 import { setTimeout as delay } from "node:timers/promises";
 import { Redis } from "ioredis";
+import { pack } from "msgpackr";
 import { connect as connectClient } from "../../../../src/client/connect.ts";
+import { LimitWarnings } from "../../../../src/daemon/health/limit-warnings.ts";
 import { Verb } from "../../../../src/local/protocol/messages.ts";
 import { serveFake } from "../../../support/client/local-server.ts";
 import { frameOf, RawClient } from "../../../support/client/raw-client.ts";
@@ -178,6 +180,22 @@ test("a client of protocol version 2 gets an error for a larger session, and goe
   assert(await client.get("large"), "a take that fails ends no session");
   older.send(frameOf([4, Verb.get, "missing"]));
   assert.deepEqual(await older.reply(), [4, 0, null]);
+});
+
+test("a client of protocol version 2 cannot grow a session beyond what it can read", async (t) => {
+  const { client, path, server } = await served(t);
+  await client.create("growing", {});
+  const older = await RawClient.connect(t, path);
+  await older.ask([1, Verb.hello, 2]);
+  const ask = async (...request: unknown[]) => (await older.ask([2, ...request])) as unknown[];
+  // Ever smaller attributes fill the session up to its limit.
+  for (let bytes = 2 ** 20; bytes >= 1; bytes = Math.floor(bytes * 0.8)) {
+    await ask(Verb.patch, "growing", { [`a${bytes}`]: pack(Buffer.alloc(bytes)) }, []);
+    assert.equal((await ask(Verb.get, "growing"))[1], 0, `it is read after ${bytes} more bytes`);
+  }
+  const [warning] = new LimitWarnings().ofNative(server.overLimits.all, 0);
+  assert.match(warning?.text ?? "", /\(2 MiB\).*: upgrade the package sessioncast in the app/);
+  assert((await client.patch("growing", { set: { more: Buffer.alloc(2 ** 20) } })).applied);
 });
 
 test("a client does not send a sidecar of version 2 what would close the connection", async (t) => {
