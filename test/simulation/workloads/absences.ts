@@ -152,11 +152,13 @@ export class Absences {
       changed.push(await this.#change(oneOf(prng, awake), oneOf(prng, this.#alive())));
       cluster.advance(Math.min(200, ms / 30));
     }
-    if (ms > 30_000 && awake.length > 1 && prng.chance(0.5)) await this.#restart(awake.slice(1));
+    const restarts = ms > 30_000 && awake.length > 1 && prng.chance(0.5);
+    if (restarts) await this.#restart(awake.slice(1));
     cluster.advance(Math.max(0, wakeMs - cluster.nowMs));
     const host = paused[0] as SoakHost;
-    // If no clock shows the pause, only a datagram of a peer that was awake can.
-    const hasHeard = () => awake.some(({ node }) => host.node.arrivalMsFrom(node) >= wakeMs - 50);
+    // If no clock shows the pause, a peer's datagram does. A peer that has restarted needs more than one.
+    const known = restarts ? awake.slice(0, 1) : awake;
+    const hasHeard = () => known.some(({ node }) => host.node.arrivalMsFrom(node) >= wakeMs - 50);
     if (running === "neither") hold(cluster.advanceUntil(hasHeard, 5_000), "wakes", () => "deaf");
     for (const key of changed) {
       await this.#read(host, key);

@@ -130,12 +130,13 @@ export class PlainKeys {
 
   /**
    * Whether the node lacks the id, while a silent peer may hold more (`absent-holders`). That needs a
-   * recent join, or a large session that has not arrived.
+   * recent join or long pause of the node, or a large session that has not arrived.
    */
   #lostHolder({ node, life, sentMs }: Request, visit: Visit): boolean {
     const { nodes, reach, hasLargeSessions } = this.#apps;
     const { peers, store } = life.replica;
-    const mayLack = hasLargeSessions || sentMs <= life.readyMs + limits.cautionMs;
+    const backMs = Math.max(life.readyMs, node.inbox.wokenMs);
+    const mayLack = hasLargeSessions || sentMs <= backMs + limits.cautionMs;
     if (!mayLack || store.knows(visit.id)) return false;
     const answering = nodes.filter((peer) => peer !== node && reach.answers(peer, node, sentMs));
     if (answering.some((peer) => heldVersion(peer, visit) > 0)) return false;

@@ -1,3 +1,4 @@
+import { limits } from "../../support/limits.ts";
 import type { Process } from "./cpu.ts";
 import type { Packet } from "./network.ts";
 
@@ -28,6 +29,8 @@ export class Inbox {
   paused = false;
   /** Until when it was stopped, or when it last had no room: something came late, or never. */
   troubledMs = Number.NEGATIVE_INFINITY;
+  /** When the last pause ended that was so long that peers took the node for dead. */
+  wokenMs = Number.NEGATIVE_INFINITY;
   arrived = 0;
   overflowed = 0;
   /** The last stop of the process, until the process has noticed it. */
@@ -81,7 +84,9 @@ export class Inbox {
     const stop = this.#stop;
     if (stop === undefined || this.#shell.nowMs < stop.untilMs) return 0;
     this.#stop = undefined;
-    return stop.untilMs - stop.sinceMs;
+    const pausedMs = stop.untilMs - stop.sinceMs;
+    if (pausedMs >= limits.downAfterMs) this.wokenMs = stop.untilMs;
+    return pausedMs;
   }
 
   resume(): void {
