@@ -258,8 +258,8 @@ export class Backing implements BackingSeam, BacklogOwner {
     if (isJoining && !isSound) this.#hasUnsoundDonor = true;
     if (!isChanged) return;
     if (peer.isBacked && !isJoining) {
-      // A full backlog leaves the write to the peer, as it does with the peer's stream.
-      if (!this.refusesDeltas) this.#writes.add(record.id, true);
+      // Even a full backlog pins the record, or the waiting read could load an older state instead.
+      this.#writes.add(record.id, true);
       this.backlog.changed(record);
     } else this.#unsaved(record, peer.isBacked ? "joined" : "unstored");
   }

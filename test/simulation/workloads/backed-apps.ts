@@ -42,6 +42,8 @@ export class BackedApps {
   readonly #restored = new Map<Life, number>();
   /** The most tombstones that each start has held. */
   readonly #tombstones = new WeakMap<Life, number>();
+  /** How many records each node had pulled when its backlog last had room for its peers' writes. */
+  readonly #pulledBefore = new WeakMap<Life, number>();
   #valueNumber = 0;
   /** A node that follows another time moves stamps, so a value may have one that no write had. */
   #hasRestamped = false;
@@ -95,7 +97,15 @@ export class BackedApps {
     const memories = 2 + this.#backing.rollbacks + tombstones / store.memory.countMax;
     const bound = limits.backlogFullForPeers + memories / limits.backlogShare;
     const fullness = backing?.fullness ?? 0;
-    const isBounded = fullness <= bound || this.#isSurplusOfDisks(node, 1 - bound / fullness);
+    // What reads pull from peers comes on top of a full backlog.
+    const { recordsReceived } = life.replica.counters.reconcile;
+    if (!backing?.refusesDeltas) this.#pulledBefore.set(life, recordsReceived);
+    const pulled = recordsReceived - (this.#pulledBefore.get(life) ?? 0);
+    const share = 1 - bound / fullness;
+    const isBounded =
+      fullness <= bound ||
+      share * (backing?.backlog.size ?? 0) <= pulled ||
+      this.#isSurplusOfDisks(node, share);
     hold(isBounded, "backlogs-are-bounded", () => `${label} has ${fullness} times its bound`);
   }
 

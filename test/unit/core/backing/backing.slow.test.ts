@@ -278,27 +278,30 @@ test("a full backlog refuses writes but not logouts, and drops nothing", async (
   assert.deepEqual([await two("GET", `k${count - 1}`), await two("SET", "more", "1")], [null, ok]);
 });
 
-test("reads do not add a peer's unsaved writes to a backlog that is full", async (t) => {
-  const { one, two, backing, cluster } = backed(t);
-  const { backing: own } = cluster.node(1).replica;
+test("a node with a full backlog keeps what its reads have pulled, so that they are not stale", async (t) => {
+  const each = [{ bytesMax: 2_000_000 }, { bytesMax: 100_000 }];
+  const { one, sides, backing, cluster } = backed(t, { replica: {}, each });
+  const ids = Array.from({ length: 300 }, (_, at) => `sess:${idOf(at)}`);
+  const padded = (version: string) => version.padEnd(500, ".");
+  for (const id of ids) await one("SET", id, padded("old"));
+  cluster.advance(5_000);
   const run = backing.run.bind(backing);
-  const readOnly = t.mock.method(backing, "run", (...[request, wallMs]: Parameters<typeof run>) => {
+  backing.run = (request, wallMs) => {
     backing.fails = () => request.kind === "save";
     return run(request, wallMs);
-  });
-  Object.defineProperty(own, "fullness", { value: limits.backlogFullForPeers, configurable: true });
-  const ids = Array.from({ length: 10 }, (_, at) => `user:${at}`);
-  for (const id of ids) {
-    await one("SET", id, id);
-    cluster.advance(100);
-    assert.equal(await two("GET", id), id);
+  };
+  backing.delayMs = 50;
+  const small = cluster.node(1).replica.backing;
+  for (let at = 0; !small?.refusesDeltas; at++) {
+    assert.equal(await one("SET", `filler:${at}`, padded("")), ok);
+    cluster.advance(5);
   }
-  assert.equal(own?.backlog.size, 0);
-  Reflect.deleteProperty(own, "fullness");
-  readOnly.mock.restore();
-  backing.fails = () => false;
-  cluster.advance(limits.backingTakeoverMs);
-  assert(ids.every((id) => backing.records.has(id)));
+  for (const id of ids) assert.equal(await one("SET", id, padded("new")), ok);
+  cluster.advance(1_000);
+  const replies = await Promise.all(ids.map((id) => sides[1].connect()("GET", id)));
+  // The node is so small that not all of these reads fit at once.
+  const values = replies.filter((reply) => !String(reply).startsWith("-OOM"));
+  assert.deepEqual(new Set(values), new Set([padded("new")]));
 });
 
 test("eviction skips unsaved records", async (t) => {
