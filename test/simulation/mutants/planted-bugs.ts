@@ -73,7 +73,7 @@ const disks: readonly PlantedBug[] = [
     file: "core/lifecycle/restoration.js",
     find: "this.#untilMs = Math.max(this.#untilMs, writtenMs);",
     replace: `this.#untilMs = Math.max(this.#untilMs, writtenMs);
-        for (const delta of news) {
+        for (const delta of changes) {
             const life = delta.life && { ...delta.life, stamp: { ...delta.life.stamp, time: delta.life.stamp.time + 4_096_000 } };
             this.#parts.store.apply({ ...delta, life }, writtenMs);
         }`,
