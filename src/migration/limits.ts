@@ -13,6 +13,8 @@ export const limits = {
   /** A transaction in a sidecar changes at most so many items. A whole list is below that. */
   migrationItemsPerTransactionMax: 4_000,
   migrationReplyMsMax: 60_000,
+  /** An export begins after this time: twice the second for which a node may defer a renewal. */
+  migrationRenewalWaitMs: 2_000,
   /** Without INFO, at most this many databases are searched for keys. */
   migrationDatabasesMax: 1_024,
   /** The cluster remembers each key's version from the last run for seven days. */

@@ -3,6 +3,7 @@
  * keeps a note with each key's version after the last run, so any host can do the next run.
  */
 import { hash } from "node:crypto";
+import { setTimeout as pause } from "node:timers/promises";
 import type { Redis } from "ioredis";
 import { importNotePrefix } from "../local/redis/sessions/key-patterns.ts";
 import type { Endpoint } from "./endpoint.ts";
@@ -54,6 +55,9 @@ export interface Summary {
 export async function moveKeys(move: Move): Promise<Summary> {
   const counts = { copied: 0, removed: 0, prolonged: 0, unchanged: 0, kept: 0 };
   const summary: Summary = { counts, deleted: 0, notMoved: new Map() };
+  // Other nodes may still hold the renewals of the apps' last requests. If one arrived after its key
+  // was noted, a later import would take it for a change, and ignore saves and logouts in Redis.
+  if (move.direction === "export") await pause(limits.migrationRenewalWaitMs);
   try {
     const databases =
       move.database === undefined ? await databasesOf(move, summary) : [move.database];

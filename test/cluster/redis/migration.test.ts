@@ -8,6 +8,7 @@ import { join } from "node:path";
 import { test } from "node:test";
 import { createSecureContext, createServer } from "node:tls";
 import { limits } from "../../support/limits.ts";
+import { withoutLongTests } from "../../support/long-tests.ts";
 import { runCommand } from "../../support/processes/command-line.ts";
 import { freeTcpPort } from "../../support/processes/free-port.ts";
 import { binPath, eventually } from "../../support/processes/sidecar-process.ts";
@@ -114,6 +115,31 @@ test("lists move in and back in their order, and follow changes", { skip }, asyn
   assert.match(await run("export", `${url}/0`), /^0 copied 2 keys, .* 1 unchanged/);
   await assertEqual();
   assert.match(String(await redis.ask("TTL", "grant")), /^:[1-6]\d\d$/);
+});
+
+// The peer must send its renewals in time, so this is not among the tests that a change must pass.
+test("an export sees a peer's last renewal, so a later logout moves back in", {
+  skip: skip || withoutLongTests,
+}, async (t) => {
+  const [{ redis, url }, site] = await Promise.all([startRedis(t), RedisSite.sealed(2)]);
+  t.after(() => site.close());
+  const [ours, peer] = [await site.connect(0), await site.connect(1)];
+  const run = async (direction: string) =>
+    (await runCommand([direction, `${url}/0`, "--redis-socket", site.socketOf(0)])).stdout;
+  // A round can miss the fault, if the peer happens to send its batch before the export reads.
+  for (let round = 0; round < 3; round++) {
+    const key = `spring:session:sessions:${round}`;
+    let accessMs = Date.now();
+    await each(peer, `HSET ${key} lastAccessedTime ${accessMs} maxInactiveInterval 1800`);
+    await eventually(async () => {
+      await each(peer, `HSET ${key} lastAccessedTime ${++accessMs}`);
+      return (await ours.ask("HGET", key, "lastAccessedTime")) !== `${accessMs}`;
+    }, "the peer defers a renewal");
+    await run("export");
+    assert.equal(await redis.ask("HGET", key, "lastAccessedTime"), `${accessMs}`);
+    await redis.ask("DEL", key);
+    assert.match(await run("import"), /^copied 0 keys, removed 1,/);
+  }
 });
 
 const keysOf = (count: number) => Array.from({ length: count }, (_, at) => `sess:${at}`);
