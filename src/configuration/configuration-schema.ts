@@ -175,13 +175,13 @@ export const schema = {
     max: 10_000,
     sameOnAllNodes: "no",
     meaning:
-      "How many microseconds the sidecar [polls for the next request](../sizing.md#busy-polling) before it sleeps, while an app sends requests back to back. A higher value costs CPU. 0 turns polling off.",
+      "How many microseconds the sidecar [polls for the next request](resource-use.md#busy-polling) before it sleeps, while an app sends requests back to back. A higher value costs CPU. 0 turns polling off.",
   }),
   "local.lingerMs": duration({
     default: limits.lingerMsDefault,
     sameOnAllNodes: "no",
     meaning:
-      "How long the sidecar waits at most, [after SIGTERM](../operating.md#shutdown), for its apps to disconnect. The last node with sessions also waits this long for a new node to appear. A higher value can delay a stop, and may need a longer grace period in the supervisor.",
+      "How long the sidecar waits at most, [after SIGTERM](lifecycle.md#shutdown), for its apps to disconnect. The last node with sessions also waits this long for a new node to appear. A higher value can delay a stop, and may need a longer grace period in the supervisor.",
   }),
   "gossip.mode": choice({
     default: "multicast",
@@ -200,7 +200,7 @@ export const schema = {
     emptyMeans: "none",
     sameOnAllNodes: "no",
     meaning:
-      "DNS names that resolve only to nodes that are ready, such as a Kubernetes Service of the ready pods. A starting node [waits for those nodes](../operating.md#startup) without a time limit, so that it does not serve without their sessions.",
+      "DNS names that resolve only to nodes that are ready, such as a Kubernetes Service of the ready pods. A starting node [waits for those nodes](lifecycle.md#startup) without a time limit, so that it does not serve without their sessions.",
   }),
   "gossip.nodesExpected": integer({
     default: 0,
@@ -222,7 +222,7 @@ export const schema = {
     default: membershipLimits.discoveryMsDefault,
     sameOnAllNodes: "no",
     meaning:
-      "How long a [starting node](../operating.md#startup) waits at most for other nodes that may have sessions but do not answer. The node then serves without their sessions, and warns with `discovery_timeout`. A higher value delays the start when those nodes are really gone.",
+      "How long a [starting node](lifecycle.md#startup) waits at most for other nodes that may have sessions but do not answer. The node then serves without their sessions, and warns with `discovery_timeout`. A higher value delays the start when those nodes are really gone.",
   }),
   "gossip.group": text({
     default: "239.255.83.67",
@@ -284,7 +284,7 @@ export const schema = {
     default: lifecycleLimits.handoverMsDefault,
     sameOnAllNodes: "no",
     meaning:
-      "How long a [stopping node](../operating.md#shutdown) waits at most until another node has all its sessions and logouts. A higher value can delay a stop, and needs a longer grace period in the supervisor.",
+      "How long a [stopping node](lifecycle.md#shutdown) waits at most until another node has all its sessions and logouts. A higher value can delay a stop, and needs a longer grace period in the supervisor.",
   }),
   "gossip.keyFile": path({
     emptyMeans: "no key",
@@ -346,7 +346,7 @@ export const schema = {
     min: protocolLimits.tombstoneRetentionMsMin,
     sameOnAllNodes: "should",
     meaning:
-      "How long after a logout the nodes refuse a slow request's save of that session. They also [remember the logout](../guarantees.md#a-node-that-was-away-for-long) for at least this long, so a higher value costs memory. If the nodes have different values, the longest applies.",
+      "How long after a logout the nodes refuse a slow request's save of that session. They also [remember the logout](consistency.md#a-node-that-was-away-for-long) for at least this long, so a higher value costs memory. If the nodes have different values, the longest applies.",
   }),
   "sessions.tombstonesMax": integer({
     default: 1_000_000,
@@ -377,7 +377,7 @@ export const schema = {
     default: true,
     sameOnAllNodes: "no",
     meaning:
-      "With `true`, the node acknowledges a [write that only extends a session's TTL](../guarantees.md#renewals) at once. It sends such renewals to the other nodes in a batch, within a second. With `false`, the node treats a renewal like any other write.",
+      "With `true`, the node acknowledges a [write that only extends a session's TTL](consistency.md#renewals) at once. It sends such renewals to the other nodes in a batch, within a second. With `false`, the node treats a renewal like any other write.",
   }),
   "sessions.directory": path({
     emptyMeans: "none",

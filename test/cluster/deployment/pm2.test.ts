@@ -46,7 +46,7 @@ function blockFor(site: string, page: string, heading: string): string {
 }
 
 const startSidecar = (machine: Machine, site: string) =>
-  machine.run("", blockFor(site, "config/manual/deploying.md", "### PM2"));
+  machine.run("", blockFor(site, "config/manual/supervisors.md", "## PM2"));
 
 async function userIn(machine: Machine, app: string): Promise<string> {
   assert.match(await machine.ask(app, "wait", "--timeout", "2m"), /^0 /);
@@ -88,7 +88,8 @@ test("the changelog's commands keep the sessions of a release folder", { skip },
   }
   await deploy(machine, "shop", 2, installers.npm);
   assert.match(await machine.run("", "pm2 describe sessioncast"), /id 1 .*exec cwd.*\/shop\//s);
-  await machine.run("", blockFor("shop", "CHANGELOG.md", "### What to do").replace(" ID ", " 1 "));
+  const move = blockFor("shop", "CHANGELOG.md", "#### From the PM2 line of 0.8.0");
+  await machine.run("", move.replace(" ID ", " 1 "));
   assert.match(await machine.ask("blog", "get", "s"), /\bada\b/);
   await startSidecar(machine, "shop");
   assert.match(await userIn(machine, "shop/current"), /\bada\b/);

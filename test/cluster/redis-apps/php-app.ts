@@ -24,8 +24,8 @@ export const preparePhp = () => build([fpm(), "-v"], ["nginx", "-v"]);
 /** Returns the php.ini of the manual, for this way to the sidecar. */
 export function phpIni(site: AppSite, server: Server, way: Way = "socket"): string {
   const parts = ["session.save_handler = ", "auto_prepend_file = "];
-  const shipped = parts.map((text) => site.snippet(server, "php", text)).join("");
-  const text = way === "port" ? shipped + site.snippet(server, "php", "tcp://") : shipped;
+  const shipped = parts.map((text) => site.snippet(server, "php-details", text)).join("");
+  const text = way === "port" ? shipped + site.snippet(server, "php-details", "tcp://") : shipped;
   return text.replace("/usr/share/sessioncast/php-prepend.php", resolve("config/php-prepend.php"));
 }
 

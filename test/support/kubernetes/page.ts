@@ -3,17 +3,19 @@ import { readFileSync } from "node:fs";
 import { join } from "node:path";
 import { ownCheckout } from "../pods/pod-image.ts";
 
-const read = (name: string) => readFileSync(join(ownCheckout, "config/manual", name), "utf8");
-const page = read("kubernetes.md");
+const read = (name: string) => readFileSync(join(ownCheckout, name), "utf8");
+const page = ["kubernetes", "kubernetes-recipes", "kubernetes-operating"]
+  .map((name) => read(`config/manual/${name}.md`))
+  .join("\n");
 
-/** Returns the code block of the manual's page on Kubernetes that contains these words. */
+/** Returns the code block of the manual's pages on Kubernetes that contains these words. */
 export function blockWith(words: string): string {
   return onlyBlock(page, words);
 }
 
-/** Returns the code block of the manual's page on upgrades that contains these words. */
+/** Returns the code block of the changelog that contains these words. */
 export function upgradeBlockWith(words: string): string {
-  return onlyBlock(read("upgrading.md"), words);
+  return onlyBlock(read("CHANGELOG.md"), words);
 }
 
 function onlyBlock(text: string, words: string): string {

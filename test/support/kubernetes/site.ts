@@ -56,7 +56,7 @@ export class Site {
     await this.sh(`kubectl create namespace ${this.name}
       kubectl label namespace ${this.name} pod-security.kubernetes.io/enforce=restricted
       kubectl wait --for create serviceaccount/default --timeout 5m
-      ${blockWith("keygen")}`);
+      ${blockWith("keygen").replace("bin/", '"$CHECKOUT"/bin/')}`);
   }
 
   async close(): Promise<void> {

@@ -23,7 +23,7 @@ export const php = (strictMode: 0 | 1): Shop => ({
   name: `PHP with use_strict_mode=${strictMode}`,
   prepare: preparePhp,
   start(site, server, guide = manual(site, server)) {
-    const ours = guide("php", "session.save_handler = ", "auto_prepend_file = ");
+    const ours = guide("php-details", "session.save_handler = ", "auto_prepend_file = ");
     const ini = [
       `session.save_path = ${server.home}`,
       `sys_temp_dir = ${server.home}`,
