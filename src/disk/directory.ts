@@ -1,5 +1,6 @@
 import { type FileHandle, mkdir, open, readdir, rename, stat, unlink } from "node:fs/promises";
 import { join } from "node:path";
+import { syncFile, syncFileData } from "../files/sync-file.ts";
 import { blockStep } from "./block-head.ts";
 import type { DiskWork } from "./disk-log.ts";
 import { asideName, inReadingOrder, readFileName } from "./file-names.ts";
@@ -91,7 +92,7 @@ export class Directory {
     this.#open.set(name, file);
     // `appendFile` would split the write, and wait for a busy event loop after each chunk.
     for (let at = 0; at < bytes.length; ) at += (await file.write(bytes, at)).bytesWritten;
-    if (sync) await file.datasync();
+    if (sync) await syncFileData(file);
     // An unfinished snapshot is useless until it is renamed, so its name need not be durable.
     if (isNew && readFileName(name)?.kind !== "part") await this.#syncDirectory();
   }
@@ -114,7 +115,7 @@ export class Directory {
   async #syncDirectory(): Promise<void> {
     const directory = await open(this.path, "r");
     try {
-      await directory.sync();
+      await syncFile(directory);
     } finally {
       await directory.close();
     }

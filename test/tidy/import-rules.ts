@@ -29,7 +29,7 @@ const allowedImports: Readonly<Record<string, Allowed>> = {
     packages: [],
     builtins: ["node:dgram", "node:dns/promises", "node:events", "node:os", "node:fs"],
   },
-  disk: { folders: [...pureFolders, "core", "wire"], packages: [], builtins: "any" },
+  disk: { folders: [...pureFolders, "core", "wire", "files"], packages: [], builtins: "any" },
   files: { folders: ["base"], packages: [], builtins: "any" },
   local: {
     folders: [...pureFolders, "core", "files"],
