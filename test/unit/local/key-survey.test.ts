@@ -47,6 +47,8 @@ for (const [prefix, requests, head] of [
   ["login:42:", saved, "login:*:"],
   ["login:ada@example.com:", saved, "login:*"],
   ["app:k3Jd8sLq0Zx7:token:", saved, "app:*:token:"],
+  ["ShopSession-", saved, "ShopSession-"],
+  ["app:Visitor_", ended, "app:Visitor_"],
 ] as const) {
   test(`a rule is proposed for ${prefix}<id> [slow]`, async (t) => {
     const survey = await surveyed(t, keysOf(prefix), requests);
@@ -92,6 +94,43 @@ test("without a prefix, a pattern has the exact length, and hex digits if the id
     "?".repeat(33),
     "[0-9a-f]".repeat(32),
   ]);
+});
+
+const guidsOf = (prefix: string) =>
+  [1, 2, 3].map((seed) => prefix + hex(seed).replace(/(.{8})(.{4})(.{4})(.{4})/, "$1-$2-$3-$4-"));
+
+test("no rule is proposed for the tickets of ASP.NET Core, under any instance name", async (t) => {
+  const keys = ["", "shop:", "Shop"].flatMap((name) => guidsOf(`${name}AuthSessionStore-`));
+  assert.deepEqual((await surveyed(t, keys, hashed)).findings(0).forms, []);
+});
+
+test("a name before a GUID stays in the pattern, even without a separator", async (t) => {
+  const names = ["SampleInstance", "app1-", "blog", "shop"];
+  const { forms } = (await surveyed(t, names.flatMap(guidsOf), ended)).findings(0);
+  assert.deepEqual(
+    forms.toSorted((a, b) => (a.pattern < b.pattern ? -1 : 1)),
+    names.map((name) => ({ pattern: name + "?".repeat(36) })),
+  );
+});
+
+for (const prefix of ["PHPSESSID", "v2-", "42_", "app:sess"]) {
+  test(`a pattern that lacks the shared prefix ${prefix} is doubtful [slow]`, async (t) => {
+    const { forms } = (await surveyed(t, keysOf(prefix), ended)).findings(0);
+    assert.deepEqual(
+      forms.map(({ doubt }) => doubt),
+      ["prefixed"],
+    );
+  });
+}
+
+test("a name that is as long as an id does not become a wildcard", async (t) => {
+  const survey = await surveyed(t, guidsOf("app:MyWebApplicationSession-"), ended);
+  assert.deepEqual(survey.findings(0).forms, []);
+});
+
+test("the time at the start of an id is no prefix", async (t) => {
+  const { forms } = (await surveyed(t, keysOf("token:019b"), saved)).findings(0);
+  assert.deepEqual(forms, [{ pattern: `token:????${anyId}` }]);
 });
 
 test("a pattern with neither a prefix nor an exact length is doubtful", async (t) => {

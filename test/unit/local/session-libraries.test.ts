@@ -91,6 +91,7 @@ const examples: Readonly<Record<string, Example>> = {
   },
   "Sa-Token": { key: `satoken:login:token:${uuid}`, cookie: `satoken=${uuid}` },
   "oauth2-proxy": { key: `_oauth2_proxy-${hex}` },
+  "ASP.NET Core": { key: `shop:AuthSessionStore-${uuid}` },
 };
 
 const rules = new LogoutRules();

@@ -9,6 +9,7 @@ const reasons: Readonly<Record<string, string>> = {
   locked: "cover locks",
   rewritten: "cover keys that were written again after their deletion, perhaps on purpose",
   vague: "have neither a prefix nor an exact length",
+  prefixed: "lack the prefix that these keys share, and so cover other keys of their length",
 } satisfies Record<Exclusion, string>;
 
 /**

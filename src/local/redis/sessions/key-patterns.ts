@@ -15,6 +15,8 @@ const escapes = /%[\dA-F]{2}/g;
 const shortIds = new RegExp(`[A-Za-z\\d]{${limits.redisShortIdCharsMin},}`, "g");
 const word = /(?:\{?[A-Za-z_.-]{1,40}\d?\}?)/.source;
 const prefixes = new RegExp(`^(?::\\d+:|${word}:(?:[a-z_.{}-]{1,40}:)?|(?:[a-z]{2,20}[_-]){1,2})`);
+const names =
+  /^(?:[A-Za-z_-]+\d?[_-]?(?=[\dA-Fa-f]{8}(?:-[\dA-Fa-f]{4}){3}-[\dA-Fa-f]{12}$)|(?:(?:[A-Z][a-z]{2,})+\d?[_-])+)/;
 const plainText = /^[\w:.{}-]{1,64}$/;
 
 /** Returns the offset of the first part of the key that looks random or hashed, or -1. */
@@ -32,6 +34,16 @@ export function longIdAt(key: string): number {
     return index + (leadingWords.exec(run)?.[0].length ?? 0);
   }
   return -1;
+}
+
+/**
+ * Moves the offset of a random id past a name that `randomIdAt` takes for a part of the id: any name
+ * before a UUID, or capitalized words before a separator, as in `ShopSession-`.
+ */
+export function afterName(key: string, at: number): number {
+  const name = names.exec(key.slice(at))?.[0] ?? "";
+  const leavesId = key.length - at - name.length >= limits.redisRandomIdCharsMin;
+  return leavesId && patternOfHead(name) === name ? at + name.length : at;
 }
 
 function isMixed(text: string): boolean {

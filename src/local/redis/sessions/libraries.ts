@@ -40,6 +40,8 @@ export interface SessionLibrary {
   readonly cookie?: CookieForm;
   /** The cookie is encrypted or encoded in a way that does not lead to the key. */
   readonly hidesId?: true;
+  /** If an encrypted cookie can be told from an id, its value starts like this. */
+  readonly encryptedStart?: string;
 }
 
 interface CookieForm {
@@ -164,6 +166,7 @@ export const libraries: readonly SessionLibrary[] = [
       rule: "connection",
     },
     hidesId: true,
+    encryptedStart: "eyJpdiI6",
   },
   {
     name: "Laravel 13",
@@ -208,6 +211,14 @@ export const libraries: readonly SessionLibrary[] = [
     cookie: { prefixes: ["satoken:login:token:"], id: randomId },
   },
   { name: "oauth2-proxy", namespace: /^_oauth2_proxy-/, hidesId: true },
+  {
+    name: "ASP.NET Core",
+    // No rule fits its tickets: a sign-out and a sign-in in one request write the deleted key again.
+    // The app's instance name may come first.
+    namespace: /AuthSessionStore-/,
+    hidesId: true,
+    encryptedStart: "CfDJ8",
+  },
 ];
 
 /** From 11.2 on, @fastify/session may send the store's id and the session's id as a JSON array. */

@@ -7,11 +7,14 @@ import { type Lru, lru } from "../../../base/lru.ts";
 import { limits } from "../../limits.ts";
 import { Glob } from "../keyspace/glob.ts";
 import { limits as redisLimits } from "../limits.ts";
-import { patternOf, patternOfHead, prefixOf } from "./key-patterns.ts";
+import { afterName, patternOf, patternOfHead, prefixOf } from "./key-patterns.ts";
 import type { KeyUse } from "./key-uses.ts";
 
-/** A `ruled` key has a default rule. A `vague` pattern has neither a literal prefix nor one length. */
-export type Exclusion = KeyUse | "ruled" | "vague";
+/**
+ * A `ruled` key has a default rule. A `vague` pattern has neither a literal prefix nor one length.
+ * `prefixed` keys share a start that the pattern lacks, because its end is not known.
+ */
+export type Exclusion = KeyUse | "ruled" | "vague" | "prefixed";
 
 export interface FoundForm {
   /** It reveals no id. */
@@ -49,11 +52,11 @@ export class SessionForms {
 
   /** Records a probable session whose id begins at `at`. */
   renewed(key: string, at: number, nowMs: number): void {
-    const { head, pattern } = formOf(key, at);
+    const { head, pattern, id } = formOf(key, at);
     if (head === "*" || limiterNames.test(head)) return;
     const forms = this.#heads.peek(head) ?? lru<string, Form>(limits.surveyLengthsMax);
     const form = forms.peek(pattern) ?? this.#begin(head, pattern);
-    const start = key.slice(at, at + redisLimits.redisRandomIdCharsMin);
+    const start = id.slice(0, redisLimits.redisRandomIdCharsMin);
     if (form.keys.size < limits.surveyKeysMin) form.keys.set(start, key);
     form.seenMs = nowMs;
     this.#heads.set(head, forms.set(pattern, form));
@@ -109,17 +112,28 @@ export class SessionForms {
  * A `*` for the id would also cover locks, and keys such as `login:failures:ada`. Without a prefix, any
  * word may have the id's length, so hex digits are spelled out.
  */
-function formOf(key: string, at: number): { head: string; pattern: string } {
+function formOf(key: string, randomAt: number): { head: string; pattern: string; id: string } {
+  const at = afterName(key, randomAt);
   const head = at === 0 ? "" : (patternOfHead(key.slice(0, at)) ?? `${prefixOf(key)}*`);
   const character = at === 0 && /^[\da-f]+$/.test(key) ? "[0-9a-f]" : "?";
-  return { head, pattern: head + character.repeat(key.length - at) };
+  return { head, pattern: head + character.repeat(key.length - at), id: key.slice(at) };
 }
 
 function isSessions({ isLikely, keys }: Form): boolean {
   return isLikely && keys.size >= limits.surveyKeysMin;
 }
 
-function doubtOf({ head, glob, unfit }: Form, sinceMs: number): Exclusion | undefined {
+/** After a head, ids that start with the same digits start with their time, as a ULID does. */
+function sharesPrefix({ head, keys }: Form): boolean {
+  const [first = "", ...others] = keys.keys();
+  // A few ids may share one character by chance.
+  const start = first.slice(0, 2);
+  return (head === "" || /^\D/.test(start)) && others.every((id) => id.startsWith(start));
+}
+
+function doubtOf(form: Form, sinceMs: number): Exclusion | undefined {
+  const { head, glob, unfit } = form;
   if (head.includes("*") && !/[A-Za-z]/.test(glob.prefix)) return "vague";
+  if (sharesPrefix(form)) return "prefixed";
   return unfit !== undefined && unfit.seenMs >= sinceMs ? unfit.doubt : undefined;
 }
