@@ -20,7 +20,7 @@ const digest = /\.(?:[\w+/-]{27}|[\w+/-]{43})=?$/;
  * cookie with or without its name. `prefix` replaces the libraries' default prefixes.
  */
 export function idsOfCookie(typed: string, prefix: string | undefined): CookieId[] {
-  const unnamed = typed.replace(/^[\w.-]+=(?=[^=])/, "");
+  const unnamed = withoutName(typed);
   const values = [typed, unnamed].map(percentDecoded);
   for (const { cookie: { prefixes, decode } = {} } of libraries) {
     const [id] = values.flatMap((value) => decode?.(value) ?? []);
@@ -48,6 +48,17 @@ export function idsOfCookie(typed: string, prefix: string | undefined): CookieId
   add(unnamed, true);
   for (const claim of randomClaimsOf(unnamed)) add(claim, false);
   return [...found.values()];
+}
+
+/** Returns the name of the library whose encrypted cookie the text is, with or without its name. */
+export function encrypterOf(typed: string): string | undefined {
+  const value = withoutName(typed);
+  return libraries.find(({ encryptedStart }) => encryptedStart && value.startsWith(encryptedStart))
+    ?.name;
+}
+
+function withoutName(cookie: string): string {
+  return cookie.replace(/^[\w.-]+=(?=[^=])/, "");
 }
 
 /** A JSON Web Token may carry the id of its session, under a name that the app chooses. */

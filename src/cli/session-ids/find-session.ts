@@ -13,7 +13,7 @@ import { printable } from "../output/format.ts";
 import { shortId } from "../output/short-id.ts";
 import { resolveId } from "../sidecar-client.ts";
 import { type Candidate, type Candidates, candidatesOf } from "./candidates.ts";
-import { idsOfCookie } from "./cookie-ids.ts";
+import { encrypterOf, idsOfCookie } from "./cookie-ids.ts";
 
 /** The arguments of the command. */
 export interface Sought {
@@ -53,6 +53,15 @@ const forms =
   `store or Redis key, so pass your own with --prefix. The cookies of ${[...opaque].join(", ")} do ` +
   "not show the id";
 
+/** Returns what to say of a text that leads to no session. */
+function formsFor({ id }: Sought): string {
+  const library = encrypterOf(id);
+  return library === undefined
+    ? forms
+    : "Give the id, or a short id from sessioncast list. This is an encrypted cookie of " +
+        `${library}, which does not show the id, so its session may still be active`;
+}
+
 /** Returns the session to show or end. Unless there is exactly one, the text is taken as an id. */
 export async function findSession(client: Client, sought: Sought): Promise<Found> {
   const literal = await literalOf(client, sought);
@@ -69,16 +78,20 @@ export async function findSession(client: Client, sought: Sought): Promise<Found
   const live = matches.filter(isLive);
   const meant = meantOf(matches);
   if (meant !== undefined && isLive(meant)) return { id: meant.id };
-  const advice = live.length > 0 ? choiceOf(live) : matches.some(isKnown) ? undefined : forms;
+  const advice =
+    live.length > 0 ? choiceOf(live) : matches.some(isKnown) ? undefined : formsFor(sought);
   if (fits(literal)) return { id: literal, advice };
   throw new OperatorError("E_SESSION_ID", "this cookie names no single session", advice ?? ended);
 }
 
-/** Returns the story of the likeliest session, which may have ended. */
+/**
+ * Returns the story of the likeliest session, which may have ended. With `isHidden`, the text is an
+ * encrypted cookie, so the story says nothing about its session.
+ */
 export async function findStory(
   client: Client,
   sought: Sought,
-): Promise<Found & { story: Fields }> {
+): Promise<Found & { story: Fields; isHidden?: boolean }> {
   const matches = await search(sought, await literalOf(client, sought), () =>
     candidatesFor(client, sought),
   );
@@ -88,8 +101,9 @@ export async function findStory(
   const best =
     certain.find(isLive) ?? certain[0] ?? meantOf(matches) ?? live[0] ?? known[0] ?? matches[0];
   if (best === undefined)
-    throw new OperatorError("E_SESSION_ID", "this is too long for an id", forms);
-  if (known.length === 0) return { ...best, advice: forms };
+    throw new OperatorError("E_SESSION_ID", "this is too long for an id", formsFor(sought));
+  if (known.length === 0)
+    return { ...best, advice: formsFor(sought), isHidden: encrypterOf(sought.id) !== undefined };
   const isClear = live.every(
     (each) => each === best && (each.isCertain || each === meantOf(matches)),
   );

@@ -157,6 +157,24 @@ test("an encrypted cookie is answered with the forms that work", async () => {
   for (const find of [meant, told]) await assert.rejects(find(cookie), /short id.*Laravel/);
 });
 
+test("no command takes the session of an encrypted cookie for ended", async () => {
+  const payload = (length: number) => `CfDJ8${hexOf("ticket").repeat(length)}%2B`;
+  for (const [library, cookie] of [
+    ["ASP.NET Core", payload(5)],
+    ["ASP.NET Core", `.AspNetCore.Session=${payload(5)}`],
+    ["ASP.NET Core", `.AspNetCore.Cookies=${payload(20)}`],
+    ["Laravel", `laravel_session=${btoa(JSON.stringify({ iv: hexOf("iv"), value: signature }))}`],
+  ] as const) {
+    for (const command of ["why", "get", "destroy"]) {
+      const { stdout, stderr } = await run(command, cookie);
+      assert.match(stderr, new RegExp(`encrypted cookie of ${library}.*may still be active`));
+      assert.doesNotMatch(stdout + stderr, /ended|never existed/);
+    }
+  }
+  const id = await store(payload(1));
+  assert.match((await run("why", id)).stdout, /is active/);
+});
+
 test("doctor names the commands that a peer has refused or dropped", async () => {
   await redis.ask("XADD", "events", "*", "kind", "login");
   // One dropped write is only a remark. This user finds no session, and tries again.

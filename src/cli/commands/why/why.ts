@@ -16,9 +16,11 @@ export const whyCommand: Command<typeof soughtOptions, { id: string }> = {
     const { json, full, socket } = argv;
     const { findStory } = await import("../../session-ids/find-session.ts");
     const { formatStory, storyJson } = await import("./story.ts");
-    const { id, story, advice } = await withClient(socket, (client) => findStory(client, argv));
+    const { id, story, advice, isHidden } = await withClient(socket, (client) =>
+      findStory(client, argv),
+    );
     if (json) printJson(storyJson(story, id, full));
-    else print(formatStory(story, { id, isFull: full, nowMs: Date.now() }));
+    else if (!isHidden) print(formatStory(story, { id, isFull: full, nowMs: Date.now() }));
     if (!json && advice !== undefined) printError(advice);
   },
 };
