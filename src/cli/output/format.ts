@@ -64,11 +64,18 @@ export function count(amount: number, noun: string): string {
   return `${amount} ${noun}${amount === 1 ? "" : "s"}`;
 }
 
-/** Returns the command that runs this program: a global install, a dependency or a checkout. */
+/**
+ * Returns the command that runs this program: a global install, a dependency or a checkout. It never
+ * suggests npx, which outside the project would download a package of this name from the registry.
+ */
 export function commandName(script = process.argv[1] ?? "", directory = process.cwd()): string {
+  // Plug'n'Play keeps the program in an archive, which only Yarn can run.
+  if (process.versions.pnp !== undefined && script.includes(".zip/")) return "yarn sessioncast";
   if (basename(script) === "sessioncast.js")
     return `node ${shellWord(shortest(script, directory))}`;
-  return script.includes("/node_modules/.bin/") ? "npx sessioncast" : "sessioncast";
+  return script.includes("/node_modules/.bin/")
+    ? shellWord(shortest(script, directory))
+    : "sessioncast";
 }
 
 function shortest(path: string, directory: string): string {

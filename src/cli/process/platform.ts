@@ -13,7 +13,7 @@ export function checkPlatform(): void {
     throw new OperatorError(
       "E_PLATFORM",
       "the sidecar does not run on Deno",
-      "Start it with Node, by npx sessioncast; your app can stay on Deno",
+      "Start it with Node, as node_modules/.bin/sessioncast; your app can stay on Deno",
     );
   }
 }

@@ -301,8 +301,14 @@ describe("warnings", () => {
 describe("the suggested command line", () => {
   test("the suggested command matches how the program was started", () => {
     assert.equal(commandName("/usr/bin/sessioncast", "/"), "sessioncast");
-    assert.equal(commandName("/p/node_modules/.bin/sessioncast", "/p"), "npx sessioncast");
     assert.equal(commandName("/p/bin/sessioncast.js", "/p"), "node bin/sessioncast.js");
+  });
+
+  test("a dependency is named by its path, since npx would ask the registry elsewhere", () => {
+    const bin = "node_modules/.bin/sessioncast";
+    assert.equal(commandName(`/p/${bin}`, "/p"), bin);
+    assert.equal(commandName(`/srv/shop/current/${bin}`, "/srv/shop"), `current/${bin}`);
+    assert.equal(commandName(`/p/${bin}`, "/home/ada"), `/p/${bin}`);
   });
 
   test("a path is quoted if a shell would split it", () => {

@@ -105,6 +105,7 @@ describe("an unsupported environment gets the reason and a remedy", () => {
       for (const words of [["start", ...missing], ["run", ...missing, "--", "app"], ["demo"]]) {
         const { status, stderr } = runNode(...before, ...words);
         match(stderr, sentence);
+        doesNotMatch(stderr, /npx/);
         equal(status, 1);
       }
       equal(runNode(...before, "--version").status, 0);
