@@ -82,6 +82,7 @@ const counters: readonly Row[] = [
   ["backing_rollbacks", "backing.rollbacks", "storage", "Times this node found that the backing store had lost recent writes, as after a failover."],
   ["peer_suspicions", "membership.suspicions", "peers", "Times a peer was silent for long enough that this node suspected it had failed."],
   ["requests", "local.requests", "requests", "Requests from Node apps and sessioncast commands. The commands of Redis clients are not counted."],
+  ["redis_commands", "local.redis.requests", "requests", "Commands from Redis clients. It is absent if the sidecar serves no Redis clients."],
   ["clients_dropped", "local.clientsDropped", "requests", "Node apps and sessioncast commands that the sidecar has disconnected, as for not reading their replies."],
   ["send_limited_seconds", "pacing.limitedMs", "replication", "Time during which changes had to wait because this node was at its send rate limit."],
 ];

@@ -106,6 +106,40 @@ test("each rate of the dashboard spans four scrapes at the default interval of a
   for (const expr of rates) assert(Number(/\[(\d+)m\]/.exec(expr)?.[1]) >= 4, expr);
 });
 
+test("the dashboard's app requests include the commands of Redis clients", { skip }, (t) => {
+  const local = { requests: 3, redis: { requests: 5 } };
+  assert.deepEqual(samplesOf("sessioncast_requests", { local }), [{ value: 3 }]);
+  assert.deepEqual(samplesOf("sessioncast_redis_commands", { local }), [{ value: 5 }]);
+
+  const { panels } = JSON.parse(readFileSync(join(config, "grafana-dashboard.json"), "utf8"));
+  const panel = panels.find(({ title }: { title: string }) => title === "App requests per second");
+  // The instance "node" has no Redis socket, and so lacks that metric.
+  const series = {
+    'sessioncast_requests_total{instance="node"}': "0+60x10",
+    'sessioncast_requests_total{instance="both"}': "0+120x10",
+    'sessioncast_redis_commands_total{instance="both"}': "0+300x10",
+  };
+  const requests = {
+    interval: "1m",
+    input_series: Object.entries(series).map(([series, values]) => ({ series, values })),
+    promql_expr_test: [
+      {
+        expr: panel.targets[0].expr.replaceAll("$instance", ".*"),
+        eval_time: "10m",
+        exp_samples: [
+          { labels: '{instance="node"}', value: 1 },
+          { labels: '{instance="both"}', value: 7 },
+        ],
+      },
+    ],
+  };
+  const directory = mkdtempSync(join(tmpdir(), "sessioncast-board-"));
+  t.after(() => rmSync(directory, { recursive: true }));
+  const file = join(directory, "test.json");
+  writeFileSync(file, JSON.stringify({ tests: [requests] }));
+  assert.equal(promtool(["test", "rules", file]), "");
+});
+
 test("a replaced pod raises no alarm, although it stays a peer that is down", { skip }, (t) => {
   const directory = mkdtempSync(join(tmpdir(), "sessioncast-rules-"));
   t.after(() => rmSync(directory, { recursive: true }));
@@ -179,6 +213,7 @@ test("the alarm rules and the dashboard name only metrics of a sidecar", async (
   const socket = join(directory, "s");
   const environment = {
     SESSIONCAST_LOCAL_SOCKET: socket,
+    SESSIONCAST_LOCAL_REDIS_SOCKET: `${socket}.redis`,
     SESSIONCAST_GOSSIP_PORT: `${await freeUdpPort()}`,
   };
   const { configuration } = loadConfiguration({ environment, flags: {} });
