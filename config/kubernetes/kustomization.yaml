@@ -10,7 +10,7 @@ patches:
   - path: settings.yaml
     target: { kind: Deployment, labelSelector: sessioncast=enabled }
   # The ConfigMaps are named after the cluster too. Since a patch renames this one first, an overlay
-  # can still merge settings into it as `sessioncast`.
+  # can still merge settings into it as `sessioncast`, if the overlay's entry names no namespace.
   - patch: |
       - { op: replace, path: /metadata/name, value: shop-sessioncast }
     target: { kind: ConfigMap, name: sessioncast }

@@ -13,6 +13,7 @@ spec:
     - { name: gossip, port: 45883, protocol: UDP }
 ---
 # This one lists only ready pods. A new pod that can reach none of them stops the rollout.
+# A Service's name may have 63 characters, which leaves 45 for what replaces "shop".
 apiVersion: v1
 kind: Service
 metadata:
