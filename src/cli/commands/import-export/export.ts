@@ -3,6 +3,7 @@ import { dirname } from "node:path";
 import { OperatorError } from "../../../base/operator-error.ts";
 import type { StateStream } from "../../../client/state-stream.ts";
 import { syncDirectory } from "../../../files/sync-directory.ts";
+import { syncFile } from "../../../files/sync-file.ts";
 import { isUrl } from "../../../redis-connector/engine-url.ts";
 import { type Command, UsageError } from "../../arguments/command.ts";
 import { socketOption } from "../../arguments/shared-options.ts";
@@ -79,7 +80,7 @@ async function writeFile(stream: StateStream, path: string): Promise<void> {
     const file = await open(part, "w", 0o600);
     try {
       await copy(stream, (bytes) => file.appendFile(bytes), path);
-      await file.sync();
+      await syncFile(file);
     } finally {
       await file.close();
     }
