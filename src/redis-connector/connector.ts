@@ -45,6 +45,7 @@ export class Connector {
       ...{ connectTimeout: this.#timeoutMs, commandTimeout: this.#timeoutMs },
       ...{ enableReadyCheck: false, enableOfflineQueue: false, retryStrategy: () => null },
     });
+    unrefCommandTimers(redis);
     // The errors of commands only say that the connection is closed.
     let cause: unknown;
     redis.on("error", (error) => {
@@ -141,6 +142,19 @@ export function reasonOf(error: unknown): string {
   const [cause = error] = error instanceof AggregateError ? error.errors : [];
   const text = cause instanceof Error ? cause.message : String(cause);
   return text.replace(/(?:, with args | script: ).*/s, "").replace(/\.$/, "");
+}
+
+/**
+ * Up to 5.8.2, ioredis does not clear the timeout of a command that has failed, which would keep the
+ * process alive until then. While a command waits, its socket keeps the process alive.
+ */
+function unrefCommandTimers(redis: Redis): void {
+  const send = redis.sendCommand.bind(redis);
+  redis.sendCommand = (command, stream) => {
+    const reply = send(command, stream);
+    (command as unknown as { _commandTimeoutTimer?: NodeJS.Timeout })._commandTimeoutTimer?.unref();
+    return reply;
+  };
 }
 
 function alone({ host, port }: Host): Layout {
