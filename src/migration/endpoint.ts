@@ -3,6 +3,7 @@ import { OperatorError } from "../base/operator-error.ts";
 import { whyNoIoredis } from "../files/ioredis-version.ts";
 import { Connector, type EngineOptions, optional, reasonOf } from "../redis-connector/connector.ts";
 import { type Host, nameOf } from "../redis-connector/engine-url.ts";
+import { shardsBehind } from "./hidden-shards.ts";
 import { limits } from "./limits.ts";
 
 const remedies: readonly (readonly [RegExp, string])[] = [
@@ -22,8 +23,12 @@ export class Endpoint {
   readonly name: string;
   readonly isSidecar: boolean;
   readonly #connector: Connector;
+  readonly #hasSentinels: boolean;
   readonly #opened: Redis[] = [];
   #primaries: Promise<readonly (Host | string)[]> | undefined;
+  #shards: Promise<readonly (Host | string)[]> | undefined;
+  /** Whether the server has refused CLUSTER SLOTS, and may still be a node of a cluster. */
+  #mayHideShards = false;
   #mayHideDatabases = false;
   #lastWork: Promise<unknown> = Promise.resolve();
 
@@ -33,6 +38,7 @@ export class Endpoint {
     const name = typeof place === "string" ? place : nameOf(place);
     this.name = options.master === undefined ? name : `${name}/${options.master}`;
     this.isSidecar = sidecar !== undefined;
+    this.#hasSentinels = options.master !== undefined;
     this.#connector = new Connector(options, limits.migrationReplyMsMax);
     if (sidecar !== undefined) this.#primaries = Promise.resolve([sidecar]);
   }
@@ -48,7 +54,8 @@ export class Endpoint {
   /** Opens one connection to each node that holds keys. */
   async primaries(database: number): Promise<Redis[]> {
     const connections: Redis[] = [];
-    for (const place of await this.#places()) connections.push(await this.connect(database, place));
+    this.#shards ??= this.#findShards();
+    for (const place of await this.#shards) connections.push(await this.connect(database, place));
     return connections;
   }
 
@@ -105,9 +112,16 @@ export class Endpoint {
   #places(): Promise<readonly (Host | string)[]> {
     this.#primaries ??= this.ask(this.#connector.discover()).then(({ seed, layout }) => {
       seed.disconnect();
+      this.#mayHideShards = !layout.isCluster && !this.#hasSentinels;
       return layout.primaries;
     });
     return this.#primaries;
+  }
+
+  async #findShards(): Promise<readonly (Host | string)[]> {
+    const places = await this.#places();
+    if (!this.#mayHideShards) return places;
+    return await this.ask(shardsBehind(await this.connect(0), places[0] as Host));
   }
 
   /** If the user may not run INFO, each database is selected and counted. */

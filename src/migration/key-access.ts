@@ -46,6 +46,13 @@ export interface Change {
   readonly after: Content | undefined;
 }
 
+export interface WriteOptions {
+  /** Commands for another database, which become part of the transaction. Only a sidecar takes them. */
+  readonly beside: { readonly database: number; readonly commands: readonly Command[] };
+  /** This key is watched again from the end of the transaction. */
+  readonly watched: Buffer | undefined;
+}
+
 /** Reads and writes whole keys of one database, in pipelines. */
 export class KeyAccess {
   /** The size of the values that `read` has returned so far. */
@@ -145,17 +152,22 @@ export class KeyAccess {
   /**
    * Applies the changes in one transaction, and returns the keys that the server has refused. A
    * hash or set is changed in place, because a sidecar treats the deletion of a session as a logout.
-   * The key `watched` is watched again from the end of the transaction.
    */
-  async write(changes: readonly Change[], watched?: Buffer): Promise<Map<Buffer, NotMoved>> {
-    const refused = new Map<Buffer, NotMoved>();
-    if (changes.length === 0) return refused;
+  async write(
+    changes: readonly Change[],
+    { beside, watched }: WriteOptions,
+  ): Promise<Map<Buffer, NotMoved>> {
     const commands = changes.flatMap(({ key, before, after }): Command[] => {
       const isOtherList = after?.type === "list" && before?.digest !== after.digest;
       const isReplaced = before !== undefined && (before.type !== after?.type || isOtherList);
       const writes = after ? changesOf(key, isReplaced ? undefined : before, after) : [];
       return isReplaced ? [["DEL", key], ...writes] : writes;
     });
+    const ownCount = commands.length;
+    if (beside.commands.length > 0) {
+      commands.push(["SELECT", `${beside.database}`], ...beside.commands);
+      commands.push(["SELECT", `${this.#database}`]);
+    }
     // A sidecar would refuse this transaction, or even close the connection while receiving it.
     if (this.#endpoint.isSidecar && queuedBytes(commands) > redisLimits.redisQueueBytesMax) {
       throw new NotMoved("too large");
@@ -164,8 +176,10 @@ export class KeyAccess {
     const all = await this.ask([["MULTI"], ...commands, ["EXEC"], ...next]);
     const replies = all[commands.length + 1];
     if (!Array.isArray(replies)) throw new Conflict();
+    const refused = new Map<Buffer, NotMoved>();
     for (const [at, reply] of replies.entries()) {
       if (!(reply instanceof Error)) continue;
+      if (at >= ownCount) throw this.#endpoint.failure(reply);
       refused.set(commands[at]?.[1] as Buffer, new NotMoved(`refused: ${reasonOf(reply)}`));
     }
     return refused;
@@ -173,6 +187,7 @@ export class KeyAccess {
 
   /** Sends all commands at once. After a redirection, the next ones go to the other node. */
   async ask(commands: readonly Command[]): Promise<unknown[]> {
+    if (commands.length === 0) return [];
     const connection = await this.#connection();
     const pipeline = connection.pipeline();
     for (const [name, ...words] of commands) pipeline.callBuffer(name, words.map(quickForm));

@@ -12,6 +12,8 @@ export const limits = {
   migrationItemsPerCommandMax: 1_000,
   /** A transaction in a sidecar changes at most so many items. A whole list is below that. */
   migrationItemsPerTransactionMax: 4_000,
+  /** A sidecar accepts every key whose names and values have at most so many bytes in all. */
+  migrationAcceptedBytesMax: 1_000_000,
   migrationReplyMsMax: 60_000,
   /** An export begins after this time: twice the second for which a node may defer a renewal. */
   migrationRenewalWaitMs: 2_000,

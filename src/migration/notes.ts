@@ -3,23 +3,33 @@ import { importMarkOf, importMarksDatabase, parseSession } from "../base/import-
 import { importNotePrefix } from "../local/redis/sessions/key-patterns.ts";
 import { limits as protocolLimits } from "../protocol/limits.ts";
 import type { Endpoint } from "./endpoint.ts";
-import { type Change, type Command, KeyAccess, NotMoved } from "./key-access.ts";
+import { type Change, type Command, KeyAccess } from "./key-access.ts";
 import { KeyCost } from "./key-cost.ts";
 import { limits } from "./limits.ts";
-import type { Version } from "./three-way.ts";
+import type { AnnouncedWrite, History, Side, Version } from "./three-way.ts";
 
 export const notesDatabase = importMarksDatabase;
 /** A note holds a digest, the key's end in milliseconds, and the hour in which it was written. */
 const noteValueBytes = 22 + 1 + 13 + 1 + 6;
 const hourMs = 3_600_000;
 
-export interface Note extends Version {
+/** This stands for a key that does not exist. */
+const noDigest = "-";
+export const noteLifeMs = limits.migrationNoteMs + limits.migrationNoteRenewalMs;
+
+export interface Note extends History {
+  /** The start of the hour in which the note was written. */
+  readonly writtenMs: number;
   readonly needsRenewal: boolean;
+}
+
+export function idOfServer(redis: Endpoint): string {
+  return createHash("sha256").update(redis.name).digest("hex").slice(0, 8);
 }
 
 /** Returns the prefix of the notes for this Redis. */
 export function prefixOfServer(redis: Endpoint): string {
-  return `${importNotePrefix}${createHash("sha256").update(redis.name).digest("hex").slice(0, 8)}:`;
+  return `${importNotePrefix}${idOfServer(redis)}:`;
 }
 
 /** Returns the prefix of the notes for one database of this Redis. */
@@ -38,61 +48,80 @@ export function noteBytes(prefix: string, key: Buffer): number {
   return new KeyCost(notesDatabase, name, "string").add("", noteValueBytes).bytes;
 }
 
-/** Stores each key's version from the last run in a key of the cluster, which is called its note. */
+/**
+ * Stores each key's version from the last run in a key of the cluster, which is called its note.
+ *
+ * A note is `<digest> <end> <hour>`. If a key and its note cannot be written in one transaction, the
+ * note first announces the write, by adding `<digest> <end> <side>`. Releases up to 0.9.0 ignore that.
+ */
 export class Notes {
   readonly prefix: string;
   readonly #access: KeyAccess;
-  readonly #isFresh: boolean;
 
-  constructor(sidecar: Endpoint, prefix: string, isFresh: boolean) {
+  constructor(sidecar: Endpoint, prefix: string) {
     this.prefix = prefix;
     this.#access = new KeyAccess(sidecar, notesDatabase);
-    this.#isFresh = isFresh;
   }
 
   async get(keys: readonly Buffer[]): Promise<(Note | undefined)[]> {
-    const names = keys.map((key) => this.#nameOf(key));
-    if (this.#isFresh) return [];
-    const [notes] = await this.#access.ask([["MGET", ...names]]);
+    const [notes] = await this.#access.ask([["MGET", ...keys.map((key) => this.#nameOf(key))]]);
     const renewedAfterMs = Date.now() - limits.migrationNoteRenewalMs;
-    return (notes as (Buffer | null)[]).map((note) => {
+    return (notes as (Buffer | null)[]).map((note): Note | undefined => {
+      if (note === null) return undefined;
       // Releases up to 0.8.0 have written no hour.
-      const [digest, endMs, hour = "0"] = note?.toString().split(" ") ?? [];
-      if (digest === undefined) return undefined;
-      return { digest, endMs: Number(endMs), needsRenewal: Number(hour) * hourMs < renewedAfterMs };
+      const [digest, endMs, hour = "0", nextDigest, nextEndMs, side] = note.toString().split(" ");
+      const writtenMs = Number(hour) * hourMs;
+      return {
+        version: versionOf(digest, endMs),
+        writtenMs,
+        needsRenewal: side !== undefined || writtenMs < renewedAfterMs,
+        announced:
+          side === undefined
+            ? undefined
+            : { side: side as Side, version: versionOf(nextDigest, nextEndMs) },
+      };
     });
   }
 
-  async set(changes: readonly Change[]): Promise<void> {
-    const hour = Math.floor(Date.now() / hourMs);
-    const ttlMs = String(limits.migrationNoteMs + limits.migrationNoteRenewalMs);
-    const commands = changes.map(({ key, after }): Command => {
-      const name = this.#nameOf(key);
-      if (after === undefined) return ["DEL", name];
-      return ["SET", name, `${after.digest} ${after.endMs} ${hour}`, "PX", ttlMs];
-    });
-    await this.#access.ask(commands);
+  /** Returns the command that notes this version of a key, and perhaps a write that is to follow. */
+  toSet(key: Buffer, version: Version | undefined, announced?: AnnouncedWrite): Command {
+    const name = this.#nameOf(key);
+    if (version === undefined && announced === undefined) return ["DEL", name];
+    const next = announced ? ` ${textOf(announced.version)} ${announced.side}` : "";
+    const value = `${textOf(version)} ${Math.floor(Date.now() / hourMs)}${next}`;
+    return ["SET", name, value, "PX", `${noteLifeMs}`];
   }
 
-  /** Renews the marks for the sessions among these keys, so that they outlast them. */
-  async markSessions(database: number, changes: readonly Change[]): Promise<void> {
+  /** Returns the commands that renew the marks for the sessions among these keys, to outlast them. */
+  async toMarkSessions(database: number, changes: readonly Change[]): Promise<Command[]> {
     const ends = new Map<string, number>();
     for (const { key, after } of changes) {
       if (after?.type !== "string" || !parseSession(after.items.get(""))) continue;
       const mark = importMarkOf(database, key.toString());
       ends.set(mark, Math.max(ends.get(mark) ?? 0, after.endMs));
     }
-    for (const [mark, endMs] of ends) {
-      const [leftMs] = await this.#access.ask([["PTTL", mark]]);
-      const ttlMs = Math.max(Number(leftMs), endMs - Date.now() + limits.migrationNoteMs);
+    const lefts = await this.#access.ask(Array.from(ends.keys(), (mark) => ["PTTL", mark]));
+    return Array.from(ends, ([mark, endMs], at): Command => {
+      const ttlMs = Math.max(Number(lefts[at]), endMs - Date.now() + limits.migrationNoteMs);
       const expiry =
-        leftMs === -1 || ttlMs > protocolLimits.durationMsMax ? [] : ["PX", `${ttlMs}`];
-      await this.#access.ask([["SET", mark, randomUUID(), ...expiry]]);
-    }
+        lefts[at] === -1 || ttlMs > protocolLimits.durationMsMax ? [] : ["PX", `${ttlMs}`];
+      return ["SET", mark, randomUUID(), ...expiry];
+    });
+  }
+
+  async run(commands: readonly Command[]): Promise<void> {
+    await this.#access.ask(commands);
   }
 
   #nameOf(key: Buffer): Buffer {
-    if (isTooLongForNote(this.prefix, key)) throw new NotMoved("whose name is too long");
     return Buffer.concat([Buffer.from(this.prefix), key]);
   }
+}
+
+function textOf(version: Version | undefined): string {
+  return version === undefined ? `${noDigest} 0` : `${version.digest} ${version.endMs}`;
+}
+
+function versionOf(digest = noDigest, endMs = "0"): Version | undefined {
+  return digest === noDigest ? undefined : { digest, endMs: Number(endMs) };
 }

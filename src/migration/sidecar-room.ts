@@ -41,8 +41,9 @@ export class SidecarRoom {
       throw new OperatorError(
         "E_MIGRATION",
         `the keys do not fit: the sidecar has evicted ${evicted - this.#evictedBefore} during the import`,
-        "Raise sessions.bytesMax, sessions.countMax or the memory of every node. Then run the command again " +
-          "with --fresh, or the evicted keys count as deleted. If it holds a cache, add --evict instead",
+        "Raise sessions.bytesMax, sessions.countMax or the memory of every node. Then empty the sidecars " +
+          "and import again. If apps use them already, import with --fresh, which misses the logouts " +
+          "since this run. If the sidecar holds a cache, add --evict instead",
       );
     }
     const fits = bytes <= Math.max(0, freeBytes);

@@ -6,6 +6,30 @@ export interface Version {
   readonly endMs: number;
 }
 
+export type Side = "redis" | "sidecar";
+
+/** A write that a run was about to make. The version is undefined for a deletion. */
+export interface AnnouncedWrite {
+  readonly side: Side;
+  readonly version: Version | undefined;
+}
+
+/** What the earlier runs have noted of a key. */
+export interface History {
+  readonly version: Version | undefined;
+  readonly announced: AnnouncedWrite | undefined;
+}
+
+/** Returns the last version that both sides had. An announced write counts if its side shows it. */
+export function baseOf(
+  history: History | undefined,
+  present: Record<Side, Version | undefined>,
+): Version | undefined {
+  if (history?.announced === undefined) return history?.version;
+  const { side, version } = history.announced;
+  return present[side]?.digest === version?.digest ? version : history.version;
+}
+
 /** `kept` means that the target has changed or deleted the key itself, and its version wins. */
 export type Outcome = "copied" | "removed" | "prolonged" | "unchanged" | "kept";
 

@@ -2,7 +2,7 @@
 import assert from "node:assert/strict";
 import { spawnSync } from "node:child_process";
 import { once } from "node:events";
-import { readFileSync, writeFileSync } from "node:fs";
+import { cpSync, readFileSync, writeFileSync } from "node:fs";
 import { type AddressInfo, connect } from "node:net";
 import { join } from "node:path";
 import { test } from "node:test";
@@ -11,13 +11,29 @@ import { limits } from "../../support/limits.ts";
 import { withoutLongTests } from "../../support/long-tests.ts";
 import { runCommand } from "../../support/processes/command-line.ts";
 import { freeTcpPort } from "../../support/processes/free-port.ts";
+import { checkout, Machine } from "../../support/processes/machine.ts";
 import { binPath, eventually } from "../../support/processes/sidecar-process.ts";
 import { each, startRedis, startSidecar } from "../../support/redis/migration-site.ts";
+import type { RedisClient } from "../../support/redis/redis-client.ts";
 import { withoutRedis } from "../../support/redis/redis-process.ts";
 import { RedisSite } from "../../support/redis/redis-site.ts";
 import { sortedItems } from "../../support/redis/virtual-redis.ts";
 
 const skip = withoutRedis();
+
+/** Makes a user of this name, with the rights that the reference lists for an import and for this job. */
+async function grant(redis: RedisClient, job: "import" | "import --check" | "export") {
+  const page = new URL("../../../../config/manual/reference/redis-import.md", import.meta.url);
+  const rows = readFileSync(page, "utf8").matchAll(/^\| `([a-z -]+)` \| (.*) \|$/gm);
+  const listed = [...rows]
+    .filter(([, name]) => name === "import" || name === job)
+    .map(([, , text]) => text);
+  const user = job.replace("import --", "");
+  await each(redis, `ACL SETUSER ${user} on >hunter2 ~*`);
+  // Each command is granted alone, because a server before Redis 7.4 refuses a rule for HPTTL.
+  for (const [, name] of listed.join().matchAll(/`([A-Z]+)`/g))
+    await redis.ask("ACL", "SETUSER", user, `+${name}`);
+}
 
 test("keys move in, follow changes and logouts, and move back", { skip }, async (t) => {
   const [{ redis, url }, sidecar] = await Promise.all([startRedis(t), startSidecar(t)]);
@@ -194,7 +210,7 @@ test("a repeated import writes only what Redis has changed, and renews old notes
   await each(redis, "SET sess:1 new EX 600", "DEL sess:2", "EXPIRE sess:3 6000");
   const before = await sets();
   assert.match(await run("import", url), /^0 copied 1 key, removed 1, prolonged 1; 1998 unchanged/);
-  assert.equal((await sets()) - before, 3, "one key and two notes");
+  assert.equal((await sets()) - before, 4, "one key, two notes and the sentinel");
   assert.deepEqual(
     [await ours.ask("GET", "sess:1"), await ours.ask("GET", "sess:2")],
     ["new", null],
@@ -240,7 +256,7 @@ test("an export to an emptied Redis skips the keys and suggests --fresh, which c
   assert.equal(await redis.ask("GET", "sess:a"), "1");
 });
 
-test("keys move from and to all nodes of a Redis Cluster", { skip }, async (t) => {
+async function startRedisCluster(t: test.TestContext) {
   const start = async (...slots: string[]) => {
     const bus = String(await freeTcpPort());
     const node = await startRedis(t, "--cluster-enabled", "yes", "--cluster-port", bus);
@@ -249,11 +265,15 @@ test("keys move from and to all nodes of a Redis Cluster", { skip }, async (t) =
   };
   const [a, b] = [await start("0", "8191"), await start("8192", "16383")];
   await a.redis.ask("CLUSTER", "MEET", "127.0.0.1", String(b.port), b.bus);
-  const { ours, run } = await startSidecar(t);
   for (const { redis } of [a, b]) {
     const isUp = async () => /cluster_state:ok/.test(String(await redis.ask("CLUSTER", "INFO")));
     await eventually(isUp, "Redis Cluster is up");
   }
+  return [a, b] as const;
+}
+
+test("keys move from and to all nodes of a Redis Cluster", { skip }, async (t) => {
+  const [[a, b], { ours, run }] = await Promise.all([startRedisCluster(t), startSidecar(t)]);
   await each(ours, ...keysOf(300).map((key) => `SET ${key} old`));
   assert.match(await run("export", `${a.url}/0`), /^0 copied 300 keys/);
   // Each node refuses the keys of the other.
@@ -262,6 +282,34 @@ test("keys move from and to all nodes of a Redis Cluster", { skip }, async (t) =
   }
   assert.match(await run("import", a.url), /^0 copied 299 keys, removed 1,/);
   assert.deepEqual(await ours.ask("MGET", ...keysOf(299)), { type: "*", items: keysOf(299) });
+});
+
+test("a user without CLUSTER SLOTS gets the keys of all nodes, or an error", {
+  skip,
+}, async (t) => {
+  const [nodes, { ours, run }] = await Promise.all([startRedisCluster(t), startSidecar(t)]);
+  for (const { redis } of nodes) {
+    await grant(redis, "import");
+    await each(redis, ...keysOf(300).map((key) => `SET ${key} ${key}`));
+  }
+  const url = `redis://import:hunter2@127.0.0.1:${nodes[0].port}`;
+  assert.match(await run("import", url), /^0 copied 300 keys/);
+  assert.deepEqual(await ours.ask("MGET", ...keysOf(300)), { type: "*", items: keysOf(300) });
+  // The questions that find the nodes are now refused too.
+  for (const { redis } of nodes) await each(redis, "ACL SETUSER import resetkeys ~sess:*");
+  assert.match(await run("import", url), /^1 .*node of a Redis Cluster.*\+cluster\|slots/s);
+  for (const { redis } of nodes) await each(redis, "ACL SETUSER import +cluster|slots");
+  assert.match(await run("import", url), /^0 copied 0 keys, .* 300 unchanged/);
+});
+
+test("an import reads each hash once, although it splits its batches", { skip }, async (t) => {
+  const [{ redis, url }, { ours, run }] = await Promise.all([startRedis(t), startSidecar(t)]);
+  const fields = Array.from({ length: 50 }, (_, at) => `f${at} v`).join(" ");
+  await each(redis, ...keysOf(1_000).map((key) => `HSET ${key} ${fields}`));
+  await each(redis, `HSET large field ${"x".repeat(10_000_000)}`);
+  assert.match(await run("import", url), /^1 copied 1000 keys.*left out 1 key too large/s);
+  assert.match(String(await redis.ask("INFO", "commandstats")), /cmdstat_hgetall:calls=1001,/);
+  assert.equal(await ours.ask("DBSIZE"), ":1000");
 });
 
 test("rediss:// checks the certificate, and names the expected host", {
@@ -365,24 +413,47 @@ test("an app's user moves keys, with a password file and a pasted URL", { skip }
   assert.match(await run("import", "https://app:hunter2@a"), /^2 (?!.*hunter2).*not like redis/);
 });
 
-test("a user with only the manual's commands imports every type", { skip }, async (t) => {
-  const [{ redis, port }, { run }] = await Promise.all([startRedis(t), startSidecar(t)]);
-  const page = new URL("../../../../config/manual/reference/redis-import.md", import.meta.url);
-  const [, listed = ""] = /only reads, with ([^.]*)\./.exec(readFileSync(page, "utf8")) ?? [];
-  await each(redis, "ACL SETUSER reader on >hunter2 ~*");
-  // Each command is granted alone, because a server before Redis 7.4 refuses a rule for HPTTL.
-  for (const [, name] of listed.matchAll(/`(\w+)`/g)) {
-    await redis.ask("ACL", "SETUSER", "reader", `+${name}`);
-  }
+test("users with only the manual's commands check, import and export every type", {
+  skip,
+}, async (t) => {
+  const [{ redis, port }, { ours, run }] = await Promise.all([startRedis(t), startSidecar(t)]);
+  for (const job of ["import", "import --check", "export"] as const) await grant(redis, job);
+  const urlOf = (user: string) => `redis://${user}:hunter2@127.0.0.1:${port}`;
   await each(redis, "SET a 1 EX 600", "HSET b f 1", "SADD c m", "ZADD d 1 m", "RPUSH e i");
-  await each(redis, "SELECT 2", "SET f 1");
-  const url = `redis://reader:hunter2@127.0.0.1:${port}`;
-  assert.match(await run("import", url), /^0 copied 6 keys(?!.*only at database 0)/s);
-  await each(redis, "ACL SETUSER reader -SELECT");
+  await each(redis, "SELECT 2", "SET f 1", "SELECT 0");
+  assert.match(await run("import", "--check", urlOf("check")), /^0 .*stay on Redis: none/s);
+  assert.match(await run("import", urlOf("import")), /^0 copied 6 keys(?!.*only at database 0)/s);
+  await each(ours, "SET a 2", "HSET b g 1", "HDEL b f", "EXPIRE b 600", "SADD c n", "SREM c m");
+  await each(ours, "ZADD d 2 n", "ZREM d m", "RPUSH e j");
+  assert.match(await run("export", `${urlOf("export")}/0`), /^0 copied 5 keys[^\n]*\n$/);
+  await each(redis, "ACL SETUSER import -SELECT");
   assert.match(
-    await (await startSidecar(t)).run("import", url),
+    await (await startSidecar(t)).run("import", urlOf("import")),
     /^0 copied 5 keys.*only at database 0/s,
   );
+  // A check without statistics looks at the first item of each list that has no TTL.
+  await each(redis, "ACL SETUSER check -INFO");
+  assert.match(await run("import", "--check", urlOf("check")), /^1 .*may be a queue/s);
+});
+
+test("a refused command does not keep a process with ioredis 5.8.2 alive", {
+  skip: skip || withoutLongTests,
+}, async (t) => {
+  const [machine, { port }] = [new Machine(t), await startRedis(t)];
+  const line = "npm install --no-audit --no-fund ioredis@5.8.2";
+  machine.write("package.json", '{ "type": "module" }');
+  if ((await machine.sh("", line, process.env).ended) !== 0)
+    return t.skip(`this does not work here: ${line}`);
+  cpSync(join(checkout, "dist/src/redis-connector"), machine.home, { recursive: true });
+  machine.write(
+    "main.js",
+    `import { Connector } from "./connector.js";
+    const { seed } = await new Connector({ hosts: [{ host: "127.0.0.1", port: ${port} }] }, 3_600_000).discover();
+    seed.disconnect();`,
+  );
+  const program = machine.spawn("", [process.execPath, "main.js"]);
+  await eventually(() => !program.running, "the process ends");
+  assert.equal(await program.ended, 0, program.output);
 });
 
 test("a hash with a field that expires is reported", { skip }, async (t) => {

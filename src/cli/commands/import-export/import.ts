@@ -42,7 +42,10 @@ export const importCommand: Command<typeof options, { file: string }> = {
         "$0 import --check redis://redis.internal",
         "show what can be imported and the memory needed",
       )
-      .example("$0 import redis://redis.internal", "repeat until no app uses that Redis"),
+      .example(
+        "$0 import redis://redis.internal",
+        "copy the keys; stop the apps, and run it again",
+      ),
   handler: async (given) => {
     const { file, evenOld, socket } = given;
     if (isUrl(file)) {

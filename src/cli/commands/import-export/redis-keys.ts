@@ -57,6 +57,23 @@ const onlyFirstDatabase =
   "sessioncast: looked only at database 0, since the Redis user may not run SELECT. " +
   "Allow that command, or end the URL with /0 if your apps use no other database";
 
+const staleTarget = {
+  import:
+    "If no app has used the sidecars yet, empty them and import again: " +
+    'see "Empty the sidecars" in config/manual/migrating-from-redis.md',
+  export: "If no app uses that Redis yet, delete its old sessions and export again with --fresh",
+} as const;
+
+const lateRun = {
+  import:
+    "sessioncast: the records of the last import or export have expired or were evicted, so the " +
+    `logouts and saves on Redis since then have not carried over. ${staleTarget.import}. ` +
+    "To accept the sessions as they are, add --fresh",
+  export:
+    "sessioncast: the records of the last import or export have expired or were evicted, so " +
+    `sessions that Redis still had from then have missed their logouts and saves. ${staleTarget.export}`,
+} as const;
+
 /** Runs `import --check`, which needs no sidecar. */
 export async function runCheck(url: string, given: Given): Promise<void> {
   const engine = engineAt(url, given["password-file"], given["ca-file"]);
@@ -104,6 +121,15 @@ export async function runMove(
     printError(
       `sessioncast: did not copy ${count(summary.deleted, "key")} that Redis has deleted since ` +
         "the last run. If it was emptied or has lost its data, run the command again with --fresh",
+    );
+  }
+  if (summary.isLate) {
+    printError(lateRun[direction]);
+    if (direction === "import") process.exitCode = 1;
+  } else if (summary.unnoted > 0) {
+    printError(
+      `sessioncast: did not overwrite ${count(summary.unnoted, "key")} whose values differ, since ` +
+        `no earlier run has left a record of them. ${staleTarget[direction]}`,
     );
   }
   for (const [reason, keys] of summary.notMoved) {
