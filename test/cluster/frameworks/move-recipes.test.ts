@@ -1,86 +1,20 @@
-/** The manual's recipes from connect-redis and back, word for word, with an Express app. */
+/** The recipes of migrating-from-redis.md, word for word, with an Express app. */
 import assert from "node:assert/strict";
-import { mkdirSync, symlinkSync } from "node:fs";
+import { spawnSync } from "node:child_process";
+import { readFileSync } from "node:fs";
 import { join } from "node:path";
-import { type TestContext, test } from "node:test";
-import { CookieJar } from "../../support/frameworks/cookie-jar.ts";
-import { examplesOf } from "../../support/manual-examples.ts";
-import { freeTcpPort } from "../../support/processes/free-port.ts";
-import { checkout, Machine, sessioncast, shellBlocks } from "../../support/processes/machine.ts";
-import { binPath } from "../../support/processes/sidecar-process.ts";
+import { test } from "node:test";
+import { listening, openShop, type Shop } from "../../support/frameworks/moving-shop.ts";
+import { withoutLongTests } from "../../support/long-tests.ts";
+import { checkout, shellBlocks } from "../../support/processes/machine.ts";
+import type { SidecarProcess } from "../../support/processes/sidecar-process.ts";
 import type { TestProcess } from "../../support/processes/test-process.ts";
-import { startRedis } from "../../support/redis/migration-site.ts";
 import { withoutRedis } from "../../support/redis/redis-process.ts";
 import { RedisSite } from "../../support/redis/redis-site.ts";
 import { eventually } from "../../support/until.ts";
 
 const skip = withoutRedis();
-
-/** It is the old version if it has OLD_URL. */
-const appText = `
-import { RedisStore } from "connect-redis";
-import express from "express";
-import session from "express-session";
-import { createClient } from "redis";
-import { SessioncastStore } from "sessioncast/express";
-const url = process.env.OLD_URL;
-const store = url
-  ? new RedisStore({ client: await createClient({ url }).connect() })
-  : new SessioncastStore({ timeoutMs: 60_000 });
-const sessions = session({ store, secret: "of the test", resave: false, saveUninitialized: false });
-express()
-  .use(store.consistent?.(sessions) ?? sessions, ({ session, path, query }, response) => {
-    if (path === "/logout") return session.destroy(() => response.json("bye"));
-    if (path === "/login") session.user = query.user;
-    response.json(session.user ?? "nobody");
-  })
-  .listen(process.env.PORT, "127.0.0.1", () => console.log("listening"));`;
-
-async function openShop(t: TestContext) {
-  const [machine, { url, redis }] = [new Machine(t), await startRedis(t)];
-  const modules = join(machine.home, "shop/node_modules");
-  mkdirSync(join(modules, ".bin"), { recursive: true });
-  for (const name of ["connect-redis", "express", "express-session", "redis"])
-    symlinkSync(join(checkout, "node_modules", name), join(modules, name));
-  symlinkSync(checkout, join(modules, "sessioncast"));
-  symlinkSync(binPath, join(modules, ".bin/sessioncast"));
-  machine.write("shop/package.json", "{}");
-  machine.write("shop/app.mjs", appText);
-  machine.write("shop/back.mjs", examplesOf("migrating-from-redis.md")["back.mjs"] ?? "");
-  // The checkout has ioredis already.
-  machine.write("bin/npm", '#!/bin/sh\ntest "$*" = "install ioredis"\n');
-  const PORT = String(await freeTcpPort());
-  Object.assign(machine.env, { PORT, npm_config_offline: "true" });
-  const jars = new Map<string, CookieJar>();
-  // Each visit has the cookie of the login, even after a logout.
-  const visit = async (user: string, path: string) =>
-    (await jars.get(user)?.copy().visit(`http://127.0.0.1:${PORT}${path}`))?.body;
-  return {
-    machine,
-    redis,
-    blocks: (heading: string) =>
-      shellBlocks("config/manual/migrating-from-redis.md", heading).map((block) =>
-        block.replace("redis://redis.internal:6379", url),
-      ),
-    startOld: () => listening(machine.sh("shop", "exec node app.mjs", { OLD_URL: url })),
-    async logIn(...users: string[]) {
-      for (const user of users) {
-        jars.set(user, new CookieJar());
-        await jars.get(user)?.visit(`http://127.0.0.1:${PORT}/login?user=${user}`);
-      }
-    },
-    logOut: (user: string) => visit(user, "/logout"),
-    async loggedIn() {
-      const users = await Promise.all([...jars.keys()].map((user) => visit(user, "/")));
-      return users.filter((user) => user !== "nobody");
-    },
-  };
-}
-
-async function listening(app: TestProcess): Promise<TestProcess> {
-  await app.until(() => app.output.includes("listening"), "the app listens");
-  return app;
-}
+const long = { skip: skip || withoutLongTests };
 
 interface Recipe {
   copy(): Promise<unknown>;
@@ -90,7 +24,7 @@ interface Recipe {
 }
 
 /** Users log in and out before the first copy, between the two, and in the new version. */
-async function moveAndGoBack(shop: Awaited<ReturnType<typeof openShop>>, recipe: Recipe) {
+async function moveAndGoBack(shop: Shop, recipe: Recipe) {
   const old = await shop.startOld();
   await shop.logIn("ada", "bob", "cy");
   await recipe.copy();
@@ -103,8 +37,9 @@ async function moveAndGoBack(shop: Awaited<ReturnType<typeof openShop>>, recipe:
   await shop.logIn("eve");
   await recipe.stop(app);
   assert.match(await recipe.goBack(), /^copied 3 sessions to Redis$/m);
-  await shop.startOld();
+  const again = await shop.startOld();
   assert.deepEqual(await shop.loggedIn(), ["ada", "dee", "eve"]);
+  return again;
 }
 
 test("on one machine, users stay logged in and out through the move and back", {
@@ -146,7 +81,6 @@ test("on servers, users stay logged in and out through the move and back", { ski
   const { machine } = shop;
   const site = await RedisSite.sealed(2);
   t.after(() => site.close());
-  machine.write("bin/sessioncast", `#!/bin/sh\nexec ${sessioncast.join(" ")} "$@"\n`);
   machine.env.SESSIONCAST_SOCKET = site.nodes[1]?.socket ?? "";
   const [line = ""] = shop.blocks("### On servers");
   const copy = () => machine.run("", line.replace("/run/sessioncast/redis.sock", site.socketOf(0)));
@@ -165,4 +99,109 @@ test("the way back from a sidecar without sessions changes nothing", { skip }, a
   assert.equal(await back.ended, 1);
   assert.match(back.output, /has no sessions, so Redis is unchanged/);
   assert.equal(await redis.ask("GET", "sess:a"), "{}");
+});
+
+test("the way back keeps an attribute named id", { skip }, async (t) => {
+  const [{ machine, redis, blocks }, site] = await Promise.all([openShop(t), RedisSite.start(1)]);
+  t.after(() => site.close());
+  const node = site.nodes[0] as SidecarProcess;
+  machine.env.SESSIONCAST_SOCKET = node.socket;
+  // @fastify/session has no accessor of this name, so an app may store its user there.
+  const session = { cookie: { originalMaxAge: null }, id: 7, sessionId: "x" };
+  await (await node.client()).create("a", session);
+  await machine.run("shop", blocks("### Back to connect-redis")[1] ?? "");
+  assert.deepEqual(JSON.parse(String(await redis.ask("GET", "sess:a"))), session);
+});
+
+test("a Redis client's users stay logged in and out through the move and back", long, async (t) => {
+  const [shop, site] = await Promise.all([openShop(t), RedisSite.sealed(2)]);
+  t.after(() => site.close());
+  const run = (heading: string) => {
+    const [block = ""] = shop.blocks(heading);
+    return shop.machine.run("", block.replace("/run/sessioncast/redis.sock", site.socketOf(0)));
+  };
+  let app = await shop.startOld();
+  await shop.logIn("ada", "bob", "cy", "dee");
+  assert.match(await run("## Check first"), /sess:\* +0 +string +4 /);
+  await run("## Migrate");
+  await shop.logOut("bob");
+  await shop.logIn("eve");
+  await app.stop();
+  await run("## Migrate");
+  app = await shop.startOld(site.socketOf(1));
+  assert.deepEqual(await shop.loggedIn(), ["ada", "cy", "dee", "eve"]);
+  await shop.logOut("cy");
+  await run("## Go back to Redis");
+  await shop.logOut("dee");
+  await shop.logIn("flo");
+  await app.stop();
+  await run("## Go back to Redis");
+  await shop.startOld();
+  assert.deepEqual(await shop.loggedIn(), ["ada", "eve", "flo"]);
+});
+
+test(
+  "after the sidecars were emptied, a second move keeps users logged in and out",
+  long,
+  async (t) => {
+    const [shop, site] = await Promise.all([openShop(t), RedisSite.sealed(2, { hasDisks: true })]);
+    t.after(() => site.close());
+    const { machine } = shop;
+    const { socket } = site.nodes[1] as SidecarProcess;
+    machine.env.SESSIONCAST_SOCKET = socket;
+    const [line = ""] = shop.blocks("### On servers");
+    const copy = () =>
+      machine.run("", line.replace("/run/sessioncast/redis.sock", site.socketOf(0)));
+    const old = await moveAndGoBack(shop, {
+      copy,
+      copyAgainAndStart: () => copy().then(() => shop.startNew(socket)),
+      stop: (app) => app.stop(),
+      goBack: () => machine.run("shop", shop.blocks("### Back to connect-redis")[1] ?? ""),
+    });
+    await shop.logOut("dee");
+    const steps = readFileSync(join(checkout, "config/manual/operating.md"), "utf8");
+    const [, empty = ""] = /`(find \/var\/lib\/sessioncast [^`]*)`/.exec(steps) ?? [];
+    await Promise.all(site.nodes.map((node) => node.kill()));
+    await machine.run(
+      "",
+      empty.replace("/var/lib/sessioncast", `${site.cluster.directory}/disk-*`),
+    );
+    await Promise.all(site.nodes.map((node) => node.start()));
+    await site.cluster.converged(0);
+    await copy();
+    await shop.logIn("flo");
+    await old.stop();
+    await copy();
+    await shop.startNew(socket);
+    assert.deepEqual(await shop.loggedIn(), ["ada", "eve", "flo"]);
+  },
+);
+
+test("under PM2, users stay logged in and out through the move and back", {
+  skip: long.skip || (spawnSync("which", ["pm2"]).status !== 0 && "pm2 is not installed"),
+}, async (t) => {
+  const shop = await openShop(t, "pm2 kill");
+  const { machine } = shop;
+  const [, , lines = ""] = shop.blocks("### On one machine");
+  const [start = ""] = shellBlocks("config/manual/supervisors.md", "## PM2");
+  const startApp = "(cd $app && pm2 start app.mjs --name shop) && exec pm2 logs shop --raw";
+  // The sidecar's directory holds the link to a release.
+  await machine.run(
+    "",
+    "mkdir site && mv shop site/1 && ln -s 1 site/current && ln -s site/1 shop",
+  );
+  const first = `${lines}\n${start.replace("/srv/shop", "~/site")}\ncopy`;
+  const terminal = machine.sh("", `read _\n${first}\necho first done; read _\ncopy\n${startApp}`);
+  await moveAndGoBack(shop, {
+    copy() {
+      terminal.child.stdin?.write("\n");
+      return terminal.until(() => terminal.output.includes("first done"), "the first copy ends");
+    },
+    async copyAgainAndStart() {
+      terminal.child.stdin?.write("\n");
+      return terminal;
+    },
+    stop: () => machine.run("", "pm2 stop shop"),
+    goBack: () => machine.run("shop", shop.blocks("### Back to connect-redis")[1] ?? ""),
+  });
 });

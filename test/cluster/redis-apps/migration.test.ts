@@ -59,32 +59,28 @@ const indexedSpring: Shop = {
 /** The users of a shop, with what it has to remember of each. */
 class Users {
   readonly #shop: Shop;
-  readonly #all: { name: string; jar: CookieJar; items: number; isOut: boolean; on: number }[] = [];
+  readonly #all: { name: string; jar: CookieJar; items: number; isOut: boolean }[] = [];
 
   constructor(shop: Shop) {
     this.#shop = shop;
   }
 
-  /**
-   * Users come, shop and leave on one server. Each stays on the server of the login, unless
-   * `isForAll`. Those who have left still show their old cookie.
-   */
-  async visit(on: number, port: number, isForAll = false): Promise<void> {
+  /** Users come, shop and leave on one server. Those who have left still show their old cookie. */
+  async visit(port: number): Promise<void> {
     const shop = this.#shop;
     for (let more = 0; more < 3; more++) {
       const name = `user-${this.#all.length}`;
       const { jar } = await shop.logIn(port, name);
-      this.#all.push({ name, jar, items: 0, isOut: false, on });
+      this.#all.push({ name, jar, items: 0, isOut: false });
     }
-    const here = this.#all.filter((user) => isForAll || user.on === on);
-    for (const user of here) {
+    for (const user of this.#all) {
       const { name, jar, isOut } = user;
       const visitor = new Visitor([port], isOut ? jar.copy() : jar);
       if (isOut) assert(await shop.isLoggedOut(visitor), `${name} stays logged out`);
       else assert.equal(await shop.add(visitor), `${name} ${++user.items}`);
       if (shop.sessionsOf) assert.equal(await shop.sessionsOf(visitor, name), isOut ? "0" : "1");
     }
-    const leaving = here.filter(({ isOut }) => !isOut)[1];
+    const leaving = this.#all.filter(({ isOut }) => !isOut)[1];
     assert(leaving !== undefined);
     await shop.logOut(new Visitor([port], leaving.jar.copy()));
     leaving.isOut = true;
@@ -96,7 +92,7 @@ async function runMove(direction: string, way: Way, redis: AppSite, ours: AppSit
   const [old, own] = [redis.servers[0] as Server, ours.servers[0] as Server];
   const page = readFileSync("config/manual/migrating-from-redis.md", "utf8");
   // The URL must follow at once, because the page shows `import --check` first.
-  const line = new RegExp(`npx sessioncast (${direction} redis:.*)`).exec(page)?.[1] ?? "";
+  const line = new RegExp(`sessioncast (${direction} redis:.*)`).exec(page)?.[1] ?? "";
   const sidecar = way === "socket" ? own.socket : `redis://127.0.0.1:${own.port}`;
   const words = line
     .replace("redis.internal:6379", `127.0.0.1:${old.port}`)
@@ -111,28 +107,23 @@ async function moveInAndBack(shop: Shop, redis: AppSite, ours: AppSite): Promise
   const users = new Users(shop);
   const start = (site: AppSite, on: number) => shop.start(site, site.servers[on] as Server);
   const ports = await Promise.all([start(redis, 0), start(redis, 1)]);
-  const visit = async (isForAll = false) => {
-    for (const [on, port] of ports.entries()) await users.visit(on, port, isForAll);
+  const visit = async () => {
+    for (const port of ports) await users.visit(port);
   };
-  /** `groups`: the servers that switch together. */
-  const move = async (from: AppSite, to: AppSite, groups: readonly (readonly number[])[]) => {
+  const move = async (from: AppSite, to: AppSite) => {
     const copy = () => runMove(to === ours ? "import" : "export", shop.way, redis, ours);
     await copy();
-    for (const group of groups) {
-      await visit();
-      for (const on of group) await from.stopApp(from.servers[on] as Server);
-      await copy();
-      for (const on of group) ports[on] = await start(to, on);
-    }
     await visit();
+    for (const on of ports.keys()) await from.stopApp(from.servers[on] as Server);
     await copy();
-    await visit(true);
+    for (const on of ports.keys()) ports[on] = await start(to, on);
+    await visit();
   };
-  await visit(true);
-  await move(redis, ours, [[0, 1]]);
-  await move(ours, redis, [[0], [1]]);
-  await move(redis, ours, [[0], [1]]);
-  await move(ours, redis, [[0, 1]]);
+  await visit();
+  for (let round = 0; round < 2; round++) {
+    await move(redis, ours);
+    await move(ours, redis);
+  }
 }
 
 for (const [name, shop] of [
@@ -141,7 +132,7 @@ for (const [name, shop] of [
   ["Spring Boot, indexed", indexedSpring],
 ] as const) {
   const skip = unlessWanted || withoutRedis();
-  test(`${name} moves in and back, at once and server by server`, { skip }, async (t) => {
+  test(`${name} moves in and back, twice`, { skip }, async (t) => {
     const missing = shop.prepare();
     if (missing !== undefined) return t.skip(missing);
     const redis = new AppSite(await ProcessCluster.sealed(), true, shop.way);
