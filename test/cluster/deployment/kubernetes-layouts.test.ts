@@ -3,13 +3,14 @@ import { strict as assert } from "node:assert";
 import { spawnSync } from "node:child_process";
 import { rmSync } from "node:fs";
 import { test } from "node:test";
-import { parseAllDocuments } from "yaml";
+import { parse, parseAllDocuments, stringify } from "yaml";
 import {
   followSteps,
   helmBlockWith,
   writeChart,
   writeColours,
 } from "../../support/kubernetes/layouts.ts";
+import { blockWith, stated } from "../../support/kubernetes/page.ts";
 import { Site } from "../../support/kubernetes/site.ts";
 
 /** Runs a test in a folder of its own, whose namespace is `webapp`, if these programs are there. */
@@ -126,6 +127,32 @@ configMapGenerator: [{ name: sessioncast, behavior: merge, literals: [SESSIONCAS
   },
 );
 
+layout(
+  "an overlay that names the namespace uses the ConfigMap's new name",
+  ["kubectl"],
+  async (site) => {
+    await followSteps(site, "base");
+    const build = (name: string) => {
+      const entry = {
+        name,
+        namespace: site.name,
+        behavior: "merge",
+        literals: ["SESSIONCAST_LOG_LEVEL=warn"],
+      };
+      site.write(
+        "test/kustomization.yaml",
+        stringify({ resources: ["../base"], configMapGenerator: [entry] }),
+      );
+      return render(site, "kubectl kustomize test");
+    };
+    assert.equal(
+      sidecarOf(await build("shop-sessioncast"), "shop").settings.SESSIONCAST_LOG_LEVEL,
+      "warn",
+    );
+    await assert.rejects(build("sessioncast"), /cannot merge/);
+  },
+);
+
 for (const kind of ["overlays", "folders"] as const) {
   layout(`blue and green as ${kind} share sessions, and no object`, ["kubectl"], async (site) => {
     await writeColours(site, kind);
@@ -138,4 +165,56 @@ layout("blue and green as Helm releases share sessions, and no object", ["helm"]
   const install = helmBlockWith("helm install").replace(/\n.*/s, "").replace("install", "template");
   await assertColours(site, (colour) => install.replaceAll("green", colour));
   await assert.rejects(site.sh("helm template preview ./shop"), /set sessioncastCluster/);
+});
+
+layout(
+  "the switch moves the Service from one Helm release to the other",
+  ["kubectl", "helm"],
+  async (site) => {
+    await writeChart(site);
+    const install = helmBlockWith("helm install")
+      .replace(/\n.*/s, "")
+      .replace("install", "template");
+    const colours = ["blue", "green"];
+    const releases = await Promise.all(
+      colours.map((each) => render(site, install.replaceAll("green", each))),
+    );
+    const selectedBy = (selector: object) =>
+      colours.filter((_, at) => {
+        const { labels } = (releases[at] ?? []).find(({ kind }) => kind === "Deployment").spec
+          .template.metadata;
+        return Object.entries(selector).every(([name, value]) => labels[name] === value);
+      });
+
+    const selector = {
+      ...parse(stated(/let it select only `(.+?)` and the colour/)),
+      color: "blue",
+    };
+    assert.deepEqual(selectedBy(selector), ["blue"]);
+    const service = {
+      apiVersion: "v1",
+      kind: "Service",
+      metadata: { name: "shop" },
+      spec: { selector },
+    };
+    site.write("service.yaml", stringify(service));
+    const local = "--local --filename service.yaml --output yaml";
+    const [switched] = await render(
+      site,
+      blockWith("kubectl patch service").replace("service shop", local),
+    );
+    assert.deepEqual(selectedBy(switched.spec.selector), ["green"]);
+  },
+);
+
+layout("the longest names that the page allows just fit a Service", ["helm"], async (site) => {
+  await writeChart(site);
+  const together = Number(stated(/the release and the chart may have (\d+) characters/));
+  const release = "r".repeat(together - "shop".length);
+  const objects = await render(
+    site,
+    `helm template ${release} ./shop --set sessioncastCluster=shop`,
+  );
+  const services = objects.filter(({ kind }) => kind === "Service");
+  assert.equal(Math.max(...services.map(({ metadata }) => metadata.name.length)), 63);
 });

@@ -30,3 +30,8 @@ export function cellBeside(words: string): string {
   const row = page.split("\n").find((line) => line.startsWith(`| ${words}`));
   return row?.split("|")[2]?.match(/`(.+)`/)?.[1] ?? assert.fail(`no row begins with "${words}"`);
 }
+
+/** Returns what the first group of this pattern matches on the pages. */
+export function stated(pattern: RegExp): string {
+  return pattern.exec(page)?.[1] ?? assert.fail(`no page matches ${pattern}`);
+}
