@@ -69,8 +69,9 @@ export function count(amount: number, noun: string): string {
  * suggests npx, which outside the project would download a package of this name from the registry.
  */
 export function commandName(script = process.argv[1] ?? "", directory = process.cwd()): string {
-  // Plug'n'Play keeps the program in an archive, which only Yarn can run.
-  if (process.versions.pnp !== undefined && script.includes(".zip/")) return "yarn sessioncast";
+  // Under Plug'n'Play, the program finds its dependencies only if Yarn starts it.
+  if (process.versions.pnp !== undefined && script.includes("/node_modules/"))
+    return "yarn sessioncast";
   if (basename(script) === "sessioncast.js")
     return `node ${shellWord(shortest(script, directory))}`;
   return script.includes("/node_modules/.bin/")
