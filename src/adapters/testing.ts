@@ -6,6 +6,8 @@ import { join } from "node:path";
 import { unavailable } from "../client/errors.ts";
 import { testSidecars } from "../client/test-sidecars.ts";
 
+const yarnLoaders = /--[\w-]+ (?:"[^"]*|\S*)\.pnp\.(?:cjs|loader\.mjs)"?/g;
+
 export interface TestSidecar {
   /** The path of the socket for sessioncast's client and stores. */
   readonly socket: string;
@@ -33,6 +35,8 @@ export async function startTestSidecar(test?: TestContext): Promise<TestSidecar>
   );
   const env = {
     ...Object.fromEntries(others),
+    // Under Yarn's Plug'n'Play, the sidecar finds its own files only through Yarn's loaders.
+    NODE_OPTIONS: process.env.NODE_OPTIONS?.match(yarnLoaders)?.join(" "),
     SESSIONCAST_SOCKET: socket,
     SESSIONCAST_LOCAL_REDIS_SOCKET: redisSocket,
     SESSIONCAST_LOG_LEVEL: "error",
