@@ -28,8 +28,9 @@ process.on("message", (message: ToBridge) => {
   if (message.kind === "verdict") {
     if (bridge !== undefined) bridge.verdict = message;
     hurry.abort();
-  } else if (message.kind !== "settings") void bridge?.run(message).then(send);
-  else if (bridge !== undefined) bridge.change(message);
+  } else if (message.kind !== "settings") {
+    void bridge?.run(message, () => send({ kind: "large", ticket: message.ticket })).then(send);
+  } else if (bridge !== undefined) bridge.change(message);
   else {
     bridge = new Bridge(message);
     void watch(bridge);

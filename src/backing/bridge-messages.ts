@@ -70,4 +70,10 @@ export const noStatus: BridgeStatus = {
   residentBytes: 0,
 };
 
-export type FromBridge = BridgeStatus | ({ readonly kind: "reply" } & BackingReply);
+/** A request is about to read a large session that it has not announced; see `Backing.metLarge`. */
+export interface MetLarge {
+  readonly kind: "large";
+  readonly ticket: number;
+}
+
+export type FromBridge = BridgeStatus | MetLarge | ({ readonly kind: "reply" } & BackingReply);

@@ -1,4 +1,5 @@
 import type { BackingRequest } from "../core/backing/backing-store.ts";
+import { limits as coreLimits } from "../core/backing/limits.ts";
 import { reasonOf } from "../redis-connector/connector.ts";
 import { slotCount } from "../redis-connector/hash-slot.ts";
 import {
@@ -27,6 +28,8 @@ export class Bridge {
   readonly #marks: Marks;
   readonly #records: StoredRecords;
   readonly #idleMsMax: number;
+  /** The tickets of the running requests that move a large session. */
+  readonly #largeTickets = new Set<number>();
   #status = noStatus;
   /** The store whose content this bridge has served. */
   #trustedId = 0;
@@ -50,21 +53,36 @@ export class Bridge {
     this.#chain.rekey(keys);
   }
 
-  /** Runs a request. It never rejects, and reports failures in the reply. */
-  async run(request: BackingRequest): Promise<FromBridge> {
+  /**
+   * Runs a request. It never rejects, and reports failures in the reply. `metLarge` is called before
+   * the request reads a large session.
+   */
+  async run(request: BackingRequest, metLarge?: () => void): Promise<FromBridge> {
     const about = { kind: "reply", ticket: request.ticket } as const;
     const failure = { ...about, block: new Uint8Array(0), failed: "all" } as const;
     if (this.#status.storeId === 0) return failure;
-    this.#engine.extendTimeouts(request.extraMs ?? 0);
+    if (request.isLarge) this.#largeTickets.add(request.ticket);
+    this.#setTimeouts();
     try {
-      const reply = await this.#records.run(request);
+      const reply = await this.#records.run(request, () => {
+        this.#largeTickets.add(request.ticket);
+        this.#setTimeouts();
+        metLarge?.();
+      });
       const { lastError } = this.#engine;
       if (reply.failed.length > 0 && lastError) this.#report({ error: reasonOf(lastError) });
       return { ...about, ...reply };
     } catch (error) {
       this.#report({ error: reasonOf(error) });
       return failure;
+    } finally {
+      if (this.#largeTickets.delete(request.ticket)) this.#setTimeouts();
     }
+  }
+
+  /** A command that is sent while a large session is on its way queues behind that session. */
+  #setTimeouts(): void {
+    this.#engine.extendTimeouts(this.#largeTickets.size > 0 ? coreLimits.backingLargeExtraMs : 0);
   }
 
   get status(): BridgeStatus {

@@ -109,10 +109,10 @@ export class StoredRecords {
     this.#marks = marks;
   }
 
-  /** Rejects if the whole request has failed. */
-  run(request: BackingRequest): Promise<Reply> {
+  /** Rejects if the whole request has failed. `metLarge` is called before a large session is read. */
+  run(request: BackingRequest, metLarge: () => void): Promise<Reply> {
     if (request.kind === "load") return this.#load(request);
-    return request.kind === "save" ? this.#save(request) : this.#scan(request);
+    return request.kind === "save" ? this.#save(request, metLarge) : this.#scan(request, metLarge);
   }
 
   async #load({ ids, takesLarge = false }: Load): Promise<Reply> {
@@ -140,7 +140,7 @@ export class StoredRecords {
     return values.map((value) => (value?.length === limits.bridgeValueBytesMax ? "large" : value));
   }
 
-  async #save(save: Save): Promise<Reply> {
+  async #save(save: Save & BackingRequest, metLarge: () => void): Promise<Reply> {
     const byId = new Map<string, Change>();
     for (const delta of deltaCodec.decode(save.block) ?? fail("a save has no valid block")) {
       const { id } = delta;
@@ -149,15 +149,22 @@ export class StoredRecords {
       change.deltas.push(delta);
     }
     const outcome: Outcome = { failed: [], written: [], more: [], large: [] };
-    await this.#saveTogether([...byId.values()], save, outcome);
-    for (const change of outcome.large) await this.#saveTogether([change], save, outcome);
-    return { block: this.#pack(outcome.more), failed: outcome.failed, written: outcome.written };
+    const { failed, written, more, large } = outcome;
+    await this.#saveTogether([...byId.values()], save, outcome, save.isLarge === true);
+    if (large.length > 0) metLarge();
+    for (const change of large) await this.#saveTogether([change], save, outcome, true);
+    return { block: this.#pack(more), failed, written, large: large.map(({ id }) => id) };
   }
 
-  async #saveTogether(changes: Change[], save: Save, outcome: Outcome): Promise<void> {
+  async #saveTogether(
+    changes: Change[],
+    save: Save,
+    outcome: Outcome,
+    takesLarge: boolean,
+  ): Promise<void> {
     let open = changes;
     for (let tries = 0; open.length > 0 && tries < limits.bridgeSwapTriesMax; tries++) {
-      open = await this.#trySave(open, save, outcome);
+      open = await this.#trySave(open, save, outcome, takesLarge);
     }
     outcome.failed.push(...open.map(({ id }) => id));
   }
@@ -167,9 +174,10 @@ export class StoredRecords {
     all: readonly Change[],
     save: Save,
     { failed, written, more, large }: Outcome,
+    takesLarge: boolean,
   ): Promise<Change[]> {
     const keys = all.map(({ key }) => key);
-    const found = await this.#get(keys, limits.bridgeCommandMsMax, all.length === 1);
+    const found = await this.#get(keys, limits.bridgeCommandMsMax, takesLarge);
     large.push(...all.filter((_, at) => found[at] === "large"));
     const changes = all.filter((_, at) => found[at] !== "large");
     const values = found.filter((value) => value !== "large");
@@ -250,7 +258,7 @@ export class StoredRecords {
       .map((done, at) => (vouching.includes(parts[at] ?? -1) ? done : undefined));
   }
 
-  async #scan(scan: Scan): Promise<Reply> {
+  async #scan(scan: Scan, metLarge: () => void): Promise<Reply> {
     const { owner, cursor } = scan;
     const page = { cursor, count: Math.min(scan.count, this.#scanCountMax) };
     const step = await (owner === undefined
@@ -260,9 +268,10 @@ export class StoredRecords {
     const { keys, ...place } = step;
     const found = await this.#get(keys, limits.bridgeCommandMsMax, false);
     const large = keys.filter((_, at) => found[at] === "large");
+    if (large.length > 0) metLarge();
     if (large.length > 1 && page.count > 1) {
       this.#scanCountMax = Math.ceil(page.count / large.length);
-      return await this.#scan(scan);
+      return await this.#scan(scan, metLarge);
     }
     if (large.length === 0) this.#scanCountMax *= 2;
     const wholes = await this.#engine.get(large, limits.bridgeCommandMsMax);

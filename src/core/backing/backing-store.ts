@@ -6,13 +6,16 @@
 import type { Value } from "../../session/record.ts";
 
 export interface BackingStore {
-  /** The reply goes to `Backing.answered`, later or never. */
+  /**
+   * The reply goes to `Backing.answered`, later or never. If the request meets a large session that it
+   * has not announced, `Backing.metLarge` is called before that session is read.
+   */
   send(request: BackingRequest): void;
 }
 
 export type BackingRequest = (Load | Save | Scan) & {
-  /** How much longer than usual it may take, because of large sessions. */
-  readonly extraMs?: number;
+  /** Whether it moves a large session. It then gets more time, as do the requests behind it. */
+  readonly isLarge?: boolean;
 };
 
 export interface Load {
@@ -51,7 +54,7 @@ export interface BackingReply {
   readonly block: Uint8Array;
   /** The ids that could not be read or written. `all`: the whole request has failed. */
   readonly failed: readonly string[] | "all";
-  /** After a load: the ids of the large sessions, which were left out. */
+  /** The ids whose stored records are large sessions. A load has left them out. */
   readonly large?: readonly string[];
   /** After a save: the ids whose stored records changed. */
   readonly written?: readonly string[];

@@ -104,6 +104,7 @@ export class Backing implements BackingSeam, BacklogOwner {
    * changed id means that the backing store has lost its content.
    */
   reached(storeId: number): void {
+    if (storeId !== 0 && !this.isReachable) this.#writes.endBackOffs();
     this.#requests.isReachable = storeId !== 0;
     if (storeId === 0 || storeId === this.#storeId) return;
     if (this.#storeId !== 0) {
@@ -137,6 +138,11 @@ export class Backing implements BackingSeam, BacklogOwner {
   answered(reply: BackingReply, now: Now): void {
     this.#now = now;
     this.#requests.answered(reply, now);
+  }
+
+  /** The request with this ticket has met a large session, and is about to read it. */
+  metLarge(ticket: number): void {
+    this.#requests.metLarge(ticket);
   }
 
   /** Whether the copy in memory is at least as recent as the backing store's. */
@@ -313,6 +319,11 @@ export class Backing implements BackingSeam, BacklogOwner {
   /** Whether this node has writes to save and is making progress. */
   get isSaving(): boolean {
     return !this.#writes.isIdle && !this.#writes.hasFailed && this.isReachable;
+  }
+
+  /** Whether the last round of saves has left changes unsaved. */
+  get hasFailedSaves(): boolean {
+    return this.#writes.hasFailed;
   }
 
   /** Saves without pauses, because the node is about to stop. */

@@ -12,9 +12,13 @@ export const limits = {
   /** A read ends within a client's default timeout. Saves and scans may take longer. */
   backingReadMsMax: 700,
   backingSaveMsMax: 5_000,
-  /** What large sessions add to both, and for how long after the last one. */
+  /** What a large session adds to both, while it is on its way to or from the backing store. */
   backingLargeExtraMs: 3_500,
-  backingLargeRecentMs: 60_000,
+  /** The most ids of large sessions that a node remembers from late replies. */
+  backingLargeIdsMax: 256,
+  /** The pause after a failed save of a large session. It doubles with each failure, up to the most. */
+  backingLargeRetryMs: 500,
+  backingLargeRetryMsMax: 8_000,
   /** The tries of a read whose record is evicted while the request is in flight. */
   backingReadTriesMax: 4,
   /** The most commands waiting for reads, and the most validated misses and tombstones. */

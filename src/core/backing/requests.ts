@@ -1,13 +1,20 @@
+import { lru } from "../../base/lru.ts";
 import type { Now } from "../../base/now.ts";
 import type { DeltaCodec } from "../../protocol/delta-codec.ts";
-import { limits as protocolLimits } from "../../protocol/limits.ts";
 import type { SessionDelta } from "../../session/record.ts";
 import type { Store } from "../store/store.ts";
-import { packedBytesMax } from "../store/stored-record.ts";
-import type { BackingReply, BackingStore, Load, Save, Scan } from "./backing-store.ts";
+import type {
+  BackingReply,
+  BackingRequest,
+  BackingStore,
+  Load,
+  Save,
+  Scan,
+} from "./backing-store.ts";
 import { limits } from "./limits.ts";
 
-type Asked = Omit<Load, "ticket"> | Omit<Save, "ticket"> | Omit<Scan, "ticket">;
+type Asked = (Omit<Load, "ticket"> | Omit<Save, "ticket"> | Omit<Scan, "ticket">) &
+  Pick<BackingRequest, "isLarge">;
 
 export interface Answer extends Omit<BackingReply, "ticket" | "block"> {
   readonly records: readonly SessionDelta[];
@@ -25,7 +32,9 @@ interface Pending {
   readonly answered: Answered;
   /** What the caller gets at `dueMs`: a failure, unless a reply was held back. */
   readonly answer: Answer;
-  readonly dueMs: number;
+  dueMs: number;
+  /** Whether `dueMs` includes the time for a large session. */
+  isExtended: boolean;
 }
 
 const failure: Answer = { records: [], failed: "all" };
@@ -36,8 +45,9 @@ const failure: Answer = { records: [], failed: "all" };
  * No record is passed on while a host that has woken from a suspension waits for its peers' time.
  * Adopting that time would shift the stamps of loaded records too, past later writes of peers.
  *
- * All requests share one connection, on which a large session may take seconds. So while this node
- * holds such a session, or has just met one, every request gets a longer timeout.
+ * All requests share one connection, on which a large session may take seconds. So each request that
+ * is open while such a session is on its way gets a longer timeout. No other request does: if the
+ * backing store freezes, the app's workers wait for these timeouts, and all its users for the workers.
  */
 export class Requests {
   /** Whether the backing store is thought to answer. If not, requests fail at once. */
@@ -46,7 +56,10 @@ export class Requests {
   readonly #codec: DeltaCodec;
   readonly #awaitsTime: () => boolean;
   readonly #largeIds: ReadonlySet<string>;
-  #metLargeMs = Number.NEGATIVE_INFINITY;
+  /** The large sessions that late replies have named. On a slow link, even their first part is late. */
+  readonly #lateIds = lru<string, true>(limits.backingLargeIdsMax);
+  /** The tickets of the pending requests that move a large session. */
+  readonly #largeTickets = new Set<number>();
   /** The pending requests by ticket. */
   readonly #open = new Map<number, Pending>();
   #ticket = 0;
@@ -61,21 +74,38 @@ export class Requests {
   /** The callback never runs synchronously. */
   send(request: Asked, timeoutMs: number, { monotonicMs }: Now, answered: Answered): void {
     const ticket = ++this.#ticket;
-    if (this.#largeIds.size > 0) this.#metLargeMs = monotonicMs;
-    const expectsLarge = monotonicMs < this.#metLargeMs + limits.backingLargeRecentMs;
-    const extraMs = expectsLarge ? limits.backingLargeExtraMs : 0;
-    const dueMs = monotonicMs + (this.isReachable ? timeoutMs + extraMs : 0);
-    this.#open.set(ticket, { answered, answer: failure, dueMs });
-    if (this.isReachable) this.#backingStore.send({ ...request, ticket, extraMs });
+    const open = { answered, answer: failure, dueMs: monotonicMs, isExtended: false };
+    this.#open.set(ticket, open);
+    if (!this.isReachable) return;
+    open.dueMs += timeoutMs;
+    const isLarge = request.isLarge ?? this.#loadsLarge(request);
+    if (isLarge) this.metLarge(ticket);
+    else if (this.#largeTickets.size > 0) extend(open);
+    this.#backingStore.send({ ...request, ticket, isLarge });
+  }
+
+  /** Notes that the request moves a large session, until it is answered. */
+  metLarge(ticket: number): void {
+    if (this.#open.get(ticket)?.answer !== failure) return;
+    this.#largeTickets.add(ticket);
+    for (const open of this.#open.values()) if (open.answer === failure) extend(open);
+  }
+
+  #loadsLarge(request: Asked): boolean {
+    if (request.kind !== "load") return false;
+    if (request.takesLarge) return true;
+    if (this.#largeIds.size + this.#lateIds.size === 0) return false;
+    return request.ids.some((id) => this.#largeIds.has(id) || this.#lateIds.has(id));
   }
 
   answered(reply: BackingReply, now: Now): void {
     const open = this.#open.get(reply.ticket);
+    if (open === undefined) {
+      for (const id of reply.large ?? []) this.#lateIds.set(id, true);
+      return;
+    }
+    this.#close(reply.ticket);
     const records = reply.block.length === 0 ? [] : this.#codec.decode(reply.block);
-    // A late reply counts too, or a large session that is not in memory might never be read.
-    if (hasLarge(reply, records ?? [])) this.#metLargeMs = now.monotonicMs;
-    if (open === undefined) return;
-    this.#open.delete(reply.ticket);
     const answer = records === undefined ? failure : { ...reply, records };
     if (this.#mustHold(answer))
       this.#open.set(reply.ticket, { ...open, answer, dueMs: now.monotonicMs });
@@ -86,7 +116,7 @@ export class Requests {
     if (this.#open.size === 0) return;
     for (const [ticket, { answered, answer, dueMs }] of [...this.#open]) {
       if (this.#mustHold(answer) || (now.monotonicMs < dueMs && this.isReachable)) continue;
-      this.#open.delete(ticket);
+      this.#close(ticket);
       answered(answer, now);
     }
   }
@@ -99,17 +129,21 @@ export class Requests {
     return dueMs;
   }
 
+  #close(ticket: number): void {
+    this.#open.delete(ticket);
+    this.#largeTickets.delete(ticket);
+  }
+
   #mustHold({ records }: Answer): boolean {
     return records.length > 0 && this.#awaitsTime();
   }
 }
 
-export function hasFailed({ failed }: Answer, id: string): boolean {
-  return failed === "all" || failed.includes(id);
+function extend(open: Pending): void {
+  if (!open.isExtended) open.dueMs += limits.backingLargeExtraMs;
+  open.isExtended = true;
 }
 
-function hasLarge({ large = [], block }: BackingReply, records: readonly SessionDelta[]): boolean {
-  const isLarge = (bytes: number) => bytes > protocolLimits.smallRecordBytesMax;
-  if (large.length > 0) return true;
-  return isLarge(block.length) && records.some((record) => isLarge(packedBytesMax(record)));
+export function hasFailed({ failed }: Answer, id: string): boolean {
+  return failed === "all" || failed.includes(id);
 }

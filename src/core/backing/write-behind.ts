@@ -1,9 +1,12 @@
+import { backOffMs } from "../../base/back-off.ts";
 import type { Now } from "../../base/now.ts";
 import type { DeltaCodec, DeltaPacker } from "../../protocol/delta-codec.ts";
+import { limits as protocolLimits } from "../../protocol/limits.ts";
 import { wholeDelta } from "../../session/record.ts";
 import { stampTimeOf } from "../../session/stamp.ts";
 import type { Counters } from "../counters.ts";
 import type { Store } from "../store/store.ts";
+import { packedBytesMax, type StoredRecord } from "../store/stored-record.ts";
 import type { Audit } from "./audit.ts";
 import type { Backlog } from "./backlog.ts";
 import type { Cache } from "./cache.ts";
@@ -33,15 +36,25 @@ interface Round {
   readonly sequence: number;
   readonly ids: string[];
   sent: number;
+  /** The large sessions among the ids, which are sent after all others. */
+  readonly large: string[];
   batches: number;
   hasFailed: boolean;
   readonly waiters: ((isStored: boolean) => void)[];
+}
+
+interface Batch {
+  readonly ids: readonly string[];
+  readonly isLarge: boolean;
 }
 
 /**
  * Saves changed records to the backing store in rounds. A round covers all records changed since
  * the previous one began, so a record is written once however often it changed. Failed saves are
  * retried in the next round.
+ *
+ * A large session has a batch of its own at the end of a round, so that no small record fails with it
+ * in a backing store that is nearly full. It is retried with a back-off, since each try moves megabytes.
  *
  * Each record is unpinned as soon as it is saved, so a shard that is down fills the backlog only
  * with its own keys. A peer that has not reached the same backing store ignores `released`, and
@@ -70,6 +83,8 @@ export class WriteBehind {
   #dirty = new Set<string>();
   /** Ids whose save failed. They come last in the next round, so that they delay no new write. */
   #retries = new Set<string>();
+  /** The large sessions among them, with the time of their next try. */
+  readonly #backOffs = new Map<string, { readonly tries: number; readonly dueMs: number }>();
   #waiters: Round["waiters"] = [];
   #round: Round | undefined;
   #beganMs = Number.NEGATIVE_INFINITY;
@@ -84,6 +99,8 @@ export class WriteBehind {
   /** `isTakenOver`: the change was sent by a node that may not have reached all others. */
   add(id: string, isTakenOver = false): void {
     this.#dirty.add(id);
+    // A logout, or a save that makes the session small, does not wait for the back-off.
+    if (this.#backOffs.has(id) && !this.#isLarge(id)) this.#backOffs.delete(id);
     const wasTakenOver = this.#pinned.get(id);
     if (wasTakenOver === undefined) this.#parts.backlog.pin(id);
     if (wasTakenOver === undefined || isTakenOver) this.#pinned.set(id, isTakenOver);
@@ -96,6 +113,11 @@ export class WriteBehind {
 
   get isIdle(): boolean {
     return this.#pinned.size === 0;
+  }
+
+  /** Lets the next round try all large sessions, because the backing store is back. */
+  endBackOffs(): void {
+    this.#backOffs.clear();
   }
 
   /** Calls back when a round that begins after this call has ended. */
@@ -132,6 +154,7 @@ export class WriteBehind {
       sequence: stream.sequence,
       ids: [...this.#dirty],
       sent: 0,
+      large: [],
       batches: 0,
       hasFailed: false,
       waiters: this.#waiters,
@@ -146,40 +169,73 @@ export class WriteBehind {
 
   #sendBatches(round: Round, now: Now): void {
     const { store, requests, validity } = this.#parts;
-    while (round.sent < round.ids.length && round.batches < limits.backingBatchesMax) {
-      const ids = this.#pack(round);
+    while (round.batches < limits.backingBatchesMax) {
+      const batch = this.#pack(round, now.monotonicMs);
+      if (batch === undefined) break;
       if (this.#packer.count === 0) continue;
       const mark = validity.mark(now.monotonicMs);
       const { tombstoneRetentionMs } = store;
       const save = { block: this.#packer.take(), wallMs: now.wallMs, tombstoneRetentionMs };
+      const request = { kind: "save", ...save, isLarge: batch.isLarge } as const;
       round.batches += 1;
-      requests.send({ kind: "save", ...save }, limits.backingSaveMsMax, now, (answer, then) => {
+      requests.send(request, limits.backingSaveMsMax, now, (answer, then) => {
         round.batches -= 1;
-        this.#answered(round, ids, answer, mark, then);
+        this.#answered(round, batch, answer, mark, then);
         this.#sendBatches(round, then);
       });
     }
     if (round.batches === 0) this.#end(round);
   }
 
-  /** Packs the next records as they are now, and returns their ids. */
-  #pack(round: Round): string[] {
-    const { store, backlog } = this.#parts;
+  /** Packs the next records as they are now. Returns undefined if the round has none left. */
+  #pack(round: Round, nowMs: number): Batch | undefined {
+    const { store } = this.#parts;
     const packer = this.#packer;
     const ids: string[] = [];
     while (ids.length < limits.backingBatchMax && packer.bytes < limits.backingBatchBytes) {
       const id = round.ids[round.sent];
       if (id === undefined) break;
       round.sent += 1;
-      ids.push(id);
-      for (const state of [backlog.spilled(id), store.peek(id)]) {
-        if (state !== undefined) packer.add(wholeDelta(state), Number.POSITIVE_INFINITY);
+      const record = store.peek(id);
+      if (!this.hurries && nowMs < (this.#backOffs.get(id)?.dueMs ?? nowMs)) this.#retry(round, id);
+      else if (this.#isLarge(id, record)) round.large.push(id);
+      else {
+        ids.push(id);
+        this.#packRecord(id, record);
       }
     }
-    return ids;
+    if (ids.length > 0) return { ids, isLarge: false };
+    const id = round.large.shift();
+    if (id === undefined) return undefined;
+    this.#packRecord(id, store.peek(id));
+    return { ids: [id], isLarge: true };
   }
 
-  #answered(round: Round, ids: readonly string[], answer: Answer, mark: Mark, now: Now): void {
+  #packRecord(id: string, record: StoredRecord | undefined): void {
+    for (const state of [this.#parts.backlog.spilled(id), record]) {
+      if (state !== undefined) this.#packer.add(wholeDelta(state), Number.POSITIVE_INFINITY);
+    }
+  }
+
+  #isLarge(id: string, record = this.#parts.store.peek(id)): boolean {
+    const spilled = this.#parts.backlog.spilled(id);
+    if (spilled !== undefined && packedBytesMax(spilled) > protocolLimits.smallRecordBytesMax)
+      return true;
+    return record?.isLarge === true;
+  }
+
+  #retry(round: Round, id: string): void {
+    round.hasFailed = true;
+    this.#retries.add(id);
+  }
+
+  #backOff(id: string, nowMs: number): void {
+    const tries = this.#backOffs.get(id)?.tries ?? 0;
+    const pauseMs = backOffMs(limits.backingLargeRetryMs, tries, limits.backingLargeRetryMsMax);
+    this.#backOffs.set(id, { tries: tries + 1, dueMs: nowMs + pauseMs });
+  }
+
+  #answered(round: Round, { ids, isLarge }: Batch, answer: Answer, mark: Mark, now: Now): void {
     const { store, cache } = this.#parts;
     const more = new Map(answer.records.map((record) => [record.id, record]));
     const written = new Set(answer.written);
@@ -191,8 +247,9 @@ export class WriteBehind {
     for (const id of ids) {
       if (hasFailed(answer, id)) {
         this.#counters.writesFailed += 1;
-        round.hasFailed = true;
-        this.#retries.add(id);
+        this.#retry(round, id);
+        // A small record is costly too if it replaces a large one, which each try reads.
+        if (isLarge || answer.large?.includes(id)) this.#backOff(id, now.monotonicMs);
         continue;
       }
       if (!written.has(id)) this.#counters.writesNeedless += 1;
@@ -217,6 +274,7 @@ export class WriteBehind {
     const owned = this.#own.size;
     for (const id of this.#pinned.keys()) {
       const isUnsaved = this.#dirty.has(id) || this.#retries.has(id);
+      if (!this.#retries.has(id)) this.#backOffs.delete(id);
       if (isUnsaved || (keepsOwn && this.#own.has(id))) continue;
       this.#pinned.delete(id);
       this.#own.delete(id);

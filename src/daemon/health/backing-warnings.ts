@@ -32,7 +32,10 @@ export class BackingWarnings {
     const percent = Math.round(100 * backing.fullness);
     const lagMs = backing.lagMs(nowMs);
     const waiting = `${backing.backlog.size} changed sessions are queued (${percent} % of the limit)`;
-    const isFailing = this.#failures.lasts(readsFailed + writesFailed, nowMs);
+    // A large session is retried too rarely for the counter to grow steadily.
+    const isFailing =
+      this.#failures.lasts(readsFailed + writesFailed, nowMs) ||
+      (backing.hasFailedSaves && lagMs >= limits.backingLagWarnMs);
     if (!backing.isReachable) {
       warn(
         "backing_down",
@@ -51,10 +54,9 @@ export class BackingWarnings {
       );
     } else if (isFailing || lagMs >= limits.backingLagWarnMs) {
       const fact = isFailing ? `fails requests (${error})` : `is ${Math.round(lagMs)} ms behind`;
-      warn(
-        "backing_lags",
-        `the backing store ${url} ${fact}; ${waiting}: look at its nodes and load`,
-      );
+      const isFull = isFailing && /\bOOM\b/.test(error);
+      const remedy = isFull ? "raise its maxmemory" : "look at its nodes and load";
+      warn("backing_lags", `the backing store ${url} ${fact}; ${waiting}: ${remedy}`);
     }
     if (percent >= 100) {
       warn(

@@ -135,6 +135,7 @@ export class BackingLink implements BackingStore {
     const driver = this.#driver;
     if (driver === undefined) return;
     if (message.kind === "reply") driver.replica.backing?.answered(message, driver.now());
+    else if (message.kind === "large") driver.replica.backing?.metLarge(message.ticket);
     else this.#takeStatus(message, driver);
     driver.wake();
   }

@@ -69,6 +69,33 @@ function scratch(t: TestContext): string {
   return directory;
 }
 
+test("a save or scan says that it has met a large session before it reads that", {
+  skip,
+}, async (t) => {
+  const { bridge, save } = await connected(t, (await startRedis(t)).url);
+  const stamp = { time: stampTimeOf(longAgo), tag: 1 };
+  const life = { alive: true, stamp, absoluteDeadlineMs: 0 };
+  const saveOf = (id: string, value: string) => {
+    const packer = deltaCodec.packer();
+    const attributes = [{ name: String(value.length), stamp, value }];
+    packer.add({ id, life, floor: stamp, expiry: undefined, attributes }, Number.POSITIVE_INFINITY);
+    const times = { wallMs: Date.now(), tombstoneRetentionMs: 60_000 };
+    return { kind: "save", ticket: 1, block: packer.take(), ...times } as const;
+  };
+  const meetsLarge = async (request: BackingRequest) => {
+    const metLarge = t.mock.fn();
+    assert.deepEqual(((await bridge.run(request, metLarge)) as BackingReply).failed, []);
+    return metLarge.mock.callCount() > 0;
+  };
+  const scan = { kind: "scan", ticket: 1, owner: undefined, cursor: "", count: 100 } as const;
+  await save("small");
+  assert.equal(await meetsLarge(scan), false);
+  await meetsLarge({ ...saveOf("large", "v".repeat(2_000_000)), isLarge: true });
+  assert.equal(await meetsLarge(saveOf("small", "v")), false);
+  assert.equal(await meetsLarge(saveOf("large", "v")), true);
+  assert.equal(await meetsLarge(scan), true);
+});
+
 test("a Redis user without INFO can save, and all notice a rollback of one save", {
   skip,
 }, async (t) => {
