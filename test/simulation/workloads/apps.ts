@@ -37,7 +37,7 @@ export class Apps {
   readonly #renewed: RenewedKeys;
   readonly #open = new Set<Request>();
   operations = 0;
-  /** Once this is set, requests may wait for a large session, as "Sizing" says. */
+  /** Whether any session has been large. */
   hasLargeSessions = false;
 
   constructor(shell: AppsShell, options: AppOptions, isOver: (atMs: number) => boolean) {
@@ -147,6 +147,11 @@ export class Apps {
     this.hasLargeSessions = true;
     const bytes = between(this.#prng, limits.smallRecordBytesMax, limits.sessionBytesMax - 100);
     return String(version).padEnd(bytes, oneOf(this.#prng, [" ", "\t"]));
+  }
+
+  /** Whether a request of this time may wait, as the manual allows for 5 s after a large session was sent. */
+  isBehindLarge(sentMs: number): boolean {
+    return sentMs < this.#shell.network.largeBlocks.lastSeenMs + limits.largeBlockLagMs;
   }
 
   /** Whether the node was ready, ran, and had enough nodes in reach all through the request. */

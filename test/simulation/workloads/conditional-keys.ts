@@ -237,7 +237,7 @@ export class ConditionalKeys {
     const isCalm = faults.lostMs < sentMs - failoverMsMax && this.#contestedMs < sentMs;
     const sinceMs = Math.max(sentMs, faults.lostMs, faults.lossyUntilMs);
     const mostMs = isCalm ? promptMsMax : failoverMsMax;
-    const largeMs = this.#apps.hasLargeSessions ? behindLargeMsMax : 0;
+    const largeMs = this.#apps.isBehindLarge(sinceMs) ? behindLargeMsMax : 0;
     hold(nowMs <= sinceMs + mostMs + largeMs, "conditional-commands-go-on", fact);
     const isLate = nowMs >= sentMs + leaseWaitMs;
     const mayRefuse = reply === "refused" && this.#isAloneWithPart(request, keys);

@@ -166,14 +166,15 @@ export class PlainKeys {
   }
 
   #checkDelay({ node, life }: Request, writtenMs: number): void {
-    const { nowMs, faults, reach, hasLargeSessions } = this.#apps;
+    const { nowMs, faults, reach } = this.#apps;
     const delayMs = nowMs - writtenMs;
     if (delayMs < delayMsMax - roundingMs || node.inbox.troubledMs >= writtenMs) return;
     const fact = () => `${node.label} answers a write of ${writtenMs} ms after ${delayMs} ms`;
     const isSlow = life.patientMs > writtenMs - slowDelayMsMax && reach.wasImpaired(node);
-    const mostMs = isSlow || hasLargeSessions ? slowDelayMsMax : delayMsMax;
+    const isBehindLarge = this.#apps.isBehindLarge(writtenMs);
+    const mostMs = isSlow || isBehindLarge ? slowDelayMsMax : delayMsMax;
     hold(delayMs <= mostMs + roundingMs, "writes-wait-briefly", fact);
-    if (isSlow || hasLargeSessions || this.#wasRepairPutOff(node, life, writtenMs)) return;
+    if (isSlow || isBehindLarge || this.#wasRepairPutOff(node, life, writtenMs)) return;
     const before = this.#delayed.get(life);
     if (before !== undefined && writtenMs < before.answeredMs) return;
     this.#delayed.set(life, { writtenMs, answeredMs: nowMs });

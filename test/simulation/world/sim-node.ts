@@ -594,6 +594,8 @@ export class SimNode implements Outbox {
     life.pace.sent(frames, bytes.length, fanOut, this.now.monotonicMs);
     life.fetches?.sent(frames, nowMs);
     life.ranges?.sent(frames);
+    for (const frame of frames)
+      if (frame.tag === Tag.fragment) this.#world.network.largeBlocks.note(frame, nowMs);
     const numbered = frames.some(({ tag }) => tag === Tag.delta || tag === Tag.fragment);
     const packet = packetOf({
       from: this.index,
