@@ -329,6 +329,14 @@ export const schema = {
     meaning:
       "How many sessions and other keys the node may hold in memory. At this limit, the node [evicts](../storage.md#eviction) some of them, as it does at `sessions.bytesMax`.",
   }),
+  "sessions.sessionBytesMax": size({
+    default: protocolLimits.sessionBytesMax,
+    min: protocolLimits.smallRecordBytesMax,
+    max: protocolLimits.sessionBytesMax,
+    sameOnAllNodes: "should",
+    meaning:
+      "The size limit of one session, or of one field if the session is a Redis hash. Lower it if [large sessions](large-sessions.md) hold up other users. The node then refuses each save that leaves a session above the limit, unless the save shrinks that session. Such a session can still be read, renewed and deleted.",
+  }),
   "sessions.idleMs": duration({
     default: 1_800_000,
     sameOnAllNodes: "should",

@@ -93,6 +93,8 @@ export class Counters {
     /** Writes that waited for all peers, and those acknowledged without some ready peer. */
     writes: 0,
     unconfirmed: 0,
+    /** How often other writes waited for over a second behind large sessions. Overlapping waits count once. */
+    heldUpByLarge: 0,
     /** Datagrams that were sent again because their confirmation was overdue. */
     probes: 0,
     peersLeftOut: 0,

@@ -65,6 +65,8 @@ export interface ReplicaOptions extends Omit<StoreOptions, "isCache">, Membershi
   readonly name: string;
   readonly idleMsDefault: number;
   readonly absoluteMsDefault: number;
+  /** The size limit of one session, if the operator has lowered it. */
+  readonly sessionBytesMax?: number;
   /** The longest time that a stopping node waits for a successor. */
   readonly handoverMs?: number;
   /** The highest rate of deltas and repairs, with each copy counted. */
@@ -203,6 +205,7 @@ export function wireParts(
       tag,
       idleMsDefault: options.idleMsDefault,
       absoluteMsDefault: options.absoluteMsDefault,
+      sessionBytesMax: options.sessionBytesMax ?? protocolLimits.sessionBytesMax,
     },
     {
       store,
@@ -219,6 +222,7 @@ export function wireParts(
         changed: (record, stamp, delta) => {
           backing.wrote(record, delta);
           outgoing.changed(record, stamp);
+          barrier.holdUps.wrote(record);
         },
         movedTogether: (source, target) => outgoing.changedTogether(source, target),
         toMachineTime: (wallMs) => time.onMachine(wallMs),

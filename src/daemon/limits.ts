@@ -12,6 +12,15 @@ export const limits = {
   symptomMsMax: 30_000,
   /** How long an overflow of the receive buffer is a warning. One alone fires no shipped alert. */
   overflowWarningMs: 600_000,
+  /** Large sessions are reported once they have held up other writes this often within this time. */
+  holdUpsMin: 3,
+  holdUpsWindowMs: 600_000,
+  /** The large sessions that were saved within this time before a hold-up count as its cause. */
+  holdUpCauseMs: 30_000,
+  /** If large sessions take this share of a node that has evicted, the warning names them. */
+  filledByLargeShare: 1 / 3,
+  /** The most key patterns of large sessions that a warning lists. */
+  largePatternsShownMax: 3,
   /** The largest cluster that is tested. `doctor` warns of a larger one. */
   clusterNodesMax: 64,
   /** How long the warning of a refused Redis command lasts, and how many commands it lists. */

@@ -119,7 +119,7 @@ export async function startSidecar(options: SidecarOptions): Promise<Sidecar> {
     reloadKeys,
     ...new StateJobs(driver, cluster, options.isKeyTemporary ? undefined : keys),
     preload: new Preload(driver, node, sessions.tombstonesMax).ask,
-    peerWarnings: watchApps(warnings, driver, node, sockets, survey),
+    peerWarnings: watchApps(warnings, driver, node, sockets, survey, sessions.sessionBytesMax),
     survey: () => surveyReport(survey, teller, driver),
     logRemoval: (removal) => logRemoval(log, removal),
   });
@@ -304,6 +304,7 @@ function driverOptions(
       name: node,
       bytesMax: sessions.bytesMax,
       countMax: sessions.countMax,
+      sessionBytesMax: sessions.sessionBytesMax,
       tombstonesMax: sessions.tombstonesMax,
       tombstoneRetentionMs: sessions.tombstoneRetentionMs,
       stubsMax: memoryBudget(processMemory(), sessions).stubsMax,

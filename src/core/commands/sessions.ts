@@ -75,6 +75,8 @@ export interface SessionsOptions {
   readonly tag: number;
   readonly idleMsDefault: number;
   readonly absoluteMsDefault: number;
+  /** The configured size limit of one session. A small store has a lower one. */
+  readonly sessionBytesMax: number;
 }
 
 interface Parts extends RenewalParts {
@@ -275,7 +277,8 @@ export class Sessions {
       if (isRemoved) attributes.push({ name, stamp, value: undefined });
     }
     const after = sizeAfter(record, attributes);
-    const refusal = this.#refusalOf(id, after, bytesMax);
+    const refusal =
+      attributes.length > 0 ? this.#refusalOf(id, after, record, bytesMax) : undefined;
     if (refusal !== undefined) return refusal;
     const floor = shedRemovals(record, attributes, present.tag, wallMs, this.#hooks.mayBeBehind);
     if (floor === undefined && after.removals > limits.recentRemovalsMax) {
@@ -446,12 +449,18 @@ export class Sessions {
 
   /** The present size limit of one session. */
   get sessionBytesMax(): number {
-    return sessionBytesMaxOf(this.#store.memory.bytesMax, this.#store.isCache);
+    const { memory, isCache } = this.#store;
+    return Math.min(this.#options.sessionBytesMax, sessionBytesMaxOf(memory.bytesMax, isCache));
   }
 
+  /**
+   * `held` is the session before the write. One that is above a lowered limit may still shrink, since
+   * some logouts only remove the user from the session.
+   */
   #refusalOf(
     id: string,
     { attributes, bytes }: Size,
+    held?: StoredRecord,
     bytesMax: number = protocolLimits.sessionBytesMax,
   ): WriteOutcome | undefined {
     const { attributesPerSessionMax, smallRecordBytesMax } = protocolLimits;
@@ -462,7 +471,10 @@ export class Sessions {
     }
     if (bytes <= smallRecordBytesMax) return undefined;
     const limit = Math.min(this.sessionBytesMax, bytesMax);
-    return bytes <= limit ? undefined : { ...refused("too_large"), excess: { size: bytes, limit } };
+    if (bytes <= limit) return undefined;
+    const isShrunk = held !== undefined && bytes < sizeOf(held.inPlace()).bytes;
+    if (isShrunk && bytes <= protocolLimits.sessionBytesMax) return undefined;
+    return { ...refused("too_large"), excess: { size: bytes, limit } };
   }
 
   #revive(id: string, wallMs: number): void {
@@ -518,7 +530,7 @@ export class Sessions {
     if (owner !== undefined && !names(attributes, ownerName)) {
       attributes.push({ name: ownerName, stamp, value: owner });
     }
-    const refusal = this.#refusalOf(record.id, sizeOf(attributes));
+    const refusal = this.#refusalOf(record.id, sizeOf(attributes), record);
     if (refusal !== undefined) return refusal;
     const expiry = this.#used(record, nextExpiry(record, lifetime.idleMs, stamp, wallMs));
     const delta = { id: record.id, life: undefined, floor: stamp, attributes, expiry };

@@ -15,6 +15,7 @@ import { isAwaited, isSlow } from "../peer-view.ts";
 import { confirmOf, type OutgoingStream } from "../stream/outgoing-stream.ts";
 import { progressOf } from "../stream/peer-progress.ts";
 import { receiverOf } from "../stream/peer-stream.ts";
+import { HoldUps } from "./hold-ups.ts";
 import { limits } from "./limits.ts";
 
 export const ackOfAll: Ack = { peers: "all", timeoutMs: protocolLimits.confirmMsMax };
@@ -53,6 +54,8 @@ interface Barrier {
   giveUpMs: number;
   /** Whether it only waits for a part of a large block, and so for no write. */
   readonly isPart?: true;
+  /** Whether its turn has written only small records; see `HoldUps`. */
+  isOfBystanders: boolean;
   /** Until this time a peer also has to hold the writes. Only the first pause sets it. */
   holderDueMs?: number;
   /** The peers that hold the writes, or undefined if a write may have been evicted unsent. */
@@ -91,6 +94,7 @@ interface Parts extends Uses<"peers" | "budget" | "counters"> {
  * given number of holders, in which case no peer is left out.
  */
 export class WriteBarrier {
+  readonly holdUps: HoldUps;
   readonly #peers: PeerTable;
   readonly #discovery: Parts["discovery"];
   readonly #slowPeers: SlowPeers;
@@ -126,6 +130,7 @@ export class WriteBarrier {
     this.#clock = parts.clock;
     this.#outbox = parts.outbox;
     this.#counters = parts.counters;
+    this.holdUps = new HoldUps(parts.stream.largeBlocks, parts.counters);
   }
 
   /**
@@ -144,6 +149,7 @@ export class WriteBarrier {
     }
     const barrier = this.#barrierFor(ack, since, nowMs);
     barrier.time = this.#clock.time;
+    barrier.isOfBystanders = this.holdUps.isTurnOfBystanders;
     if (ack.peers === "all" && this.#peers.isEmpty) done(0, true, nowMs, true);
     else barrier.waiters.push(done);
     return true;
@@ -189,6 +195,7 @@ export class WriteBarrier {
    * refuse the waiting writes if its time has stood still, and later confirm them without having them.
    */
   resumed(pausedMs: number, nowMs: number): void {
+    this.holdUps.resumed(nowMs);
     for (const barrier of this.#sent) barrier.sentMs = nowMs;
     if (pausedMs < protocolLimits.timeApartMs) return;
     for (const barrier of [...this.#unsent, ...this.#sent]) {
@@ -257,6 +264,7 @@ export class WriteBarrier {
     this.#givenUpTime = Math.min(this.#givenUpTime, time);
     this.#committedTime = Math.min(this.#committedTime, time);
     this.#thisTurn = undefined;
+    this.holdUps.endTurn();
     this.#dueMs = Number.POSITIVE_INFINITY;
     if (this.#unsent.length > 0) this.#noteSent(nowMs);
     if (this.#counting.length > 0) this.#count(nowMs);
@@ -490,6 +498,7 @@ export class WriteBarrier {
       if (lacksHolders(barrier)) this.#counters.confirmations.tooFew += waiters.length;
     } else if (!isEverywhere && !barrier.isPart)
       this.#counters.consistency.unconfirmed += waiters.length;
+    if (barrier.isOfBystanders) this.holdUps.answered(barrier.beganMs, nowMs);
     const holders = countHolders(barrier);
     const isSent = barrier.last <= this.#stream.sequence;
     for (const done of waiters) done(holders, isEverywhere, nowMs, isSent);
@@ -507,6 +516,7 @@ function newBarrier(ack: Ack, since: Mark, first: number, nowMs: number): Barrie
     timeoutMs: 0,
     beganMs: nowMs,
     giveUpMs: nowMs + ack.timeoutMs,
+    isOfBystanders: false,
     holders: new Set(),
     waiters: [],
   };

@@ -39,8 +39,6 @@ export interface StoreOptions extends CapacityBounds {
   readonly hashKey: HashKey;
   readonly tombstoneRetentionMs: number;
   readonly stubsMax: number;
-  /** Whether a backing store holds all records, so that this store holds only copies. */
-  readonly isCache?: boolean;
   readonly isKey?: KeyTest;
 }
 

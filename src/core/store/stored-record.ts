@@ -308,6 +308,11 @@ export class StoredRecord implements SessionState, MergeTarget {
     return chargeOf(this.id, this.#count, this.#textBytes);
   }
 
+  /** The size of the names and values in the packed record. */
+  get textBytes(): number {
+    return this.#textBytes;
+  }
+
   /** Whether the packed record has more than any record but a session may have. */
   get isLarge(): boolean {
     return this.#textBytes > limits.smallRecordBytesMax;

@@ -21,9 +21,10 @@ export function watchApps(
   node: string,
   sockets: LocalSockets,
   survey: KeySurvey,
+  sessionBytesMax: number,
 ): SessionService["peerWarnings"] {
   const [refusals, drops] = [new RefusalWarnings(), new DroppedWriteWarnings(survey.rules)];
-  const limits = new LimitWarnings();
+  const limits = new LimitWarnings(sessionBytesMax);
   const crowdedOut = ({ apps, redis }: LocalSockets) =>
     (apps?.counters.clientsCrowdedOut ?? 0) + (redis?.counters.clientsCrowdedOut ?? 0);
   const look: Condition = (nowMs) => [

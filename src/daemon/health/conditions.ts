@@ -14,6 +14,7 @@ import { ConsistencyWarnings } from "./consistency-warnings.ts";
 import { CpuWarnings, sizeWarnings } from "./cpu-warnings.ts";
 import { discoveryWarnings, missedWarnings } from "./discovery-warnings.ts";
 import { Growth } from "./growth.ts";
+import { HoldUpWarnings } from "./large-sessions.ts";
 import { MissingNodes } from "./missing-nodes.ts";
 import { membershipWarnings } from "./peer-liveness.ts";
 import { narrowWarnings, pathWarnings, unheardWarnings } from "./peer-reachability.ts";
@@ -64,6 +65,8 @@ export function watchConditions(
   });
   const consistency = new ConsistencyWarnings();
   conditions.push((nowMs) => consistency.look(replica, nowMs));
+  const holdUps = new HoldUpWarnings();
+  conditions.push(() => holdUps.look(replica, driver.now()));
   const restarts = new Restarts();
   conditions.push((nowMs) => restarts.look(replica.peers.all(), nowMs));
   const strangers = new Strangers();

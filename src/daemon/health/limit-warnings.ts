@@ -21,13 +21,29 @@ export class LimitWarnings {
   readonly #recent = new RecentCounts<Refused<string>>();
   readonly #crowdedOut = { count: 0 };
   readonly #recentDrops = new RecentCounts<{ count: number }>();
+  readonly #setting: number;
+
+  /** `setting` is the value of `sessions.sessionBytesMax`. */
+  constructor(setting: number = protocolLimits.sessionBytesMax) {
+    this.#setting = setting;
+  }
 
   ofRedis(all: readonly Refused<RedisLimit>[], nowMs: number): Warning[] {
-    return this.#look("commands of Redis clients", all, explainRedis, nowMs);
+    return this.#look(
+      "commands of Redis clients",
+      all,
+      (each) => explainRedis(each, this.#setting),
+      nowMs,
+    );
   }
 
   ofNative(all: readonly Refused<NativeLimit>[], nowMs: number): Warning[] {
-    return this.#look("requests of Node apps", all, explainNative, nowMs);
+    return this.#look(
+      "requests of Node apps",
+      all,
+      (each) => explainNative(each, this.#setting),
+      nowMs,
+    );
   }
 
   /** `count` clients were disconnected so far, because all clients together held too much. */
@@ -72,13 +88,13 @@ function describe({ reason, command, keys, excess, count }: Refused<string>): st
   return `${command}${keys === "" ? "" : ` on ${keys}`}${size} (${count})`;
 }
 
-function explainRedis({ reason, excess }: Refused<RedisLimit>): string {
-  if (reason === "sessionTooLarge") return explainSessionSize(excess?.limit ?? 0);
+function explainRedis({ reason, excess }: Refused<RedisLimit>, setting: number): string {
+  if (reason === "sessionTooLarge") return explainSessionSize(excess?.limit ?? 0, setting);
   if (reason === "tooLarge") {
     return (
       `a key that is not known as a session exceeds the limit of ${sizeText(excess?.limit ?? 0)}. ` +
       "If these keys are sessions, give them a rule in local.redisLogoutRules on every node, " +
-      `which allows up to ${sizeText(protocolLimits.sessionBytesMax)}. Otherwise store less, ${orRedis}`
+      `which allows up to ${sizeText(setting)}. Otherwise store less, ${orRedis}`
     );
   }
   if (reason === "commandTooLong") {
@@ -97,25 +113,31 @@ const nativeRemedies: Readonly<Record<Exclude<NativeLimit, "sessionTooLarge">, s
   replyTooLarge: "upgrade the package sessioncast in the app, or keep less in the session",
 };
 
-function explainNative({ reason, excess }: Refused<NativeLimit>): string {
+function explainNative({ reason, excess }: Refused<NativeLimit>, setting: number): string {
   if (reason !== "sessionTooLarge")
     return `${nativeRefusals[reason][1]}: ${nativeRemedies[reason]}`;
   const limit = excess?.limit ?? 0;
-  if (limit !== frameLimits.sessionBytesMaxOfVersion2) return explainSessionSize(limit);
+  if (limit !== frameLimits.sessionBytesMaxOfVersion2) return explainSessionSize(limit, setting);
   return `a session exceeds the limit of ${sizeText(limit)}: ${nativeRemedies.replyTooLarge}`;
 }
 
-function explainSessionSize(limit: number): string {
+function explainSessionSize(limit: number, setting: number): string {
   const { sessionBytesMax } = protocolLimits;
   const fact =
     `a session exceeds the limit of ${sizeText(limit)}, ` +
     "so that it is not saved and its user may be logged out";
   const keepLess = "keep less in the session, or use another store for that app";
   if (limit === sessionBytesMax) return `${fact}: ${keepLess}`;
+  if (limit === setting) {
+    return (
+      `${fact}: sessions.sessionBytesMax sets that limit, and may be raised to ` +
+      `${sizeText(sessionBytesMax)}. Otherwise ${keepLess}`
+    );
+  }
   const [alone, backed] = [false, true].map((each) => Math.ceil(roomyStoreBytes(each) / mebi));
   return (
     `${fact}: give every node a sessions.bytesMax of ${alone} MiB, or ${backed} MiB with a ` +
-    `backing store, and the memory for that, which allows ${sizeText(sessionBytesMax)}. Otherwise ${keepLess}`
+    `backing store, and the memory for that, which allows ${sizeText(setting)}. Otherwise ${keepLess}`
   );
 }
 

@@ -2,6 +2,7 @@ import type { Configuration } from "../../configuration/configuration.ts";
 import type { Replica } from "../../core/replica.ts";
 import type { EvictedPattern } from "../../local/evicted-keys.ts";
 import { limits } from "../limits.ts";
+import { describeLarge, largeSessionsIn } from "./large-sessions.ts";
 import type { Warning } from "./warnings.ts";
 
 /** Warns that the store is nearly full, as long as it has evicted no session. */
@@ -31,9 +32,17 @@ export function storeWarnings(
   if (size === 0 || counters.store.evicted === 0) return [];
   const what = counters.store.evictedKeys > 0 ? "sessions or keys" : "sessions";
   const text =
-    `${size} ${what} were evicted here, and are fetched from peers when read; ` +
-    describeEvicted(counters.store, bytes, reused);
+    `${counters.store.evicted} ${what} were evicted here, and are lost unless a peer still holds them; ` +
+    describeEvicted(counters.store, bytes, reused, describeFilling(store));
   return [{ code: "sessions_evicted", text }];
+}
+
+/** Returns "" unless large sessions take much of the store. */
+function describeFilling(store: Replica["store"]): string {
+  const large = largeSessionsIn(store);
+  const share = large.reduce((sum, { charge }) => sum + charge, 0) / store.memory.bytesMax;
+  if (share < limits.filledByLargeShare) return "";
+  return `Large sessions have filled ${Math.floor(share * 100)} % of this node (${describeLarge(large)})`;
 }
 
 /** Warns while a logout whose tombstone was dropped would still be remembered otherwise. */
@@ -55,6 +64,7 @@ function describeEvicted(
   counters: Replica["counters"]["store"],
   stubBytes: number,
   reused: readonly EvictedPattern[],
+  filling: string,
 ): string {
   const { evicted, evictedUsers: users, evictedLocks: locks, evictedKeys: keys } = counters;
   const visits = evicted - users - locks - keys;
@@ -62,6 +72,13 @@ function describeEvicted(
     `of those evicted, ${users} were of returning users and ${visits} of a single visit` +
     (locks > 0 ? `, ${locks} were locks or other small keys set with NX or by a script` : "") +
     (keys > 0 ? `, ${keys} were keys of Redis that are not known as sessions` : "");
+  if (filling !== "") {
+    // The evicted sessions do not show how much memory is lacking, since one user can make many.
+    const remedy =
+      "keep less in the session, let the app delete the old session when it makes a new id, or raise sessions.bytesMax";
+    const ofKeys = reused.length > 0 ? `. ${describeReused(reused)}` : "";
+    return `${counts}. ${filling}: ${remedy}${ofKeys}`;
+  }
   const remedy = `raise sessions.bytesMax by ${stubBytes}, or sessions.countMax`;
   if (reused.length > 0) {
     const other = users + locks > 0 ? "In any case," : "Or";

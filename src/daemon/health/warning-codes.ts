@@ -56,6 +56,7 @@ const lesser = [
   "node_slow",
   "peer_slow",
   "peer_lags",
+  "large_sessions_delay",
   "writes_unconfirmed",
   "messages_lost",
   "reads_remote",

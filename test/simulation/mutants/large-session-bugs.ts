@@ -1,6 +1,8 @@
 import type { PlantedBug } from "./planted-bugs.ts";
 
 const scenarios = "simulation/scenarios/replication/large-sessions";
+const backed = "simulation/scenarios/replication/large-backed-sessions";
+const evictions = "simulation/scenarios/replication/large-evictions";
 
 export const largeSessions: readonly PlantedBug[] = [
   {
@@ -102,18 +104,58 @@ export const largeSessions: readonly PlantedBug[] = [
   {
     name: "large sessions: a backing store gets no more time",
     file: "core/backing/requests.js",
-    find: "timeoutMs + extraMs",
-    replace: "timeoutMs",
+    find: "else if (this.#largeTickets.size > 0)",
+    replace: "else if (false)",
     why: "the logins of bystanders fail while a large session is stored",
-    test: scenarios,
+    test: backed,
+  },
+  {
+    name: "large sessions: a backing store keeps its longer timeout",
+    file: "core/backing/requests.js",
+    find: "this.#largeTickets.delete(ticket);",
+    replace: ";",
+    why: "all users wait for seconds when the backing store freezes",
+    test: backed,
+  },
+  {
+    name: "large sessions: a full backing store gets them in each round",
+    file: "core/backing/write-behind.js",
+    find: "this.#backOff(id, now.monotonicMs);",
+    replace: ";",
+    why: "the retries saturate the network",
+    test: backed,
+  },
+  {
+    name: "large sessions: they evict small ones",
+    file: "core/store/eviction/capacity.js",
+    find: " && this.#evictLarge(segment)",
+    replace: " && false",
+    why: "one user logs all others out",
+    test: evictions,
+  },
+  {
+    name: "large sessions: they keep small ones out of a joining node",
+    file: "core/store/eviction/capacity.js",
+    find: "return this.#segments.victim(shortage) === target;",
+    replace: "return false;",
+    why: "a rolling restart logs users out",
+    test: evictions,
+  },
+  {
+    name: "large sessions: their own wait counts as a hold-up",
+    file: "core/consistency/hold-ups.js",
+    find: 'return this.#written === "small";',
+    replace: "return true;",
+    why: "a site whose large sessions delay nobody gets a warning",
+    test: "simulation/scenarios/replication/large-hold-ups",
   },
   {
     name: "large sessions: a late reply of a backing store is ignored",
     file: "core/backing/requests.js",
-    find: "hasLarge(reply, records ?? [])",
-    replace: "false",
+    find: "this.#lateIds.set(id, true);",
+    replace: ";",
     why: "on a slow link, a session that no node has in memory can never be read",
-    test: scenarios,
+    test: backed,
   },
   {
     name: "large sessions: many are read from a backing store at once",
@@ -121,7 +163,7 @@ export const largeSessions: readonly PlantedBug[] = [
     find: "this.#isReadingLarge = true;",
     replace: ";",
     why: "the sidecar and its bridge exceed their memory",
-    test: scenarios,
+    test: backed,
   },
   {
     name: "large sessions: an earlier cut of the rate stays",

@@ -10,6 +10,8 @@ export interface CapacityBounds {
   readonly bytesMax: number;
   readonly countMax: number;
   readonly tombstonesMax: number;
+  /** Whether a backing store holds all records, so that this store holds only copies. */
+  readonly isCache?: boolean;
   /** By default all records are sessions. */
   readonly classify?: Classifier;
   /** Called when a reused key is evicted, since it may have been an unrecognized session. */
@@ -208,7 +210,10 @@ export class StoreCapacity implements StoreMemory {
     const displacesLogouts = hasRow && this.bytes + record.charge <= this.bytesMax * fullShare;
     if (displacesLogouts && this.#segments.isEvictedLast(target)) return true;
     const shortage = hasRow ? this.#byteShortage(target, record.charge) : this.#rowShortage(target);
-    return this.#segments.outranks({ ...shortage, target });
+    if (this.#segments.outranks({ ...shortage, target })) return true;
+    // A small session also outranks the large ones of its own class.
+    if (target.isLarge(record.charge) || !this.#evictsLargeFirst(target, shortage)) return false;
+    return this.#segments.victim(shortage) === target;
   }
 
   /** Charges for a record that was just packed, and evicts to fit. `isLoaded`: see `Shortage`. */
@@ -372,6 +377,28 @@ export class StoreCapacity implements StoreMemory {
   }
 
   /**
+   * Whether the large sessions of this segment go before its small ones. One large session takes the
+   * room of thousands of users. But small sessions that fill the store are mostly abandoned, and must
+   * not push out the large ones that are in use. A cache loses nothing either way.
+   */
+  #evictsLargeFirst({ largeRows, smallBytes }: Segment, { of }: Shortage): boolean {
+    if (largeRows.size === 0 || of !== "bytes" || this.#bounds.isCache) return false;
+    return smallBytes < this.bytesMax * limits.smallSessionsShare;
+  }
+
+  /** Returns false if each large session of the segment is in use. */
+  #evictLarge(segment: Segment): boolean {
+    for (const row of segment.largeRows) {
+      const record = this.#hooks.read(row);
+      if (this.#hooks.isInUse(record)) continue;
+      this.remove(record);
+      this.#evict(record, segment);
+      return true;
+    }
+    return false;
+  }
+
+  /**
    * Evicts one session. Pinned ones get a second chance, and if a segment seems to hold no others,
    * the next segment is tried. `put` is the record just stored, which is not pinned yet. If it is
    * the victim, that same object is updated, so that its caller sees the eviction.
@@ -379,6 +406,7 @@ export class StoreCapacity implements StoreMemory {
   #evictOldest(shortage: Shortage, put?: StoredRecord): void {
     let segment = this.#segments.victim(shortage);
     assert(segment.oldest > 0, "one session fits in an empty store");
+    if (this.#evictsLargeFirst(segment, shortage) && this.#evictLarge(segment)) return;
     const oldestOf = ({ oldest }: Segment) =>
       oldest === put?.row ? put : this.#hooks.read(oldest);
     let record = oldestOf(segment);

@@ -1,3 +1,4 @@
+import { limits as protocolLimits } from "../../../protocol/limits.ts";
 import type { Counters } from "../../counters.ts";
 import { limits } from "../limits.ts";
 import type { RecordRows } from "../packed/record-rows.ts";
@@ -9,6 +10,9 @@ export class Segment extends LruList {
   readonly holds: "sessions" | "locks" | "keys";
   /** The segment to which a record moves when it is reused. */
   readonly promoted: Segment;
+  /** The rows of the large sessions in this list, the least recently used first. */
+  readonly largeRows = new Set<number>();
+  #largeBytes = 0;
 
   constructor(rows: RecordRows, number: number, holds: Segment["holds"], promoted?: Segment) {
     super(rows, number);
@@ -18,6 +22,35 @@ export class Segment extends LruList {
 
   get isUsedOnce(): boolean {
     return this.promoted !== this;
+  }
+
+  /** The charge of the records that are not large sessions. */
+  get smallBytes(): number {
+    return this.bytes - this.#largeBytes;
+  }
+
+  /** Whether a record with this charge counts as a large session here. */
+  isLarge(bytes: number): boolean {
+    return bytes > protocolLimits.smallRecordBytesMax && this.holds === "sessions";
+  }
+
+  override add(row: number, bytes: number): void {
+    super.add(row, bytes);
+    if (!this.isLarge(bytes)) return;
+    this.largeRows.add(row);
+    this.#largeBytes += bytes;
+  }
+
+  override remove(row: number, bytes: number): void {
+    super.remove(row, bytes);
+    if (!this.isLarge(bytes)) return;
+    this.largeRows.delete(row);
+    this.#largeBytes -= bytes;
+  }
+
+  override use(row: number): void {
+    super.use(row);
+    if (this.largeRows.size > 0 && this.largeRows.delete(row)) this.largeRows.add(row);
   }
 }
 

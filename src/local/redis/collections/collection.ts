@@ -252,7 +252,11 @@ export class Collection {
     if (holder !== undefined && value === undefined) return false;
     const packed = packItem(name, item, value ?? emptyText);
     const bytes = bytesOf(name, packed);
-    this.#refusal ??= this.#keyspace.oversizeOf(this.#slot.key, bytes);
+    this.#refusal ??= this.#keyspace.oversizeOfWrite(
+      this.#slot.key,
+      { name, value: packed },
+      () => holder?.held,
+    );
     for (const page of others) page.set(name, undefined);
     const grownBytes = bytes - (holder?.bytesOf(name) ?? 0);
     const stays = holder !== undefined && (grownBytes <= 0 || this.#fits(holder, grownBytes));

@@ -162,7 +162,27 @@ export class Keyspace {
   }
 
   refusalOfString(key: string, value: Value): Refusal | Oversize | undefined {
-    return this.oversizeOf(key, attributeBytes({ name: stringName, value })) ?? refusalOf(key);
+    const string = { name: stringName, value };
+    return this.oversizeOfWrite(key, string, () => this.find(key)?.held) ?? refusalOf(key);
+  }
+
+  /**
+   * Like `oversizeOf`, for a value that replaces the one in `holder`. A session that is above a lowered
+   * limit may still shrink, since some logouts only remove the user from the session. It may also be
+   * written unchanged, which is how some libraries renew it.
+   */
+  oversizeOfWrite(
+    key: string,
+    change: Change,
+    holder: () => Held | undefined,
+  ): Oversize | undefined {
+    const oversize = this.oversizeOf(key, attributeBytes(change));
+    const record = oversize?.isSession ? holder()?.record : undefined;
+    const old = record?.attribute(change.name);
+    if (record === undefined || old === undefined) return oversize;
+    return attributeBytes(change) < attributeBytes(old) || record.holds([change])
+      ? undefined
+      : oversize;
   }
 
   /** Whether a logout rule keeps the key from coming back. */

@@ -35,7 +35,7 @@ class Node {
     this.tag = tag;
     this.store = storeWith({ countMax });
     this.sessions = new Sessions(
-      { tag, idleMsDefault: idleMs, absoluteMsDefault: 0 },
+      { tag, idleMsDefault: idleMs, absoluteMsDefault: 0, sessionBytesMax: limits.sessionBytesMax },
       {
         store: this.store,
         olderCopies: new OlderCopies(this.store, never),
