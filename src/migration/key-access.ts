@@ -83,7 +83,6 @@ export class KeyAccess {
       return keys.map(() => undefined);
     const types = this.#expectsStrings ? keys.map(() => "string") : await this.#typesOf(keys);
     const wasExpected = this.#expectsStrings;
-    // A key of another type fails this try.
     this.#expectsStrings = false;
     const commands = keys.flatMap((key, at): Command[] => {
       const type = types[at] as string;
@@ -94,12 +93,15 @@ export class KeyAccess {
         ["PTTL", key],
       ];
     });
-    const replies = await this.#endpoint.serialized(() => this.ask(commands));
-    const contents = types.map((type, at) => {
+    const replies = await this.#endpoint.serialized(() => this.ask(commands, wasExpected));
+    /** The positions of the keys that were expected to be strings, and are not. */
+    const others: number[] = [];
+    const contents = types.map((type, at): Content | NotMoved | undefined => {
       if (type === "msgpack")
         return new NativeSession("of the native socket; export those to a file");
       if (!isMovable(type)) return type === "none" ? undefined : new NotMoved(`of type ${type}`);
-      const [value, leftMs] = replies.splice(0, 2) as [Buffer | Buffer[] | null, number];
+      const [value, leftMs] = replies.splice(0, 2) as [Buffer | Buffer[] | Error | null, number];
+      if (value instanceof Error) return void others.push(at);
       const texts = [value ?? []].flat().map((bytes) => bytes.toString("latin1"));
       if (texts.length === 0 && leftMs === -2) return undefined;
       if (texts.length === 0 || leftMs === -2) throw new Conflict();
@@ -110,6 +112,11 @@ export class KeyAccess {
       const endMs = leftMs < 0 ? Number.POSITIVE_INFINITY : Date.now() + leftMs;
       return { type, items, endMs, digest: digestOf(type, items) };
     });
+    if (others.length > 0) {
+      const rest = await this.read(others.map((at) => keys[at] as Buffer));
+      for (const [index, at] of others.entries()) contents[at] = rest[index];
+      return contents;
+    }
     this.#expectsStrings = keys.length > 1 && types.every((type) => type === "string");
     if (wasExpected) return contents;
     const check = async (content: (typeof contents)[number], at: number) =>
@@ -185,8 +192,11 @@ export class KeyAccess {
     return refused;
   }
 
-  /** Sends all commands at once. After a redirection, the next ones go to the other node. */
-  async ask(commands: readonly Command[]): Promise<unknown[]> {
+  /**
+   * Sends all commands at once. After a redirection, the next ones go to the other node. With
+   * `allowsWrongType`, that error is returned as the command's reply.
+   */
+  async ask(commands: readonly Command[], allowsWrongType = false): Promise<unknown[]> {
     if (commands.length === 0) return [];
     const connection = await this.#connection();
     const pipeline = connection.pipeline();
@@ -196,6 +206,7 @@ export class KeyAccess {
     const replies = await this.#endpoint.ask(pipeline.exec()).finally(() => clearTimeout(timer));
     return (replies ?? []).map(([error, reply]) => {
       if (error === null) return reply;
+      if (allowsWrongType && reasonOf(error).startsWith("WRONGTYPE ")) return error;
       throw this.#errorOf(error, connection);
     });
   }

@@ -93,7 +93,10 @@ test("imports that go on for weeks do not undo a logout in the sidecar", { skip 
   await each(ours, "DEL a");
   for (let round = 0; round < 2; round++) {
     await passDays(5);
-    assert.match(await move("import"), /^0 copied 0 keys, .* 1 newer in the target\n$/);
+    assert.match(
+      await move("import"),
+      /^0 copied 0 keys, .* 1 newer in the target\n.*did not copy 1 key/,
+    );
   }
 });
 

@@ -88,9 +88,9 @@ test("keys move in, follow changes and logouts, and move back", { skip }, async 
     "SELECT 0",
   );
   await each(ours, "SET sess:both 3", "DEL sess:out");
-  assert.equal(
+  assert.match(
     await run("import", url),
-    "0 copied 2 keys, removed 2, prolonged 0; 2 unchanged, 2 newer in the target\n",
+    /^0 copied 2 keys, removed 2, prolonged 0; 2 unchanged, 2 newer in the target\n.* 1 key that the sidecars have deleted.*\n$/,
   );
   assert.deepEqual(await ours.ask("MGET", "sess:gone", "sess:both", "sess:out"), {
     type: "*",
@@ -300,6 +300,25 @@ test("a user without CLUSTER SLOTS gets the keys of all nodes, or an error", {
   assert.match(await run("import", url), /^1 .*node of a Redis Cluster.*\+cluster\|slots/s);
   for (const { redis } of nodes) await each(redis, "ACL SETUSER import +cluster|slots");
   assert.match(await run("import", url), /^0 copied 0 keys, .* 300 unchanged/);
+});
+
+test("a single Redis without CLUSTER and HELLO is read once, whatever types it mixes", {
+  skip,
+}, async (t) => {
+  const renamed = ["CLUSTER", "HELLO"].flatMap((name) => ["--rename-command", name, ""]);
+  const [{ redis, url }, { ours, run }] = await Promise.all([
+    startRedis(t, ...renamed),
+    startSidecar(t),
+  ]);
+  await redis.ask("MSET", ...keysOf(4_000).flatMap((key) => [key, "v"]));
+  await each(redis, ...Array.from({ length: 8 }, (_, at) => `HSET hash:${at} field ${at}`));
+  assert.match(await run("import", url), /^0 copied 4008 keys/);
+  const gets = /cmdstat_get:calls=(\d+),.*failed_calls=(\d+)/.exec(
+    String(await redis.ask("INFO", "commandstats")),
+  );
+  assert.equal(Number(gets?.[1]) - Number(gets?.[2]), 4_000);
+  for (let at = 0; at < 8; at++)
+    assert.equal(await ours.ask("HGET", `hash:${at}`, "field"), `${at}`);
 });
 
 test("an import reads each hash once, although it splits its batches", { skip }, async (t) => {

@@ -123,6 +123,12 @@ export async function runMove(
         "the last run. If it was emptied or has lost its data, run the command again with --fresh",
     );
   }
+  if (direction === "import" && summary.deleted > 0) {
+    printError(
+      `sessioncast: did not copy ${count(summary.deleted, "key")} that the sidecars have deleted ` +
+        `since the last run. ${staleTarget.import}`,
+    );
+  }
   if (summary.isLate) {
     printError(lateRun[direction]);
     if (direction === "import") process.exitCode = 1;
