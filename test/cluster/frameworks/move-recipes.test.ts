@@ -1,12 +1,11 @@
 /** The recipes of migrating-from-redis.md, word for word, with an Express app. */
 import assert from "node:assert/strict";
 import { spawnSync } from "node:child_process";
-import { readFileSync } from "node:fs";
-import { join } from "node:path";
 import { test } from "node:test";
 import { listening, openShop, type Shop } from "../../support/frameworks/moving-shop.ts";
 import { withoutLongTests } from "../../support/long-tests.ts";
-import { checkout, shellBlocks } from "../../support/processes/machine.ts";
+import { codeIn, procedure, type Section, sectionsOf } from "../../support/procedures.ts";
+import { shellBlocks } from "../../support/processes/machine.ts";
 import type { SidecarProcess } from "../../support/processes/sidecar-process.ts";
 import type { TestProcess } from "../../support/processes/test-process.ts";
 import { withoutRedis } from "../../support/redis/redis-process.ts";
@@ -15,6 +14,16 @@ import { eventually } from "../../support/until.ts";
 
 const skip = withoutRedis();
 const long = { skip: skip || withoutLongTests };
+const check = procedure("config/manual/migrating-from-redis.md", "Check first", [1, 0]);
+const migrate = procedure("config/manual/migrating-from-redis.md", "Migrate", [1, 5]);
+const backToRedis = procedure("config/manual/migrating-from-redis.md", "Go back to Redis", [1, 0]);
+const oneMachine = procedure("config/manual/migrating-from-redis.md", "On one machine", [3, 5]);
+const servers = procedure("config/manual/migrating-from-redis.md", "On servers", [1, 0]);
+const backToConnect = procedure(
+  "config/manual/migrating-from-redis.md",
+  "Back to connect-redis",
+  [2, 3],
+);
 
 interface Recipe {
   copy(): Promise<unknown>;
@@ -47,8 +56,8 @@ test("on one machine, users stay logged in and out through the move and back", {
 }, async (t) => {
   const shop = await openShop(t);
   const { machine } = shop;
-  const [first = "", second = ""] = shop.blocks("### On one machine");
-  const [back = "", backOnServers = ""] = shop.blocks("### Back to connect-redis");
+  const [first = "", second = ""] = shop.blocks(oneMachine);
+  const [back = "", backOnServers = ""] = shop.blocks(backToConnect);
   // Both steps are typed into one terminal.
   const terminal = machine.sh("shop", `read _\n${first}\necho first done; read _\n${second}`);
   await moveAndGoBack(shop, {
@@ -82,20 +91,20 @@ test("on servers, users stay logged in and out through the move and back", { ski
   const site = await RedisSite.sealed(2);
   t.after(() => site.close());
   machine.env.SESSIONCAST_SOCKET = site.nodes[1]?.socket ?? "";
-  const [line = ""] = shop.blocks("### On servers");
+  const [line = ""] = shop.blocks(servers);
   const copy = () => machine.run("", line.replace("/run/sessioncast/redis.sock", site.socketOf(0)));
   await moveAndGoBack(shop, {
     copy,
     copyAgainAndStart: () => copy().then(() => machine.sh("shop", "exec node app.mjs")),
     stop: (app) => app.stop(),
-    goBack: () => machine.run("shop", shop.blocks("### Back to connect-redis")[1] ?? ""),
+    goBack: () => machine.run("shop", shop.blocks(backToConnect)[1] ?? ""),
   });
 });
 
 test("the way back from a sidecar without sessions changes nothing", { skip }, async (t) => {
   const { machine, redis, blocks } = await openShop(t);
   await redis.ask("SET", "sess:a", "{}");
-  const back = machine.sh("shop", blocks("### Back to connect-redis")[0] ?? "");
+  const back = machine.sh("shop", blocks(backToConnect)[0] ?? "");
   assert.equal(await back.ended, 1);
   assert.match(back.output, /has no sessions, so Redis is unchanged/);
   assert.equal(await redis.ask("GET", "sess:a"), "{}");
@@ -109,33 +118,33 @@ test("the way back keeps an attribute named id", { skip }, async (t) => {
   // @fastify/session has no accessor of this name, so an app may store its user there.
   const session = { cookie: { originalMaxAge: null }, id: 7, sessionId: "x" };
   await (await node.client()).create("a", session);
-  await machine.run("shop", blocks("### Back to connect-redis")[1] ?? "");
+  await machine.run("shop", blocks(backToConnect)[1] ?? "");
   assert.deepEqual(JSON.parse(String(await redis.ask("GET", "sess:a"))), session);
 });
 
 test("a Redis client's users stay logged in and out through the move and back", long, async (t) => {
   const [shop, site] = await Promise.all([openShop(t), RedisSite.sealed(2)]);
   t.after(() => site.close());
-  const run = (heading: string) => {
-    const [block = ""] = shop.blocks(heading);
+  const run = (section: Section) => {
+    const [block = ""] = shop.blocks(section);
     return shop.machine.run("", block.replace("/run/sessioncast/redis.sock", site.socketOf(0)));
   };
   let app = await shop.startOld();
   await shop.logIn("ada", "bob", "cy", "dee");
-  assert.match(await run("## Check first"), /sess:\* +0 +string +4 /);
-  await run("## Migrate");
+  assert.match(await run(check), /sess:\* +0 +string +4 /);
+  await run(migrate);
   await shop.logOut("bob");
   await shop.logIn("eve");
   await app.stop();
-  await run("## Migrate");
+  await run(migrate);
   app = await shop.startOld(site.socketOf(1));
   assert.deepEqual(await shop.loggedIn(), ["ada", "cy", "dee", "eve"]);
   await shop.logOut("cy");
-  await run("## Go back to Redis");
+  await run(backToRedis);
   await shop.logOut("dee");
   await shop.logIn("flo");
   await app.stop();
-  await run("## Go back to Redis");
+  await run(backToRedis);
   await shop.startOld();
   assert.deepEqual(await shop.loggedIn(), ["ada", "eve", "flo"]);
 });
@@ -149,18 +158,21 @@ test(
     const { machine } = shop;
     const { socket } = site.nodes[1] as SidecarProcess;
     machine.env.SESSIONCAST_SOCKET = socket;
-    const [line = ""] = shop.blocks("### On servers");
+    const [line = ""] = shop.blocks(servers);
     const copy = () =>
       machine.run("", line.replace("/run/sessioncast/redis.sock", site.socketOf(0)));
     const old = await moveAndGoBack(shop, {
       copy,
       copyAgainAndStart: () => copy().then(() => shop.startNew(socket)),
       stop: (app) => app.stop(),
-      goBack: () => machine.run("shop", shop.blocks("### Back to connect-redis")[1] ?? ""),
+      goBack: () => machine.run("shop", shop.blocks(backToConnect)[1] ?? ""),
     });
     await shop.logOut("dee");
-    const steps = readFileSync(join(checkout, "config/manual/operating.md"), "utf8");
-    const [, empty = ""] = /`(find \/var\/lib\/sessioncast [^`]*)`/.exec(steps) ?? [];
+    procedure("config/manual/migrating-from-redis.md", "Empty the sidecars", [0, 0]);
+    const steps = sectionsOf("config/manual/operating.md").find(
+      ({ heading }) => heading === "Log everybody out",
+    );
+    const empty = codeIn(steps?.text ?? "", "find /var/lib/sessioncast");
     await Promise.all(site.nodes.map((node) => node.kill()));
     await machine.run(
       "",
@@ -182,7 +194,7 @@ test("under PM2, users stay logged in and out through the move and back", {
 }, async (t) => {
   const shop = await openShop(t, "pm2 kill");
   const { machine } = shop;
-  const [, , lines = ""] = shop.blocks("### On one machine");
+  const [, , lines = ""] = shop.blocks(oneMachine);
   const [start = ""] = shellBlocks("config/manual/supervisors.md", "## PM2");
   const startApp = "(cd $app && pm2 start app.mjs --name shop) && exec pm2 logs shop --raw";
   // The sidecar's directory holds the link to a release.
@@ -202,6 +214,6 @@ test("under PM2, users stay logged in and out through the move and back", {
       return terminal;
     },
     stop: () => machine.run("", "pm2 stop shop"),
-    goBack: () => machine.run("shop", shop.blocks("### Back to connect-redis")[1] ?? ""),
+    goBack: () => machine.run("shop", shop.blocks(backToConnect)[1] ?? ""),
   });
 });

@@ -5,10 +5,10 @@ import { join } from "node:path";
 import { type TestContext, test } from "node:test";
 import { openShop } from "../../support/frameworks/moving-shop.ts";
 import { withoutLongTests } from "../../support/long-tests.ts";
+import { codeIn, procedure } from "../../support/procedures.ts";
 import { DiskSite } from "../../support/processes/disk-site.ts";
 import { freeTcpPort, freeUdpPort } from "../../support/processes/free-port.ts";
 import { writePrivate } from "../../support/processes/key-files.ts";
-import { shellBlocks } from "../../support/processes/machine.ts";
 import { eventually, type SidecarProcess } from "../../support/processes/sidecar-process.ts";
 import { certificateFor, startRedis } from "../../support/redis/engine-server.ts";
 import { withoutRedis } from "../../support/redis/redis-process.ts";
@@ -16,8 +16,11 @@ import { RedisSite } from "../../support/redis/redis-site.ts";
 
 const skip = withoutRedis() || withoutLongTests;
 const inMemory = { SESSIONCAST_SESSIONS_DIRECTORY: "" };
-const blocksOf = (heading: string) => shellBlocks("config/manual/storage.md", heading);
-const [backupLines = "", pipe = ""] = blocksOf("### Backups and moves");
+const [backupLines = "", pipe = ""] = procedure(
+  "config/manual/storage.md",
+  "Backups and moves",
+  [2, 0],
+).shellBlocks;
 const [backUp = "", restore = ""] = backupLines.split("\n");
 
 /** Starts a node and its app, on which ada, bob and cy log in, and bob logs out. */
@@ -48,6 +51,7 @@ test("a restore keeps the logouts that its cluster saw, and in a new one no late
 });
 
 test("the only node restarts, and users stay logged in and out", { skip }, async (t) => {
+  procedure("config/manual/storage.md", "Restart the only node", [0, 3]);
   const { shop, node, app, on } = await open(t);
   await app.stop();
   await on(node, backUp);
@@ -106,7 +110,7 @@ test("a backing store is turned on and off, and users stay logged in and out", {
   );
   // This stands for the node that the manual's block starts.
   const backed = site.add("backed");
-  const [block = ""] = blocksOf("### Turning it on");
+  const [block = ""] = procedure("config/manual/storage.md", "Turning it on", [1, 0]).shellBlocks;
   const start = () =>
     machine.sh("", block.replace("sessions.example.com", `localhost:${port}`), {
       SESSIONCAST_BACKING_CA_FILE: file,
@@ -133,7 +137,8 @@ test("a backing store is turned on and off, and users stay logged in and out", {
   await eventually(isStored, "the node is back");
   await shop.logOut("dee");
 
-  await on(backed, "sessioncast preload");
+  const { text } = procedure("config/manual/storage.md", "Turning it off", [0, 4]);
+  await on(backed, codeIn(text, "sessioncast preload"));
   await node.start();
   await next.stop();
   await machine.signal(second, "SIGKILL");
@@ -141,7 +146,7 @@ test("a backing store is turned on and off, and users stay logged in and out", {
     "EVAL",
     "return redis.call('DEL', unpack(redis.call('KEYS', ARGV[1])))",
     "0",
-    `sc:${site.cluster.name}:*`,
+    codeIn(text, "sc:").replace("CLUSTER", site.cluster.name),
   );
   assert.deepEqual([keys === ":0", await redis.ask("DBSIZE")], [false, ":0"]);
   await shop.startNew(node.socket);
@@ -149,7 +154,8 @@ test("a backing store is turned on and off, and users stay logged in and out", {
 });
 
 test("the setting for tokens keeps them in a full node", { skip }, async (t) => {
-  const [, name = "", value = ""] = /^(\w+)='(.*)'$/m.exec(blocksOf("## Eviction")[0] ?? "") ?? [];
+  const [line = ""] = procedure("config/manual/storage.md", "Eviction", [1, 0]).shellBlocks;
+  const [, name = "", value = ""] = /^(\w+)='(.*)'$/m.exec(line) ?? [];
   const site = await RedisSite.start(1, { [name]: value, SESSIONCAST_SESSIONS_COUNT_MAX: "100" });
   t.after(() => site.close());
   const keys = await site.connect(0);

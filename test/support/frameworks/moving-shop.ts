@@ -4,8 +4,9 @@ import { mkdirSync, symlinkSync } from "node:fs";
 import { join } from "node:path";
 import type { TestContext } from "node:test";
 import { examplesOf } from "../manual-examples.ts";
+import type { Section } from "../procedures.ts";
 import { freeTcpPort } from "../processes/free-port.ts";
-import { checkout, Machine, sessioncast, shellBlocks } from "../processes/machine.ts";
+import { checkout, Machine, sessioncast } from "../processes/machine.ts";
 import { binPath } from "../processes/sidecar-process.ts";
 import type { TestProcess } from "../processes/test-process.ts";
 import { startRedis } from "../redis/migration-site.ts";
@@ -61,10 +62,8 @@ export async function openShop(t: TestContext, last?: string) {
     machine,
     redis,
     url,
-    blocks: (heading: string) =>
-      shellBlocks("config/manual/migrating-from-redis.md", heading).map((block) =>
-        block.replace("redis://redis.internal:6379", url),
-      ),
+    blocks: ({ shellBlocks }: Section) =>
+      shellBlocks.map((block) => block.replace("redis://redis.internal:6379", url)),
     /** Starts the version with connect-redis, by default on the real Redis. */
     startOld: (OLD_URL = url) => listening(machine.sh("shop", "exec node app.mjs", { OLD_URL })),
     /** Starts the version with the Node store, on the sidecar with this socket. */
