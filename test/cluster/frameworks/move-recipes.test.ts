@@ -190,7 +190,7 @@ test(
 );
 
 test("under PM2, users stay logged in and out through the move and back", {
-  skip: long.skip || (spawnSync("which", ["pm2"]).status !== 0 && "pm2 is not installed"),
+  skip: skip || (spawnSync("which", ["pm2"]).status !== 0 && "pm2 is not installed"),
 }, async (t) => {
   const shop = await openShop(t, "pm2 kill");
   const { machine } = shop;
