@@ -6,11 +6,11 @@ import { test } from "node:test";
 import { parse, parseAllDocuments, stringify } from "yaml";
 import {
   followSteps,
-  helmBlockWith,
+  forHelm,
   writeChart,
   writeColours,
 } from "../../support/kubernetes/layouts.ts";
-import { blockWith, stated } from "../../support/kubernetes/page.ts";
+import { commands, stated } from "../../support/kubernetes/page.ts";
 import { Site } from "../../support/kubernetes/site.ts";
 
 /** Runs a test in a folder of its own, whose namespace is `webapp`, if these programs are there. */
@@ -162,7 +162,7 @@ for (const kind of ["overlays", "folders"] as const) {
 
 layout("blue and green as Helm releases share sessions, and no object", ["helm"], async (site) => {
   await writeChart(site);
-  const install = helmBlockWith("helm install").replace(/\n.*/s, "").replace("install", "template");
+  const install = forHelm(commands.startGreen).replace(/\n.*/s, "").replace("install", "template");
   await assertColours(site, (colour) => install.replaceAll("green", colour));
   await assert.rejects(site.sh("helm template preview ./shop"), /set sessioncastCluster/);
 });
@@ -172,7 +172,7 @@ layout(
   ["kubectl", "helm"],
   async (site) => {
     await writeChart(site);
-    const install = helmBlockWith("helm install")
+    const install = forHelm(commands.startGreen)
       .replace(/\n.*/s, "")
       .replace("install", "template");
     const colours = ["blue", "green"];
@@ -199,10 +199,7 @@ layout(
     };
     site.write("service.yaml", stringify(service));
     const local = "--local --filename service.yaml --output yaml";
-    const [switched] = await render(
-      site,
-      blockWith("kubectl patch service").replace("service shop", local),
-    );
+    const [switched] = await render(site, commands.switchToGreen.replace("service shop", local));
     assert.deepEqual(selectedBy(switched.spec.selector), ["green"]);
   },
 );

@@ -5,23 +5,34 @@ import { describe, test } from "node:test";
 import { setTimeout as pause } from "node:timers/promises";
 import { parse, stringify } from "yaml";
 import {
+  addRedisSocket,
   appService,
+  deployComponent,
   followSteps,
-  helmBlockWith,
   plainApp,
   plainDeployment,
   securityContext,
-  writeChart,
-  writeColours,
 } from "../../support/kubernetes/layouts.ts";
-import { blockWith, upgradeBlockWith } from "../../support/kubernetes/page.ts";
+import { blockWith, commands, sections, upgradeBlockWith } from "../../support/kubernetes/page.ts";
+import {
+  colours,
+  helm,
+  longest,
+  move,
+  overlay,
+  quota,
+  stateful,
+  strangers,
+} from "../../support/kubernetes/recipe-scenarios.ts";
 import { atLast, isReady, type RealPod, readCgroup, Site } from "../../support/kubernetes/site.ts";
+import { usersCount } from "../../support/kubernetes/users.ts";
 import { limits } from "../../support/limits.ts";
 import { manifestText, podSpec, sidecarSpec } from "../../support/pods/kubernetes-manifest.ts";
+import { codeIn } from "../../support/procedures.ts";
 import { TestProcess } from "../../support/processes/test-process.ts";
 
 const work = process.env.KUBERNETES_WORK;
-const restart = "kubectl rollout restart deployment/shop";
+const { restart } = commands;
 const twoPods = manifestText.replace("replicas: 3", "replicas: 2");
 const sleeper = { ...plainApp, command: ["sleep", "infinity"] };
 let chosenCount = 0;
@@ -77,20 +88,20 @@ async function adding(site: Site): Promise<void> {
   await site.deploy(plainDeployment({ container: { command: ["node", "plain.mjs"], envFrom } }));
   await followSteps(site);
   await site.measure("the sidecar is added", async () => {
-    await site.sh(blockWith("--kustomize ."));
+    await site.sh(commands.apply);
     await site.settled();
   });
-  for (const pod of await site.pods()) {
+  const pods = await site.pods();
+  for (const pod of pods) {
+    const peers = await site.sh(commands.peers.replace("POD", pod.metadata.name));
+    for (const other of pods)
+      assert.equal(peers.includes(other.metadata.name), other !== pod, peers);
     const log = await site.logOf(pod);
     site.say(log.match(/.*\b(?:warn|started|ready)\b.*/g)?.join("\n") ?? "");
     assert.doesNotMatch(log, /nobody answers|discovery_timeout|peers_silent/);
   }
-  await site.survives(
-    "a setting for Redis clients",
-    `
-    sed -i 's|=shop|&, SESSIONCAST_LOCAL_REDIS_SOCKET=/run/sessioncast/redis.sock|' kustomization.yaml
-    ${blockWith("--kustomize .")}`,
-  );
+  addRedisSocket(site);
+  await site.survives("a setting for Redis clients", commands.apply);
   const ping = `net.connect("/run/sessioncast/redis.sock").end("PING\\r\\n").pipe(process.stdout)`;
   const { name } = (await site.somePod()).metadata;
   assert.equal(await site.sh(`kubectl exec ${name} -- node -e '${ping}'`), "+PONG\r\n");
@@ -135,6 +146,11 @@ async function metrics(site: Site): Promise<void> {
       await textAt("http://127.0.0.1:9090/api/v1/query?query=sum(sessioncast_ready)")
     ).includes('"2"');
   }).finally(() => prometheus.stop("SIGKILL"));
+  const forward = TestProcess.spawn([...commands.forwardPort.split(" "), "--namespace", site.name]);
+  await atLast("the status page is forwarded", async () => {
+    assert(forward.running, forward.output);
+    return (await textAt("http://127.0.0.1:9883/")).includes("<title>");
+  }).finally(() => forward.stop("SIGKILL"));
   const ports = await site.sh("kubectl get endpointslices -o 'jsonpath={..ports[*].port}'");
   assert.deepEqual(new Set(ports.split(" ")), new Set(["3000", "45883"]));
 }
@@ -197,6 +213,7 @@ async function stalled(site: Site, cause: () => Promise<unknown>, reason: RegExp
     const warning = (await site.logOf(next)).match(/join_stalled .*/g)?.at(-1) ?? "";
     site.say(warning);
     assert.match(warning, reason);
+    assert.equal(await site.sh(commands.peers.replace("POD", next.metadata.name)), "no peers\n");
     return true;
   });
 }
@@ -230,35 +247,59 @@ async function policy(site: Site): Promise<void> {
   }
 }
 
+/** Runs the page's command for the first step of a rotation, with other flags. */
+function keygen(site: Site, flags: string): Promise<string> {
+  return site.sh(`cd "$CHECKOUT"; ${codeIn(sections.keys.text, "keygen").replace("--add", flags)}`);
+}
+
 async function secret(site: Site): Promise<void> {
-  const update = blockWith("kubectl replace");
+  const stallWithNewKey = async () => {
+    await site.sh("mv shop-key old-key");
+    await keygen(site, "");
+    await site.sh(commands.writeKey);
+    await stalledRollout(site, /join_stalled.*nobody answers.*Secret/);
+  };
   await site.deploy(twoPods);
-  await site.sh(`mv shop-key old-key; npx sessioncast keygen shop-key; ${update}`);
-  await stalledRollout(site, /join_stalled.*nobody answers.*Secret/);
-  await site.survives("the rollout goes on with the old key", `mv old-key shop-key; ${update}`);
+  await stallWithNewKey();
+  const waiting = (await site.pods()).find((pod) => !isReady(pod)) ?? assert.fail();
+  await site.survives(
+    "the rollout goes on with the old key",
+    `mv old-key shop-key; ${commands.writeKey} kubectl delete pod ${waiting.metadata.name}`,
+  );
+  await stallWithNewKey();
+  const { loggedOut } = await site.measure("the old key is lost", async () => {
+    await site.sh(commands.deletePods);
+    await site.settled();
+  });
+  assert.equal(loggedOut, usersCount);
+}
+
+async function renamed(site: Site): Promise<void> {
+  await site.deploy(twoPods);
+  const other = twoPods.replace("CLUSTER, value: shop", "CLUSTER, value: other");
+  await stalled(site, () => site.apply(other), /nobody answers.*cluster name/);
+  await site.survives("the name is changed back", () => site.apply(twoPods));
 }
 
 async function rotation(site: Site): Promise<void> {
   await site.deploy(twoPods);
-  const keysOfPods = async (): Promise<{ uses: string; opens: string[] }[]> => {
-    const ask = ({ metadata }: RealPod) =>
-      site.sh(`kubectl exec ${metadata.name} -c sessioncast -- sessioncast stats --json`);
-    return (await Promise.all((await site.pods()).map(ask))).map((text) => JSON.parse(text).keys);
+  /** Returns the keys in each row of the table that the page's commands print. */
+  const reload = async () => {
+    const said = await site.sh(commands.reloadKeys);
+    const rows = Array.from(said.matchAll(/^shop-\S+ +\w+ +(\S+) +(\S+)$/gm));
+    assert.equal(rows.length, 2, said);
+    return rows.map(([, uses = "", opens = ""]) => ({ uses, opens }));
   };
   for (const step of ["--add", "--use", "--retire"]) {
-    const [before = assert.fail()] = await keysOfPods();
-    const other = before.opens.find((key) => key !== before.uses) ?? "";
+    const [before = assert.fail()] = await reload();
     await site.survives(`keygen ${step}`, async () => {
-      await site.sh(
-        `npx sessioncast keygen shop-key ${step} ${other}; ${blockWith("kubectl replace")}`,
-      );
+      await keygen(site, step === "--add" ? step : `${step} ${before.opens}`);
+      assert.deepEqual(await reload(), [before, before], "the Secret has the old file");
+      await site.sh(commands.writeKey);
       await atLast("all pods have the file", async () => {
-        // Each round starts five processes in the pods.
+        // Each round starts three processes in the pods.
         await pause(15_000);
-        await site.sh(blockWith("keys reload"));
-        return (await keysOfPods()).every(
-          ({ uses, opens }) => uses !== before.uses || opens.length !== before.opens.length,
-        );
+        return (await reload()).every(({ opens }) => opens !== before.opens);
       });
     });
   }
@@ -273,13 +314,13 @@ async function late(site: Site): Promise<void> {
     await pause(35_000);
     await scale(2);
   });
-  const loggedOut = await site.measure("scaling to 0 and back", async () => {
+  const { loggedOut } = await site.measure("scaling to 0 and back", async () => {
     const startMs = performance.now();
     await scale(0).then(() => site.settled());
     site.say(`scaling to 0: ${Math.round((performance.now() - startMs) / 1_000)} s`);
     await scale(2).then(() => site.settled());
   });
-  assert.equal(loggedOut, 40);
+  assert.equal(loggedOut, usersCount);
 }
 
 async function deaf(site: Site): Promise<void> {
@@ -302,12 +343,6 @@ async function unattended(site: Site): Promise<void> {
   });
 }
 
-async function deployComponent(site: Site): Promise<void> {
-  await site.apply(stringify(appService));
-  await site.sh(blockWith("--kustomize ."));
-  await site.logUsersIn();
-}
-
 async function worker(site: Site): Promise<void> {
   const spec = { securityContext, containers: [{ ...sleeper, readinessProbe: undefined }] };
   await site.apply(podManifest("worker", { app: "worker" }, spec));
@@ -319,12 +354,13 @@ async function worker(site: Site): Promise<void> {
   await site.survives("a rollout beside the worker", restart);
   const reason = new RegExp(`nobody answers at [^ ]*${address}:45883.*pod without a sidecar`);
   await stalled(site, () => killAllPods(site), reason);
+  assert.match(await site.sh(commands.addresses), new RegExp(`^worker .* ${address} `, "m"));
   await site.measure("the site starts anyway", async () => {
-    await site.sh(blockWith("kubectl set env"));
+    await site.sh(commands.startAnyway);
     await site.settled();
   });
   await site.sh("kubectl label pod worker sessioncast-");
-  await site.survives("the files are applied again", blockWith("--kustomize ."));
+  await site.survives("the files are applied again", commands.apply);
   assert.match(await site.sh("kubectl get pods -o yaml"), /SESSIONCAST_GOSSIP_READY_PEERS/);
 }
 
@@ -336,40 +372,22 @@ async function services(site: Site): Promise<void> {
   await site.measure("the Services are back", () => site.apply(twoPods).then(() => site.settled()));
 }
 
-/** `lines` gives a block of the page in the form for Kustomize or for Helm. */
-async function switchColours(site: Site, lines: (words: string) => string): Promise<void> {
-  const start = lines("--kustomize green");
-  const selector = { ...appService.spec.selector, color: "blue" };
-  await site.apply(stringify({ ...appService, spec: { ...appService.spec, selector } }));
-  await site.sh(start.replaceAll("green", "blue"));
-  await site.logUsersIn();
-  const blue = await site.pods();
-  await site.survives("green starts", async () => {
-    const peers = await site.sh(start);
-    for (const { metadata } of blue) assert(peers.includes(metadata.name), peers);
-  });
-  await site.survives("the switch", lines("kubectl patch service"));
-  await site.survives("the removal of blue", lines("--kustomize blue"));
-  await site.survives("a rollout of green", `${restart}-green`);
+async function unlabelled(site: Site): Promise<void> {
+  const manifest = twoPods.replace(
+    "labels: { app: shop, sessioncast: shop }",
+    "labels: { app: shop }",
+  );
+  await stalled(site, () => site.apply(manifest), /cannot be resolved: .*selects this pod/);
+  await site.deploy(twoPods);
 }
 
-async function colours(site: Site): Promise<void> {
-  await writeColours(site, "folders");
-  await switchColours(site, blockWith);
-}
-
-async function helm(site: Site): Promise<void> {
-  await writeChart(site);
-  await switchColours(site, helmBlockWith);
-}
-
-async function component(site: Site): Promise<void> {
+async function component(site: Site, release: string): Promise<void> {
   await followSteps(site, ".", { replicas: 2 });
   const use = (checkout: string, tag: string) => `rm -r sessioncast
     cp -r "${checkout}/config/kubernetes" sessioncast
     sed -i 's/newTag: ".*"/newTag: "${tag}"/' kustomization.yaml
     `;
-  const [released, apply] = [use(`${work}/0.8.0`, "0.8.0"), blockWith("--kustomize .")];
+  const [released, apply] = [use(`${work}/${release}`, release), commands.apply];
   await site.sh(released);
   await deployComponent(site);
   await site.survives("the new component and image", use("$CHECKOUT", "1") + apply);
@@ -411,7 +429,7 @@ async function upgrade(site: Site): Promise<void> {
   await site.survives("the way back", () => site.apply(released));
   await site.survives("the new image alone", () => site.apply(earlier));
   await followSteps(site);
-  await site.survives("the component", label + blockWith("--kustomize ."));
+  await site.survives("the component", label + commands.apply);
 }
 
 const skip = work === undefined && ".ci/long kubernetes runs it";
@@ -421,15 +439,28 @@ describe("sites that have the cluster to themselves", { skip }, () => {
   scenario("metrics", "probes are cheap, and Prometheus scrapes the pods", metrics);
   scenario("weekly", "ordinary operations log nobody out", weekly);
   scenario("upgrade", "users stay logged in from the manifest of 0.7.0 and back", upgrade);
-  scenario("component", "users stay logged in from the component of 0.8.0 and back", component);
+  for (const release of ["0.8.0", "0.9.0"]) {
+    const name = `component-${release.replaceAll(".", "")}`;
+    scenario(name, `users stay logged in from ${release} and back`, (site) =>
+      component(site, release),
+    );
+  }
   scenario("colours", "a switch between two folders logs nobody out", colours);
   scenario("helm", "a switch between two Helm releases logs nobody out", helm);
+  scenario("strangers", "the check before a switch shows a colour without the sessions", strangers);
+  scenario("longest", "a Helm release may have the longest name that the page allows", longest);
+  scenario("overlay", "an overlay merges a setting into the ConfigMap", overlay);
+  scenario("quota", "a quota admits the pods once they have CPU limits", quota);
+  scenario("stateful", "a StatefulSet gets the sidecar by the lines for Helm", stateful);
+  scenario("move", "a move from Redis logs nobody out, and undoes no logout", move);
   scenario("policy", "blocked UDP or DNS stops a rollout until it passes", policy);
   scenario("machine", "the site comes back while its machine is dead", machine);
 });
 
 describe("sites that mostly wait", { skip, concurrency: 3 }, () => {
   scenario("secret", "a new key stops a rollout until the old one is back", secret);
+  scenario("renamed", "another cluster name stops a rollout until it is changed back", renamed);
+  scenario("unlabelled", "pods without the label start once they have it", unlabelled);
   scenario("rotation", "changing keys logs nobody out", rotation);
   scenario("late", "the last pods wait for their successors", late);
   scenario("crashes", "a dead or frozen container is restarted alone", crashes);

@@ -58,19 +58,23 @@ release() {
 
 release 0.7.0 8b5434ca
 release 0.8.0 f14f85bb
+release 0.9.0 3241d98d
 sidecar 1 "$checkout"
 
-# deaf.mjs is the README's app, with patience for a slow machine. app.mjs also handles SIGTERM, and
-# plain.mjs is the site before it has a sidecar.
+# deaf.mjs is the README's app, with a logout and with patience for a slow machine. app.mjs also handles
+# SIGTERM. plain.mjs and redis.mjs are the site before it has a sidecar.
 mkdir -p shop/app
 (
   cd shop/app && echo {} >package.json
   npm install ../../package-1/*.tgz \
-    $(for name in express express-session; do node -p "'$name@' + require('$checkout/node_modules/$name/package.json').version"; done)
+    $(for name in express express-session connect-redis redis; do node -p "'$name@' + require('$checkout/node_modules/$name/package.json').version"; done)
   awk '/^```js/ { found = 1; next } found && /^```/ { exit } found' "$checkout/README.md" |
-    sed 's|SessioncastStore()|SessioncastStore({ timeoutMs: 30_000 })|' >deaf.mjs
-  sed 's|^app.listen.*|const server = &\nprocess.on("SIGTERM", () => server.close(() => process.exit()));|' deaf.mjs >app.mjs
+    sed 's|SessioncastStore()|SessioncastStore({ timeoutMs: 30_000 })|' |
+    sed '/^app.listen/i app.get("/logout", ({ session }, response) => session.destroy((error) => response.send(error ? "failed" : "bye")));' >deaf.mjs
+  sed 's|^app.listen.*|const server = &\nprocess.on("SIGTERM", () => { server.close(() => process.exit()); setInterval(() => server.closeIdleConnections(), 100); });|' deaf.mjs >app.mjs
   sed 's|new SessioncastStore.*|undefined;|; s|store.consistent||' app.mjs >plain.mjs
+  sed '1i import { RedisStore } from "connect-redis"; import { createClient } from "redis";
+    s|store = undefined|store = new RedisStore({ client: await createClient({ url: process.env.REDIS_URL }).connect() })|' plain.mjs >redis.mjs
 )
 layer shop
 image shop:1 '"Cmd":["node","app.mjs"],"WorkingDir":"/app","User":"1001:1001","Env":['"$path]" base shop

@@ -5,7 +5,8 @@ import { join } from "node:path";
 import { parse, stringify } from "yaml";
 import { appSpec, deployment, resources } from "../pods/kubernetes-manifest.ts";
 import { ownCheckout } from "../pods/pod-image.ts";
-import { blockWith, cellBeside } from "./page.ts";
+import { codeIn } from "../procedures.ts";
+import { blockWith, cellBeside, commands, sections } from "./page.ts";
 import type { Site } from "./site.ts";
 
 export const securityContext = { runAsNonRoot: true, seccompProfile: { type: "RuntimeDefault" } };
@@ -56,6 +57,21 @@ export async function followSteps(site: Site, folder = ".", app: App = {}): Prom
     kubectl patch --local --filename plain.yaml --patch-file lines.yaml -o yaml >${app.name ?? "shop"}.yaml`);
 }
 
+/** Takes step 6, and logs the users in. */
+export async function deployComponent(site: Site): Promise<void> {
+  await site.apply(stringify(appService));
+  await site.sh(commands.apply);
+  await site.logUsersIn();
+}
+
+/** Adds the setting of step 2 for Redis clients. */
+export function addRedisSocket(site: Site, folder = "."): void {
+  const { text } = sections.guide;
+  const setting = `${codeIn(text, "REDIS_SOCKET")}=${codeIn(text, "redis.sock")}`;
+  const file = `${folder}/kustomization.yaml`;
+  site.write(file, site.read(file).replace("literals: [", `$&${setting}, `));
+}
+
 /** Writes the folders `blue` and `green`. Each is an overlay of `base`, or has its own copy of the files. */
 export async function writeColours(site: Site, layout: "overlays" | "folders"): Promise<void> {
   if (layout === "overlays") await followSteps(site, "base", { replicas: 2 });
@@ -88,6 +104,9 @@ export async function writeChart(site: Site): Promise<void> {
     image: { repository: "registry.example/shop", tag: "1" },
     service: { type: "ClusterIP", port: 3000 },
     podLabels: { app: "shop" },
+    // The chart's own probes allow one second, which a slow machine exceeds.
+    livenessProbe: null,
+    readinessProbe: { tcpSocket: { port: "http" }, periodSeconds: 2 },
     // The chart has this key already, so the page's line is merged into it.
     podSecurityContext: { ...securityContext, ...parse(line("securityContext")).securityContext },
     securityContext: appSpec.securityContext,
@@ -96,6 +115,6 @@ export async function writeChart(site: Site): Promise<void> {
 }
 
 /** Returns a block of the page with the commands that its comments give for Helm. */
-export function helmBlockWith(words: string): string {
-  return blockWith(words).replace(/.*# with Helm: /, "");
+export function forHelm(block: string): string {
+  return block.replace(/.*# with Helm: /, "");
 }

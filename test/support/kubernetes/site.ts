@@ -7,7 +7,7 @@ import { setTimeout as pause } from "node:timers/promises";
 import { promisify } from "node:util";
 import { manifestText } from "../pods/kubernetes-manifest.ts";
 import { ownCheckout } from "../pods/pod-image.ts";
-import { blockWith } from "./page.ts";
+import { commands } from "./page.ts";
 import { Users } from "./users.ts";
 
 export interface RealPod {
@@ -18,6 +18,12 @@ export interface RealPod {
     conditions?: { type: string; status: string }[];
     initContainerStatuses?: { name: string; containerID?: string; restartCount: number }[];
   };
+}
+
+interface Harm {
+  readonly loggedOut: number;
+  /** The number of logouts whose cookies work again. */
+  readonly undone: number;
 }
 
 /** Kubernetes takes minutes for some things, and each question starts a process. */
@@ -56,19 +62,19 @@ export class Site {
     await this.sh(`kubectl create namespace ${this.name}
       kubectl label namespace ${this.name} pod-security.kubernetes.io/enforce=restricted
       kubectl wait --for create serviceaccount/default --timeout 5m
-      ${blockWith("keygen").replace("bin/", '"$CHECKOUT"/bin/')}`);
+      cd "$CHECKOUT"
+      ${commands.createSecrets}`);
   }
 
   async close(): Promise<void> {
     this.#users.stop();
-    await this.sh(`kubectl delete deployments,replicasets,jobs --all
+    await this.sh(`kubectl delete deployments,statefulsets,replicasets,jobs --all
       kubectl delete pods --all --now --wait=false`);
   }
 
   async sh(lines: string): Promise<string> {
     const script = `kubectl() { command kubectl --namespace ${this.name} "$@"; }
       helm() { command helm --namespace ${this.name} "$@"; }
-      npx() { node "$CHECKOUT/bin/$1.js" "\${@:2}"; }
       ${lines}`;
     // Outside the cluster of .ci/kubernetes, the variable would name a cluster of the developer.
     const KUBECONFIG = process.env.KUBERNETES_WORK ? process.env.KUBECONFIG : "/dev/null";
@@ -91,8 +97,8 @@ export class Site {
   }
 
   async apply(manifest: string): Promise<void> {
-    this.write("applied.yaml", manifest);
-    await this.sh("kubectl apply --filename applied.yaml");
+    this.write("kubernetes.yaml", manifest);
+    await this.sh(commands.applyManifest);
   }
 
   /** Starts the site, and logs its users in. */
@@ -104,11 +110,12 @@ export class Site {
   async logUsersIn(): Promise<void> {
     await this.measure("first deploy", async () => {
       await this.settled();
-      this.#users.start(await this.sh("kubectl get service shop -o jsonpath={.spec.clusterIP}"));
+      const host = await this.sh("kubectl get service shop -o jsonpath={.spec.clusterIP}");
+      this.#users.start(`http://${host}`);
     });
   }
 
-  async pods(selector = "app=shop,pod-template-hash"): Promise<RealPod[]> {
+  async pods(selector = "app=shop,!job-name"): Promise<RealPod[]> {
     return JSON.parse(await this.sh(`kubectl get pods --selector ${selector} -o json`)).items;
   }
 
@@ -117,13 +124,15 @@ export class Site {
   }
 
   logOf({ metadata }: RealPod): Promise<string> {
-    return this.sh(`kubectl logs ${metadata.name} --container sessioncast`);
+    return this.sh(commands.log.replace("POD", metadata.name));
   }
 
   /** Waits until all rollouts are over and their old pods have gone. */
   async settled(): Promise<void> {
-    await this.sh("kubectl rollout status deployments --timeout 10m");
-    const replicas = await this.sh("kubectl get deployments -o jsonpath={.items[*].spec.replicas}");
+    await this.sh("kubectl rollout status deployments,statefulsets --timeout 10m");
+    const replicas = await this.sh(
+      "kubectl get deployments,statefulsets -o jsonpath={.items[*].spec.replicas}",
+    );
     const count = replicas.split(" ").reduce((sum, each) => sum + Number(each), 0);
     await atLast("only ready pods are left", async () => {
       const pods = await this.pods();
@@ -131,26 +140,28 @@ export class Site {
     });
   }
 
-  /** Returns how many users an event logs out. Failed requests are only shown: CPU decides them. */
-  async measure(title: string, event: () => Promise<unknown>): Promise<number> {
+  /** Counts the harm that an event does. Failed requests are only shown: CPU decides them. */
+  async measure(title: string, event: () => Promise<unknown>): Promise<Harm> {
     const startMs = performance.now();
     await event();
     const endMs = performance.now();
     await atLast("all users get a page", () => this.#users.areServedSince(endMs));
-    const { loggedOut, failures, requests } = this.#users.takeTally();
+    const undone = await this.#users.countUndone();
+    const { loggedOut, logouts, failures, requests } = this.#users.takeTally();
     this.say(
       `${title}: ${Math.round((endMs - startMs) / 1_000)} s, ${loggedOut.size} users logged out, ` +
+        `${logouts} new logouts, ${undone} undone, ` +
         `${failures.length} of ${requests} requests failed ${[...new Set(failures)].join(", ")}`,
     );
-    return loggedOut.size;
+    return { loggedOut: loggedOut.size, undone };
   }
 
-  /** Asserts that an event or a command logs nobody out, and that the site settles by itself. */
+  /** Asserts that an event or a command does no harm, and that the site settles by itself. */
   async survives(title: string, event: string | (() => Promise<unknown>)): Promise<void> {
-    const loggedOut = await this.measure(title, async () => {
+    const harm = await this.measure(title, async () => {
       await (typeof event === "string" ? this.sh(event) : event());
       await this.settled();
     });
-    assert.equal(loggedOut, 0, `users logged out by: ${title}`);
+    assert.deepEqual(harm, { loggedOut: 0, undone: 0 }, `${title}: ${JSON.stringify(harm)}`);
   }
 }
