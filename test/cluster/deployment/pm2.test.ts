@@ -2,6 +2,7 @@
 import assert from "node:assert/strict";
 import { spawnSync } from "node:child_process";
 import { type TestContext, test } from "node:test";
+import { procedure } from "../../support/procedures.ts";
 import { Machine, shellBlocks } from "../../support/processes/machine.ts";
 import { binPath } from "../../support/processes/sidecar-process.ts";
 
@@ -39,14 +40,16 @@ async function deploy(machine: Machine, site: string, release: number, installer
   await machine.run(site, `ln -sfn releases/${release} current; rm -rf releases/${release - 1}`);
 }
 
-/** Returns a block of the manual or the changelog for a site of this name. */
-function blockFor(site: string, page: string, heading: string): string {
-  const [block = ""] = shellBlocks(page, heading);
+/** Returns the first block for a site of this name. */
+function blockFor(site: string, [block = ""]: readonly string[]): string {
   return block.replace("/srv/shop", `"$HOME/${site}"`).replace("shop-sessions", `${site}-sessions`);
 }
 
 const startSidecar = (machine: Machine, site: string) =>
-  machine.run("", blockFor(site, "config/manual/supervisors.md", "## PM2"));
+  machine.run(
+    "",
+    blockFor(site, procedure("config/manual/supervisors.md", "PM2", [1, 0]).shellBlocks),
+  );
 
 async function userIn(machine: Machine, app: string): Promise<string> {
   assert.match(await machine.ask(app, "wait", "--timeout", "2m"), /^0 /);
@@ -88,7 +91,7 @@ test("the changelog's commands keep the sessions of a release folder", { skip },
   }
   await deploy(machine, "shop", 2, installers.npm);
   assert.match(await machine.run("", "pm2 describe sessioncast"), /id 1 .*exec cwd.*\/shop\//s);
-  const move = blockFor("shop", "CHANGELOG.md", "#### From the PM2 line of 0.8.0");
+  const move = blockFor("shop", shellBlocks("CHANGELOG.md", "#### From the PM2 line of 0.8.0"));
   await machine.run("", move.replace(" ID ", " 1 "));
   assert.match(await machine.ask("blog", "get", "s"), /\bada\b/);
   await startSidecar(machine, "shop");

@@ -7,6 +7,7 @@ import { type TestContext, test } from "node:test";
 import { fileURLToPath } from "node:url";
 import { serveFake } from "../../support/client/local-server.ts";
 import { CookieJar } from "../../support/frameworks/cookie-jar.ts";
+import { procedure } from "../../support/procedures.ts";
 import { freeTcpPort } from "../../support/processes/free-port.ts";
 
 const root = fileURLToPath(new URL("../../../../", import.meta.url));
@@ -80,4 +81,17 @@ test("the app of Getting started logs in, and its logout ends the cookie", async
   assert.equal(await ask("/", "GET"), "ada\n");
   assert.equal(await ask("/logout", "POST"), "bye\n");
   assert.equal(await ask("/", "GET"), "nobody\n");
+});
+
+test("the app of Getting started gives each login a new id", async (t) => {
+  const { text } = procedure("config/manual/node-frameworks.md", "A new id at a login", [0, 3]);
+  assert.match(text, /getting-started\.md#run-an-app/, "that app shows the steps");
+  const { url, app } = await start(t, "config/manual/getting-started.md", "express");
+  const jar = new CookieJar();
+  await visit(url, jar, app);
+  await jar.visitText(`${url}/login/eve`, { method: "POST" });
+  const planted = jar.copy();
+  await jar.visitText(`${url}/login/ada`, { method: "POST" });
+  assert.equal(await visit(url, jar, app), "ada\n");
+  assert.equal(await visit(url, planted, app), "nobody\n");
 });

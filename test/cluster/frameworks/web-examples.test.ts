@@ -20,6 +20,7 @@ import { SessioncastStore } from "../../../src/adapters/web.ts";
 import { CookieJar } from "../../support/frameworks/cookie-jar.ts";
 import { listen } from "../../support/frameworks/framework-sites.ts";
 import { examplesOf } from "../../support/manual-examples.ts";
+import { procedure } from "../../support/procedures.ts";
 import { ProcessCluster, type SidecarProcess } from "../../support/processes/sidecar-process.ts";
 
 const root = fileURLToPath(new URL("../../../../", import.meta.url));
@@ -224,6 +225,7 @@ test("the shop logs in and out with Passport, and logs other devices out", async
 });
 
 test("devices are listed without their ids, logged out, and limited", async () => {
+  procedure("config/manual/node-recipes.md", "Devices and concurrent logins", [0, 3]);
   const { listDevices, logOutDevice, limitLogins } = await load("devices.js");
   for (const prefix of ["", "shop"]) {
     const store = new SessioncastStore({ prefix, owner: (data) => data.user });

@@ -2,12 +2,13 @@
 import assert from "node:assert/strict";
 import { spawn } from "node:child_process";
 import { once } from "node:events";
-import { existsSync, mkdtempSync, readdirSync, rmSync } from "node:fs";
+import { existsSync, mkdtempSync, readdirSync, readFileSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { createInterface } from "node:readline";
 import { type TestContext, test } from "node:test";
 import type { Browser, Page } from "playwright-core";
+import { procedure } from "../../support/procedures.ts";
 import { openBrowser, withoutBrowser } from "../../support/processes/browser.ts";
 import { eventually } from "../../support/processes/sidecar-process.ts";
 import { unlessWanted } from "../redis-apps/app-site.ts";
@@ -16,7 +17,10 @@ const skip = unlessWanted || withoutBrowser();
 
 function startShop(t: TestContext) {
   const temporary = mkdtempSync(join(tmpdir(), "shop-"));
-  const child = spawn(process.execPath, ["config/examples/shop/cluster.mjs"], {
+  const [line = ""] = procedure("config/examples/README.md", "The shop", [1, 0]).shellBlocks;
+  // Without npm in between, the test's signals reach the shop.
+  const { scripts } = JSON.parse(readFileSync("package.json", "utf8"));
+  const child = spawn("sh", ["-c", `exec ${scripts[line.trim().replace("npm run ", "")]}`], {
     env: { ...process.env, PORT: "0", TMPDIR: temporary },
     stdio: ["pipe", "pipe", "inherit"],
   });

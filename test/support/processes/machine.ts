@@ -39,6 +39,11 @@ export class Machine {
     writeFileSync(join(this.home, path), text, { mode: 0o755 });
   }
 
+  /** Has the effect of a global installation. */
+  installCommand(): void {
+    this.write("bin/sessioncast", `#!/bin/sh\nexec ${sessioncast.join(" ")} "$@"`);
+  }
+
   /** Starts a program in a directory below the home, with a process group of its own. */
   spawn(directory: string, command: readonly string[], env = {}): TestProcess {
     const cwd = join(this.home, directory);

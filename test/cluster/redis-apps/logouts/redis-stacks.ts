@@ -1,8 +1,8 @@
 /** The stacks of config/manual/stacks that do not run on Node. */
 import { strict as assert } from "node:assert";
+import { procedure, type Section } from "../../../support/procedures.ts";
 import { eventually } from "../../../support/processes/sidecar-process.ts";
 import { buildJava, startJava } from "../app-builds.ts";
-import { manualBlock } from "../app-site.ts";
 import { preparePython, startDjango, submit as submitToDjango } from "../django-app.ts";
 import { logInAtProxy, prepareProxy, startProvider, startProxy } from "../oauth2-proxy-app.ts";
 import { preparePhp, startPhp } from "../php-app.ts";
@@ -12,10 +12,10 @@ import { prepareSpring, type SpringOption, startSpring, submit } from "../spring
 import { startTomcat, submitForm, tomcat } from "../tomcat-app.ts";
 import { plainPages, type Stack, showsUser } from "./scenario.ts";
 
-/** Returns the sidecars' setting for logout rules that has this text. */
-function rulesWith(text: string): Record<string, string> {
-  const [, name, rules] = /^(\w+_LOGOUT_RULES)='(.*)'/m.exec(manualBlock("others", text)) ?? [];
-  return name && rules ? { [name]: rules } : assert.fail(`a rule has ${text}`);
+/** Returns the sidecars' setting for logout rules in a section. */
+function rulesOf({ heading, shellBlocks }: Section): Record<string, string> {
+  const [, name, rules] = /^(\w+_LOGOUT_RULES)='(.*)'\n$/.exec(`${shellBlocks[0]}`) ?? [];
+  return name && rules ? { [name]: rules } : assert.fail(`${heading} has a rule`);
 }
 
 const spring = (name: string, ...more: readonly SpringOption[]): Stack => ({
@@ -103,7 +103,7 @@ export function oauth2Proxy(): Stack {
   };
   return {
     name: "oauth2-proxy",
-    settings: rulesWith("never=_oauth2_proxy"),
+    settings: rulesOf(procedure("config/manual/stacks/others.md", "oauth2-proxy", [1, 0])),
     prepare: prepareProxy,
     async start(site, server) {
       provider ??= startProvider(beforeRefresh);
@@ -137,6 +137,12 @@ export const redisStacks: readonly Stack[] = [
     ...plainPages,
     ...shop,
   })),
-  { ...plainPages, ...shops.gorilla, settings: rulesWith("never=session_") },
+  {
+    ...plainPages,
+    ...shops.gorilla,
+    settings: rulesOf(
+      procedure("config/manual/stacks/others.md", "Go with gorilla sessions", [1, 0]),
+    ),
+  },
   oauth2Proxy(),
 ];

@@ -1,0 +1,93 @@
+/** The page about other supervisors, with the app of Getting started and its users. */
+import assert from "node:assert/strict";
+import { type TestContext, test } from "node:test";
+import { blockIn, firstApp, linkFirstApp, Users } from "../../support/frameworks/first-app.ts";
+import { withoutLongTests as skip } from "../../support/long-tests.ts";
+import { codeIn, procedure } from "../../support/procedures.ts";
+import { freeTcpPort, freeUdpPort } from "../../support/processes/free-port.ts";
+import { Machine } from "../../support/processes/machine.ts";
+import { eventually } from "../../support/until.ts";
+
+const pm2 = procedure("config/manual/supervisors.md", "PM2", [1, 0]);
+const run = procedure("config/manual/supervisors.md", "One app and its sidecar", [0, 0]);
+
+/** The app is in `shop`, and `tool` is an npm package with a command. */
+async function openShop(t: TestContext, tool = "", addition = "") {
+  const machine = new Machine(t, tool.startsWith("pm2") ? "pm2 kill" : undefined);
+  const port = await freeTcpPort();
+  const app = firstApp(port).replace("app.listen", "const server = $&") + addition;
+  linkFirstApp(machine, "shop", app);
+  machine.env.SESSION_SECRET = "of the test";
+  machine.env.PATH = `${machine.home}/shop/node_modules/.bin:${machine.env.PATH}`;
+  // npm needs the user's settings for the registry.
+  const install = `npm install --global --prefix ${machine.home} --no-audit --no-fund ${tool}`;
+  const npm = tool === "" ? undefined : machine.sh("", install, process.env);
+  assert.equal((await npm?.ended) ?? 0, 0, npm?.output);
+  return { machine, port, app, users: new Users(port) };
+}
+
+test("a script waits for its sidecar, and fails if the sidecar exits", { skip }, async (t) => {
+  const { shellBlocks } = procedure("config/manual/supervisors.md", "Any supervisor", [1, 0]);
+  const [line] = `${shellBlocks[0]}`.split("\n");
+  const { machine } = await openShop(t);
+  machine.env.SESSIONCAST_CLUSTER = `test-${process.pid}`;
+  machine.env.SESSIONCAST_GOSSIP_PORT = `${await freeUdpPort()}`;
+  machine.env.SESSIONCAST_SOCKET = `${machine.home}/sidecar.sock`;
+  const broken = machine.sh("", `${line}\necho the app starts`, {
+    SESSIONCAST_GOSSIP_KEY_FILE: "missing",
+  });
+  assert.notEqual(await broken.ended, 0);
+  assert.doesNotMatch(broken.output, /the app starts/);
+  assert.match(await machine.run("", `${line}\nsessioncast stats --json`), /"state": ?"ready"/);
+});
+
+test("in PM2's cluster mode, a reload and a reboot log nobody out", { skip }, async (t) => {
+  const { machine, users } = await openShop(t, "pm2@7.0.4");
+  const startApp = codeIn(pm2.text, "-i max").replace("max", "2");
+  const [startSidecar = ""] = pm2.shellBlocks;
+  await machine.run("shop", startApp);
+  await machine.run("", startSidecar.replace("/srv/shop", "~/shop"));
+  assert.match(await machine.ask("shop", "wait", "--timeout", "2m"), /^0 /);
+  const pid = async () => JSON.parse(await machine.run("shop", "pm2 pid shop-sessions"));
+  const restartBy = (script: string) => async () => {
+    const before = await pid();
+    await machine.run("", script);
+    assert.match(await machine.ask("shop", "wait", "--timeout", "2m"), /^0 /);
+    assert.notEqual(await pid(), before);
+  };
+  for (const script of [codeIn(pm2.text, "pm2 reload"), "pm2 kill; pm2 resurrect"]) {
+    const { failed, ...harm } = await users.through(restartBy(script));
+    t.diagnostic(`${script}: ${failed} pages failed`);
+    assert.deepEqual(harm, { loggedOut: 0, undone: 0 }, script);
+  }
+});
+
+test("under nodemon, an app that stops slowly comes back with its users", { skip }, async (t) => {
+  const cleanUp = `console.log("the app runs");
+    process.on("SIGUSR2", () => { server.close(); setTimeout(process.exit, 3000); });`;
+  const { machine, app, users } = await openShop(t, "nodemon@3.1.15", cleanUp);
+  const nodemon = machine.sh("shop", codeIn(run.text, "nodemon --exec"));
+  const starts = () => nodemon.output.split("the app runs").length;
+  for (const change of [1, 2, 3]) {
+    const { loggedOut, undone } = await users.through(async () => {
+      const before = starts();
+      machine.write("shop/app.mjs", `${app}// ${change}`);
+      await eventually(() => {
+        assert.doesNotMatch(nodemon.output, /the app was not started/);
+        return starts() > before;
+      }, "the app is back");
+    });
+    assert.deepEqual({ loggedOut, undone }, { loggedOut: 0, undone: 0 });
+  }
+});
+
+test("the command for a container runs an app, alone and without a disk", { skip }, async (t) => {
+  const { machine, app, users } = await openShop(t);
+  machine.write("shop/package.json", '{ "type": "module" }');
+  machine.write("shop/app.js", app);
+  const command = JSON.parse(blockIn(run, "dockerfile").replace("CMD", ""));
+  const container = machine.spawn("shop", command);
+  const restart = () => container.stop("SIGTERM").then(() => machine.spawn("shop", command));
+  assert.deepEqual(await users.through(async () => {}), { loggedOut: 0, undone: 0, failed: 0 });
+  assert((await users.through(restart)).loggedOut >= 4, "only --persist keeps the sessions");
+});

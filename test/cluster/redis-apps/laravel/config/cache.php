@@ -1,0 +1,2 @@
+<?php
+return ["stores" => ["redis" => ["driver" => "redis"]]];
