@@ -106,7 +106,8 @@ async function installFromGit(project: Project, url: string, version: string): P
     const merged = version.startsWith("12.") ? lines.replace("allowBuilds:\n", builds) : lines;
     project.write("pnpm-workspace.yaml", merged);
   } else if (project.command === "yarn") {
-    await project.failure(line);
+    line = `npm install ${codeIn(install.text, "@")}${url}`;
+    assert.match(await project.failure(line), /approvedGitRepositories/);
     project.write(".yarnrc.yml", JSON.stringify({ [codeIn(install.text, "approved")]: [url] }));
   } else if (version.startsWith("12.")) {
     await project.failure(line);

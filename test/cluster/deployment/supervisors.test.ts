@@ -18,7 +18,6 @@ async function openShop(t: TestContext, tool = "", addition = "") {
   const app = firstApp(port).replace("app.listen", "const server = $&") + addition;
   linkFirstApp(machine, "shop", app);
   machine.env.SESSION_SECRET = "of the test";
-  machine.env.PATH = `${machine.home}/shop/node_modules/.bin:${machine.env.PATH}`;
   // npm needs the user's settings for the registry.
   const install = `npm install --global --prefix ${machine.home} --no-audit --no-fund ${tool}`;
   const npm = tool === "" ? undefined : machine.sh("", install, process.env);
@@ -29,7 +28,8 @@ async function openShop(t: TestContext, tool = "", addition = "") {
 test("a script waits for its sidecar, and fails if the sidecar exits", { skip }, async (t) => {
   const { shellBlocks } = procedure("config/manual/supervisors.md", "Any supervisor", [1, 0]);
   const [line] = `${shellBlocks[0]}`.split("\n");
-  const { machine } = await openShop(t);
+  const machine = new Machine(t);
+  machine.installCommand();
   machine.env.SESSIONCAST_CLUSTER = `test-${process.pid}`;
   machine.env.SESSIONCAST_GOSSIP_PORT = `${await freeUdpPort()}`;
   machine.env.SESSIONCAST_SOCKET = `${machine.home}/sidecar.sock`;
@@ -64,6 +64,7 @@ test("in PM2's cluster mode, a reload and a reboot log nobody out", { skip }, as
 
 test("under nodemon, an app that stops slowly comes back with its users", { skip }, async (t) => {
   const cleanUp = `console.log("the app runs");
+    process.on("exit", () => console.log("the app ends"));
     process.on("SIGUSR2", () => { server.close(); setTimeout(process.exit, 3000); });`;
   const { machine, app, users } = await openShop(t, "nodemon@3.1.15", cleanUp);
   const nodemon = machine.sh("shop", codeIn(run.text, "nodemon --exec"));
@@ -79,6 +80,9 @@ test("under nodemon, an app that stops slowly comes back with its users", { skip
     });
     assert.deepEqual({ loggedOut, undone }, { loggedOut: 0, undone: 0 });
   }
+  // On a slow machine, a sidecar that starts too early may still find the old one gone.
+  const events = nodemon.output.match(/(?<=\[nodemon\] )starting|(?<=the app )ends/g);
+  assert.equal(events?.join(" "), `starting${" ends starting".repeat(3)}`, nodemon.output);
 });
 
 test("the command for a container runs an app, alone and without a disk", { skip }, async (t) => {

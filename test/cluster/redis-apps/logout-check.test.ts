@@ -5,7 +5,7 @@ import { codeIn, procedure } from "../../support/procedures.ts";
 import { Machine } from "../../support/processes/machine.ts";
 import { type AppSite, type Server, unlessWanted as skip, withSite } from "./app-site.ts";
 import { nodeStacks } from "./logouts/node-stacks.ts";
-import { redisStacks } from "./logouts/redis-stacks.ts";
+import { oauth2Proxy, redisStacks } from "./logouts/redis-stacks.ts";
 import { plainPages, type Stack } from "./logouts/scenario.ts";
 import { php } from "./shops/stack-shops.ts";
 import { Visitor } from "./visitor.ts";
@@ -30,6 +30,8 @@ const stacks: readonly (readonly [string, string, string, RegExp?])[] = [
   ["Better Auth with ioredis", "better-auth.session_token", "/api/auth/get-session"],
   ["Express with Passport and connect-redis", "connect.sid", "/me"],
 ];
+/** The first proxy refreshes no token during the check, since a slow machine would outlast its lock. */
+const all = [oauth2Proxy("30m"), ...redisStacks, ...nodeStacks];
 const user = /user-1|\bada\b/;
 
 /** Returns a shell on the second server. */
@@ -63,7 +65,7 @@ async function check(machine: Machine, stack: Stack, ports: number[], name: stri
 
 for (const [name, cookie, path, ended = /was destroyed/] of stacks) {
   test(`the check of a logout passes in ${name}`, { skip }, async (t) => {
-    const stack = [...redisStacks, ...nodeStacks].find((each) => each.name === name);
+    const stack = all.find((each) => each.name === name);
     assert(stack !== undefined);
     const missing = stack.prepare?.();
     if (missing !== undefined) return t.skip(missing);

@@ -56,7 +56,12 @@ export async function startProvider(beforeRefresh = async () => {}) {
   return { issuer, seen };
 }
 
-export async function startProxy(site: AppSite, server: Server, issuer: string): Promise<number> {
+export async function startProxy(
+  site: AppSite,
+  server: Server,
+  issuer: string,
+  refreshAfter = "2s",
+): Promise<number> {
   const port = await freeTcpPort();
   const file = site.write(
     server,
@@ -66,7 +71,7 @@ export async function startProxy(site: AppSite, server: Server, issuer: string):
   const flags = [
     ...[`config=${file}`, `http-address=127.0.0.1:${port}`, "upstream=static://200"],
     ...["provider=oidc", `oidc-issuer-url=${issuer}`, "client-id=shop", "client-secret=shop"],
-    ...["email-domain=*", `cookie-secret=${site.password}`, "cookie-refresh=2s"],
+    ...["email-domain=*", `cookie-secret=${site.password}`, `cookie-refresh=${refreshAfter}`],
   ];
   const argv = [join(built, "oauth2-proxy"), ...flags.map((flag) => `--${flag}`)];
   return await site.start(server, port, argv);

@@ -93,7 +93,7 @@ const django: Stack = {
 };
 
 /** The proxy saves a session when it has refreshed its tokens, so here the provider is slow. */
-export function oauth2Proxy(): Stack {
+export function oauth2Proxy(refreshAfter?: string): Stack {
   let provider: ReturnType<typeof startProvider> | undefined;
   let nextGate: number | undefined;
   const beforeRefresh = async () => {
@@ -107,7 +107,7 @@ export function oauth2Proxy(): Stack {
     prepare: prepareProxy,
     async start(site, server) {
       provider ??= startProvider(beforeRefresh);
-      return await startProxy(site, server, (await provider).issuer);
+      return await startProxy(site, server, (await provider).issuer, refreshAfter);
     },
     async logIn(visitor, name) {
       assert.equal(await visitor.read("/"), 403);
