@@ -48,7 +48,8 @@ export class HoldUpWarnings {
       `large sessions${this.#cause && ` (${this.#cause})`} have held up the writes of other users ` +
       `for over a second, ${this.#times.length} times in the last ${limits.holdUpsWindowMs / 60_000} ` +
       "minutes: keep less in the session, or set sessions.sessionBytesMax to 1MiB on every node. " +
-      "That refuses the saves of those users whose sessions are larger";
+      "That refuses the saves of users whose sessions are larger, and even a logout that neither " +
+      "deletes nor shrinks the session";
     return [{ code: "large_sessions_delay", text }];
   }
 }

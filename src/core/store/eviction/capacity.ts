@@ -381,9 +381,16 @@ export class StoreCapacity implements StoreMemory {
    * room of thousands of users. But small sessions that fill the store are mostly abandoned, and must
    * not push out the large ones that are in use. A cache loses nothing either way.
    */
-  #evictsLargeFirst({ largeRows, smallBytes }: Segment, { of }: Shortage): boolean {
+  #evictsLargeFirst(segment: Segment, { of, target, added }: Shortage): boolean {
+    const { largeRows, largeBytes } = segment;
     if (largeRows.size === 0 || of !== "bytes" || this.#bounds.isCache) return false;
-    return smallBytes < this.bytesMax * limits.smallSessionsShare;
+    if (segment.bytes - largeBytes >= this.bytesMax * limits.smallSessionsShare) return false;
+    if (!segment.isUsedOnce) return true;
+    // A login must last until its next request. In a node that is always full, the next visitor
+    // would evict it, so one large session, or a few, keep their places.
+    const addedBytes = target === segment && segment.isLarge(added) ? added : 0;
+    if (largeRows.size === 1 && addedBytes === 0) return false;
+    return largeBytes + addedBytes > this.bytesMax * limits.newLargeSessionsShare;
   }
 
   /** Returns false if each large session of the segment is in use. */

@@ -24,9 +24,9 @@ export class Segment extends LruList {
     return this.promoted !== this;
   }
 
-  /** The charge of the records that are not large sessions. */
-  get smallBytes(): number {
-    return this.bytes - this.#largeBytes;
+  /** The charge of the large sessions. */
+  get largeBytes(): number {
+    return this.#largeBytes;
   }
 
   /** Whether a record with this charge counts as a large session here. */

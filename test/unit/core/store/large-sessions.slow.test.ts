@@ -63,6 +63,26 @@ for (const kind of ["user", "visit"]) {
   });
 }
 
+test("in a node that is always full, a large login outlasts the next visitors", () => {
+  for (const [size, logins] of [
+    [bytesMax, 1],
+    [4 * bytesMax, 3],
+  ] as const) {
+    const { add, held } = fullStore({ bytesMax: size });
+    add("user", size / small);
+    add("visit", size / small / 10);
+    add("large_visit", logins);
+    add("visit", 3);
+    assert.deepEqual(held("large_visit"), [logins]);
+    const visits = held("visit");
+    add("large_visit", 20);
+    assert(
+      Number(held("visit")) >= Number(visits) - large / small,
+      "further ones evict each other",
+    );
+  }
+});
+
 test("neither a cache nor a crawler evicts the large sessions of returning users", () => {
   const { add, held } = fullStore();
   add("user", 10);
