@@ -17,6 +17,10 @@ import { Shard } from "./shard.ts";
 /** One result per key, which is undefined if the key's shard did not answer. */
 export type Each<T> = (T | undefined)[];
 
+/** Returns the value, or 0 if that has a byte at the given offset. */
+const getSmall = script<Buffer | 0>(`
+if redis.call('GETRANGE', KEYS[1], ARGV[1], ARGV[1]) ~= '' then return 0 end
+return redis.call('GETRANGE', KEYS[1], 0, -1)`);
 const probe = script<number>("return 1");
 
 /**
@@ -113,20 +117,26 @@ export class Engine {
     return this.ask(key, command).catch(this.#note);
   }
 
-  /** Returns each key's value, cut after `bytesMax` unless that is 0, or null if the key does not exist. */
+  /**
+   * Returns each key's value, or null if the key does not exist. Unless it `takesLarge`, it only tells
+   * which values are large sessions. None of their bytes are sent, so no other reply waits for them.
+   */
   async get(
     keys: readonly string[],
     timeoutMs: number,
-    bytesMax = 0,
-  ): Promise<Each<Buffer | null>> {
+    takesLarge: boolean,
+  ): Promise<Each<Buffer | null | "large">> {
     const read = (key: string) => async (redis: Redis) => {
       // The last index is -1, and no stored value is empty.
-      const value = await redis.getrangeBuffer(key, 0, bytesMax - 1);
+      const value = await (takesLarge
+        ? redis.getrangeBuffer(key, 0, -1)
+        : getSmall(redis, [key], [limits.bridgeValueBytesMax - 1]));
+      if (value === 0) return "large";
       return value.length === 0 ? null : value;
     };
     if (this.kind !== "cluster")
       return await Promise.all(this.together(() => keys.map((key) => this.ask(key, read(key)))));
-    const results: Each<Buffer | null> = keys.map(() => undefined);
+    const results: Each<Buffer | null | "large"> = keys.map(() => undefined);
     const get = async (key: string, at: number) => {
       results[at] = await this.try(key, read(key));
     };

@@ -117,7 +117,7 @@ export class StoredRecords {
 
   async #load({ ids, takesLarge = false }: Load): Promise<Reply> {
     const keys = ids.map((id) => this.#names.record(id));
-    const values = await this.#get(keys, limits.bridgeReadMsMax, takesLarge);
+    const values = await this.#engine.get(keys, limits.bridgeReadMsMax, takesLarge);
     const [failed, large]: [string[], string[]] = [[], []];
     const records: SessionDelta[] = [];
     for (const [at, value] of values.entries()) {
@@ -127,17 +127,6 @@ export class StoredRecords {
       else if (record !== null) records.push(record);
     }
     return { block: this.#pack(records), failed, large };
-  }
-
-  /** Reads values. Unless it `takesLarge`, it only tells which of them are large sessions. */
-  async #get(
-    keys: readonly string[],
-    timeoutMs: number,
-    takesLarge: boolean,
-  ): Promise<Each<Buffer | null | "large">> {
-    if (takesLarge) return await this.#engine.get(keys, timeoutMs);
-    const values = await this.#engine.get(keys, timeoutMs, limits.bridgeValueBytesMax);
-    return values.map((value) => (value?.length === limits.bridgeValueBytesMax ? "large" : value));
   }
 
   async #save(save: Save & BackingRequest, metLarge: () => void): Promise<Reply> {
@@ -177,7 +166,7 @@ export class StoredRecords {
     takesLarge: boolean,
   ): Promise<Change[]> {
     const keys = all.map(({ key }) => key);
-    const found = await this.#get(keys, limits.bridgeCommandMsMax, takesLarge);
+    const found = await this.#engine.get(keys, limits.bridgeCommandMsMax, takesLarge);
     large.push(...all.filter((_, at) => found[at] === "large"));
     const changes = all.filter((_, at) => found[at] !== "large");
     const values = found.filter((value) => value !== "large");
@@ -266,7 +255,7 @@ export class StoredRecords {
       : this.#nextOfOwner(owner, page));
     if (step === undefined) return { block: nothing, failed: [], cursor: undefined };
     const { keys, ...place } = step;
-    const found = await this.#get(keys, limits.bridgeCommandMsMax, false);
+    const found = await this.#engine.get(keys, limits.bridgeCommandMsMax, false);
     const large = keys.filter((_, at) => found[at] === "large");
     if (large.length > 0) metLarge();
     if (large.length > 1 && page.count > 1) {
@@ -274,8 +263,10 @@ export class StoredRecords {
       return await this.#scan(scan, metLarge);
     }
     if (large.length === 0) this.#scanCountMax *= 2;
-    const wholes = await this.#engine.get(large, limits.bridgeCommandMsMax);
-    const values = found.map((value) => (value === "large" ? wholes.shift() : value));
+    const wholes = await this.#engine.get(large, limits.bridgeCommandMsMax, true);
+    const values = found.map(
+      (value) => (value === "large" ? wholes.shift() : value) as Buffer | null | undefined,
+    );
     const opened = values.map((value, at) => value && this.#open(keys[at] as string, value));
     if (opened.includes(undefined)) fail("a record of a scan cannot be read");
     const records = opened.flatMap((record) =>

@@ -14,8 +14,6 @@ export const limits = {
   backingSaveMsMax: 5_000,
   /** What a large session adds to both, while it is on its way to or from the backing store. */
   backingLargeExtraMs: 3_500,
-  /** The most ids of large sessions that a node remembers from late replies. */
-  backingLargeIdsMax: 256,
   /** The pause after a failed save of a large session. It doubles with each failure, up to the most. */
   backingLargeRetryMs: 500,
   backingLargeRetryMsMax: 8_000,

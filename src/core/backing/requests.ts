@@ -1,8 +1,6 @@
-import { lru } from "../../base/lru.ts";
 import type { Now } from "../../base/now.ts";
 import type { DeltaCodec } from "../../protocol/delta-codec.ts";
 import type { SessionDelta } from "../../session/record.ts";
-import type { Store } from "../store/store.ts";
 import type {
   BackingReply,
   BackingRequest,
@@ -24,7 +22,6 @@ type Answered = (answer: Answer, now: Now) => void;
 
 interface Parts {
   readonly codec: DeltaCodec;
-  readonly store: Store;
   readonly awaitsTime: () => boolean;
 }
 
@@ -55,20 +52,16 @@ export class Requests {
   readonly #backingStore: BackingStore;
   readonly #codec: DeltaCodec;
   readonly #awaitsTime: () => boolean;
-  readonly #largeIds: ReadonlySet<string>;
-  /** The large sessions that late replies have named. On a slow link, even their first part is late. */
-  readonly #lateIds = lru<string, true>(limits.backingLargeIdsMax);
   /** The tickets of the pending requests that move a large session. */
   readonly #largeTickets = new Set<number>();
   /** The pending requests by ticket. */
   readonly #open = new Map<number, Pending>();
   #ticket = 0;
 
-  constructor(backingStore: BackingStore, { codec, awaitsTime, store }: Parts) {
+  constructor(backingStore: BackingStore, { codec, awaitsTime }: Parts) {
     this.#backingStore = backingStore;
     this.#codec = codec;
     this.#awaitsTime = awaitsTime;
-    this.#largeIds = store.memory.largeIds;
   }
 
   /** The callback never runs synchronously. */
@@ -78,7 +71,7 @@ export class Requests {
     this.#open.set(ticket, open);
     if (!this.isReachable) return;
     open.dueMs += timeoutMs;
-    const isLarge = request.isLarge ?? this.#loadsLarge(request);
+    const isLarge = request.isLarge ?? (request.kind === "load" && request.takesLarge === true);
     if (isLarge) this.metLarge(ticket);
     else if (this.#largeTickets.size > 0) extend(open);
     this.#backingStore.send({ ...request, ticket, isLarge });
@@ -91,19 +84,9 @@ export class Requests {
     for (const open of this.#open.values()) if (open.answer === failure) extend(open);
   }
 
-  #loadsLarge(request: Asked): boolean {
-    if (request.kind !== "load") return false;
-    if (request.takesLarge) return true;
-    if (this.#largeIds.size + this.#lateIds.size === 0) return false;
-    return request.ids.some((id) => this.#largeIds.has(id) || this.#lateIds.has(id));
-  }
-
   answered(reply: BackingReply, now: Now): void {
     const open = this.#open.get(reply.ticket);
-    if (open === undefined) {
-      for (const id of reply.large ?? []) this.#lateIds.set(id, true);
-      return;
-    }
+    if (open === undefined) return;
     this.#close(reply.ticket);
     const records = reply.block.length === 0 ? [] : this.#codec.decode(reply.block);
     const answer = records === undefined ? failure : { ...reply, records };

@@ -64,6 +64,7 @@ export class Scans {
       return;
     }
     for (const id of backlog.ids()) writes.add(id);
+    writes.endBackOffs();
     writes.flush((isStored) => {
       if (isStored && !audit.has("unstored")) this.#ask(query, now(), done);
       else done("unavailable");

@@ -115,7 +115,7 @@ export class WriteBehind {
     return this.#pinned.size === 0;
   }
 
-  /** Lets the next round try all large sessions, because the backing store is back. */
+  /** Lets the next round try all large sessions, for a backing store that is back, or for a scan. */
   endBackOffs(): void {
     this.#backOffs.clear();
   }

@@ -72,7 +72,8 @@ function scratch(t: TestContext): string {
 test("a save or scan says that it has met a large session before it reads that", {
   skip,
 }, async (t) => {
-  const { bridge, save } = await connected(t, (await startRedis(t)).url);
+  const { redis, url } = await startRedis(t);
+  const { bridge, save, load } = await connected(t, url);
   const stamp = { time: stampTimeOf(longAgo), tag: 1 };
   const life = { alive: true, stamp, absoluteDeadlineMs: 0 };
   const saveOf = (id: string, value: string) => {
@@ -91,6 +92,10 @@ test("a save or scan says that it has met a large session before it reads that",
   await save("small");
   assert.equal(await meetsLarge(scan), false);
   await meetsLarge({ ...saveOf("large", "v".repeat(2_000_000)), isLarge: true });
+  await redis.ask("CONFIG", "RESETSTAT");
+  assert.deepEqual(await load("large", "small"), { found: 1, failed: [] });
+  const [, sent] = /total_net_output_bytes:(\d+)/.exec(String(await redis.ask("INFO"))) ?? [];
+  assert(Number(sent) < 10_000, `a batch moves no part of a large session: ${sent} bytes`);
   assert.equal(await meetsLarge(saveOf("small", "v")), false);
   assert.equal(await meetsLarge(saveOf("large", "v")), true);
   assert.equal(await meetsLarge(scan), true);

@@ -150,10 +150,10 @@ export const largeSessions: readonly PlantedBug[] = [
     test: "simulation/scenarios/replication/large-hold-ups",
   },
   {
-    name: "large sessions: a late reply of a backing store is ignored",
+    name: "large sessions: their read from a backing store gets no more time",
     file: "core/backing/requests.js",
-    find: "this.#lateIds.set(id, true);",
-    replace: ";",
+    find: "request.takesLarge === true",
+    replace: "false",
     why: "on a slow link, a session that no node has in memory can never be read",
     test: backed,
   },

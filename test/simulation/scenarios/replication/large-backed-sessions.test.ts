@@ -66,15 +66,19 @@ test("a read waits behind a large session that only the backing store knew of", 
   );
 });
 
-test("on a slow link, a large session that no node holds is read at the second try", () => {
-  const { cluster, node, save, readSlowly } = loneNode();
+test("on a slow link, a large session that no node holds can be read", () => {
+  const { cluster, backing, node, save, read } = loneNode();
   save(node, "admin", large);
   cluster.advance(1_000);
   node.start();
   assert(cluster.advanceUntil(() => cluster.ready, 60_000));
-  assert.equal(readSlowly("admin"), false);
-  assert.equal(readSlowly("visitor"), false);
-  assert(readSlowly("admin") === large);
+  const run = backing.run.bind(backing);
+  backing.run = (request, wallMs) => {
+    const reply = run(request, wallMs);
+    backing.delayMs = reply.block.length > large.length ? 2 * limits.backingReadMsMax : 1;
+    return reply;
+  };
+  assert(read(node, "admin") === large);
 });
 
 test("a large session that a backing store refuses is retried sparingly, and alone", (t) => {
@@ -110,7 +114,7 @@ test("a large session that a backing store refuses is retried sparingly, and alo
   assert(backing.records.get("admin")?.attributes[0]?.value === `59${large}`);
 });
 
-test("the back-off of a large session delays neither its logout nor a store that is back", () => {
+test("the back-off of a large session delays no logout, no scan, and no store that is back", () => {
   const { cluster, backing, node, save } = loneNode();
   const failLong = (id: string) => {
     backing.fails = () => true;
@@ -123,6 +127,18 @@ test("the back-off of a large session delays neither its logout nor a store that
   node.wake();
   cluster.advance(2 * limits.backingRoundMs);
   assert.equal(backing.records.get("ada")?.life.alive, false);
+
+  failLong("eve");
+  const outcomes: unknown[] = [];
+  const query = { owner: undefined, cursor: "", count: 10, isKept: false };
+  node.replica.backing?.scans.scan(
+    query,
+    () => node.now,
+    (outcome) => outcomes.push(outcome),
+  );
+  node.wake();
+  cluster.advance(2 * limits.backingRoundMs);
+  assert.equal(typeof outcomes[0], "object");
 
   failLong("bob");
   backing.reaches = () => false;
