@@ -12,18 +12,33 @@ export const withoutEngine = CONTAINERS_WORK === "" && ".ci/long containers runs
 export const work = CONTAINERS_WORK;
 export const sidecars = ["sidecar-1", "sidecar-2"] as const;
 
+/** Runs the manual's lines for Docker in the checkout, with the engine that is there. */
+export async function docker(lines: string, variables: object = {}): Promise<string> {
+  const script = CONTAINERS_CGROUP === undefined ? lines : `docker() { podman "$@"; }\n${lines}`;
+  // Podman reuses the layers that Compose has built only in their format.
+  const env = { ...process.env, BUILDAH_FORMAT: "docker", ...variables };
+  return (await promisify(execFile)("sh", ["-ec", script], { env, timeout: commandMsMax })).stdout;
+}
+
 export class ComposeProject {
   /** `old` is the image of the last release. */
   image: "old" | "new" = "new";
   readonly #file: string;
   readonly #others: readonly string[];
   readonly #changes: object;
+  readonly #sidecars: readonly string[];
 
   /** `others` are the services besides the sidecars, and `changes` overrides other sections. */
-  constructor(file: string, others: readonly string[], changes: object = {}) {
+  constructor(
+    file: string,
+    others: readonly string[],
+    changes: object = {},
+    ownSidecars: readonly string[] = sidecars,
+  ) {
     this.#file = file;
     this.#others = others;
     this.#changes = changes;
+    this.#sidecars = ownSidecars;
   }
 
   /** Resolves with the output of a Compose command, and rejects if it fails. */
@@ -32,7 +47,10 @@ export class ComposeProject {
     const common = { cgroup_parent: CONTAINERS_CGROUP, ulimits: { nofile: 4_096, nproc: 4_096 } };
     const services = Object.fromEntries([
       ...this.#others.map((name) => [name, common]),
-      ...sidecars.map((name) => [name, { ...common, image: `sessioncast-test:${this.image}` }]),
+      ...this.#sidecars.map((name) => [
+        name,
+        { ...common, image: `sessioncast-test:${this.image}` },
+      ]),
     ]);
     const override = join(work, "override.json");
     writeFileSync(override, JSON.stringify({ services, ...this.#changes }));
