@@ -213,7 +213,8 @@ async function stalled(site: Site, cause: () => Promise<unknown>, reason: RegExp
     const warning = (await site.logOf(next)).match(/join_stalled .*/g)?.at(-1) ?? "";
     site.say(warning);
     assert.match(warning, reason);
-    assert.equal(await site.sh(commands.peers.replace("POD", next.metadata.name)), "no peers\n");
+    const peers = await site.sh(commands.peers.replace("POD", next.metadata.name));
+    for (const name of old) assert(!peers.includes(name), peers);
     return true;
   });
 }

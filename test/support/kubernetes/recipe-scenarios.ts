@@ -122,7 +122,7 @@ export async function overlay(site: Site): Promise<void> {
 }
 
 export async function quota(site: Site): Promise<void> {
-  const resources = { limits: { cpu: "1" } };
+  const resources = { requests: { cpu: "100m" }, limits: { cpu: "1" } };
   await followSteps(site, ".", { replicas: 2, container: { resources } });
   await site.apply(stringify(appService));
   await site.sh(`kubectl create quota cpu --hard limits.cpu=16
