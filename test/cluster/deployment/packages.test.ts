@@ -9,6 +9,7 @@ import { promisify } from "node:util";
 import { runtimeFor } from "../../../src/cli/bundle/node-runtime.ts";
 import { readVersion } from "../../../src/daemon/version.ts";
 import { withoutLongTests } from "../../support/long-tests.ts";
+import { codeIn, procedure } from "../../support/procedures.ts";
 import { Rack, withoutServers } from "../../support/servers/booted-server.ts";
 import { fpm, php, phpIni } from "../servers/stacks.ts";
 
@@ -98,9 +99,13 @@ test("lintian finds no error in the .deb but those of Node's own binary", long, 
   );
 });
 
+const rollback = procedure("config/manual/upgrading.md", "Rollback", [0, 4]);
+// The servers' database of rpm is empty, so it knows none of the libraries.
+const installRpm = codeIn(rollback.text, "rpm --").replace("OLD.rpm", "--nodeps");
+
 for (const [format, install, remove] of [
   ["deb", "dpkg --install", "dpkg --remove"],
-  ["rpm", "rpm --upgrade --oldpackage --nodeps", "rpm --erase"],
+  ["rpm", installRpm, "rpm --erase"],
 ] as const) {
   test(
     `the .${format} keeps key, settings and sessions through its whole life`,

@@ -53,6 +53,12 @@ export class Crowd {
     );
   }
 
+  /** Resolves when one more user has logged out. */
+  async nextLogout(): Promise<void> {
+    const known = new Set(this.#ended);
+    await eventually(() => [...this.#ended].some((each) => !known.has(each)), "a user logs out");
+  }
+
   /** Returns what has happened since the last call. */
   report(): { harms: Harm[]; figures: ReturnType<typeof noFigures> } {
     const figures = this.#figures;

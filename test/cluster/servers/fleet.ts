@@ -14,7 +14,7 @@ export const brake = "/srv/brake";
 const setup = "sessioncast setup --app-user www-data --redis-socket";
 const keyFile = "/etc/sessioncast/key";
 
-const page = `<?php
+export const crowdPage = `<?php
 if (isset($_GET["logout"])) exit(session_start() && session_destroy() ? "bye" : "failed");
 if (isset($_GET["peek"])) exit(session_start(["read_and_close" => true]) && $_SESSION ? "in" : "out");
 require "/opt/checkout/config/examples/php/index.php";
@@ -44,7 +44,7 @@ export class Fleet {
       await server.run(`dpkg --force-unsafe-io --install ${deb}`);
       await php.install(server);
       await server.run(`systemctl disable --now nginx ${fpm}`);
-      server.write("/srv/index.php", page);
+      server.write("/srv/index.php", crowdPage);
     }
     const [first = assert.fail()] = servers;
     await first.run(`${setup}; systemctl enable --now nginx ${fpm}`);

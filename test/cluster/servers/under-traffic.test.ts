@@ -1,13 +1,12 @@
 /** The built .deb on two booted servers, installed by the manual's command lines, under traffic. */
 import { strict as assert } from "node:assert";
-import { cpSync, existsSync, readFileSync } from "node:fs";
+import { existsSync, readFileSync } from "node:fs";
 import { join } from "node:path";
 import { type TestContext, test } from "node:test";
-import { buildRelease } from "../../support/processes/old-release.ts";
 import { peerReleases, previousRelease, type Release, releaseOf } from "../../support/releases.ts";
 import { type BootedServer, withoutServers } from "../../support/servers/booted-server.ts";
-import { build, built } from "../redis-apps/app-builds.ts";
-import { buildDeb } from "./deb.ts";
+import { built } from "../redis-apps/app-builds.ts";
+import { buildDeb, releaseWithDeb } from "./deb.ts";
 import {
   crash,
   type Mishap,
@@ -33,20 +32,12 @@ const skip = !process.env.TEST_APPS && "TEST_APPS=1 runs whole apps";
 const ownPackages = join(built, "packages");
 const manual = "config/manual/deploying.md";
 
-/** The folders that the servers see below `/opt`. There, `previous` is the release to upgrade from. */
-function sharedOf({ version }: Release) {
-  return { packages: ownPackages, previous: join(built, version) };
-}
-
-/** These tests run only on request, so what is missing fails them. */
-function prepare(stack: Stack, older: Release): void {
-  const shared = sharedOf(older);
+/** Returns the folders that the servers see below `/opt`. There, `previous` is the release to upgrade from. */
+function prepare(stack: Stack, older: Release) {
+  // These tests run only on request, so what is missing fails them.
   assert.equal(withoutServers() || stack.prepare(), undefined);
-  if (!existsSync(shared.packages)) buildDeb(shared.packages);
-  if (existsSync(shared.previous)) return;
-  cpSync(buildRelease(older.commit), shared.previous, { recursive: true });
-  buildDeb(shared.previous, shared.previous);
-  build(["ln", "-sfn", "/opt/checkout/node_modules", join(shared.previous, "node_modules")]);
+  if (!existsSync(ownPackages)) buildDeb(ownPackages);
+  return { packages: ownPackages, previous: releaseWithDeb(older) };
 }
 
 /** Runs the manual's block that has this text. The servers have no ssh, and nobody answers apt. */
@@ -184,12 +175,11 @@ function siteTest(
   { older = previousRelease, hasOlderNginxFile = false } = {},
 ): void {
   test(`${stack.name} ${name}`, { skip }, (t) => {
-    prepare(stack, older);
+    const shared = prepare(stack, older);
     const work = async (site: ServerSite) => {
       await withLogs(t, site, () => install(site).then(() => installApps(site, stack)));
       await goThrough(t, site, rows);
     };
-    const shared = sharedOf(older);
     return withServers(t, shared, work, hasOlderNginxFile ? shared.previous : undefined);
   });
 }

@@ -8,6 +8,7 @@ import { phpBlock } from "../../../src/cli/commands/setup/php-block.ts";
 import { phpSites } from "../../../src/cli/commands/setup/php-sites.ts";
 import { packaged } from "../../../src/cli/service/shipped-units.ts";
 import { programRoot } from "../../../src/files/program-files.ts";
+import { procedure } from "../../support/procedures.ts";
 import { settingOf, settingsOf } from "../../support/processes/unit-file.ts";
 
 const config = join(programRoot, "config");
@@ -148,6 +149,7 @@ test("the guide for PHP shows the block that setup prints for Debian's default p
   const [site = assert.fail()] = phpSites(root);
   const { commands } = phpBlock(site, config, "/run/sessioncast/redis.sock");
   const block = commands.join(" &&\n").replaceAll(root, "").replaceAll(config, packaged.config);
-  const guide = readFileSync(join(config, "manual/stacks/php.md"), "utf8");
-  assert.equal(/^```sh\n(.*?)\n```/ms.exec(guide)?.[1], block);
+  // The tests of booted servers run the block that setup prints.
+  const { shellBlocks } = procedure("config/manual/stacks/php.md", "Connect PHP", [1, 5]);
+  assert.deepEqual(shellBlocks, [`${block}\n`]);
 });

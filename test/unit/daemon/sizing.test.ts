@@ -2,6 +2,7 @@
 import assert from "node:assert/strict";
 import { readFileSync } from "node:fs";
 import { test } from "node:test";
+import { fileURLToPath } from "node:url";
 import { parseSize } from "../../../src/base/size.ts";
 import { schema } from "../../../src/configuration/configuration-schema.ts";
 import { memoryBudget, memoryWarnings } from "../../../src/daemon/memory/memory-budget.ts";
@@ -9,6 +10,8 @@ import { sizing } from "../../../src/daemon/memory/sizing.ts";
 import { KeyCost } from "../../../src/migration/key-cost.ts";
 import { limits } from "../../support/limits.ts";
 import { environmentOf, sidecarSpec } from "../../support/pods/kubernetes-manifest.ts";
+import { procedure } from "../../support/procedures.ts";
+import { memorySettingsOf } from "../../support/processes/unit-file.ts";
 
 const mebi = 1_048_576;
 const config = new URL("../../../../config/", import.meta.url);
@@ -104,4 +107,17 @@ test("the example with a backing store follows the memory rule", () => {
   const example = read("manual/reference/backing-store.md");
   const [bytesMax = 0, limit] = found(example, rows).map(sizeOf);
   assert.equal(limit, sizing({ bytesMax }, { hasBridge: true }).memoryLimit);
+});
+
+test("the manual's variables for Node are those of the unit, with which the tests run sidecars", () => {
+  const { shellBlocks } = procedure(
+    "config/manual/reference/resource-use.md",
+    "Node's memory options",
+    [1, 0],
+  );
+  const lines = shellBlocks.join("").matchAll(/^(\w+)="?(.*?)"?$/gm);
+  assert.deepEqual(
+    Object.fromEntries(Array.from(lines, ([, name, value]) => [name, value])),
+    memorySettingsOf(fileURLToPath(new URL("../bin/sessioncast.js", config))),
+  );
 });
