@@ -204,7 +204,11 @@ const lines: Readonly<Record<string, (line: Line) => Promise<void>>> = {
     await site.editBalancer("s/ http_502;/ http_502 http_503;/");
     const script = "/usr/share/sessioncast/php-prepend.php";
     await server.run(`mv ${script} script; touch ${script}`);
-    assert.deepEqual(await testFailover(server), ["500", "200", "500"]);
+    assert.deepEqual(
+      await testFailover(server),
+      ["200", "200"],
+      "the page runs without its session",
+    );
     await server.run(`mv script ${script}`);
   },
 
