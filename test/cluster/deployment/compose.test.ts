@@ -1,6 +1,6 @@
 /** The shipped image and Compose file, in real containers. */
 import assert from "node:assert/strict";
-import { rmSync, writeFileSync } from "node:fs";
+import { chmodSync, readFileSync, renameSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { type TestContext, test } from "node:test";
 import { createKeyFile } from "../../../src/keys/key-file.ts";
@@ -11,7 +11,7 @@ import {
   withoutEngine as skip,
   work,
 } from "../../support/containers/compose-project.ts";
-import { ownApps, writeComposeFile } from "../../support/containers/own-apps.ts";
+import { type Change, ownApps, writeComposeFile } from "../../support/containers/own-apps.ts";
 import { Shoppers } from "../../support/containers/shoppers.ts";
 import { commands } from "../../support/kubernetes/page.ts";
 import { atLast } from "../../support/kubernetes/site.ts";
@@ -153,6 +153,46 @@ for (const [name, change] of Object.entries(ownApps)) {
       },
       "the other app stops": () => project.run("stop app-2"),
       "down and up": () => project.run("down").then(() => project.run(up)),
+    });
+  });
+}
+
+for (const way of ["secret", "variable"]) {
+  test(`a key that comes as a ${way} is rotated by replacing containers`, { skip }, async (t) => {
+    const [key, secret] = [join(work, "rotated-key"), join(work, "secret")];
+    const keygen = (flags: string) => docker(`node bin/sessioncast.js keygen "${key}" ${flags}`);
+    const change: Change = (file) => {
+      file.deleteIn(["x-sidecar", "entrypoint"]);
+      const keyFile = ["x-sidecar", "environment", "SESSIONCAST_GOSSIP_KEY_FILE"];
+      if (way === "variable") {
+        file.deleteIn(keyFile);
+        const variable = codeIn(secretsSection.text, "SESSIONCAST_GOSSIP");
+        file.setIn(["x-sidecar", "environment", variable], readFileSync(key, "utf8"));
+        return;
+      }
+      writeFileSync(`${secret}.new`, readFileSync(key));
+      chmodSync(`${secret}.new`, 0o444);
+      renameSync(`${secret}.new`, secret);
+      file.setIn(keyFile, "/run/secrets/key");
+      file.setIn(["x-sidecar", "secrets"], ["key"]);
+      file.set("secrets", { key: { file: secret } });
+    };
+    rmSync(key, { force: true });
+    createKeyFile(key);
+    const project = new ComposeProject(writeComposeFile("node", change), others);
+    const keys = async () =>
+      JSON.parse(await project.sessioncast("sidecar-2", "stats --json")).keys;
+    const step = (flag: string) => async () => {
+      const before = await keys();
+      await keygen(`${flag} ${before.opens.join("")}`);
+      writeComposeFile("node", change);
+      for (const each of sidecars) await project.run(`${up} --force-recreate --no-deps ${each}`);
+      assert.notDeepEqual((await keys()).opens, before.opens);
+    };
+    await survives(t, project, {
+      add: step("--add"),
+      use: step("--use"),
+      retire: step("--retire"),
     });
   });
 }
