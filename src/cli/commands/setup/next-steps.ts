@@ -25,7 +25,7 @@ interface Block {
 
 export function nextSteps({ configuration, choices }: Plan, wishes: Wishes): string {
   const access = choices.appUser
-    ? `The group sessioncast has ${choices.appUser}. An app gets it when it is restarted.`
+    ? `The group sessioncast has ${choices.appUser}. An app gets it when it is restarted. Under PM2, log in anew and run pm2 update.`
     : "The app's user must be in the group sessioncast; --app-user adds it.";
   const {
     heading,
