@@ -18,6 +18,8 @@ export interface ScanQuery {
   readonly onLoaded?: (id: string) => void;
   /** Whether to load each record into memory and keep it. */
   readonly isKept?: boolean;
+  /** Whether no client waits for it, so that it may fail while a large session waits for its retry. */
+  readonly isBackground?: boolean;
 }
 
 export interface ScanPage {
@@ -64,7 +66,7 @@ export class Scans {
       return;
     }
     for (const id of backlog.ids()) writes.add(id);
-    writes.endBackOffs();
+    if (!query.isBackground) writes.endBackOffs();
     writes.flush((isStored) => {
       if (isStored && !audit.has("unstored")) this.#ask(query, now(), done);
       else done("unavailable");

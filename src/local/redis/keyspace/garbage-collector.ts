@@ -86,7 +86,8 @@ export class GarbageCollector {
       return;
     }
     this.#storedCursor = undefined;
-    backing.scan({ owner: undefined, cursor, count: backingLimits.backingScanCount }, (page) => {
+    const count = backingLimits.backingScanCount;
+    backing.scan({ owner: undefined, cursor, count, isBackground: true }, (page) => {
       if (typeof page === "string") this.#storedCursor = page === "unavailable" ? cursor : "";
       else {
         this.#storedCursor = page.cursor;

@@ -97,6 +97,13 @@ test("a large session that a backing store refuses is retried sparingly, and alo
   for (let click = 0; click < 60; click++) {
     save(node, "admin", `${click}${large}`);
     save(node, `user-${click}`, "v");
+    // The garbage collector keeps asking.
+    const query = { owner: undefined, cursor: "", count: 10, isBackground: true };
+    node.replica.backing?.scans.scan(
+      query,
+      () => node.now,
+      () => {},
+    );
     cluster.advance(2 * limits.backingRoundMs);
     assert(backing.records.has("beside it") && backing.records.has(`user-${click}`));
     cluster.advance(800);
