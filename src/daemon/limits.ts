@@ -13,7 +13,7 @@ export const limits = {
   /** How long an overflow of the receive buffer is a warning. One alone fires no shipped alert. */
   overflowWarningMs: 600_000,
   /** Large sessions are reported once they have held up other writes this often within this time. */
-  holdUpsMin: 3,
+  holdUpsMin: 2,
   holdUpsWindowMs: 600_000,
   /** The large sessions that were saved within this time before a hold-up count as its cause. */
   holdUpCauseMs: 30_000,

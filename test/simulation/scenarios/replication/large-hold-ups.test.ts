@@ -47,12 +47,12 @@ test("repeated hold-ups raise a warning with the prefix, the size and the remedy
   write(nodes[0], `idle:${id}`, "v".repeat(3_000_000));
   nodes[0].wake();
   cluster.advance(limits.holdUpCauseMs);
-  assert.deepEqual([click(2_000_000, 5), click(2_000_000, 5)], [[], []]);
+  assert.deepEqual(click(2_000_000, 5), []);
   const [warning] = click(2_000_000, 5);
   assert.equal(warning && severityOf(warning.code), "warning");
   assert.match(
     warning?.text ?? "",
-    /^large sessions \(shop:\* with up to 2.0 MB\) have .* 3 times .* sessions.sessionBytesMax .* refuses the saves/,
+    /^large sessions \(shop:\* with up to 2.0 MB\) have .* 2 times .* sessions.sessionBytesMax .* refuses the saves/,
   );
   cluster.advance(limits.holdUpsWindowMs);
   assert.deepEqual(look(), []);
