@@ -14,6 +14,7 @@ export const releases: readonly Release[] = [
   { version: "0.6.0", commit: "38175b00" },
   { version: "0.7.0", commit: "8b5434ca" },
   { version: "0.8.0", commit: "f14f85bb" },
+  { version: "0.9.0", commit: "3241d98d" },
 ];
 
 /** Returns the release of this version and all later ones. */
