@@ -1,4 +1,5 @@
 import type { Prng } from "../../../src/base/prng.ts";
+import { holdsMore } from "../../../src/core/peer-view.ts";
 import { anyMayKnowMore } from "../../../src/core/reads/fetcher.ts";
 import { limits } from "../../support/limits.ts";
 import type { InReach, InReachShell } from "../judges/in-reach.ts";
@@ -152,6 +153,26 @@ export class Apps {
   /** Whether a request of this time may wait, as the manual allows for 5 s after a large session was sent. */
   isBehindLarge(sentMs: number): boolean {
     return sentMs < this.#shell.network.largeBlocks.lastSeenMs + limits.largeBlockLagMs;
+  }
+
+  /**
+   * Whether the node lacks the id, while a silent peer may hold more (`absent-holders`). That needs a
+   * recent join or long pause of the node, or a large session that has not arrived.
+   */
+  hasLostHolder(
+    { node, life, sentMs }: Request,
+    id: string,
+    holds: (peer: SimNode) => boolean,
+  ): boolean {
+    const { nodes, reach, hasLargeSessions } = this;
+    const { peers, store } = life.replica;
+    const backMs = Math.max(life.readyMs, node.inbox.wokenMs);
+    const mayLack = hasLargeSessions || sentMs <= backMs + limits.cautionMs;
+    if (!mayLack || store.knows(id)) return false;
+    const answering = nodes.filter((peer) => peer !== node && reach.answers(peer, node, sentMs));
+    if (answering.some(holds)) return false;
+    const boots = answering.map((peer) => peer.life?.boot);
+    return [...peers.up()].some((peer) => holdsMore(peer) && !boots.includes(peer.boot));
   }
 
   /** Whether the node was ready, ran, and had enough nodes in reach all through the request. */

@@ -240,8 +240,25 @@ export class ConditionalKeys {
     const largeMs = this.#apps.isBehindLarge(sinceMs) ? behindLargeMsMax : 0;
     hold(nowMs <= sinceMs + mostMs + largeMs, "conditional-commands-go-on", fact);
     const isLate = nowMs >= sentMs + leaseWaitMs;
-    const mayRefuse = reply === "refused" && this.#isAloneWithPart(request, keys);
-    hold(reply === "done" || isLate || mayRefuse, "conditional-commands-succeed", fact);
+    const mayFail =
+      reply === "refused" ? this.#cannotRead(request, keys) : this.#cannotRenew(request);
+    hold(reply === "done" || isLate || mayFail, "conditional-commands-succeed", fact);
+  }
+
+  /** Whether a plain read of one of the keys may fail too. */
+  #cannotRead(request: Request, keys: readonly Key[]): boolean {
+    const hasLostHolder = ({ id }: Key) =>
+      this.#apps.hasLostHolder(request, id, ({ life }) => life?.replica.store.knows(id) === true);
+    return this.#isAloneWithPart(request, keys) || keys.some(hasLostHolder);
+  }
+
+  /** Whether the write has waited behind a large session for a whole lease, while the coordinator failed. */
+  #cannotRenew({ life, sentMs, coordinator }: Request): boolean {
+    const { nowMs, faults } = this.#apps;
+    const hasOutlastedLease = nowMs >= sentMs + limits.leaseMs;
+    const hasFailedOver =
+      faults.lostMs >= sentMs && life.replica.leases.coordinator !== coordinator;
+    return hasOutlastedLease && hasFailedOver && this.#apps.isBehindLarge(sentMs);
   }
 
   /** Whether the node has only a part of a key, and all peers that could have the rest are down. */

@@ -1,8 +1,6 @@
 import type { Prng } from "../../../src/base/prng.ts";
-import { holdsMore } from "../../../src/core/peer-view.ts";
 import { progressOf } from "../../../src/core/stream/peer-progress.ts";
 import { hasLife } from "../../../src/session/record.ts";
-import { limits } from "../../support/limits.ts";
 import type { Answered } from "../judges/in-reach.ts";
 import { hold } from "../judges/violation.ts";
 import { integer, prngFor } from "../world/chance.ts";
@@ -124,24 +122,8 @@ export class PlainKeys {
     const mayFail =
       !this.#apps.mustServe(request) ||
       this.#awaitsSilentPeer(request, visit) ||
-      this.#lostHolder(request, visit);
+      this.#apps.hasLostHolder(request, visit.id, (peer) => heldVersion(peer, visit) > 0);
     hold(mayFail, "no-request-fails", fact);
-  }
-
-  /**
-   * Whether the node lacks the id, while a silent peer may hold more (`absent-holders`). That needs a
-   * recent join or long pause of the node, or a large session that has not arrived.
-   */
-  #lostHolder({ node, life, sentMs }: Request, visit: Visit): boolean {
-    const { nodes, reach, hasLargeSessions } = this.#apps;
-    const { peers, store } = life.replica;
-    const backMs = Math.max(life.readyMs, node.inbox.wokenMs);
-    const mayLack = hasLargeSessions || sentMs <= backMs + limits.cautionMs;
-    if (!mayLack || store.knows(visit.id)) return false;
-    const answering = nodes.filter((peer) => peer !== node && reach.answers(peer, node, sentMs));
-    if (answering.some((peer) => heldVersion(peer, visit) > 0)) return false;
-    const boots = answering.map((peer) => peer.life?.boot);
-    return [...peers.up()].some((peer) => holdsMore(peer) && !boots.includes(peer.boot));
   }
 
   /** Whether the node has a part of the session, and only a silent peer could have the rest. */

@@ -4,6 +4,7 @@ import { resolveThenRun } from "../../../src/local/resolve-then-run.ts";
 import { runAtomically } from "../../../src/local/run-atomically.ts";
 import type { SessionService } from "../../../src/local/service.ts";
 import type { Connection } from "../../../src/local/socket/connection.ts";
+import type { BootId } from "../../../src/protocol/frames.ts";
 import type { SimulationOptions } from "../options.ts";
 import { refusedAtDrawnLimits } from "../reached-limits.ts";
 import type { Life, SimNode } from "./sim-node.ts";
@@ -19,6 +20,8 @@ export class Request {
   readonly node: SimNode;
   readonly life: Life;
   readonly sentMs: number;
+  /** The coordinator of leases that its node followed when this request was sent. */
+  readonly coordinator: BootId | undefined;
   /** Whether its node has refused a request at a small limit since this one was sent. */
   readonly hasMetLimit: () => boolean;
   readonly #service: SessionService;
@@ -38,6 +41,7 @@ export class Request {
     this.node = node;
     this.life = node.life;
     this.sentMs = shell.nowMs;
+    this.coordinator = node.life.replica.leases.coordinator;
     const refused = () => refusedAtDrawnLimits(this.life.replica.counters, shell.options.limits);
     const before = refused();
     this.hasMetLimit = () => refused() > before;
