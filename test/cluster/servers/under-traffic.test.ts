@@ -125,8 +125,8 @@ const growingPhp: Stack = {
   },
 };
 
-/** The moves between packages, beside one user whose session is too large for the older release. */
-function packagesWithLargeSession(): Record<string, Mishap> {
+/** The moves between packages, beside one user with a large session. `withOlder` is what becomes of that user's saves under the older release. */
+function packagesWithLargeSession(withOlder: string): Record<string, Mishap> {
   let admin: User | undefined;
   const thenAdminGets =
     (outcome: string, move: Mishap): Mishap =>
@@ -137,15 +137,15 @@ function packagesWithLargeSession(): Record<string, Mishap> {
         await admin.load("GET", "/?grow");
       }
       // The first page shows what was saved before the move, and the later ones what is saved now.
-      assert.match(await admin.visit("GET"), /^ok|^write lost/);
+      assert.match(await admin.visit("GET"), new RegExp(`^ok|^${withOlder}`));
       for (let page = 0; page < 4; page++) assert.equal(await admin.visit("GET"), outcome);
     };
   return {
     "the upgrade": thenAdminGets("ok", toThisPackage),
-    "the rollback": thenAdminGets("write lost", toPreviousPackage),
+    "the rollback": thenAdminGets(withOlder, toPreviousPackage),
     "the upgrade again": thenAdminGets("ok", packages["the upgrade again, and a disk"]),
-    "the rollback with a disk": thenAdminGets("write lost", toPreviousPackage),
-    "a restart from that disk": thenAdminGets("write lost", maintenance),
+    "the rollback with a disk": thenAdminGets(withOlder, toPreviousPackage),
+    "a restart from that disk": thenAdminGets(withOlder, maintenance),
     "the last upgrade": thenAdminGets("ok", toThisPackage),
   };
 }
@@ -208,10 +208,16 @@ for (const older of peerReleases) {
     { older, hasOlderNginxFile: true },
   );
 }
-siteTest(
-  "between packages, with a session of 7 MiB",
-  growingPhp,
-  (site) => installPreviousPackage(site, php.option),
-  packagesWithLargeSession(),
-  { older: releaseOf("0.8.0"), hasOlderNginxFile: true },
-);
+// Such a session is too large for 0.8.0.
+for (const [older, outcome] of [
+  [releaseOf("0.8.0"), "write lost"],
+  [previousRelease, "ok"],
+] as const) {
+  siteTest(
+    `between packages, from ${older.version} with a session of 7 MiB`,
+    growingPhp,
+    (site) => installPreviousPackage(site, php.option),
+    packagesWithLargeSession(outcome),
+    { older, hasOlderNginxFile: true },
+  );
+}
