@@ -2,6 +2,7 @@
 import assert from "node:assert/strict";
 import { once } from "node:events";
 import { test } from "node:test";
+import { readVersion } from "../../../src/daemon/version.ts";
 import { blockIn, firstApp, replay, Users } from "../../support/frameworks/first-app.ts";
 import { withoutLongTests } from "../../support/long-tests.ts";
 import { codeIn, procedure } from "../../support/procedures.ts";
@@ -11,6 +12,7 @@ import { RedisClient } from "../../support/redis/redis-client.ts";
 
 const install = procedure("config/manual/getting-started.md", "Install", [2, 0]);
 const runAnApp = procedure("config/manual/getting-started.md", "Run an app", [2, 0]);
+const upgrading = procedure("config/manual/upgrading.md", "Order", [0, 3]);
 const testing = procedure("config/manual/node-recipes.md", "Testing an app", [0, 0]);
 const scripts = procedure("config/manual/reference/redis-commands.md", "Scripts", [1, 0]);
 
@@ -95,6 +97,18 @@ async function installTarball(project: Project, isPnpm12: boolean): Promise<void
     project.write("pnpm-workspace.yaml", builds);
   }
   await project.run(lines);
+}
+
+/** The old release is a stand-in. Its file still lies in `vendor/` when the new one is installed. */
+async function upgradeTarball(project: Project): Promise<void> {
+  const [copy] = `${install.shellBlocks[1]}`.split("\n");
+  const line = codeIn(upgrading.text, "npm install");
+  const old = "vendor/sessioncast-0.9.0.tgz";
+  const installed = () => project.run("npx sessioncast --version");
+  project.write("package/package.json", '{ "name": "sessioncast", "version": "0.9.0" }');
+  await project.run(`tar -czf ${old} package && rm -r package && npm install ./${old}`);
+  await project.run(`${copy} && ${line.replace("VERSION", readVersion())} && rm ${old}`);
+  assert.equal((await installed()).trim(), readVersion());
 }
 
 async function installFromGit(project: Project, url: string, version: string): Promise<void> {
@@ -202,6 +216,7 @@ test("the package works with each package manager", { skip: withoutLongTests }, 
     await t.test(`${command} ${version} installs a tarball`, async () => {
       const project = new Project(machine, `${tools}-tarball`, command, tools);
       await installTarball(project, tools.startsWith("pnpm-12"));
+      await upgradeTarball(project);
       await runFirstApp(project);
       await useTheRest(project);
       await addLua(project);
