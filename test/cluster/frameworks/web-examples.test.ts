@@ -31,6 +31,11 @@ const { "app/account/page.js": _, ...ofFrameworks } = examplesOf("web-frameworks
 const examples = {
   ...ofFrameworks,
   ...Object.fromEntries(recipeNames.map((name) => [name, recipes[name]])),
+  "storage.js": `import sessioncastDriver from "sessioncast/unstorage";
+    import { createStorage } from "unstorage";
+    export const sessions = createStorage({ driver: sessioncastDriver() });
+    const driver = sessioncastDriver({ prefix: "cache:", reuseKeys: true, ttl: 60 });
+    export const cache = createStorage({ driver });`,
 };
 const standIns = {
   "node_modules/next/headers.js": "exports.cookies = async () => globalThis.nextCookies;",

@@ -6,6 +6,7 @@ import { CookieJar } from "../../support/frameworks/cookie-jar.ts";
 import { freeTcpPort } from "../../support/processes/free-port.ts";
 import { buildNode, built } from "./app-builds.ts";
 import { appTest, type Server } from "./app-site.ts";
+import { redisStorageModule } from "./better-auth-storage.ts";
 
 const folder = join(built, "better-auth");
 
@@ -35,7 +36,7 @@ appTest("Better Auth", "socket", prepare, async (site) => {
   const ports = [await freeTcpPort(), await freeTcpPort()];
   const argv = site.servers.map((server) => {
     const file = join(folder, `storage-${server.index}.mjs`);
-    writeFileSync(file, site.snippet(server, "others", "redisStorage"));
+    writeFileSync(file, redisStorageModule(server));
     return `${ports[server.index]}=${file}`;
   });
   const app = join(folder, "app.mjs");

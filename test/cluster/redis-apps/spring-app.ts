@@ -7,7 +7,7 @@ import { Visitor } from "./visitor.ts";
 export const prepareSpring = () => buildJava("spring-boot");
 export const toLogin = [302, 302];
 
-/** A word of the guide's block that has further properties. */
+/** Jedis as the client, or the guide's block for the indexed repository. */
 export type SpringOption = "jedis" | "indexed";
 
 /** Returns the port. */
@@ -16,7 +16,11 @@ export function startSpring(
   server: Server,
   ...more: readonly SpringOption[]
 ): Promise<number> {
-  const snippets = ["redis.host", ...more].map((text) => site.snippet(server, "spring-boot", text));
+  const snippets = ["redis.host", ...more].map((text) =>
+    text === "jedis"
+      ? "spring.data.redis.client-type=jedis\n"
+      : site.snippet(server, "spring-boot", text),
+  );
   site.write(server, "application.properties", snippets.join(""));
   return startJava(site, server, "spring-boot");
 }

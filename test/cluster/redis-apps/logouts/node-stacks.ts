@@ -6,6 +6,7 @@ import { frameworks } from "../../../support/frameworks/framework-sites.ts";
 import { webFrameworks } from "../../../support/frameworks/web-sites.ts";
 import { freeTcpPort } from "../../../support/processes/free-port.ts";
 import { buildNode, built } from "../app-builds.ts";
+import { redisStorageModule } from "../better-auth-storage.ts";
 import { startNode } from "../express-app.ts";
 import { withSettings } from "../shops/shop.ts";
 import { connectRedis } from "../shops/stack-shops.ts";
@@ -51,7 +52,7 @@ export const betterAuth: Stack = {
     const port = await freeTcpPort();
     const folder = `${built}/better-auth`;
     const file = `${folder}/storage-${server.index}.mjs`;
-    writeFileSync(file, site.snippet(server, "others", "redisStorage"));
+    writeFileSync(file, redisStorageModule(server));
     return await site.start(server, port, [
       process.execPath,
       `${folder}/app.mjs`,
