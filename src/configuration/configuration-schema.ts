@@ -362,7 +362,7 @@ export const schema = {
     max: entriesMax,
     sameOnAllNodes: "should",
     meaning:
-      "How many deleted sessions the node remembers, at up to 100 bytes of memory each. Above this limit, the node [forgets the oldest deletions](../storage.md#limits-on-stubs-and-tombstones), so an old copy of a session could undo a logout.",
+      "How many deleted sessions the node remembers. Each of them [takes memory](../sizing.md#memory). Above this limit, the node [forgets the oldest deletions](../storage.md#limits-on-stubs-and-tombstones), so an old copy of a session could undo a logout.",
   }),
   "sessions.stubsMax": integer({
     default: 4_000_000,
