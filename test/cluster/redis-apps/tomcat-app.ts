@@ -11,23 +11,31 @@ import { Visitor } from "./visitor.ts";
 const home = "/usr/share/tomcat10";
 export const catalina = `${home}/bin/catalina.sh`;
 export const javaOptions = "-Xmx400m -XX:+UseSerialGC -XX:TieredStopAtLevel=1 -XX:-UsePerfData";
-const jarsOf = (redisson = "") => join(built, `tomcat${redisson}`);
+const jarsOf = (variant = "") => join(built, `tomcat${variant}`);
 /** Maven writes into the project, so it gets a copy. */
 export const tomcatExample = join(built, "tomcat-example");
 
 /** `redisson` replaces the example's version of the client, which reads redisson.yaml. */
 export function prepareTomcat(redisson?: string): string | undefined {
+  return buildJars(redisson, {
+    "pom.xml": (pom) =>
+      pom.replace(/(?<=>redisson<\/artifactId>\s*<version>)[^<]+/, redisson ?? "$&"),
+  });
+}
+
+/** Runs the guide's commands in a copy of the example, after editing some of its files. */
+export function buildJars(
+  variant: string | undefined,
+  edits: Readonly<Record<string, (text: string) => string>>,
+): string | undefined {
   if (!existsSync(`${home}/skel`)) return "tomcat10-user is not installed";
   const fetchJars = manualBlock("tomcat", "mvn package");
-  const project = tomcatExample + (redisson ?? "");
+  const project = tomcatExample + (variant ?? "");
   cpSync("config/examples/tomcat", project, { recursive: true });
-  const pom = readFileSync(`${project}/pom.xml`, "utf8");
-  writeFileSync(
-    `${project}/pom.xml`,
-    pom.replace(/(?<=>redisson<\/artifactId>\s*<version>)[^<]+/, redisson ?? "$&"),
-  );
+  for (const [name, edit] of Object.entries(edits))
+    writeFileSync(join(project, name), edit(readFileSync(join(project, name), "utf8")));
   const script = `cd "$0"; CATALINA_BASE=$1\n${fetchJars}`;
-  return build(["mvn", "-v"], ["sh", "-ec", script, project, jarsOf(redisson)]);
+  return build(["mvn", "-v"], ["sh", "-ec", script, project, jarsOf(variant)]);
 }
 
 function editConf(site: AppSite, server: Server, name: string, from: string, to: string): void {
@@ -40,20 +48,25 @@ function editConf(site: AppSite, server: Server, name: string, from: string, to:
 export async function installTomcat(
   site: AppSite,
   server: Server,
-  redisson?: string,
+  variant?: string,
 ): Promise<number> {
   const port = await freeTcpPort();
   cpSync(`${home}/skel`, server.home, { recursive: true });
-  cpSync(`${jarsOf(redisson)}/lib`, `${server.home}/lib`, { recursive: true });
+  cpSync(`${jarsOf(variant)}/lib`, `${server.home}/lib`, { recursive: true });
   mkdirSync(`${server.home}/temp`, { recursive: true });
   const address = `port="${port}" address="127.0.0.1" bindOnInit="false"`;
   editConf(site, server, "server.xml", 'port="8080"', address);
   return port;
 }
 
-/** With the class of a valve for single sign-on, it serves the app under /other too. */
 export async function startTomcat(site: AppSite, server: Server, signOn?: string): Promise<number> {
   const port = await installTomcat(site, server);
+  deployApp(site, server, signOn);
+  return await runTomcat(site, server, port);
+}
+
+/** With the class of a valve for single sign-on, it serves the app under /other too. */
+export function deployApp(site: AppSite, server: Server, signOn?: string): void {
   const manager = site.snippet(server, "tomcat", "<Manager");
   const settings = site.snippet(server, "tomcat", "singleServerConfig");
   const root = `${server.home}/webapps/ROOT`;
@@ -69,7 +82,6 @@ export async function startTomcat(site: AppSite, server: Server, signOn?: string
     edit("server.xml", "</Host>", `<Valve className="${signOn}"/></Host>`);
     cpSync(root, `${server.home}/webapps/other`, { recursive: true });
   }
-  return await runTomcat(site, server, port);
 }
 
 /** The server's directory is Tomcat's base directory. */

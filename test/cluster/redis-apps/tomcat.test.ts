@@ -3,6 +3,7 @@ import { strict as assert } from "node:assert";
 import { runCommand } from "../../support/processes/command-line.ts";
 import { NginxProcess } from "../../support/processes/nginx-process.ts";
 import { type AppSite, appTest } from "./app-site.ts";
+import { prepareTomcat9, startTomcat9 } from "./tomcat-9.ts";
 import { startTomcat, submitForm, tomcat } from "./tomcat-app.ts";
 import { Visitor } from "./visitor.ts";
 
@@ -67,6 +68,23 @@ appTest("deleting a session ends its FORM login", tomcat.way, tomcat.prepare, as
     for (const port of ports.toReversed()) {
       assert.equal(await new Visitor([port], visitor.jar.copy()).read("/cart.jsp"), "form\n");
     }
+  }
+});
+
+appTest("Tomcat 9 shares a login, and ends it", tomcat.way, prepareTomcat9, async (site) => {
+  const ports = await Promise.all(site.servers.map((server) => startTomcat9(site, server)));
+  const errorPage = await fetch(`http://127.0.0.1:${ports[0]}/missing`);
+  assert.match(await errorPage.text(), /Apache Tomcat\/9\./);
+  // Only the logout valve notices a session that was deleted behind Tomcat's back.
+  for (const end of [(visitor: Visitor) => visitor.read("/logout.jsp"), destroy.bind(null, site)]) {
+    const visitor = await logInAtFirst(ports);
+    for (const items of [1, 2]) {
+      assert.equal(await visitor.read("/cart.jsp", {}), `ada ${items}\n`);
+      assert.deepEqual(await visitor.readOnAll("/cart.jsp"), Array(2).fill(`ada ${items}\n`));
+    }
+    const readStolen = visitor.steal();
+    await end(visitor);
+    assert.deepEqual(await readStolen("/cart.jsp"), forms);
   }
 });
 
