@@ -1,6 +1,7 @@
 /** The page about other supervisors, with the app of Getting started and its users. */
 import assert from "node:assert/strict";
 import { type TestContext, test } from "node:test";
+import { CookieJar } from "../../support/frameworks/cookie-jar.ts";
 import { blockIn, firstApp, linkFirstApp, Users } from "../../support/frameworks/first-app.ts";
 import { withoutLongTests as skip } from "../../support/long-tests.ts";
 import { codeIn, procedure } from "../../support/procedures.ts";
@@ -10,6 +11,7 @@ import { eventually } from "../../support/until.ts";
 
 const pm2 = procedure("config/manual/supervisors.md", "PM2", [1, 0]);
 const run = procedure("config/manual/supervisors.md", "One app and its sidecar", [0, 0]);
+const stopping = procedure("config/manual/operating.md", "Stop a sidecar", [0, 0]);
 
 /** The app is in `shop`, and `tool` is an npm package with a command. */
 async function openShop(t: TestContext, tool = "", addition = "") {
@@ -60,6 +62,54 @@ test("in PM2's cluster mode, a reload and a reboot log nobody out", { skip }, as
     t.diagnostic(`${script}: ${failed} pages failed`);
     assert.deepEqual(harm, { loggedOut: 0, undone: 0 }, script);
   }
+});
+
+test("a sidecar that PM2 has stopped stays stopped after a reboot", { skip }, async (t) => {
+  const { machine } = await openShop(t, "pm2@7.0.4");
+  await machine.run("", `${pm2.shellBlocks[0]}`.replace("/srv/shop", "~/shop"));
+  assert.match(await machine.ask("shop", "wait", "--timeout", "2m"), /^0 /);
+  assert.match(await machine.ask("shop", "set", "s", "user=ada"), /^0 /);
+  const stop = codeIn(stopping.text, "pm2").replace("NAME", "shop-sessions");
+  for (const script of [stop, "pm2 kill; pm2 resurrect"]) {
+    await machine.run("", script);
+    assert.match(await machine.run("", "pm2 describe shop-sessions"), /status\W+stopped/, script);
+    assert.match(await machine.ask("shop", "get", "s"), /^1 .*no sidecar answers/s);
+  }
+  await machine.run("", "pm2 start shop-sessions");
+  assert.match(await machine.ask("shop", "wait", "--timeout", "2m"), /^0 /);
+  assert.match(await machine.ask("shop", "get", "s"), /^0 .*\bada\b/s);
+});
+
+test("deleting the state folder of --persist logs everybody out", { skip }, async (t) => {
+  const { steps } = procedure("config/manual/operating.md", "Log everybody out", [0, 4]);
+  assert.match(`${steps[1]}`, /With `--persist`, delete the project's \[state folder\]/);
+  const files = procedure("config/manual/reference/files.md", "A project's files", [0, 0]);
+  const folder = codeIn(files.text, "<hash").replace(/<.*>/, "*");
+  const { machine, port, users } = await openShop(t);
+  delete machine.env.XDG_STATE_HOME;
+  const jars = new Map(["ada", "bob", "cy"].map((name) => [name, new CookieJar()]));
+  const load = async (jar: CookieJar, path = "/", method = "GET") => {
+    const init = { method, headers: { connection: "close" } };
+    return (await jar.visitText(`http://127.0.0.1:${port}${path}`, init)).text.trim();
+  };
+  /** Starts the site, and returns whom it takes the users for. Stopping `run` stops the app too. */
+  const serve = async ({ withLogins = false } = {}) => {
+    const site = machine.sh(
+      "shop",
+      "exec node_modules/.bin/sessioncast run --persist -- node app.mjs",
+    );
+    await users.served();
+    if (withLogins) for (const [name, jar] of jars) await load(jar, `/login/${name}`, "POST");
+    const pages = await Promise.all(Array.from(jars.values(), (jar) => load(jar)));
+    await site.stop("SIGTERM");
+    await assert.rejects(load(new CookieJar()), "the app has stopped");
+    return pages;
+  };
+  assert.deepEqual(await serve({ withLogins: true }), [...jars.keys()]);
+  assert.deepEqual(await serve(), [...jars.keys()], "without step 2");
+  await machine.run("", `rm -r ${folder}`);
+  assert.deepEqual(await serve(), ["nobody", "nobody", "nobody"]);
+  assert.deepEqual(await serve({ withLogins: true }), [...jars.keys()]);
 });
 
 test("under nodemon, an app that stops slowly comes back with its users", { skip }, async (t) => {
