@@ -50,7 +50,7 @@ class Project {
   readonly command: string;
   readonly #env: Record<string, string>;
 
-  constructor(machine: Machine, name: string, command: string, tools: string) {
+  constructor(machine: Machine, name: string, command: string, tools: string, env = {}) {
     this.machine = machine;
     this.name = name;
     this.command = command;
@@ -58,6 +58,7 @@ class Project {
     this.#env = {
       PATH: `${folder}/node_modules/.bin:${folder}/bin:${machine.env.PATH}`,
       ...(command === "pnpm" && { XDG_DATA_HOME: folder }),
+      ...env,
     };
     this.write("package.json", '{ "name": "shop", "scripts": { "test": "node app.mjs" } }');
   }
@@ -169,21 +170,30 @@ async function useTheRest(project: Project): Promise<void> {
   assert.match(await project.run(`${suggested} --version`), /^\d+\.\d+\.\d+/m);
 }
 
-async function addLua(project: Project): Promise<void> {
+async function addLua(project: Project, command = "npx sessioncast", option = ""): Promise<void> {
   const socket = `${project.machine.home}/${project.name}.sock`;
-  const sidecar = project.sh("npx sessioncast start --persist", {
+  const sidecar = project.sh(`${command} start --persist`, {
     SESSIONCAST_LOCAL_REDIS_SOCKET: socket,
   });
   await sidecar.until(() => /\bready\b/.test(sidecar.output), "the sidecar is ready");
   const redis = await RedisClient.connect(socket);
   try {
     assert.match(`${await redis.ask("EVAL", "return 1", "0")}`, /^-ERR.*wasmoon/);
-    await project.run(`${scripts.shellBlocks[0]}`);
+    await project.run(`${scripts.shellBlocks[0]}`.replace("#", `${option} #`));
     assert.equal(await redis.ask("EVAL", "return 1", "0"), ":1", "no restart is needed");
   } finally {
     redis.close();
     await project.machine.signal(sidecar, "SIGKILL");
   }
+}
+
+async function addLuaGlobally(machine: Machine, tools: string): Promise<void> {
+  const env = { npm_config_prefix: `${machine.home}/${tools}/global` };
+  const project = new Project(machine, `${tools}-global`, "npm", tools, env);
+  const { text } = procedure("config/manual/bundle.md", "Install it", [0, 0]);
+  const [, option] = /# with (\S+), if/.exec(`${scripts.shellBlocks[0]}`) ?? assert.fail();
+  await project.run(`cp ../sessioncast/*.tgz .; ${codeIn(text, "--global")}`);
+  await addLua(project, '"$npm_config_prefix/bin/sessioncast"', option);
 }
 
 test("the package works with each package manager", { skip: withoutLongTests }, async (t) => {
@@ -227,5 +237,9 @@ test("the package works with each package manager", { skip: withoutLongTests }, 
       await project.run("npm install express-session");
       await useTheRest(project);
     });
+    if (command === "npm")
+      await t.test(`${command} ${version} adds Lua to a global installation`, () =>
+        addLuaGlobally(machine, tools),
+      );
   }
 });
