@@ -1,8 +1,10 @@
 /** The manual's procedures for a running site, among users who log in and out. */
 import { strict as assert } from "node:assert";
+import { execFileSync } from "node:child_process";
 import { test } from "node:test";
 import { codeIn, procedure } from "../../support/procedures.ts";
 import type { BootedServer } from "../../support/servers/booted-server.ts";
+import { mainPid } from "./fleet.ts";
 import {
   applySettings,
   connectPhp,
@@ -47,8 +49,20 @@ async function isHealthy(servers: readonly BootedServer[]): Promise<void> {
 
 async function stopAndDisable(site: ManualSite, server: BootedServer): Promise<void> {
   await site.takeOut(server);
-  await server.run(`${codeIn(stopping.text, "sessioncast drain")}; ${stopSidecar}
-    ${codeIn(stopping.text, "disable")}`);
+  await server.run(`${codeIn(stopping.text, "sessioncast drain")}; ${stopSidecar}`);
+  await staysStopped(server);
+  await server.run(codeIn(stopping.text, "disable"));
+}
+
+async function staysStopped(server: BootedServer): Promise<void> {
+  await outputOf(server, "sessioncast doctor; curl -s localhost:3000");
+  const state = await outputOf(server, "systemctl is-active sessioncast");
+  assert.equal(state, "inactive", "no connection starts the sidecar");
+}
+
+async function usesMulticast(servers: readonly BootedServer[]): Promise<boolean[]> {
+  const groups = await Promise.all(servers.map((server) => server.run("ip -4 maddress")));
+  return groups.map((each) => /inet +239\./.test(each));
 }
 
 async function reboot(server: BootedServer): Promise<void> {
@@ -86,7 +100,11 @@ test("sidecars are restarted and stopped, and get a new key, among users", onReq
   const { first, second, servers } = site;
 
   await site.unnoticed("Restarts", async () => {
-    for (const server of servers) await server.run(codeIn(restarts.text, "systemctl"));
+    for (const server of servers) {
+      const pid = await server.run(`echo ${mainPid}`);
+      await server.run(`${codeIn(restarts.text, "systemctl")}\nsessioncast health --ready`);
+      assert.notEqual(await server.run(`echo ${mainPid}`), pid, "the sidecar is a new one");
+    }
   });
 
   await site.unnoticed("a mistake in the settings stops no sidecar", async () => {
@@ -100,8 +118,7 @@ test("sidecars are restarted and stopped, and get a new key, among users", onReq
     await stopAndDisable(site, second);
     await site.browse();
     await reboot(second);
-    await outputOf(second, "sessioncast doctor; curl -s localhost:3000");
-    assert.equal(await outputOf(second, "systemctl is-active sessioncast"), "inactive");
+    await staysStopped(second);
     await second.run(codeIn(stopping.text, "enable"));
     await site.putIn(second);
     await isHealthy(servers);
@@ -120,6 +137,7 @@ test("servers are added and removed among users", onRequest, async (t) => {
       await setEverywhere([server], "GOSSIP_MODE", codeIn(unicast.text, "unicast"));
       await site.browse();
     }
+    assert.deepEqual(await usesMulticast(servers), [false, false]);
     await isHealthy(servers);
   });
 
@@ -142,6 +160,9 @@ test("servers are added and removed among users", onRequest, async (t) => {
     const copies = () =>
       outputOf(first, `grep -rlsF '${secrets}' /etc /var /root /run /srv /tmp --exclude-dir dpkg`);
     assert.match(await copies(), /\/join$/m);
+    const disk = await first.run(`sed -n s/^SESSIONCAST_SESSIONS_DIRECTORY=//p ${settingsFile}`);
+    const sessionFiles = () => outputOf(first, `find '${disk}' -type f 2>/dev/null`);
+    assert.notEqual(await sessionFiles(), "");
     await stopAndDisable(site, first);
     await site.browse();
     for (const server of [second, spare]) await writeSetting(server, "GOSSIP_PEERS", "app-2,app-3");
@@ -149,6 +170,7 @@ test("servers are added and removed among users", onRequest, async (t) => {
     await first.run(`rm -r ${codeIn(removing.text, "/etc/")} ${codeIn(removing.text, "/var/")}`);
     await reboot(first);
     assert.equal(await copies(), "");
+    assert.equal(await sessionFiles(), "", "no session stays on the disk");
     assert.equal(await first.run("ss -Hlnu"), "");
     await isHealthy([second, spare]);
   });
@@ -159,6 +181,7 @@ test("servers are added and removed among users", onRequest, async (t) => {
       await site.browse();
     }
     await setEverywhere([second, spare], "GOSSIP_PEERS");
+    assert.deepEqual(await usesMulticast([second, spare]), [true, true]);
     await isHealthy([second, spare]);
   });
 });
@@ -176,15 +199,27 @@ async function importSession({ first, balancer }: ManualSite): Promise<string> {
     process.exit();'`;
 }
 
-/** Takes the steps, of which `emptyStore` is the third. */
+const emptyDisk = codeIn(logOutAll.steps[1] ?? "", "find");
+
+/** Takes the steps on the servers that are on. `emptyStore` is the third. */
 async function logEverybodyOut(site: ManualSite, emptyStore?: () => Promise<unknown>) {
-  const [, disks = ""] = logOutAll.steps;
-  for (const server of site.servers) await server.run(`systemctl stop ${fpm}`);
-  for (const server of site.servers) await server.run(stopSidecar);
-  for (const server of site.servers) await server.run(codeIn(disks, "find"));
+  const servers = site.servers.filter(({ isOn }) => isOn);
+  for (const server of servers) await server.run(`systemctl stop ${fpm}`);
+  for (const server of servers) await server.run(stopSidecar);
+  for (const server of servers) await server.run(emptyDisk);
   await emptyStore?.();
-  for (const server of site.servers) await server.run("systemctl start sessioncast");
-  for (const server of site.servers) await server.run(`systemctl start ${fpm}`);
+  for (const server of servers) await server.run("systemctl start sessioncast");
+  for (const server of servers) await server.run(`systemctl start ${fpm}`);
+}
+
+/** The second server is down during the steps. A boot starts its sidecar, so its disk is emptied from outside. */
+async function logOutWithoutSecond(site: ManualSite, { includesIt }: { includesIt: boolean }) {
+  const { second, servers } = site;
+  await second.shutDown();
+  await logEverybodyOut(site);
+  if (includesIt) execFileSync("sh", ["-ec", emptyDisk.replaceAll(" /", ` ${second.root}/`)]);
+  await recovered(await second.boot());
+  for (const server of servers) await prints(server, "sessioncast peers", /up +the same/);
 }
 
 test("after a leak, neither the old key nor any session works", onRequest, async (t) => {
@@ -216,6 +251,13 @@ test("after a leak, neither the old key nor any session works", onRequest, async
     assert.equal(await first.run(read), "ada");
     assert.deepEqual(await afterSteps(() => logEverybodyOut(site)), ["out"]);
     for (const server of servers) assert.equal(await server.run(read), "nobody");
+  });
+
+  await t.test("Log everybody out, with a server that is down", async () => {
+    const seen = (includesIt: boolean) =>
+      afterSteps(() => logOutWithoutSecond(site, { includesIt }));
+    assert.deepEqual(await seen(false), ["in"], "without its disk");
+    assert.deepEqual(await seen(true), ["out"]);
   });
 
   await t.test("Log everybody out, with a backing store", async () => {
