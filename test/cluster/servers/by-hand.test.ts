@@ -133,5 +133,7 @@ test("PHP is connected by the steps for other systems", onRequest, async (t) => 
   await server.run(`cat /srv/lines.ini >> ${phpIni}
     echo '${codeIn(text, "clear_env")}' >> $(echo /etc/php/*/fpm/pool.d/www.conf)
     systemctl set-environment ${codeIn(text, "REDIS_PASSWORD")}=$(cat /etc/sessioncast/redis-password)`);
+  // Otherwise PHP could still use the socket.
+  await server.run("rm /run/sessioncast/redis.sock");
   await worksAndFailsOver(2);
 });
