@@ -38,3 +38,23 @@ for (const usesCache of [false, true]) {
     });
   });
 }
+
+test("after a change from the cache store, users log in only once more", { skip }, async (t) => {
+  const missing = rails.prepare?.();
+  if (missing !== undefined) return t.skip(missing);
+  await withSite(t, "held sidecars", "socket", async (site) => {
+    const { servers } = site;
+    const startOld = (server: Server) => rails.start(site, server, () => cacheStore(server));
+    const before = new Visitor(await Promise.all(servers.map(startOld)));
+    await plainPages.logIn(before, "ada");
+    assert.deepEqual(await before.readOnAll("/me"), ["ada", "ada"]);
+    for (const server of servers) await site.stopApp(server);
+    const ports = await Promise.all(servers.map((server) => rails.start(site, server)));
+    const user = new Visitor(ports, before.jar);
+    assert.deepEqual(await user.readOnAll("/me"), ["nobody", "nobody"]);
+    await plainPages.logIn(user, "ada");
+    for (const supervisor of site.supervisors) await supervisor.restart();
+    await user.readOnAll("/put?key=cart");
+    assert.deepEqual(await user.readOnAll("/me"), ["ada", "ada"]);
+  });
+});
