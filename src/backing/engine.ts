@@ -17,10 +17,6 @@ import { Shard } from "./shard.ts";
 /** One result per key, which is undefined if the key's shard did not answer. */
 export type Each<T> = (T | undefined)[];
 
-/** Returns the value, or 0 if that has a byte at the given offset. */
-const getSmall = script<Buffer | 0>(`
-if redis.call('GETRANGE', KEYS[1], ARGV[1], ARGV[1]) ~= '' then return 0 end
-return redis.call('GETRANGE', KEYS[1], 0, -1)`);
 const probe = script<number>("return 1");
 
 /**
@@ -119,26 +115,22 @@ export class Engine {
 
   /**
    * Returns each key's value, or null if the key does not exist. Unless it `takesLarge`, it only tells
-   * which values are large sessions. None of their bytes are sent, so no other reply waits for them.
+   * which values are large sessions. Only their heads are sent, so no other reply waits long for them.
    */
   async get(
     keys: readonly string[],
     timeoutMs: number,
     takesLarge: boolean,
   ): Promise<Each<Buffer | null | "large">> {
-    const read = (key: string) => async (redis: Redis) => {
-      // The last index is -1, and no stored value is empty.
-      const value = await (takesLarge
-        ? redis.getrangeBuffer(key, 0, -1)
-        : getSmall(redis, [key], [limits.bridgeValueBytesMax - 1]));
-      if (value === 0) return "large";
+    const read = async (key: string) => {
+      const value = await (takesLarge ? this.#range(key, 0, -1) : this.#getSmall(key));
+      // No stored value is empty.
       return value.length === 0 ? null : value;
     };
-    if (this.kind !== "cluster")
-      return await Promise.all(this.together(() => keys.map((key) => this.ask(key, read(key)))));
+    if (this.kind !== "cluster") return await Promise.all(this.together(() => keys.map(read)));
     const results: Each<Buffer | null | "large"> = keys.map(() => undefined);
     const get = async (key: string, at: number) => {
-      results[at] = await this.try(key, read(key));
+      results[at] = await read(key).catch(this.#note);
     };
     await within(timeoutMs + this.#extraMs, Promise.all(this.together(() => keys.map(get))));
     return [...results];
@@ -151,6 +143,23 @@ export class Engine {
     const sent = send();
     for (const stream of streams) stream.uncork();
     return sent;
+  }
+
+  /** Most values fit into the head. A script could do this in one step, but at twice the server's CPU. */
+  async #getSmall(key: string): Promise<Buffer | "large"> {
+    const head = await this.#range(key, 0, limits.bridgeHeadBytes - 1);
+    if (head.length < limits.bridgeHeadBytes) return head;
+    // The commands that the manual lists for a Redis user do not include STRLEN.
+    const last = limits.bridgeValueBytesMax - 1;
+    if ((await this.#range(key, last, last)).length > 0) return "large";
+    // Another node may have replaced the value meanwhile, so the head is read again.
+    const value = await this.#range(key, 0, last);
+    return value.length > last ? "large" : value;
+  }
+
+  /** Reads the bytes from `first` to `last` of a value, where -1 is its end. */
+  #range(key: string, first: number, last: number): Promise<Buffer> {
+    return this.ask(key, (redis) => redis.getrangeBuffer(key, first, last));
   }
 
   readonly #note = (error: unknown): undefined => {

@@ -20,6 +20,8 @@ export const limits = {
   /** A bridge is killed after this much silence, and restarted this long after it exits. */
   bridgeSilentMsMax: 10_000,
   bridgeRestartMs: 500,
+  /** A batch first reads this much of each value. A longer value takes two more round trips. */
+  bridgeHeadBytes: 32_768,
   /** A batch leaves out a value of this size or more. It is a large session, and is read alone. */
   bridgeValueBytesMax: 1_114_112,
   /** How often a save is tried while other nodes keep changing the record. */

@@ -69,20 +69,21 @@ function scratch(t: TestContext): string {
   return directory;
 }
 
+function saveOf(id: string, value: string) {
+  const stamp = { time: stampTimeOf(longAgo), tag: 1 };
+  const life = { alive: true, stamp, absoluteDeadlineMs: 0 };
+  const packer = deltaCodec.packer();
+  const attributes = [{ name: String(value.length), stamp, value }];
+  packer.add({ id, life, floor: stamp, expiry: undefined, attributes }, Number.POSITIVE_INFINITY);
+  const times = { wallMs: Date.now(), tombstoneRetentionMs: 60_000 };
+  return { kind: "save", ticket: 1, block: packer.take(), ...times } as const;
+}
+
 test("a save or scan says that it has met a large session before it reads that", {
   skip,
 }, async (t) => {
   const { redis, url } = await startRedis(t);
   const { bridge, save, load } = await connected(t, url);
-  const stamp = { time: stampTimeOf(longAgo), tag: 1 };
-  const life = { alive: true, stamp, absoluteDeadlineMs: 0 };
-  const saveOf = (id: string, value: string) => {
-    const packer = deltaCodec.packer();
-    const attributes = [{ name: String(value.length), stamp, value }];
-    packer.add({ id, life, floor: stamp, expiry: undefined, attributes }, Number.POSITIVE_INFINITY);
-    const times = { wallMs: Date.now(), tombstoneRetentionMs: 60_000 };
-    return { kind: "save", ticket: 1, block: packer.take(), ...times } as const;
-  };
   const meetsLarge = async (request: BackingRequest) => {
     const metLarge = t.mock.fn();
     assert.deepEqual(((await bridge.run(request, metLarge)) as BackingReply).failed, []);
@@ -95,10 +96,26 @@ test("a save or scan says that it has met a large session before it reads that",
   await redis.ask("CONFIG", "RESETSTAT");
   assert.deepEqual(await load("large", "small"), { found: 1, failed: [] });
   const [, sent] = /total_net_output_bytes:(\d+)/.exec(String(await redis.ask("INFO"))) ?? [];
-  assert(Number(sent) < 10_000, `a batch moves no part of a large session: ${sent} bytes`);
+  assert(Number(sent) < 40_000, `a batch moves only the head of a large session: ${sent} bytes`);
   assert.equal(await meetsLarge(saveOf("small", "v")), false);
   assert.equal(await meetsLarge(saveOf("large", "v")), true);
   assert.equal(await meetsLarge(scan), true);
+});
+
+test("a small session is read with one plain command, and one of any size is read whole", {
+  skip,
+}, async (t) => {
+  const { redis, url } = await startRedis(t);
+  const { bridge, load } = await connected(t, url);
+  for (const bytes of [1_000, 32_600, 32_768, 1_000_000]) {
+    const id = `of ${bytes} bytes`;
+    await bridge.run(saveOf(id, "v".repeat(bytes)));
+    await redis.ask("CONFIG", "RESETSTAT");
+    assert.deepEqual(await load(id), { found: 1, failed: [] }, id);
+    const commands = String(await redis.ask("INFO", "commandstats"));
+    assert.doesNotMatch(commands, /cmdstat_eval/, "a script costs the server twice the CPU");
+    if (bytes === 1_000) assert.match(commands, /cmdstat_getrange:calls=1,/);
+  }
 });
 
 test("a Redis user without INFO can save, and all notice a rollback of one save", {
