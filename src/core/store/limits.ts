@@ -8,8 +8,6 @@ export const limits = {
   reservedShare: 0.1,
   /** The small sessions of a class outlast its large ones while they take under this share. */
   smallSessionsShare: 1 / 2,
-  /** Large sessions that await their second request go first only above this share. */
-  newLargeSessionsShare: 0.05,
   /** How long a lost peer's tombstone retention still applies: it may just be restarting. */
   retentionFallsAfterMs: 20_000,
   /** How many expired records are swept at a time, since a million sessions may end together. */

@@ -384,13 +384,14 @@ export class StoreCapacity implements StoreMemory {
   #evictsLargeFirst(segment: Segment, { of, target, added }: Shortage): boolean {
     const { largeRows, largeBytes } = segment;
     if (largeRows.size === 0 || of !== "bytes" || this.#bounds.isCache) return false;
-    if (segment.bytes - largeBytes >= this.bytesMax * limits.smallSessionsShare) return false;
+    const smallBytes = segment.bytes - largeBytes;
+    if (smallBytes >= this.bytesMax * limits.smallSessionsShare) return false;
     if (!segment.isUsedOnce) return true;
     // A login must last until its next request. In a node that is always full, the next visitor
-    // would evict it, so one large session, or a few, keep their places.
+    // would evict it, so large ones keep their places while they take less room than the small ones.
     const addedBytes = target === segment && segment.isLarge(added) ? added : 0;
     if (largeRows.size === 1 && addedBytes === 0) return false;
-    return largeBytes + addedBytes > this.bytesMax * limits.newLargeSessionsShare;
+    return largeBytes + addedBytes > smallBytes;
   }
 
   /** Returns false if each large session of the segment is in use. */

@@ -83,6 +83,15 @@ test("in a node that is always full, a large login outlasts the next visitors", 
   }
 });
 
+test("large logins at the same time outlast a crawler's older sessions", () => {
+  const { add, held } = fullStore();
+  add("user", 60);
+  add("visit", 60);
+  add("large_visit", 3);
+  add("visit", 3);
+  assert.deepEqual(held("large_visit"), [3]);
+});
+
 test("neither a cache nor a crawler evicts the large sessions of returning users", () => {
   const { add, held } = fullStore();
   add("user", 10);
