@@ -41,6 +41,17 @@ async function restartInTurn(project: ComposeProject): Promise<void> {
   }
 }
 
+async function stopOne(project: ComposeProject): Promise<void> {
+  const { text } = procedure("config/manual/operating.md", "Stop a sidecar", [0, 0]);
+  const id = (await project.run("ps --quiet sidecar-1")).trim();
+  await docker(codeIn(text, "docker stop").replace("CONTAINER", id));
+  const state = await docker(
+    `docker inspect --format '{{.State.Status}} {{.State.ExitCode}}' ${id}`,
+  );
+  assert.equal(state.trim(), "exited 0");
+  await project.run(up);
+}
+
 async function rotateKey(project: ComposeProject): Promise<void> {
   const [first] = sidecars;
   const used = async (): Promise<string[]> =>
@@ -87,6 +98,7 @@ test("nobody is logged out of the shop of compose.yaml, or in again", { skip }, 
       project.run(remove).then(() => project.run(`${start} --detach --wait`)),
     "a restart": () => project.run(restart),
     "a restart of one sidecar after the other": () => restartInTurn(project),
+    "a stop of one sidecar": () => stopOne(project),
     "down and up": downAndUp,
     "a kill of all": () => killAll(project),
     "a rollback to the last release": () => upWith("old"),
@@ -207,6 +219,7 @@ test("one container keeps its sessions in a volume", { skip }, async (t) => {
     image: "sessioncast-test:alone",
     command,
     environment: { [codeIn(aloneSection.text, "XDG")]: "/state" },
+    ...Object.fromEntries([codeIn(aloneSection.text, "stop_grace_period").split(": ")]),
     volumes: ["state:/state"],
     ports: [`${new URL(origin).host}:3000`],
   };
