@@ -152,7 +152,7 @@ export class Apps {
 
   /** Whether a request of this time may wait, as the manual allows for 5 s after a large session was sent. */
   isBehindLarge(sentMs: number): boolean {
-    return sentMs < this.#shell.network.largeBlocks.lastSeenMs + limits.largeBlockLagMs;
+    return sentMs < this.#shell.network.largeSentMs + limits.largeBlockLagMs;
   }
 
   /**

@@ -1,7 +1,6 @@
 import type { Prng } from "../../../src/base/prng.ts";
 import type { Via } from "../../../src/core/membership/reachability.ts";
 import type { Address } from "../../../src/core/outbox.ts";
-import { LargeBlocks } from "../../../src/core/stream/large-blocks.ts";
 import type { NetworkOptions } from "../options.ts";
 import { exponential } from "./chance.ts";
 import { checksumOf, type Trace } from "./trace.ts";
@@ -75,7 +74,7 @@ export class Network {
   /** The largest datagram that all other links pass, its seal included. */
   passedBytes = Number.POSITIVE_INFINITY;
   /** When any node last sent a fragment of a large session. */
-  readonly largeBlocks = new LargeBlocks();
+  largeSentMs = Number.NEGATIVE_INFINITY;
   /** Links that pass only so large a datagram. */
   readonly narrow = new Map<number, number>();
   /** By the index of the node. */

@@ -595,7 +595,11 @@ export class SimNode implements Outbox {
     life.fetches?.sent(frames, nowMs);
     life.ranges?.sent(frames);
     for (const frame of frames)
-      if (frame.tag === Tag.fragment) this.#world.network.largeBlocks.note(frame, nowMs);
+      if (
+        frame.tag === Tag.fragment &&
+        frame.count * frame.bytes.length > limits.smallRecordBytesMax
+      )
+        this.#world.network.largeSentMs = nowMs;
     const numbered = frames.some(({ tag }) => tag === Tag.delta || tag === Tag.fragment);
     const packet = packetOf({
       from: this.index,
