@@ -155,6 +155,11 @@ export class Apps {
     return sentMs < this.#shell.network.largeSentMs + limits.largeBlockLagMs;
   }
 
+  /** Whether a node may have read a large session from its peers since this time. */
+  hasReadLarge(sinceMs: number): boolean {
+    return this.hasLargeSessions && this.#shell.network.longTransferMs >= sinceMs;
+  }
+
   /**
    * Whether the node lacks the id, while a silent peer may hold more (`absent-holders`). That needs a
    * recent join or long pause of the node, or a large session that has not arrived.

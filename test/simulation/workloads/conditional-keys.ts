@@ -237,7 +237,8 @@ export class ConditionalKeys {
     const isCalm = faults.lostMs < sentMs - failoverMsMax && this.#contestedMs < sentMs;
     const sinceMs = Math.max(sentMs, faults.lostMs, faults.lossyUntilMs);
     const mostMs = isCalm ? promptMsMax : failoverMsMax;
-    const largeMs = this.#apps.isBehindLarge(sinceMs) ? behindLargeMsMax : 0;
+    const isBehindLarge = this.#apps.isBehindLarge(sinceMs) || this.#apps.hasReadLarge(sinceMs);
+    const largeMs = isBehindLarge ? behindLargeMsMax : 0;
     hold(nowMs <= sinceMs + mostMs + largeMs, "conditional-commands-go-on", fact);
     const isLate = nowMs >= sentMs + leaseWaitMs;
     const mayFail =

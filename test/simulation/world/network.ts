@@ -75,6 +75,8 @@ export class Network {
   passedBytes = Number.POSITIVE_INFINITY;
   /** When any node last sent a fragment of a large session. */
   largeSentMs = Number.NEGATIVE_INFINITY;
+  /** When a transfer last went on beyond the size of a small session. */
+  longTransferMs = Number.NEGATIVE_INFINITY;
   /** Links that pass only so large a datagram. */
   readonly narrow = new Map<number, number>();
   /** By the index of the node. */

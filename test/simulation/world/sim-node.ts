@@ -594,12 +594,11 @@ export class SimNode implements Outbox {
     life.pace.sent(frames, bytes.length, fanOut, this.now.monotonicMs);
     life.fetches?.sent(frames, nowMs);
     life.ranges?.sent(frames);
-    for (const frame of frames)
-      if (
-        frame.tag === Tag.fragment &&
-        frame.count * frame.bytes.length > limits.smallRecordBytesMax
-      )
-        this.#world.network.largeSentMs = nowMs;
+    const { network } = this.#world;
+    for (const frame of frames) {
+      if (frame.tag === Tag.fragment && isLarge(frame.count, frame)) network.largeSentMs = nowMs;
+      if (frame.tag === Tag.chunk && isLarge(frame.index, frame)) network.longTransferMs = nowMs;
+    }
     const numbered = frames.some(({ tag }) => tag === Tag.delta || tag === Tag.fragment);
     const packet = packetOf({
       from: this.index,
@@ -621,4 +620,9 @@ export class SimNode implements Outbox {
     const own = (this.index * 256 + this.#starts * 2).toString(16).padStart(4, "0");
     return time + chance.slice(4) + chance.slice(0, 4) + own;
   }
+}
+
+/** Whether so many pieces of this size exceed a small session. */
+function isLarge(count: number, { bytes }: { readonly bytes: Uint8Array }): boolean {
+  return count * bytes.length > limits.smallRecordBytesMax;
 }
