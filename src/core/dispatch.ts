@@ -277,7 +277,7 @@ export class Dispatch {
 
   #onData(peer: Peer, frame: DeltaFrame | Fragment): void {
     const { monotonicMs } = this.#now;
-    const { incoming, reassembly } = streamOf(peer);
+    const { incoming, reassembly, sync } = streamOf(peer);
     if (!incoming.accept(frame.sequence, monotonicMs)) {
       this.#to.counters.stream.duplicates += 1;
       return;
@@ -285,7 +285,12 @@ export class Dispatch {
     this.#to.budget.earn();
     if (frame.tag === Tag.fragment) this.#to.stream.largeBlocks.note(frame, monotonicMs);
     const block = frame.tag === Tag.delta ? frame.block : reassembly.add(frame, monotonicMs);
-    if (block === undefined) return;
+    if (block === undefined) {
+      // This node confirms the end of a block that began before it met the peer, and lacks the rest.
+      if (frame.tag === Tag.fragment && frame.sequence - frame.index < incoming.baseline)
+        sync.lost();
+      return;
+    }
     const { intake, baseMisses } = this.#to;
     const onMiss = (miss: BaseMiss) => baseMisses.add(peer, frame.sequence, miss, monotonicMs);
     const isOvertaken = frame.sequence < incoming.highest;

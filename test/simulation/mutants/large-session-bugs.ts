@@ -86,6 +86,14 @@ export const largeSessions: readonly PlantedBug[] = [
     test: scenarios,
   },
   {
+    name: "large sessions: a node that has missed the beginning of one trusts its memory",
+    file: "core/dispatch.js",
+    find: "frame.sequence - frame.index < incoming.baseline",
+    replace: "false",
+    why: "it reads the older session after the save was answered",
+    test: "simulation/scenarios/membership/restoration",
+  },
+  {
     name: "large sessions: a peer that still reads the session is left out",
     file: "core/dispatch.js",
     find: "this.#to.stream.largeBlocks.note(frame, monotonicMs);",

@@ -3,8 +3,10 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import type { Written } from "../../../../src/core/time/cluster-time.ts";
 import { walkState } from "../../../../src/disk/state-walk.ts";
+import { limits } from "../../../../src/protocol/limits.ts";
 import { tombstone } from "../../../../src/session/tombstone.ts";
 import { deltaCodec } from "../../../../src/wire/delta-codec.ts";
+import { commandCluster } from "../../../support/replica/virtual-commands.ts";
 import { VirtualCluster, type VirtualNode } from "../../../support/virtual-cluster.ts";
 
 const sessions = 4_000;
@@ -64,6 +66,25 @@ test("a restarted node pulls only the changes", () => {
   assert.equal(back.digest, first.digest);
   const { recordsReceived } = back.replica.counters.reconcile;
   assert(recordsReceived <= changed * 1.5, `${recordsReceived} records for ${changed} changes`);
+});
+
+test("a node that restarts while a large session is sent reads that once it is saved", () => {
+  const largest = "v".repeat(limits.sessionBytesMax - 100);
+  for (const sendingMs of [500, 2_000]) {
+    const { cluster, nodes, save, write, replicate, read } = commandCluster({
+      replica: { rateBytesPerSecondMax: 3e6 },
+    });
+    const [writer, , back] = nodes;
+    save(writer, "s", "old");
+    const kept = keep(back);
+    write(writer, "s", largest);
+    writer.wake();
+    cluster.advance(sendingMs);
+    back.start();
+    takeBack(back, kept);
+    replicate(writer);
+    assert(read(back, "s") === largest, `a restart after ${sendingMs} ms`);
+  }
 });
 
 test("a session that ended meanwhile is not shown, not even for a moment", () => {
