@@ -165,7 +165,7 @@ export class Apps {
    * recent join or long pause of the node, or a large session that has not arrived.
    */
   hasLostHolder(
-    { node, life, sentMs }: Request,
+    { node, life, sentMs, fullerPeers }: Request,
     id: string,
     holds: (peer: SimNode) => boolean,
   ): boolean {
@@ -177,7 +177,9 @@ export class Apps {
     const answering = nodes.filter((peer) => peer !== node && reach.answers(peer, node, sentMs));
     if (answering.some(holds)) return false;
     const boots = answering.map((peer) => peer.life?.boot);
-    return [...peers.up()].some((peer) => holdsMore(peer) && !boots.includes(peer.boot));
+    // The silent peer may have been replaced by its restart just before the answer.
+    const fuller = [...fullerPeers, ...[...peers.up()].filter(holdsMore)];
+    return fuller.some(({ boot }) => !boots.includes(boot));
   }
 
   /** Whether the node was ready, ran, and had enough nodes in reach all through the request. */

@@ -1,4 +1,6 @@
 import { ackOfAll } from "../../../src/core/consistency/write-barrier.ts";
+import type { Peer } from "../../../src/core/membership/peer.ts";
+import { holdsMore } from "../../../src/core/peer-view.ts";
 import type { Need, Resolved } from "../../../src/core/reads/doubts.ts";
 import { resolveThenRun } from "../../../src/local/resolve-then-run.ts";
 import { runAtomically } from "../../../src/local/run-atomically.ts";
@@ -22,6 +24,8 @@ export class Request {
   readonly sentMs: number;
   /** The coordinator of leases that its node followed when this request was sent. */
   readonly coordinator: BootId | undefined;
+  /** The peers that its node then knew to hold more than itself. */
+  readonly fullerPeers: readonly Peer[];
   /** Whether its node has refused a request at a small limit since this one was sent. */
   readonly hasMetLimit: () => boolean;
   readonly #service: SessionService;
@@ -42,6 +46,7 @@ export class Request {
     this.life = node.life;
     this.sentMs = shell.nowMs;
     this.coordinator = node.life.replica.leases.coordinator;
+    this.fullerPeers = [...node.life.replica.peers.up()].filter(holdsMore);
     const refused = () => refusedAtDrawnLimits(this.life.replica.counters, shell.options.limits);
     const before = refused();
     this.hasMetLimit = () => refused() > before;
