@@ -105,11 +105,11 @@ async function upgradeTarball(project: Project): Promise<void> {
   const [copy] = `${install.shellBlocks[1]}`.split("\n");
   const line = codeIn(upgrading.text, "npm install");
   const old = "vendor/sessioncast-0.9.0.tgz";
-  const installed = () => project.run("npx sessioncast --version");
   project.write("package/package.json", '{ "name": "sessioncast", "version": "0.9.0" }');
   await project.run(`tar -czf ${old} package && rm -r package && npm install ./${old}`);
   await project.run(`${copy} && ${line.replace("VERSION", readVersion())} && rm ${old}`);
-  assert.equal((await installed()).trim(), readVersion());
+  const installed = await project.run("npx sessioncast --version 2>/dev/null");
+  assert.equal(installed.trim(), readVersion());
 }
 
 async function installFromGit(project: Project, url: string, version: string): Promise<void> {
