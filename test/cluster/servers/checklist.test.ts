@@ -1,9 +1,12 @@
 /** Each line of the production checklist, on a sound site and on one where that line's subject is wrong. */
+
 import { strict as assert } from "node:assert";
 import { readFileSync } from "node:fs";
 import { test } from "node:test";
+import { setTimeout as pause } from "node:timers/promises";
 import { parseSize } from "../../../src/base/size.ts";
 import { sizing } from "../../../src/daemon/memory/sizing.ts";
+import { limits } from "../../support/limits.ts";
 import { codeIn, procedure } from "../../support/procedures.ts";
 import type { BootedServer } from "../../support/servers/booted-server.ts";
 import { crowdPage } from "./fleet.ts";
@@ -167,6 +170,8 @@ const lines: Readonly<Record<string, (line: Line) => Promise<void>>> = {
   async "Warning of a missing server"({ site, server, code }) {
     assert.match(await server.run(code("config")), /nodesExpected +2 /);
     await site.second.run(stopSidecar);
+    // The warning is not due before this time, which would use up the patience of `prints`.
+    await pause(limits.nodeMissingMs);
     await prints(server, "sessioncast doctor", /nodes_missing/);
     await site.second.run("systemctl start sessioncast");
     await withSetting(server, ["GOSSIP_NODES_EXPECTED", undefined], async () =>
