@@ -1,6 +1,7 @@
 import type { Prng } from "../../../src/base/prng.ts";
 import { progressOf } from "../../../src/core/stream/peer-progress.ts";
 import { hasLife } from "../../../src/session/record.ts";
+import { limits } from "../../support/limits.ts";
 import type { Answered } from "../judges/in-reach.ts";
 import { hold } from "../judges/violation.ts";
 import { integer, prngFor } from "../world/chance.ts";
@@ -153,7 +154,8 @@ export class PlainKeys {
     if (delayMs < delayMsMax - roundingMs || node.inbox.troubledMs >= writtenMs) return;
     const fact = () => `${node.label} answers a write of ${writtenMs} ms after ${delayMs} ms`;
     const isSlow = life.patientMs > writtenMs - slowDelayMsMax && reach.wasImpaired(node);
-    const isBehindLarge = this.#apps.isBehindLarge(writtenMs);
+    // A write is answered after the earlier ones, which may still have had the longer timeout.
+    const isBehindLarge = this.#apps.isBehindLarge(writtenMs - limits.slowBarrierMsMax);
     const mostMs = isSlow || isBehindLarge ? slowDelayMsMax : delayMsMax;
     hold(delayMs <= mostMs + roundingMs, "writes-wait-briefly", fact);
     if (isSlow || isBehindLarge || this.#wasRepairPutOff(node, life, writtenMs)) return;
