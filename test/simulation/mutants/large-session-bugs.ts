@@ -2,7 +2,7 @@ import type { PlantedBug } from "./planted-bugs.ts";
 
 const scenarios = "simulation/scenarios/replication/large-sessions";
 const backed = "simulation/scenarios/replication/large-backed-sessions";
-const evictions = "simulation/scenarios/replication/large-evictions";
+const evictions = "unit/core/store/large-sessions.slow";
 
 export const largeSessions: readonly PlantedBug[] = [
   {
