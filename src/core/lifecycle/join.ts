@@ -59,8 +59,11 @@ interface Parts extends Uses<"peers" | "outbox" | "prng"> {
  */
 export class Join {
   readonly #parts: Parts;
-  /** False until all members' writes wait for this node. An earlier transfer could miss one. */
-  #mayPull = false;
+  /**
+   * Since when all members' writes wait for this node. An earlier transfer or digest could miss
+   * one of them.
+   */
+  #enrolledMs = Number.POSITIVE_INFINITY;
   /** The ready peers with records that this join has seen. */
   readonly #donors = new Set<Peer>();
   #shortfall: Shortfall | undefined;
@@ -206,7 +209,7 @@ export class Join {
     for (const donor of donors) this.#donors.add(donor);
     const introducedMs = this.#parts.evidence.introducedMs();
     if (!this.#mayPull && donors.length + partial.length > 0 && nowMs >= introducedMs) {
-      this.#mayPull = true;
+      this.#enrolledMs = nowMs;
       // The donors may lack writes that these peers have acknowledged.
       for (const peer of peers.up()) if (!isEnrolled(peer)) syncEventsOf(peer).lost();
     }
@@ -280,6 +283,10 @@ export class Join {
     this.#joiners = this.#joiners.filter(isJoining);
   }
 
+  get #mayPull(): boolean {
+    return this.#enrolledMs < Number.POSITIVE_INFINITY;
+  }
+
   /** From this time on the node no longer waits for a complete node to appear. */
   #aloneMs(): number {
     return this.#startedMs + limits.joinAloneMs;
@@ -331,7 +338,8 @@ export class Join {
   }
 
   #isEqual(peer: Peer): boolean {
-    return roundsOf(peer).equalMs >= this.#comparesSinceMs;
+    const { equalMs } = roundsOf(peer);
+    return equalMs >= this.#comparesSinceMs && equalMs > this.#enrolledMs;
   }
 
   /** Pulls the next few ranges from this peer, unless a transfer from it is running. */

@@ -53,6 +53,14 @@ const disks: readonly PlantedBug[] = [
     seeds: "disks",
   },
   {
+    name: "a restarted node trusts a digest from before all writers knew of it",
+    file: "core/lifecycle/join.js",
+    find: " && equalMs > this.#enrolledMs",
+    replace: "",
+    why: "it reads the older session after a slow peer's save was answered",
+    test: "simulation/scenarios/membership/restoration",
+  },
+  {
     name: "what comes from disk is shown at once",
     file: "core/lifecycle/join.js",
     find: "(restoration.isOpen || restoration.deltas > 0)",

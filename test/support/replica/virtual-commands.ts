@@ -7,6 +7,7 @@ import { type ClusterOptions, VirtualCluster, type VirtualNode } from "../virtua
 /** Three settled nodes, and commands that let virtual time pass until they are answered. */
 export function commandCluster(options: Partial<ClusterOptions> = {}) {
   const cluster = new VirtualCluster({ seed: 1, nodes: 3, ...options });
+  cluster.resolve = (name) => [name];
   for (const node of cluster.nodes) {
     node.start();
     cluster.advance(10);

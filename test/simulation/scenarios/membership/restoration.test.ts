@@ -87,6 +87,28 @@ test("a node that restarts while a large session is sent reads that once it is s
   }
 });
 
+test("a restarted node reads what a slow peer has saved before it heard of the restart", () => {
+  for (const lagMs of [5, 30, 200]) {
+    const { cluster, nodes, save, write, replicate, read } = commandCluster({
+      replica: { mode: "unicast", seeds: ["node:0", "node:1", "node:2"] },
+    });
+    const [writer, , back] = nodes;
+    save(writer, "s", "old");
+    const kept = keep(back);
+    back.kill();
+    cluster.advance(5_000);
+    writer.pause(lagMs, "both", 1_000);
+    back.start();
+    takeBack(back, kept);
+    // By now the restarted node has seen that its digest equals that of the third node.
+    cluster.advance(lagMs - 0.01);
+    write(writer, "s", "new");
+    replicate(writer);
+    cluster.advance(100);
+    assert.equal(read(back, "s"), "new", `a lag of ${lagMs} ms`);
+  }
+});
+
 test("a session that ended meanwhile is not shown, not even for a moment", () => {
   const cluster = filled(2);
   const [first, back] = [cluster.node(0), cluster.node(1)];
