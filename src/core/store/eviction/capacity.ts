@@ -388,10 +388,11 @@ export class StoreCapacity implements StoreMemory {
     if (smallBytes >= this.bytesMax * limits.smallSessionsShare) return false;
     if (!segment.isUsedOnce) return true;
     // A login must last until its next request. In a node that is always full, the next visitor
-    // would evict it, so large ones keep their places while they take less room than the small ones.
+    // would evict it, so large ones keep their places while they take less room than the small ones,
+    // or than is reserved for visitors.
     const addedBytes = target === segment && segment.isLarge(added) ? added : 0;
     if (largeRows.size === 1 && addedBytes === 0) return false;
-    return largeBytes + addedBytes > smallBytes;
+    return largeBytes + addedBytes > Math.max(smallBytes, this.bytesMax * limits.reservedShare);
   }
 
   /** Returns false if each large session of the segment is in use. */

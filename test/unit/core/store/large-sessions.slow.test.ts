@@ -74,13 +74,19 @@ test("in a node that is always full, a large login outlasts the next visitors", 
     add("large_visit", logins);
     add("visit", 3);
     assert.deepEqual(held("large_visit"), [logins]);
-    const visits = held("visit");
-    add("large_visit", 20);
-    assert(
-      Number(held("visit")) >= Number(visits) - large / small,
-      "further ones evict each other",
-    );
   }
+});
+
+test("in a node full of users, large logins keep the room that is reserved for visitors", () => {
+  const { add, held } = fullStore({ bytesMax: 4 * bytesMax });
+  add("user", 420);
+  add("visit", 60);
+  add("large_visit", 6);
+  add("visit", 3);
+  assert.deepEqual(held("large_visit"), [6]);
+  const users = Number(held("user"));
+  add("large_visit", 20);
+  assert(Number(held("user")) >= users - large / small, "further ones evict each other");
 });
 
 test("large logins at the same time outlast a crawler's older sessions", () => {
