@@ -338,8 +338,12 @@ export class Join {
   }
 
   #isEqual(peer: Peer): boolean {
-    const { equalMs } = roundsOf(peer);
-    return equalMs >= this.#comparesSinceMs && equalMs > this.#enrolledMs;
+    return this.#hasMatched(peer) && roundsOf(peer).equalMs > this.#enrolledMs;
+  }
+
+  /** Whether the digests were equal at any time since the disk was read. */
+  #hasMatched(peer: Peer): boolean {
+    return roundsOf(peer).equalMs >= this.#comparesSinceMs;
   }
 
   /** Pulls the next few ranges from this peer, unless a transfer from it is running. */
@@ -398,11 +402,13 @@ export class Join {
   }
 
   /**
-   * Compares this node with the fullest donor that has gone. A node that is in sync with another
-   * donor may have a little less, since sessions have expired meanwhile.
+   * Compares this node with the fullest donor that has gone before their digests matched. A node that
+   * is in sync with another donor may have a little less, since sessions have expired meanwhile.
    */
   #findShortfall(reason: ReadyReason, nowMs: number): Shortfall | undefined {
-    const gone = [...this.#donors].filter(({ state }) => state !== "up");
+    const gone = [...this.#donors].filter(
+      (donor) => donor.state !== "up" && !this.#hasMatched(donor),
+    );
     const [fullest] = gone.sort((left, right) => right.count - left.count);
     if (fullest === undefined) return undefined;
     const { recordCount, stubs } = this.#parts.store;

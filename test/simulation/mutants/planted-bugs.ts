@@ -55,7 +55,7 @@ const disks: readonly PlantedBug[] = [
   {
     name: "a restarted node trusts a digest from before all writers knew of it",
     file: "core/lifecycle/join.js",
-    find: " && equalMs > this.#enrolledMs",
+    find: " && roundsOf(peer).equalMs > this.#enrolledMs",
     replace: "",
     why: "it reads the older session after a slow peer's save was answered",
     test: "simulation/scenarios/membership/restoration",

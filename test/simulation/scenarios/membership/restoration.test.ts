@@ -109,6 +109,26 @@ test("a restarted node reads what a slow peer has saved before it heard of the r
   }
 });
 
+test("a restarted node misses nothing of a donor that dies just after their digests matched", () => {
+  const cluster = filled(3);
+  const [frozen, donor, back] = [cluster.node(0), cluster.node(1), cluster.node(2)];
+  // The sessions that end meanwhile make the donor's last count too high.
+  for (let index = 0; index < 300; index++) create(donor, `brief-${index}`, 500 + index * 100);
+  donor.wake();
+  cluster.advance(3_000);
+  const kept = keep(back);
+  back.leave();
+  cluster.advance(1_000);
+  frozen.pause(20_000, "both", 1_000);
+  back.start();
+  takeBack(back, kept);
+  cluster.advance(1_000);
+  assert.equal(back.replica.phase, "joining");
+  donor.kill();
+  assert(cluster.advanceUntil(() => back.replica.phase === "ready", 15_000));
+  assert.equal(back.replica.join.shortfall?.missing, undefined);
+});
+
 test("a session that ended meanwhile is not shown, not even for a moment", () => {
   const cluster = filled(2);
   const [first, back] = [cluster.node(0), cluster.node(1)];
