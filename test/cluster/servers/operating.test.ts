@@ -86,8 +86,11 @@ async function rotateKey(servers: readonly BootedServer[], afterStep: () => Prom
     for (const server of servers) {
       if (server !== first)
         await first.run(`scp -p /etc/sessioncast/key ${server.name}:/etc/sessioncast/`);
-      await server.run(codeIn(rotation.text, "reload"));
+      const loaded = await server.run(codeIn(rotation.text, "reload"));
       if (server === others.at(-1)) continue;
+      // Until a node has rewritten its session files, it shows the old key as in use.
+      const [, uses = assert.fail(loaded)] = /^uses (\w+)/.exec(loaded) ?? [];
+      await prints(first, keys, new RegExp(`${server.name} +\\w+ +${uses}`));
       assert.doesNotMatch(await outputOf(first, keys), /keygen\s+--/, "no step is safe halfway");
     }
     await afterStep();
