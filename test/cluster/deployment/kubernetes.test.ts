@@ -440,7 +440,7 @@ describe("sites that have the cluster to themselves", { skip }, () => {
   scenario("metrics", "probes are cheap, and Prometheus scrapes the pods", metrics);
   scenario("weekly", "ordinary operations log nobody out", weekly);
   scenario("upgrade", "users stay logged in from the manifest of 0.7.0 and back", upgrade);
-  for (const release of ["0.8.0", "0.9.0"]) {
+  for (const release of ["0.8.0", "0.9.0", "0.10.0"]) {
     const name = `component-${release.replaceAll(".", "")}`;
     scenario(name, `users stay logged in from ${release} and back`, (site) =>
       component(site, release),

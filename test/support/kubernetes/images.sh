@@ -59,6 +59,7 @@ release() {
 release 0.7.0 8b5434ca
 release 0.8.0 f14f85bb
 release 0.9.0 3241d98d
+release 0.10.0 0f76e6c9
 sidecar 1 "$checkout"
 
 # deaf.mjs is the README's app, with a logout and with patience for a slow machine. app.mjs also handles
