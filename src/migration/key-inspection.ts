@@ -4,6 +4,7 @@ import type { Kind } from "../local/redis/keyspace/record-layout.ts";
 import { prefixOf } from "../local/redis/sessions/key-patterns.ts";
 import { isKeyRing, isQueueName } from "../local/redis/sessions/list-uses.ts";
 import { LogoutRules } from "../local/redis/sessions/logout-rules.ts";
+import { hasSessionSizeLimit } from "../local/redis/sessions/session-signs.ts";
 import { expiringFields, hasExpiringFields } from "./field-ttls.ts";
 import { KeyCost } from "./key-cost.ts";
 import { limits } from "./limits.ts";
@@ -78,7 +79,7 @@ function isKind(type: string): type is Kind {
 
 /** Adds the key's items to `cost`, up to the first obstacle, which it returns. */
 async function measure(connection: Redis, key: Buffer, type: Kind, cost: KeyCost) {
-  const isSession = defaultRules.belongsToSessions(key.toString());
+  const isSession = hasSessionSizeLimit(key.toString(), defaultRules);
   if (type === "string") {
     return cost.add("", await connection.strlen(key)).isTooLarge(isSession) ? tooLarge : undefined;
   }

@@ -5,6 +5,7 @@
 import { hash } from "node:crypto";
 import { setTimeout as pause } from "node:timers/promises";
 import type { Redis } from "ioredis";
+import { nodeSessionType } from "../local/redis/keyspace/key-listing.ts";
 import { importNotePrefix } from "../local/redis/sessions/key-patterns.ts";
 import type { Endpoint } from "./endpoint.ts";
 import { KeyAccess } from "./key-access.ts";
@@ -59,6 +60,8 @@ export async function moveKeys(move: Move): Promise<Summary> {
     let hasFitted = true;
     for (const database of databases) {
       if (!(await moveDatabase(move, database, summary))) hasFitted = false;
+      if (move.direction === "export" && database !== 0)
+        await reportNodeSessions(move, database, summary);
       for (const endpoint of [move.redis, move.sidecar]) endpoint.close();
     }
     if (!hasFitted) throw noRoomError();
@@ -94,10 +97,14 @@ async function* scan(
   endpoint: Endpoint,
   connection: Redis,
   pattern: string,
+  type?: string,
 ): AsyncGenerator<Buffer[]> {
   let cursor = "0";
   do {
-    const page = connection.scanBuffer(cursor, "MATCH", pattern, "COUNT", 1_000);
+    const page =
+      type === undefined
+        ? connection.scanBuffer(cursor, "MATCH", pattern, "COUNT", 1_000)
+        : connection.scanBuffer(cursor, "MATCH", pattern, "COUNT", 1_000, "TYPE", type);
     const [next, keys] = await endpoint.ask(page);
     cursor = next.toString();
     yield keys;
@@ -119,9 +126,24 @@ async function* keysOf(
   };
   for (const node of await source.primaries(database)) {
     for await (const page of scan(source, node, move.pattern)) yield page.filter(isNew);
+    if (!source.isSidecar) continue;
+    for await (const page of scan(source, node, move.pattern, nodeSessionType))
+      yield page.filter(isNew);
   }
   if (isFirstRun) return;
   for await (const page of notedKeys(move, database)) yield page.filter(isNew);
+}
+
+/** Reports the sessions of Node apps that an export of this database cannot reach. */
+async function reportNodeSessions(move: Move, database: number, summary: Summary): Promise<void> {
+  const { sidecar, pattern } = move;
+  const [first, exported] = [await sidecar.connect(0), await sidecar.connect(database)];
+  let count = 0;
+  for await (const keys of scan(sidecar, first, pattern, nodeSessionType)) {
+    // With shared databases, the export has reached them.
+    if (keys.length > 0) count += keys.length - (await sidecar.ask(exported.exists(keys)));
+  }
+  if (count > 0) summary.notMoved.set("of the native socket; export those to a file", count);
 }
 
 async function* notedKeys(move: Move, database: number): AsyncGenerator<Buffer[]> {

@@ -238,10 +238,14 @@ test("an export leaves out the sessions that a copy would garble", { skip }, asy
   ]);
   await native.create("typed", { cookie: { path: "/" } });
   await native.create("owned", { name: "ada" }, { owner: "ada" });
+  await native.create("texts", { name: "ada" });
   await each(ours, "HSET plain text a bytes \xff");
   const said = await run("export", `${url}/0`);
-  assert.match(said, /^1 copied 1 key,.*left out 2 keys of the native socket; export those/s);
-  assert.deepEqual(sortedItems(await redis.ask("KEYS", "*")), ["plain"]);
+  assert.match(said, /^1 copied 2 keys,.*left out 2 keys of the native socket; export those/s);
+  assert.deepEqual(sortedItems(await redis.ask("KEYS", "*")), ["plain", "texts"]);
+  const other = await run("export", `${url}/3`);
+  assert.match(other, /^1 copied 0 keys,.*left out 3 keys of the native socket; export those/s);
+  assert.match(await run("export", `${url}/3`, "--match", "sess:*"), /^0 copied 0 keys,[^\n]*\n$/);
 });
 
 test("an export to an emptied Redis skips the keys and suggests --fresh, which copies them", {

@@ -32,9 +32,10 @@ for (const isBacked of [false, true]) {
 
   test(`clients of either protocol neither list nor count a note, ${mode}`, async (t) => {
     const { cluster, sides, two } = withNote(t, isBacked ? { backing: new MemoryBacking() } : {});
-    assert.deepEqual(sortedItems(await two("KEYS", "*")), ["session"]);
-    assert.doesNotMatch(JSON.stringify(await two("SCAN", 0)), /replaced/);
-    assert.equal(await two("DBSIZE"), ":1");
+    assert.deepEqual(sortedItems(await two("KEYS", "*")), []);
+    const ofNodeApps = sortedItems(await two("SCAN", 0, "TYPE", "sessioncast.session"));
+    assert.deepEqual(ofNodeApps.filter((each) => each !== "0").map(sortedItems), [["session"]]);
+    assert.equal(await two("DBSIZE"), ":0");
     assert.equal(await two("EXISTS", note), ":0");
 
     const path = socketPathFor(t);
@@ -52,7 +53,7 @@ for (const isBacked of [false, true]) {
 test("a Redis key named like a note is an ordinary key", async (t) => {
   const { one, cluster } = withNote(t);
   await one("SET", note, "mine");
-  assert.deepEqual(sortedItems(await one("KEYS", "*")), ["session", note]);
+  assert.deepEqual(sortedItems(await one("KEYS", "*")), [note]);
   const { replica, now } = cluster.node(0);
   assert.equal(replica.sessions.get(note, now)?.attributes[0]?.name, "a");
 });

@@ -76,7 +76,7 @@ export class Databases {
     this.#keyspaces = numbers.map((database) => new Keyspace(isShared ? 0 : database, parts));
     this.garbage = garbage;
     this.indexes = indexes;
-    this.events = new KeyEvents(channels, flushes);
+    this.events = new KeyEvents(channels, flushes, isShared);
     const misses = lru<string, true>(limits.redisMissesMax);
     this.reads = { rules, misses, dropped, sinceTime: stampTimeOf(service.keys.nowMs()) };
     service.observe(this.#onChange);

@@ -1,11 +1,15 @@
 /** Lists the keys of a database, in the order of their ids. */
 
+import type { SessionService } from "../../service.ts";
 import { limits } from "../limits.ts";
 import type { Glob } from "./glob.ts";
 import { bytesOfKey, isPlain, keyOfBytes, parseId, prefixesOf, reservedPrefix } from "./key-ids.ts";
 import type { Keyspace } from "./keyspace.ts";
 import { keyName, valueIn } from "./record-layout.ts";
 import { rawOf } from "./stored-value.ts";
+
+/** Only a scan for this type lists the sessions of Node apps, which `export` must not overlook. */
+export const nodeSessionType = "sessioncast.session";
 
 export interface KeyQuery {
   /** The pattern is matched against byte strings. */
@@ -37,7 +41,10 @@ export function listKeys(
       const key = range > 0 ? keyOfId(keyspace, id) : isPlain(id) ? id : undefined;
       if (key === undefined || !glob.matches(bytesOfKey(key))) continue;
       const slot = keyspace.locate(key, false);
-      const isWanted = slot.id === id && (type === undefined || type === slot.kind);
+      if (slot.id !== id || slot.held === undefined) continue;
+      const isWanted = keyspace.isNodeSession(slot.held.record)
+        ? type === nodeSessionType
+        : type === undefined || type === slot.kind;
       if (isWanted && keyspace.exists(slot)) keys.push(bytesOfKey(key));
     }
     after = "";
@@ -60,10 +67,10 @@ export function* allKeysLike(
 }
 
 /** Counts ids by prefix, which is fast but includes some keys that have just ended. */
-export function estimateKeys({ database, keys }: Keyspace): number {
+export function estimateKeys({ database, keys }: Keyspace, service: SessionService): number {
   const [named, hashed] = prefixesOf(database);
-  const plain = database === 0 ? keys.count("") - keys.count(reservedPrefix) : 0;
-  return plain + keys.count(named) + keys.count(hashed);
+  const plain = keys.count("") - keys.count(reservedPrefix) - service.count(true);
+  return (database === 0 ? Math.max(0, plain) : 0) + keys.count(named) + keys.count(hashed);
 }
 
 function keyOfId({ keys }: Keyspace, id: string): string | undefined {

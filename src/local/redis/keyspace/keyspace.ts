@@ -1,6 +1,6 @@
 import type { Edit, Held } from "../../../core/commands/key-commands.ts";
 import { returnedMark } from "../../../core/store/eviction/returning.ts";
-import { attributeBytes } from "../../../core/store/stored-record.ts";
+import { attributeBytes, type StoredRecord } from "../../../core/store/stored-record.ts";
 import type { RecordReader } from "../../../protocol/delta-codec.ts";
 import { limits } from "../../../protocol/limits.ts";
 import { copyOf, type Value } from "../../../session/record.ts";
@@ -24,7 +24,7 @@ import {
 } from "../sessions/lock-keys.ts";
 import { isLockField, isPartialSpringSave, type LogoutRules } from "../sessions/logout-rules.ts";
 import type { ReadSet } from "../sessions/read-set.ts";
-import { isIndexName, isProbableSession } from "../sessions/session-signs.ts";
+import { hasSessionSizeLimit, isIndexName, isProbableSession } from "../sessions/session-signs.ts";
 import { hasUserReturned, mayBeMarked } from "../sessions/succession.ts";
 import type { Flushes } from "./flushes.ts";
 import type { GarbageCollector } from "./garbage-collector.ts";
@@ -38,6 +38,7 @@ import {
   type Entry,
   isCollection,
   isMarked,
+  isNodeSession,
   keepAliveMark,
   keyName,
   kindNames,
@@ -91,6 +92,9 @@ export interface CollectionWrite {
  * key under its plain id, without a database number. Such a record is visible in all databases, and
  * is updated in place until it ends. With the setting for one shared database (`isShared`), new
  * keys get that form, too.
+ *
+ * A session of a Node app has a plain id as well. It belongs to database 0, where clients reach it only
+ * by its name: no listing shows it, and no flush ends or hides it.
  */
 export class Keyspace {
   readonly database: number;
@@ -135,10 +139,13 @@ export class Keyspace {
     const own = this.#slot(key, idOf(this.database, key), isUse);
     if (own.kind !== undefined || own.id === key || !isPlain(key)) return own;
     const plain = this.#slot(key, key, false);
-    if (!plain.held?.isVisible) return own;
-    return plain.kind === undefined || isMarked(plain.held.record)
-      ? own
-      : this.#slot(key, key, isUse);
+    if (plain.kind === undefined || plain.held === undefined) return own;
+    const isOfFirstDatabase = isMarked(plain.held.record) || this.isNodeSession(plain.held.record);
+    return isOfFirstDatabase ? own : this.#slot(key, key, isUse);
+  }
+
+  isNodeSession(record: StoredRecord): boolean {
+    return isNodeSession(record, this.#parts.isShared) && isPlain(record.id);
   }
 
   /** Looks up a record of any database by its id, which then stands for the key. */
@@ -150,13 +157,14 @@ export class Keyspace {
     return this.#parts.rules.belongsToSessions(key);
   }
 
-  /**
-   * Checks the size of a string, or of one record of a collection. Only a known session may be large,
-   * since each large write delays the saves of all users.
-   */
+  mayBeLarge(key: string): boolean {
+    return hasSessionSizeLimit(key, this.#parts.rules);
+  }
+
+  /** Checks the size of a string, or of one record of a collection. */
   oversizeOf(key: string, size: number): Oversize | undefined {
     if (size <= limits.smallRecordBytesMax) return undefined;
-    const isSession = this.belongsToSessions(key);
+    const isSession = this.mayBeLarge(key);
     const limit = isSession ? this.keys.sessionBytesMax() : limits.smallRecordBytesMax;
     return size > limit ? { key, isSession, size, limit } : undefined;
   }
@@ -293,7 +301,7 @@ export class Keyspace {
       !readSet.isReplacing(key) &&
       !(isTombstone(held) && this.#parts.rules.ruleOf(key) === "pool");
     if (isBlank && (!begins || isTombstone(held))) return undefined;
-    if (!write.isNew && this.#isLate(slot, readSet)) return undefined;
+    if (!write.isNew && this.#isLate(slot, readSet, write.value)) return undefined;
     if (slot.kind !== "string") this.#destroyChain(slot);
     const attributes: Change[] = isBlank ? [] : [string];
     // A counter leaves the TTL as it is.
@@ -477,7 +485,9 @@ export class Keyspace {
   #slot(key: string, id: string, isUse: boolean, database = this.database): Slot {
     const flushTime = this.#parts.flushes.timeOf(database);
     const held = this.keys.lookUp(id, isUse);
-    const isThere = held?.isVisible === true && held.record.life.stamp.time >= flushTime;
+    const isThere =
+      held?.isVisible === true &&
+      (held.record.life.stamp.time >= flushTime || this.isNodeSession(held.record));
     return { key, id, held, kind: isThere ? kindOf(held.record) : undefined };
   }
 
@@ -497,8 +507,12 @@ export class Keyspace {
     return attributes;
   }
 
-  /** Whether a write comes from a request that began before a logout; see logout-rules.ts. */
-  #isLate({ id, key, held, kind }: Slot, readSet: ReadSet, fields?: readonly Change[]): boolean {
+  /**
+   * Whether a write comes from a request that began before a logout; see logout-rules.ts. `content` is
+   * the value of a string, or the fields of a new hash.
+   */
+  #isLate(slot: Slot, readSet: ReadSet, content?: Value | readonly Change[]): boolean {
+    const { id, key, held, kind } = slot;
     const { service, rules, dropped, uses } = this.#parts;
     if (readSet.isReplacing(key)) return false;
     let logoutTime = isTombstone(held) ? held.record.life.stamp.time : undefined;
@@ -506,12 +520,12 @@ export class Keyspace {
     let isLate = false;
     if (kind !== undefined && held !== undefined)
       isLate = readSet.isOfEarlierLife(key, held.record);
-    else if (fields !== undefined && isPartialSpringSave(fields)) {
+    else if (typeof content === "object" && isPartialSpringSave(content)) {
       isLate = rules.dropsPartialSave(key, logoutTime !== undefined);
     }
     let sinceLogoutMs: number | undefined;
     if (!isLate && logoutTime !== undefined && this.#isBeforeLogout(key, logoutTime, readSet)) {
-      isLate = true;
+      isLate = content === undefined || !rules.isOtherUse(key, content);
       if (!readSet.isStale(key)) sinceLogoutMs = service.keys.nowMs() - stampWallMs(logoutTime);
     }
     if (isLate) dropped.note(rules.matchOf(key), key, sinceLogoutMs);

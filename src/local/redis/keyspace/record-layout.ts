@@ -2,7 +2,13 @@
 import type { Held } from "../../../core/commands/key-commands.ts";
 import type { StoredRecord } from "../../../core/store/stored-record.ts";
 import { limits } from "../../../protocol/limits.ts";
-import { type Attribute, ownerName, type Value, valueBytesOf } from "../../../session/record.ts";
+import {
+  type Attribute,
+  isFixed,
+  ownerName,
+  type Value,
+  valueBytesOf,
+} from "../../../session/record.ts";
 import { floatOf } from "../resp/numbers.ts";
 import { bytesOfKey, hashOf, isShortText, keyOfBytes, reservedPrefix } from "./key-ids.ts";
 import { emptyText, headerBytesOf, rawOf, storedValue } from "./stored-value.ts";
@@ -115,6 +121,19 @@ export function isNative(record: StoredRecord): boolean {
     if (value === undefined) return false;
     return name === ownerName || headerBytesOf(value.charCodeAt(0)) === 0;
   });
+}
+
+/**
+ * Whether a record with a plain id is a session of the Node stores or the Node client. A hash of texts
+ * that has no mark and never expires may be either, and counts as a key, so that no Redis client loses
+ * its data. In a shared database, so does such a hash that only `sessions.absoluteMs` may have limited.
+ */
+export function isNodeSession(record: StoredRecord, isShared: boolean): boolean {
+  if (isMarked(record) || record.has(stringName) || isSet(record)) return false;
+  const { expiry, life } = record;
+  if (expiry.idleMs > 0) return true;
+  if (isFixed(expiry)) return false;
+  return isNative(record) || (!isShared && life.absoluteDeadlineMs > 0);
 }
 
 /** The attributes as clients see them. They are valid until the store changes. */

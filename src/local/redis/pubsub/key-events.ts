@@ -7,6 +7,7 @@ import {
   holdsItems,
   isCollection,
   isMarked,
+  isNodeSession,
   keyName,
   kindOf,
   valueIn,
@@ -25,13 +26,15 @@ export const eventLetters = "AKE";
 export class KeyEvents {
   readonly #channels: Channels;
   readonly #flushes: Flushes;
+  readonly #isShared: boolean;
   /** A record that shows in all databases is announced in those that clients have selected. */
   readonly #selected = new Set([0]);
   #isWanted = false;
 
-  constructor(channels: Channels, flushes: Flushes) {
+  constructor(channels: Channels, flushes: Flushes, isShared: boolean) {
     this.#channels = channels;
     this.#flushes = flushes;
+    this.#isShared = isShared;
   }
 
   /** Changes are ignored until the first client subscribes. */
@@ -47,8 +50,10 @@ export class KeyEvents {
     if (!this.#isWanted || state === undefined) return;
     const name = eventOf(change, state);
     if (name === undefined) return;
+    const isOfNode = isPlain(id) && isNodeSession(state, this.#isShared);
+    const isOfFirstDatabase = isMarked(state) || (isOfNode && !this.#isShared);
     const parsed = isPlain(id)
-      ? { key: id, database: isMarked(state) ? 0 : undefined }
+      ? { key: id, database: isOfFirstDatabase ? 0 : undefined }
       : parseId(id);
     if (parsed === undefined) return;
     const stored = valueIn(state, keyName);
@@ -56,7 +61,7 @@ export class KeyEvents {
     if (key === undefined) return;
     const { time } = state.life.stamp;
     for (const database of parsed.database === undefined ? this.#selected : [parsed.database]) {
-      if (time > 0 && time < this.#flushes.timeOf(database)) continue;
+      if (!isOfNode && time > 0 && time < this.#flushes.timeOf(database)) continue;
       this.#channels.publish(`__keyevent@${database}__:${name}`, key);
       this.#channels.publish(`__keyspace@${database}__:${key}`, name);
     }

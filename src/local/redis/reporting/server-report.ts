@@ -105,7 +105,7 @@ const sections: Readonly<Record<string, Section>> = {
   CPU: cpu,
   Commandstats: commandStats,
   Cluster: () => ({ cluster_enabled: 0 }),
-  Keyspace: ({ databases }) => describeKeys(databases),
+  Keyspace: ({ databases, service }) => describeKeys(databases, service),
 };
 
 /** Returns the INFO fields that clients and monitors use. `asked` is in upper case. */
@@ -133,11 +133,11 @@ function humanSize(bytes: number): string {
   return unit === 0 ? `${bytes}B` : `${(bytes / 1_024 ** unit).toFixed(2)}${"BKMGT"[unit]}`;
 }
 
-function describeKeys(databases: Databases): Record<string, string> {
+function describeKeys(databases: Databases, service: SessionService): Record<string, string> {
   const lines: Record<string, string> = {};
   for (let number = 0; number < databaseCount; number++) {
     const keyspace = databases.get(number);
-    const keys = estimateKeys(keyspace);
+    const keys = estimateKeys(keyspace, service);
     if (keys > 0) lines[`db${keyspace.database}`] = `keys=${keys},expires=${keys},avg_ttl=0`;
   }
   return lines;

@@ -233,7 +233,7 @@ export class RedisProtocol implements Protocol, ClientState {
     const keyspace = this.#context.databases.get(this.database);
     for (let at = 1; at < Math.min(arrived.count, limits.redisLargeKeyArgumentsMax); at++) {
       const mayBeKey = arrived.bytesOf(at) <= protocolLimits.redisKeyBytesMax;
-      if (mayBeKey && keyspace.belongsToSessions(arrived.raw(at))) return true;
+      if (mayBeKey && keyspace.mayBeLarge(arrived.raw(at))) return true;
     }
     return false;
   }

@@ -24,6 +24,11 @@ export interface SessionLibrary {
     readonly id: string;
     readonly rule: LogoutRule;
   };
+  /**
+   * The library saves a string of JSON with one of these fields. Apps use its prefix for other values too,
+   * which the default rule must not drop.
+   */
+  readonly jsonFields?: readonly string[];
   /** Deleting such a key is a logout, whatever its id. It must match every key of the form `key`. */
   readonly logins?: RegExp;
   /** Eviction treats all of these keys as sessions. */
@@ -60,7 +65,8 @@ const noWords = /(?![a-z_-]*(?:[A-Z][a-z]{2,}[_-]?)*\d*$|[A-Z_-]*\d*$)/.source;
 const uuid = /[\dA-Fa-f]{8}(?:-[\dA-Fa-f]{4}){3}-[\dA-Fa-f]{12}/.source;
 /** Some libraries let the app make ids. Fewer than 32 hex digits are a user's id, as in MongoDB. */
 const randomId = `${uuid}|[\\da-f]{32,}|(?![\\da-f]*$)${noWords}[\\w+/=.-]{20,}`;
-export const phpId = /[A-Za-z\d,-]{22,}/.source;
+export const phpIdCharsMin = 22;
+export const phpId = `[A-Za-z\\d,-]{${phpIdCharsMin},}`;
 /** Laravel keeps its sessions in its cache, where an SHA-1 is not a session's id. */
 const laravelId = `(?![\\dA-Fa-f]*$)${noWords}[A-Za-z\\d]{40}`;
 const sha256Base64 = `${noWords}[\\w-]{42}[AEIMQUYcgkosw048]`;
@@ -93,6 +99,7 @@ export const libraries: readonly SessionLibrary[] = [
       id: randomId,
       rule: "never",
     },
+    jsonFields: ["cookie", "_expire", "_maxAge", "_session"],
     logins: /^(?:koa:)?sess:/,
     cookie: { prefixes: ["sess:", "koa:sess:"] },
   },

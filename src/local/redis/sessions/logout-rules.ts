@@ -7,13 +7,15 @@
  *
  * Locks, caches and all other keys can be recreated at any time. A prefix alone does not identify a
  * library, because apps keep one login per user under keys such as `session:42`. So a default rule
- * also requires a random id.
+ * also requires a random id. A user's id may be random too, so the value counts where its form is known.
  */
+import type { Value } from "../../../session/record.ts";
 import { Glob } from "../keyspace/glob.ts";
 import type { Change } from "../keyspace/record-layout.ts";
 import { limits } from "../limits.ts";
 import { importNotePrefix } from "./key-patterns.ts";
 import { type LogoutRule, libraries, type SessionLibrary, springKeys } from "./libraries.ts";
+import { lacksFields } from "./session-values.ts";
 
 /** A rule, and a pattern for the keys that it covers. The pattern reveals no session id. */
 export interface RuleMatch {
@@ -36,6 +38,9 @@ const lockSuffixes = libraries.flatMap(({ lockSuffix }) => lockSuffix ?? []);
 const lock = new RegExp(`(?:${lockSuffixes.map(quoted).join("|")})$`);
 const lockedByFields = libraries.flatMap((each) =>
   each.lockFields ? [{ fields: each.lockFields, keys: anyOf([formOf(each)]) }] : [],
+);
+const savingJson = libraries.flatMap((each) =>
+  each.jsonFields ? [{ fields: each.jsonFields, keys: anyOf([formOf(each)]) }] : [],
 );
 
 /**
@@ -168,6 +173,12 @@ export class LogoutRules {
   /** Whether a rule keeps the key from coming back after its deletion. */
   isProtected(key: string): boolean {
     return this.ruleOf(key) !== "off" || this.dropsPartialSave(key, true);
+  }
+
+  /** Whether the key has a default rule whose library cannot have written this string or hash. */
+  isOtherUse(key: string, content: Value | readonly Change[]): boolean {
+    if (this.isConfigured(key)) return false;
+    return savingJson.some(({ fields, keys }) => keys.test(key) && lacksFields(content, fields));
   }
 
   /** Whether deleting the key is a logout, even if its user may log in again under the same key. */

@@ -1,6 +1,7 @@
 /**
  * Guesses which keys are sessions or their indexes if no library or rule covers them. A guess decides
- * what is evicted and how long a deletion is remembered, but never whether a write is dropped.
+ * what is evicted, how large a key may be and how long a deletion is remembered, but never whether a
+ * write is dropped.
  */
 
 import { returnedMark } from "../../../core/store/eviction/returning.ts";
@@ -20,11 +21,15 @@ import { rawOf } from "../keyspace/stored-value.ts";
 import { limits } from "../limits.ts";
 import { importNotePrefix, longIdAt, randomIdAt } from "./key-patterns.ts";
 import type { KeyUse } from "./key-uses.ts";
+import { phpId, phpIdCharsMin } from "./libraries.ts";
 import { isLock } from "./lock-keys.ts";
 import type { LogoutRules } from "./logout-rules.ts";
 
 const otherUses = new RegExp(`cache|(?<![bc])lock|limit|throttl|^${importNotePrefix}`, "i");
 const indexNames = /sessions|session[_:.-]?(?:ids|index|keys)|user[_:.-]?sess|(?<![a-z])sids\b/i;
+const sessionsInCache = /cache.{0,64}sess/i;
+/** Some random ids do not look random, and those of PHP may have commas. */
+const finalId = new RegExp(`^(?:${phpId})$|[A-Za-z\\d]{${limits.redisPlainIdCharsMin}}$`);
 const number = /^[\d.e+-]+$/;
 
 /** Session ids are random. Caches and rate limiters hash their keys too, but often name their purpose. */
@@ -32,7 +37,19 @@ export function mayNameSession(key: string): boolean {
   const at = randomIdAt(key);
   if (at < 0) return false;
   const head = key.slice(0, at);
-  return !otherUses.test(head) || /cache.{0,64}sess/i.test(head);
+  return !otherUses.test(head) || sessionsInCache.test(head);
+}
+
+/**
+ * Whether a key may be as large as a session. A refused save loses a user's changes, so anything like an
+ * id is enough. Other keys stay small, since each large write delays the saves of all users.
+ */
+export function hasSessionSizeLimit(key: string, rules: LogoutRules): boolean {
+  if (rules.belongsToSessions(key)) return true;
+  if (rules.isOff(key)) return false;
+  if (mayNameSession(key)) return true;
+  const hasId = randomIdAt(key) >= 0 || finalId.test(key.slice(-phpIdCharsMin));
+  return hasId && (!/cache/i.test(key) || sessionsInCache.test(key));
 }
 
 /**

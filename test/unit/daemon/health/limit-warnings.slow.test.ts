@@ -42,12 +42,12 @@ const cases: Record<string, [commands: string[][], expected: RegExp]> = {
     /a session exceeds the limit .* HSET on spring:session:sessions:\* with 84000\d\d bytes/,
   ],
   "a value whose key is not known as a session": [
-    [["SET", `shop:${id}`, text(limits.smallRecordBytesMax)]],
-    /not known as a session exceeds the limit of 1048576 .*local.redisLogoutRules.* SET on shop:\*/,
+    [["SET", `cache:${id}`, text(limits.smallRecordBytesMax)]],
+    /not known as a session exceeds the limit of 1048576 .*local.redisLogoutRules.* SET on cache:\*/,
   ],
   "a field whose key is not known as a session": [
-    [["HSET", `shop:${id}`, "field", text(limits.smallRecordBytesMax)]],
-    /not known as a session .* HSET on shop:\*/,
+    [["HSET", `cache:${id}`, "field", text(limits.smallRecordBytesMax)]],
+    /not known as a session .* HSET on cache:\*/,
   ],
   "a key that is too long": [
     [["SET", `shop:${id}:${text(limits.redisKeyBytesMax)}`, "1"]],

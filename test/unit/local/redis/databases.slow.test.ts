@@ -68,8 +68,8 @@ test("a flush empties its database on all nodes, is logged, and spares native se
   assert.equal(await one("FLUSHALL", "ASYNC"), "+OK");
   await two("SELECT", 0);
   assert.deepEqual(
-    [await two("GET", `sess:${idOf("a")}`), await two("DEL", "native")],
-    [null, ":0"],
+    [await two("GET", `sess:${idOf("a")}`), await two("EXISTS", "native")],
+    [null, ":1"],
   );
   collect();
   for (const { service } of sides) {

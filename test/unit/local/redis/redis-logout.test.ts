@@ -225,6 +225,58 @@ test("a default rule requires both a library's prefix and its id format", () => 
   assert(rules.isSession("session:1000") && rules.belongsToSessions("session:1000"));
 });
 
+const base64 = (json: object) => Buffer.from(JSON.stringify(json)).toString("base64url");
+const tokenOf = (claims: object) => `${base64({ alg: "HS256" })}.${base64(claims)}.c2lnbmF0dXJl`;
+
+test("the default rule of sess: drops only what its libraries could have saved", async (t) => {
+  const { one, two } = virtualRedis(t);
+  const session = { cookie: { originalMaxAge: null }, user: "ada" };
+  const stored = [
+    tokenOf({ sub: "ada" }),
+    `${base64({ alg: "dir", enc: "A256GCM" })}..aXY.Y2lwaGVy.dGFn`,
+    '{"user":"ada","likes":"cookie"}',
+    '["ada"]',
+    "42",
+  ];
+  const dropped = [
+    JSON.stringify(session),
+    JSON.stringify(session, undefined, 2),
+    JSON.stringify({ json: session }),
+    JSON.stringify(JSON.stringify(session)),
+    tokenOf(session),
+    '{"user":"ada","_expire":1900000000000,"_maxAge":86400000}',
+    '{"user":"ada","_session":true}',
+    "\x82\xa4user\xa3ada",
+    base64(session),
+  ];
+  for (const prefix of ["sess:", "koa:sess:", "sess:shop:"]) {
+    for (const value of [...stored, ...dropped]) {
+      const key = prefix + idOf(value);
+      await one("SET", key, value, "EX", 3600);
+      await two("DEL", key);
+      assert.equal(await one("SET", key, value, "EX", 3600), "+OK");
+      assert.equal(await two("GET", key), stored.includes(value) ? value : null, value);
+    }
+  }
+  for (const [field, exists] of Object.entries({ user: ":1", cookie: ":0" })) {
+    const key = `sess:${idOf(field)}`;
+    await one("HSET", key, field, "ada");
+    await two("DEL", key);
+    await one("HSET", key, field, "ada");
+    assert.equal(await two("EXISTS", key), exists);
+  }
+});
+
+test("an operator's rule, and the default rules of other libraries, go by the key alone", async (t) => {
+  const { one } = virtualRedis(t, { logoutRules: ["never=sess:*"] });
+  for (const key of [`sess:${idOf("a")}`, `scs:session:${idOf("a")}`]) {
+    await one("SET", key, tokenOf({ sub: "ada" }));
+    await one("DEL", key);
+    await one("SET", key, tokenOf({ sub: "ada" }));
+    assert.equal(await one("GET", key), null);
+  }
+});
+
 test("a transaction or script that deletes a session may write it again", async (t) => {
   const key = `sess:${uuid}`;
   const { quick, slow } = await loggedIn(t, key);
