@@ -108,6 +108,7 @@ export class Driver implements Outbox {
     this.#uplink = await Uplink.open(this.#uplinkOptions, (bytes, source, via) =>
       this.#receive(bytes, source, via),
     );
+    this.replica.discovery.ownAddress = this.#uplink.address;
     this.replica.start(this.now());
     this.wake();
   }
@@ -247,6 +248,7 @@ export class Driver implements Outbox {
   #onMoved(): void {
     const { discovery, greeter } = this.replica.membership;
     const { monotonicMs } = this.now();
+    discovery.ownAddress = this.#uplink?.address;
     this.#lookUp(discovery.seeds.takeDue(0, monotonicMs));
     greeter.hurry(monotonicMs);
     this.wake();

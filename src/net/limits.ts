@@ -9,6 +9,11 @@ export const limits = {
   twinOpensPerSecond: 100,
   /** Above this many bytes waiting for the kernel, any datagram is dropped unsent. */
   sendQueueBytesMax: 8_388_608,
+  /**
+   * The least size of the send buffer, which is the most that Linux grants by default. Linux doubles
+   * it, and wakes a waiting sender only once half is free. So greetings have to stay below this size.
+   */
+  sendBufferBytes: 212_992,
   /** After this many commands and datagrams, the driver ticks before the turn ends. */
   inputsPerTickMax: 512,
   /** How many ports a sidecar tries if others of its host have the first ones. */

@@ -72,6 +72,7 @@ export async function openTransport(
   counters: TransportCounters = new TransportCounters(),
 ): Promise<Transport> {
   const unicast = await bindUnicast(options);
+  widenSendBuffer(unicast);
   const joined = options.mode === "unicast" ? undefined : await joinGroup(options, unicast);
   const listen = (socket: Socket, via: Via) => {
     socket.on("error", () => {
@@ -299,6 +300,13 @@ function askForBuffer(socket: Socket, wantedBytes: number): void {
       bytes = Math.floor(bytes / 2);
     }
   } while (bytes > grantedBytes(socket));
+}
+
+/** Makes room for greetings to absent hosts, beside other datagrams; see `GreetingBudget`. */
+function widenSendBuffer(socket: Socket): void {
+  if (process.platform !== "linux" || socket.getSendBufferSize() >= 2 * limits.sendBufferBytes)
+    return;
+  socket.setSendBufferSize(limits.sendBufferBytes);
 }
 
 function configure(unicast: Socket, group: Socket, options: TransportOptions): GroupMembership {

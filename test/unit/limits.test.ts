@@ -11,6 +11,14 @@ import { limits } from "../support/limits.ts";
 import { heartbeatOf } from "../support/replica/neighbours.ts";
 
 test("sizes and counts fit each other", () => {
+  // Linux charges a small datagram with up to this many bytes, and doubles the buffer's size.
+  const chargedBytes = 1_280;
+  const { greetingsHeldMax, greetingsAtStartMax, greetingsReservedMax, sendBufferBytes } = limits;
+  assert(
+    (greetingsHeldMax + greetingsReservedMax) * chargedBytes < sendBufferBytes &&
+      (greetingsAtStartMax + greetingsReservedMax) * chargedBytes < 2 * sendBufferBytes,
+    "greetings take less than half of the send buffer, and at a start do not fill it",
+  );
   assert(
     limits.fragmentsPerMessageMax * fragmentBytesOf(limits.datagramBytesNarrow) >
       fragmentedBytesMax,

@@ -1,3 +1,4 @@
+import { hostOf } from "../../base/host-of.ts";
 import type { BootId, Member } from "../../protocol/frames.ts";
 import { limits as protocolLimits } from "../../protocol/limits.ts";
 import type { Address } from "../outbox.ts";
@@ -37,6 +38,8 @@ export class Discovery {
   readonly seeds: Seeds;
   /** The names of those seeds that are ready. Only a joining node looks them up. */
   readonly readySeeds: Seeds;
+  /** This node's own address, once its socket is open. */
+  ownAddress: Address | undefined;
   readonly #parts: Parts;
   readonly #rumours = new Map<BootId, Rumour>();
   #nowMs = 0;
@@ -54,7 +57,7 @@ export class Discovery {
     if (!this.seeds.answer(name, addresses, nowMs)) return;
     const all: Iterable<PeerEntry> = this.#parts.peers.all();
     for (const peer of all) {
-      if (before.has(peer.address)) peer.listedAddress = peer.address;
+      if (this.#entriesOf(peer.address, before).length > 0) peer.listedAddress = peer.address;
     }
     for (const [boot, { member }] of this.#rumours) {
       const isDropped = before.has(member.address) && !this.seeds.listed.has(member.address);
@@ -158,11 +161,39 @@ export class Discovery {
     const met = [...this.#parts.peers.all()].filter(({ wasUp }) => wasUp);
     const { listed, own } = this.seeds;
     // A balancer returns greetings too, and hides other nodes. So the list must name single nodes.
-    const namesNodes = met.some(({ address }) => listed.has(address) && !own.has(address));
-    const answered = new Set([...met.map(({ address }) => address), ...(namesNodes ? own : [])]);
+    const entries = met.flatMap(({ address }) => this.#entriesOf(address));
+    const namesNodes = entries.some((address) => !own.has(address));
+    const answered = new Set([...entries, ...(namesNodes ? own : [])]);
     return [...listed].flatMap(([address, listedMs]) =>
       listedMs <= sinceMs && !answered.has(address) ? [address] : [],
     );
+  }
+
+  /** Whether the configured names lead to the member with this address. */
+  #isListed(address: Address): boolean {
+    return this.#entriesOf(address).length > 0;
+  }
+
+  /**
+   * Returns the listed addresses that a member stands for. NAT may change the source port of a node,
+   * which is then known under a port that nobody lists, and does not answer at the listed one. So such
+   * members stand for the other listed ports of their host, once there are as many members as ports.
+   * No NAT lies between the nodes of this node's own host.
+   */
+  #entriesOf(address: Address, listed = this.seeds.listed): Address[] {
+    if (listed.has(address)) return [address];
+    const host = hostOf(address);
+    if (this.ownAddress === undefined || host === hostOf(this.ownAddress)) return [];
+    const met = [...this.#parts.peers.all()].filter(
+      (peer) => peer.wasUp && hostOf(peer.address) === host,
+    );
+    const isOpen = (entry: Address) =>
+      entry.startsWith(`${host}:`) &&
+      !this.seeds.own.has(entry) &&
+      !met.some((peer) => peer.address === entry && !peer.replaced);
+    const open = [...listed.keys()].filter(isOpen);
+    const remapped = met.filter((peer) => !listed.has(peer.address));
+    return new Set(remapped.map(({ name }) => name)).size >= open.length ? open : [];
   }
 
   /** The members that peers reach and this node does not, each with when it first heard of it. */
@@ -172,7 +203,7 @@ export class Discovery {
 
   /** Whether the peer was decommissioned: the configured names no longer resolve to it. */
   isRetired({ state, address, listedAddress }: Peer): boolean {
-    return state !== "up" && address === listedAddress && !this.seeds.listed.has(address);
+    return state !== "up" && address === listedAddress && !this.#isListed(address);
   }
 
   isMember(peer: Peer): boolean {
@@ -182,10 +213,9 @@ export class Discovery {
 
   /** Whether the names list all peers but this one, long after it fell silent. */
   #wasNeverListed({ address, lastHeardMs }: Peer): boolean {
-    const { areConfigured, listed, unresolved } = this.seeds;
-    if (!areConfigured || unresolved.length > 0 || listed.has(address)) return false;
-    const isLong = this.#nowMs >= lastHeardMs + limits.nodeMissingMs;
-    return isLong && [...this.#parts.peers.up()].every((peer) => listed.has(peer.address));
+    if (!this.seeds.areConfigured || this.#nowMs < lastHeardMs + limits.nodeMissingMs) return false;
+    if (this.seeds.unresolved.length > 0 || this.#isListed(address)) return false;
+    return [...this.#parts.peers.up()].every((peer) => this.#isListed(peer.address));
   }
 
   /** DNS still lists this unreachable member, so the warning outlives the nodes that met it. */
@@ -210,7 +240,7 @@ export class Discovery {
 
   #greetAll(nowMs: number): void {
     const rumoured = this.unmet().map(({ member }) => member.address);
-    this.#parts.greeter.setSeeds([...rumoured, ...this.seeds.listed.keys()], nowMs);
+    this.#parts.greeter.setSeeds(this.seeds.listed.keys(), nowMs, rumoured);
   }
 }
 

@@ -1,13 +1,14 @@
 import { backOffMs } from "../../base/back-off.ts";
 import { type Heartbeat, Tag } from "../../protocol/frames.ts";
 import type { Address } from "../outbox.ts";
+import { GreetingBudget, type Urgency } from "./greeting-budget.ts";
 import { limits } from "./limits.ts";
 import type { Peer } from "./peer.ts";
-import type { PeerTable } from "./peer-table.ts";
 import type { Reachability } from "./reachability.ts";
 import type { Uses } from "./uses.ts";
 
 interface Seed {
+  readonly address: Address;
   dueMs: number;
   tries: number;
 }
@@ -20,24 +21,27 @@ type Parts = Uses<"peers" | "outbox" | "counters" | "heartbeat">;
  * node, because they neither greet nor answer, or keep greeting. Each gets a greeting, a unicast
  * heartbeat that asks for one in return, at growing intervals. A peer that has never proved its
  * address gets none. A peer whose multicast was missing is also called by name in the group, since
- * its address may have changed.
+ * its address may have changed. Greetings to hosts that may be absent wait for the `GreetingBudget`.
  */
 export class Greeter {
   readonly #parts: Parts;
+  readonly #budget = new GreetingBudget();
   #seeds = new Map<Address, Seed>();
+  #rumoured: ReadonlySet<Address> = new Set();
   #seedsDueMs = Number.POSITIVE_INFINITY;
 
   constructor(parts: Parts) {
     this.#parts = parts;
   }
 
-  /** Sets the addresses at which there should be members; new ones are greeted at once. */
-  setSeeds(addresses: readonly Address[], nowMs: number): void {
+  /** Sets the configured addresses, and those at which peers reach members. New ones are due at once. */
+  setSeeds(listed: Iterable<Address>, nowMs: number, rumoured: readonly Address[] = []): void {
+    this.#rumoured = new Set(rumoured);
     const seeds = new Map<Address, Seed>();
-    for (const address of addresses) {
+    for (const address of [...rumoured, ...listed]) {
       if (seeds.size >= limits.seedsMax) break;
       const known = this.#seeds.get(address);
-      seeds.set(address, known ?? { dueMs: nowMs, tries: 0 });
+      seeds.set(address, known ?? { address, dueMs: nowMs, tries: 0 });
     }
     this.#seeds = seeds;
     this.#scheduleSeeds();
@@ -57,7 +61,11 @@ export class Greeter {
   }
 
   tick(nowMs: number): void {
+    this.#greetPeers(nowMs);
     this.#greetSeeds(nowMs);
+  }
+
+  #greetPeers(nowMs: number): void {
     for (const peer of this.#parts.peers.all()) {
       const { reachability } = peer;
       if (!isUnsure(peer)) {
@@ -66,9 +74,13 @@ export class Greeter {
         continue;
       }
       if (nowMs >= reachability.greetDueMs) {
+        if (peer.state === "up") this.greet(peer.address);
+        else if (!this.#greetDown(peer, nowMs)) {
+          reachability.greetPauseMs ||= limits.greetMs;
+          reachability.greetDueMs = this.retryMs;
+          continue;
+        }
         reachability.greeted = true;
-        // A peer that is down may now live where it was last heard from.
-        for (const address of new Set([peer.address, peer.source])) this.greet(address);
         // The peer may have moved and still hear the group, although its own multicast is lost.
         if (peer.state === "down" && reachability.fault !== undefined) {
           this.#parts.outbox.multicast([{ tag: Tag.suspect, boot: peer.boot }]);
@@ -80,6 +92,12 @@ export class Greeter {
     }
   }
 
+  /** A peer that is down may now live where it was last heard from. Returns whether it was greeted. */
+  #greetDown(peer: Peer, nowMs: number): boolean {
+    const addresses = [...new Set([peer.address, peer.source])];
+    return addresses.filter((address) => this.tryGreet(address, "member", nowMs)).length > 0;
+  }
+
   /**
    * Handles a unicast datagram. Only a heartbeat shows that the peer knows this node: anything else
    * may be a copy meant for the previous holder of this address. A peer that is down may be back
@@ -87,7 +105,10 @@ export class Greeter {
    */
   heard(peer: Peer, heartbeat: Heartbeat | undefined, nowMs: number): void {
     const { reachability } = peer;
-    if (heartbeat !== undefined) noteAnswer(reachability, heartbeat);
+    if (heartbeat !== undefined) {
+      noteAnswer(reachability, heartbeat);
+      if (this.#budget.release(peer.source)) this.#scheduleSeeds();
+    }
     if (peer.state !== "down" || peer.replaced) return;
     const greetedMs = reachability.greetDueMs - reachability.greetPauseMs;
     reachability.greetPauseMs = limits.greetMs;
@@ -102,14 +123,28 @@ export class Greeter {
     return dueMs;
   }
 
+  /** Members come first, then new addresses, then those that have waited longest. */
   #greetSeeds(nowMs: number): void {
     if (nowMs < this.#seedsDueMs) return;
-    for (const [address, seed] of this.#seeds) {
-      if (nowMs < seed.dueMs) continue;
-      if (!isKnown(this.#parts.peers, address)) this.greet(address);
+    const met = [...this.#parts.peers.all()].filter(({ wasUp }) => wasUp);
+    const former = new Set(met.map(({ address }) => address));
+    const up = new Set([...this.#parts.peers.up()].map(({ address }) => address));
+    const urgencyOf = ({ address, tries }: Seed): Urgency => {
+      if (this.#rumoured.has(address) || former.has(address)) return "member";
+      return tries === 0 && up.size === 0 ? "start" : "other";
+    };
+    const rankOf = ({ address, tries }: Seed) =>
+      this.#rumoured.has(address) ? 0 : tries === 0 ? 1 : 2;
+    const due = [...this.#seeds.values()].filter(({ dueMs }) => nowMs >= dueMs);
+    due.sort((left, right) => rankOf(left) - rankOf(right) || left.dueMs - right.dueMs);
+    for (const seed of due) {
+      if (!up.has(seed.address) && !this.tryGreet(seed.address, urgencyOf(seed), nowMs)) continue;
       seed.dueMs = nowMs + backOffMs(limits.seedGreetMs, seed.tries++, limits.seedGreetMsMax);
     }
-    this.#scheduleSeeds();
+    this.#seedsDueMs = Number.POSITIVE_INFINITY;
+    for (const { dueMs } of this.#seeds.values()) {
+      this.#seedsDueMs = Math.min(this.#seedsDueMs, dueMs > nowMs ? dueMs : this.retryMs);
+    }
   }
 
   #scheduleSeeds(): void {
@@ -119,6 +154,18 @@ export class Greeter {
     }
   }
 
+  /** Greets a host that may be absent, or returns false if that has to wait until `retryMs`. */
+  tryGreet(address: Address, urgency: Urgency, nowMs: number): boolean {
+    const hasRoom = this.#budget.take(address, urgency, nowMs);
+    if (hasRoom) this.greet(address);
+    return hasRoom;
+  }
+
+  get retryMs(): number {
+    return this.#budget.retryMs;
+  }
+
+  /** Greets a peer that is up. */
   greet(address: Address): void {
     this.#parts.counters.paths.greetings += 1;
     this.#parts.outbox.unicast(address, [this.#parts.heartbeat(true)]);
@@ -144,11 +191,4 @@ function noteAnswer(reachability: Reachability, { hello }: Heartbeat): void {
 function isUnsure({ state, replaced, reachability }: Peer): boolean {
   if (state === "left" || state === "unproven" || replaced) return false;
   return state === "down" || !reachability.greetsBack;
-}
-
-function isKnown(peers: PeerTable, address: Address): boolean {
-  for (const peer of peers.all()) {
-    if (peer.address === address && peer.state === "up") return true;
-  }
-  return false;
 }

@@ -52,15 +52,18 @@ export const limits = {
   seedGreetMs: 60,
   seedGreetMsMax: 1_000,
   seedsMax: 1_024,
+  /** Linux keeps a datagram for an absent host for three seconds; see `GreetingBudget`. */
+  greetingHeldMs: 3_100,
+  /** How many greetings of that time may be unanswered, and how many more to members. */
+  greetingsHeldMax: 112,
+  greetingsReservedMax: 48,
+  /** The first of these limits while a node without a peer greets each address for the first time. */
+  greetingsAtStartMax: 256,
   /** How long the address of a member that is away is remembered and greeted. */
   rosterKeptMs: 86_400_000,
   /** How many such addresses are remembered. */
   rosterAwayMax: 64,
-  /**
-   * The first interval for greeting absent members after a start. Linux keeps a datagram for a
-   * missing host in the socket's send buffer for three seconds, and a full buffer stops all other
-   * datagrams.
-   */
+  /** The first interval, after a start, for greeting members that were away already. */
   rosterAwayGreetMs: 4_000,
   /** How often the remembered addresses are compared with the peers that are up. */
   rosterReviewMs: 1_000,
@@ -102,6 +105,8 @@ export const limits = {
   pathRestMs: 1_000,
   /** The longest interval between probes of whether a narrow path has widened. */
   pathRaiseMs: 60_000,
+  /** A warning names at most this many silent addresses. */
+  addressesShownMax: 20,
   /** A node that is missing for this long is no longer assumed to be restarting. */
   nodeMissingMs: 60_000,
   /** How long a lower estimate of a peer's time must last to count; see `PeerClock`. */

@@ -25,7 +25,7 @@ interface Entry {
 }
 
 interface Parts extends Uses<"peers"> {
-  readonly greeter: Pick<Greeter, "greet">;
+  readonly greeter: Pick<Greeter, "tryGreet" | "retryMs">;
   readonly seeds: Seeds;
 }
 
@@ -85,13 +85,17 @@ export class Roster {
     this.#dueMs = Number.POSITIVE_INFINITY;
     for (const [address, entry] of this.#entries) {
       if (entry.member.goneMs === undefined) continue;
-      if (nowMs >= entry.greetMs) {
-        this.#parts.greeter.greet(address);
-        entry.greetMs = nowMs + entry.pauseMs;
-        entry.pauseMs = backOffMs(entry.pauseMs, 1, limits.greetMsMax);
-      }
+      if (nowMs >= entry.greetMs) this.#greet(address, entry, nowMs);
       this.#dueMs = Math.min(this.#dueMs, entry.greetMs);
     }
+  }
+
+  #greet(address: Address, entry: Entry, nowMs: number): void {
+    const { greeter } = this.#parts;
+    if (greeter.tryGreet(address, "member", nowMs)) {
+      entry.greetMs = nowMs + entry.pauseMs;
+      entry.pauseMs = backOffMs(entry.pauseMs, 1, limits.greetMsMax);
+    } else entry.greetMs = greeter.retryMs;
   }
 
   #review(): void {

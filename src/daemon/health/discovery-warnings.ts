@@ -27,7 +27,7 @@ export function describeSearch({ evidence, join, reads }: Replica): string | und
 function describeDoubts({ names, addresses, survivors }: Doubts): string {
   const clauses = [
     names.length > 0 && `${names.join(", ")} cannot be resolved`,
-    addresses.length > 0 && `nobody answers at ${addresses.join(", ")}`,
+    addresses.length > 0 && `nobody answers at ${someOf(addresses)}`,
     survivors.length > 0 && `${survivors.join(", ")} still ran when this node stopped`,
   ];
   return clauses.filter(Boolean).join("; ");
@@ -121,12 +121,19 @@ function minimumWarnings(replica: Replica, nodesMin: number, nowMs: number): War
   return [{ code: "nodes_too_few", text }];
 }
 
+/** `gossip.peers` may name a whole subnet. */
+function someOf(addresses: readonly string[]): string {
+  const shown = addresses.slice(0, limits.addressesShownMax).join(", ");
+  const more = addresses.length - limits.addressesShownMax;
+  return more > 0 ? `${shown} and ${more} more` : shown;
+}
+
 function silenceWarnings({ discovery, evidence }: Replica, nowMs: number): Warning[] {
   if (evidence.doubts() !== undefined) return [];
   const named = new Set(discovery.unreachable().map(({ address }) => address));
   const silent = discovery.unanswered(nowMs - limits.nodeMissingMs);
   const about = silent.filter((address) => !named.has(address));
   if (about.length === 0) return [];
-  const text = `gossip.peers leads to ${about.join(", ")}, where no node answers: ${remedy}`;
+  const text = `gossip.peers leads to ${someOf(about)}, where no node answers: ${remedy}`;
   return [{ code: "peers_silent", text, about }];
 }

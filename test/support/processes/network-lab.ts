@@ -191,6 +191,20 @@ export class NetworkLab {
     nft(host, "add rule inet lab leaving udp sport set 0");
   }
 
+  /** As masquerading may do, the host gives each UDP flow that it begins a random source port. */
+  remapPorts(host: LabHost): void {
+    nft(host, "add chain inet lab nat { type nat hook postrouting priority 100; }");
+    nft(host, "add rule inet lab nat oifname eth0 meta l4proto udp masquerade fully-random");
+  }
+
+  /** How often the host has found the send buffer of a UDP socket full. */
+  fullSendBuffersOf({ prefix }: LabHost): number {
+    const [program = "", ...argv] = [...prefix, "grep", "^Udp:", "/proc/net/snmp"];
+    const lines = execFileSync(program, argv, { encoding: "utf8" }).split("\n");
+    const [names = [], values = []] = lines.map((line) => line.split(" "));
+    return Number(values[names.indexOf("SndbufErrors")]);
+  }
+
   /**
    * As DHCP may do: the host's addresses end, and it has this one instead, "10.0.0.9/24". The new
    * one is usable before the others go, so a node sees one change, whenever it looks.
