@@ -1,6 +1,7 @@
 import { type FileHandle, mkdir, open, readdir, rename, stat, unlink } from "node:fs/promises";
 import { join } from "node:path";
-import { syncFile, syncFileData } from "../files/sync-file.ts";
+import { syncDirectoryAsync } from "../files/sync-directory.ts";
+import { syncFileData } from "../files/sync-file.ts";
 import { blockStep } from "./block-head.ts";
 import type { DiskWork } from "./disk-log.ts";
 import { asideName, inReadingOrder, readFileName } from "./file-names.ts";
@@ -65,7 +66,7 @@ export class Directory {
       case "rename":
         await this.#release(work.file);
         await rename(join(this.path, work.file), join(this.path, work.to));
-        await this.#syncDirectory();
+        await syncDirectoryAsync(this.path);
         return;
       case "remove":
         for (const file of work.files) await this.#remove(file);
@@ -94,7 +95,7 @@ export class Directory {
     for (let at = 0; at < bytes.length; ) at += (await file.write(bytes, at)).bytesWritten;
     if (sync) await syncFileData(file);
     // An unfinished snapshot is useless until it is renamed, so its name need not be durable.
-    if (isNew && readFileName(name)?.kind !== "part") await this.#syncDirectory();
+    if (isNew && readFileName(name)?.kind !== "part") await syncDirectoryAsync(this.path);
   }
 
   async #remove(name: string): Promise<void> {
@@ -109,15 +110,5 @@ export class Directory {
     const file = this.#open.get(name);
     this.#open.delete(name);
     await file?.close().catch(() => {});
-  }
-
-  /** Syncs the directory. Without this, a power cut can lose a new or renamed file. */
-  async #syncDirectory(): Promise<void> {
-    const directory = await open(this.path, "r");
-    try {
-      await syncFile(directory);
-    } finally {
-      await directory.close();
-    }
   }
 }

@@ -1,4 +1,6 @@
 import { closeSync, fsyncSync, openSync } from "node:fs";
+import { type FileHandle, open } from "node:fs/promises";
+import { syncFile } from "./sync-file.ts";
 
 /** These errors mean that the directory is unreadable, or that its file system cannot sync it. */
 const unsupported = new Set(["EACCES", "EPERM", "EINVAL", "ENOTSUP", "EISDIR", "EBADF"]);
@@ -10,8 +12,25 @@ export function syncDirectory(path: string): void {
     descriptor = openSync(path, "r");
     fsyncSync(descriptor);
   } catch (error) {
-    if (!unsupported.has((error as NodeJS.ErrnoException).code ?? "")) throw error;
+    ignoreUnsupported(error);
   } finally {
     if (descriptor !== undefined) closeSync(descriptor);
   }
+}
+
+/** The same for a process that serves meanwhile. */
+export async function syncDirectoryAsync(path: string): Promise<void> {
+  let directory: FileHandle | undefined;
+  try {
+    directory = await open(path, "r");
+    await syncFile(directory);
+  } catch (error) {
+    ignoreUnsupported(error);
+  } finally {
+    await directory?.close();
+  }
+}
+
+function ignoreUnsupported(error: unknown): void {
+  if (!unsupported.has((error as NodeJS.ErrnoException).code ?? "")) throw error;
 }
