@@ -13,6 +13,7 @@ import type { BackingStore } from "./backing/backing-store.ts";
 import { type BackingSeam, noBacking } from "./backing/seam.ts";
 import { KeyCommands } from "./commands/key-commands.ts";
 import { Sessions } from "./commands/sessions.ts";
+import { DiskBarrier } from "./consistency/disk-barrier.ts";
 import { WriteBarrier } from "./consistency/write-barrier.ts";
 import { Counters } from "./counters.ts";
 import { Dispatch } from "./dispatch.ts";
@@ -347,6 +348,7 @@ export function wireParts(
     stream: outgoing,
     clock,
     discovery,
+    disk: new DiskBarrier({ journal: store.journal, sessions }),
   });
   const receipts: Receipts = new Receipts({
     ...common,

@@ -41,6 +41,7 @@ import { watchEventLoop } from "./stats/event-loop-delay.ts";
 import { StoryTeller } from "./stats/session-story.ts";
 import { collectStats, type StatsSources } from "./stats/stats.ts";
 import { BackingLink } from "./storage/backing-link.ts";
+import { LastCopy } from "./storage/last-copy.ts";
 import { Preload } from "./storage/preload.ts";
 import { makeSessionDisk } from "./storage/session-disk.ts";
 import { StateJobs } from "./storage/state-jobs.ts";
@@ -55,7 +56,8 @@ export interface Sidecar extends LocalSocketPaths {
   reloadKeys(): void;
   /**
    * Leaves the cluster, and closes the sockets. With `lingers`, it first waits for its apps to
-   * disconnect and for a successor. Further calls return the same promise.
+   * disconnect and for a successor. Further calls return the same promise. It rejects if the disk
+   * has failed to take changes that only this node had.
    */
   close(lingers?: boolean): Promise<void>;
 }
@@ -96,7 +98,8 @@ export async function startSidecar(options: SidecarOptions): Promise<Sidecar> {
   const sockets: LocalSockets = { apps: undefined, stats: undefined, redis: undefined };
   const survey = makeSurvey(driver, sockets, local.redisLogoutRules);
   const teller = new StoryTeller(driver, { name: node, boot }, survey);
-  const onEvent = eventHandler({ teller, disk, link }, memory, log);
+  const lastCopy = disk && new LastCopy(disk, driver.replica);
+  const onEvent = eventHandler({ teller, disk, link, lastCopy }, memory, log);
   const budget = boundMemory(driver.replica.store.memory, sessions, link !== undefined);
   if (budget.hasHeadroom) keepHeapHeadroom();
   const about = { version: readVersion(), node, cluster };
@@ -148,7 +151,7 @@ export async function startSidecar(options: SidecarOptions): Promise<Sidecar> {
   const looking = watchHealth(sources, settled, options, [survey, memory]);
   const { address } = uplink.interface;
   log.info("started", { node, cluster, socket: paths.socketPath, interface: address });
-  const close = once((lingers) => stop(sources, options, memory, looking, lingers));
+  const close = once((lingers) => stop(sources, options, { memory, looking, lastCopy }, lingers));
   return { ...paths, node, failed, reloadKeys, close };
 }
 
@@ -159,11 +162,16 @@ function rekey({ driver, disk, link }: StatsSources, memory: NetworkMemory, keys
   link?.reload();
 }
 
+interface Running {
+  readonly memory: NetworkMemory;
+  readonly looking: NodeJS.Timeout;
+  readonly lastCopy: LastCopy | undefined;
+}
+
 async function stop(
   { driver, sockets, link, disk }: StatsSources,
   { configuration, log, inherited }: SidecarOptions,
-  memory: NetworkMemory,
-  looking: NodeJS.Timeout,
+  { memory, looking, lastCopy }: Running,
   lingers: boolean | undefined,
 ): Promise<void> {
   // Supervisors' grace periods are set by these two settings, so the drain has to fit in them.
@@ -178,6 +186,7 @@ async function stop(
   link?.close();
   await memory.close();
   await disk?.close();
+  lastCopy?.report(log);
 }
 
 /** Checks for warnings and lets the `watchers` look, now and at intervals, and returns the timer. */
@@ -220,10 +229,11 @@ function logRemoval(log: Log, { isOfOwner, count, complete }: Removal): void {
 }
 
 function eventHandler(
-  { teller, disk, link }: Pick<StatsSources, "disk" | "link"> & { teller: StoryTeller },
+  parts: Pick<StatsSources, "disk" | "link"> & Pick<Running, "lastCopy"> & { teller: StoryTeller },
   memory: NetworkMemory,
   log: Log,
 ) {
+  const { teller, disk, link, lastCopy } = parts;
   return (event: CoreEvent): void => {
     if (event.event === "ready") link?.judgeOldContent();
     if (event.event === "peer_up" || event.event === "peer_restarted") {
@@ -234,7 +244,7 @@ function eventHandler(
     if (event.event === "time_followed" && event.records > 0) disk?.renew();
     disk?.noteMembers();
     void memory.save();
-    logCoreEvent(log, event, disk?.isKeeping);
+    if (!lastCopy?.holds(event)) logCoreEvent(log, event, disk?.isKeeping);
   };
 }
 

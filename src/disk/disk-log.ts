@@ -2,6 +2,7 @@ import { backOffMs } from "../base/back-off.ts";
 import type { Now } from "../base/now.ts";
 import { isPast } from "../core/store/expiry/expiry-wheel.ts";
 import type { Store } from "../core/store/store.ts";
+import { limits as protocolLimits } from "../protocol/limits.ts";
 import type { SessionDelta } from "../session/record.ts";
 import type { BlockSealer } from "./block-seal.ts";
 import { journalName } from "./file-names.ts";
@@ -31,6 +32,8 @@ export interface DiskLogOptions {
   readonly newSealer: () => BlockSealer;
   /** Called when an idle log gets new work. */
   readonly wake: () => void;
+  /** Called after the callbacks of `Journal.writeNow`, so that the core sends the waiting replies. */
+  readonly wakeCore: () => void;
 }
 
 /**
@@ -42,6 +45,9 @@ export interface DiskLogOptions {
  * everything, so all other files are removed. Writing one range at a time limits the extra disk
  * space that this needs.
  *
+ * A change is written and synced within `flushMs`. If a reply waits for the change, it is written
+ * early, and synced at the usual time.
+ *
  * All failures are handled alike: the log retries with a new journal and new snapshots, and keeps
  * the older files until those are complete. If only a snapshot fails, the journal continues.
  *
@@ -52,11 +58,20 @@ export class DiskLog {
   readonly files = new FileSet();
   readonly #options: DiskLogOptions;
   readonly #pending = new PendingDeltas();
-  /** The times of the oldest pending change, and of the oldest change that is being written. */
+  /** The times of the oldest change that awaits its sync, and of the oldest that is being synced. */
   #pendingSinceMs = Number.POSITIVE_INFINITY;
   #writingSinceMs = Number.POSITIVE_INFINITY;
   /** Whether a snapshot is waiting for the pending changes to be written. */
   #isFlushing = false;
+  /** The callbacks of `Journal.writeNow` that wait for pending changes, and for the write in progress. */
+  #waiters: (() => void)[] = [];
+  #writingWaiters: (() => void)[] | undefined;
+  /** Whether the journal has had an early write since its last sync. */
+  #isUnsynced = false;
+  /** Snapshots go first after an early write, or a stream of logouts would starve them. */
+  #isSnapshotsTurn = false;
+  /** Whether a fault has kept changes from the files, and no snapshots have made up for it yet. */
+  #lacksChanges = false;
   #journal: { readonly file: string; readonly sealer: BlockSealer } | undefined;
   #snapshot: Snapshot | undefined;
   /**
@@ -81,6 +96,8 @@ export class DiskLog {
   #keepAliveDueMs = Number.POSITIVE_INFINITY;
   /** The time in the journal's last block. */
   #journalWallMs = 0;
+  /** How far the host's clock was ahead of the cluster's time when a block was last made due for that. */
+  #clockAheadMs = 0;
   #nowMs = 0;
 
   constructor(options: DiskLogOptions) {
@@ -93,6 +110,7 @@ export class DiskLog {
     this.#obsolete = files.flatMap(({ name }) => (name.endsWith(".part") ? [name] : []));
     this.#snapshot = undefined;
     this.#journal = undefined;
+    this.#isUnsynced = false;
     this.#number = this.files.lastNumber + 1;
     this.#isRestored = false;
     this.#isJournaling = true;
@@ -107,6 +125,8 @@ export class DiskLog {
       this.#keepAliveDueMs = Number.NEGATIVE_INFINITY;
       this.#options.wake();
     };
+    this.#options.store.journal.clockRead = this.#onClockRead;
+    this.#options.store.journal.writeNow = this.#writeNow;
   }
 
   /** Call this once the files are restored. Unless `isSound`, all snapshots are rewritten. */
@@ -125,10 +145,14 @@ export class DiskLog {
     this.#options.wake();
   }
 
-  /** Prepares for shutdown: makes all pending changes due now, and stops taking snapshots. */
+  /**
+   * Prepares for shutdown: makes all pending changes due now. Snapshots go on only if the files are
+   * incomplete, and then at full speed. So a failed disk gets one more try.
+   */
   hurry(): void {
     this.#isClosing = true;
-    this.#abortSnapshot();
+    this.#retryAtMs = Number.NEGATIVE_INFINITY;
+    if (this.isComplete) this.#abortSnapshot();
     this.#keepAliveDueMs = Number.NEGATIVE_INFINITY;
   }
 
@@ -142,13 +166,23 @@ export class DiskLog {
     return this.#isRestored && this.#isJournaling && this.files.oldest.number >= this.#soundFrom;
   }
 
+  /** Whether a fault has kept changes from the files. An idle node can fail without that. */
+  get lacksChanges(): boolean {
+    return this.#lacksChanges;
+  }
+
+  /** Whether the journal has all changes, and the device has the journal. */
+  get isSynced(): boolean {
+    return this.#pending.bytes === 0 && !this.#isUnsynced;
+  }
+
   get pendingBytes(): number {
     return this.#pending.bytes;
   }
 
   /** Starts the clock for pending changes. Call it also during a file operation, which may hang. */
   notePending(nowMs: number): void {
-    if (this.#pending.bytes > 0) this.#pendingSinceMs = Math.min(this.#pendingSinceMs, nowMs);
+    if (!this.isSynced) this.#pendingSinceMs = Math.min(this.#pendingSinceMs, nowMs);
   }
 
   /** Returns the age of the oldest change that is not yet durable. */
@@ -170,7 +204,8 @@ export class DiskLog {
     if (this.#work !== undefined) return undefined;
     this.#nowMs = now.monotonicMs;
     if (this.#obsolete.length > 0) this.#work = { kind: "remove", files: this.#obsolete };
-    else if (this.#journalLead > 0 && this.#isBehind()) {
+    else if (this.#isSnapshotsTurn || (this.#journalLead > 0 && this.#isBehind())) {
+      this.#isSnapshotsTurn = false;
       this.#work = this.#snapshotWork(now) ?? this.#journalWork(now);
     } else this.#work = this.#journalWork(now) ?? this.#snapshotWork(now);
     return this.#work;
@@ -181,8 +216,14 @@ export class DiskLog {
     const work = this.#work;
     this.#work = undefined;
     this.#nowMs = monotonicMs;
+    this.#lacksChanges ||= code !== undefined && this.#writingSinceMs < Number.POSITIVE_INFINITY;
     this.#writingSinceMs = Number.POSITIVE_INFINITY;
-    if (work === undefined) return;
+    if (work !== undefined) this.#finished(work, busyMs, code);
+    this.#release(this.#writingWaiters ?? []);
+    this.#writingWaiters = undefined;
+  }
+
+  #finished(work: DiskWork, busyMs: number, code: string | undefined): void {
     if (work.kind === "remove") {
       // A failed removal is retried after the next snapshot.
       this.#obsolete = this.#obsolete.filter((file) => !work.files.includes(file));
@@ -197,16 +238,40 @@ export class DiskLog {
       const isBehind = this.#isBehind();
       const lead = this.#journalLead + (isJournal ? bytes.length : -bytes.length);
       this.#journalLead = isBehind ? Math.max(0, lead) : 0;
-      if (!isJournal && !isBehind) this.#snapshot?.rest(monotonicMs, busyMs);
+      if (!isJournal && !isBehind) this.#snapshot?.rest(this.#nowMs, busyMs);
     }
   }
 
   readonly #onChange = (change: SessionDelta): void => {
+    this.#lacksChanges ||= !this.#isJournaling;
     if (!this.#isJournaling) return;
     const isFirst = this.#pending.bytes === 0;
     this.#pending.add(change);
     if (isFirst) this.#options.wake();
     else if (this.#pending.bytes > limits.diskPendingBytesMax) this.#stopJournaling("SLOW");
+  };
+
+  readonly #writeNow = (done: () => void): void => {
+    if (this.#pending.bytes > 0) {
+      this.#waiters.push(done);
+      this.#options.wake();
+    } else if (this.#writingWaiters !== undefined) this.#writingWaiters.push(done);
+    else done();
+  };
+
+  #release(waiters: (() => void)[]): void {
+    if (waiters.length === 0) return;
+    for (const done of waiters.splice(0)) done();
+    this.#options.wakeCore();
+  }
+
+  /** The next start measures the downtime from the last block, and would count a correction as such. */
+  readonly #onClockRead = (aheadMs: number): void => {
+    if (Math.abs(aheadMs - this.#clockAheadMs) <= protocolLimits.timeApartMs) return;
+    if (!this.#isRestored || !this.#isJournaling) return;
+    this.#clockAheadMs = aheadMs;
+    this.#keepAliveDueMs = Number.NEGATIVE_INFINITY;
+    this.#options.wake();
   };
 
   /** A flush starts after half of `flushMs`, which leaves the other half for the write. */
@@ -226,44 +291,64 @@ export class DiskLog {
   }
 
   #journalWork({ monotonicMs: nowMs, wallMs }: Now): DiskWork | undefined {
-    const hasPending = this.#pending.bytes > 0;
     this.notePending(nowMs);
     const isFull = this.#pending.bytes >= limits.diskWriteBytes;
-    const isDue = hasPending && (isFull || this.#isClosing || nowMs >= this.#flushDueMs());
-    if (!this.#isJournaling || (!isDue && nowMs < this.#keepAliveDueMs)) return undefined;
+    const isFlushDue = !this.isSynced && (isFull || this.#isClosing || nowMs >= this.#flushDueMs());
+    const isKeepAliveDue = nowMs >= this.#keepAliveDueMs;
+    const sync = isFlushDue || isKeepAliveDue;
+    if (!this.#isJournaling || (!sync && this.#waiters.length === 0)) return undefined;
     this.#journal ??= {
       file: journalName(this.#number),
       sealer: this.#options.newSealer(),
     };
     const { file, sealer } = this.#journal;
-    const contents = hasPending ? this.#pending.take(limits.diskWriteBytes) : [emptyContent];
+    const contents = this.#pending.take(limits.diskWriteBytes);
+    if (contents.length === 0 && isKeepAliveDue) contents.push(emptyContent);
+    if (contents.length > 0) this.#journalWallMs = wallMs;
+    this.#writingWaiters = this.#pending.bytes === 0 ? this.#waiters.splice(0) : [];
+    this.#noteWrite(sync, nowMs);
     const bytes = Buffer.concat(contents.map((content) => sealer.seal(content, wallMs)));
-    this.#journalWallMs = wallMs;
-    this.#writingSinceMs = this.#pendingSinceMs;
-    if (this.#pending.bytes === 0) this.#pendingSinceMs = Number.POSITIVE_INFINITY;
-    this.#isFlushing &&= this.#pending.bytes > 0;
+    return { kind: "append", file, bytes, sync };
+  }
+
+  #noteWrite(sync: boolean, nowMs: number): void {
+    this.#isUnsynced = !sync;
+    this.#isSnapshotsTurn ||= !sync;
+    if (sync) this.#writingSinceMs = this.#pendingSinceMs;
+    if (this.isSynced) this.#pendingSinceMs = Number.POSITIVE_INFINITY;
+    this.#isFlushing &&= !this.isSynced;
     this.#keepAliveDueMs = this.#isClosing
       ? Number.POSITIVE_INFINITY
       : nowMs + limits.diskKeepAliveMs;
-    return { kind: "append", file, bytes, sync: true };
   }
 
   #snapshotWork(now: Now): DiskWork | undefined {
     const { monotonicMs: nowMs, wallMs } = now;
-    if (this.#isSnapshotDue(nowMs)) this.#beginSnapshot();
+    if (this.#isSnapshotDue(nowMs)) {
+      // The snapshot starts a new journal, after which nothing would sync the old one.
+      this.#isSnapshotsTurn = this.#isUnsynced;
+      if (this.#isUnsynced) return this.#flush(now);
+      this.#beginSnapshot();
+    }
     const snapshot = this.#snapshot;
-    if (snapshot === undefined || nowMs < snapshot.pauseUntilMs) return undefined;
-    const step = snapshot.next(wallMs, this.#isBehind());
+    if (snapshot === undefined) return undefined;
+    if (nowMs < snapshot.pauseUntilMs && !this.#isClosing) return undefined;
+    const step = snapshot.next(wallMs, this.#isBehind() || this.#isClosing);
     if (step !== undefined) return { kind: "append", file: snapshot.part, ...step };
     if (this.#isCovered) return { kind: "rename", file: snapshot.part, to: snapshot.name };
     this.#isCovered = true;
-    this.#isFlushing = this.#pending.bytes > 0;
-    return this.#journalWork({ monotonicMs: nowMs, wallMs }) ?? this.#snapshotWork(now);
+    return this.#flush(now) ?? this.#snapshotWork(now);
+  }
+
+  #flush(now: Now): DiskWork | undefined {
+    this.#isFlushing = !this.isSynced;
+    return this.#journalWork(now);
   }
 
   #isSnapshotDue(nowMs: number): boolean {
-    if (!this.#isRestored || this.#isClosing || this.#snapshot !== undefined) return false;
+    if (!this.#isRestored || this.#snapshot !== undefined) return false;
     if (this.#fault !== undefined && nowMs < this.#retryAtMs) return false;
+    if (this.#isClosing) return !this.isComplete;
     if (!this.isComplete || this.files.count > limits.diskFilesMax) return true;
     return this.#journalsExceed(limits.diskJournalShare) || this.#hasShrunk();
   }
@@ -297,6 +382,7 @@ export class DiskLog {
     this.#snapshot = undefined;
     if (!this.isComplete) return;
     this.#fault = undefined;
+    this.#lacksChanges = false;
     this.#retries = 0;
   }
 
@@ -313,7 +399,10 @@ export class DiskLog {
 
   /** Stops journaling. Changes from now on reach the disk only with the next snapshots. */
   #stopJournaling(code: string): void {
+    this.#lacksChanges ||= !this.isSynced;
     this.#pending.drop();
+    this.#isUnsynced = false;
+    this.#release(this.#waiters);
     this.#pendingSinceMs = Number.POSITIVE_INFINITY;
     this.#keepAliveDueMs = Number.POSITIVE_INFINITY;
     this.#isJournaling = false;
@@ -328,8 +417,8 @@ export class DiskLog {
   #pauseAfter(code: string): void {
     this.#abortSnapshot();
     this.#fault = code;
-    this.#retryAtMs =
-      this.#nowMs + backOffMs(limits.diskRetryMs, this.#retries++, limits.diskRetryMsMax);
+    const pauseMs = backOffMs(limits.diskRetryMs, this.#retries++, limits.diskRetryMsMax);
+    this.#retryAtMs = this.#isClosing ? Number.POSITIVE_INFINITY : this.#nowMs + pauseMs;
   }
 }
 

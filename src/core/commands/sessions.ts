@@ -115,6 +115,8 @@ export interface SessionHooks {
 export class Sessions {
   /** Counts writes other than touches, so that a caller can tell whether it made one. */
   saves = 0;
+  /** Counts the deletions that may be logouts, which are all but the releases of locks. */
+  deletions = 0;
   /** Counts all writes that are to be sent in this turn. */
   writes = 0;
   readonly pendingDestroys: PendingDestroys;
@@ -321,6 +323,7 @@ export class Sessions {
     if (!isKnown) return nothingWritten;
     let stamp = this.stamp(wallMs);
     if (ending.isBackdated && visible) stamp = releaseStamp(latestOf(held), stamp.tag);
+    else this.deletions += 1;
     const endedMs = Math.min(wallMs, stampWallMs(stamp.time));
     const mayBeBrief = ending.isMinor && !ending.isLasting && held !== undefined;
     let end = tombstone(
@@ -391,6 +394,7 @@ export class Sessions {
     };
     const refusal = this.#refusalOf(newId, sizeOf(moved.attributes));
     if (refusal !== undefined) return refusal;
+    this.deletions += 1;
     this.write(tombstone(id, stamp), wallMs, stamp, record);
     const outcome = this.write(moved, wallMs, stamp);
     const target = this.#store.peek(newId);
@@ -417,6 +421,7 @@ export class Sessions {
       last = this.stamp(wallMs);
       this.write(tombstone(id, last), wallMs, last);
     }
+    this.deletions += ids.length;
     this.pendingDestroys.endOwner(owner, except, now);
     return { count: ids.length, stamp: last, complete: !this.#store.isIncomplete, more };
   }

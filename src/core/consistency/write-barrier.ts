@@ -15,6 +15,7 @@ import { isAwaited, isSlow } from "../peer-view.ts";
 import { confirmOf, type OutgoingStream } from "../stream/outgoing-stream.ts";
 import { progressOf } from "../stream/peer-progress.ts";
 import { receiverOf } from "../stream/peer-stream.ts";
+import type { DiskBarrier } from "./disk-barrier.ts";
 import { HoldUps } from "./hold-ups.ts";
 import { limits } from "./limits.ts";
 
@@ -69,6 +70,7 @@ interface Parts extends Uses<"peers" | "budget" | "counters"> {
   readonly stream: OutgoingStream;
   readonly clock: HybridClock;
   readonly discovery: Pick<Discovery, "unmet">;
+  readonly disk: DiskBarrier;
 }
 
 /**
@@ -92,11 +94,14 @@ interface Parts extends Uses<"peers" | "budget" | "counters"> {
  * knows this, and asks its peers before it answers a read. So it unblocks the write, but does not
  * count as a holder. Holders may be undercounted, never overcounted. A write can also wait for a
  * given number of holders, in which case no peer is left out.
+ *
+ * If a write has waited for all peers and none holds it, `DiskBarrier` has the last word.
  */
 export class WriteBarrier {
   readonly holdUps: HoldUps;
   readonly #peers: PeerTable;
   readonly #discovery: Parts["discovery"];
+  readonly #disk: DiskBarrier;
   readonly #slowPeers: SlowPeers;
   readonly #budget: Budget;
   readonly #stream: OutgoingStream;
@@ -124,6 +129,7 @@ export class WriteBarrier {
   constructor(parts: Parts) {
     this.#peers = parts.peers;
     this.#discovery = parts.discovery;
+    this.#disk = parts.disk;
     this.#slowPeers = parts.slowPeers;
     this.#budget = parts.budget;
     this.#stream = parts.stream;
@@ -150,8 +156,9 @@ export class WriteBarrier {
     const barrier = this.#barrierFor(ack, since, nowMs);
     barrier.time = this.#clock.time;
     barrier.isOfBystanders = this.holdUps.isTurnOfBystanders;
-    if (ack.peers === "all" && this.#peers.isEmpty) done(0, true, nowMs, true);
-    else barrier.waiters.push(done);
+    if (ack.peers === "all" && this.#peers.isEmpty) {
+      this.#disk.wait(nowMs, (thenMs) => done(0, true, thenMs, true));
+    } else barrier.waiters.push(done);
     return true;
   }
 
@@ -187,7 +194,8 @@ export class WriteBarrier {
   }
 
   get dueMs(): number {
-    return this.#thisTurn === undefined ? this.#dueMs : Number.NEGATIVE_INFINITY;
+    if (this.#thisTurn !== undefined) return Number.NEGATIVE_INFINITY;
+    return Math.min(this.#dueMs, this.#disk.dueMs);
   }
 
   /**
@@ -196,6 +204,7 @@ export class WriteBarrier {
    */
   resumed(pausedMs: number, nowMs: number): void {
     this.holdUps.resumed(nowMs);
+    this.#disk.resumed(nowMs);
     for (const barrier of this.#sent) barrier.sentMs = nowMs;
     if (pausedMs < protocolLimits.timeApartMs) return;
     for (const barrier of [...this.#unsent, ...this.#sent]) {
@@ -268,6 +277,7 @@ export class WriteBarrier {
     this.#dueMs = Number.POSITIVE_INFINITY;
     if (this.#unsent.length > 0) this.#noteSent(nowMs);
     if (this.#counting.length > 0) this.#count(nowMs);
+    this.#disk.tick(nowMs);
     this.#hasWaited ||= this.#sent.length > 0;
     if (!this.#hasWaited) return;
     let confirmed = Number.POSITIVE_INFINITY;
@@ -501,7 +511,11 @@ export class WriteBarrier {
     if (barrier.isOfBystanders) this.holdUps.answered(barrier.beganMs, nowMs);
     const holders = countHolders(barrier);
     const isSent = barrier.last <= this.#stream.sequence;
-    for (const done of waiters) done(holders, isEverywhere, nowMs, isSent);
+    const isOnlyHere = holders === 0 && ack.peers === "all" && !barrier.isPart;
+    for (const done of waiters) {
+      if (isOnlyHere) this.#disk.wait(nowMs, (thenMs) => done(0, isEverywhere, thenMs, isSent));
+      else done(holders, isEverywhere, nowMs, isSent);
+    }
   }
 }
 

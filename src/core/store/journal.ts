@@ -13,6 +13,10 @@ export class Journal {
   backdate = (_sinceMs: number): void => {};
   /** Has the disk show at once that this expiry time has passed, so that no restart announces it. */
   announced = (_expiredMs: number): void => {};
+  /** Tells the disk how far the host's clock is ahead of the cluster's time, which each block records. */
+  clockRead = (_aheadMs: number): void => {};
+  /** Calls back once the operating system has all changes so far, or at once without a working disk. */
+  writeNow = (done: () => void): void => done();
 
   /** Starts journaling. Until then, changes cost nothing here. */
   attach(append: Append): void {

@@ -128,6 +128,7 @@ export class TimeAgreement {
 
   /** Returns the possibly adjusted time. */
   tick(now: Now): Now {
+    this.#parts.store.journal.clockRead(this.#parts.time.machineAheadMs);
     if (this.#vmPause !== undefined) return this.#catchUp(this.#vmPause, now);
     if (now.monotonicMs < this.#dueMs) return now;
     this.#dueMs = now.monotonicMs + protocolLimits.heartbeatMs / 2;

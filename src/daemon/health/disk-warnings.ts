@@ -1,5 +1,5 @@
 import { hexWord } from "../../base/hex-word.ts";
-import type { OperatorError } from "../../base/operator-error.ts";
+import { OperatorError } from "../../base/operator-error.ts";
 import { shellWord } from "../../base/shell-word.ts";
 import type { DiskLog } from "../../disk/disk-log.ts";
 import type { FileReport } from "../../disk/restore.ts";
@@ -27,6 +27,22 @@ const remedies: Readonly<Record<string, string>> = {
   SLOW: "move it to a faster device; this one cannot keep up",
 };
 
+function remedyOf(fault: string): string {
+  return remedies[fault] ?? "look at its file system";
+}
+
+/** The error of a node that stops without its changes on disk. `cause` is a fault or a refusal. */
+export function diskLoss(path: string, cause: string | OperatorError): OperatorError {
+  const isFault = typeof cause === "string";
+  return new OperatorError(
+    "E_DISK_WRITE",
+    `the latest changes could not be written to ${path} (${isFault ? cause : cause.fact}), and no ` +
+      "running node has them: those logins are lost, and the next start may undo those logouts",
+    `${isFault ? `Before that start, ${remedyOf(cause)}` : cause.remedy}. ` +
+      "Then repeat the logouts that matter",
+  );
+}
+
 export function diskWarnings(
   path: string,
   { fault, lateMs = 0 }: Pick<DiskLog, "fault"> & { readonly lateMs?: number },
@@ -38,8 +54,7 @@ export function diskWarnings(
     const text = `sessions are not kept on disk, and ${lost}: ${refused.message}`;
     warnings.push({ code: "disk_failing", text, about: [refused.code] });
   } else if (fault !== undefined) {
-    const remedy = remedies[fault] ?? "look at its file system";
-    const text = `changes do not reach ${path} (${fault}), and ${lost}: ${remedy}`;
+    const text = `changes do not reach ${path} (${fault}), and ${lost}: ${remedyOf(fault)}`;
     warnings.push({ code: "disk_failing", text, about: [fault] });
   } else if (lateMs > 0) {
     const text =

@@ -27,6 +27,7 @@ import {
 } from "../../wire/keyring.ts";
 import {
   type DiskTrouble,
+  diskLoss,
   diskWarnings,
   isUnread,
   needsRewriting,
@@ -84,7 +85,8 @@ export class SessionDisk {
     const newSealer = () =>
       new BlockSealer(this.#ring.use, cluster, newSalt(), driver.replica.time);
     const wake = () => this.#isJudged && this.#keeper.wake();
-    this.#diskLog = new DiskLog({ store, flushMs, newSealer, wake });
+    const wakeCore = () => driver.wakeForWrites();
+    this.#diskLog = new DiskLog({ store, flushMs, newSealer, wake, wakeCore });
     this.#keeper = new DiskKeeper(this.#diskLog, this.#directory, () => driver.now());
     const seal = (content: Buffer) => newSealer().seal(content, driver.now().wallMs, true);
     this.#members = new MemberFile(this.#directory, seal);
@@ -212,10 +214,24 @@ export class SessionDisk {
     };
   }
 
+  /** The error for a stop after which only this node has what `close` could not write, if it is such. */
+  get loss(): OperatorError | undefined {
+    const { path, driver } = this.#options;
+    const { fault, lacksChanges, isComplete } = this.#diskLog;
+    const { refused } = this.#trouble;
+    const lacksSessions = this.#isLate && driver.replica.store.recordCount > 0;
+    if (refused !== undefined) return lacksSessions ? diskLoss(path, refused) : undefined;
+    const isLost = fault !== undefined && !isComplete && (lacksChanges || lacksSessions);
+    return isLost ? diskLoss(path, fault) : undefined;
+  }
+
+  /** Writes all that the files lack. A directory or disk that has failed is tried once more. */
   async close(): Promise<void> {
     this.#isClosed = true;
     clearTimeout(this.#retry);
     this.#abortCheck();
+    await this.#working;
+    if (!this.#lock?.isHeld()) this.#reopen();
     await this.#working;
     await this.#writeMembers();
     this.noteHistory();
@@ -357,7 +373,7 @@ export class SessionDisk {
     this.#trouble = { ...this.#trouble, reports };
   }
 
-  /** Reopens the directory after it, or its content, was removed. */
+  /** Reopens the directory after it was refused, or after it or its content was removed. */
   #reopen(): void {
     this.#lock?.release();
     this.#lock = undefined;

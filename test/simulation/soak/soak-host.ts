@@ -126,8 +126,15 @@ export class SoakHost {
       salt.writeUInt32BE(++this.#salts, saltMark.length);
       return new BlockSealer(ring.use, sealed, salt, time);
     };
-    const log = new DiskLog({ store, flushMs: 0, newSealer, wake: () => {} });
+    const wakeCore = () => this.node.wake();
+    const log = new DiskLog({ store, flushMs: 0, newSealer, wake: () => {}, wakeCore });
     log.open(this.#listFiles());
+    // The test chooses when the disk is written, except while a reply waits for it.
+    const { writeNow } = store.journal;
+    store.journal.writeNow = (done) => {
+      writeNow(done);
+      this.#cluster.at(this.#cluster.nowMs, () => this.flushDisk());
+    };
     restoration.begin();
     let last: ScannedBlock | undefined;
     for (const block of blocksOf(files)) if (block.wallMs >= (last?.wallMs ?? 0)) last = block;

@@ -76,7 +76,8 @@ export class NodeDisk {
     };
     const { flushMs } = this.#options;
     const wake = () => this.#shell.at(this.#shell.nowMs, () => this.#run(log));
-    const log = new DiskLog({ store, flushMs, newSealer, wake });
+    const wakeCore = () => life.driver.wake(true);
+    const log = new DiskLog({ store, flushMs, newSealer, wake, wakeCore });
     this.#log = log;
     const found = this.#files.list();
     log.open(found);
@@ -103,6 +104,11 @@ export class NodeDisk {
     return replica?.hasLeft === true && !replica.restoration.isOpen;
   }
 
+  /** A full disk takes no more bytes than it has now, until it is freed. */
+  setFull(isFull: boolean): void {
+    this.#files.bytesMax = isFull ? this.#files.bytes : Number.POSITIVE_INFINITY;
+  }
+
   /** Its stamps have changed. */
   timeMoved(): void {
     this.#durable = undefined;
@@ -115,6 +121,7 @@ export class NodeDisk {
     if (life !== undefined && this.storesDestroys) {
       this.#destroys = life.replica.storedDestroys.toStore(this.#now);
       this.#toEnd = life.stores?.endsAmong(this.#destroys) ?? [];
+      this.#close();
     }
     this.#log = undefined;
     this.#expected = this.#durable;
@@ -138,6 +145,12 @@ export class NodeDisk {
     }
     const other = this.#shell.nodes[this.#prng.below(this.#shell.nodes.length)]?.disk;
     if (this.#prng.chance(strays) && other !== undefined) this.copyFrom(other);
+  }
+
+  /** A planned stop writes what is pending, and tries a failed disk once more. */
+  #close(): void {
+    this.#log?.hurry();
+    if (this.#log !== undefined) this.#run(this.#log);
   }
 
   /** Replaces the directory with a copy of another host's. */
@@ -223,7 +236,7 @@ export class NodeDisk {
   #noteDurable(log: DiskLog): void {
     const { life } = this.#node;
     if (life?.stores === undefined || life.replica.restoration.isOpen) return;
-    if (!log.isComplete || log.pendingBytes > 0) return;
+    if (!log.isComplete || !log.isSynced) return;
     const all = [...life.stores.all()].map(([id, model]) => [id, model.clone()] as const);
     this.#durable = new Map(all);
   }

@@ -53,7 +53,7 @@ export class RestartingReplica {
     const { store, restoration, announcer } = lone.replica;
     const newSealer = () => sealerOf(++this.#salts);
     this.lone = lone;
-    this.log = new DiskLog({ store, flushMs: 0, newSealer, wake: () => {} });
+    this.log = new DiskLog({ store, flushMs: 0, newSealer, wake: () => {}, wakeCore: () => {} });
     this.log.open(this.disk.list());
     announcer.observe(this.#observer);
     restoration.begin();

@@ -333,6 +333,7 @@ test("a renewal that waits for the second heartbeat is still written within a se
     store,
     flushMs: 1_000,
     wake: () => {},
+    wakeCore: () => {},
     newSealer: () => assert.fail(),
   });
   log.open([]);

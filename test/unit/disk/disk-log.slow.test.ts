@@ -26,7 +26,7 @@ class Start {
   constructor(disk = new MemoryDisk(), isBegun = true) {
     this.disk = disk;
     const newSealer = () => sealerOf(++Start.#salts);
-    const options = { store: this.store, flushMs, newSealer, wake: () => {} };
+    const options = { store: this.store, flushMs, newSealer, wake: () => {}, wakeCore: () => {} };
     this.log = new DiskLog(options);
     this.log.open(disk.list());
     this.store.journal.without(() => {
