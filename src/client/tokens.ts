@@ -53,6 +53,8 @@ export class Tokens {
       idleMs: 0,
       absoluteMs,
     });
+    // A refresh token may lie unused for weeks, while a full node evicts one-time visitors.
+    if (options.owner !== undefined) await this.#protect(token);
     return token;
   }
 
@@ -78,8 +80,7 @@ export class Tokens {
     const renewed = await this.issue(old.attributes, lifetime, { ...ack, owner: old.owner });
     const endMs = Math.min(graceEndMs, old.expiresAt ?? graceEndMs);
     const [, { applied }] = await Promise.all([
-      // The old token ends in any case, so a failure here must not cost the user the new one.
-      this.#client.patch(this.#idOf(renewed), { unset: [returnedMarkName] }).catch(() => {}),
+      old.owner === undefined && this.#protect(renewed),
       this.#endAt(old.id, endMs, confirmed(ack)),
     ]);
     if (applied) return renewed;
@@ -91,6 +92,12 @@ export class Tokens {
   async revoke(token: string, options: AckOptions): Promise<WriteResult> {
     checkNames("revoke()", options, ackNames);
     return this.#client.destroy(this.#idOf(token), confirmed(options));
+  }
+
+  /** The token is valid already, so a failure here must not cost the user that token. */
+  async #protect(token: string): Promise<void> {
+    const changes: PatchOptions = { unset: [returnedMarkName], ack: "local" };
+    await this.#client.patch(this.#idOf(token), changes).catch(() => {});
   }
 
   /** Sets the idle timeout so that the token ends at `endMs`. Verifying it does not renew that. */

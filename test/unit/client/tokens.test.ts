@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { type TestContext, test } from "node:test";
 import { connect } from "../../../src/client/connect.ts";
 import { serveFake } from "../../support/client/local-server.ts";
-import { lifeMs } from "../../support/client/scripted-service.ts";
+import { lifeMs, scriptedService } from "../../support/client/scripted-service.ts";
 import { limits } from "../../support/limits.ts";
 
 async function connected(t: TestContext) {
@@ -23,6 +23,17 @@ test("a token returns its data until it expires", async (t) => {
   assert.equal(known?.expiresAt, service.nowMs + 30 * 86_400_000);
   service.nowMs += 30 * 86_400_000 + 1;
   assert.equal(await client.verify(token), undefined);
+});
+
+test("a crawler's sessions push out no unused token of an owner", async (t) => {
+  const { path } = await serveFake(t, { service: scriptedService(Date.now(), { countMax: 50 }) });
+  const client = await connect({ socket: path, timeoutMs: 60_000 });
+  t.after(() => client.close());
+  const owned = await client.issue({}, "30d", { owner: "ada" });
+  const anonymous = await client.issue({}, "30d");
+  for (let page = 0; page < 200; page++) await client.create(`crawler-${page}`, {});
+  assert.equal((await client.verify(owned))?.owner, "ada");
+  assert.equal(await client.verify(anonymous), undefined);
 });
 
 test("the data that a sidecar stores for a token cannot be used as a token", async (t) => {
