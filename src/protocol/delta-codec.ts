@@ -39,9 +39,10 @@ export interface RecordReader {
   /** The buffer that holds the record. All offsets below refer to it. */
   readonly bytes: Uint8Array;
   readonly isAlive: boolean;
-  /** The stamp times of life and floor; 0: there is none. */
+  /** The stamp times of life, floor and expiry; 0: there is none. */
   readonly lifeTime: number;
   readonly floorTime: number;
+  readonly expiryTime: number;
   /** The session's deadlines; see `Life` and `Expiry`. */
   readonly absoluteDeadlineMs: number;
   readonly idleMs: number;

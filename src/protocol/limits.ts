@@ -61,10 +61,10 @@ export const limits = {
   unbornRetentionMs: 60_000,
   /** Expired records leave the digest on all nodes together, at multiples of this interval. */
   expirySlotMs: 2_000,
-  /** A touch is replicated when it moves the deadline by more than max(this, idle/20)... */
+  /** A session ends max(this, idle/20) after its replicated idle deadline... */
   touchWindowMsMin: 5_000,
   touchWindowIdleDivisor: 20,
-  /** ...or by more than a quarter of the idle time, if that is less. */
+  /** ...or a quarter of the idle time, if that is less. */
   touchWindowIdleShare: 4,
 
   // The stream of deltas.

@@ -69,7 +69,7 @@ export interface Expiry {
   readonly stamp: Stamp;
   /** How long an unused session lives; 0: no use moves the deadline. */
   readonly idleMs: number;
-  /** When it ends, counted from the last replicated use, in milliseconds since 1970; 0: never. */
+  /** It ends one touch window after this, in milliseconds since 1970; 0: never. */
   readonly idleDeadlineMs: number;
 }
 

@@ -63,6 +63,7 @@ export class DeltaReader implements RecordReader {
   isAlive = false;
   lifeTime = 0;
   floorTime = 0;
+  expiryTime = 0;
   absoluteDeadlineMs = 0;
   idleMs = 0;
   idleDeadlineMs = 0;
@@ -87,7 +88,6 @@ export class DeltaReader implements RecordReader {
   lifeEndAt = 0;
   #lifeTag = 0;
   #floorTag = 0;
-  #expiryTime = 0;
   #expiryTag = 0;
   /** Where the attributes begin, and the stamp before them. */
   #firstAt = 0;
@@ -273,12 +273,12 @@ export class DeltaReader implements RecordReader {
     if (flags & Flag.floor) this.#contentStamp();
     this.floorTime = flags & (Flag.floor | Flag.floorIsLife) ? stamp.time : 0;
     this.#floorTag = stamp.tag;
-    this.#expiryTime = 0;
+    this.expiryTime = 0;
     this.idleMs = 0;
     this.idleDeadlineMs = 0;
     if (flags & Flag.expiry) {
       this.#stamp();
-      this.#expiryTime = stamp.time;
+      this.expiryTime = stamp.time;
       this.#expiryTag = stamp.tag;
       this.idleMs = this.#varint();
       this.idleDeadlineMs = this.#varint();
@@ -314,8 +314,8 @@ export class DeltaReader implements RecordReader {
   }
 
   #expiry(): Expiry | undefined {
-    if (this.#expiryTime === 0) return undefined;
-    const stamp = this.#stampOf(this.#expiryTime, this.#expiryTag);
+    if (this.expiryTime === 0) return undefined;
+    const stamp = this.#stampOf(this.expiryTime, this.#expiryTag);
     return { stamp, idleMs: this.idleMs, idleDeadlineMs: this.idleDeadlineMs };
   }
 

@@ -19,7 +19,7 @@ export class RecentTouches {
   skip(id: string, idleMs: number): boolean {
     const known = this.#ends.peek(id);
     const endMs = Date.now() + idleMs;
-    if (known === undefined || Math.abs(endMs - known.sentMs) > touchWindowMs(idleMs)) return false;
+    if (known === undefined || Math.abs(endMs - known.sentMs) > skippedMsMax(idleMs)) return false;
     known.skippedMs = endMs;
     return true;
   }
@@ -28,7 +28,7 @@ export class RecentTouches {
   skippedEndOf(id: string, { expiresAt = 0 }: Session): number | undefined {
     const endMs = this.#ends.peek(id)?.skippedMs;
     if (endMs === undefined) return undefined;
-    return endMs - expiresAt <= touchWindowMs(endMs - Date.now()) ? endMs : undefined;
+    return endMs - expiresAt <= skippedMsMax(endMs - Date.now()) ? endMs : undefined;
   }
 
   forget(id: string): void {
@@ -37,6 +37,11 @@ export class RecentTouches {
 }
 
 /** Returns how far a session's expiry must move before a touch is sent. */
+function skippedMsMax(idleMs: number): number {
+  return Math.min(touchWindowMs(idleMs), limits.touchSkippedMsMax);
+}
+
+/** Returns how far the end of a cookie must move to count as changed. */
 export function touchWindowMs(idleMs: number): number {
   return Math.min(idleMs / limits.touchWindowShare, limits.touchWindowMsMax);
 }

@@ -39,10 +39,11 @@ import { isUse } from "../store/change.ts";
 import { returnedMark } from "../store/eviction/returning.ts";
 import {
   deadlinesOf,
+  endsTooEarly,
   expiresAtMs,
+  idleDeadlineOf,
   isBefore,
   isVisible,
-  touchWindowMs,
 } from "../store/expiry/lifetime.ts";
 import type { OlderCopies } from "../store/expiry/older-copies.ts";
 import { latestOf, type Store } from "../store/store.ts";
@@ -244,10 +245,11 @@ export class Sessions {
     }
     const edit = { keeps: "owner", attributes, mayRenew: true, isSliding: true } as const;
     const next = nextExpiry(held, lifetime.idleMs, held.life.stamp, wallMs);
-    if (!isDue(this.#classify(held, edit, next, now))) {
-      return { applied: true, stamp: held.newest, refusal: undefined };
-    }
-    return this.#replace(held, attributes, lifetime, wallMs);
+    const effect = this.#classify(held, edit, next, now);
+    if (effect === "saved") return this.#replace(held, attributes, lifetime, wallMs);
+    const { newest } = held;
+    if (effect === "touched") this.#touch(held, lifetime.idleMs, this.stamp(wallMs), now);
+    return { applied: true, stamp: newest, refusal: undefined };
   }
 
   /**
@@ -289,7 +291,7 @@ export class Sessions {
       return this.#replace(record, kept.map(asNamedValue), unchangedLifetime, wallMs);
     }
     if (attributes.length === 0) return this.#touch(record, undefined, present, now);
-    const expiry = this.#used(record, nextExpiry(record, undefined, present, wallMs));
+    const expiry = this.#used(record, nextExpiry(record, undefined, present, wallMs), wallMs);
     const delta = { id, life: undefined, floor, attributes, expiry };
     this.write(delta, wallMs, floor ?? present, record);
     return { applied: true, stamp, refusal: undefined };
@@ -537,7 +539,7 @@ export class Sessions {
     }
     const refusal = this.#refusalOf(record.id, sizeOf(attributes), record);
     if (refusal !== undefined) return refusal;
-    const expiry = this.#used(record, nextExpiry(record, lifetime.idleMs, stamp, wallMs));
+    const expiry = this.#used(record, nextExpiry(record, lifetime.idleMs, stamp, wallMs), wallMs);
     const delta = { id: record.id, life: undefined, floor: stamp, attributes, expiry };
     return this.write(delta, wallMs, stamp, record);
   }
@@ -551,21 +553,22 @@ export class Sessions {
 
   /** Classifies an edit, and extends the local deadline if nothing is sent now. */
   #classify(record: StoredRecord, edit: RecordEdit, next: Expiry | undefined, now: Now): Effect {
-    const expiry = next && exceedsWindow(record, next) ? next : undefined;
+    const expiry = next && isNeededByPeers(record, next) ? next : undefined;
     const effect = classify(this.#renewalParts, record, edit, expiry, now);
-    if (next !== undefined && !isDue(effect)) this.#noteUse(record, next);
+    if (next !== undefined && !isDue(effect)) this.#noteUse(record, next, now.wallMs);
     return effect;
   }
 
   /** Returns the expiry that a save must carry, or extends only the local deadline. */
-  #used(record: StoredRecord, next: Expiry | undefined): Expiry | undefined {
-    if (next === undefined || exceedsWindow(record, next)) return next;
-    this.#noteUse(record, next);
+  #used(record: StoredRecord, next: Expiry | undefined, wallMs: number): Expiry | undefined {
+    if (next === undefined || isNeededByPeers(record, next)) return next;
+    this.#noteUse(record, next, wallMs);
     return undefined;
   }
 
-  #noteUse(record: StoredRecord, { idleDeadlineMs }: Expiry): void {
-    record.ownDeadlineMs = Math.max(record.ownDeadlineMs ?? 0, idleDeadlineMs);
+  #noteUse(record: StoredRecord, { idleMs }: Expiry, wallMs: number): void {
+    const timeoutMs = idleMs && Math.min(Math.floor(wallMs) + idleMs, Number.MAX_SAFE_INTEGER);
+    record.ownDeadlineMs = Math.max(record.ownDeadlineMs ?? 0, timeoutMs);
     this.#store.records.sessions.noteUse(record);
   }
 
@@ -627,10 +630,9 @@ function nextExpiry(
   return expiryAt(stamp, idleMs ?? expiry.idleMs, wallMs);
 }
 
-/** Peers need a new deadline only if it moves by more than the touch window. */
-function exceedsWindow(record: StoredRecord, { idleMs, idleDeadlineMs }: Expiry): boolean {
-  const movedMs = idleDeadlineMs - record.expiry.idleDeadlineMs;
-  return isOtherIdleTime(record, idleMs) || movedMs > touchWindowMs(idleMs);
+/** An end is never moved back for a mere use: an older release may rely on its whole touch window. */
+function isNeededByPeers(record: StoredRecord, next: Expiry): boolean {
+  return isOtherIdleTime(record, next.idleMs) || endsTooEarly(record.expiry, next);
 }
 
 export function touchOf(id: string, expiry: Expiry | undefined): SessionDelta {
@@ -641,10 +643,8 @@ function refused(refusal: Refusal): WriteOutcome {
   return { applied: false, stamp: undefined, refusal };
 }
 
-/** The idle time may come from a peer, so the end is limited to a number that can be sent. */
 function expiryAt(stamp: Stamp, idleMs: number, wallMs: number): Expiry {
-  const endMs = Math.min(Math.floor(wallMs) + idleMs, Number.MAX_SAFE_INTEGER);
-  return { stamp, idleMs, idleDeadlineMs: idleMs === 0 ? 0 : endMs };
+  return { stamp, idleMs, idleDeadlineMs: idleMs === 0 ? 0 : idleDeadlineOf(idleMs, wallMs) };
 }
 
 function stamped(values: readonly NamedValue[], stamp: Stamp): Attribute[] {

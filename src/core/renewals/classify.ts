@@ -3,7 +3,7 @@ import { limits as protocolLimits } from "../../protocol/limits.ts";
 import { limits } from "../../session/limits.ts";
 import { type Attribute, type Expiry, isFixed, ownerName } from "../../session/record.ts";
 import { stampWallMs } from "../../session/stamp.ts";
-import { touchSlackMs } from "../store/expiry/lifetime.ts";
+import { idleEndMs, touchSlackMs } from "../store/expiry/lifetime.ts";
 import type { StoredRecord } from "../store/stored-record.ts";
 import type { Renewals } from "./renewals.ts";
 import type { ReplicationProgress } from "./replication-progress.ts";
@@ -57,6 +57,7 @@ export function classify(
       ? !isOtherIdleTime(record, expiry.idleMs)
       : !isEndless && isFixed(record.expiry);
     if (mayWait && renewals.extend(record, expiry, now.wallMs)) return "deferred";
+    if (mayWait && isSliding && isFarOff(record.expiry, now)) return "touched";
   }
   if (hasContent) return "saved";
   if (expiry === undefined) return "touched";
@@ -98,14 +99,18 @@ export function isOtherIdleTime({ expiry }: StoredRecord, idleMs: number): boole
 }
 
 /** Whether the edit repeats the same TTL, well before the record could expire on any node. */
-function isSameTtl({ expiry }: StoredRecord, next: Expiry, { wallMs }: Now): boolean {
+function isSameTtl({ expiry }: StoredRecord, next: Expiry, now: Now): boolean {
   const [beforeMs, afterMs] = [ttlMsOf(expiry), ttlMsOf(next)];
-  const isFarOff = expiry.idleDeadlineMs > wallMs + protocolLimits.underWayMs;
   // The stamp of a deferred renewal makes its time to live look longer.
   const isLater = next.idleDeadlineMs >= expiry.idleDeadlineMs;
   const leastMs = beforeMs - (isLater ? limits.renewalBackdatedMs : 0);
   const slackMs = touchSlackMs(beforeMs);
-  return isFarOff && afterMs >= leastMs - slackMs && afterMs <= beforeMs + slackMs;
+  return isFarOff(expiry, now) && afterMs >= leastMs - slackMs && afterMs <= beforeMs + slackMs;
+}
+
+/** Whether a renewal reaches every node before the record expires there. */
+function isFarOff(expiry: Expiry, { wallMs }: Now): boolean {
+  return idleEndMs(expiry) > wallMs + protocolLimits.underWayMs;
 }
 
 function ttlMsOf({ stamp, idleDeadlineMs }: Expiry): number {

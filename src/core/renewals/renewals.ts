@@ -8,7 +8,7 @@ import {
 import { compareStamps, type Stamp } from "../../session/stamp.ts";
 import { renewalStamp } from "../../session/write-stamps.ts";
 import type { Counters } from "../counters.ts";
-import { isVisible } from "../store/expiry/lifetime.ts";
+import { idleEndMs, isVisible } from "../store/expiry/lifetime.ts";
 import type { Store } from "../store/store.ts";
 import type { StoredRecord } from "../store/stored-record.ts";
 import type { OutgoingStream } from "../stream/outgoing-stream.ts";
@@ -103,11 +103,12 @@ export class Renewals {
   }
 
   /** Defers a later deadline. Returns false if it must be written now. */
-  extend(record: StoredRecord, { idleMs, idleDeadlineMs }: Expiry, wallMs: number): boolean {
-    const endMs = record.expiry.idleDeadlineMs;
-    if (!this.isOpen || !isFarFromEnd(endMs - wallMs, idleDeadlineMs - wallMs)) return false;
+  extend(record: StoredRecord, next: Expiry, wallMs: number): boolean {
+    const { idleMs, idleDeadlineMs } = next;
+    const [endMs, nextEndMs] = [idleEndMs(record.expiry), idleEndMs(next)];
+    if (!this.isOpen || !isFarFromEnd(endMs - wallMs, nextEndMs - wallMs)) return false;
     const before = this.of(record);
-    if (idleDeadlineMs < (before?.expiry?.idleDeadlineMs ?? endMs)) return false;
+    if (nextEndMs < idleEndMs(before?.expiry ?? record.expiry)) return false;
     const stamp = renewalStamp(record.expiry.stamp, record.life.stamp, this.#parts.tag, wallMs);
     if (stamp === undefined) return false;
     this.#defer(record, { ...before, expiry: { stamp, idleMs, idleDeadlineMs } });

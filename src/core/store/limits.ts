@@ -1,5 +1,7 @@
 import { limits as sessionLimits } from "../../session/limits.ts";
 export const limits = {
+  /** A session outlives its idle timeout by at most this, so that most touches need not be replicated. */
+  touchMarginMsMax: 750,
   /**
    * The share of the capacity that is reserved for new sessions and other keys against returning
    * users, and the share of a database that is reserved for its new keys. Locks are evicted last as

@@ -1,4 +1,4 @@
-import { deadlinesOf, visibleUntilMs } from "../../core/store/expiry/lifetime.ts";
+import { deadlinesOf, lastUseMs, visibleUntilMs } from "../../core/store/expiry/lifetime.ts";
 import { hashId } from "../../session/fingerprint.ts";
 import { isFixed, type SessionState } from "../../session/record.ts";
 import { type Stamp, stampWallMs } from "../../session/stamp.ts";
@@ -44,9 +44,7 @@ export class ExpiredSessions {
       : Math.min(visibleUntilMs(deadlinesOf(state)) || foundMs, foundMs);
     if (this.#noted === 0) this.#table = new Float64Array(columns * this.#max);
     const { time, tag } = life.stamp;
-    const usedMs = isFixed(expiry)
-      ? stampWallMs(expiry.stamp.time)
-      : Math.max(0, expiry.idleDeadlineMs - expiry.idleMs);
+    const usedMs = isFixed(expiry) ? stampWallMs(expiry.stamp.time) : Math.max(0, lastUseMs(state));
     const at = columns * (this.#noted % this.#max);
     this.#forgottenMs = Math.max(this.#forgottenMs, this.#table[at + 1] ?? 0);
     this.#table.set([keyOf(id), endedMs, usedMs, time, tag, flush?.tag ?? -1], at);

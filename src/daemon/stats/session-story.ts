@@ -9,6 +9,7 @@ import {
   deadlinesOf,
   expiresAtMs,
   isVisible,
+  lastUseMs,
   visibleUntilMs,
 } from "../../core/store/expiry/lifetime.ts";
 import type { KeySurvey } from "../../local/key-survey.ts";
@@ -194,7 +195,7 @@ export class StoryTeller {
     if (flush !== undefined) return this.#flushedLife(life.stamp, this.#markOf(flush));
     const isOver = !isVisible(record, this.#driver.now().wallMs);
     const written = this.#markOfWrite(newest);
-    const usedMs = Math.max(expiry.idleDeadlineMs, ownDeadlineMs) - expiry.idleMs;
+    const usedMs = Math.max(lastUseMs(record), ownDeadlineMs - expiry.idleMs);
     return {
       state: isOver ? "expired" : "alive",
       created: this.#markOf(life.stamp),

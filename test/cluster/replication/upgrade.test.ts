@@ -7,6 +7,7 @@ import { join } from "node:path";
 import { before, test } from "node:test";
 import { setTimeout as pause } from "node:timers/promises";
 import { type Client, createClient } from "../../../src/client/connect.ts";
+import { touchWindowMs } from "../../../src/core/store/expiry/lifetime.ts";
 import { readVersion } from "../../../src/daemon/version.ts";
 import { withoutLongTests } from "../../support/long-tests.ts";
 import { backedSite, patiently } from "../../support/processes/backed-site.ts";
@@ -296,6 +297,34 @@ for (const { older, isLong } of mixtures) {
     }
   });
 }
+
+test("0.10.0 ends a session when this release does, whoever has renewed it", {
+  skip,
+}, async (context) => {
+  const site = await RedisSite.sealed(2, { bins: [releaseBin(releaseOf("0.10.0").commit)] });
+  context.after(() => site.close());
+  const clients = await Promise.all(site.nodes.map((node) => node.client()));
+  const [older, newer] = clients as [Client, Client];
+  const [idleMs, startMs] = [8_000, Date.now()];
+  const options = { idleMs, ack: "all" } as const;
+  await older.create("of the older", {}, options);
+  await newer.create("of the newer", {}, options);
+  await newer.create("renewed by the older", {}, { ack: "all" });
+  await older.touch("renewed by the older", options);
+  const watch = async (id: string, leastMs: number, first: Client, second: Client) => {
+    await eventually(async () => !(await first.get(id)), `the session ${id} has ended`);
+    assert(Date.now() >= startMs + leastMs, `the session ${id} has not ended early`);
+    assert.equal(await second.get(id), undefined, id);
+  };
+  const windowMs = touchWindowMs(idleMs);
+  const lives = { "of the newer": 0, "of the older": windowMs, "renewed by the older": windowMs };
+  await Promise.all(
+    Object.entries(lives).flatMap(([id, extraMs]) => [
+      watch(id, idleMs + extraMs, older, newer),
+      watch(id, idleMs + extraMs, newer, older),
+    ]),
+  );
+});
 
 test("Redis keys in 0.1.0 directories are found through their database", {
   skip,

@@ -94,3 +94,33 @@ test("a slow request of express-openid-connect does not undo a logout", async (t
   await save(slow?.data);
   assert.equal(await get("id"), null);
 });
+
+for (const maxAge of [20_000, 200_000]) {
+  test(`a session of ${maxAge} ms ends on all nodes within a second of its idle timeout [slow]`, async (t) => {
+    const { sockets, pass } = await virtualSidecars(t);
+    const origins: string[] = [];
+    for (const socket of sockets) {
+      const store = new SessioncastStore({ socket, timeoutMs: 60_000 });
+      t.after(() => store.close());
+      const options = { resave: false, saveUninitialized: false, secret: "of the test" };
+      const plain = session({ store, rolling: true, cookie: { maxAge }, ...options });
+      const app = express().use(store.consistent(plain), (request, response) => {
+        const values = request.session as unknown as Record<string, unknown>;
+        if (request.path === "/login") values.user = "ada";
+        response.json(values.user ?? null);
+      });
+      origins.push(await listen(t, app));
+    }
+    // Unlike a browser, this client keeps the cookie after its end.
+    const login = await fetch(`${origins[0]}/login`);
+    const headers = { cookie: login.headers.getSetCookie()[0]?.split(";")[0] ?? "" };
+    const userAfter = async (ms: number, origin = "") => {
+      pass(ms);
+      return await (await fetch(origin, { headers })).json();
+    };
+    assert.equal(await userAfter(900, origins[0]), "ada");
+    assert.equal(await userAfter(3_000, origins[0]), "ada");
+    assert.equal(await userAfter(maxAge - 100, origins[1]), "ada");
+    assert.equal(await userAfter(maxAge + 1_000, origins[0]), null);
+  });
+}

@@ -3,6 +3,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { MemoryStore } from "express-session";
+import { limits } from "../../../src/adapters/limits.ts";
 import { SessioncastError } from "../../../src/client/connect.ts";
 import { lifeMs } from "../../support/client/scripted-service.ts";
 import { CookieJar } from "../../support/frameworks/cookie-jar.ts";
@@ -298,15 +299,14 @@ for (const framework of frameworks) {
       return shop.service.calls.join();
     };
     assert.equal(await cost(), "get,get");
-    // The window is a twentieth of the idle time, and ten seconds at most.
-    pass(9_000);
+    pass(limits.touchSkippedMsMax);
     assert.equal(await cost(), "get,get");
-    pass(2_000);
+    pass(1);
     assert.equal(await cost(), "get,touch");
     assert.equal(await cost(), "get,get");
-    pass(maxAge - 11_000);
+    pass(maxAge - 1);
     assert.deepEqual(await shop.show(), { user: "ada" });
-    pass(maxAge - 11_000);
+    pass(maxAge - 1);
     assert.deepEqual(await shop.show(), { user: "ada" });
     pass(lifeMs(maxAge));
     assert.deepEqual(await shop.show(), {});

@@ -456,6 +456,14 @@ const lifetimes: readonly PlantedBug[] = [
     why: "a session that is in use elsewhere expires early",
   },
   {
+    name: "a renewal grants the whole touch window",
+    file: "core/store/expiry/lifetime.js",
+    find: "(idleMs - leadMs(idleMs))",
+    replace: "idleMs",
+    why: "a cookie is accepted after its idle timeout",
+    test: "unit/core/commands/sessions",
+  },
+  {
     name: "expired sessions are taken in",
     file: "core/store/store.js",
     find: "!changed || isPast(this.#forgetAtMs(record, delta), wallMs)",

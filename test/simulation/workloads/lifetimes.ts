@@ -213,7 +213,7 @@ export class Lifetimes {
     const native = this.#natives.get(key);
     if (native !== undefined) {
       const { idleMs, endMs } = native;
-      const toMs = idleMs ? cluster.nowMs + idleMs + grantedMs(idleMs) : Infinity;
+      const toMs = idleMs ? cluster.nowMs + idleMs + Math.min(grantedMs(idleMs), 1_000) : Infinity;
       end = {
         fromMs: Math.min(sentMs + (idleMs || Infinity), endMs) - 1,
         toMs: Math.min(toMs, endMs) + 1,

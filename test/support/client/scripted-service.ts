@@ -1,7 +1,7 @@
 import type { Doubt } from "../../../src/core/reads/doubts.ts";
 import type { ReplicaOptions } from "../../../src/core/replica.ts";
 import type { Change, Observer } from "../../../src/core/store/change.ts";
-import { touchWindowMs } from "../../../src/core/store/expiry/lifetime.ts";
+import { touchMarginMs } from "../../../src/core/store/expiry/lifetime.ts";
 import type { SessionService } from "../../../src/local/service.ts";
 import { LoneReplica, settleMs, startWallMs } from "../replica/lone-replica.ts";
 import { loneService } from "../replica/lone-service.ts";
@@ -25,7 +25,7 @@ interface Script {
 export type ScriptedService = SessionService & Script;
 
 /** How long an unused session lives. A node adds the time by which the others' touches may lag. */
-export const lifeMs = (idleMs: number) => idleMs + touchWindowMs(idleMs);
+export const lifeMs = (idleMs: number) => idleMs + touchMarginMs(idleMs);
 
 const commands = [
   "get",

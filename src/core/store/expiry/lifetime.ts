@@ -1,5 +1,6 @@
 import { limits } from "../../../protocol/limits.ts";
 import { keptFromMs, keptUntilMs, longestKeepMs } from "../../../session/keep-mark.ts";
+import { limits as sessionLimits } from "../../../session/limits.ts";
 import {
   type Expiry,
   hasLife,
@@ -9,16 +10,54 @@ import {
 } from "../../../session/record.ts";
 import { stampWallMs } from "../../../session/stamp.ts";
 import { briefTermOf, lastsByExpiry } from "../../../session/tombstone.ts";
+import { limits as storeLimits } from "../limits.ts";
 
 /**
- * Returns the touch window: how far a session's replicated deadline may lag. A touch is replicated
- * only when it moves the deadline by more than this. So any copy of the deadline may lag behind
- * uses on other nodes, and every node adds the window: none expires a session before its idle time
- * has passed since its last use anywhere.
+ * Returns the touch window, which every release adds to a replicated idle deadline. Releases up to
+ * 0.10.0 replicate a touch only when it moves the deadline by more than this, so a session that they
+ * have written needs the whole window.
  */
 export function touchWindowMs(idleMs: number): number {
   const window = Math.max(limits.touchWindowMsMin, idleMs / limits.touchWindowIdleDivisor);
   return Math.floor(Math.min(window, idleMs / limits.touchWindowIdleShare));
+}
+
+/**
+ * How long a session that this node writes outlives its idle timeout. A touch that moves its end by
+ * less is not replicated, and still no node expires the session early.
+ */
+export function touchMarginMs(idleMs: number): number {
+  return Math.min(touchWindowMs(idleMs), storeLimits.touchMarginMsMax);
+}
+
+/**
+ * Returns the idle deadline to replicate for a use at `usedMs`. It is early by the part of the touch
+ * window that this node does not need. So all releases end the session at the same, exact time.
+ */
+export function idleDeadlineOf(idleMs: number, usedMs: number): number {
+  // The idle time may come from a peer, so the deadline is limited to a number that can be sent.
+  return Math.min(Math.floor(usedMs) + (idleMs - leadMs(idleMs)), Number.MAX_SAFE_INTEGER);
+}
+
+/** Whether a session with the expiry `held` would end before the idle timeout of the use `next`. */
+export function endsTooEarly(held: Expiry, next: Expiry): boolean {
+  return idleEndMs(next) - touchMarginMs(next.idleMs) > idleEndMs(held);
+}
+
+/**
+ * Returns the last replicated use plus the idle time, or 0 for never. No flag says whether the
+ * deadline is early, but a use cannot lie further after its stamp than stamps are backdated.
+ */
+export function idleTimeoutAtMs({ idleMs, idleDeadlineMs, expiryTime }: Deadlines): number {
+  if (idleMs === 0 || idleDeadlineMs === 0) return idleDeadlineMs;
+  const timeoutMs = Math.min(idleDeadlineMs + leadMs(idleMs), Number.MAX_SAFE_INTEGER);
+  const latestUseMs = stampWallMs(expiryTime) + sessionLimits.renewalBackdatedMs + 1;
+  return timeoutMs - idleMs <= latestUseMs ? timeoutMs : idleDeadlineMs;
+}
+
+/** When the idle timeout began to count, as far as peers know. */
+export function lastUseMs(head: SessionHead): number {
+  return idleTimeoutAtMs(deadlinesOf(head)) - head.expiry.idleMs;
 }
 
 /** Idle timeouts that differ by at most this count as equal: a quarter of the least window. */
@@ -31,6 +70,8 @@ export interface Deadlines {
   readonly idleMs: number;
   readonly idleDeadlineMs: number;
   readonly absoluteDeadlineMs: number;
+  /** The stamp time of the expiry. */
+  readonly expiryTime: number;
 }
 
 /** When the session expires, in milliseconds since 1970, or 0 for never. */
@@ -40,11 +81,10 @@ export function visibleUntilMs(deadlines: Deadlines): number {
 
 /**
  * Returns the expiry time reported to clients, or 0 for never: the idle time after the latest use
- * that this node knows of, replicated or local. Because of the touch window, the session may expire
- * a little later.
+ * that this node knows of, replicated or local. The session may expire a little later.
  */
 export function expiresAtMs(deadlines: Deadlines, ownDeadlineMs: number | undefined): number {
-  const idleEnd = Math.max(deadlines.idleDeadlineMs, ownDeadlineMs ?? 0);
+  const idleEnd = Math.max(idleTimeoutAtMs(deadlines), ownDeadlineMs ?? 0);
   return earlier(idleEnd, deadlines.absoluteDeadlineMs);
 }
 
@@ -59,8 +99,9 @@ export function isBefore(wallMs: number, deadlines: Deadlines): boolean {
 }
 
 export function deadlinesOf({ life, expiry }: SessionHead): Deadlines {
-  const { idleMs, idleDeadlineMs } = expiry;
-  return { idleMs, idleDeadlineMs, absoluteDeadlineMs: life.absoluteDeadlineMs };
+  const { idleMs, idleDeadlineMs, stamp } = expiry;
+  const { absoluteDeadlineMs } = life;
+  return { idleMs, idleDeadlineMs, absoluteDeadlineMs, expiryTime: stamp.time };
 }
 
 /**
@@ -121,8 +162,16 @@ export function latestEndMs({ expiry }: SessionDelta): number | undefined {
   return expiry === undefined ? undefined : idleEndMs(expiry);
 }
 
-function idleEndMs({ idleMs, idleDeadlineMs }: Pick<Expiry, "idleMs" | "idleDeadlineMs">): number {
+/** When the idle deadline ends a session, or 0 for never. */
+export function idleEndMs({
+  idleMs,
+  idleDeadlineMs,
+}: Pick<Expiry, "idleMs" | "idleDeadlineMs">): number {
   return idleDeadlineMs > 0 ? idleDeadlineMs + touchWindowMs(idleMs) : 0;
+}
+
+function leadMs(idleMs: number): number {
+  return touchWindowMs(idleMs) - touchMarginMs(idleMs);
 }
 
 function earlier(left: number, right: number): number {

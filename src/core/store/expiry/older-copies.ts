@@ -27,11 +27,12 @@ import {
   deadlinesOf,
   deletedEndMs,
   expiresAtMs,
+  idleEndMs,
+  idleTimeoutAtMs,
   isBefore,
   renewedEndMs,
   termMs,
   tombstoneEndMs,
-  touchWindowMs,
   visibleUntilMs,
 } from "./lifetime.ts";
 
@@ -201,7 +202,7 @@ export class OlderCopies {
     const keepMs = keepMsAfter(held, delta, next);
     if (neededMs <= keptUntilMs(next, keepMs) + slackMs) return delta;
     const fromMs = keptFromMs(next);
-    const shownMs = wantedMs + touchWindowMs(held.expiry.idleMs);
+    const shownMs = wantedMs + (idleEndMs(held.expiry) - idleTimeoutAtMs(deadlinesOf(held)));
     const untilMs = Math.max(neededMs, shownMs, fromMs + keepMs * limits.keepGrowthFactor);
     const mark = keepMark(next, Math.min(untilMs, lastMs) - fromMs);
     const { id, life, floor, expiry } = delta;
@@ -224,11 +225,10 @@ function keepMsAfter(held: StoredRecord, delta: SessionDelta, { floor }: Session
   return keepMs;
 }
 
-/** The expiry time without the touch window. A tombstone keeps that of the deleted value. */
+/** The expiry time that clients are told. A tombstone keeps that of the deleted value. */
 function deadlineOf(head: SessionHead): number {
-  return (
-    (head.life.alive ? expiresAtMs(deadlinesOf(head), 0) : head.expiry.idleDeadlineMs) || never
-  );
+  const deadlines = deadlinesOf(head);
+  return (head.life.alive ? expiresAtMs(deadlines, 0) : idleTimeoutAtMs(deadlines)) || never;
 }
 
 /** Whether a record was just written without a TTL, which the next command may set. */

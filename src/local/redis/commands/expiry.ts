@@ -70,7 +70,7 @@ function timeLeft(unitMs: number, isTime: boolean): Run {
     const { keyspace, reply } = call;
     const endMs = findFor(call, keyOf(call))?.held.expiresAtMs;
     if (endMs === undefined || endMs === 0) return reply.integer(endMs === 0 ? -1 : -2);
-    // A session of the native socket may outlive its time by its touch window.
+    // A session of the native socket may outlive its idle timeout a little.
     reply.integer(Math.round(Math.max(1, endMs - (isTime ? 0 : keyspace.keys.nowMs())) / unitMs));
   };
 }

@@ -85,7 +85,7 @@ for (const [what, before, after, read] of [
 for (const [what, lifetime, keptMs] of [
   ["a short idle timeout", { idleMs: 2_000, absoluteMs: 0 }, retentionMs],
   ["a short absolute lifetime", { idleMs: hourMs, absoluteMs: 2_000 }, retentionMs],
-  ["a long idle timeout", { idleMs: 60_000, absoluteMs: 0 }, 65_000],
+  ["a long idle timeout", { idleMs: 60_000, absoluteMs: 0 }, 60_000 + limits.touchMarginMsMax],
   ["a long absolute lifetime", { idleMs: 0, absoluteMs: 60_000 }, 60_000],
   ["no expiry", { idleMs: 0, absoluteMs: 0 }, limits.endlessKeptMs],
 ] as const) {

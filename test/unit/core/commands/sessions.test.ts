@@ -1,10 +1,11 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import type { Lifetime, ListQuery } from "../../../../src/core/commands/commands.ts";
-import { Sessions } from "../../../../src/core/commands/sessions.ts";
+import { Sessions, touchOf } from "../../../../src/core/commands/sessions.ts";
 import { Counters } from "../../../../src/core/counters.ts";
 import {
   deadlinesOf,
+  touchMarginMs,
   touchWindowMs,
   visibleUntilMs,
 } from "../../../../src/core/store/expiry/lifetime.ts";
@@ -322,10 +323,10 @@ test("removal markers that pile up within seconds are dropped by rewriting the s
   assert.deepEqual(peer.values("s"), { kept: "k" });
 });
 
-test("a touch within the window extends the session locally and is not replicated", () => {
+test("a touch within the margin extends the session locally and is not replicated", () => {
   const node = new Node();
   node.create("s");
-  node.wallMs += touchWindowMs(idleMs);
+  node.wallMs += touchMarginMs(idleMs);
   const outcome = node.touch("s");
   assert.deepEqual(outcome, { applied: true, stamp: undefined, refusal: undefined });
   assert.equal(node.changes.length, 1);
@@ -341,21 +342,42 @@ test("a node that touched a session allows for unreplicated touches on other nod
   const peer = new Node(2);
   node.create("s");
   node.sendTo(peer, "s");
-  node.wallMs += 1_000;
+  node.wallMs += 100;
   node.touch("s");
-  peer.wallMs += touchWindowMs(idleMs);
+  peer.wallMs += touchMarginMs(idleMs);
   assert.equal(peer.touch("s").stamp, undefined);
   node.wallMs = peer.wallMs + idleMs - 1;
   assert.notEqual(node.get("s"), undefined);
 });
 
-test("a touch beyond the window is replicated", () => {
+test("a touch beyond the margin is replicated", () => {
   const node = new Node();
   node.create("s");
-  node.wallMs += touchWindowMs(idleMs) + 1;
+  node.wallMs += touchMarginMs(idleMs) + 1;
   assert.notEqual(node.touch("s").stamp, undefined);
   assert.equal(node.changes.length, 2);
-  assert.equal(node.store.find("s")?.expiry.idleDeadlineMs, node.wallMs + idleMs);
+  const peer = new Node(2);
+  peer.store.apply(wholeDelta(node.store.find("s") ?? assert.fail()), node.wallMs);
+  assert.equal(peer.get("s")?.expiresAtMs, node.wallMs + idleMs);
+});
+
+test("a session of an older release keeps its touch window until a use reaches beyond that", () => {
+  const node = new Node();
+  node.create("s");
+  node.wallMs += 1_000;
+  const stamp = node.sessions.stamp(node.wallMs);
+  const timeoutMs = node.wallMs + idleMs;
+  node.store.apply(touchOf("s", { stamp, idleMs, idleDeadlineMs: timeoutMs }), node.wallMs);
+  const endMs = () => visibleUntilMs(deadlinesOf(node.store.find("s") ?? assert.fail()));
+  assert.equal(node.get("s")?.expiresAtMs, timeoutMs);
+  node.wallMs += touchWindowMs(idleMs);
+  node.touch("s");
+  node.patch("s", { a: "1" });
+  assert.equal(node.get("s")?.expiresAtMs, node.wallMs + idleMs);
+  assert.equal(endMs(), timeoutMs + touchWindowMs(idleMs));
+  node.wallMs += 1;
+  node.touch("s");
+  assert.equal(endMs(), node.wallMs + idleMs + touchMarginMs(idleMs));
 });
 
 test("a touch that changes the idle time is replicated at once", () => {
@@ -367,21 +389,21 @@ test("a touch that changes the idle time is replicated at once", () => {
   assert.equal(node.get("s")?.expiresAtMs, 0);
 });
 
-test("a peer adds the touch window, so it never expires a session before the touched node", () => {
+test("a peer ends a session within a second after its idle timeout, and never before", () => {
   for (const idle of [1_000, 20_000, 60_000, idleMs, 86_400_000]) {
     const node = new Node();
     const peer = new Node(2);
     node.create("s", {}, { idleMs: idle, absoluteMs: undefined });
     node.sendTo(peer, "s");
     for (let step = 0; step < 40; step++) {
-      node.wallMs += Math.floor(touchWindowMs(idle) / 3);
+      node.wallMs += Math.floor((step % 8 < 6 ? touchMarginMs : touchWindowMs)(idle) / 3);
       if (node.touch("s").stamp !== undefined) node.sendTo(peer, "s");
       const record = peer.store.find("s");
       assert(record !== undefined);
       const exact = node.get("s")?.expiresAtMs ?? 0;
       const granted = visibleUntilMs(deadlinesOf(record));
       assert(granted >= exact, `idle ${idle}: ${granted - exact}`);
-      assert(granted <= exact + touchWindowMs(idle));
+      assert(granted < exact + 1_000);
     }
   }
 });

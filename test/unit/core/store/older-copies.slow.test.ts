@@ -182,7 +182,8 @@ test("a save that races with a shorter lifetime does not remove the mark", () =>
   const save = ({ replica, now }: VirtualNode, value: string) =>
     replica.sessions.set("s", [{ name: "v", value }], { idleMs: hourMs, absoluteMs: 0 }, now);
   save(nodes[0], "1");
-  cluster.advance(1_000);
+  // A later save would renew the session, and so replace the shorter lifetime.
+  cluster.advance(500);
   nodes[0].replica.sessions.touch("s", 4_000, nodes[0].now);
   save(nodes[1], "2");
   cluster.advance(10_000);
