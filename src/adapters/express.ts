@@ -182,7 +182,7 @@ export class SessioncastStore extends Store {
       const exchange = new ExpressExchange(this.#parts, request, response, visit);
       this.#exchanges.set(request, exchange);
       // Apps give `{}` as the response when they look up the session of a WebSocket.
-      const isHeld = (visit ?? this.#engine.ack.ack) && typeof response.cork === "function";
+      const isHeld = (visit ?? this.#engine.awaitsPeers) && typeof response.cork === "function";
       const draft = isHeld && new ResponseDraft(response, () => exchange.reviseCookies());
       this.#visit = visit;
       try {
@@ -296,7 +296,7 @@ export class SessioncastStore extends Store {
         () => !!request.session && renewsCookie(request.session),
       );
     exchange.attach(baseline);
-    if (known || !this.#engine.ack.ack || typeof response.cork !== "function") return;
+    if (known || !this.#engine.awaitsPeers || typeof response.cork !== "function") return;
     this.#held.set(request, new HeldResponse(exchange, request.next ?? (() => {})));
   }
 

@@ -29,7 +29,7 @@ export async function requestAtomically<T>(
     throw new SessioncastError(ErrorCode.protocol, message);
   }
   try {
-    return await connection.request(encode, decode, extraMs);
+    return await connection.request(encode, decode, () => extraMs);
   } catch (cause) {
     if (!(cause instanceof SessioncastError) || !unansweredCodes.includes(cause.code)) throw cause;
     const message = `the call may or may not have been done: ${cause.message}`;

@@ -30,7 +30,6 @@ import {
   type WriteExtras,
 } from "../local/protocol/request-encoder.ts";
 import type { LockRequest, PlainVerb } from "../local/protocol/requests.ts";
-import { limits as protocolLimits } from "../protocol/limits.ts";
 import { requestAtomically } from "./atomic-request.ts";
 import { Connection, type Encode } from "./connection.ts";
 import { malformedReply } from "./errors.ts";
@@ -92,7 +91,7 @@ const getNames = ["atLeast", "mutable"];
 
 /**
  * Reads and writes sessions through the local sidecar. Methods reject with a `SessioncastError`.
- * Plain writes do not wait for other nodes unless you pass `ack`.
+ * By default, each write but `touch` resolves when all reachable nodes have it.
  *
  * Emits `connect` when the sidecar answers, and `disconnect` when the connection is lost or the
  * first attempt fails. The client reconnects automatically.
@@ -304,7 +303,7 @@ export class Client extends EventEmitter<{ connect: []; disconnect: [] }> {
     return this.#tokens.renew(token, lifetime, options);
   }
 
-  /** Invalidates a token. By default it waits for all reachable nodes. */
+  /** Invalidates a token. */
   revoke(token: string, options: AckOptions = {}): Promise<WriteResult> {
     return this.#tokens.revoke(token, options);
   }
@@ -429,9 +428,8 @@ export class Client extends EventEmitter<{ connect: []; disconnect: [] }> {
     const { ack, atomic } = request;
     const write: Encode = (writer, requestId) => encode(writer, requestId, this.#fitted(request));
     if (atomic) return requestAtomically(this.#connection, write, decode);
-    // However short the timeout is, a write must not fail because a peer has died.
-    const neededMs = ack?.peers === "all" ? ack.timeoutMs + 2 * protocolLimits.barrierMsMax : 0;
-    return this.#connection.request(write, decode, Math.max(0, neededMs - this.#timeoutMs));
+    if (ack?.peers === "all") return this.#connection.requestConfirmed(write, decode);
+    return this.#connection.request(write, decode);
   }
 
   /** A sidecar of 0.1.0 cannot wait for all peers, so the write is answered as in that version. */

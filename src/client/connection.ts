@@ -4,11 +4,15 @@ import { showValue } from "../base/shown-text.ts";
 import { expandPath, pathFault } from "../files/typed-path.ts";
 import { FrameSplitter } from "../local/protocol/framing.ts";
 import { limits as frameLimits } from "../local/protocol/limits.ts";
-import { consistencyFeature } from "../local/protocol/messages.ts";
+import { consistencyFeature, Verb } from "../local/protocol/messages.ts";
 import { MsgpackReader } from "../local/protocol/msgpack-reader.ts";
 import { MsgpackWriter } from "../local/protocol/msgpack-writer.ts";
-import { decodeReplyHead, decodeReportReply } from "../local/protocol/reply-codec.ts";
-import { encodeHello, encodeTrack } from "../local/protocol/request-encoder.ts";
+import {
+  decodeNilReply,
+  decodeReplyHead,
+  decodeReportReply,
+} from "../local/protocol/reply-codec.ts";
+import { encodeHello, encodePlain, encodeTrack } from "../local/protocol/request-encoder.ts";
 import {
   commonVersion,
   frameBytesMaxOf,
@@ -28,7 +32,12 @@ import {
   unavailable,
 } from "./errors.ts";
 import { limits } from "./limits.ts";
-import { helloRequestId, PendingRequests, trackRequestId } from "./pending-requests.ts";
+import {
+  helloRequestId,
+  type Overtime,
+  PendingRequests,
+  trackRequestId,
+} from "./pending-requests.ts";
 import { testSidecars } from "./test-sidecars.ts";
 import { unpackReport } from "./values.ts";
 
@@ -120,6 +129,7 @@ export class Connection {
   #announced: "connected" | "disconnected" | undefined;
   #failures = 0;
   #reconnectTimer: NodeJS.Timeout | undefined;
+  #pingTimer: NodeJS.Timeout | undefined;
   #holders = 0;
   readonly #socketAtCreation = process.env.SESSIONCAST_SOCKET;
 
@@ -151,31 +161,61 @@ export class Connection {
 
   /**
    * `encode` must write one frame and must not throw; `decode` may, and the request rejects.
-   * `extraMs` is added to the timeout. No request is ever sent twice.
+   * `overtime` may extend the timeout. No request is ever sent twice.
    */
-  request<T>(encode: Encode, decode: (reader: MsgpackReader) => T, extraMs = 0): Promise<T> {
+  request<T>(
+    encode: Encode,
+    decode: (reader: MsgpackReader) => T,
+    overtime?: Overtime,
+  ): Promise<T> {
     return new Promise((resolve, reject) => {
       if (this.#closed) throw closedError();
       if (this.#stallError !== undefined) {
         // One turn lets a greeting be read, also if the app retries in a loop.
         setImmediate(() => {
           if (this.#stallError !== undefined) reject(this.#stallError());
-          else this.request(encode, decode, extraMs).then(resolve, reject);
+          else this.request(encode, decode, overtime).then(resolve, reject);
         });
         return;
       }
       if (this.#link?.isEnding) {
-        this.#postponed.push(() => this.request(encode, decode, extraMs).then(resolve, reject));
+        this.#postponed.push(() => this.request(encode, decode, overtime).then(resolve, reject));
         return;
       }
       const unsent = this.#writer.position + (this.#link?.socket.writableLength ?? 0);
       if (unsent > limits.clientBacklogBytesMax)
         throw unavailable("the sidecar is not reading requests fast enough");
-      const requestId = this.#pending.add(decode, resolve, reject, extraMs);
+      const requestId = this.#pending.add(decode, resolve, reject, overtime);
       if (!this.#write(encode, requestId)) return;
       if (!this.isReady) this.#early.push(() => this.#write(encode, requestId));
       this.#send();
     });
+  }
+
+  /**
+   * Sends a write that the sidecar answers when its peers have it. That can take seconds, as behind a
+   * large session, and must not fail the write. So the write times out as usual only if the sidecar
+   * is silent. While the write waits, pings give the sidecar something to answer.
+   */
+  requestConfirmed<T>(encode: Encode, decode: (reader: MsgpackReader) => T): Promise<T> {
+    if (this.#pingTimer === undefined) this.#pingSoon();
+    return this.request(encode, decode, this.#overtimeIfHeard);
+  }
+
+  readonly #overtimeIfHeard: Overtime = (sentMs) =>
+    (this.#link?.readMs ?? 0) > sentMs ? limits.confirmedWriteMsMax : 0;
+
+  #pingSoon(): void {
+    const delayMs = this.#options.timeoutMs / limits.pingsPerTimeout;
+    this.#pingTimer = setTimeout(() => void this.#pingIfWaiting(), delayMs).unref();
+  }
+
+  async #pingIfWaiting(): Promise<void> {
+    // A ping that fails needs no report: the requests that wait fail too.
+    if (this.#pending.size > 0 && this.isReady)
+      await this.request(encodePing, decodeNilReply).catch(() => {});
+    if (this.#pending.size > 0 || this.#postponed.length > 0) this.#pingSoon();
+    else this.#pingTimer = undefined;
   }
 
   /** Encodes a request. Returns false if it has rejected it, since it would close the connection. */
@@ -532,6 +572,8 @@ export class Connection {
     else holder?.unref();
   }
 }
+
+const encodePing: Encode = (writer, requestId) => encodePlain(writer, requestId, Verb.ping);
 
 function closedError(): SessioncastError {
   return new SessioncastError("SESSIONCAST_CLOSED", "the client was closed");

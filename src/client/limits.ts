@@ -1,6 +1,10 @@
 export const limits = {
   /** How long a request of the client library may take, unless the app says otherwise. */
   clientTimeoutMsDefault: 1_000,
+  /** A sidecar may wait 10 s to send a write, and then 10 s for its peers to confirm the write. */
+  confirmedWriteMsMax: 20_000,
+  /** How often within one timeout the client pings a sidecar whose answer to a write is outstanding. */
+  pingsPerTimeout: 4,
   /** The longest time that Node's timers support. */
   timerMsMax: 2_147_483_647,
   /** Requests that the client library holds while the sidecar does not take them. */

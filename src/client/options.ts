@@ -34,17 +34,17 @@ export interface OwnerOptions {
   readonly owner?: string | undefined;
 }
 
-/** By default a write resolves once the local sidecar has it, without waiting for other nodes. */
+/** By default a write resolves once all reachable nodes have it, so that the next read on any sees it. */
 export interface AckOptions {
   /**
    * Which nodes must have the write before the call resolves: a number of other nodes, "all"
-   * reachable nodes, or only the "local" sidecar. Defaults to "local", and to "all" for tokens.
+   * reachable nodes, or only the "local" sidecar. Defaults to "all", and to "local" for `touch`.
    */
   readonly ack?: number | "all" | "local" | undefined;
   /**
-   * The longest wait for `ack`, which must be less than the client's `timeoutMs`. Defaults to 500
-   * ms, or half of `timeoutMs` if that is less. With "all", it limits only the wait to send the
-   * write.
+   * The longest wait for a number of nodes, which must be less than the client's `timeoutMs`.
+   * Defaults to 500 ms, or half of `timeoutMs` if that is less. With "all", it limits only the wait
+   * to send the write, and defaults to 10 s.
    */
   readonly ackTimeoutMs?: Duration | undefined;
 }
@@ -61,7 +61,10 @@ export interface RenewOptions extends AckOptions {
 export interface SessionOptions extends LifetimeOptions, OwnerOptions, AckOptions {}
 
 export interface AtomicOptions {
-  /** Checks and writes in one step across the cluster, and waits for all reachable nodes. */
+  /**
+   * Checks and writes in one step across the cluster, and waits for all reachable nodes. It is the
+   * default of a `patch` with `ifStamp`, unless `ack` is "local".
+   */
   readonly atomic?: boolean | undefined;
 }
 
@@ -117,9 +120,8 @@ export interface PatchOptions extends AckOptions, AtomicOptions {
   /** The session's new owner, or null to remove the owner. */
   readonly owner?: string | null | undefined;
   /**
-   * The stamp from an earlier read. If this node knows of a later write, the call writes nothing
-   * and rejects with SESSIONCAST_CONFLICT. Without `atomic`, concurrent writes on other nodes are
-   * not detected, and are merged as usual.
+   * The stamp from an earlier read. If there is a later write, the call writes nothing and rejects
+   * with SESSIONCAST_CONFLICT. With `atomic: false`, only this node's copy is checked.
    */
   readonly ifStamp?: string | undefined;
 }
@@ -145,7 +147,7 @@ export interface DestroyAllOptions {
   readonly owner: string;
   /** The id of a session to keep. */
   readonly except?: string | undefined;
-  /** With "all", the call waits until all reachable nodes have ended the sessions. */
+  /** With "all", the default, the call waits until all reachable nodes have ended the sessions. */
   readonly ack?: "all" | "local" | undefined;
 }
 

@@ -2,6 +2,9 @@ import { requestIdMax } from "../local/protocol/messages.ts";
 import type { MsgpackReader } from "../local/protocol/msgpack-reader.ts";
 import { type SessioncastError, timedOut } from "./errors.ts";
 
+/** Returns how much longer a request may take once the common timeout has passed. */
+export type Overtime = (sentMs: number) => number;
+
 interface Waiting {
   /** Reads the result; throws when it cannot be unpacked. */
   decode(reader: MsgpackReader): unknown;
@@ -10,8 +13,8 @@ interface Waiting {
   readonly id: number;
   /** When the request times out, by `performance.now`. */
   deadlineMs: number;
-  /** How much longer it may take, because the sidecar waits for its peers. */
-  readonly extraMs: number;
+  /** Set if the request may take longer, because the sidecar waits for its peers. */
+  readonly overtime: Overtime | undefined;
 }
 
 /** On each connection, the greeting and the tracking request have these ids. Others come after. */
@@ -63,7 +66,7 @@ export class PendingRequests {
     decode: (reader: MsgpackReader) => T,
     resolve: (result: T) => void,
     reject: (error: SessioncastError) => void,
-    extraMs = 0,
+    overtime?: Overtime,
   ): number {
     if (this.#size * 2 >= this.#places.length) this.#grow();
     const id = this.#lastId < requestIdMax ? this.#lastId + 1 : trackRequestId + 1;
@@ -71,7 +74,7 @@ export class PendingRequests {
     const before = this.#places[place];
     if (before !== undefined) this.#slow.set(before.id, before);
     const deadlineMs = performance.now() + this.#timeoutMs;
-    this.#places[place] = { id, deadlineMs, extraMs, decode, resolve: resolve as never, reject };
+    this.#places[place] = { id, deadlineMs, overtime, decode, resolve: resolve as never, reject };
     this.#lastId = id;
     this.#size += 1;
     if (this.#timer === undefined && this.#isSending) this.#watch(this.#timeoutMs);
@@ -162,19 +165,21 @@ export class PendingRequests {
         this.#watch(request.deadlineMs - nowMs);
         break;
       }
-      if (request.extraMs > 0) {
-        this.#prolong(request);
+      const sentMs = request.deadlineMs - this.#timeoutMs;
+      const extraMs = request.overtime?.(sentMs) ?? 0;
+      if (extraMs > 0) {
+        this.#prolong(request, extraMs);
         continue;
       }
       this.take(request.id);
-      lastMs = request.deadlineMs - this.#timeoutMs;
+      lastMs = sentMs;
       request.reject(timedOut(this.#timeoutMs));
     }
     if (lastMs !== undefined) this.#expired(lastMs);
   }
 
-  #prolong(request: Waiting): void {
-    const { id, deadlineMs, extraMs } = request;
+  #prolong(request: Waiting, extraMs: number): void {
+    const { id, deadlineMs } = request;
     const expire = () => {
       if (this.take(id) === undefined) return;
       request.reject(timedOut(this.#timeoutMs + extraMs));

@@ -45,7 +45,7 @@ export function storeRequest(
   requireId(id);
   if (verb === Verb.create) checkNames("create()", options, createNames);
   else checkNames("set()", options, storeNames);
-  const atomic = verb === Verb.create ? atomicOf(options) : undefined;
+  const atomic = verb === Verb.create ? atomicOf(options, false) : undefined;
   requireOwner(options.owner);
   return {
     verb,
@@ -73,7 +73,8 @@ export function patchRequest(
     requireName(name);
   }
   requireOwner(owner);
-  const atomic = atomicOf(changes);
+  // An atomic call waits for other nodes, which `ack: "local"` declines.
+  const atomic = atomicOf(changes, ifStamp !== undefined && changes.ack !== "local");
   return {
     id,
     set: packed.attributes,
@@ -93,7 +94,7 @@ export function touchRequest(
   requireId(id);
   checkNames("touch()", options, touchNames);
   const idleMs = durationOf("idleMs", options.idleMs);
-  return { id, idleMs, ack: ackOf(options, clientTimeoutMs) };
+  return { id, idleMs, ack: ackOf(options, clientTimeoutMs, "local") };
 }
 
 export function incrementRequest(
@@ -125,7 +126,7 @@ export function destroyAllRequest(
   clientTimeoutMs: number,
 ): Parameters<typeof encodeDestroyAll>[2] {
   checkNames("destroyAll()", options, ["owner", "except", "ack"]);
-  const { owner, except, ack = "local" } = options;
+  const { owner, except, ack = "all" } = options;
   requireText("owner", owner);
   requireOwner(owner);
   if (except !== undefined) requireText("except", except);
@@ -151,12 +152,19 @@ export function ackRequest(
   return ackOf(options, clientTimeoutMs);
 }
 
-function ackOf({ ack, ackTimeoutMs }: AckOptions, clientTimeoutMs: number): WriteExtras["ack"] {
-  if (ack === undefined || ack === "local") return undefined;
-  const peers = ack === "all" ? ack : peersOf(ack);
-  const defaultMs = Math.min(limits.confirmMsDefault, clientTimeoutMs / 2);
-  const bounds = { min: 1, max: limits.confirmMsMax };
-  const timeoutMs = durationOption("ackTimeoutMs", ackTimeoutMs ?? defaultMs, bounds);
+function ackOf(
+  options: AckOptions,
+  clientTimeoutMs: number,
+  byDefault: "all" | "local" = "all",
+): WriteExtras["ack"] {
+  const { ack = byDefault, ackTimeoutMs } = options;
+  if (ack === "local") return undefined;
+  const timeoutOf = (defaultMs: number) =>
+    durationOption("ackTimeoutMs", ackTimeoutMs ?? defaultMs, { min: 1, max: limits.confirmMsMax });
+  // This wait may outlast the client's timeout; see `Connection.requestConfirmed`.
+  if (ack === "all") return { peers: ack, timeoutMs: timeoutOf(limits.confirmMsMax) };
+  const peers = peersOf(ack);
+  const timeoutMs = timeoutOf(Math.min(limits.confirmMsDefault, clientTimeoutMs / 2));
   if (timeoutMs < clientTimeoutMs) return { peers, timeoutMs };
   throw invalid(
     "ackTimeoutMs has to be less than the client's timeoutMs: lower it, or raise timeoutMs",
@@ -171,7 +179,8 @@ function peersOf(ack: unknown): number {
   }
 }
 
-function atomicOf({ atomic = false }: AtomicOptions): true | undefined {
+function atomicOf(options: AtomicOptions, byDefault: boolean): true | undefined {
+  const { atomic = byDefault } = options;
   if (typeof atomic !== "boolean") throw wrongOption("atomic", atomic, "true or false");
   return atomic || undefined;
 }

@@ -37,7 +37,7 @@ async function greetedUnread(t: TestContext, path: string, count: number): Promi
 
 test("a hundred clients that read nothing stay within the shared buffer limit", async (t) => {
   const { sidecar, client } = await shared(t);
-  await client.create("large", { text: "x".repeat(1_000_000) });
+  await client.create("large", { text: "x".repeat(1_000_000) }, { ack: "local" });
   const gets = Array.from({ length: 15 }, (_, index) => frameOf([index + 2, Verb.get, "large"]));
   for (const socket of await greetedUnread(t, sidecar.socket, 100)) {
     socket.write(Buffer.concat(gets));
@@ -59,7 +59,9 @@ test("unread watches stay within the shared buffer limit", async (t) => {
   }
   await eventually(async () => (await sidecar.stats()).local.watching === 30, "they watch");
   for (let round = 0; ; round++) {
-    const writes = Array.from({ length: 256 }, (_, at) => client.set("s", { round, at }));
+    const writes = Array.from({ length: 256 }, (_, at) =>
+      client.set("s", { round, at }, { ack: "local" }),
+    );
     await Promise.all(writes);
     const { backlogBytes = 0, clientsCrowdedOut = 0 } = (await sidecar.stats()).local;
     assert(backlogBytes <= limits.localHeldBytesMax, `${backlogBytes} bytes wait`);

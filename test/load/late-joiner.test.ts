@@ -17,7 +17,11 @@ async function joinLate(dropRate: string): Promise<void> {
     await cluster.add("two", faults).start();
     const client = await one.client();
     const create = (number: number) =>
-      client.create(`session-${number}`, { number, text: "x".repeat(number % 300) });
+      client.create(
+        `session-${number}`,
+        { number, text: "x".repeat(number % 300) },
+        { ack: "local" },
+      );
     let joined: Promise<unknown> | undefined;
     for (let number = 0; number < sessionCount; number += 500) {
       await Promise.all(Array.from({ length: 500 }, (_, offset) => create(number + offset)));
@@ -43,7 +47,7 @@ test("a session far larger than a datagram arrives despite 10 % loss", async () 
     const [one, two] = [cluster.add("one", faults), cluster.add("two", faults)];
     await Promise.all([one.start(), two.start()]);
     const large = "0123456789".repeat(60_000);
-    await (await one.client()).create("large", { large });
+    await (await one.client()).create("large", { large }, { ack: "local" });
     await cluster.converged(1);
     const three = await cluster.add("three", faults).start();
     await cluster.converged(1);
@@ -65,7 +69,7 @@ test("a joining node finds every session, and correctly reports missing ones", a
     const text = "x".repeat(2_000);
     for (let number = 0; number < sessionCount; number += 500) {
       const ids = Array.from({ length: 500 }, (_, offset) => `session-${number + offset}`);
-      await Promise.all(ids.map((id) => writer.create(id, { text })));
+      await Promise.all(ids.map((id) => writer.create(id, { text }, { ack: "local" })));
     }
     await cluster.converged(sessionCount);
     const late = await cluster.add("late").launch();

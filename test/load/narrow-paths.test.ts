@@ -53,10 +53,12 @@ async function fill(node: SidecarProcess, prefix: string, count: number): Promis
   const client = await node.client();
   for (let from = 0; from < count; from += 200) {
     const ids = Array.from({ length: 200 }, (_, at) => `${prefix}-${from + at}`);
-    await Promise.all(ids.map((id) => client.create(id, { text: "x".repeat(100) })));
+    await Promise.all(
+      ids.map((id) => client.create(id, { text: "x".repeat(100) }, { ack: "local" })),
+    );
   }
   // Larger than all fragments of a narrow path together.
-  await client.create(`${prefix}-large`, { text: "x".repeat(700_000) });
+  await client.create(`${prefix}-large`, { text: "x".repeat(700_000) }, { ack: "local" });
 }
 
 /** The largest datagrams that a node sends to another. */
@@ -99,7 +101,9 @@ for (const { mtu, datagramBytes } of paths) {
     lab.narrow(behind, mtu);
     // A node probes only after a loss, and small writes may pack into datagrams that still pass.
     const text = "x".repeat(10_000);
-    await Promise.all(clients.map((client, at) => client.create(`full-${at}`, { text })));
+    await Promise.all(
+      clients.map((client, at) => client.create(`full-${at}`, { text }, { ack: "local" })),
+    );
     await eventually(async () => (await sizeTo(near, late)) === datagramBytes, "it is found out");
     await eventually(async () => (await sizeTo(late, near)) === datagramBytes, "there as well");
     await written(3_000);

@@ -20,7 +20,9 @@ test("writes above the send rate are throttled and merged, and none is lost", as
   const client = await one.client();
   for (let id = 0; id < sessions; id += 100) {
     const some = Array.from({ length: 100 }, (_, at) => `load-${id + at}`);
-    await Promise.all(some.map((name) => client.create(name, { text: "x".repeat(200) })));
+    await Promise.all(
+      some.map((name) => client.create(name, { text: "x".repeat(200) }, { ack: "local" })),
+    );
   }
   await cluster.converged(sessions);
   const before = await one.stats();

@@ -41,7 +41,9 @@ test("a node with room for a tenth of the sessions finds them all, and the clust
     const writers = [await one.client(), await two.client()];
     for (let number = 0; number < sessionCount; number += 200) {
       const ids = Array.from({ length: 200 }, (_, offset) => number + offset);
-      await Promise.all(ids.map((id) => writers[id % 2]?.create(`session-${id}`, { number: id })));
+      await Promise.all(
+        ids.map((id) => writers[id % 2]?.create(`session-${id}`, { number: id }, { ack: "local" })),
+      );
     }
     await cluster.converged();
     const reader = await small.client();
@@ -50,9 +52,9 @@ test("a node with room for a tenth of the sessions finds them all, and the clust
       assert.equal(session?.attributes.number, number);
     }
     // To one that it does not hold, a write on the small node is one like any other.
-    await reader.patch("session-0", { set: { small: true } });
-    await writers[0]?.patch("session-1", { set: { changed: true } });
-    assert.equal((await reader.destroy("session-2")).applied, true);
+    await reader.patch("session-0", { set: { small: true }, ack: "local" });
+    await writers[0]?.patch("session-1", { set: { changed: true }, ack: "local" });
+    assert.equal((await reader.destroy("session-2", { ack: "local" })).applied, true);
     await cluster.converged();
     const changed = await reader.get("session-1");
     assert.deepEqual(changed?.attributes, { number: 1, changed: true });

@@ -65,7 +65,7 @@ test("thousands of connections, and one that does not read, disturb nobody", asy
     // What is connected need not be accepted yet; the system lets few wait for that.
     await once(socket, "data");
   }
-  await client.create("large", { text: "x".repeat(900_000) });
+  await client.create("large", { text: "x".repeat(900_000) }, { ack: "local" });
   const [slow] = sockets as [Socket];
   slow.pause();
   // So often that it has to be held back.
@@ -80,7 +80,7 @@ test("thousands of connections, and one that does not read, disturb nobody", asy
   // Each of the others is answered while the one is waited for, and when it is gone.
   await Promise.all(sockets.slice(1).map(answer));
   for (let index = 0; index < 500; index++) {
-    await client.patch("large", { set: { index } });
+    await client.patch("large", { set: { index }, ack: "local" });
     assert.equal((await client.get<{ index: number }>("large"))?.attributes.index, index);
   }
   await eventually(async () => {
@@ -106,7 +106,7 @@ test("a watcher that reads nothing is dropped, and another gets every event", as
   const writeMore = async () => {
     const ids = Array.from({ length: 500 }, (_, index) => `${name}${written.length + index}`);
     written.push(...ids.map((id) => `created ${id}`));
-    const results = await Promise.all(ids.map((id) => client.create(id, {})));
+    const results = await Promise.all(ids.map((id) => client.create(id, {}, { ack: "local" })));
     assert(results.every(({ applied }) => applied));
     const { local } = await sidecar.stats();
     assert(Number(local.backlogBytes) <= unsentBytesMax, `${local.backlogBytes} bytes wait`);

@@ -9,6 +9,7 @@ import {
 import { type Client, isUnavailable, type Session } from "../../client/connect.ts";
 import { countOption } from "../../client/option-values.ts";
 import { limits } from "../limits.ts";
+import { ackAll, ackLocal } from "./acks.ts";
 import { adoptedName, markName, type Namespace, stringName } from "./namespace.ts";
 import type { StoreOptions } from "./store-options.ts";
 
@@ -76,7 +77,6 @@ export function isImported(session: Session): boolean {
 export class ImportedSessions {
   readonly #client: Client;
   readonly #sessions: Namespace;
-  readonly #ack: { readonly ack?: "all" };
   readonly #ownerOf: OwnerOf;
   readonly #keyPrefix: string;
   readonly #database: number;
@@ -89,17 +89,10 @@ export class ImportedSessions {
   /** The import for which `assignOwners` has run or is running. */
   #owners: { readonly version: string; readonly assigned: Promise<void> } | undefined;
 
-  constructor(
-    client: Client,
-    sessions: Namespace,
-    ack: { readonly ack?: "all" },
-    options: StoreOptions,
-    ownerOf: OwnerOf,
-  ) {
+  constructor(client: Client, sessions: Namespace, options: StoreOptions, ownerOf: OwnerOf) {
     this.#ownerOf = ownerOf;
     this.#client = client;
     this.#sessions = sessions;
-    this.#ack = ack;
     this.#keyPrefix = String(options.prefix ?? connectRedisPrefix);
     this.#database = countOption("importedDatabase", options.importedDatabase ?? 0, {
       min: 0,
@@ -142,7 +135,7 @@ export class ImportedSessions {
     if (!isImported(session)) return session;
     // Without the import's mark, the string may be another app's session or an ended login.
     if ((await this.#source()) === undefined) return undefined;
-    const adoption = { ...this.#adoptionOf(session), ifStamp: session.stamp };
+    const adoption = { ...this.#adoptionOf(session), ifStamp: session.stamp, ...ackLocal };
     const patched = await this.#client
       .patch(this.#sessions.idOf(id), adoption)
       .catch(ignoreConflict);
@@ -158,8 +151,8 @@ export class ImportedSessions {
       // The sidecar runs both in order, so the rename carries the adoption along. A conflict means
       // that a parallel request has stored the session under the store's own id first.
       await Promise.all([
-        this.#client.patch(key, this.#adoptionOf(session)),
-        this.#client.rotate(key, this.#sessions.idOf(id), this.#ack).catch(ignoreConflict),
+        this.#client.patch(key, { ...this.#adoptionOf(session), ...ackLocal }),
+        this.#client.rotate(key, this.#sessions.idOf(id), ackAll).catch(ignoreConflict),
       ]);
     }
     // Even if the key was gone, a parallel request may have renamed it since the first read.
@@ -185,7 +178,7 @@ export class ImportedSessions {
     // The key holds something else than a session of connect-redis, so it is another app's.
     if (found !== undefined && !parseSession(found.attributes[stringName])) return undefined;
     // A key that is missing here is destroyed too, since it may be on its way from another node.
-    return (await this.#client.destroy(key, this.#ack)).applied;
+    return (await this.#client.destroy(key, ackAll)).applied;
   }
 
   async count(): Promise<number> {
@@ -204,7 +197,7 @@ export class ImportedSessions {
 
   async clear(): Promise<void> {
     for await (const page of this.#pages(await this.#prefix())) {
-      await Promise.all(page.map(({ id }) => this.#client.destroy(id, this.#ack)));
+      await Promise.all(page.map(({ id }) => this.#client.destroy(id, ackAll)));
     }
   }
 
@@ -231,7 +224,7 @@ export class ImportedSessions {
       const owner = this.#ownerOf(session);
       // Nobody is logged in.
       if (!owner) return;
-      const patch = this.#client.patch(session.id, { owner, ifStamp: session.stamp });
+      const patch = this.#client.patch(session.id, { owner, ifStamp: session.stamp, ...ackLocal });
       // A conflicting write may have changed the user, so the session is read again.
       if (!(await patch.catch(ignoreConflict))) await assign(await this.#readKey(session.id));
     };

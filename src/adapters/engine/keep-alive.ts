@@ -1,4 +1,5 @@
 import { limits } from "../limits.ts";
+import { ackLocal } from "./acks.ts";
 import type { Baseline } from "./baseline.ts";
 import { endName, endOf } from "./fixed-end.ts";
 import { type OpenResponse, whileOpen } from "./open-response.ts";
@@ -38,7 +39,11 @@ export function keepAlive(
         if (endMs <= baseline.loadedAtMs) return undefined;
         if (endMs - earlyMs > Date.now()) return endMs - earlyMs - Date.now();
         baseline.isSuspended = true;
-        await client.patch(storedId, { set: { [endName]: endMs }, ifStamp: stored.stamp });
+        await client.patch(storedId, {
+          set: { [endName]: endMs },
+          ifStamp: stored.stamp,
+          ...ackLocal,
+        });
       }
       await client.touch(storedId, baseline.isImported ? { idleMs } : {});
       return idleMs / 2;

@@ -13,6 +13,7 @@ import { warnOnce } from "../../client/option-values.ts";
 import { formerOwnerName, guestValuesName, type Inheritance } from "../login/inheritance.ts";
 import { OpenLogins } from "../login/open-logins.ts";
 import { ignoreOutage, type ReplacedId, Rotations } from "../login/rotations.ts";
+import { type Ack, ackAll, ackLocal } from "./acks.ts";
 import { type Attribute, type Attributes, valuesOf } from "./attributes.ts";
 import { Baseline, type Changes, type Owner } from "./baseline.ts";
 import { type CompanionCookie, Consistency, type Visit } from "./consistency.ts";
@@ -52,7 +53,7 @@ export class SessionEngine {
   readonly client: Client;
   readonly consistency: Consistency | undefined;
   /** The option that every save and logout is sent with. A plain touch is sent without it. */
-  readonly ack: { readonly ack?: "all" };
+  readonly ack: Ack;
   readonly idleMs: number;
   readonly merges: boolean;
   readonly sessions: Namespace;
@@ -62,7 +63,6 @@ export class SessionEngine {
   /** Only the stores that replace connect-redis have this. */
   imported: ImportedSessions | undefined;
   outages = new RecentOutages();
-  readonly #ackAll: SessionEngine["ack"];
   readonly #settings: StoreSettings;
   readonly #events: EventEmitter;
   readonly #turns = new Turns();
@@ -83,10 +83,7 @@ export class SessionEngine {
     const { client, clientOptions } = settings;
     this.client =
       client ?? (connection === "own" ? new Client(clientOptions) : sharedClient(clientOptions));
-    // A client of 0.1.0, from another copy of this package, would refuse the option.
-    const canWait = "increment" in this.client;
-    this.#ackAll = canWait ? { ack: "all" } : {};
-    this.ack = settings.consistency === "all" ? this.#ackAll : {};
+    this.ack = settings.consistency === "all" ? ackAll : ackLocal;
     this.sessions = new Namespace(this.client, settings.prefix);
     this.rotations = new Rotations(this.client, this.sessions, this.ack, settings.loginGraceMs);
     this.idleMs = settings.idleMs;
@@ -103,6 +100,11 @@ export class SessionEngine {
     this.client.on("disconnect", this.#onDisconnect);
   }
 
+  /** Whether saves and logouts wait for other nodes. */
+  get awaitsPeers(): boolean {
+    return this.ack === ackAll;
+  }
+
   /** Lets this engine find what `import` has copied from a connect-redis with these options. */
   readImports(options: StoreOptions): void {
     const ownerOf = ({ attributes }: Session) => {
@@ -110,13 +112,7 @@ export class SessionEngine {
       const values = { ...attributes, get: (name: string) => attributes[name] };
       return (this.namesUser(values) && this.ownerOf(values)) || undefined;
     };
-    this.imported = new ImportedSessions(
-      this.client,
-      this.sessions,
-      this.#ackAll,
-      options,
-      ownerOf,
-    );
+    this.imported = new ImportedSessions(this.client, this.sessions, options, ownerOf);
   }
 
   /** No error handler can take what a listener throws here, and a sidecar's restart must not end the app. */
@@ -306,14 +302,16 @@ export class SessionEngine {
       if (stored === undefined) return;
       await this.rotations.begin(id, guestValuesOf(stored));
       // The copy and its link are written first, so that a logout always finds one of the two ids.
-      await client.create(to, stored.attributes, { idleMs, owner: stored.owner });
+      await client.create(to, stored.attributes, { idleMs, owner: stored.owner, ...ackLocal });
       await this.rotations.succeed(id, newId, idleMs, !isNew);
       const [last = stored, wasLive] = await Promise.all([client.get(from), this.#destroy(id)]);
       if (!wasLive) return void (await this.#destroy(newId));
       moved = last;
       if (isDeepStrictEqual(last.attributes, stored.attributes)) return;
       // Another request has saved meanwhile. If copying that fails, the new id is still used.
-      await client.set(to, last.attributes, { idleMs, owner: last.owner }).catch(ignoreOutage);
+      await client
+        .set(to, last.attributes, { idleMs, owner: last.owner, ...ackLocal })
+        .catch(ignoreOutage);
     };
     await this.#write(id, () => this.#turns.take(id, false, write));
     return moved;
@@ -521,7 +519,7 @@ export class SessionEngine {
     return this.#send(baseline, wanted, changes, async () => {
       const [{ applied: wasLive }, isLive] = await Promise.all([
         this.client.touch(storedId),
-        this.#replace(id, wanted, isNewOwner ? this.#ackAll : this.ack),
+        this.#replace(id, wanted, isNewOwner ? ackAll : this.ack),
       ]);
       baseline.isImported = false;
       // Unlike a patch, a whole save would start an expired session again.
@@ -660,7 +658,7 @@ export class SessionEngine {
 
   /** Registers a write for `unconfirmed`. The result never rejects, as the caller gets errors. */
   #track(id: string, write: Promise<void>): Promise<unknown> | undefined {
-    if (this.ack.ack === undefined) return undefined;
+    if (!this.awaitsPeers) return undefined;
     const all = Promise.allSettled([this.#unconfirmed.get(id), write]).then(() => {
       if (this.#unconfirmed.get(id) === all) this.#unconfirmed.delete(id);
     });

@@ -81,7 +81,7 @@ export class ExpressExchange {
   isDue(moment: "write" | "end" | "draft"): boolean {
     const [{ session }, baseline] = [this.request, this.#current()];
     this.baseline = baseline;
-    if (moment !== "draft" && this.#parts.engine.ack.ack === undefined) return false;
+    if (moment !== "draft" && !this.#parts.engine.awaitsPeers) return false;
     // express-session destroys a session that the app has unset, and saves one that it has made.
     if (!session || baseline === undefined) return moment !== "write";
     // A whole save from an open stream would undo all that has happened since, even a logout.

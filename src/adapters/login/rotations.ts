@@ -2,6 +2,7 @@ import { createHash } from "node:crypto";
 import { codeOf } from "../../base/error-code.ts";
 import { lru } from "../../base/lru.ts";
 import { type Client, isUnavailable, type Session } from "../../client/connect.ts";
+import { type Ack, ackLocal } from "../engine/acks.ts";
 import { Baseline } from "../engine/baseline.ts";
 import { type Namespace, notePrefix } from "../engine/namespace.ts";
 import { limits } from "../limits.ts";
@@ -20,7 +21,7 @@ export interface MissedId {
   readonly isReplaced: boolean;
 }
 
-const noteLifetime = { idleMs: 0, absoluteMs: limits.replacedIdMs };
+const noteOptions = { idleMs: 0, absoluteMs: limits.replacedIdMs, ...ackLocal };
 const linkMark = "to ";
 /** Removing this attribute tells a sidecar that the session's user has returned. */
 const returnedMarkName = "sessioncast.inheritedStanding";
@@ -44,14 +45,14 @@ const returnedMarkName = "sessioncast.inheritedStanding";
 export class Rotations {
   readonly #client: Client;
   readonly #sessions: Namespace;
-  readonly #ack: { readonly ack?: "all" };
+  readonly #ack: Ack;
   readonly #graceMs: number;
   /** Maps the id of a newly created session to the id that the browser had sent. */
   readonly #missed = lru<string, { readonly id: string; wasLoaded: boolean }>(
     limits.sessionsRemembered,
   );
 
-  constructor(client: Client, sessions: Namespace, ack: { readonly ack?: "all" }, graceMs: number) {
+  constructor(client: Client, sessions: Namespace, ack: Ack, graceMs: number) {
     this.#client = client;
     this.#sessions = sessions;
     this.#ack = ack;
@@ -65,7 +66,7 @@ export class Rotations {
   async begin(id: string, guestValues: readonly string[] = []): Promise<boolean> {
     const [noteId, twinsId] = recordsOf(this.#sessions.idOf(id));
     const note = { ...(await this.#client.get(twinsId))?.attributes, guestValues };
-    return Boolean(await this.#client.create(noteId, note, noteLifetime).catch(ignoreFullOrTaken));
+    return Boolean(await this.#client.create(noteId, note, noteOptions).catch(ignoreFullOrTaken));
   }
 
   /** Ends an id's grace period. The sessions that have succeeded it stay. */
@@ -153,7 +154,7 @@ export class Rotations {
     this.#missed.delete(newId);
     await Promise.all([
       isReturningUser &&
-        this.#client.patch(this.#sessions.idOf(newId), { unset: [returnedMarkName] }),
+        this.#client.patch(this.#sessions.idOf(newId), { unset: [returnedMarkName], ...ackLocal }),
       this.#link(id, newId, idleMs),
     ]).catch(ignoreOutage);
   }
@@ -220,7 +221,9 @@ export class Rotations {
   /** Links an id to its twins. An unused twin expires after `idleMs`, and so does the link. */
   async #pair(id: string, twins: readonly string[], idleMs: number): Promise<void> {
     const [, twinsId] = recordsOf(id);
-    await this.#client.create(twinsId, {}, { idleMs, absoluteMs: 0 }).catch(ignoreFullOrTaken);
+    await this.#client
+      .create(twinsId, {}, { idleMs, absoluteMs: 0, ...ackLocal })
+      .catch(ignoreFullOrTaken);
     await this.#client
       .patch(twinsId, { set: linksTo(twins), ...this.#ack })
       .catch(ignoreFullOrTaken);

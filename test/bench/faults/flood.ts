@@ -53,7 +53,9 @@ export async function benchFlood(
     }
     const writer = cluster.nodes[0] as SidecarProcess;
     const client = await writer.client();
-    await pipelined(ids.length, inFlight, (index) => client.create(ids[index] ?? "", { value }));
+    await pipelined(ids.length, inFlight, (index) =>
+      client.create(ids[index] ?? "", { value }, { ack: "local" }),
+    );
     await cluster.converged(ids.length);
     const load = await PatchLoad.open(writer.socket, ids, value);
     const site = { cluster, load, stranger, options };

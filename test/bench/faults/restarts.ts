@@ -43,7 +43,11 @@ export async function benchRestarts(
       cluster.nodes.map(({ socket }) => connect({ socket, timeoutMs: 5_000 })),
     );
     const [first] = clients;
-    await pipelined(sessions, 512, (index) => first?.create(`kept-${index}`, { value }) as never);
+    await pipelined(
+      sessions,
+      512,
+      (index) => first?.create(`kept-${index}`, { value }, { ack: "local" }) as never,
+    );
     await cluster.converged(sessions);
     const load = new Load(clients, sessions);
     const seconds: number[] = [];
@@ -114,7 +118,7 @@ class Load {
 
   async #write(client: Client, id: string): Promise<void> {
     try {
-      await client.create(id, { value });
+      await client.create(id, { value }, { ack: "local" });
       this.written.push(id);
     } catch {
       // Its sidecar is away, or could not tell.

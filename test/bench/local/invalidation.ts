@@ -16,11 +16,11 @@ export async function benchInvalidation(
   const reader = await connect({ socket, nearCache });
   const writer = await connect({ socket });
   const samples: number[] = [];
-  await writer.create("changing", { index: -1 });
+  await writer.create("changing", { index: -1 }, { ack: "local" });
   for (let index = 0; index < changes; index++) {
     await reader.get("changing");
     const startMs = performance.now();
-    const written = writer.patch("changing", { set: { index } });
+    const written = writer.patch("changing", { set: { index }, ack: "local" });
     while (reader.nearCacheStats?.count !== 0) await setImmediate();
     samples.push((performance.now() - startMs) * 1_000);
     await written;

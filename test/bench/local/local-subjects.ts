@@ -37,7 +37,7 @@ async function openSessioncast(options: ClientOptions): Promise<SessionClient> {
   const client = await connect({ timeoutMs: 30_000, ...options });
   return {
     get: (id) => client.get(id),
-    set: (id, session) => client.set(id, session),
+    set: (id, session) => client.set(id, session, { ack: "local" }),
   };
 }
 

@@ -118,7 +118,9 @@ async function joins({ repeats, joinSessions }: ReconcileOptions): Promise<JoinR
   try {
     const donor = await cluster.add("donor").start();
     const client = await donor.client();
-    await pipelined(joinSessions, inFlight, (index) => client.create(`s${index}`, { value }));
+    await pipelined(joinSessions, inFlight, (index) =>
+      client.create(`s${index}`, { value }, { ack: "local" }),
+    );
     const joiner = cluster.add("joiner");
     const runs: JoinRun[] = [];
     // The first run is not counted: the donor's code is not compiled yet.
@@ -163,7 +165,9 @@ async function idleBytes(nodes: number, idleMs: number): Promise<number[]> {
     for (let index = 0; index < nodes; index++) await cluster.add(`n${index}`).start();
     const [first] = cluster.nodes;
     const client = await first?.client();
-    await pipelined(1_000, inFlight, async (index) => client?.create(`s${index}`, { value }));
+    await pipelined(1_000, inFlight, async (index) =>
+      client?.create(`s${index}`, { value }, { ack: "local" }),
+    );
     await cluster.converged(1_000);
     // The ladder of heartbeats after the last write.
     await new Promise((resolve) => setTimeout(resolve, 3_000));

@@ -73,7 +73,9 @@ async function benchCluster(
 ): Promise<ReplicationResult> {
   const writer = cluster.nodes[0] as SidecarProcess;
   const client = await writer.client();
-  await pipelined(ids.length, inFlight, (index) => client.create(ids[index] as string, { value }));
+  await pipelined(ids.length, inFlight, (index) =>
+    client.create(ids[index] as string, { value }, { ack: "local" }),
+  );
   await cluster.converged(ids.length);
   const load = await PatchLoad.open(writer.socket, ids, value);
   await throughput(cluster, load, options.updates);
@@ -234,7 +236,7 @@ async function convergingRun(cluster: ProcessCluster, updates: number): Promise<
   const client = await (cluster.nodes[0] as SidecarProcess).client();
   const startMs = performance.now();
   await pipelined(updates, inFlight, (index) =>
-    client.set(ids[index % ids.length] as string, { value, index }),
+    client.set(ids[index % ids.length] as string, { value, index }, { ack: "local" }),
   );
   await cluster.converged(Math.min(updates, ids.length));
   return (updates / (performance.now() - startMs)) * 1_000;
@@ -278,7 +280,7 @@ async function loneWrites(
     const seen = new Promise<void>((resolve) => {
       told = resolve;
     });
-    const written = client.patch(id, { set: { index } });
+    const written = client.patch(id, { set: { index }, ack: "local" });
     await seen;
     samples.push((performance.now() - startMs) * 1_000);
     await written;

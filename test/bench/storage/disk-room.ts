@@ -16,9 +16,9 @@ export async function benchDiskRoom(rounds: number): Promise<number> {
     const write = (round: number) =>
       pipelined(sessions, 256, (index) => {
         const value = "v".repeat(500 + ((index * 37 + round * 911) % 3_000));
-        return client.patch(`s${index}`, { set: { value } });
+        return client.patch(`s${index}`, { set: { value }, ack: "local" });
       });
-    await pipelined(sessions, 256, (index) => client.create(`s${index}`, {}));
+    await pipelined(sessions, 256, (index) => client.create(`s${index}`, {}, { ack: "local" }));
     await write(0);
     let most = 0;
     for (let round = 1; round <= rounds; round++) {

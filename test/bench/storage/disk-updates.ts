@@ -55,7 +55,9 @@ async function openSide(environment: Record<string, string>): Promise<Side> {
   for (const name of ["n0", "n1"]) await site.add(name, settings).start();
   const writer = site.cluster.nodes[0] as SidecarProcess;
   const client = await writer.client();
-  await pipelined(ids.length, inFlight, (index) => client.create(ids[index] ?? "", { value }));
+  await pipelined(ids.length, inFlight, (index) =>
+    client.create(ids[index] ?? "", { value }, { ack: "local" }),
+  );
   await site.cluster.converged(ids.length);
   return { site, load: await PatchLoad.open(writer.socket, ids, value), rates: [] };
 }

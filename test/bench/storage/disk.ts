@@ -49,7 +49,9 @@ export async function benchDisk(
     const room = { SESSIONCAST_SESSIONS_BYTES_MAX: String(sessions * 1_024 + 2 ** 28) };
     const node = await site.add("one", room).start();
     const client = await node.client();
-    await pipelined(sessions, 512, (index) => client.create(`s${index}`, { value }, lifetime));
+    await pipelined(sessions, 512, (index) =>
+      client.create(`s${index}`, { value }, { ...lifetime, ack: "local" }),
+    );
     const readP99 = await readsWhileWriting(site, node, options.reads);
     print(`${sessions.toLocaleString("en")} sessions of 200 bytes on disk`);
     print(`  p99 of reads, us              ${readP99.join(" during snapshots, else ")}`);
@@ -136,7 +138,7 @@ async function rejoin(
   const client = await donor.client();
   const step = 100;
   await pipelined(sessions / step, 256, (index) =>
-    client.patch(`s${index * step}`, { set: { changed: index } }),
+    client.patch(`s${index * step}`, { set: { changed: index }, ack: "local" }),
   );
   return (await joined()) / whole;
 }

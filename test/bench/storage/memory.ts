@@ -60,7 +60,8 @@ export async function benchMemory(
       .start();
     const client = await node.client();
     const watch = new Stopwatch();
-    const make = (index: number) => watch.time(client.create(idOf(index), { value }, lifetime));
+    const make = (index: number) =>
+      watch.time(client.create(idOf(index), { value }, { ...lifetime, ack: "local" }));
     const tenth = sessions / 10;
     const firstRate = await rateOf(tenth, make);
     const early = await node.stats();
@@ -105,7 +106,7 @@ async function readAll(client: Client, sessions: number, watch: Stopwatch): Prom
 async function endSome(client: Client, count: number, watch: Stopwatch): Promise<void> {
   const before = await client.count();
   await pipelined(count, 256, (index) =>
-    watch.time(client.create(`short-${index}`, { value }, { idleMs: 2_000 })),
+    watch.time(client.create(`short-${index}`, { value }, { idleMs: 2_000, ack: "local" })),
   );
   await eventually(async () => {
     await watch.time(client.get(idOf(0)));
@@ -121,8 +122,8 @@ async function bytesPerDestroyed(count: number): Promise<number> {
     const client = await node.client();
     const residentAfter = async (first: number, more: number) => {
       await pipelined(more, 256, async (index) => {
-        await client.create(idOf(first + index), { value }, lifetime);
-        await client.destroy(idOf(first + index));
+        await client.create(idOf(first + index), { value }, { ...lifetime, ack: "local" });
+        await client.destroy(idOf(first + index), { ack: "local" });
       });
       const { sessions, memory } = await node.stats();
       if (sessions.tombstones !== first + more) throw new Error("not all are remembered");

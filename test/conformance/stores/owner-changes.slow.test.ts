@@ -136,7 +136,7 @@ for (const framework of [...frameworks, ...webFrameworks]) {
       cluster.linked = () => false;
       const result = await set(id, values, { ...options, ack: "local" });
       pass(5);
-      await ofA.patch(id, { set: { ...Object.fromEntries(marks), hasCode: true } });
+      await ofA.patch(id, { set: { ...Object.fromEntries(marks), hasCode: true }, ack: "local" });
       cluster.linked = () => true;
       pass(10_000);
       return result;

@@ -2,6 +2,7 @@ import assert from "node:assert/strict";
 import { once } from "node:events";
 import { type TestContext, test } from "node:test";
 import { type ClientOptions, createClient } from "../../../src/client/connect.ts";
+import { ackRequest } from "../../../src/client/request-arguments.ts";
 import type { Lease } from "../../../src/local/service.ts";
 import { serveFake, socketPathFor } from "../../support/client/local-server.ts";
 import { served } from "../../support/client/served-client.ts";
@@ -154,6 +155,46 @@ test("requests overtake writes that wait for peers, until too many wait [slow]",
   for (const done of waiting) done(2);
   const results = await Promise.all([first, ...more]);
   assert(results.every(({ confirmations }) => confirmations === 2));
+});
+
+test("each write but touch waits for all nodes, unless its ack is local", async (t) => {
+  const { client, service } = await faked(t);
+  const [replicate, lease] = [t.mock.method(service, "replicate"), t.mock.method(service, "lease")];
+  const writeAll = async (options: { ack?: "local" }) => {
+    await client.create("s", { a: 1 }, { owner: "ada", ...options });
+    await client.set("s", { a: 2 }, options);
+    await client.patch("s", { set: { a: 3 }, ...options });
+    await client.touch("s", options);
+    await client.rotate("s", "next", options);
+    await client.destroy("next", options);
+    await client.destroyAll({ owner: "ada", ...options });
+    return replicate.mock.calls.map((call) => call.arguments[0].peers);
+  };
+  assert.deepEqual(await writeAll({ ack: "local" }), []);
+  assert.deepEqual(await writeAll({}), Array(6).fill("all"));
+  assert.equal(lease.mock.callCount(), 0);
+});
+
+test("ifStamp checks the whole cluster, unless the caller declines that", async (t) => {
+  const { client, service } = await faked(t);
+  const { mock } = t.mock.method(service, "lease");
+  let { stamp } = await client.create("seat", { seats: 9 });
+  const leases: number[] = [];
+  for (const options of [{ atomic: false }, { ack: "local" }, {}, { ack: "all" }] as const) {
+    const set = { seats: leases.length };
+    ({ stamp } = await client.patch("seat", { set, ifStamp: stamp, ...options }));
+    leases.push(mock.callCount());
+  }
+  assert.deepEqual(leases, [0, 0, 1, 2]);
+});
+
+test("the client's timeout bounds only a wait for a number of nodes", () => {
+  assert.deepEqual(ackRequest("destroy()", {}, 1), {
+    peers: "all",
+    timeoutMs: limits.confirmMsMax,
+  });
+  assert.equal(ackRequest("destroy()", { ackTimeoutMs: 2_000 }, 1_000)?.timeoutMs, 2_000);
+  assert.throws(() => ackRequest("destroy()", { ack: 1, ackTimeoutMs: 2_000 }, 1_000), invalid);
 });
 
 test("token writes wait for all nodes by default", async (t) => {

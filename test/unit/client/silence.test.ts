@@ -75,7 +75,7 @@ test("the client stops sending to a hung sidecar, and notifies the app [slow]", 
   const client = await connect({ socket: path, timeoutMs });
   t.after(() => client.close());
   const disconnected = once(client, "disconnect");
-  const first = client.create("s", { a: 1 });
+  const first = client.create("s", { a: 1 }, { ack: "local" });
   const rejects = assert.rejects(first, timedOut);
   await until(() => verbs.includes(Verb.create));
   let isSettled = false;
@@ -137,6 +137,33 @@ test("a sidecar is not marked as hung while it may be waiting for its peers", as
   await client.ping();
   assert.equal(connections(), 1);
 });
+
+for (const isAnswering of [true, false]) {
+  const outcome = isAnswering ? "outlasts the timeout" : "times out";
+  test(`a write that waits for peers ${outcome} if the sidecar is ${isAnswering ? "alive" : "silent"}`, async (t) => {
+    let confirm = () => {};
+    const { path, verbs } = await serveSome(t, (socket, frame) => {
+      greet(socket, frame);
+      const reply = (result: unknown) => socket.write(frameOf([frame[0], 0, result]));
+      if (frame[1] === Verb.destroy) confirm = () => reply([true, 0, 0, 2]);
+      if (frame[1] === Verb.ping && isAnswering) reply(null);
+    });
+    const wait = stopClock(t);
+    const client = await connect({ socket: path, timeoutMs });
+    t.after(() => client.close());
+    const write = client.destroy("s").catch((error) => error.code);
+    await until(() => verbs.includes(Verb.destroy));
+    await wait(timeoutMs / limits.pingsPerTimeout);
+    await until(() => verbs.includes(Verb.ping));
+    await wait(0);
+    await wait(timeoutMs - timeoutMs / limits.pingsPerTimeout);
+    // This is how long a sidecar may wait behind a large session.
+    if (isAnswering) await wait(limits.confirmMsMax);
+    confirm();
+    const confirmed = { applied: true, stamp: undefined, confirmations: 2 };
+    assert.deepEqual(await write, isAnswering ? confirmed : timedOut.code);
+  });
+}
 
 test("the default timeout is at most one second", async (t) => {
   const { path, verbs } = await serveSome(t, greet);

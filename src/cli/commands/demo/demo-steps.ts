@@ -62,7 +62,7 @@ async function readThroughLast(
   // The first read may have come long after its write, so a second write is timed.
   const writer = await a.client();
   const startedAtMs = performance.now();
-  const { applied } = await writer.patch(sessionId, { set: { visits: 2 } });
+  const { applied } = await writer.patch(sessionId, { set: { visits: 2 }, ack: "local" });
   expect(applied, "a has lost it");
   await untilAttribute(c, "visits", 2, signal);
   return { detail: "visits=2", tookMs: performance.now() - startedAtMs };
@@ -76,8 +76,8 @@ async function writeConcurrently(
   await untilAttribute(b, "visits", 2, signal);
   const startedAtMs = performance.now();
   const results = await Promise.all([
-    throughB.patch(sessionId, { set: { colour: "blue" } }),
-    throughC.patch(sessionId, { set: { size: 42 } }),
+    throughB.patch(sessionId, { set: { colour: "blue" }, ack: "local" }),
+    throughC.patch(sessionId, { set: { size: 42 }, ack: "local" }),
   ]);
   expect(
     results.every(({ applied }) => applied),
@@ -114,10 +114,13 @@ async function readFromSurvivors({ nodes: [, b, c] }: DemoCluster): Promise<Step
 
 async function writeWithoutFirst({ nodes: [, b, c] }: DemoCluster): Promise<StepResult> {
   const [throughB, throughC] = [await b.client(), await c.client()];
-  const { applied: isStored } = await throughC.patch(sessionId, { set: { visits: 3 } });
+  const { applied: isStored } = await throughC.patch(sessionId, {
+    set: { visits: 3 },
+    ack: "local",
+  });
   expect(isStored, "c has lost the session");
   const ids = Array.from({ length: sessionsWhileAway }, (_, at) => `demo-more-${at}`);
-  await Promise.all(ids.map((id) => throughB.create(id, { from: "b" }, { idleMs })));
+  await Promise.all(ids.map((id) => throughB.create(id, { from: "b" }, { idleMs, ack: "local" })));
   return { detail: `visits=3, and ${sessionsWhileAway} more sessions` };
 }
 
