@@ -27,6 +27,7 @@ import {
   testFilesIn,
 } from "./runner/plan.ts";
 import { Report, type TestEvent } from "./runner/report.ts";
+import "./support/processes/state-home.ts";
 
 /**
  * A process that has reported nothing for this long hangs, however slow the machine is. Under `nice`,

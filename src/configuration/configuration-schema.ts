@@ -287,11 +287,11 @@ export const schema = {
       "How long a [stopping node](lifecycle.md#shutdown) waits at most until another node has all its sessions and logouts. A higher value can delay a stop, and needs a longer grace period in the supervisor.",
   }),
   "gossip.keyFile": path({
-    emptyMeans: "no key",
+    emptyMeans: "the user's own key",
     bytesMax: pathBytesMax,
     sameOnAllNodes: "no",
     meaning:
-      "The path of the file with the cluster's [encryption keys](../network-and-keys.md#keys). The path may differ between nodes, but the content must be the same. Without a key, the node sends nothing to other hosts, unless you set `gossip.insecurePlaintext`.",
+      "The path of the file with the cluster's [encryption keys](../network-and-keys.md#keys). The path may differ between nodes, but the content must be the same. Without this setting, the node uses [a key of its user](files.md#the-users-files), and sends nothing to other hosts.",
   }),
   "gossip.key": secret({
     sameOnAllNodes: "must",
@@ -302,7 +302,7 @@ export const schema = {
     default: false,
     sameOnAllNodes: "must",
     meaning:
-      "With `true`, a node without a key may talk to other hosts, unencrypted. Use it only in a lab, because anyone on the network can then read and forge sessions.",
+      "With `true`, a node uses no key, and may talk to other hosts, unencrypted. Use it only in a lab, because anyone on the network can then read and forge sessions.",
   }),
   "gossip.faultDropRate": fraction({
     default: 0,
@@ -388,11 +388,17 @@ export const schema = {
       "With `true`, the node acknowledges a [write that only extends a session's TTL](consistency.md#renewals) at once. It sends such renewals to the other nodes in a batch, within a second. With `false`, the node treats a renewal like any other write.",
   }),
   "sessions.directory": path({
-    emptyMeans: "none",
+    emptyMeans: "none, or the default disk",
     bytesMax: directoryPathBytesMax,
     sameOnAllNodes: "no",
     meaning:
       "The directory in which the node keeps [sessions on disk](../storage.md#on-disk), so that they survive a restart of all nodes. The files are encrypted, so the node also needs `gossip.keyFile` or `gossip.key`.",
+  }),
+  "sessions.defaultDisk": flag({
+    default: true,
+    sameOnAllNodes: "no",
+    meaning:
+      "Whether a `sessioncast start` that is given neither a key nor `local.socket` keeps its sessions in [its user's state folder](files.md#the-users-files). With `false`, they end when that sidecar stops.",
   }),
   "sessions.flushMs": duration({
     default: 1_000,

@@ -10,12 +10,12 @@ const keylessWarning: Warning = {
   code: "no_key",
   text:
     "no key: any user of this machine can join the cluster, and read, forge and destroy all " +
-    "sessions; where there are others, start its nodes with --key-file, also on loopback",
+    "sessions; where there are others, start its nodes without --insecure-plaintext",
 };
 
 /**
- * Refuses to leave loopback without a key, since session ids are bearer secrets. Throws
- * OperatorError (E_PLAINTEXT), or returns the warnings for this configuration.
+ * Refuses to leave loopback without the operator's key, since session ids are bearer secrets, and no
+ * other host has the user's key. Throws OperatorError (E_PLAINTEXT), or returns the warnings.
  */
 export function guardNetwork(gossip: Configuration["gossip"], chosen: ChosenInterface): Warning[] {
   const { keyFile, insecurePlaintext } = gossip;
@@ -28,9 +28,10 @@ export function guardNetwork(gossip: Configuration["gossip"], chosen: ChosenInte
     );
   }
   if (hasKey(gossip)) return [];
-  const asked = insecurePlaintext ? [plaintextWarning(chosen)] : [];
-  if (chosen.loopback) return [keylessWarning, ...asked];
-  if (insecurePlaintext) return asked;
+  if (insecurePlaintext) {
+    return [...(chosen.loopback ? [keylessWarning] : []), plaintextWarning(chosen)];
+  }
+  if (chosen.loopback) return [];
   const start = `sessioncast start --key-file ${defaultKeyFile}`;
   throw new OperatorError(
     "E_PLAINTEXT",

@@ -66,7 +66,9 @@ export interface SidecarOptions {
   readonly configuration: Configuration;
   readonly credentialsDirectory: string | undefined;
   readonly cacheDirectory?: string | undefined;
-  /** Whether `run` has made up the key, so that nobody could read a backup later. */
+  /** The keys of a node whose configuration has none; see `UserState`. */
+  readonly userKeys?: NodeKeys | undefined;
+  /** Whether the key lasts only for this run, so that nobody could read a file later. */
   readonly isKeyTemporary?: boolean;
   readonly log: Log;
   /** Additional health checks for the surrounding process. */
@@ -79,11 +81,11 @@ export interface SidecarOptions {
  * sidecar that finds it in use stops before it has contacted the cluster.
  */
 export async function startSidecar(options: SidecarOptions): Promise<Sidecar> {
-  const { configuration, credentialsDirectory, log, inherited } = options;
+  const { configuration, log, inherited } = options;
   const node = resolveNodeName(configuration.node, hostname());
   const { gossip, cluster, local, sessions, backing } = configuration;
-  const keys = NodeKeys.of(gossip, credentialsDirectory);
-  const memory = await NetworkMemory.read(configuration, options.cacheDirectory, keys);
+  const { keys, lasting } = keysOf(options);
+  const memory = await NetworkMemory.read(configuration, options.cacheDirectory, lasting);
   const uplink = await chooseUplink(gossip, memory);
   const warnings = new Warnings(log);
   const ofNetwork = guardNetwork(gossip, uplink.interface);
@@ -115,12 +117,12 @@ export async function startSidecar(options: SidecarOptions): Promise<Sidecar> {
     disk,
     link,
   };
-  const reloadKeys = () => reloadNodeKeys(keys, log, (next) => rekey(sources, memory, next));
+  const reloadKeys = () => reloadNodeKeys(lasting, log, (next) => rekey(sources, memory, next));
   const service = sessionService(driver, teller, {
     hello: () => ({ ...about, state: driver.replica.state }),
     stats: () => collectStats(sources),
     reloadKeys,
-    ...new StateJobs(driver, cluster, options.isKeyTemporary ? undefined : keys),
+    ...new StateJobs(driver, cluster, lasting),
     preload: new Preload(driver, node, sessions.tombstonesMax).ask,
     peerWarnings: watchApps(warnings, driver, node, sockets, survey, sessions.sessionBytesMax),
     survey: () => surveyReport(survey, teller, driver),
@@ -153,6 +155,12 @@ export async function startSidecar(options: SidecarOptions): Promise<Sidecar> {
   log.info("started", { node, cluster, socket: paths.socketPath, interface: address });
   const close = once((lingers) => stop(sources, options, { memory, looking, lastCopy }, lingers));
   return { ...paths, node, failed, reloadKeys, close };
+}
+
+/** `lasting` is undefined if the keys end with this run, and so must seal no file. */
+function keysOf({ configuration, credentialsDirectory, userKeys, isKeyTemporary }: SidecarOptions) {
+  const keys = NodeKeys.of(configuration.gossip, credentialsDirectory) ?? userKeys;
+  return { keys, lasting: isKeyTemporary ? undefined : keys };
 }
 
 function rekey({ driver, disk, link }: StatsSources, memory: NetworkMemory, keys: KeyMaterial) {

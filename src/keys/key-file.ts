@@ -7,6 +7,7 @@ import {
   fchownSync,
   fstatSync,
   fsyncSync,
+  linkSync,
   lstatSync,
   mkdirSync,
   openSync,
@@ -68,6 +69,29 @@ export function createKeyFile(path: string): Edited {
     throw codeOf(cause) === "EEXIST" ? exists(path, cause) : unwritable(path, cause);
   }
   return made;
+}
+
+/**
+ * Makes a key file in an existing directory unless there is one, and returns its path. The file gets
+ * its name when it is complete, so processes that start together all read the same whole key.
+ */
+export function ensureKeyFile(path: string): string {
+  if (existsSync(path)) return path;
+  const temporary = temporaryBeside(path);
+  writePrivate(temporary, newKeyFile().text);
+  try {
+    linkSync(temporary, path);
+  } catch (cause) {
+    if (codeOf(cause) !== "EEXIST") throw cause;
+  } finally {
+    unlinkSync(temporary);
+  }
+  syncDirectory(dirname(path));
+  return path;
+}
+
+function temporaryBeside(path: string): string {
+  return join(dirname(path), `.${basename(path)}-${randomBytes(4).toString("hex")}`);
 }
 
 /** The directories that get a new entry when this path is created with its missing parents. */
@@ -171,8 +195,7 @@ function writePrivate(path: string, text: string, owner?: Stats): void {
 
 function replaceFile(secret: Secret, text: string): void {
   const { real, found } = secret;
-  const suffix = randomBytes(4).toString("hex");
-  const temporary = join(dirname(real), `.${basename(real)}-${suffix}`);
+  const temporary = temporaryBeside(real);
   writePrivate(temporary, text, found);
   try {
     requireUnchanged(secret);

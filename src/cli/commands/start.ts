@@ -9,7 +9,7 @@ export const startCommand: Command<typeof sidecarOptions> = {
   builder: (yargs) =>
     yargs
       .example("$0 start", "start one node with the defaults")
-      .example("$0 start --persist", "keep logins across restarts")
+      .example("$0 start --persist", "keep this project's logins apart from others")
       .example("$0 start --node b --socket /tmp/b.sock", "start a second node on this machine")
       .example("$0 start --config /etc/sessioncast.json", "start with a configuration file"),
   handler: async (flags) => {

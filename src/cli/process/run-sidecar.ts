@@ -6,6 +6,7 @@ import type { LocalSocketPaths } from "../../daemon/local-sockets.ts";
 import { createLog, formatLine } from "../../daemon/log/log.ts";
 import { LogOutput } from "../../daemon/log/log-output.ts";
 import { type Sidecar, startSidecar } from "../../daemon/sidecar.ts";
+import { openUserState, type UserState } from "../../daemon/user-state.ts";
 import { readVersion } from "../../daemon/version.ts";
 import { startWatchdog } from "../../daemon/watchdog.ts";
 import { InheritedSockets } from "../../local/socket/inherited-sockets.ts";
@@ -27,20 +28,26 @@ export async function runSidecar(
     const loaded = await load();
     // The handlers are installed first, so that a signal during startup leaves no socket file behind.
     const stopped = nextSignal(hasClusterKeyFile(loaded));
-    const onStart = (sidecar: Sidecar) => printIfPossible(describeStart(loaded, sidecar));
-    await serveUntil(stopped, loaded, onStart, inherited);
+    const onStart: OnStart = (sidecar, own) => printIfPossible(describeStart(loaded, sidecar, own));
+    const mayUseDisk = loaded.configuration.local.socket === "" && inherited.isEmpty;
+    await serveUntil(stopped, loaded, onStart, { inherited, mayUseDisk });
   } catch (error) {
     inherited.refuseAfterFailure();
     throw error;
   }
 }
 
-/** Runs a sidecar until `stopped` resolves with the reason for stopping. */
+type OnStart = (sidecar: Sidecar, own: UserState | undefined) => void;
+
+/**
+ * Runs a sidecar until `stopped` resolves with the reason for stopping. With `mayUseDisk`, a sidecar
+ * without a key keeps its sessions in the user's state folder.
+ */
 export async function serveUntil(
   stopped: Promise<string>,
   { configuration, origins, credentialsDirectory, cacheDirectory }: LoadedConfiguration,
-  onStart: (sidecar: Sidecar) => void,
-  inherited?: InheritedSockets,
+  onStart: OnStart,
+  { inherited, mayUseDisk = false }: { inherited?: InheritedSockets; mayUseDisk?: boolean } = {},
 ): Promise<void> {
   const output = openLogOutput();
   const log = createLog({
@@ -49,18 +56,23 @@ export async function serveUntil(
     now: Date.now,
   });
   startWatchdog(log);
+  const { gossip, sessions } = configuration;
+  const own = openUserState(configuration, mayUseDisk, log);
+  const directory = own?.directory ?? sessions.directory;
+  const isKeyOfRun = gossip.key !== "" && origins["gossip.key"] === "default";
   const starting = startSidecar({
-    configuration,
+    configuration: { ...configuration, sessions: { ...sessions, directory } },
     credentialsDirectory,
     cacheDirectory,
-    isKeyTemporary: configuration.gossip.key !== "" && origins["gossip.key"] === "default",
+    userKeys: own?.keys,
+    isKeyTemporary: own === undefined ? isKeyOfRun : own.keyFile === undefined,
     log,
     inherited,
     conditions: [() => output.warnings],
   });
   reloadOnSignal(starting);
   const sidecar = await starting;
-  onStart(sidecar);
+  onStart(sidecar, own);
   const end = await Promise.race([stopped, sidecar.failed]);
   if (typeof end !== "string") log.error("failed", { code: end.code });
   else log.info("stopping", { signal: end });
@@ -131,16 +143,16 @@ function describeGossip({ mode, group, port, peers }: Configuration["gossip"]): 
   return mode === "unicast" ? `port ${port}, ${count(peers.length, "peer")}` : `${group}:${port}`;
 }
 
-function describeSealing({ key, keyFile, insecurePlaintext }: Configuration["gossip"]): string {
-  if (key || keyFile) return `sealed with the keys in ${keyFile || "gossip.key"}`;
-  return insecurePlaintext
-    ? "NOT SEALED, not even on a network"
-    : "not sealed, on this machine only";
+function describeSealing(gossip: Configuration["gossip"], own: UserState | undefined): string {
+  if (gossip.insecurePlaintext) return "NOT SEALED, not even on a network";
+  if (own === undefined) return `sealed with the keys in ${gossip.keyFile || "gossip.key"}`;
+  return `sealed with ${own.keyFile ? `the keys in ${own.keyFile}` : "a key for this run only"}`;
 }
 
 function describeStart(
   { configuration, origins }: LoadedConfiguration,
   sidecar: Pick<Sidecar, "node" | keyof LocalSocketPaths>,
+  own: UserState | undefined,
 ): string {
   const { cluster, gossip, local } = configuration;
   const command = commandName();
@@ -159,7 +171,8 @@ function describeStart(
         ...ofRedis,
         ...(local.redisPort === "" ? [] : [["redis port", local.redisPort] as const]),
         ["gossip", `${describeGossip(gossip)}, interface ${gossip.interface}`],
-        ["datagrams", describeSealing(gossip)],
+        ["datagrams", describeSealing(gossip, own)],
+        ...(own?.directory ? [["sessions", `kept in ${own.directory}`] as const] : []),
       ],
       "  ",
     ),

@@ -394,7 +394,7 @@ export function makeSessionDisk(
   log: Log,
 ): SessionDisk | undefined {
   const { cluster, sessions } = configuration;
-  guardDisk(configuration);
+  if (keys === undefined) guardDisk(configuration);
   if (sessions.directory === "" || keys === undefined) return undefined;
   const { material } = keys;
   return new SessionDisk({

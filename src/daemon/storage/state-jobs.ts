@@ -27,7 +27,7 @@ interface ImportJob {
 }
 
 const keyless =
-  "this sidecar has no key, which exports and imports need: make one with sessioncast keygen, " +
+  "this sidecar has no key that lasts, which exports and imports need: make one with sessioncast keygen, " +
   "and start the sidecar with --key-file";
 const onlyCached = "this sidecar only caches sessions: back up its backing store instead";
 const backlogFull =

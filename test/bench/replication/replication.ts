@@ -184,7 +184,7 @@ export async function benchLoss(
   for (const nodes of options.nodes) {
     const clusters: ProcessCluster[] = [];
     const start = async (loss: number, bin = binPath) => {
-      const cluster = await ProcessCluster.open();
+      const cluster = await ProcessCluster.sealed();
       clusters.push(cluster);
       for (let index = 0; index < nodes; index++) {
         const node = cluster.add(`n${index}`, { SESSIONCAST_GOSSIP_FAULT_DROP_RATE: `${loss}` });

@@ -42,7 +42,7 @@ const command = join(host, "bin", "sessioncast");
 const bundle = (...words: string[]) =>
   execute(process.execPath, [inCheckout("dist/src/cli/bundle/main.js"), "--fast", ...words]);
 const sessioncast = (words: string[], settings: Record<string, string> = {}) =>
-  execute(command, words, { cwd: host, env: { PATH: "", ...settings } });
+  execute(command, words, { cwd: host, env: { PATH: "", XDG_STATE_HOME: host, ...settings } });
 
 async function install(): Promise<void> {
   await bundle("--out", host, "--prefix", prefix);

@@ -20,6 +20,7 @@ import { environmentName } from "../../../src/configuration/configuration-source
 import { memoryBudget } from "../../../src/daemon/memory/memory-budget.ts";
 import { freeUdpPort } from "../../support/processes/free-port.ts";
 import { binPath, eventually } from "../../support/processes/sidecar-process.ts";
+import { stateHome } from "../../support/processes/state-home.ts";
 import {
   bytesOf,
   environmentOf,
@@ -263,6 +264,7 @@ async function environmentIn(directory: string): Promise<Record<string, string>>
   return {
     ...own,
     PATH: process.env.PATH ?? "",
+    XDG_STATE_HOME: stateHome,
     SESSIONCAST_SOCKET: socket.replace(runtimeDirectory, directory),
     SESSIONCAST_CLUSTER: `test-${randomBytes(4).toString("hex")}`,
     SESSIONCAST_GOSSIP_PORT: String(await freeUdpPort()),

@@ -131,7 +131,10 @@ test("nodes with other keys, another identity or no key never meet", async (t) =
   const two = node("two", ["identity", 1], ["use", 2]);
   const otherKey = node("other-key", ["identity", 1], ["use", 3]);
   const otherIdentity = node("other-identity", ["identity", 4], ["use", 2]);
-  const bare = cluster.add("bare", clusterName);
+  const bare = cluster.add("bare", {
+    ...clusterName,
+    SESSIONCAST_GOSSIP_INSECURE_PLAINTEXT: "true",
+  });
   const strangers = [otherKey, otherIdentity, bare];
   await Promise.all([one, two, ...strangers].map((each) => each.start()));
   await (await one.client()).create("ours", { user: "ada" });

@@ -134,7 +134,9 @@ test("a stopping node announces it and removes its socket, and a killed one is d
 test("SIGHUP without keys does not stop the sidecar", async () => {
   const cluster = await ProcessCluster.open();
   try {
-    const node = await cluster.add("alone").start();
+    const node = await cluster
+      .add("alone", { SESSIONCAST_GOSSIP_INSECURE_PLAINTEXT: "true" })
+      .start();
     node.signal("SIGHUP");
     await eventually(() => / warn keys_not_reloaded code=E_KEY_NONE /.test(node.log), "it is said");
     assert.equal((await node.stats()).state, "ready");

@@ -29,7 +29,9 @@ async function pageOf(
 test("the page shows a killed node", { skip }, async (t) => {
   const cluster = await ProcessCluster.open();
   t.after(() => cluster.close());
-  const [one, two] = [await cluster.add("one").start(), await cluster.add("two").start()];
+  const start = (node: string) =>
+    cluster.add(node, { SESSIONCAST_GOSSIP_INSECURE_PLAINTEXT: "true" }).start();
+  const [one, two] = [await start("one"), await start("two")];
   const page = await pageOf(t, () => one.stats());
   await page.locator("#peers").getByText("multicast", { exact: true }).waitFor();
   assert.equal(await page.locator("#name").innerText(), "one");

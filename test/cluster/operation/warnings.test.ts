@@ -35,7 +35,7 @@ const mistakes: readonly Mistake[] = [
   },
   {
     name: "a node has no key",
-    settings: () => ({}),
+    settings: () => ({ SESSIONCAST_GOSSIP_INSECURE_PLAINTEXT: "true" }),
     told: [/not sealed: start that node with --key-file/, /this node has no key: start it with/],
   },
 ];

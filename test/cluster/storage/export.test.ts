@@ -75,7 +75,11 @@ test("importing a file that does not fit fails with the reason", async (context)
 test("without a key nothing is exported, and the command suggests a remedy", async (context) => {
   const site = await DiskSite.open();
   context.after(() => site.close());
-  const settings = { ...inMemory, SESSIONCAST_GOSSIP_KEY_FILE: "" };
+  const settings = {
+    ...inMemory,
+    SESSIONCAST_GOSSIP_KEY_FILE: "",
+    SESSIONCAST_GOSSIP_INSECURE_PLAINTEXT: "true",
+  };
   const node = await site.add("bare", settings).start();
   const { code, stderr } = await runCommand(["export", "--socket", node.socket]);
   assert.equal(code, 1);

@@ -128,6 +128,38 @@ const disks: readonly PlantedBug[] = [
     why: "after a crash, apps hear of the same expiries again",
     test: "unit/disk/restart",
   },
+  {
+    name: "disk: a logout that no peer confirms does not wait for the journal",
+    file: "core/consistency/disk-barrier.js",
+    find: "sessions.deletions > this.#asked",
+    replace: "false",
+    why: "a crash of the only node undoes logouts",
+    test: "unit/disk/durability",
+  },
+  {
+    name: "disk: an early write is never synced",
+    file: "disk/disk-log.js",
+    find: "this.#isUnsynced = !sync;",
+    replace: "",
+    why: "a power cut undoes logouts that are long past",
+    test: "unit/disk/durability",
+  },
+  {
+    name: "disk: a stopping node does not try its failed disk again",
+    file: "disk/disk-log.js",
+    find: "return !this.isComplete;",
+    replace: "return false;",
+    why: "a restart after a full disk undoes logouts",
+    test: "unit/disk/durability",
+  },
+  {
+    name: "disk: a correction of the clock is not written",
+    file: "disk/disk-log.js",
+    find: "this.#options.store.journal.clockRead = this.#onClockRead;",
+    replace: "",
+    why: "a crash after the correction ends all sessions",
+    test: "unit/disk/durability",
+  },
 ];
 
 const sockets: readonly PlantedBug[] = [

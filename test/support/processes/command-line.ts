@@ -1,5 +1,6 @@
 import { execFile } from "node:child_process";
 import { fileURLToPath } from "node:url";
+import "./state-home.ts";
 
 export const program = fileURLToPath(new URL("../../../../bin/sessioncast.js", import.meta.url));
 

@@ -10,6 +10,7 @@ import { eventually, patienceMs } from "../until.ts";
 import { freeUdpPort } from "./free-port.ts";
 import type { HeldSockets } from "./held-sockets.ts";
 import { withoutMulticast } from "./multicast.ts";
+import { stateHome } from "./state-home.ts";
 import { TestProcess } from "./test-process.ts";
 import { memorySettingsOf } from "./unit-file.ts";
 
@@ -193,6 +194,7 @@ export class SidecarProcess {
       stdio: ["ignore", "pipe", "pipe"],
       env: {
         PATH: process.env.PATH ?? "",
+        XDG_STATE_HOME: stateHome,
         ...memorySettingsOf(this.bin),
         ...this.#compileCache(),
         SESSIONCAST_NODE: this.node,

@@ -66,7 +66,7 @@ test("without a sidecar, doctor reports every obstacle to a start and creates no
   const codes = [...stdout.matchAll(/\((\w+)\)$/gm)].map(([, found]) => found);
   assert.deepEqual(codes, ["SESSIONCAST_UNAVAILABLE", "E_KEY_FILE", "E_INTERFACE"]);
   const { stdout: startable } = await runCommand(["doctor", ...socket, ...port]);
-  assert.match(startable, /\(no_key\)\n\nNothing prevents a sidecar from starting\./);
+  assert.match(startable, /\n\nNothing prevents a sidecar from starting\./);
   assert(!existsSync(directory));
 });
 

@@ -10,7 +10,7 @@ const ofUsers = {
   code: "no_key",
   text:
     "no key: any user of this machine can join the cluster, and read, forge and destroy all " +
-    "sessions; where there are others, start its nodes with --key-file, also on loopback",
+    "sessions; where there are others, start its nodes without --insecure-plaintext",
 };
 
 function gossipOf(changes: { keyFile?: string; insecurePlaintext?: boolean; interface?: string }) {
@@ -19,7 +19,7 @@ function gossipOf(changes: { keyFile?: string; insecurePlaintext?: boolean; inte
 }
 
 test("without a key a node stays on loopback, and explains how to create one", () => {
-  assert.deepEqual(guardNetwork(gossipOf({}), loopback), [ofUsers]);
+  assert.deepEqual(guardNetwork(gossipOf({}), loopback), []);
   assert.throws(() => guardNetwork(gossipOf({ interface: "my net" }), network), {
     code: "E_PLAINTEXT",
     fact: "eth0 (10.0.0.7) leads to a network, and there is no key to seal datagrams with",

@@ -3,13 +3,14 @@ import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import type { Stats } from "../../../daemon/stats/stats.ts";
+import { newKeyFile } from "../../../keys/key-file-edit.ts";
 import { until } from "./deadline.ts";
 import { DemoNode } from "./demo-node.ts";
 
 const stopMs = 3_000;
 const pollEveryMs = 20;
 
-/** Three sidecars with their own cluster name, port and directory, so that no other cluster meets them. */
+/** Three sidecars with their own cluster name, key, port and directory, so that no other cluster meets them. */
 export class DemoCluster {
   readonly directory = mkdtempSync(join(tmpdir(), "sessioncast-demo-"));
   readonly cluster = `demo-${randomBytes(4).toString("hex")}`;
@@ -23,8 +24,9 @@ export class DemoCluster {
     this.#signal = signal;
     const { cluster, directory } = this;
     const peers = ports.length > 1 ? ports.map((port) => `127.0.0.1:${port}`).join() : undefined;
+    const shared = { cluster, key: newKeyFile().text, peers };
     const node = (name: string, port = ports[0] ?? 0) =>
-      new DemoNode({ node: name, cluster, socket: join(directory, `${name}.sock`), port, peers });
+      new DemoNode({ ...shared, node: name, socket: join(directory, `${name}.sock`), port });
     this.nodes = [node("a"), node("b", ports[1]), node("c", ports[2])];
   }
 

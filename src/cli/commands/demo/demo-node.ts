@@ -9,6 +9,8 @@ import { FatalError } from "./deadline.ts";
 export interface DemoNodeOptions {
   readonly node: string;
   readonly cluster: string;
+  /** The text of a key file. */
+  readonly key: string;
   readonly socket: string;
   readonly port: number;
   /** The addresses of all nodes, or undefined if multicast finds them. */
@@ -47,14 +49,18 @@ export class DemoNode {
   }
 
   start(): void {
-    const { node, cluster, socket, port, peers } = this.#options;
+    const { node, cluster, key, socket, port, peers } = this.#options;
     const flags = { node, cluster, socket, port: String(port), interface: "loopback" };
     const words = Object.entries(flags).flatMap(([name, value]) => [`--${name}`, value]);
     if (peers !== undefined) words.push("--mode", "unicast", "--peers", peers);
     // The child stays in the demo's process group, so that Ctrl-C reaches it.
     const child = spawn(process.execPath, [program, "start", ...words, "--log-level", "warn"], {
-      // No node replaces these, so the last one must not wait to hand over its sessions.
-      env: { ...environmentWithoutSettings(), SESSIONCAST_GOSSIP_HANDOVER_MS: "0" },
+      env: {
+        ...environmentWithoutSettings(),
+        SESSIONCAST_GOSSIP_KEY: key,
+        // No node replaces these, so the last one must not wait to hand over its sessions.
+        SESSIONCAST_GOSSIP_HANDOVER_MS: "0",
+      },
       stdio: ["ignore", "ignore", "pipe"],
     });
     child.stderr?.setEncoding("utf8").on("data", (text: string) => {

@@ -1,0 +1,138 @@
+/** What a sidecar without a key takes from the state folder of its user. */
+import assert from "node:assert/strict";
+import { spawnSync } from "node:child_process";
+import { chmodSync, chownSync, existsSync, mkdirSync, readdirSync, statSync } from "node:fs";
+import { join } from "node:path";
+import { type TestContext, test } from "node:test";
+import { readKeyFile } from "../../../src/keys/key-file.ts";
+import { freeUdpPort } from "../../support/processes/free-port.ts";
+import { Machine, sessioncast } from "../../support/processes/machine.ts";
+import { releaseBin, withoutCommit } from "../../support/processes/old-release.ts";
+import { eventually, ProcessCluster } from "../../support/processes/sidecar-process.ts";
+import { releaseOf } from "../../support/releases.ts";
+
+const isRoot = process.getuid?.() === 0;
+/** The last release whose sidecars had no key by default. */
+const keyless = releaseOf("0.10.0");
+
+async function openCluster(t: TestContext): Promise<ProcessCluster> {
+  const cluster = await ProcessCluster.open();
+  t.after(() => cluster.close());
+  return cluster;
+}
+
+test("sidecars of one account share a key, and those of another stay apart", async (t) => {
+  const cluster = await openCluster(t);
+  const add = (node: string, home: string) =>
+    cluster.add(node, { XDG_STATE_HOME: join(cluster.directory, home) });
+  const [one, two, other] = [add("one", "ada"), add("two", "ada"), add("other", "eve")];
+  await Promise.all([one.start(), two.start(), other.start()]);
+  await (await one.client()).create("of-ada", {});
+  await eventually(async () => (await two.stats()).sessions.count === 1, "two has it");
+  const isRefusing = async () => ((await other.stats()).datagrams.rejected.wrong_cluster ?? 0) > 2;
+  await eventually(isRefusing, "the other account hears them in vain");
+  const { peers, sessions, warningCodes } = await other.stats();
+  assert.deepEqual([peers, sessions.count, warningCodes.includes("no_key")], [[], 0, false]);
+  const folder = join(cluster.directory, "ada/sessioncast");
+  assert.deepEqual(readdirSync(folder), ["key"], "a sidecar with a socket has no disk");
+  const modes = [folder, join(folder, "key")].map((path) => statSync(path).mode & 0o777);
+  assert.deepEqual(modes, [0o700, 0o600]);
+});
+
+test("a bad key of the user stops the start, and is not replaced", async (t) => {
+  const cluster = await openCluster(t);
+  const node = await cluster.add("one", { XDG_STATE_HOME: cluster.directory }).start();
+  await node.kill();
+  const key = join(cluster.directory, "sessioncast/key");
+  const { identity } = readKeyFile(key);
+  chmodSync(key, 0o644);
+  assert.equal(await node.failToStart(), 1);
+  assert.match(node.log, /chmod 600 .*E_KEY_MODE/);
+  chmodSync(key, 0o600);
+  assert.deepEqual(readKeyFile(key).identity, identity);
+});
+
+test("root leaves the home of another user alone", {
+  skip: !isRoot && "only root can give a directory away",
+}, async (t) => {
+  const cluster = await openCluster(t);
+  const home = join(cluster.directory, "ada");
+  mkdirSync(home);
+  chownSync(home, 65_534, 65_534);
+  const node = await cluster.add("one", { XDG_STATE_HOME: join(home, "state") }).start();
+  assert.match(node.log, /warn key_temporary .*belongs to another user/);
+  assert.deepEqual(readdirSync(home), []);
+});
+
+test("with plaintext, a node takes over the sessions of an earlier release without a key", {
+  skip: withoutCommit(keyless.commit),
+}, async (t) => {
+  const cluster = await openCluster(t);
+  const older = cluster.add("older");
+  older.bin = releaseBin(keyless.commit);
+  await (await (await older.start()).client()).create("kept", {});
+  const settings = { SESSIONCAST_GOSSIP_INSECURE_PLAINTEXT: "true" };
+  const newer = await cluster
+    .add("newer", { ...settings, XDG_STATE_HOME: cluster.directory })
+    .start();
+  await cluster.converged(1);
+  assert.equal(await older.kill(), 0);
+  assert.notEqual(await (await newer.client()).get("kept"), undefined);
+  assert(!existsSync(join(cluster.directory, "sessioncast")));
+});
+
+/** Root's default socket is in /run, so root's sidecar gets the test's directory mounted there. */
+const ownRun = isRoot
+  ? ["unshare", "--mount", "sh", "-c", 'mount --bind "$HOME" /run && exec "$@"', "sh"]
+  : [];
+
+/** Runs `start` without a socket, and then `act` on its socket. Resolves with all output. */
+async function withPlainStart(machine: Machine, act: string[], settings = {}): Promise<string> {
+  const env = { SESSIONCAST_GOSSIP_PORT: String(await freeUdpPort()), ...settings };
+  const sidecar = machine.spawn("", [...ownRun, ...sessioncast, "start"], env);
+  await sidecar.until(() => /\bready\b/.test(sidecar.output), "it is ready");
+  const socket = join(machine.home, "sessioncast/sessioncast.sock");
+  const said = await machine.ask("", ...act, "--socket", socket);
+  await machine.signal(sidecar, "SIGINT");
+  assert.equal(await sidecar.ended, 0, sidecar.output);
+  return `${said}\n${sidecar.output}`;
+}
+
+const skip =
+  isRoot &&
+  spawnSync("unshare", ["--mount", "true"]).status !== 0 &&
+  "this machine cannot make namespaces";
+const [logIn, lookUp] = [
+  ["set", "s", "user=ada"],
+  ["get", "s"],
+];
+
+test("a start without settings keeps its sessions, for each cluster apart", { skip }, async (t) => {
+  const machine = new Machine(t);
+  assert.match(await withPlainStart(machine, logIn), /^0 .*kept in \S+\/disk-default\n/s);
+  const ofOther = await withPlainStart(machine, lookUp, { SESSIONCAST_CLUSTER: "other" });
+  assert.match(ofOther, /^1 /);
+  assert.doesNotMatch(ofOther, /disk_unread/);
+  assert.match(await withPlainStart(machine, lookUp), /^0 .*\bada\b/s);
+});
+
+test("one setting, or a key of the operator, turns the default disk off", { skip }, async (t) => {
+  const machine = new Machine(t);
+  await withPlainStart(machine, logIn, { SESSIONCAST_SESSIONS_DEFAULT_DISK: "false" });
+  const keyFile = join(machine.home, "sessioncast/key");
+  await withPlainStart(machine, logIn, { SESSIONCAST_GOSSIP_KEY_FILE: keyFile });
+  assert.deepEqual(readdirSync(join(machine.home, "sessioncast")), ["key"]);
+});
+
+test("without a usable state folder a start serves, and says what it lacks", {
+  skip,
+}, async (t) => {
+  const machine = new Machine(t);
+  machine.write("file", "");
+  const unwritable = { XDG_STATE_HOME: join(machine.home, "file") };
+  const said = await withPlainStart(machine, ["export", "backup"], unwritable);
+  assert.match(said, /^1 .*no key that lasts.*warn key_temporary .*ENOTDIR/s);
+  assert.doesNotMatch(said, /disk_|kept in \S+disk/);
+  const long = { XDG_STATE_HOME: join(machine.home, "x".repeat(80)) };
+  assert.match(await withPlainStart(machine, logIn, long), /^0 .*warn disk_unused .*too long/s);
+});
