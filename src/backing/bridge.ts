@@ -9,7 +9,7 @@ import {
   noStatus,
   type Verdict,
 } from "./bridge-messages.ts";
-import { Engine } from "./engine.ts";
+import { Engine, within } from "./engine.ts";
 import { KeyChain } from "./key-chain.ts";
 import { limits } from "./limits.ts";
 import { Marks, type Reading } from "./marks.ts";
@@ -141,8 +141,12 @@ export class Bridge {
     if (this.#status.storeId === 0) this.#report({ error: undefined });
     this.#report({ storeId, old: undefined, voidMs: facts.voidMs, writers });
     const copy = this.#engine.kind === "cluster" ? facts.copy : undefined;
-    await this.#marks.renew(this.#engine, readings, copy);
-    await this.#noteUse(readings, facts);
+    // Paused writes must not delay the news that the engine can be read.
+    const writes = [
+      this.#marks.renew(this.#engine, readings, copy),
+      this.#noteUse(readings, facts),
+    ];
+    await within(limits.bridgeLookMs, Promise.all(writes));
     // If this user may not run INFO, a replica is detected only when it refuses the mark.
     const { shards } = this.#engine;
     if (shards.every(({ redis }) => redis === undefined)) throw shards[0]?.error;

@@ -12,10 +12,12 @@ import { nameOf } from "../redis-connector/engine-url.ts";
 import { slotCount, slotOf } from "../redis-connector/hash-slot.ts";
 import { limits } from "./limits.ts";
 import { script } from "./script.ts";
-import { Shard } from "./shard.ts";
+import { type Access, Shard } from "./shard.ts";
 
 /** One result per key, which is undefined if the key's shard did not answer. */
 export type Each<T> = (T | undefined)[];
+
+type Command<T> = (redis: Redis) => Promise<T>;
 
 const probe = script<number>("return 1");
 
@@ -28,12 +30,15 @@ export class Engine {
   lastError: unknown;
   /** `hidden` is one endpoint in front of several shards, where a script may use only one slot. */
   kind: "single" | "cluster" | "hidden" = "single";
+  /** Only a script tells `hidden` from `single`, and no script runs while writes are paused. */
+  isKindKnown = true;
   /** New options apply from the next connection on. */
   options: EngineOptions;
   #shards = new Map<string, Shard>();
   readonly #ofSlots: (Shard | undefined)[] = [];
   #sentinel: Redis | undefined;
   #finding: Promise<void> | undefined;
+  #probing: Promise<void> | undefined;
   #layoutDueMs = 0;
   #turn = 0;
   #extraMs = 0;
@@ -59,13 +64,20 @@ export class Engine {
     await within(limits.bridgeLookMs, checks);
     if (!isUp()) await checks;
     if (!isUp()) throw this.shards[0]?.error;
+    if (this.isKindKnown) return;
+    this.#probing ??= this.#findKind().finally(() => {
+      this.#probing = undefined;
+    });
+    await within(limits.bridgeLookMs, this.#probing);
   }
 
   /** Gives further commands this much more time than usual. */
   extendTimeouts(extraMs: number): void {
     this.#extraMs = extraMs;
-    for (const { redis } of this.#shards.values())
-      if (redis) redis.options.commandTimeout = limits.bridgeCommandMsMax + extraMs;
+    for (const { connections } of this.#shards.values()) {
+      for (const { options } of connections)
+        options.commandTimeout = limits.bridgeCommandMsMax + extraMs;
+    }
   }
 
   close(): void {
@@ -89,12 +101,12 @@ export class Engine {
   }
 
   /** Sends a command to the key's shard before returning, and follows one redirection. */
-  async ask<T>(key: string, command: (redis: Redis) => Promise<T>): Promise<T> {
+  async ask<T>(key: string, command: Command<T>, access: Access = "read"): Promise<T> {
     const shard = this.shardOf(key);
     if (shard === undefined) throw new Error("no node of the cluster serves the key's slot");
     const from = shard.redis;
     try {
-      return await shard.ask(command);
+      return await shard.ask(command, access);
     } catch (error) {
       const redirect = from && redirectOf(error, from);
       if (redirect === undefined) throw error;
@@ -104,13 +116,13 @@ export class Engine {
       return await target.ask((redis) => {
         if (redirect.isAsk) redis.asking().catch(() => {});
         return command(redis);
-      });
+      }, access);
     }
   }
 
   /** Like `ask`, but returns undefined on failure, and keeps the error in `lastError`. */
-  try<T>(key: string, command: (redis: Redis) => Promise<T>): Promise<T | undefined> {
-    return this.ask(key, command).catch(this.#note);
+  try<T>(key: string, command: Command<T>, access: Access): Promise<T | undefined> {
+    return this.ask(key, command, access).catch(this.#note);
   }
 
   /**
@@ -138,7 +150,9 @@ export class Engine {
 
   /** Batches the commands that `send` issues into one write per server. */
   together<T>(send: () => T): T {
-    const streams = this.shards.flatMap(({ redis }) => redis?.stream ?? []);
+    const streams = this.shards.flatMap(({ connections }) =>
+      connections.map(({ stream }) => stream),
+    );
     for (const stream of streams) stream.cork();
     const sent = send();
     for (const stream of streams) stream.uncork();
@@ -189,10 +203,18 @@ export class Engine {
     const { seed, layout } = found;
     if (this.options.master !== undefined) this.#sentinel = seed;
     else {
-      const kind = layout.isCluster ? Promise.resolve("cluster" as const) : kindBehind(seed);
-      this.kind = await kind.finally(() => seed.disconnect());
+      seed.disconnect();
+      if (layout.isCluster || this.kind === "cluster")
+        this.kind = layout.isCluster ? "cluster" : "single";
+      this.isKindKnown = layout.isCluster;
     }
     this.#adopt(layout);
+  }
+
+  /** This never rejects. */
+  async #findKind(): Promise<void> {
+    const kind = await this.shards[0]?.ask(kindBehind, "write").catch(this.#note);
+    if (kind !== undefined && !this.isKindKnown) [this.kind, this.isKindKnown] = [kind, true];
   }
 
   #adopt({ primaries }: Layout): void {
@@ -234,7 +256,7 @@ async function kindBehind(endpoint: Redis): Promise<"single" | "hidden"> {
 }
 
 /** Resolves like the promise, or with undefined after the timeout. */
-function within<T>(timeoutMs: number, promise: Promise<T>): Promise<T | undefined> {
+export function within<T>(timeoutMs: number, promise: Promise<T>): Promise<T | undefined> {
   let timer: NodeJS.Timeout | undefined;
   const timeout = new Promise<undefined>((resolve) => {
     timer = setTimeout(resolve, timeoutMs, undefined);

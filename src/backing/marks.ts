@@ -1,4 +1,5 @@
-import { reasonOf } from "../redis-connector/connector.ts";
+import type { Redis } from "ioredis";
+import { optional, reasonOf } from "../redis-connector/connector.ts";
 import { tagOf } from "../redis-connector/hash-slot.ts";
 import type { Engine } from "./engine.ts";
 import { limits } from "./limits.ts";
@@ -39,8 +40,20 @@ const nowInLua = `
 local time = redis.call('TIME')
 local now = time[1] * 1000 + math.floor(time[2] / 1000)`;
 
-const read = script<[now: number, fields: Buffer[]]>(`${nowInLua}
-return { now, redis.call('HGETALL', KEYS[1]) }`);
+const readTime = script<number>(`${nowInLua}
+return now`);
+
+/** Returns the engine's time and the fields of a hash, without a script; see `Access`. */
+async function read(redis: Redis, key: string): Promise<[nowMs: number, Map<string, string>]> {
+  // The hash comes first, since ASKING holds for one command.
+  const [fields, time] = await Promise.all([redis.hgetall(key), optional(redis.time())]);
+  // A proxy may refuse a command that has no key.
+  const nowMs =
+    time === undefined
+      ? await readTime(redis, [key], [])
+      : Number(time[0]) * 1_000 + Math.floor(Number(time[1]) / 1_000);
+  return [nowMs, new Map(Object.entries(fields))];
+}
 
 /**
  * Updates a bridge's mark, unless the stored mark is older than expected, which would hide a loss.
@@ -85,7 +98,7 @@ export class Marks {
     const [key, known] = [this.#keyOf(part), this.#knownOf(part)];
     const values = [this.#own, known.times.get(this.#own) ?? 0, ...known.stale];
     [known.markedMs, known.stale] = [performance.now(), []];
-    const timeMs = await engine.try(key, (redis) => write(redis, [key], values));
+    const timeMs = await engine.try(key, (redis) => write(redis, [key], values), "write");
     if (timeMs) known.times.set(this.#own, timeMs);
     else if (timeMs === 0) engine.lastError = new Error("it has lost writes");
     else if (reasonOf(engine.lastError).includes("READONLY")) {
@@ -100,7 +113,8 @@ export class Marks {
       const key = this.#keyOf(part);
       const isDue = performance.now() >= this.#knownOf(part).markedMs + limits.bridgeMarkMs;
       if (isDue) await this.mark(engine, part);
-      if (meta && meta !== copy) await engine.try(key, (redis) => redis.hset(key, "meta", meta));
+      if (meta && meta !== copy)
+        await engine.try(key, (redis) => redis.hset(key, "meta", meta), "write");
     };
     await Promise.all(readings.map(renew));
   }
@@ -115,10 +129,9 @@ export class Marks {
   async #read(engine: Engine, part: number): Promise<Reading[]> {
     const [key, known] = [this.#keyOf(part), this.#knownOf(part)];
     const before = [...known.times];
-    const reply = await engine.try(key, (redis) => read(redis, [key], []));
+    const reply = await engine.try(key, (redis) => read(redis, key), "read");
     if (reply === undefined) return [];
-    const [nowMs, words] = [reply[0], reply[1].map(String)];
-    const fields = new Map(words.flatMap((name, at) => (at % 2 ? [] : [[name, words[at + 1]]])));
+    const [nowMs, fields] = reply;
     const timeOf = (field: string) => Number(fields.get(field)) || 0;
     const writers = [...fields.keys()].filter((field) => field.startsWith(writerPrefix));
     const times = [...writers, "pruned"].map(timeOf);
@@ -133,7 +146,7 @@ export class Marks {
     const seenMs = Math.max(0, ...before.map(([, ms]) => ms));
     if (hasLost && !(isNew && Number(lost.split(" ")[1]) >= seenMs)) {
       const span = `${Math.max(0, ...times.filter((ms) => ms <= seenMs))} ${nowMs}`;
-      const isTold = await engine.try(key, (redis) => redis.hset(key, "lost", span));
+      const isTold = await engine.try(key, (redis) => redis.hset(key, "lost", span), "write");
       [known.lost, lost, isNew] = [isTold === undefined ? lost : span, span, true];
     } else known.lost = lost;
     const [fromMs = 0, untilMs = 0] = lost.split(" ").map((ms) => Number(ms) || 0);

@@ -19,6 +19,8 @@ export interface StoreFacts {
 
 /** Manages the hash `meta`, which identifies the cluster that owns the records; see FORMAT.md. */
 export class Meta {
+  /** Whether the key in use could not be listed in the hash. No value may be stored under that key then. */
+  lacksKeys = false;
   readonly #names: KeyNames;
   readonly #chain: KeyChain;
 
@@ -36,15 +38,14 @@ export class Meta {
     const isNew = first.some(([name]) => fields[name] === undefined);
     if (isNew) {
       for (const [name, value] of first) {
-        await engine.ask(meta, (redis) => redis.hsetnx(meta, name, value));
+        await engine.ask(meta, (redis) => redis.hsetnx(meta, name, value), "write");
       }
       fields = await all();
     }
     const facts = this.#check(fields);
     const lacking = this.#chain.exchange(fields);
-    if (Object.keys(lacking).length > 0) {
-      await engine.ask(meta, (redis) => redis.hset(meta, lacking));
-    }
+    const add = () => engine.try(meta, (redis) => redis.hset(meta, lacking), "write");
+    this.lacksKeys = Object.keys(lacking).length > 0 && (await add()) === undefined;
     return { ...facts, isNew };
   }
 
@@ -61,13 +62,13 @@ export class Meta {
 
   async voidBefore(engine: Engine, wallMs: number): Promise<void> {
     const { meta } = this.#names;
-    await engine.ask(meta, (redis) => redis.hset(meta, "void", Math.ceil(wallMs)));
+    await engine.ask(meta, (redis) => redis.hset(meta, "void", Math.ceil(wallMs)), "write");
   }
 
   /** Records the time of use. A failure is retried at the next check. */
   async noteUse(engine: Engine, nowMs: number): Promise<void> {
     const { meta } = this.#names;
-    await engine.try(meta, (redis) => redis.hset(meta, "used", nowMs));
+    await engine.try(meta, (redis) => redis.hset(meta, "used", nowMs), "write");
   }
 
   #check(fields: Fields): Omit<StoreFacts, "isNew"> {

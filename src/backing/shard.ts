@@ -3,9 +3,15 @@ import type { Redis } from "ioredis";
 import { type Connector, isRefusal, optional, type Primary } from "../redis-connector/connector.ts";
 import { nameOf } from "../redis-connector/engine-url.ts";
 
+/** Each script counts as a write, since Redis holds back all scripts while writes are paused. */
+export type Access = "read" | "write";
+
 /**
- * The connection to one primary. It works like a circuit breaker: after a timeout, requests fail at
+ * The connections to one primary. They work like a circuit breaker: after a timeout, requests fail at
  * once until the primary answers again, so that it does not delay the keys of other shards.
+ *
+ * Reads have a connection of their own. Redis pauses writes for a failover, and answers each
+ * connection in order, so a read would wait behind a paused write.
  */
 export class Shard {
   primary: Primary;
@@ -15,7 +21,8 @@ export class Shard {
   /** Its `maxmemory-policy`, if that lets it drop sessions. */
   evictsBy: string | undefined;
   readonly #connect: () => Promise<Redis>;
-  #redis: Redis | undefined;
+  #reader: Redis | undefined;
+  #writer: Redis | undefined;
   #opening: Promise<void> | undefined;
   #canReadInfo = true;
   #isClosed = false;
@@ -29,9 +36,13 @@ export class Shard {
     return nameOf(this.primary);
   }
 
-  /** The connection, or undefined while the shard is down. */
+  /** The connection for reads, or undefined while the shard is down. */
   get redis(): Redis | undefined {
-    return this.#redis;
+    return this.#reader;
+  }
+
+  get connections(): Redis[] {
+    return [this.#reader, this.#writer].filter((redis) => redis !== undefined);
   }
 
   /** Connects if it is down, and reads its settings. This never rejects. */
@@ -44,22 +55,29 @@ export class Shard {
     return this.#opening;
   }
 
-  /** The command is sent before this returns, so commands keep their order. */
-  async ask<T>(command: (redis: Redis) => Promise<T>): Promise<T> {
-    const redis = this.#redis;
+  /** The command is sent before this returns, so the commands of one kind keep their order. */
+  async ask<T>(command: (redis: Redis) => Promise<T>, access: Access = "read"): Promise<T> {
+    const redis = access === "read" ? this.#reader : this.#writer;
     if (redis === undefined) throw this.error;
     try {
       return await command(redis);
     } catch (error) {
-      if (!isRefusal(error) && redis === this.#redis) this.fail(error);
+      if (!isRefusal(error) && redis === this.#reader) this.fail(error);
+      else if (!isRefusal(error) && redis === this.#writer) this.#failWrites(error);
       throw error;
     }
   }
 
   fail(error: unknown): void {
+    this.#failWrites(error);
+    this.#reader?.disconnect();
+    this.#reader = undefined;
+  }
+
+  #failWrites(error: unknown): void {
     this.error = error;
-    this.#redis?.disconnect();
-    this.#redis = undefined;
+    this.#writer?.disconnect();
+    this.#writer = undefined;
   }
 
   close(): void {
@@ -68,14 +86,26 @@ export class Shard {
   }
 
   async #check(): Promise<void> {
-    if (this.#redis !== undefined) return await this.#readInfo(this.#redis);
-    const redis = await this.#connect();
-    [this.run, this.#canReadInfo] = [randomUUID(), true];
+    if (this.#reader === undefined) return await this.#open();
+    await this.#readInfo(this.#reader);
+    if (this.#writer === undefined) await this.#open().catch((error) => this.#failWrites(error));
+  }
+
+  /** Both connections are made anew, since the address may lead to another server by now. */
+  async #open(): Promise<void> {
+    const tries = await Promise.allSettled([this.#connect(), this.#connect()]);
+    const opened = tries.flatMap((one) => (one.status === "fulfilled" ? one.value : []));
     try {
-      await this.#readInfo(redis);
-      if (!this.#isClosed) this.#redis = redis;
+      for (const one of tries) if (one.status === "rejected") throw one.reason;
+      [this.run, this.#canReadInfo] = [randomUUID(), true];
+      await this.#readInfo(opened[0] as Redis);
+      if (this.#isClosed) return;
+      // QUIT lets the reads that are on their way finish.
+      const former = this.#reader;
+      former?.quit().catch(() => former.disconnect());
+      [this.#reader, this.#writer] = opened.splice(0);
     } finally {
-      if (this.#redis !== redis) redis.disconnect();
+      for (const redis of opened) redis.disconnect();
     }
   }
 

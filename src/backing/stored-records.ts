@@ -197,7 +197,7 @@ export class StoredRecords {
         const values = [member, entry.endMs, Math.floor(save.wallMs)];
         indexing.set(
           change,
-          this.#engine.try(index, (redis) => indexScript(redis, [index], values)),
+          this.#engine.try(index, (redis) => indexScript(redis, [index], values), "write"),
         );
       }
       const expected = value?.subarray(0, headBytes) ?? nothing;
@@ -231,10 +231,15 @@ export class StoredRecords {
     const run = async (some: readonly Swap[]): Promise<Each<number>> => {
       const keys = some.map(({ key }) => key);
       const values = some.flatMap(({ expected, value, ttlMs }) => [expected, value, ttlMs]);
-      const done = await engine.try(keys[0] ?? "", (redis) => swapScript(redis, keys, values));
+      const done = await engine.try(
+        keys[0] ?? "",
+        (redis) => swapScript(redis, keys, values),
+        "write",
+      );
       return done ?? keys.map(() => undefined);
     };
     if (swaps.length === 0) return [];
+    if (this.#meta.lacksKeys || !engine.isKindKnown) return swaps.map(() => undefined);
     const parts = swaps.map(({ key }) => engine.partOf(key));
     const mark = async (part: number) => ((await this.#marks.mark(engine, part)) ? [part] : []);
     const groups = engine.kind === "single" ? [swaps] : swaps.map((swap) => [swap]);

@@ -53,7 +53,7 @@ export class Connector {
     });
     try {
       await redis.connect();
-      await (database > 0 ? redis.select(database) : redis.ping());
+      await (database > 0 ? redis.select(database) : redis.ping().catch(unlessDiskFault));
       return redis;
     } catch (error) {
       redis.disconnect();
@@ -142,6 +142,11 @@ export function reasonOf(error: unknown): string {
   const [cause = error] = error instanceof AggregateError ? error.errors : [];
   const text = cause instanceof Error ? cause.message : String(cause);
   return text.replace(/(?:, with args | script: ).*/s, "").replace(/\.$/, "");
+}
+
+/** A Redis that cannot write its files refuses PING as it refuses writes, and still serves reads. */
+function unlessDiskFault(error: unknown): void {
+  if (!reasonOf(error).startsWith("MISCONF")) throw error;
 }
 
 /**

@@ -42,7 +42,7 @@ const failure: Answer = { records: [], failed: "all" };
  * No record is passed on while a host that has woken from a suspension waits for its peers' time.
  * Adopting that time would shift the stamps of loaded records too, past later writes of peers.
  *
- * All requests share one connection, on which a large session may take seconds. So each request that
+ * All requests share the connections, on which a large session may take seconds. So each request that
  * is open while such a session is on its way gets a longer timeout. No other request does: if the
  * backing store freezes, the app's workers wait for these timeouts, and all its users for the workers.
  */

@@ -1,9 +1,10 @@
 /** The bridge on real engines that have bad days, or are set up as managed services do it. */
 import { strict as assert } from "node:assert";
-import { mkdtempSync, readFileSync, rmSync } from "node:fs";
+import { mkdirSync, mkdtempSync, readFileSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
-import { join } from "node:path";
+import { dirname, join } from "node:path";
 import { type TestContext, test } from "node:test";
+import { Redis } from "ioredis";
 import { Bridge } from "../../../src/backing/bridge.ts";
 import type { BridgeSettings, BridgeStatus } from "../../../src/backing/bridge-messages.ts";
 import type { BackingReply, BackingRequest } from "../../../src/core/backing/backing-store.ts";
@@ -248,4 +249,49 @@ test("a certificate may be for the announced host, or for the name in the URL", 
     if (at < 2) await until("it connects", ({ storeId }) => storeId);
     else await until("it refuses", ({ error }) => /certificate's altnames/.test(String(error)));
   }
+});
+
+for (const [fault, begin, end] of [
+  ["pauses writes", "CLIENT PAUSE 600000 WRITE", "CLIENT UNPAUSE"],
+  ["has failed to save", "BGSAVE", "CONFIG SET stop-writes-on-bgsave-error no"],
+  ["is full", "CONFIG SET maxmemory 1", "CONFIG SET maxmemory 0"],
+  ["lacks replicas", "CONFIG SET min-replicas-to-write 1", "CONFIG SET min-replicas-to-write 0"],
+] as const) {
+  test(`an engine that ${fault} is read, also by a new bridge with a new key`, {
+    skip,
+  }, async (t) => {
+    const { redis, server, url } = await startRedis(t, { settings: ["--save", "3600 1"] });
+    const running = await connected(t, url);
+    assert.deepEqual(await running.save("kept"), []);
+    // A directory in the place of the snapshot makes a save fail.
+    mkdirSync(join(dirname(server.socket), "dump.rdb"));
+    await redis.ask(...begin.split(" "));
+    let tries = 0;
+    await eventually(async () => {
+      const saving = running.save(`late ${tries++}`);
+      assert.deepEqual(await running.load("kept"), { found: 1, failed: [] });
+      return (await saving).length > 0;
+    }, "writes fail");
+    const keys = { use: keyOf(2), open: [keyOf(1)], olderCount: 1 };
+    const fresh = await connected(t, url, { writer: "0b two", keys });
+    for (const site of [running, fresh]) {
+      assert.deepEqual(await site.save("held"), ["held"]);
+      assert.deepEqual(await site.load("kept"), { found: 1, failed: [] });
+      await site.bridge.look();
+      assert.deepEqual(await site.load("kept", "held"), { found: 1, failed: [] });
+    }
+    await redis.ask(...end.split(" "));
+    for (const [at, site] of [running, fresh].entries()) {
+      const saves = async () => (await site.save(`after ${at}`)).length === 0;
+      await eventually(() => site.bridge.look().then(saves), "writes work again");
+      assert.equal(site.bridge.status.losses, 0);
+    }
+  });
+}
+
+test("a proxy may refuse TIME outside scripts", { skip }, async (t) => {
+  const { url } = await startRedis(t);
+  const refusal = Object.assign(new Error("ERR unknown command 'time'"), { name: "ReplyError" });
+  t.mock.method(Redis.prototype, "time", () => Promise.reject(refusal));
+  assert.deepEqual(await (await connected(t, url)).save("one"), []);
 });
