@@ -122,11 +122,12 @@ export class Reads {
 
   /** The doubts that a fetch removes. */
   #doubtOfRecord(id: string, need: Need): Doubt | undefined {
-    const { store, peers, join, fetcher, tag } = this.#parts;
+    const { store, peers, join, fetcher, tag, loader } = this.#parts;
     if (!this.hasMinimum) return "below_minimum";
     if (join.isDoubtful) return "restored";
     if (store.needsFetch(id)) return "evicted";
-    if (need === "linked" && !store.isCache && !store.knows(id)) return "evicted";
+    // A cache asks the backing store first, which gets a new record later than the peers do.
+    if (need === "linked" && !store.knows(id) && loader.isUsable(id)) return "evicted";
     // The store lookup comes last, since this node is nearly always ready and in sync.
     const isJoining = join.phase !== "ready";
     const mayBeElsewhere = isJoining || (need !== "create" && anyMayKnowMore(peers));

@@ -78,6 +78,10 @@ export class IndexedItems implements Index {
     return this.#pages.keys();
   }
 
+  missingIds(): Iterable<string> {
+    return this.#missing;
+  }
+
   items(): Item[] {
     return [...this.#latest.values()];
   }

@@ -1,4 +1,5 @@
 import type { Held } from "../../../core/commands/key-commands.ts";
+import { limits as readsLimits } from "../../../core/reconcile/limits.ts";
 import type { KeyService, SessionService } from "../../service.ts";
 import { pagePrefix } from "../keyspace/key-ids.ts";
 import { type CollectionKind, holdsItems } from "../keyspace/record-layout.ts";
@@ -113,7 +114,7 @@ export class Indexes {
   /** Returns the current index of a key. Throws `IndexPending`, `PageMissing` or `KeyTooLarge`. */
   complete(top: Held, kind: CollectionKind, need: IndexNeed): Index {
     const index = this.present(top, kind, need);
-    if (index.hasMissing) throw new PageMissing([index.id]);
+    if (index.hasMissing) throw pagesMissingIn(index);
     if (need.hasContent && !index.hasContent) throw new KeyTooLarge();
     return index;
   }
@@ -322,4 +323,14 @@ export class Indexes {
     // Another command may be in the middle of its reply.
     for (const done of waiters.splice(0)) setImmediate(done, false);
   }
+}
+
+/**
+ * A few pages, such as those that peers have just added, are fetched by themselves. If many are
+ * missing, a walk through the key finds those below them in fewer rounds.
+ */
+function pagesMissingIn(index: Index): PageMissing {
+  const ids = [...new Set(index.missingIds())];
+  const wanted = ids.length <= readsLimits.readRepairBatchMax ? ids : [index.id];
+  return new PageMissing(wanted, ids[0], index.id);
 }

@@ -38,6 +38,8 @@ export interface Index {
   readonly order: Order;
   items(): Snapshot<Item>;
   pageIds(): Iterator<string>;
+  /** Some ids may come twice. */
+  missingIds(): Iterable<string>;
   /** The store calls this in the middle of a write, so the page is read later. */
   changed(id: string): void;
   /** Looks for evicted pages that are back and for a longer chain, since neither is reported. */

@@ -102,6 +102,10 @@ export class PackedIndex implements Index {
     return new PackedLists([...this.#parts.values()].flatMap(({ items }) => items ?? []));
   }
 
+  missingIds(): Iterable<string> {
+    return this.#missing.values();
+  }
+
   *pageIds(): Iterator<string> {
     yield this.id;
     for (const group of this.#groups) {

@@ -48,10 +48,16 @@ export function digitsOf(tree: string, name: string): string {
 export class PageMissing extends Error {
   /** These records and all below them must be fetched. A key's id stands for all its pages. */
   readonly ids: readonly string[];
+  /** One record that is missing. If it still is after the fetch, it is lost. */
+  readonly first: string;
+  /** The record whose pages must stay in memory during the fetch. */
+  readonly keyId: string;
 
-  constructor(ids: readonly string[]) {
+  constructor(ids: readonly string[], first = ids[0] as string, keyId = first) {
     super("a page is missing");
     this.ids = ids;
+    this.first = first;
+    this.keyId = keyId;
   }
 }
 

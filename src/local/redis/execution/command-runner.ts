@@ -462,7 +462,7 @@ export class CommandRunner implements Runner {
   #fetchPages(call: Call, obstacle: PageMissing): void {
     const { client, missedPages } = call;
     const { keys } = this.#service;
-    const first = obstacle.ids[0] as string;
+    const { first, keyId } = obstacle;
     if (missedPages.includes(first) || missedPages.length >= limits.redisPageFetchesMax) {
       const isLost = missedPages.includes(first) && !client.inUse?.isBroken;
       this.#refuseAfterWait(call, isLost ? "pageMissing" : "keysDoNotFit");
@@ -470,7 +470,7 @@ export class CommandRunner implements Runner {
     }
     call.missedPages = [...missedPages, first];
     markInUse(call, [...call.ids, ...obstacle.ids]);
-    const top = keys.lookUp(first, false);
+    const top = keys.lookUp(keyId, false);
     if (top?.isVisible) markInUse(call, pageGroupsOf(keys, top));
     this.suspend(call, obstacle);
   }

@@ -3,7 +3,7 @@ import { limits as readsLimits } from "../../../core/reconcile/limits.ts";
 import type { SessionService } from "../../service.ts";
 import { chainOf, childrenOf } from "../collections/pages.ts";
 import type { Flushes } from "../keyspace/flushes.ts";
-import { flushesId } from "../keyspace/key-ids.ts";
+import { chainMark, flushesId } from "../keyspace/key-ids.ts";
 import { limits } from "../limits.ts";
 
 type Batch = readonly [ids: readonly string[], need: Need];
@@ -82,7 +82,9 @@ export class RecordLoader {
     for (let id = loaded.pop(); id !== undefined; id = loaded.pop()) {
       const held = keys.lookUp(id, true);
       for (const child of held?.isVisible ? childrenOf(keys, held) : []) {
-        (this.#service.check(child, "linked") === undefined ? loaded : wanted).push(child);
+        (this.#service.check(child, this.#needOf(child)) === undefined ? loaded : wanted).push(
+          child,
+        );
         left -= 1;
       }
       if (left <= 0) {
@@ -91,9 +93,17 @@ export class RecordLoader {
       }
       if (loaded.length > 0 || wanted.length === 0) continue;
       loaded.push(...wanted.splice(0, readsLimits.readRepairBatchMax));
-      yield [[...loaded], "linked"];
+      for (const need of ["linked", "read"] as const) {
+        const ids = loaded.filter((page) => this.#needOf(page) === need);
+        if (ids.length > 0) yield [ids, need];
+      }
       left = limits.redisSliceIds;
     }
+  }
+
+  /** Nothing links to the next page of a chain, for which a cache looks on the chance that it exists. */
+  #needOf(page: string): Need {
+    return this.#service.keys.isCache && page.includes(chainMark) ? "read" : "linked";
   }
 
   #chainedPages(ids: readonly string[]): number {

@@ -231,3 +231,50 @@ test("WATCH sees a peer's write to a page, and a transaction counts its own", as
   await one("WATCH", "z");
   assert.deepEqual(await transact(), [":1", ":199"]);
 });
+
+for (const [form, indexBytesMax] of [
+  ["on the heap", 10_000_000],
+  ["packed", 30_000],
+] as const) {
+  test(`a cache with an index ${form} reads a set while a peer adds pages`, async (t) => {
+    useLimits({ ...smallPages, redisIndexPartBytes: 0, redisIndexMarkBytes: 0 });
+    const backing = new MemoryBacking();
+    const { cluster, sides, one, two } = virtualRedis(t, { indexBytesMax }, { backing });
+    await one("SADD", "s", ...members(1_500));
+    cluster.advance(2_000);
+    assert.equal(await two("SCARD", "s"), ":1500");
+    const { mock } = t.mock.method(sides[1].service, "check");
+    let [added, isReading] = [0, true];
+    const add = async () => {
+      while (isReading) await one("SADD", "s", `new ${added}`).then(() => added++);
+    };
+    const adding = add();
+    try {
+      for (let reads = 0; reads < 2_000 && added < 100; reads++) {
+        const before = added;
+        const reply = String(await two("SCARD", "s"));
+        assert(Number(reply.slice(1)) >= 1_500 + before, reply);
+        await turn();
+      }
+    } finally {
+      isReading = false;
+      await adding;
+    }
+    const checked = new Set(mock.calls.map(({ arguments: [id] }) => id));
+    assert(added >= 100 && checked.size < added, `${checked.size} records for ${added} members`);
+  });
+}
+
+test("a cache asks its peers for a page that the backing store has not got yet", async (t) => {
+  const backing = new MemoryBacking();
+  const { cluster, sides, one, two } = virtualRedis(t, {}, { backing });
+  await one("SADD", "s", ...members(100));
+  cluster.advance(2_000);
+  assert.equal(await two("SCARD", "s"), ":100");
+  const [page = ""] = sides[1].service.keys.ids("sessioncast.page:", "", 1);
+  const { store } = sides[1].node.replica;
+  backing.records.delete(page);
+  evictPages(sides[1], "s");
+  assert(!store.has(page));
+  assert.equal(await two("SCARD", "s"), ":100");
+});
