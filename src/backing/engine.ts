@@ -135,7 +135,7 @@ export class Engine {
     takesLarge: boolean,
   ): Promise<Each<Buffer | null | "large">> {
     const read = async (key: string) => {
-      const value = await (takesLarge ? this.#range(key, 0, -1) : this.#getSmall(key));
+      const value = await (takesLarge ? this.range(key, 0, -1) : this.#getSmall(key));
       // No stored value is empty.
       return value.length === 0 ? null : value;
     };
@@ -161,18 +161,18 @@ export class Engine {
 
   /** Most values fit into the head. A script could do this in one step, but at twice the server's CPU. */
   async #getSmall(key: string): Promise<Buffer | "large"> {
-    const head = await this.#range(key, 0, limits.bridgeHeadBytes - 1);
+    const head = await this.range(key, 0, limits.bridgeHeadBytes - 1);
     if (head.length < limits.bridgeHeadBytes) return head;
     // The commands that the manual lists for a Redis user do not include STRLEN.
     const last = limits.bridgeValueBytesMax - 1;
-    if ((await this.#range(key, last, last)).length > 0) return "large";
+    if ((await this.range(key, last, last)).length > 0) return "large";
     // Another node may have replaced the value meanwhile, so the head is read again.
-    const value = await this.#range(key, 0, last);
+    const value = await this.range(key, 0, last);
     return value.length > last ? "large" : value;
   }
 
   /** Reads the bytes from `first` to `last` of a value, where -1 is its end. */
-  #range(key: string, first: number, last: number): Promise<Buffer> {
+  range(key: string, first: number, last: number): Promise<Buffer> {
     return this.ask(key, (redis) => redis.getrangeBuffer(key, first, last));
   }
 

@@ -24,6 +24,9 @@ export const limits = {
   bridgeHeadBytes: 32_768,
   /** A batch leaves out a value of this size or more. It is a large session, and is read alone. */
   bridgeValueBytesMax: 1_114_112,
+  /** A scan with a bound in bytes first reads this much of each value, in so many round trips a step. */
+  bridgeSliceBytesMin: 2_048,
+  bridgeSliceRoundsMax: 4,
   /** How often a save is tried while other nodes keep changing the record. */
   bridgeSwapTriesMax: 8,
   /** How many derived keys the bridge caches, one per salt. */

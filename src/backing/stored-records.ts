@@ -26,6 +26,7 @@ import type { Marks } from "./marks.ts";
 import type { Meta } from "./meta.ts";
 import { headBytes, isSealedAfter, type KeyNames } from "./record-seal.ts";
 import { script } from "./script.ts";
+import { SlicedReader } from "./sliced-reader.ts";
 
 type Reply = Omit<BackingReply, "ticket">;
 type Page = Pick<Scan, "cursor" | "count">;
@@ -65,6 +66,8 @@ interface Outcome {
 
 const nothing = Buffer.alloc(0);
 const cursorForm = /^([\da-f]{8})\.(\d{1,4})\.(\d{1,20})$/;
+/** Begins the cursor of a bounded scan that has not read all keys of its page yet. */
+const unfinishedMark = "~";
 /** Expiry times in an owner's index are rounded up to hours, so most touches need not update it. */
 const indexStepMs = 3_600_000;
 const never = 2 ** 52;
@@ -100,6 +103,8 @@ export class StoredRecords {
   readonly #packer = deltaCodec.packer();
   /** The pages of scans shrink until each has at most one large session, and grow again without any. */
   #scanCountMax = Number.POSITIVE_INFINITY;
+  /** The current page of the scan with a bound in bytes. */
+  #slicedPage: SlicedReader | undefined;
 
   constructor({ engine, names, chain, meta, marks }: Parts) {
     this.#engine = engine;
@@ -112,7 +117,11 @@ export class StoredRecords {
   /** Rejects if the whole request has failed. `metLarge` is called before a large session is read. */
   run(request: BackingRequest, metLarge: () => void): Promise<Reply> {
     if (request.kind === "load") return this.#load(request);
-    return request.kind === "save" ? this.#save(request, metLarge) : this.#scan(request, metLarge);
+    if (request.kind === "save") return this.#save(request, metLarge);
+    const { bytesMax } = request;
+    return bytesMax === undefined
+      ? this.#scan(request, metLarge)
+      : this.#scanSlices(request, bytesMax);
   }
 
   async #load({ ids, takesLarge = false }: Load): Promise<Reply> {
@@ -279,6 +288,25 @@ export class StoredRecords {
     );
     const unreadable = opened.filter((record) => record === "foreign").length;
     return { ...place, block: this.#pack(records), failed: [], unreadable };
+  }
+
+  /** After a restart of the bridge, the rest of an unfinished page is left for the next scan. */
+  async #scanSlices({ cursor: given, count }: Page, bytesMax: number): Promise<Reply> {
+    const isResumed = given.startsWith(unfinishedMark);
+    let cursor = given.slice(unfinishedMark.length);
+    if (!isResumed) {
+      const page = await this.#nextKeys({ cursor: given, count });
+      if (page === undefined) return { block: nothing, failed: [], cursor: undefined };
+      this.#slicedPage = new SlicedReader(this.#engine, page.keys);
+      cursor = page.cursor;
+    }
+    const reader = this.#slicedPage;
+    const records = ((await reader?.step(bytesMax)) ?? []).flatMap(([key, value]) => {
+      const record = this.#open(key, value);
+      return record && typeof record === "object" ? record : [];
+    });
+    const mark = reader?.isDone === false ? unfinishedMark : "";
+    return { block: this.#pack(records), failed: [], cursor: mark + cursor };
   }
 
   /** Scans keys. The cursor holds a hash of the layout, a primary's index, and its SCAN cursor. */

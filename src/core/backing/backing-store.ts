@@ -46,6 +46,11 @@ export interface Scan {
   readonly cursor: string;
   /** A page has fewer records than this if it would otherwise have several large sessions. */
   readonly count: number;
+  /**
+   * If set, a step reads at most this much, and a larger record takes several steps. A record that
+   * changes meanwhile may be missed. Only one such scan runs at a time.
+   */
+  readonly bytesMax?: number | undefined;
 }
 
 export interface BackingReply {

@@ -44,6 +44,8 @@ export const limits = {
   /** The fullness at which removals are refused too, and at which deltas of peers are. */
   backlogFullForRemovals: 1.5,
   backlogFullForPeers: 2,
+  /** The bytes that one step of a background scan reads. The search for garbage takes one a second. */
+  backingBackgroundBytesMax: 393_216,
   /** The keys examined by one scan step, by a whole count, and by a whole KEYS command. */
   backingScanCount: 256,
   backingCountedMax: 10_000,

@@ -18,7 +18,10 @@ export interface ScanQuery {
   readonly onLoaded?: (id: string) => void;
   /** Whether to load each record into memory and keep it. */
   readonly isKept?: boolean;
-  /** Whether no client waits for it, so that it may fail while a large session waits for its retry. */
+  /**
+   * Whether no client waits for it. It then reads few bytes at a time, and may fail while a large
+   * session waits for its retry.
+   */
   readonly isBackground?: boolean;
 }
 
@@ -114,7 +117,8 @@ export class Scans {
   #ask(query: ScanQuery, now: Now, done: (outcome: ScanOutcome, now: Now) => void): void {
     const { requests, cache } = this.#parts;
     const { owner, count, onLoaded } = query;
-    const scan = { kind: "scan", owner, cursor: query.cursor, count } as const;
+    const bytesMax = query.isBackground ? limits.backingBackgroundBytesMax : undefined;
+    const scan = { kind: "scan", owner, cursor: query.cursor, count, bytesMax } as const;
     requests.send(scan, limits.backingSaveMsMax, now, (answer, then) => {
       const { records, cursor, scanned = 0, total = 0, unreadable = 0 } = answer;
       if (answer.failed === "all") return done("unavailable", then);

@@ -295,3 +295,49 @@ test("a proxy may refuse TIME outside scripts", { skip }, async (t) => {
   t.mock.method(Redis.prototype, "time", () => Promise.reject(refusal));
   assert.deepEqual(await (await connected(t, url)).save("one"), []);
 });
+
+test("a scan with a bound in bytes keeps it, and finds sessions of every size", {
+  skip,
+}, async (t) => {
+  const { redis, url } = await startRedis(t);
+  const { bridge, save } = await connected(t, url);
+  const ids = Array.from({ length: 300 }, (_, at) => `small ${at}`);
+  await save(...ids);
+  for (const [at, bytes] of [1_950, 2_048, 100_000, 100_000, 100_000, 3_000_000].entries()) {
+    ids.push(`large ${at}`);
+    await bridge.run({ ...saveOf(`large ${at}`, "v".repeat(bytes)), isLarge: true });
+  }
+  const bytesMax = 200_000;
+  const scanAll = async (meanwhile: () => Promise<unknown>) => {
+    const found: string[] = [];
+    for (let cursor = "", steps = 0; steps === 0 || cursor !== ""; steps++) {
+      assert(steps < 100, "the scan ends");
+      await redis.ask("CONFIG", "RESETSTAT");
+      const scan = {
+        kind: "scan",
+        ticket: 1,
+        owner: undefined,
+        cursor,
+        count: 100,
+        bytesMax,
+      } as const;
+      const reply = (await bridge.run(scan)) as BackingReply;
+      const [, sent] = /total_net_output_bytes:(\d+)/.exec(String(await redis.ask("INFO"))) ?? [];
+      assert(Number(sent) < 1.1 * bytesMax, `a step has read ${sent} bytes`);
+      found.push(
+        ...((reply.block.length > 0 && deltaCodec.decode(reply.block)) || []).map(({ id }) => id),
+      );
+      cursor = reply.cursor ?? assert.fail("the cursor is valid");
+      await meanwhile();
+    }
+    return found.sort();
+  };
+  assert.deepEqual(await scanAll(async () => {}), ids.sort());
+  let changes = 0;
+  const change = () => bridge.run({ ...saveOf("large 5", "v".repeat(++changes)), isLarge: true });
+  assert.deepEqual(
+    await scanAll(change),
+    ids.filter((id) => id !== "large 5"),
+  );
+  assert.deepEqual(bridge.status.unreadable, { foreign: 0, damaged: 0 });
+});

@@ -32,6 +32,7 @@ export class GarbageCollector {
   /** The cursor in the backing store. It is undefined while a scan is in flight. */
   #storedCursor: string | undefined = "";
   #timer: NodeJS.Timeout | undefined;
+  #isBusy = false;
 
   constructor(service: SessionService, flushes: Flushes, indexes: Indexes) {
     this.#indexes = indexes;
@@ -65,13 +66,15 @@ export class GarbageCollector {
     // The other side of a partition may have added to what looks like garbage here.
     if (this.#keys.mayBeBehind()) return this.#collectFlushed();
     this.#findOrphans();
-    this.#sweepStored();
+    // Steps come fifty times as often while there is more to do, which must not flood the link.
+    if (!this.#isBusy) this.#sweepStored();
     const more = [this.#collectFlushed(), this.#collectEmptied(dueMs), this.#collectOrphans(dueMs)];
     return more.includes(true);
   }
 
   #schedule(isBusy: boolean): void {
     clearTimeout(this.#timer);
+    this.#isBusy = isBusy;
     const delayMs = isBusy ? limits.redisFlushEveryMs : limits.redisCollectEveryMs;
     this.#timer = setTimeout(() => this.#schedule(this.step()), delayMs).unref();
   }
