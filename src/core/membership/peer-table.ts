@@ -291,7 +291,8 @@ export class PeerTable {
       restarted = true;
       if (!other.replaced && other.phase !== "leaving") this.observer.peerRestarted(peer, other);
       other.replaced = true;
-      this.#requireVerification(other, "down");
+      // A boot that has left has handed over its writes. Reads would look for those of one that is down.
+      this.#requireVerification(other, other.state === "left" ? "left" : "down");
     }
     peer.replaced = false;
     return restarted;
