@@ -56,6 +56,7 @@ export class Replica {
   readonly restoration: Parts["restoration"];
   readonly join: Parts["join"];
   readonly diskCheck: Parts["diskCheck"];
+  readonly successors: Parts["successors"];
   readonly storedDestroys: Parts["storedDestroys"];
   readonly histories: Parts["histories"];
   readonly slowPeers: Parts["slowPeers"];
@@ -64,6 +65,7 @@ export class Replica {
   readonly fetcher: Parts["fetcher"];
   readonly leases: Parts["leases"];
   readonly reads: Parts["reads"];
+  readonly ownerSearch: Parts["ownerSearch"];
   readonly announcer: Parts["announcer"];
   readonly peers: Parts["membership"]["peers"];
   readonly discovery: Parts["membership"]["discovery"];
@@ -102,6 +104,7 @@ export class Replica {
     this.restoration = parts.restoration;
     this.join = parts.join;
     this.diskCheck = parts.diskCheck;
+    this.successors = parts.successors;
     this.storedDestroys = parts.storedDestroys;
     this.histories = parts.histories;
     this.slowPeers = parts.slowPeers;
@@ -110,6 +113,7 @@ export class Replica {
     this.fetcher = parts.fetcher;
     this.leases = parts.leases;
     this.reads = parts.reads;
+    this.ownerSearch = parts.ownerSearch;
     this.announcer = parts.announcer;
     this.peers = parts.membership.peers;
     this.discovery = parts.membership.discovery;
@@ -141,6 +145,7 @@ export class Replica {
       parts.leases,
       parts.announcer,
       parts.reads,
+      parts.ownerSearch,
       parts.messages,
       parts.fetcher,
       // Reads and fetches may have opened an inquiry, which would otherwise need another tick.

@@ -28,6 +28,7 @@ import { Join } from "./lifecycle/join.ts";
 import { Restoration } from "./lifecycle/restoration.ts";
 import { SoleWrites } from "./lifecycle/sole-writes.ts";
 import { StoredDestroys } from "./lifecycle/stored-destroys.ts";
+import { Successors } from "./lifecycle/successors.ts";
 import { Group } from "./membership/group.ts";
 import { HeartbeatSchedule } from "./membership/heartbeat-schedule.ts";
 import { Membership, type MembershipOptions } from "./membership/membership.ts";
@@ -38,6 +39,7 @@ import { peerObserver } from "./peer-observer.ts";
 import { queuedMs } from "./peer-view.ts";
 import { Fetcher } from "./reads/fetcher.ts";
 import { Freshness } from "./reads/freshness.ts";
+import { OwnerSearch } from "./reads/owner-search.ts";
 import { Reads } from "./reads/reads.ts";
 import { Receipts } from "./reads/receipts.ts";
 import { AntiEntropy } from "./reconcile/anti-entropy.ts";
@@ -293,6 +295,7 @@ export function wireParts(
   const starting = { ...common, store, restoration, histories, evidence };
   const diskCheck = new DiskCheck(starting);
   const join: Join = new Join({ ...starting, puller, diskCheck });
+  const successors = new Successors({ ...starting, hasJoined: () => join.phase !== "joining" });
   const antiEntropy: AntiEntropy = new AntiEntropy({
     ...common,
     store,
@@ -371,6 +374,8 @@ export function wireParts(
     store,
     puller,
     join,
+    successors,
+    restoration,
     evidence,
     receipts,
   });
@@ -417,6 +422,18 @@ export function wireParts(
     fetcher,
     loader: backing,
   });
+  const ownerSearch = new OwnerSearch({
+    ...common,
+    store,
+    codec,
+    join,
+    successors,
+    questions: messages.questions,
+    receipts,
+    freshness,
+    reads,
+    nowMs: () => now().monotonicMs,
+  });
   const announcing = { store, restoration, join, evidence, peers, reads, counters };
   const announcer = new Announcer(announcing, codec, options.hashKey);
   const dispatch: Dispatch = new Dispatch({
@@ -455,6 +472,7 @@ export function wireParts(
     restoration,
     join,
     diskCheck,
+    successors,
     storedDestroys,
     histories,
     slowPeers,
@@ -463,6 +481,7 @@ export function wireParts(
     fetcher,
     leases,
     reads,
+    ownerSearch,
     announcer,
     budget,
     clock,

@@ -1,6 +1,8 @@
 export const limits = {
   // Warnings about lasting conditions; see `daemon/health/warnings.ts`.
   warningsEveryMs: 2_000,
+  /** The first look after this time dates the note that the node serves alone; see `aloneNoteMsMax`. */
+  aloneNoteEveryMs: 3_900,
   /** A warning is logged as over after being clear this long. The time doubles when it returns. */
   warningOverMs: 4_000,
   /** The upper bound of that time. A warning that stays clear this long is forgotten. */

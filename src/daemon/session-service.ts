@@ -70,6 +70,11 @@ export function sessionService(
       driver.wake();
     },
     knowsAll: () => replica.state !== "joining",
+    needsOwnerSearch: () => replica.ownerSearch.isNeeded,
+    searchOwner: (owner, visit, done) => {
+      replica.ownerSearch.start(owner, clock.now().monotonicMs, visit, done);
+      driver.wake();
+    },
     reachesAll: () => !replica.partitions.isAnyPartitioned,
     beginBatch: () => clock.beginBatch(),
     get: (id) => replica.sessions.get(id, clock.now()),

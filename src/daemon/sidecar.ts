@@ -135,7 +135,7 @@ export async function startSidecar(options: SidecarOptions): Promise<Sidecar> {
     service,
     inherited,
     hold,
-    opening: disk && hold.until(() => [...driver.replica.peers.up()].length > 0),
+    opening: disk && hold.until(() => hasPeerToAsk(driver)),
     log,
   });
   disk?.open();
@@ -161,6 +161,10 @@ export async function startSidecar(options: SidecarOptions): Promise<Sidecar> {
 function keysOf({ configuration, credentialsDirectory, userKeys, isKeyTemporary }: SidecarOptions) {
   const keys = NodeKeys.of(configuration.gossip, credentialsDirectory) ?? userKeys;
   return { keys, lasting: isKeyTemporary ? undefined : keys };
+}
+
+function hasPeerToAsk({ replica }: Driver): boolean {
+  return [...replica.peers.up()].some((peer) => replica.successors.coversDisk(peer));
 }
 
 function rekey({ driver, disk, link }: StatsSources, memory: NetworkMemory, keys: KeyMaterial) {

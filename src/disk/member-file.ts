@@ -2,12 +2,19 @@ import type { BlockOpener } from "./block-seal.ts";
 import type { Directory } from "./directory.ts";
 import { type SealFile, SmallFile } from "./small-file.ts";
 
-/** Earlier releases read this as a list without names. */
-const stoppedLast = "\n";
+/** What a node knows of the members that run beside it. */
+export interface Members {
+  /** After a restart, these may have changes that the directory lacks. */
+  readonly names: readonly string[];
+  /** Those of `names` that have had all that the directory has. */
+  readonly successors: readonly string[];
+  /** Whether the node serves without any member, and has its sessions in the directory. */
+  readonly isAlone: boolean;
+}
 
 /**
- * Stores the names of the members that run alongside this node. After a restart, they may have
- * changes that this directory lacks. FORMAT.md describes the file.
+ * Stores `Members`; FORMAT.md describes the file. Empty lines carry all but the names, because
+ * earlier releases skip those.
  */
 export class MemberFile {
   readonly #file: SmallFile;
@@ -16,27 +23,31 @@ export class MemberFile {
     this.#file = new SmallFile(directory, "members", seal);
   }
 
-  /**
-   * Returns no names if the file is missing or cannot be decrypted. `stoppedLastMs` is the host's
-   * time of `writeStoppedLast`.
-   */
-  async read(opener: BlockOpener): Promise<{ names: string[]; stoppedLastMs: number | undefined }> {
+  /** Returns no names if the file is missing or cannot be decrypted. `writtenMs` is the host's time. */
+  async read(opener: BlockOpener): Promise<Members & { readonly writtenMs: number }> {
     const block = await this.#file.read(opener);
     const text = Buffer.from(block?.content ?? []).toString();
-    const stoppedLastMs = text === stoppedLast ? block?.machineMs : undefined;
-    return { names: text.split("\n").filter((name) => name !== ""), stoppedLastMs };
+    const [successors = ""] = text.split("\n\n");
+    return {
+      names: namesIn(text),
+      successors: namesIn(successors),
+      isAlone: text.endsWith("\n"),
+      writtenMs: block?.machineMs ?? 0,
+    };
   }
 
-  /** Notes that no member outlives this node, and that the directory has all its sessions. */
-  writeStoppedLast(): Promise<void> {
-    return this.write([stoppedLast]);
-  }
-
-  write(names: readonly string[]): Promise<void> {
-    return this.#file.write(Buffer.from(names.join("\n")));
+  write({ names, successors, isAlone }: Members): Promise<void> {
+    const first = names.filter((name) => successors.includes(name)).join("\n");
+    const rest = names.filter((name) => !successors.includes(name)).join("\n");
+    const text = rest === "" ? first : `${first}\n\n${rest}`;
+    return this.#file.write(Buffer.from(isAlone ? `${text}\n` : text));
   }
 
   invalidate(): void {
     this.#file.invalidate();
   }
+}
+
+function namesIn(text: string): string[] {
+  return text.split("\n").filter((name) => name !== "");
 }

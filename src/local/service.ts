@@ -17,6 +17,7 @@ import type { Mark } from "../core/consistency/write-barrier.ts";
 import type { LeaseScope } from "../core/leases/lease-scope.ts";
 import type { MessageListener } from "../core/messages/incoming-messages.ts";
 import type { Doubt, Need, Resolved } from "../core/reads/doubts.ts";
+import type { OwnerOutcome } from "../core/reads/owner-search.ts";
 import type { Observer } from "../core/store/change.ts";
 import type { InUseMarks } from "../core/store/eviction/records-in-use.ts";
 import type { Value } from "../session/record.ts";
@@ -36,6 +37,14 @@ export interface SessionService {
   resolve(ids: readonly string[], need: Need, done: Resolved): void;
   /** Whether requests about all sessions can be answered truthfully now. */
   knowsAll(): boolean;
+  /** Whether a call by owner has to ask peers, since this node is joining or has evicted sessions. */
+  needsOwnerSearch(): boolean;
+  /** Visits the sessions that peers know of this owner, and calls back at once or later; see `OwnerSearch`. */
+  searchOwner(
+    owner: Value | undefined,
+    visit: (id: string) => void,
+    done: (outcome: OwnerOutcome) => void,
+  ): void;
   /** Whether all members are in reach, as far as this node can tell; see `Partitions`. */
   reachesAll(): boolean;
   /** Grows with each write that is more than a touch. */

@@ -3,6 +3,12 @@ import { Prng } from "../../src/base/prng.ts";
 import { Counters } from "../../src/core/counters.ts";
 import { PeerEntry } from "../../src/core/membership/peer.ts";
 import { encodeMessage, IncomingMessages } from "../../src/core/messages/incoming-messages.ts";
+import {
+  decodeOwnerPage,
+  decodeOwnerQuestion,
+  encodeOwnerPage,
+  encodeOwnerQuestion,
+} from "../../src/core/reads/owner-pages.ts";
 import { BlockAssembler, framed } from "../../src/core/reconcile/block-assembler.ts";
 import { IncomingTransfer } from "../../src/core/reconcile/incoming-transfer.ts";
 import { packStubs, readStubs } from "../../src/core/reconcile/stub-block.ts";
@@ -247,10 +253,33 @@ const messages: FuzzTarget = {
   },
 };
 
+const ownerPages: FuzzTarget = {
+  name: "owner-pages",
+  about:
+    "questions for an owner's sessions, and their answers: read as they are written, or refused",
+  bytesMax: 256,
+  executions: 5_000,
+  corpus: () => [
+    encodeOwnerQuestion({ owner: "\u00a3ada", after: "" }),
+    encodeOwnerPage({ ids: ["a", "\u{1f511}"], isCurrent: true, holdsAll: false }),
+  ],
+  run(input) {
+    const isWanted = (id: string) => id !== "";
+    const [question, page] = [decodeOwnerQuestion(input), decodeOwnerPage(input, isWanted)];
+    if (question) assert.deepEqual(decodeOwnerQuestion(encodeOwnerQuestion(question)), question);
+    if (page) assert.deepEqual(decodeOwnerPage(encodeOwnerPage(page), isWanted), page);
+    return [
+      question ? "a question" : "no question",
+      page ? sized("ids", page.ids.length) : "no page",
+    ];
+  },
+};
+
 export const coreTargets: readonly FuzzTarget[] = [
   stubBlock,
   reassembly,
   transfer,
   chunks,
   messages,
+  ownerPages,
 ];

@@ -173,6 +173,10 @@ test("timeouts are in the order that the protocol needs", () => {
     "a node that leaves has time for a round with who lacks something",
   );
   assert(
+    limits.aloneNoteEveryMs + limits.warningsEveryMs <= limits.aloneNoteMsMax,
+    "a node that serves alone renews its note on the disk in time",
+  );
+  assert(
     limits.copiesLeaseMs > 2 * limits.copiesEveryMs,
     "a lease outlives one request for the next that is lost",
   );

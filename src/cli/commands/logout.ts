@@ -67,9 +67,8 @@ export const logoutCommand: Command<typeof options, { owner: string }> = {
     process.exitCode = 1;
     printError(
       "sessioncast: some sessions may remain. Another node is unreachable or has not confirmed in " +
-        "time, this node has evicted sessions (stubs in stats), or the backing store could not be " +
-        "read. sessioncast doctor tells which. Repeat the command when all nodes are in reach, on " +
-        "a node without stubs",
+        "time, all nodes have evicted sessions (stubs in stats), or the backing store could not be " +
+        "read. sessioncast doctor tells which. Repeat the command when all nodes are in reach",
     );
   },
 };

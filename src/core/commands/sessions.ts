@@ -406,8 +406,8 @@ export class Sessions {
 
   /**
    * Ends all sessions of an owner but one: "log out everywhere". Sessions that were started before
-   * and have yet to arrive are ended when they do. This node does not know the owners of sessions
-   * that it has evicted, and the result says so. One call ends a bounded number of sessions.
+   * and have yet to arrive are ended when they do. Sessions that this node has evicted are left to
+   * `OwnerSearch`, and the result says if there may be any. One call ends a bounded number of sessions.
    */
   destroyAll(owner: Value, except: string | undefined, now: Now): DestroyedAll {
     const { wallMs } = now;

@@ -74,6 +74,8 @@ export class Join {
   #mayStepMs = 0;
   /** When the join last made progress: when it started, or when a transfer completed. */
   #advancedMs = 0;
+  /** When this node was last reading its disk. It asks its peers for no ranges meanwhile. */
+  #readingMs = Number.NEGATIVE_INFINITY;
   #helloCount = 0;
   #helloMs = Number.NEGATIVE_INFINITY;
   #isComparing = false;
@@ -215,7 +217,8 @@ export class Join {
     }
     // Records that are being read from disk need not be pulled.
     const isReading = this.#parts.restoration.isOpen;
-    if (!isReading && !this.#compares(peers, nowMs)) this.#pullFrom(donors, partial, nowMs);
+    if (isReading) this.#readingMs = nowMs;
+    else if (!this.#compares(peers, nowMs)) this.#pullFrom(donors, partial, nowMs);
     const unreachable = unverifiedDonors(peers, this.#startedWallMs, nowMs);
     const apart = donorsWithOtherTime(peers, Math.max(this.#startedMs, this.#mayStepMs), nowMs);
     const sources = [...donors, ...partial.filter((peer) => !this.#isExhausted(peer))];
@@ -241,7 +244,8 @@ export class Join {
       this.#ready(reason);
       return;
     }
-    this.#stalledOn = this.isStalled(nowMs) ? [...sources, ...unreachable] : [];
+    const asked = nowMs >= this.#readingMs + limits.joinStalledMs ? sources : [];
+    this.#stalledOn = this.isStalled(nowMs) ? [...asked, ...unreachable] : [];
     this.#verdictDueMs = this.#nextVerdictMs(
       [...donors, ...partial],
       [soonestMs, introducedMs],
@@ -253,6 +257,8 @@ export class Join {
   ended(transfer: IncomingTransfer, completed: boolean, nowMs: number): boolean {
     const queue = this.#transfers.get(transfer);
     this.#shortfall?.received(transfer.changes);
+    // Anti-entropy brings the records of a join that compares digests.
+    if (this.isComparing && completed && transfer.changes > 0) this.#advancedMs = nowMs;
     if (queue === undefined) return false;
     this.#transfers.delete(transfer);
     // Records that were refused because the clocks differ are asked for again.
@@ -384,6 +390,7 @@ export class Join {
     consider(this.#notBeforeMs);
     for (const atMs of waitsMs) consider(atMs);
     consider(this.#advancedMs + limits.joinStalledMs);
+    consider(this.#readingMs + limits.joinStalledMs);
     for (const peer of sources) consider(failuresOf(peer).pauseUntilMs);
     return dueMs;
   }

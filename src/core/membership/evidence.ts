@@ -1,6 +1,8 @@
+import { limits as protocolLimits } from "../../protocol/limits.ts";
 import type { Address } from "../outbox.ts";
 import type { Discovery } from "./discovery.ts";
 import { limits } from "./limits.ts";
+import type { Peer } from "./peer.ts";
 import type { PeerTable } from "./peer-table.ts";
 
 export interface EvidenceOptions {
@@ -46,9 +48,10 @@ export class Evidence {
   readonly #discoveryMs: number;
   readonly #nodesMin: number;
   readonly #survivors = new Set<string>();
-  #hasStoppedLast = false;
+  #resumesAlone = false;
   #hasConcluded = false;
   #startedMs = 0;
+  #tickedMs = 0;
   #heldUntilMs = Number.NEGATIVE_INFINITY;
   /** When to check again for the members that were still missing at the timeout. */
   #reviewMs = 0;
@@ -71,17 +74,29 @@ export class Evidence {
   }
 
   /**
-   * Reports that this node was the last to stop, `agoMs` ago, and that its disk is complete. A member
-   * that has started since is still waiting for this node, so it has nothing newer.
+   * Reports that this node's last run was serving alone `agoMs` ago, and that its disk is complete.
+   * If that was a moment ago, the node goes on as it would have without the stop or the crash: it
+   * waits for no silent member, and merges with each one that turns up.
    */
-  stoppedLast(agoMs: number): void {
-    const agoMsMax = Math.min(this.#discoveryMs, limits.stoppedLastMsMax);
-    this.#hasStoppedLast = agoMs >= 0 && agoMs < agoMsMax;
+  servedAlone(agoMs: number): void {
+    // The disk is told only at intervals, so a crash may have come that much later.
+    this.#resumesAlone = agoMs >= 0 && agoMs < limits.aloneResumeMsMax + limits.aloneNoteMsMax;
   }
 
-  /** Whether this node has ended its search, and no other runs beside it. */
-  get isLast(): boolean {
-    return this.#state !== "searching" && [...this.#peers.up()].length === 0;
+  /**
+   * Whether this node has ended its search, and hears no member. Peers that fall silent together are
+   * marked as down late, but the node serves without them long before. Silence counts only up to the
+   * last tick, since a node that has left no longer listens.
+   */
+  get isAlone(): boolean {
+    const isSilent = ({ lastHeardMs }: Peer) =>
+      this.#tickedMs >= lastHeardMs + protocolLimits.downAfterMs;
+    return this.#state !== "searching" && [...this.#peers.up()].every(isSilent);
+  }
+
+  /** Whether this node's next start would wait for anybody, unless it resumes serving alone. */
+  get expectsMembers(): boolean {
+    return this.#discovery.seeds.areConfigured || this.membersToRecall().length > 0;
   }
 
   /** The members that would outlive this node if it stopped now. Those that are down are omitted. */
@@ -94,6 +109,7 @@ export class Evidence {
   }
 
   tick(nowMs: number): void {
+    this.#tickedMs = nowMs;
     if (this.#lost().length > 0) this.#state = "searching";
     if (this.#state === "searching") {
       const up = [...this.#peers.up()];
@@ -162,7 +178,7 @@ export class Evidence {
   /** The time from which this node may conclude that no ready member has sessions. */
   searchedMs(): number {
     if (!this.hasMinimum) return Number.POSITIVE_INFINITY;
-    if (this.#hasStoppedLast) return this.#startedMs;
+    if (this.#resumesAlone) return this.#startedMs;
     if (this.doubts() !== undefined || this.searchingPeers().length > 0) return this.#timeoutMs();
     if (this.#state === "found" || !this.#discovery.seeds.areConfigured) return this.#startedMs;
     // A member that the names no longer list may be about to find this node.

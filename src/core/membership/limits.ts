@@ -75,8 +75,10 @@ export const limits = {
   seedResolveEveryMs: 5_000,
   /** A node with configured peers starts alone no sooner, so that others can greet it twice. */
   seedAloneMs: 2_500,
-  /** The last node to stop does not wait for configured peers if it restarts within this time. */
-  stoppedLastMsMax: 60_000,
+  /** A node that served alone waits for no member if it is back within this time. */
+  aloneResumeMsMax: 60_000,
+  /** The greatest age of the note on its disk which says that it serves alone. */
+  aloneNoteMsMax: 6_000,
   /** How long a node waits for members that may exist. DNS caches keep an answer for 30 s. */
   discoveryMsDefault: 45_000,
   /** How long a node still waits after ready nodes were listed, since single lookups may fail. */

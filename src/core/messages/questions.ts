@@ -8,7 +8,7 @@ const bytesOf = (text: string) => Uint8Array.from(text, (letter) => letter.charC
 export const questionChannel = bytesOf("\0question");
 
 /** The first byte of a question says what it is about. */
-export const Topic = { subscribers: 1, preload: 3, warnings: 4 } as const;
+export const Topic = { subscribers: 1, preload: 3, warnings: 4, owner: 5 } as const;
 export type Topic = (typeof Topic)[keyof typeof Topic];
 const answerKind = 2;
 /** The head has the kind, the question's number, and the asking node's boot id in hex. */
@@ -18,9 +18,14 @@ const bootAt = 5;
 interface Open {
   readonly awaited: Set<Peer>;
   readonly answers: Uint8Array[];
+  /** The sender of each answer. */
+  readonly from: Peer[];
   readonly untilMs: number;
-  readonly done: (answers: readonly Uint8Array[]) => void;
+  readonly done: (answers: readonly Uint8Array[], from: readonly Peer[]) => void;
+  readonly mayAnswer: (peer: Peer) => boolean;
 }
+
+type Answerer = (question: Uint8Array, asker: Peer) => Uint8Array;
 
 interface Parts extends Uses<"boot" | "peers"> {
   /** Sends a message on `questionChannel`. */
@@ -32,25 +37,34 @@ export class Questions {
   readonly #parts: Parts;
   readonly #open = new Map<number, Open>();
   #last = 0;
-  readonly #answerers = new Map<number, (question: Uint8Array) => Uint8Array>();
+  readonly #answerers = new Map<number, Answerer>();
 
   constructor(parts: Parts) {
     this.#parts = parts;
   }
 
-  answerWith(topic: Topic, answer: (question: Uint8Array) => Uint8Array): void {
+  answerWith(topic: Topic, answer: Answerer): void {
     this.#answerers.set(topic, answer);
   }
 
-  /** Calls `done`, at once or in a tick, when each peer has answered, is down, or has timed out. */
-  ask(topic: Topic, question: Uint8Array, nowMs: number, done: Open["done"]): void {
+  /**
+   * Calls `done`, at once or in a tick, when each peer has answered, is down, has timed out, or is
+   * given up by `mayAnswer`.
+   */
+  ask(
+    topic: Topic,
+    question: Uint8Array,
+    nowMs: number,
+    done: Open["done"],
+    mayAnswer: Open["mayAnswer"] = () => true,
+  ): void {
     const { boot, peers } = this.#parts;
     const awaited = new Set(peers.up());
-    if (awaited.size === 0) done([]);
+    if (awaited.size === 0) done([], []);
     else {
       this.#last = (this.#last + 1) >>> 0;
       const untilMs = nowMs + limits.questionMsMax;
-      this.#open.set(this.#last, { awaited, answers: [], untilMs, done });
+      this.#open.set(this.#last, { awaited, answers: [], from: [], untilMs, done, mayAnswer });
       this.#send(topic, this.#last, boot, question, nowMs);
     }
   }
@@ -61,11 +75,13 @@ export class Questions {
     const content = text.subarray(headBytes);
     const asker = String.fromCharCode(...text.subarray(bootAt, headBytes));
     if (text[0] !== answerKind) {
-      const answer = this.#answerers.get(text[0] ?? 0)?.(content) ?? new Uint8Array(0);
+      const answer = this.#answerers.get(text[0] ?? 0)?.(content, peer) ?? new Uint8Array(0);
       this.#send(answerKind, number, peer.boot, answer, nowMs);
     } else if (asker === this.#parts.boot) {
       const open = this.#open.get(number);
-      if (open?.awaited.delete(peer)) open.answers.push(content);
+      if (!open?.awaited.delete(peer)) return;
+      open.answers.push(content);
+      open.from.push(peer);
     }
   }
 
@@ -74,10 +90,11 @@ export class Questions {
   }
 
   tick(nowMs: number): void {
-    for (const [number, { awaited, answers, untilMs, done }] of this.#open) {
-      if (nowMs < untilMs && [...awaited].some(({ state }) => state === "up")) continue;
+    for (const [number, { awaited, answers, from, untilMs, done, mayAnswer }] of this.#open) {
+      const isAwaited = (peer: Peer) => peer.state === "up" && mayAnswer(peer);
+      if (nowMs < untilMs && [...awaited].some(isAwaited)) continue;
       this.#open.delete(number);
-      done(answers);
+      done(answers, from);
     }
   }
 

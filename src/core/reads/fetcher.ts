@@ -4,12 +4,13 @@ import { Tag } from "../../protocol/frames.ts";
 import { limits as protocolLimits } from "../../protocol/limits.ts";
 import { type Stamp, tagOf } from "../../session/stamp.ts";
 import type { Join } from "../lifecycle/join.ts";
+import type { Successors } from "../lifecycle/successors.ts";
 import type { Evidence } from "../membership/evidence.ts";
 import type { Peer } from "../membership/peer.ts";
 import type { PeerTable } from "../membership/peer-table.ts";
 import type { Uses } from "../membership/uses.ts";
 import { holdsMore, isUnlikelyToAnswer, mayKnowMore, mustBeAskedOnMiss } from "../peer-view.ts";
-import { fullDonors } from "../reconcile/donor-selection.ts";
+import { fullDonors, isFullDonor } from "../reconcile/donor-selection.ts";
 import { type PullParts, RecordPull } from "../reconcile/record-pull.ts";
 import { syncEventsOf } from "../stream/peer-stream.ts";
 import { Census } from "./census.ts";
@@ -20,6 +21,8 @@ import { showsWrite } from "./shows-write.ts";
 
 interface Parts extends PullParts, Uses<"peers" | "outbox" | "prng" | "counters"> {
   readonly join: Join;
+  readonly successors: Pick<Successors, "coversDisk">;
+  readonly restoration: { readonly isOpen: boolean };
   readonly evidence: Evidence;
   readonly receipts: Receipts;
 }
@@ -43,6 +46,8 @@ interface Fetch {
   readonly without: Set<Peer>;
   /** When each peer was first asked. */
   readonly askedMs: Map<Peer, number>;
+  /** Whether a successor has answered, so that the unread rest of the disk can add nothing. */
+  isCovered: boolean;
 }
 
 /**
@@ -56,7 +61,7 @@ interface Fetch {
  * later stamp does not show that an earlier write has arrived; but the writer's own state includes
  * all its writes. If a stub or a partial record is here, the session did exist, so it counts as
  * gone only if all peers say so. The number of fetches is limited, and negative answers are cached
- * briefly.
+ * briefly. While this node reads its disk, only the answer of one of its `Successors` ends a fetch.
  */
 export class Fetcher {
   readonly #parts: Parts;
@@ -104,6 +109,7 @@ export class Fetcher {
 
   /** The peer has the session, and its content has been merged. */
   onFound(peer: Peer, fetch: Fetch, kept: boolean): void {
+    if (!this.#covers(peer, fetch)) return;
     const isEnough = fetch.write === undefined || (kept && wrote(peer, fetch.write));
     // The record may have been found, and be too large for this node.
     if (this.#parts.store.needsFetch(fetch.id)) return;
@@ -144,17 +150,28 @@ export class Fetcher {
   /** An "absent" answer ends the fetch only if it comes from the writer or a full donor. */
   onAbsent(peer: Peer, fetch: Fetch, nowMs: number): void {
     this.onEvicted(peer, fetch);
-    if (this.#parts.store.needsFetch(fetch.id)) return;
+    if (!this.#covers(peer, fetch) || this.#parts.store.needsFetch(fetch.id)) return;
     if (fetch.write !== undefined) {
       if (wrote(peer, fetch.write)) this.#end(fetch, true);
     } else if (
       this.#isJoining() &&
       peer.phase === "ready" &&
+      this.#parts.successors.coversDisk(peer) &&
       isFullDonor(fullDonors(this.#parts.peers), peer)
     ) {
       this.#negativeCache.note(fetch.id, nowMs);
       this.#end(fetch, true);
     }
+  }
+
+  /** Notes that the peer has answered "found" or "absent". Returns whether the disk can add nothing. */
+  #covers(peer: Peer, fetch: Fetch): boolean {
+    fetch.isCovered ||= this.#parts.successors.coversDisk(peer);
+    return this.#isCovered(fetch);
+  }
+
+  #isCovered(fetch: Fetch): boolean {
+    return fetch.isCovered || !this.#parts.restoration.isOpen;
   }
 
   /**
@@ -176,6 +193,7 @@ export class Fetcher {
   #isNowhere(fetch: Fetch, nowMs: number): boolean {
     const { id, write, without, openedMs, giveUpMs, askedMs } = fetch;
     if (write !== undefined || this.#parts.store.needsFetch(id)) return false;
+    if (!this.#isCovered(fetch)) return false;
     // The silence of a peer that holds the session must not log the user out.
     if ([...fetch.holders.keys()].some((peer) => !without.has(peer))) return false;
     const hasWitness = [...without].some(isReady);
@@ -327,6 +345,7 @@ export class Fetcher {
       broughtBy: new Set(),
       without: new Set(),
       askedMs: new Map(),
+      isCovered: false,
     };
     this.#byNonce.set(fetch.nonce, fetch);
     this.#byKey.set(key, fetch);
@@ -342,7 +361,7 @@ export class Fetcher {
   #isSettled(fetch: Fetch): boolean {
     if (fetch.write === undefined) return this.#isHere(fetch.id) && !this.#parts.join.isDoubtful;
     const held = this.#parts.store.peek(fetch.id);
-    return held !== undefined && showsWrite(held, fetch.write);
+    return held !== undefined && showsWrite(held, fetch.write) && this.#isCovered(fetch);
   }
 
   /**
@@ -402,7 +421,7 @@ export class Fetcher {
 
   /**
    * The peers to ask, best first. If that is everybody, those that hold more lead, then those without
-   * stubs. Otherwise it is the ready peers, full donors first.
+   * stubs. Otherwise it is the ready peers, first the full donors whose answer is final.
    */
   #candidates(up: readonly Peer[], donors: readonly Peer[], fetch: Fetch): Peer[] {
     if (this.#asksAll(fetch)) {
@@ -414,7 +433,8 @@ export class Fetcher {
     const named = up.filter(({ name }) => name !== "");
     const ready = named.filter(isReady);
     if (ready.length === 0) return this.#rotateRandomly(named);
-    const sure = ready.filter((peer) => isFullDonor(donors, peer));
+    const { successors } = this.#parts;
+    const sure = ready.filter((peer) => isFullDonor(donors, peer) && successors.coversDisk(peer));
     return [
       ...this.#rotateRandomly(sure),
       ...this.#rotateRandomly(ready.filter((peer) => !sure.includes(peer))),
@@ -437,11 +457,6 @@ export class Fetcher {
       done(known && isHere);
     }
   }
-}
-
-/** Whether the peer can give the whole state. If no peer has any sessions, each of them can. */
-function isFullDonor(donors: readonly Peer[], peer: Peer): boolean {
-  return donors.length === 0 || donors.includes(peer);
 }
 
 const isReady = ({ phase }: Peer) => phase === "ready";

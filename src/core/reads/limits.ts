@@ -32,6 +32,9 @@ export const limits = {
    * events useless to Spring Session, which keeps an expired session's data for five minutes.
    */
   expiriesAwaitMembersMs: 120_000,
+  /** How many calls by owner may wait for peers at once, and how many ids each fetches at a time. */
+  ownerSearchesMax: 1_024,
+  ownerPageIds: 256,
   /** How many operators may ask all peers for a session at once. */
   censusesMax: 16,
   /** For this long after a long pause, reads fail rather than do without peers that are heard. */

@@ -20,6 +20,11 @@ export function fullDonors(peers: PeerTable): Peer[] {
   return donors.filter(({ count }) => count >= enough);
 }
 
+/** Whether the peer can give the whole state. If no peer has any sessions, each of them can. */
+export function isFullDonor(donors: readonly Peer[], peer: Peer): boolean {
+  return donors.length === 0 || donors.includes(peer);
+}
+
 /** Peers that have a part of the state, or that had all of it and are about to leave. */
 export function partialDonors(peers: PeerTable): Peer[] {
   return [...peers.up()].filter((peer) => canDonate(peer) && peer.phase !== "ready");

@@ -57,6 +57,8 @@ export class SessionDisk {
   readonly #diskLog: DiskLog;
   readonly #keeper: DiskKeeper;
   readonly #members: MemberFile;
+  #writtenSuccessors = "";
+  #aloneDueMs = Number.NEGATIVE_INFINITY;
   readonly #history: HistoryFile;
   #historyDueMs = Number.NEGATIVE_INFINITY;
   #writtenEnds: EndTimes | undefined;
@@ -156,7 +158,20 @@ export class SessionDisk {
 
   async #writeMembers(): Promise<void> {
     if (this.#lock === undefined || !this.#hasRead) return;
-    await this.#members.write(this.#options.driver.replica.evidence.membersToRecall());
+    const { driver } = this.#options;
+    const { evidence, join, successors: inSync } = driver.replica;
+    const { monotonicMs } = driver.now();
+    const successors = inSync.toRecall();
+    // Only the history tells which boot of a successor is meant.
+    if (successors.join() !== this.#writtenSuccessors) this.noteHistory();
+    this.#writtenSuccessors = successors.join();
+    const isAlone = join.phase === "ready" && this.isKeeping && evidence.isAlone;
+    // After a crash, the date of the file tells how long the node has been away.
+    if (isAlone && evidence.expectsMembers && monotonicMs >= this.#aloneDueMs) {
+      this.#aloneDueMs = monotonicMs + daemonLimits.aloneNoteEveryMs;
+      this.#members.invalidate();
+    }
+    await this.#members.write({ names: evidence.membersToRecall(), successors, isAlone });
   }
 
   /** Takes new keys, and rewrites all files if the active key has changed. */
@@ -240,9 +255,9 @@ export class SessionDisk {
     this.#destroys.invalidate();
     await this.#writeDestroys();
     if (this.#isJudged) await this.#keeper.close();
-    const { evidence, join } = this.#options.driver.replica;
-    const hasAll = join.phase === "ready" && this.isKeeping && this.#diskLog.pendingBytes === 0;
-    if (hasAll && evidence.isLast) await this.#members.writeStoppedLast();
+    // The note that the node serves alone gets the time of the stop, or goes if the disk has failed.
+    this.#members.invalidate();
+    await this.#writeMembers();
     this.#lock?.release();
   }
 
@@ -276,14 +291,16 @@ export class SessionDisk {
   async #restore(found: Awaited<ReturnType<Directory["list"]>>): Promise<void> {
     const { driver, cluster } = this.#options;
     const opener = new BlockOpener(this.#ring, cluster);
-    const { names: survivors, stoppedLastMs } = await this.#members.read(opener);
-    driver.replica.evidence.recall(survivors);
+    const openedMs = Date.now();
+    const members = await this.#members.read(opener);
+    driver.replica.evidence.recall(members.names);
     const past = await this.#history.read(opener);
+    driver.replica.successors.recall(members.successors, past?.contacts ?? []);
     this.#members.invalidate();
     this.noteHistory();
     this.#hasRead = true;
     // The note is good for one start.
-    if (stoppedLastMs !== undefined) await this.#writeMembers();
+    if (members.isAlone) await this.#writeMembers();
     const isPartial = lacksRanges(found.map(({ name }) => name));
     this.#trouble = { ...this.#trouble, isPartial };
     const { time, phase, restoration, diskCheck } = driver.replica;
@@ -304,14 +321,14 @@ export class SessionDisk {
     await this.#destroys.read(opener, driver.now());
     this.#isJudged = true;
     this.#keeper.wake();
-    await this.#read(
+    const isIntact = await this.#read(
       all.filter((name) => !outdated.includes(name)),
       opener,
       last?.wallMs ?? 0,
     );
     // A node that has lost a file needs its peers.
-    if (stoppedLastMs !== undefined && last !== undefined && this.isKeeping)
-      driver.replica.evidence.stoppedLast(Date.now() - stoppedLastMs);
+    if (members.isAlone && last !== undefined && isIntact)
+      driver.replica.evidence.servedAlone(openedMs - members.writtenMs);
   }
 
   /** Returns whether the files could undo a logout, or undefined if the node stops first. */
@@ -344,7 +361,8 @@ export class SessionDisk {
     this.#isLate = true;
   }
 
-  async #read(names: readonly string[], opener: BlockOpener, lastMs: number): Promise<void> {
+  /** Returns whether the directory is this node's, and no file was missing or damaged. */
+  async #read(names: readonly string[], opener: BlockOpener, lastMs: number): Promise<boolean> {
     const { driver, log } = this.#options;
     const { restoration, store } = driver.replica;
     const beganMs = performance.now();
@@ -360,7 +378,9 @@ export class SessionDisk {
     this.#report(reports);
     const isSound = !reports.some((report) => needsRewriting(report, this.#ring.use));
     const isWhole = !this.#isLate && !this.#trouble.isPartial;
-    if (this.#lock !== undefined) this.#diskLog.begin(isSound && isWhole);
+    if (this.#lock === undefined) return false;
+    this.#diskLog.begin(isSound && isWhole);
+    return isSound && isWhole;
   }
 
   #report(reports: readonly FileReport[]): void {

@@ -11,6 +11,7 @@ import type {
 } from "../../core/commands/commands.ts";
 import type { Held } from "../../core/commands/key-commands.ts";
 import { type Doubt, doubts, type Need } from "../../core/reads/doubts.ts";
+import { ownerName } from "../../session/record.ts";
 import { LimitRefusals } from "../limit-refusals.ts";
 import { frameHeaderBytes } from "../protocol/framing.ts";
 import { limits as frameLimits } from "../protocol/limits.ts";
@@ -260,16 +261,15 @@ export class RequestHandler {
         if (this.#mayWrite(request)) this.#runAtomic(request, caller);
         break;
       case Verb.list:
-        if (this.#knowsAll(requestId)) this.#list(request, caller);
+        if (service.knowsAll()) this.#list(request, caller);
+        else this.#listWhileJoining(request, caller);
         break;
       case Verb.count:
       case Verb.countNative:
-        if (this.#knowsAll(requestId)) this.#count(request, caller);
+        this.#afterJoin(requestId, caller, () => this.#count(request, caller));
         break;
       case Verb.destroyAll:
-        if (!this.#knowsAll(requestId) || !this.#mayWrite(request)) break;
-        if (service.backing === undefined) this.#destroyAll(request, caller, noneDestroyed);
-        else this.#destroyAllStored(request, service.backing, caller);
+        this.#beginDestroyAll(request, caller);
         break;
       case Verb.watch:
       case Verb.unwatch:
@@ -413,18 +413,87 @@ export class RequestHandler {
     return knows;
   }
 
+  /** Runs a request about all sessions now, or if the join ends while a read would still wait. */
+  #afterJoin(requestId: number, caller: Caller, run: () => void): void {
+    if (this.#service.knowsAll()) {
+      run();
+      return;
+    }
+    const answer = defer(caller, 0);
+    const ended = () => answer(() => this.#knowsAll(requestId) && run());
+    this.#service.searchOwner(undefined, () => {}, ended);
+  }
+
+  /** Lists only what peers have confirmed, since the disk may have sessions that have ended. */
+  #listWhileJoining(request: ListRequest, caller: Caller): void {
+    const { requestId, query } = request;
+    const service = this.#service;
+    const answer = defer(caller, 0);
+    const confirmed = new Set<string>();
+    const visit = (id: string) => service.get(id) && confirmed.add(id);
+    service.searchOwner(query.owner, visit, (outcome) =>
+      answer(() => {
+        if (service.knowsAll()) this.#list(request, caller);
+        else if (outcome === "unknown") this.refuse(requestId, "stillJoining");
+        else {
+          const page = this.#listMemory(query);
+          const sessions = page.sessions.filter(({ id }) => confirmed.has(id));
+          encodeListReply(this.#writer, requestId, { ...page, sessions }, query);
+        }
+      }),
+    );
+  }
+
+  #beginDestroyAll(request: DestroyAllRequest, caller: Caller): void {
+    const service = this.#service;
+    const { backing } = service;
+    if (backing !== undefined) {
+      const run = () => this.#mayWrite(request) && this.#destroyAllStored(request, backing, caller);
+      this.#afterJoin(request.requestId, caller, run);
+    } else if (service.needsOwnerSearch()) this.#destroyAllWithPeers(request, caller);
+    else this.#destroyAll(request, caller, noneDestroyed);
+  }
+
+  /** Ends each session of the owner that peers name, and then those that only this node has. */
+  #destroyAllWithPeers(request: DestroyAllRequest, caller: Caller): void {
+    const { requestId, owner, except } = request;
+    const service = this.#service;
+    let { count, stamp } = noneDestroyed;
+    const visit = (id: string) => {
+      // The peer may have named a session that has ended, or has another user by now.
+      const held = service.get(id)?.attributes.find(({ name }) => name === ownerName);
+      if (id === except || held?.value !== owner) return;
+      stamp = service.destroy(id).stamp;
+      count += 1;
+    };
+    caller.connection.defer();
+    caller.waitingBytes += limits.localWaitingBytes;
+    service.searchOwner(owner, visit, (outcome) => {
+      caller.waitingBytes -= limits.localWaitingBytes;
+      const complete = outcome === "all";
+      if (outcome !== "unknown") this.#destroyAll(request, caller, { count, stamp, complete });
+      else caller.connection.reply(() => this.refuse(requestId, "stillJoining"));
+    });
+  }
+
   /**
    * Ends the sessions of an owner in parts, so that no other client waits however many there are.
-   * It ends all of them, even if the client has gone.
+   * It ends all of them, even if the client has gone. Unless `isLocal`, peers or the backing store
+   * have been asked for the sessions that memory lacks.
    */
-  #destroyAll(request: DestroyAllRequest, caller: Caller, before: AllDestroyed): void {
+  #destroyAll(
+    request: DestroyAllRequest,
+    caller: Caller,
+    before: AllDestroyed,
+    isLocal = before === noneDestroyed,
+  ): void {
     const { requestId, owner, except, ack } = request;
     const { connection } = caller;
     const outcome = this.#service.destroyAll(owner, except);
     const sum = {
       count: before.count + outcome.count,
       stamp: outcome.stamp ?? before.stamp,
-      complete: this.#service.backing === undefined ? outcome.complete : before.complete,
+      complete: isLocal ? outcome.complete : before.complete,
     };
     const isFirst = before === noneDestroyed;
     // The wait for peers may be what shows that one of them is out of reach.
@@ -435,7 +504,7 @@ export class RequestHandler {
     const finish = () => (ack ? this.#replicate(requestId, ack, caller, write) : write());
     if (outcome.more) {
       if (isFirst) connection.defer();
-      setImmediate(() => this.#destroyAll(request, caller, sum));
+      setImmediate(() => this.#destroyAll(request, caller, sum, isLocal));
     } else if (isFirst) finish();
     else connection.reply(finish);
   }

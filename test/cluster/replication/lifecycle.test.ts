@@ -21,7 +21,7 @@ async function openSite(context: TestContext): Promise<DiskSite> {
   return site;
 }
 
-test("only a node that has just stopped last, in order, does not wait for listed peers", async (context) => {
+test("only a node that served alone does not wait for listed peers, after a stop or a crash", async (context) => {
   const site = await openSite(context);
   const ports = [await freeUdpPort(), await freeUdpPort()];
   const add = (name: string, at: number) =>
@@ -32,19 +32,31 @@ test("only a node that has just stopped last, in order, does not wait for listed
       SESSIONCAST_GOSSIP_PEERS: ports.map((port) => `127.0.0.1:${port}`).join(),
     });
   const [first, last] = await Promise.all([add("first", 0).start(), add("last", 1).start()]);
+  const members = () => readFileSync(join(site.directoryOf("last"), "members"));
+  /** The file is sealed, but only a node that serves alone keeps replacing it. */
+  const renewsNote = async () => {
+    for (const _ of ["a change", "the note", "its renewal"]) {
+      const before = members();
+      await eventually(() => !members().equals(before), "the note is renewed");
+    }
+  };
   await (await last.client()).create("stayer", {});
-  await first.kill("SIGINT");
-  for (const _ of ["once", "again"]) {
+  await first.kill("SIGKILL");
+  await renewsNote();
+  for (const signal of ["SIGKILL", "SIGINT", "SIGINT"] as const) {
     await site.written(last);
-    await last.kill("SIGINT");
+    await last.kill(signal);
     assert.notEqual(await (await (await last.start()).client()).get("stayer"), undefined);
   }
-  // Neither a crash nor a stop during the wait shows anything.
-  for (const signal of ["SIGKILL", "SIGINT"] as const) {
-    await last.kill(signal);
-    await last.launch();
-    const { stderr } = await runCommand(["wait", "--socket", last.socket, "--timeout", "1s"]);
+  // Neither a crash beside a member nor a stop during the wait shows anything.
+  await first.start();
+  await site.written(first);
+  await Promise.all([first.kill("SIGKILL"), last.kill("SIGKILL")]);
+  for (const signal of ["SIGINT", "SIGKILL"] as const) {
+    await first.launch();
+    const { stderr } = await runCommand(["wait", "--socket", first.socket, "--timeout", "1s"]);
     assert.match(stderr, /E_NOT_READY/, signal);
+    await first.kill(signal);
   }
 });
 

@@ -1,7 +1,7 @@
 /** A logout counts on whatever node it is made, also before the login has arrived there. */
 import { strict as assert } from "node:assert";
 import { test } from "node:test";
-import { ProcessCluster } from "../../support/processes/sidecar-process.ts";
+import { eventually, ProcessCluster } from "../../support/processes/sidecar-process.ts";
 
 const tries = 200;
 
@@ -19,4 +19,26 @@ test("a session destroyed on a node before it arrived there is destroyed on all 
   await cluster.converged(0);
   const left = await Promise.all(clients.map((client) => client.count()));
   assert.deepEqual(left, [0, 0, 0]);
+});
+
+test("log out everywhere on a full node ends the sessions that only its peer still holds", async (t) => {
+  const cluster = await ProcessCluster.open();
+  t.after(() => cluster.close());
+  const nodes = [
+    cluster.add("full", { SESSIONCAST_SESSIONS_COUNT_MAX: "100" }),
+    cluster.add("roomy"),
+  ];
+  await Promise.all(nodes.map((node) => node.start()));
+  const [full, roomy] = await Promise.all(nodes.map((node) => node.client()));
+  assert(full && roomy);
+  const ids = ["phone", "laptop", "tablet"];
+  for (const id of ids) await full.create(id, {}, { owner: "ada", ack: "all" });
+  for (let run = 0; run < 2 * tries; run++) await roomy.create(`s${run}`, {}, { ack: "all" });
+  await eventually(
+    async () => (await full.list({ owner: "ada" })).sessions.length === 0,
+    "evicted",
+  );
+  const { count } = await full.destroyAll({ owner: "ada", except: "tablet", ack: "all" });
+  const { sessions } = await roomy.list({ owner: "ada" });
+  assert.deepEqual([count, sessions.map(({ id }) => id)], [2, ["tablet"]]);
 });

@@ -1,4 +1,5 @@
 import { largeSessions } from "./large-session-bugs.ts";
+import { startingNodes } from "./starting-node-bugs.ts";
 
 /** A mutation of the compiled core, by text: the simulator has to notice it. */
 export interface PlantedBug {
@@ -2076,4 +2077,5 @@ export const plantedBugs: readonly PlantedBug[] = [
   ...security,
   ...logins,
   ...largeSessions,
+  ...startingNodes,
 ];

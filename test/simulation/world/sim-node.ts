@@ -116,6 +116,8 @@ export class SimNode implements Outbox {
   readonly #unread = new Set<() => void>();
   /** The members that its disk names. */
   #survivors: readonly string[] = [];
+  #successors: readonly string[] = [];
+  #contacts: readonly { readonly tag: number }[] = [];
   #roster: readonly KnownMember[] = [];
   bytesSent = 0;
   datagramsSent = 0;
@@ -364,8 +366,9 @@ export class SimNode implements Outbox {
     this.wake();
   }
 
-  #recall({ evidence, roster }: Replica): void {
+  #recall({ evidence, roster, successors }: Replica): void {
     evidence.recall(this.#survivors);
+    successors.recall(this.#successors, this.#contacts);
     roster.recall(this.#roster);
   }
 
@@ -428,6 +431,9 @@ export class SimNode implements Outbox {
     if (this.disk && this.#life) {
       this.#survivors = this.#life.replica.evidence.membersToRecall();
       this.#roster = this.#life.replica.roster.members();
+      const { successors, histories, join } = this.#life.replica;
+      this.#successors = successors.toRecall();
+      if (join.phase !== "joining") this.#contacts = histories.excerpt(this.now.wallMs).contacts;
     }
     this.disk?.stop();
     this.#life?.driver.stop();

@@ -183,19 +183,29 @@ test("a node waits for the members that outlived it, and for those that outlived
   assert.deepEqual(first.replica.evidence.membersToRecall(), ["node-2"]);
 });
 
-test("a node that stopped last waits for a listed peer unless that was moments ago", () => {
-  for (const agoMs of [1_000, -1_000, limits.discoveryMsDefault]) {
-    const pods = new Pods(2);
+test("a node that served alone waits for a listed peer unless it is back within a minute", () => {
+  for (const [agoMs, waits] of [
+    [1_000, false],
+    [60_000 + limits.aloneNoteMsMax - 1, false],
+    [-1_000, true],
+    [70_000, true],
+  ] as const) {
+    const pods = new Pods(3);
     const last = pods.node(0);
-    assert(!last.replica.evidence.isLast);
-    pods.node(1).leave();
-    assert(pods.advanceUntil(() => last.replica.evidence.isLast, 5_000));
-    last.kill();
+    const isAlone = () => last.replica.evidence.isAlone;
+    assert(!isAlone());
+    for (const peer of pods.nodes.slice(1)) peer.kill();
+    pods.advance(limits.suspectAfterMs);
+    assert(!isAlone());
+    assert(pods.advanceUntil(isAlone, limits.downAfterMs));
+    const survivors = last.replica.evidence.membersToRecall();
+    assert.deepEqual(survivors, ["node-1", "node-2"], "they are not marked as down yet");
     last.start();
-    assert(!last.replica.evidence.isLast);
-    last.replica.evidence.stoppedLast(agoMs);
-    pods.advance(agoMs === 1_000 ? 600 : limits.discoveryMsDefault - 1_000);
-    assert.equal(last.replica.state, agoMs === 1_000 ? "ready" : "joining");
+    assert(!isAlone());
+    last.replica.evidence.recall(survivors);
+    last.replica.evidence.servedAlone(agoMs);
+    pods.advance(waits ? limits.discoveryMsDefault - 1_000 : 600);
+    assert.equal(last.replica.state, waits ? "joining" : "ready");
   }
 });
 

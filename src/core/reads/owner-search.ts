@@ -1,0 +1,243 @@
+import { backOffMs } from "../../base/back-off.ts";
+import type { DeltaCodec } from "../../protocol/delta-codec.ts";
+import { limits as protocolLimits } from "../../protocol/limits.ts";
+import type { Value } from "../../session/record.ts";
+import type { Join } from "../lifecycle/join.ts";
+import type { Successors } from "../lifecycle/successors.ts";
+import type { Peer } from "../membership/peer.ts";
+import type { Uses } from "../membership/uses.ts";
+import { type Questions, Topic } from "../messages/questions.ts";
+import { holdsMore } from "../peer-view.ts";
+import { fullDonors, isFullDonor } from "../reconcile/donor-selection.ts";
+import { compareBytes } from "../store/packed/packed-id.ts";
+import type { Store } from "../store/store.ts";
+import type { Freshness } from "./freshness.ts";
+import { limits } from "./limits.ts";
+import {
+  decodeOwnerPage,
+  decodeOwnerQuestion,
+  encodeOwnerPage,
+  encodeOwnerQuestion,
+  type OwnerPage,
+} from "./owner-pages.ts";
+import type { Reads } from "./reads.ts";
+import type { Receipts } from "./receipts.ts";
+
+/**
+ * - "all": every session of the owner has been visited, or this node holds all sessions by now.
+ * - "some": sessions may be missing, since no node that has answered holds everything.
+ * - "unknown": this node is not ready, and no ready peer has answered.
+ */
+export type OwnerOutcome = "all" | "some" | "unknown";
+
+interface Search {
+  readonly owner: Value | undefined;
+  readonly visit: (id: string) => void;
+  readonly done: (outcome: OwnerOutcome) => void;
+  /** The ids up to this one have been visited. */
+  after: string;
+  isWhole: boolean;
+  tries: number;
+  /** When to ask for the next page, or Infinity while a page is under way. */
+  dueMs: number;
+  giveUpMs: number;
+}
+
+interface Parts extends Uses<"peers" | "phase" | "counters"> {
+  readonly store: Store;
+  readonly codec: Pick<DeltaCodec, "utf8">;
+  readonly join: Pick<Join, "phase">;
+  readonly successors: Pick<Successors, "coversDisk">;
+  readonly questions: Questions;
+  readonly receipts: Pick<Receipts, "question" | "reaches">;
+  readonly freshness: Pick<Freshness, "sources" | "isCatchingUp">;
+  readonly reads: Pick<Reads, "resolve" | "hasMinimum">;
+  /** The time of the datagram or tick that is being handled. */
+  nowMs(): number;
+}
+
+/**
+ * Finds the sessions of an owner for a node that does not hold them all, because it is joining or has
+ * evicted some. A stub has no owner, so the peers are asked for the ids, a page at a time. Each id is
+ * then fetched as for a read, and visited before another fetch can evict it.
+ *
+ * Peers only name sessions. If they ended them, a question that arrives late would end the login that
+ * follows a "log out everywhere".
+ */
+export class OwnerSearch {
+  readonly #parts: Parts;
+  readonly #searches = new Set<Search>();
+
+  constructor(parts: Parts) {
+    this.#parts = parts;
+    parts.questions.answerWith(Topic.owner, (question, asker) => this.#answer(question, asker));
+  }
+
+  /** Whether this node alone cannot tell which sessions an owner has. A cache asks its backing store. */
+  get isNeeded(): boolean {
+    const { store, join, reads } = this.#parts;
+    return join.phase === "joining" || !reads.hasMinimum || (store.isIncomplete && !store.isCache);
+  }
+
+  /**
+   * Calls `visit` for each session that may be the owner's, when memory may answer for it, and then
+   * `done`. Without an owner, it only waits for the join as long as a read would.
+   */
+  start(
+    owner: Value | undefined,
+    nowMs: number,
+    visit: Search["visit"],
+    done: Search["done"],
+  ): void {
+    const { reads, counters } = this.#parts;
+    if (!reads.hasMinimum) done("unknown");
+    else if (this.#searches.size >= limits.ownerSearchesMax) {
+      counters.reconcile.fetchesRefused += 1;
+      done(this.#isJoining ? "unknown" : "some");
+    } else {
+      const giveUpMs = nowMs + protocolLimits.fetchMsMax;
+      const progress = { after: "", isWhole: true, tries: 0, dueMs: nowMs, giveUpMs };
+      const search = { owner, visit, done, ...progress };
+      this.#searches.add(search);
+      this.#step(search, nowMs);
+    }
+  }
+
+  get dueMs(): number {
+    let dueMs = Number.POSITIVE_INFINITY;
+    for (const search of this.#searches) dueMs = Math.min(dueMs, search.dueMs);
+    return dueMs;
+  }
+
+  tick(nowMs: number): void {
+    for (const search of this.#searches) {
+      if (search.dueMs === Number.POSITIVE_INFINITY) continue;
+      if (!this.isNeeded) this.#end(search, "all");
+      else if (nowMs >= search.dueMs) this.#step(search, nowMs);
+    }
+  }
+
+  get #isJoining(): boolean {
+    return this.#parts.join.phase === "joining";
+  }
+
+  #step(search: Search, nowMs: number): void {
+    const { peers, store, freshness } = this.#parts;
+    const { owner } = search;
+    if (!this.#isJoining) {
+      if (owner === undefined || store.isCache) this.#end(search, "some");
+      else this.#ask(search, owner, nowMs);
+    } else if (freshness.sources === undefined) {
+      // The timeout of a read, too, begins only when this node has met the members.
+      search.giveUpMs = nowMs + protocolLimits.fetchMsMax;
+      search.dueMs = nowMs + limits.fetchRetryMs;
+    } else if (owner !== undefined && !store.isCache && [...peers.up()].some(this.#isSource)) {
+      this.#ask(search, owner, nowMs);
+    } else this.#retry(search, nowMs);
+  }
+
+  /** Whether a joining node may rely on this peer's answer, as in a fetch. */
+  readonly #isSource = (peer: Peer): boolean =>
+    peer.phase === "ready" &&
+    this.#parts.successors.coversDisk(peer) &&
+    isFullDonor(fullDonors(this.#parts.peers), peer);
+
+  #retry(search: Search, nowMs: number): void {
+    const pauseMs = backOffMs(limits.fetchRetryMs, search.tries++, limits.fetchRetryMsMax);
+    search.dueMs = Math.min(nowMs + pauseMs, search.giveUpMs);
+    if (nowMs >= search.giveUpMs) this.#end(search, "unknown");
+  }
+
+  #ask(search: Search, owner: Value, nowMs: number): void {
+    const { peers, questions, receipts } = this.#parts;
+    search.dueMs = Number.POSITIVE_INFINITY;
+    // An inquiry shows a dead peer long before the question, or the client's request, would time out.
+    for (const peer of peers.up()) receipts.question(peer, nowMs);
+    questions.ask(
+      Topic.owner,
+      encodeOwnerQuestion({ owner, after: search.after }),
+      nowMs,
+      (answers, from) => this.#take(search, owner, answers, from),
+      (peer) => receipts.reaches(peer),
+    );
+  }
+
+  #take(search: Search, owner: Value, answers: readonly Uint8Array[], from: readonly Peer[]): void {
+    const isWanted = (id: string) =>
+      this.#parts.codec.utf8(id).length <= protocolLimits.sessionIdBytesMax &&
+      this.#compare(id, search.after) > 0;
+    const pages: OwnerPage[] = [];
+    const trusted: OwnerPage[] = [];
+    for (const [at, peer] of from.entries()) {
+      // Releases before 0.11.0 give an empty answer.
+      const page = decodeOwnerPage(answers[at] ?? new Uint8Array(0), isWanted);
+      if (page === undefined) continue;
+      pages.push(page);
+      if (page.isCurrent && this.#isSource(peer)) trusted.push(page);
+    }
+    if (this.#isJoining && trusted.length === 0) {
+      this.#retry(search, this.#parts.nowMs());
+      return;
+    }
+    search.isWhole &&= trusted.some(({ holdsAll }) => holdsAll);
+    // Peers may have ended a session that has come from the disk, which only a fetch shows.
+    const own = this.#isJoining ? this.#idsOf(owner, search.after) : [];
+    const ids = [...new Set([...own, ...pages.flatMap((page) => page.ids)])];
+    this.#fetch(search, ids.sort(this.#compare).slice(0, limits.ownerPageIds));
+  }
+
+  /** The order of the store's index. */
+  readonly #compare = (id: string, other: string): number => {
+    const { codec } = this.#parts;
+    const bytes = codec.utf8(id);
+    return compareBytes(bytes, 0, bytes.length, codec.utf8(other));
+  };
+
+  #fetch(search: Search, ids: readonly string[]): void {
+    const { reads, nowMs } = this.#parts;
+    let open = ids.length;
+    let hasFailed = false;
+    const conclude = () => {
+      search.isWhole &&= !hasFailed;
+      search.after = ids.at(-1) ?? "";
+      search.giveUpMs = nowMs() + protocolLimits.fetchMsMax;
+      if (hasFailed && this.#isJoining) this.#end(search, "unknown");
+      else if (ids.length === limits.ownerPageIds) search.dueMs = nowMs();
+      else this.#end(search, search.isWhole ? "all" : "some");
+    };
+    if (open === 0) conclude();
+    for (const id of ids) {
+      reads.resolve([id], "linked", nowMs(), (failure) => {
+        if (failure === undefined) search.visit(id);
+        else hasFailed = true;
+        open -= 1;
+        if (open === 0) conclude();
+      });
+    }
+  }
+
+  #end(search: Search, outcome: OwnerOutcome): void {
+    this.#searches.delete(search);
+    search.done(outcome);
+  }
+
+  #answer(bytes: Uint8Array, asker: Peer): Uint8Array {
+    const { store, peers, phase, freshness, nowMs } = this.#parts;
+    const question = decodeOwnerQuestion(bytes);
+    if (question === undefined) return new Uint8Array(0);
+    const lacksRecords = [...peers.up()].some((peer) => peer !== asker && holdsMore(peer));
+    return encodeOwnerPage({
+      ids: this.#idsOf(question.owner, question.after),
+      isCurrent: phase() === "ready" && !freshness.isCatchingUp(asker, nowMs()),
+      holdsAll: !store.isIncomplete && !store.isCache && !lacksRecords,
+    });
+  }
+
+  #idsOf(owner: Value, after: string): string[] {
+    const ids: string[] = [];
+    for (const id of this.#parts.store.live.ids("", after, owner)) {
+      if (ids.push(id) >= limits.ownerPageIds) break;
+    }
+    return ids;
+  }
+}

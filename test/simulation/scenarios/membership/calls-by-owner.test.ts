@@ -1,0 +1,162 @@
+/** "Log out everywhere" and a user's list of sessions, on nodes that do not hold all sessions. */
+import assert from "node:assert/strict";
+import { type TestContext, test } from "node:test";
+import { connect } from "../../../../src/client/connect.ts";
+import { Topic } from "../../../../src/core/messages/questions.ts";
+import type { ReplicaOptions } from "../../../../src/core/replica.ts";
+import { walkState } from "../../../../src/disk/state-walk.ts";
+import { startServer } from "../../../../src/local/native/server.ts";
+import { socketPathFor } from "../../../support/client/local-server.ts";
+import { limits } from "../../../support/limits.ts";
+import { virtualService } from "../../../support/replica/virtual-service.ts";
+import { VirtualCluster, type VirtualNode } from "../../../support/virtual-cluster.ts";
+
+const unavailable = { code: "SESSIONCAST_UNAVAILABLE" };
+const all = { ack: "all" } as const;
+
+/** Real clients of virtual nodes. Virtual time passes while a call is under way. */
+function site(t: TestContext, each: readonly Partial<ReplicaOptions>[]) {
+  const cluster = new VirtualCluster({ seed: 2, nodes: each.length, each });
+  cluster.startAll();
+  cluster.advance(3_000 + limits.cautionMs);
+  async function clientOf(node: VirtualNode) {
+    const path = socketPathFor(t);
+    const server = await startServer({ path, service: virtualService(cluster, node) });
+    const client = await connect({ socket: path, timeoutMs: 60_000 });
+    t.after(() => client.close().then(() => server.close()));
+    return client;
+  }
+  async function run<Result>(call: Promise<Result>): Promise<Result> {
+    let isOver = false;
+    const end = () => {
+      isOver = true;
+    };
+    call.then(end, end);
+    while (!isOver) await new Promise(setImmediate).then(() => cluster.advance(1));
+    return call;
+  }
+  async function logIn(node: VirtualNode, owner: string, ids: readonly string[]) {
+    const client = await clientOf(node);
+    await run(Promise.all(ids.map((id) => client.create(id, {}, { owner, ...all }))));
+  }
+  const liveOn = ({ replica, now }: VirtualNode, ids: readonly string[]) =>
+    ids.filter((id) => replica.sessions.get(id, now) !== undefined);
+  return { cluster, clientOf, run, logIn, liveOn };
+}
+
+const idsOf = (prefix: string, count: number) =>
+  Array.from({ length: count }, (_, number) => `${prefix}-${number}`);
+
+/** The first node has room for 50 sessions, and has evicted all of Ada's. */
+async function fullSite(t: TestContext, ids: readonly string[], peers = 1) {
+  const made = site(t, [{ countMax: 50 }, ...Array(peers).fill({})]);
+  const [full, roomy] = [made.cluster.node(0), made.cluster.node(1)];
+  await made.logIn(full, "ada", ids.slice(0, 2));
+  await made.logIn(roomy, "ada", ids.slice(2));
+  await made.logIn(roomy, "bob", idsOf("bob", 200));
+  assert.deepEqual(made.liveOn(full, ids), []);
+  return { ...made, full, roomy, client: await made.clientOf(full) };
+}
+
+test("a full node ends the sessions that it has evicted, however many, but the one to keep", async (t) => {
+  // The order of these letters in UTF-16 is not the one of the store's index.
+  const ids = [...idsOf("\u{1f511}", limits.ownerPageIds), ...idsOf("\uff21", 300)];
+  const { client, run, roomy, liveOn } = await fullSite(t, ids);
+  const except = ids[7];
+  const { count, complete } = await run(client.destroyAll({ owner: "ada", except, ...all }));
+  assert.deepEqual([count, complete], [ids.length - 1, true]);
+  assert.deepEqual(liveOn(roomy, ids), [except]);
+  assert.equal(liveOn(roomy, idsOf("bob", 200)).length, 200);
+});
+
+test("a full node does not wait for a dead peer for as long as a client would", async (t) => {
+  const ids = idsOf("ada", 5);
+  const { cluster, full, roomy, liveOn } = await fullSite(t, ids, 2);
+  const owner = roomy.replica.store.peek("ada-0")?.attribute("")?.value;
+  cluster.node(2).kill();
+  const [visited, outcomes]: [string[], string[]] = [[], []];
+  const { ownerSearch } = full.replica;
+  ownerSearch.start(
+    owner,
+    full.now.monotonicMs,
+    (id) => visited.push(id),
+    (is) => outcomes.push(is),
+  );
+  full.wake();
+  cluster.advance(limits.confirmMsDefault);
+  assert.deepEqual([visited.sort(), outcomes], [liveOn(roomy, ids), ["all"]]);
+});
+
+test("a call is not complete if the peer is of an earlier release, or answers nonsense", async (t) => {
+  const ids = idsOf("ada", 5);
+  const { client, run, roomy, liveOn } = await fullSite(t, ids);
+  const page = (named: unknown) => JSON.stringify({ ids: named, isCurrent: true, holdsAll: true });
+  for (const text of ["", "null", "[", page(1), page([1]), page([""]), page(["x".repeat(256)])]) {
+    roomy.replica.messages.questions.answerWith(Topic.owner, () => Buffer.from(text));
+    const { count, complete } = await run(client.destroyAll({ owner: "ada", ...all }));
+    assert.deepEqual([count, complete], [0, false], text);
+  }
+  roomy.replica.messages.questions.answerWith(Topic.owner, () => Buffer.from(page(["bob-0"])));
+  await run(client.destroyAll({ owner: "ada", ...all }));
+  assert.deepEqual(liveOn(roomy, ["bob-0"]), ["bob-0"], "a named session of another user stays");
+});
+
+test("among full nodes a call ends what any of them holds, and is not complete", async (t) => {
+  const { cluster, clientOf, run, logIn, liveOn } = site(t, [{ countMax: 50 }, { countMax: 150 }]);
+  const [caller, holder, ids] = [cluster.node(0), cluster.node(1), idsOf("ada", 5)];
+  await logIn(holder, "eve", idsOf("eve", 200));
+  await logIn(holder, "ada", ids);
+  await logIn(holder, "bob", idsOf("bob", 100));
+  assert.deepEqual([liveOn(caller, ids), liveOn(holder, ids)], [[], ids]);
+  const client = await clientOf(caller);
+  const { count, complete } = await run(client.destroyAll({ owner: "ada", ...all }));
+  assert.deepEqual([count, complete, liveOn(holder, ids)], [5, false, []]);
+});
+
+/** The first node restarts, and has read only the part of its disk from before a logout. */
+async function loadingSite(t: TestContext, hasSuccessor: boolean) {
+  const made = site(t, [{}, {}]);
+  const { cluster, logIn } = made;
+  const [loading, peer] = [cluster.node(0), cluster.node(1)];
+  await logIn(peer, "ada", ["ended", "old"]);
+  const { store, successors, histories } = loading.replica;
+  const { wallMs } = loading.now;
+  const [blocks, names] = [[...walkState(store)], successors.toRecall()];
+  const { contacts } = histories.excerpt(wallMs);
+  loading.kill();
+  peer.replica.sessions.destroy("ended", peer.now);
+  await logIn(peer, "ada", ["new"]);
+  cluster.advance(2 * limits.cautionMs + limits.isolatedDownAfterMs);
+  loading.start();
+  const { restoration } = loading.replica;
+  restoration.begin();
+  if (hasSuccessor) loading.replica.successors.recall(names, contacts);
+  for (const block of blocks) restoration.take(block, wallMs, loading.now);
+  return { ...made, loading, peer, client: await made.clientOf(loading) };
+}
+
+test("a node that reads its disk lists and ends a user's sessions with its peer's help", async (t) => {
+  const { client, run, loading, peer, liveOn } = await loadingSite(t, true);
+  const { sessions } = await run(client.list({ owner: "ada" }));
+  assert.deepEqual(
+    sessions.map(({ id }) => id),
+    ["new", "old"],
+  );
+  const { count } = await run(client.destroyAll({ owner: "ada", ...all }));
+  assert.deepEqual([count, liveOn(peer, ["new", "old"])], [2, []]);
+  assert.equal(loading.replica.phase, "joining");
+});
+
+test("without a successor, calls by owner fail as reads do, or wait for the end of the join", async (t) => {
+  const { cluster, client, run, loading } = await loadingSite(t, false);
+  await assert.rejects(run(client.list({ owner: "ada" })), unavailable);
+  await assert.rejects(run(client.destroyAll({ owner: "ada" })), unavailable);
+  await assert.rejects(run(client.count()), unavailable);
+  const calls = Promise.all([client.count(), client.list(), client.list({ owner: "ada" })]);
+  await client.ping();
+  loading.replica.restoration.end();
+  loading.wake();
+  cluster.advance(limits.fetchMsMax - 1);
+  const [count, { sessions: listed }, { sessions: owned }] = await run(calls);
+  assert.deepEqual([count, listed.length, owned.length], [2, 2, 2]);
+});
