@@ -4,7 +4,6 @@
  */
 import { hash } from "node:crypto";
 import { setTimeout as pause } from "node:timers/promises";
-import type { Redis } from "ioredis";
 import { nodeSessionType } from "../local/redis/keyspace/key-listing.ts";
 import { importNotePrefix } from "../local/redis/sessions/key-patterns.ts";
 import type { Endpoint } from "./endpoint.ts";
@@ -12,7 +11,9 @@ import { KeyAccess } from "./key-access.ts";
 import { limits } from "./limits.ts";
 import { Mover, type Tally } from "./mover.ts";
 import { Notes, notesDatabase, prefixOfNotes, prefixOfServer } from "./notes.ts";
+import { forgetOtherNotes, refuseOtherAddress } from "./other-addresses.ts";
 import { Runs } from "./runs.ts";
+import { scan } from "./scan.ts";
 import { noRoomError, SidecarRoom } from "./sidecar-room.ts";
 
 export interface Move {
@@ -36,7 +37,7 @@ export interface Summary extends Tally {
 
 export async function moveKeys(move: Move): Promise<Summary> {
   const summary: Summary = {
-    counts: { copied: 0, removed: 0, prolonged: 0, unchanged: 0, kept: 0 },
+    counts: { copied: 0, removed: 0, prolonged: 0, shortened: 0, unchanged: 0, kept: 0 },
     deleted: 0,
     unnoted: 0,
     notMoved: new Map(),
@@ -53,6 +54,7 @@ export async function moveKeys(move: Move): Promise<Summary> {
     const scopes = databases.map((database) => ({ database, pattern: move.pattern }));
     // A Redis that cannot be reached must not cost the notes, nor count as a run.
     await move.redis.connect(0);
+    if (!move.isFresh) await refuseOtherAddress(move, scopes);
     for (const scope of scopes) {
       await runs.begin(scope, move.isFresh, () => forgetNotes(move, scope.database));
       summary.isLate ||= await runs.hasLostNotes(scope);
@@ -65,6 +67,7 @@ export async function moveKeys(move: Move): Promise<Summary> {
       for (const endpoint of [move.redis, move.sidecar]) endpoint.close();
     }
     if (!hasFitted) throw noRoomError();
+    if (move.isFresh) await forgetOtherNotes(move, scopes);
     // The first connection is closed by now.
     const ended = await Runs.read(move.sidecar, move.redis);
     for (const scope of scopes) {
@@ -91,24 +94,6 @@ async function databasesOf(move: Move, runs: Runs, summary: Summary): Promise<nu
       databases.add(Number.parseInt(note.toString().slice(prefix.length), 10));
   }
   return [...databases];
-}
-
-async function* scan(
-  endpoint: Endpoint,
-  connection: Redis,
-  pattern: string,
-  type?: string,
-): AsyncGenerator<Buffer[]> {
-  let cursor = "0";
-  do {
-    const page =
-      type === undefined
-        ? connection.scanBuffer(cursor, "MATCH", pattern, "COUNT", 1_000)
-        : connection.scanBuffer(cursor, "MATCH", pattern, "COUNT", 1_000, "TYPE", type);
-    const [next, keys] = await endpoint.ask(page);
-    cursor = next.toString();
-    yield keys;
-  } while (cursor !== "0");
 }
 
 /** Yields each key of the source once, and then the keys of the last run that the source no longer has. */

@@ -192,7 +192,9 @@ export class Mover {
       else this.#countLeftNote(note);
     }
     // The next run could not see whether a new TTL has arrived, and can safely send it again.
-    const announced = [...apart].filter(({ outcome }) => outcome !== "prolonged");
+    const announced = [...apart].filter(
+      ({ outcome }) => outcome !== "prolonged" && outcome !== "shortened",
+    );
     const isOneTransaction = target.isSidecar && changes.length > 0;
     await notes.run([
       ...(isOneTransaction ? [] : commands),

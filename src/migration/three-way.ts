@@ -31,10 +31,12 @@ export function baseOf(
 }
 
 /** `kept` means that the target has changed or deleted the key itself, and its version wins. */
-export type Outcome = "copied" | "removed" | "prolonged" | "unchanged" | "kept";
+export type Outcome = "copied" | "removed" | "prolonged" | "shortened" | "unchanged" | "kept";
 
 /** Expiry times that were read at different moments differ by the latency of a reply. */
 const slackMs = 1_000;
+/** A shortening wins over the other side's renewal only from this size, which no latency explains. */
+const clearCutMs = 60_000;
 
 /** Whether the source is as after the last run. Then `merge` changes nothing, whatever the target has. */
 export function isAsNoted(source: Version, base: Version, nowMs: number): boolean {
@@ -58,6 +60,15 @@ export function merge(
   }
   if (target === undefined) return isDeleted ? "kept" : "copied";
   if (target.digest !== source.digest) return target.digest === base?.digest ? "copied" : "kept";
-  const isUsed = base === undefined || source.endMs > base.endMs + slackMs;
-  return isUsed && source.endMs > target.endMs + slackMs ? "prolonged" : "unchanged";
+  return mergeEnds(source.endMs, target.endMs, base?.endMs);
+}
+
+/** Apps shorten a TTL to end a session soon. So a shortening wins over a renewal, as a deletion does. */
+function mergeEnds(sourceMs: number, targetMs: number, baseMs: number | undefined): Outcome {
+  const isLater = sourceMs > targetMs + slackMs;
+  if (baseMs === undefined) return isLater ? "prolonged" : "unchanged";
+  if (isLater && sourceMs > baseMs + slackMs)
+    return targetMs < baseMs - clearCutMs ? "kept" : "prolonged";
+  const cutMs = targetMs > baseMs + clearCutMs ? clearCutMs : slackMs;
+  return sourceMs < baseMs - cutMs && sourceMs < targetMs - slackMs ? "shortened" : "unchanged";
 }

@@ -125,7 +125,7 @@ test("lists move in and back in their order, and follow changes", { skip }, asyn
   assert.match(await run("import", url), /^1 copied 3 keys.*2 keys with a list that is too long/s);
   await assertEqual();
   await each(redis, "DEL long large", "LREM grant 1 b", "LPUSH grant c", "EXPIRE ring 600");
-  assert.match(await run("import", url), /^0 copied 1 key, .* 2 unchanged/);
+  assert.match(await run("import", url), /^0 copied 1 key, .* shortened 1; 1 unchanged/);
   await assertEqual();
   await each(ours, "LTRIM grant 1 -1", "RPUSH ring 3");
   assert.match(await run("export", `${url}/0`), /^0 copied 2 keys, .* 1 unchanged/);
@@ -368,7 +368,7 @@ test("rediss:// checks the certificate, and names the expected host", {
   t.after(() => proxy.close());
   await ours.ask("SET", "sess:b", "2");
   const url = `rediss://localhost:${(proxy.address() as AddressInfo).port}/0`;
-  assert.match(await run("export", url), /^0 copied 1 key/);
+  assert.match(await run("export", url, "--fresh"), /^0 copied 1 key/);
   assert.equal(await redis.ask("GET", "sess:b"), "2");
 });
 

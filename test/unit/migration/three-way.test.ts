@@ -33,6 +33,14 @@ for (const [what, source, target, base, outcome] of [
   ],
   ["a use in the source", "a 300", "a 200", "a 200", "prolonged"],
   ["a TTL that the target has shortened", "a 200", "a 110", "a 200", "unchanged"],
+  ["a TTL that the source has shortened", "a 110", "a 120", "a 120", "shortened"],
+  ["a first TTL in the source", "a 200", "a Infinity", "a Infinity", "shortened"],
+  ["a TTL that the source has removed", "a Infinity", "a 200", "a 200", "prolonged"],
+  ["a TTL that the target has shortened more", "a 150", "a 110", "a 200", "unchanged"],
+  ["a shortening in the source, and a use in the target", "a 110", "a 900", "a 200", "shortened"],
+  ["a use in the source, and a shortening in the target", "a 900", "a 110", "a 200", "kept"],
+  ["a late reply, and a use in the target", "a 197", "a 900", "a 200", "unchanged"],
+  ["a shorter TTL without an earlier run", "a 110", "a 200", "", "unchanged"],
 ] as const) {
   test(`${what} is ${outcome}`, () => {
     const versions = {

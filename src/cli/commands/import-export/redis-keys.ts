@@ -145,9 +145,10 @@ export async function runMove(
 }
 
 function describe({ counts }: Summary): string {
-  const { copied, removed, prolonged, unchanged, kept } = counts;
+  const { copied, removed, prolonged, shortened, unchanged, kept } = counts;
+  const shorter = shortened > 0 ? `, shortened ${shortened}` : "";
   return (
-    `copied ${count(copied, "key")}, removed ${removed}, prolonged ${prolonged}; ` +
+    `copied ${count(copied, "key")}, removed ${removed}, prolonged ${prolonged}${shorter}; ` +
     `${unchanged} unchanged, ${kept} newer in the target`
   );
 }
