@@ -76,6 +76,8 @@ export interface ReplicaOptions extends Omit<StoreOptions, "isCache">, Membershi
   readonly rateBytesPerSecondMax?: number;
   /** If set, this node acts as a cache of the backing store. */
   readonly backingStore?: BackingStore | undefined;
+  /** Whether an id is that of a page: a record that is made only while nothing links to it. */
+  readonly isPage?: (id: string) => boolean;
   /** If false, this node sends only whole values. */
   readonly differences?: boolean;
   /** If false, each renewal is sent at once. */
@@ -392,6 +394,7 @@ export function wireParts(
         join,
         messages,
         stream: outgoing,
+        isPage: (id) => options.isPage?.(id) === true,
         isFresh: () => reads.isFresh,
         awaitsTime: () => agreement.hasJustWoken(now()) && freshness.awaitsPeers,
       },

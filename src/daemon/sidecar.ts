@@ -9,6 +9,7 @@ import { EvictedKeys } from "../local/evicted-keys.ts";
 import { classifier } from "../local/eviction-classes.ts";
 import { KeySurvey } from "../local/key-survey.ts";
 import type { Removal } from "../local/protocol/requests.ts";
+import { isPageId } from "../local/redis/keyspace/key-ids.ts";
 import { isOfRedisClient } from "../local/redis-records.ts";
 import type { InheritedSockets } from "../local/socket/inherited-sockets.ts";
 import { StartHold } from "../local/start-hold.ts";
@@ -332,6 +333,7 @@ function driverOptions(
       stubsMax: memoryBudget(processMemory(), sessions).stubsMax,
       classify,
       isKey: isOfRedisClient,
+      isPage: isPageId,
       // With a backing store, evicted keys are not lost.
       onReusedKeyEvicted: link ? undefined : (record) => evictedKeys.note(record),
       mode: gossip.mode,

@@ -31,6 +31,7 @@ export interface BackingParts extends CacheParts {
   readonly join: Join;
   readonly messages: Messages;
   readonly stream: { readonly sequence: number };
+  isPage(id: string): boolean;
   /** Whether this node has all writes that its peers have acknowledged. */
   isFresh(): boolean;
   /** Whether the host has just woken from a suspension, and its time may be behind that of its peers. */
@@ -253,6 +254,8 @@ export class Backing implements BackingSeam, BacklogOwner {
   streamed(peer: Peer, record: StoredRecord, delta: SessionDelta, now: Now): void {
     this.#of(peer).written(record.id, now.monotonicMs);
     this.#changed(record, delta, now);
+    if (delta.life !== undefined && record.place !== "none" && this.#parts.isPage(record.id))
+      this.#validity.pageBegan(record.id, delta.life.stamp.time, now);
   }
 
   /** Handles a record pulled from a peer. No notice will report when such a record is saved. */

@@ -1,7 +1,8 @@
 import { lru } from "../../base/lru.ts";
 import type { Now } from "../../base/now.ts";
+import { limits as protocolLimits } from "../../protocol/limits.ts";
 import type { SessionDelta } from "../../session/record.ts";
-import { stampWallMs } from "../../session/stamp.ts";
+import { stampsPerMs, stampWallMs } from "../../session/stamp.ts";
 import { leafCount } from "../store/digest/digest-trie.ts";
 import { latestOf, type Store } from "../store/store.ts";
 import type { StoredRecord } from "../store/stored-record.ts";
@@ -137,6 +138,16 @@ export class Validity {
     }
     const atMs = life && floor && this.validationTimeOf(id, floor.time, now);
     if (atMs !== undefined) this.validate(id, atMs);
+  }
+
+  /**
+   * A peer has made a page at this stamp time. Only a write that was in flight to that peer can have
+   * made it before, so the page is usable if this node has kept all writes since. If each new page had
+   * to be read first, a key could grow faster than its readers catch up.
+   */
+  pageBegan(id: string, time: number, now: Now): void {
+    const sinceTime = time - protocolLimits.underWayMs * stampsPerMs;
+    if (this.validationTimeOf(id, sinceTime, now) !== undefined) this.markUsable(id);
   }
 
   /** Call this when a record leaves its row, whether it is removed or becomes a tombstone. */

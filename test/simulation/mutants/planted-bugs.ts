@@ -854,6 +854,22 @@ const paths: readonly PlantedBug[] = [
     why: "without multicast nothing arrives by itself",
   },
   {
+    name: "new pages: an index names its key in place of the missing pages",
+    file: "local/redis/collections/indexes.js",
+    find: "new PageMissing(wanted, ids[0], index.id)",
+    replace: "new PageMissing([index.id])",
+    why: "each new page costs a walk through all, and a second one counts as evicted",
+    test: "unit/local/redis/indexes.slow",
+  },
+  {
+    name: "new pages: a cache does not ask its peers for a page",
+    file: "core/reads/reads.js",
+    find: "!store.knows(id) && loader.isUsable(id)",
+    replace: "!store.knows(id) && !store.isCache",
+    why: "a page that is not stored yet counts as evicted",
+    test: "unit/local/redis/indexes.slow",
+  },
+  {
     name: "nobody is greeted who may not know this node",
     file: "core/membership/greeter.js",
     find: "if (!isUnsure(peer)) {",

@@ -4,6 +4,7 @@ import { syncBuiltinESMExports } from "node:module";
 import type { Socket } from "node:net";
 import type { TestContext } from "node:test";
 import { setImmediate as turn } from "node:timers/promises";
+import { isPageId } from "../../../src/local/redis/keyspace/key-ids.ts";
 import {
   RedisServer,
   type RedisServerOptions,
@@ -26,7 +27,7 @@ export function virtualRedis(
   clusterOptions: Partial<ClusterOptions> = {},
 ) {
   seedRandomBytes(t);
-  const replica = { isKey: isOfRedisClient, ...clusterOptions.replica };
+  const replica = { isKey: isOfRedisClient, isPage: isPageId, ...clusterOptions.replica };
   const cluster = new VirtualCluster({ seed: 1, nodes: 2, ...clusterOptions, replica });
   cluster.startAll();
   cluster.advance(3_000 + limits.cautionMs);

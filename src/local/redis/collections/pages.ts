@@ -13,7 +13,13 @@ import type { StoredRecord } from "../../../core/store/stored-record.ts";
 import { hashId } from "../../../session/fingerprint.ts";
 import type { Value } from "../../../session/record.ts";
 import type { KeyService } from "../../service.ts";
-import { chainMark, pagePrefix, reservedPrefix, treePrefix } from "../keyspace/key-ids.ts";
+import {
+  chainMark,
+  isPageId,
+  pagePrefix,
+  reservedPrefix,
+  treePrefix,
+} from "../keyspace/key-ids.ts";
 import { isMarked, kindOf } from "../keyspace/record-layout.ts";
 import { storedValue } from "../keyspace/stored-value.ts";
 
@@ -69,7 +75,7 @@ export function linkTo(treeOrDigit: string): string {
 /** The native socket can write any name. Malformed links could cause cycles or overlong ids. */
 export function linksOf(record: StoredRecord): string[] {
   const { id } = record;
-  const isPage = id.startsWith(pagePrefix) || id.startsWith(treePrefix);
+  const isPage = isPageId(id);
   const links: string[] = [];
   if (isPage && id.length >= pageIdLengthMax) return links;
   for (const { name, value } of record.inPlace(linkPrefix)) {

@@ -26,6 +26,10 @@ const surrogateBase = 0xdc00;
 const loneSurrogate = /\p{Surrogate}/u;
 const nonAscii = /[^\p{ASCII}]/u;
 
+export function isPageId(id: string): boolean {
+  return id.startsWith(pagePrefix) || id.startsWith(treePrefix);
+}
+
 export function keyOfBytes(raw: string): string {
   if (!nonAscii.test(raw)) return raw;
   const bytes = Buffer.from(raw, "latin1");

@@ -239,7 +239,9 @@ for (const [form, indexBytesMax] of [
   test(`a cache with an index ${form} reads a set while a peer adds pages`, async (t) => {
     useLimits({ ...smallPages, redisIndexPartBytes: 0, redisIndexMarkBytes: 0 });
     const backing = new MemoryBacking();
-    const { cluster, sides, one, two } = virtualRedis(t, { indexBytesMax }, { backing });
+    // The reader has to fetch each new page, as it must just after it has missed a write.
+    const replica = { isPage: () => false };
+    const { cluster, sides, one, two } = virtualRedis(t, { indexBytesMax }, { backing, replica });
     await one("SADD", "s", ...members(1_500));
     cluster.advance(2_000);
     assert.equal(await two("SCARD", "s"), ":1500");
@@ -277,4 +279,15 @@ test("a cache asks its peers for a page that the backing store has not got yet",
   evictPages(sides[1], "s");
   assert(!store.has(page));
   assert.equal(await two("SCARD", "s"), ":100");
+});
+
+test("a cache reads a peer's new pages without the backing store", async (t) => {
+  const backing = new MemoryBacking();
+  const { cluster, one, two } = virtualRedis(t, {}, { backing });
+  cluster.advance(limits.underWayMs);
+  await one("SADD", "s", ...members(20));
+  assert.equal(await two("SCARD", "s"), ":20");
+  backing.fails = (id) => id.startsWith("sessioncast.page:");
+  await one("SADD", "s", ...members(200));
+  assert.equal(await two("SCARD", "s"), ":200");
 });
