@@ -178,6 +178,8 @@ export const limits = {
   /** A process in a container waits so long for its own lock, which one of its threads may hold. */
   redisLockSelfWaitMs: 30_000,
   redisLockThreadedTokensMax: 256,
+  /** A locked session up to this size is hashed, to tell a later save from a renewal. */
+  redisLockHashedBytesMax: 65_536,
   /** The `lock_retries` of php-sessions.ini must outlast this. */
   redisLockRenewedMsMax: 3_600_000,
   /** A request fails after this wait for a lock that nobody renews. One of 30 s expires first. */

@@ -22,6 +22,7 @@ import { rawOf, storedValue } from "../keyspace/stored-value.ts";
 import { mayHaveKeepAlive } from "../sessions/lock-keys.ts";
 import type { TakenLock } from "../sessions/lock-state.ts";
 import { termsOf } from "../sessions/lock-terms.ts";
+import { noteSeen } from "../sessions/lost-locks.ts";
 import { isCodeIgniterLock, phpLockOf, sessionOfPhpLock } from "../sessions/php-locks.ts";
 import { isRunningHere } from "../sessions/php-workers.ts";
 import { expireAt } from "./expiry.ts";
@@ -41,7 +42,7 @@ function reading(run: (call: Call, found: Entry | undefined) => void): Run {
 }
 
 function write(call: Call, slot: Slot, string: StringWrite): Refusal | Oversize | undefined {
-  const { client, keyspace } = call;
+  const { client, command, databases, keyspace } = call;
   const { key } = slot;
   if (string.expiresAtMs === pastMs) return void keyspace.delete(key, client.readSet);
   // A save whose client has gone is refused if its lock is lost. It may have waited through a
@@ -49,7 +50,13 @@ function write(call: Call, slot: Slot, string: StringWrite): Refusal | Oversize 
   const lock = client.connection.isInputOver ? client.takenLock : undefined;
   if (lock !== undefined && keyspace.hasLostLock(key, lock.key, lock.token)) return "lockLost";
   const mayLock = string.isNew && string.expiresAtMs !== undefined && mayHaveKeepAlive(key);
-  return mayLock ? takeLock(call, slot, string) : keyspace.setString(slot, string, client.readSet);
+  if (mayLock) return takeLock(call, slot, string);
+  const isSave = command.isWholeSave !== undefined && !string.isNew;
+  if (isSave && databases.lostLocks.refuses(client, keyspace, slot, string.value))
+    return "lockLost";
+  const refusal = keyspace.setString(slot, string, client.readSet);
+  if (refusal === undefined) noteSeen(client, keyspace, key);
+  return refusal;
 }
 
 function takeLock(
@@ -64,6 +71,7 @@ function takeLock(
   const isOfRequest = php === "certain" || isCodeIgniterLock(keyspace, key);
   const terms = termsOf(string.expiresAtMs ?? 0, nowMs, php !== undefined);
   const expiresAtMs = isOfRequest && terms.ttlMs ? nowMs + terms.ttlMs : string.expiresAtMs;
+  const isTakenOver = slot.held?.record.life.alive === true;
   const write = { ...string, expiresAtMs, hasKeepAlive: isOfRequest };
   const refusal = keyspace.setString(slot, write, client.readSet);
   if (refusal !== undefined) return refusal;
@@ -73,10 +81,13 @@ function takeLock(
     token,
     tag: keyspace.keys.lookUp(id, false, true)?.record.life.stamp.tag ?? 0,
     terms,
-    sessionKey: php === "possible" ? sessionOfPhpLock(key) : undefined,
+    sessionKey: isOfRequest || php !== undefined ? sessionOfPhpLock(key) : undefined,
+    isTakenOver,
     isWorkerVisible: isRunningHere(token),
     state: isOfRequest ? "held" : "unconfirmed",
     yieldsAtMs: undefined,
+    hasEverLapsed: false,
+    seenVersion: undefined,
   };
   databases.locks.add(lock, client.takenLock);
   client.takenLock = lock;
@@ -112,6 +123,7 @@ function get(call: Call): void {
   const record = keyspace.locateString(keyOf(call), ids[0] as string, client.readSet);
   if (record === undefined) getSlowly(call);
   else reply.copyValue(record.bytes, record.valueAt, record.valueBytes);
+  noteSeen(client, keyspace, keyOf(call));
 }
 
 interface SetOptions {

@@ -150,6 +150,8 @@ export class CommandRunner implements Runner {
       if (key !== undefined && key === lock.sessionKey) this.#databases.locks.sessionUsed(lock);
       if (deletedOwnLock(call)) this.#databases.locks.releaseSent(lock);
     }
+    if (key !== undefined && command.isWholeSave !== undefined && this.#checksLock(call, key))
+      return;
     const { runStored } = command;
     const { backing } = this.#service;
     if (runStored === undefined || backing === undefined || !this.#service.knowsAll()) {
@@ -158,6 +160,19 @@ export class CommandRunner implements Runner {
       const list = () => this.suspend(call, (finish) => runStored(call, backing, finish));
       this.suspend(call, "doubt", list, [flushesId]);
     }
+  }
+
+  /**
+   * Fetches what shows whether a request that has reconnected still has its lock; see lost-locks.ts.
+   * The save goes on even if that fails, since most such saves had no lock.
+   */
+  #checksLock(call: Call, key: string): boolean {
+    const ids = this.#databases.lostLocks.idsToCheck(call.client, call.keyspace, key);
+    if (!ids?.some(this.#loader.hasDoubt)) return false;
+    this.suspend(call, (finish) =>
+      this.#loader.resolve([...call.ids, ...ids], "save", () => finish(() => this.#dispatch(call))),
+    );
+    return true;
   }
 
   /** Refuses what a client would cache, since nothing would tell it of a logout. */

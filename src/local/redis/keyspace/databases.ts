@@ -11,6 +11,7 @@ import { DroppedWrites } from "../sessions/dropped-writes.ts";
 import { HeldLocks } from "../sessions/held-locks.ts";
 import { KeyUses } from "../sessions/key-uses.ts";
 import { LogoutRules } from "../sessions/logout-rules.ts";
+import { LostLocks } from "../sessions/lost-locks.ts";
 import type { SharedReads } from "../sessions/read-set.ts";
 import { Flushes } from "./flushes.ts";
 import { GarbageCollector } from "./garbage-collector.ts";
@@ -39,6 +40,7 @@ export class Databases {
   readonly indexes: Indexes;
   readonly dropped: DroppedWrites;
   readonly locks: HeldLocks;
+  readonly lostLocks: LostLocks;
   readonly uses = new KeyUses();
   readonly #options: DatabaseOptions;
   readonly flushes: Flushes;
@@ -79,6 +81,7 @@ export class Databases {
     this.events = new KeyEvents(channels, flushes, isShared);
     const misses = lru<string, true>(limits.redisMissesMax);
     this.reads = { rules, misses, dropped, sinceTime: stampTimeOf(service.keys.nowMs()) };
+    this.lostLocks = new LostLocks(this.reads.sinceTime, options.log);
     service.observe(this.#onChange);
   }
 

@@ -16,6 +16,7 @@
  * 2. If B comes now, B takes the lock, so a dead server blocks a user for only 6 s.
  * 3. If nobody has come, A reconnects, finds its token with `GET`, and saves. phpredis may refuse to
  *    save once its lock has gone, which is why the 6 s are not simply the key's TTL.
+ * 4. If B has changed the session, the sidecar refuses A's save; see lost-locks.ts.
  *
  * The sidecar stalls for longer than 6 s:
  * 1. A sends its save, gets no reply, and closes its connection. The save waits in the socket.
@@ -23,7 +24,7 @@
  * 3. The sidecar wakes, and still has A's lock in memory. A keep-alive could now override B's lock, so
  *    the first round only notes the lapse. By the next round, the peers have sent B's lock.
  * 4. The sidecar reads A's save, which would replace B's. It refuses that save, because the client has
- *    gone and the lock is lost; see `Keyspace.hasLostLock`.
+ *    gone and the lock is lost; see `Keyspace.hasLostLock`. If A is still there, lost-locks.ts decides.
  *
  * A's worker is killed, but a child process has inherited the connection:
  * 1. The connection stays open, so rule 2 does not apply.
@@ -48,6 +49,7 @@ import { keepAliveEndMark, keepAliveMark } from "../keyspace/record-layout.ts";
 import { limits } from "../limits.ts";
 import { hasLapsed, keepAliveAgeMs } from "./lock-keys.ts";
 import { advance, isGivenUp, isOfRequest, type TakenLock } from "./lock-state.ts";
+import { leaveNote } from "./lost-locks.ts";
 import { isRunningHere, namesWorker } from "./php-workers.ts";
 
 /** How the connection of a lock's holder has ended. */
@@ -213,6 +215,7 @@ export class HeldLocks {
     // Another request may have taken the lock, unknown to this node.
     if (hasLapsed(held.record, this.#service.keys)) return;
     lock.keyspace.renewLock(held, lock.terms.ttlMs, [keepAliveEndMark]);
+    leaveNote(lock);
   }
 
   #release({ keyspace, key, token, tag }: TakenLock): void {

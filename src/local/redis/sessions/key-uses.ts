@@ -48,6 +48,10 @@ export class LastUses {
   #reads = 0;
   #next = 0;
 
+  get isEmpty(): boolean {
+    return this.#keys.length === 0;
+  }
+
   note(key: string, isRead: boolean): void {
     if (key.length > limits.redisLibraryKeyCharsMax) return;
     const bit = 1 << this.#next;

@@ -56,8 +56,9 @@ export function hasLapsed(record: StoredRecord, keys: KeyService): boolean {
 }
 
 export const phpLockSuffix = "_LOCK";
+export const codeIgniterLockSuffix = ":lock";
 
 /** Whether the key is named like a lock of phpredis or CodeIgniter. Every lookup runs this test. */
 export function mayHaveKeepAlive(key: string): boolean {
-  return key.endsWith(phpLockSuffix) || key.endsWith(":lock");
+  return key.endsWith(phpLockSuffix) || key.endsWith(codeIgniterLockSuffix);
 }

@@ -41,18 +41,25 @@ export interface TakenLock {
   /** The tag of this node, which tells the lock from another node's with the same token. */
   readonly tag: number;
   readonly terms: LockTerms;
-  /** The key whose use confirms that the lock belongs to one request; see `phpLockOf`. */
+  /** The session of a PHP request's lock. Its use confirms a lock that was only possible; see `phpLockOf`. */
   readonly sessionKey: string | undefined;
+  /** Whether the previous holder has not released the lock, and so may still save. */
+  readonly isTakenOver: boolean;
   /** Whether the sidecar can see the holder's process, and so notices when that process ends. */
   readonly isWorkerVisible: boolean;
   /** It begins as `held` or `unconfirmed`, and only `advance` changes it. */
   state: LockState;
   /** When the keep-alives stop because the holder's own process has asked for the lock. */
   yieldsAtMs: number | undefined;
+  /** Whether a round has found the lock lapsed, so that another request may have had it. */
+  hasEverLapsed: boolean;
+  /** The session as the holder has last read or saved it; see lost-locks.ts. */
+  seenVersion: string | undefined;
 }
 
 export function advance(lock: TakenLock, event: LockEvent): void {
   lock.state = transitions[lock.state][event] ?? lock.state;
+  lock.hasEverLapsed ||= event === "foundLapsed";
 }
 
 /**

@@ -2,7 +2,7 @@
 import type { Keyspace } from "../keyspace/keyspace.ts";
 import { limits } from "../limits.ts";
 import { phpId } from "./libraries.ts";
-import { phpLockSuffix } from "./lock-keys.ts";
+import { codeIgniterLockSuffix, mayHaveKeepAlive, phpLockSuffix } from "./lock-keys.ts";
 import { namesWorker } from "./php-workers.ts";
 
 /** A lock that is only `possible` begins as `unconfirmed`; see lock-state.ts. */
@@ -38,6 +38,17 @@ function hasTwoSigns(keyspace: Keyspace, key: string, token: string): boolean {
   return [hasId, keyspace.isSessionLock(key), isOfWorker].filter(Boolean).length >= 2;
 }
 
+/** Returns the key that the lock of this session would have, or undefined if it is no session of PHP. */
+export function lockOfPhpSession(key: string): string | undefined {
+  if (mayHaveKeepAlive(key) || key.length > limits.redisLibraryKeyCharsMax) return undefined;
+  if (key.startsWith("ci_session:")) return key + codeIgniterLockSuffix;
+  return endsWithAnyId.test(key + phpLockSuffix) ? key + phpLockSuffix : undefined;
+}
+
+/** The lock is one of phpredis or of CodeIgniter. */
 export function sessionOfPhpLock(key: string): string {
-  return key.slice(0, -phpLockSuffix.length);
+  return key.slice(
+    0,
+    -(key.endsWith(phpLockSuffix) ? phpLockSuffix : codeIgniterLockSuffix).length,
+  );
 }

@@ -34,13 +34,20 @@ export class ReadSet {
   readonly #shared: SharedReads;
   /** The keys that the running transaction or script has deleted. It is undefined if none is running. */
   #deletedAtOnce: Set<string> | undefined;
+  #hasMissedAny = false;
 
   constructor(shared: SharedReads) {
     this.#shared = shared;
   }
 
+  /** Whether the client has read, saved or deleted any key. */
+  get hasUsedKeys(): boolean {
+    return this.#hasMissedAny || !this.lastUses.isEmpty;
+  }
+
   /** Records that the client was told that the key does not exist. */
   missed(key: string): void {
+    this.#hasMissedAny = true;
     const { rules, misses, dropped } = this.#shared;
     dropped.missed(key);
     const rule = rules.reuseOf(key);

@@ -236,6 +236,8 @@ for (const way of ["socket", "port"]) {
       const worker = hasDied ? spawn("cat") : undefined;
       t.after(() => worker?.kill());
       const token = worker ? `${hostname()}|${worker.pid}` : "token";
+      // The later request only renews the session, so lost-locks.ts has no reason to refuse.
+      await later.ask("SET", session, "later");
       assert.equal(await stalled.ask(...take.with(2, token)), "+OK");
       await stalled.ask("GET", session);
       if (worker) {
