@@ -31,6 +31,7 @@ import { isKeyRing } from "./redis/sessions/list-uses.ts";
 import { isLock } from "./redis/sessions/lock-keys.ts";
 import { LogoutRules } from "./redis/sessions/logout-rules.ts";
 import {
+  isCreatedSession,
   isProbableIndex,
   isProbableList,
   isProbableSession,
@@ -47,6 +48,7 @@ export function classifier(options: {
 
   function ofKey(record: StoredRecord, key: string, database: number): EvictionClass {
     if (isNamed(key) || key.startsWith(importMarkPrefix)) return "kept";
+    if (isCreatedSession(key, record, rules)) return "session";
     if (isLock(record)) return "lock";
     const isList = record.has(kindNames.list);
     if (isList && isKeyRing(key, rawOf(listIn(record, 1)[0] ?? ""))) return "kept";

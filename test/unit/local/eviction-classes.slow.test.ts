@@ -7,6 +7,7 @@ import { classifier } from "../../../src/local/eviction-classes.ts";
 import { lock } from "../../../src/local/native/atomic-commands.ts";
 import { Verb } from "../../../src/local/protocol/messages.ts";
 import type { RedisServerOptions } from "../../../src/local/redis/server/redis-server.ts";
+import { idOf } from "../../support/generators/session-id.ts";
 import { virtualRedis } from "../../support/redis/virtual-redis.ts";
 
 const logoutRules = ["never=shop:*", "off=sess:cache:*"];
@@ -78,6 +79,29 @@ test("a small key created with NX or by a script is a lock until it holds someth
   await expect(0, script("redis.call('incr',KEYS[1])", "i"));
   await expect(0, ["HSETNX", "j", "f", "v"], ["HSET", "j", "g", "v".repeat(1_000)]);
   assert.deepEqual([await one("GET", "a"), await one("HLEN", "e")], [uuid, ":1"]);
+});
+
+test("a session that is created with NX under a bare id is a session, and no lock", async (t) => {
+  const { expect } = site(t, { logoutRules: [] });
+  const session = (bytes: number) => `\x93\xc4\x10${"\xa1v".repeat(bytes / 2)}`;
+  const create = (key: string, value: string, seconds = 240) => [
+    "SET",
+    key,
+    value,
+    "NX",
+    "EX",
+    seconds,
+  ];
+  const [first, second, third] = ["k3Zq-9XbT1_mW7yRc0LpAg", "ab_J4xQ8vN2tY6hK0sD5fw", idOf(3)];
+  await expect("session", create(first, session(60)));
+  await expect("session", create(second, session(2_000), 1_209_600));
+  await expect("session", create(third, session(60)), ["SET", third, session(80), "XX", "EX", 600]);
+  await expect("lock", create(idOf(4), session(60), 230), ["SET", idOf(5), session(60), "NX"]);
+  for (const prefix of ["jobs:", "nonce_", "Job-", "lock"])
+    await expect("lock", create(prefix + uuid, session(60)));
+  for (const marker of ["", "1", "used", uuid, "app-1|42"])
+    await expect("lock", create(idOf(marker), marker, 3_600));
+  await expect(0, ["SET", idOf(6), session(60), "EX", 600]);
 });
 
 test("native sessions and locks are distinguished from keys, even with shared databases", async (t) => {

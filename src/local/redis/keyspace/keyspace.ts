@@ -24,7 +24,14 @@ import {
 } from "../sessions/lock-keys.ts";
 import { isLockField, isPartialSpringSave, type LogoutRules } from "../sessions/logout-rules.ts";
 import type { ReadSet } from "../sessions/read-set.ts";
-import { hasSessionSizeLimit, isIndexName, isProbableSession } from "../sessions/session-signs.ts";
+import {
+  hasSessionSizeLimit,
+  isCreatedSession,
+  isIndexName,
+  isLockKey,
+  isNewSession,
+  isProbableSession,
+} from "../sessions/session-signs.ts";
 import { hasUserReturned, mayBeMarked } from "../sessions/succession.ts";
 import type { Flushes } from "./flushes.ts";
 import type { GarbageCollector } from "./garbage-collector.ts";
@@ -309,7 +316,7 @@ export class Keyspace {
     const takesLock = begins
       ? isSet && this.#takesLock(slot, attributes, write.isNew)
       : isRenewedLock(slot, write.value);
-    if (takesLock) attributes.push(lockMark);
+    if (takesLock || this.#isCreatedSession(slot, write, begins)) attributes.push(lockMark);
     if (write.hasKeepAlive) attributes.push(keepAliveMark);
     if (write.isNew && write.expiresAtMs === undefined) this.#parts.uses.note(key, "counted");
     const isHeir = begins
@@ -423,7 +430,8 @@ export class Keyspace {
     const slot = this.locate(key);
     const isThere = this.exists(slot);
     readSet.deleted(key);
-    if (isThere && isLock(slot.held.record)) this.#parts.uses.note(key, "locked");
+    if (isThere && isLockKey(key, slot.held.record, this.#parts.rules))
+      this.#parts.uses.note(key, "locked");
     if (isThere && !isRenamed) this.#bequeath(slot, readSet);
     // The holder of a lapsed lock is told that it has released it.
     const existed = isThere || slot.kind === "string";
@@ -479,7 +487,17 @@ export class Keyspace {
   #isSession({ key, held, kind }: Slot): boolean {
     const { rules } = this.#parts;
     if (rules.isSession(key)) return true;
-    return kind !== undefined && held !== undefined && isProbableSession(key, held.record, rules);
+    if (kind === undefined || held === undefined) return false;
+    return isCreatedSession(key, held.record, rules) || isProbableSession(key, held.record, rules);
+  }
+
+  /** Whether the write creates a session with NX, or saves such a session, which keeps its mark. */
+  #isCreatedSession({ key, held }: Slot, write: StringWrite, begins: boolean): boolean {
+    const { rules } = this.#parts;
+    if (!begins) return held !== undefined && isCreatedSession(key, held.record, rules);
+    if (!write.isNew || !write.expiresAtMs) return false;
+    const string = { name: stringName, value: write.value };
+    return isNewSession(key, string, write.expiresAtMs - this.keys.nowMs(), rules);
   }
 
   #slot(key: string, id: string, isUse: boolean, database = this.database): Slot {

@@ -61,7 +61,7 @@ interface CookieForm {
 }
 
 /** Names such as `shopping_cart_of_user_42` and `activeProductsPage2` are not random. */
-const noWords = /(?![a-z_-]*(?:[A-Z][a-z]{2,}[_-]?)*\d*$|[A-Z_-]*\d*$)/.source;
+export const noWords = /(?![a-z_-]*(?:[A-Z][a-z]{2,}[_-]?)*\d*$|[A-Z_-]*\d*$)/.source;
 const uuid = /[\dA-Fa-f]{8}(?:-[\dA-Fa-f]{4}){3}-[\dA-Fa-f]{12}/.source;
 /** Some libraries let the app make ids. Fewer than 32 hex digits are a user's id, as in MongoDB. */
 const randomId = `${uuid}|[\\da-f]{32,}|(?![\\da-f]*$)${noWords}[\\w+/=.-]{20,}`;

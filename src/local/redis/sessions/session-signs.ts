@@ -11,17 +11,20 @@ import { stampWallMs } from "../../../session/stamp.ts";
 import { isAfterVisit } from "../../../session/write-stamps.ts";
 import { reservedPrefix } from "../keyspace/key-ids.ts";
 import {
+  type Change,
   databaseMark,
   isSet,
   keyName,
   kindNames,
+  lockMark,
   memberPrefix,
+  stringName,
 } from "../keyspace/record-layout.ts";
-import { rawOf } from "../keyspace/stored-value.ts";
+import { emptyText, rawOf } from "../keyspace/stored-value.ts";
 import { limits } from "../limits.ts";
-import { importNotePrefix, longIdAt, randomIdAt } from "./key-patterns.ts";
+import { afterName, importNotePrefix, longIdAt, randomIdAt } from "./key-patterns.ts";
 import type { KeyUse } from "./key-uses.ts";
-import { phpId, phpIdCharsMin } from "./libraries.ts";
+import { noWords, phpId, phpIdCharsMin } from "./libraries.ts";
 import { isLock } from "./lock-keys.ts";
 import type { LogoutRules } from "./logout-rules.ts";
 
@@ -30,6 +33,10 @@ const indexNames = /sessions|session[_:.-]?(?:ids|index|keys)|user[_:.-]?sess|(?
 const sessionsInCache = /cache.{0,64}sess/i;
 /** Some random ids do not look random, and those of PHP may have commas. */
 const finalId = new RegExp(`^(?:${phpId})$|[A-Za-z\\d]{${limits.redisPlainIdCharsMin}}$`);
+/** What a lock or a one-time marker holds: nothing, a number, a word or a token. */
+const plainToken = /^[\w.:|+/=@ -]*$/;
+/** 128 bits in base64url. Some of these ids do not look random, or begin like a word. */
+const base64Id = new RegExp(`^${noWords}(?=.*[A-Z])[\\w-]{21}[AQgw]$`);
 const number = /^[\d.e+-]+$/;
 
 /** Session ids are random. Caches and rate limiters hash their keys too, but often name their purpose. */
@@ -52,18 +59,52 @@ export function hasSessionSizeLimit(key: string, rules: LogoutRules): boolean {
   return hasId && (!/cache/i.test(key) || sessionsInCache.test(key));
 }
 
+/** Whether a key that is created with NX is a session, as those of tower-sessions are, and no lock. */
+export function isNewSession(
+  key: string,
+  string: Change,
+  ttlMs: number,
+  rules: LogoutRules,
+): boolean {
+  if (ttlMs < limits.redisSessionTtlMsMin || !isBareId(key) || /lock|mutex/i.test(key))
+    return false;
+  const isShort = valueBytesOf(string) <= limits.redisBareIdCharsMax;
+  return !(isShort && plainToken.test(rawOf(string.value ?? emptyText))) && !rules.isOff(key);
+}
+
+/** Whether the whole key is a random id. */
+function isBareId(key: string): boolean {
+  if (key.length > limits.redisBareIdCharsMax || !/^[\w+/=-]+$/.test(key)) return false;
+  return base64Id.test(key) || (randomIdAt(key) === 0 && afterName(key, 0) === 0);
+}
+
+/** Whether the record is such a session. It has the mark of a lock, as in earlier releases. */
+export function isCreatedSession(key: string, record: StoredRecord, rules: LogoutRules): boolean {
+  const string = record.has(lockMark.name) ? record.attribute(stringName) : undefined;
+  return string !== undefined && isNewSession(key, string, ttlMsOf(record), rules);
+}
+
+/** Whether the record was created like a lock, and is no session. */
+export function isLockKey(key: string, record: StoredRecord, rules: LogoutRules): boolean {
+  return isLock(record) && !isCreatedSession(key, record, rules);
+}
+
+/** The TTL that was last set, or 0 if there is none. */
+function ttlMsOf({ expiry }: StoredRecord): number {
+  return isFixed(expiry) ? expiry.idleDeadlineMs - stampWallMs(expiry.stamp.time) : 0;
+}
+
 /**
  * Whether a string or hash with a random id has had a long TTL renewed after its first visit. A cache
  * entry is mostly written once, after a miss. The stamps show this, so all nodes agree.
  */
 export function isProbableSession(key: string, record: StoredRecord, rules: LogoutRules): boolean {
   const { life, expiry } = record;
-  const ttlMs = expiry.idleDeadlineMs - stampWallMs(expiry.stamp.time);
-  if (!isFixed(expiry) || ttlMs < limits.redisSessionTtlMsMin) return false;
+  if (ttlMsOf(record) < limits.redisSessionTtlMsMin) return false;
   // A mere read stamps the expiry exactly one visit after the start; see `Sessions.visited`.
   const isRenewed = isAfterVisit(expiry.stamp, life.stamp);
   if (!isRenewed && !record.has(returnedMark.name)) return false;
-  if (isLock(record) || isSet(record)) return false;
+  if (isLockKey(key, record, rules) || isSet(record)) return false;
   return mayNameSession(key) && !isCounter(record) && !rules.isOff(key);
 }
 
@@ -72,10 +113,9 @@ export function isProbableSession(key: string, record: StoredRecord, rules: Logo
  * user's id, so it takes a short TTL or a later write to tell a lock or a counter.
  */
 export function useOf(record: StoredRecord): KeyUse | undefined {
-  const { life, expiry, newest } = record;
+  const { life, newest } = record;
   if (isSet(record) || record.has(kindNames.list)) return "counted";
-  const ttlMs = expiry.idleDeadlineMs - stampWallMs(expiry.stamp.time);
-  if (isLock(record) && ttlMs < limits.redisSessionTtlMsMin) return "locked";
+  if (isLock(record) && ttlMsOf(record) < limits.redisSessionTtlMsMin) return "locked";
   return isAfterVisit(newest, life.stamp) && isCounter(record) ? "counted" : undefined;
 }
 
