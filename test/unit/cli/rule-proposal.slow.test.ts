@@ -118,6 +118,22 @@ for (const [app, keyOf, afterLogout, rest = []] of apps) {
   });
 }
 
+test("doctor says that its line misses a library that reads again before it saves", async (t) => {
+  const slow: Traffic = [
+    [other(hex32), logout],
+    [hex32, `${visits}; a GET; b DEL; a GET; a SETEX 3600 late; b GET`],
+  ];
+  const { said } = await run(t, slow);
+  assert.match(
+    said,
+    /still undoes a logout if the library reads the session again just before it saves/,
+  );
+  const rules = rulesIn(said) ?? assert.fail(said);
+  assert.equal((await run(t, slow, rules)).replies.at(-1), "late");
+  const stricter = rules.map((each) => each.replace("pool=", "never="));
+  assert.equal((await run(t, slow, stricter)).replies.at(-1), "null");
+});
+
 const doubts: readonly (readonly [string, RegExp, Traffic[number], Traffic[number]?])[] = [
   ["a login writes without a read", /written again/, [other(token), `${logout}; a SETEX 3600 ada`]],
   ["only a peer sees such a write", /written again/, [other(token), `${logout}; b SETEX 3600 ada`]],

@@ -48,7 +48,10 @@ export function proposeRules(survey: Fields, answers: readonly Fields[]): string
     ...unsure,
     `${lackOfRule(safe)} Set this on every node, and restart them one by one:`,
     settingOf([...configured, ...safe.map((pattern) => `pool=${pattern}`)]),
-    'The rule "pool" stops a slow request unless the old cookie is used again meanwhile. Write ' +
+    'The rule "pool" drops a save of a deleted key only until a client has looked for that key again. ' +
+      "So a slow request still undoes a logout if the library reads the session again just before it " +
+      "saves, as Vert.x does, if the old cookie is used meanwhile, or if the sidecar restarts meanwhile. " +
+      'The rule "never" stops all three. Write ' +
       '"never" instead only if the library takes a new id when it finds no session: with any other, ' +
       "such as PHP or Laravel, it would lock users out. If the keys are named after users or " +
       'are no sessions, write "off": even "pool" drops a login that writes its key without reading it.',
