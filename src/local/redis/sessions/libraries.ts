@@ -25,10 +25,10 @@ export interface SessionLibrary {
     readonly rule: LogoutRule;
   };
   /**
-   * The library saves a string of JSON with one of these fields. Apps use its prefix for other values too,
-   * which the default rule must not drop.
+   * Apps use the library's prefix for other values too, which the default rule must not drop. The
+   * library saves no web token. With `jsonFields`, it saves a string of JSON that has one of them.
    */
-  readonly jsonFields?: readonly string[];
+  readonly sharesPrefix?: { readonly jsonFields?: readonly string[] };
   /** Deleting such a key is a logout, whatever its id. It must match every key of the form `key`. */
   readonly logins?: RegExp;
   /** Eviction treats all of these keys as sessions. */
@@ -99,15 +99,20 @@ export const libraries: readonly SessionLibrary[] = [
       id: randomId,
       rule: "never",
     },
-    jsonFields: ["cookie", "_expire", "_maxAge", "_session"],
+    sharesPrefix: { jsonFields: ["cookie", "_expire", "_maxAge", "_session"] },
     logins: /^(?:koa:)?sess:/,
     cookie: { prefixes: ["sess:", "koa:sess:"] },
   },
   // Flask-Session shares its prefix with gorilla's stores. A UUID there is often a user's id.
-  { name: "Flask-Session", key: { prefix: "session:", id: `${noWords}[\\w-]{43}`, rule: "never" } },
+  {
+    name: "Flask-Session",
+    key: { prefix: "session:", id: `${noWords}[\\w-]{43}`, rule: "never" },
+    sharesPrefix: {},
+  },
   {
     name: "gorilla/sessions",
     key: { prefix: /^session[:_]/, id: `[A-Z2-7]{52,}|${noWords}[\\w-]{40,}`, rule: "pool" },
+    sharesPrefix: {},
     logins: /^session[:_]/,
     hidesId: true,
   },

@@ -15,7 +15,7 @@ import type { Change } from "../keyspace/record-layout.ts";
 import { limits } from "../limits.ts";
 import { importNotePrefix } from "./key-patterns.ts";
 import { type LogoutRule, libraries, type SessionLibrary, springKeys } from "./libraries.ts";
-import { lacksFields } from "./session-values.ts";
+import { isNoSession } from "./session-values.ts";
 
 /** A rule, and a pattern for the keys that it covers. The pattern reveals no session id. */
 export interface RuleMatch {
@@ -39,8 +39,8 @@ const lock = new RegExp(`(?:${lockSuffixes.map(quoted).join("|")})$`);
 const lockedByFields = libraries.flatMap((each) =>
   each.lockFields ? [{ fields: each.lockFields, keys: anyOf([formOf(each)]) }] : [],
 );
-const savingJson = libraries.flatMap((each) =>
-  each.jsonFields ? [{ fields: each.jsonFields, keys: anyOf([formOf(each)]) }] : [],
+const sharingPrefix = libraries.flatMap((each) =>
+  each.sharesPrefix ? [{ fields: each.sharesPrefix.jsonFields, keys: anyOf([formOf(each)]) }] : [],
 );
 
 /**
@@ -178,7 +178,7 @@ export class LogoutRules {
   /** Whether the key has a default rule whose library cannot have written this string or hash. */
   isOtherUse(key: string, content: Value | readonly Change[]): boolean {
     if (this.isConfigured(key)) return false;
-    return savingJson.some(({ fields, keys }) => keys.test(key) && lacksFields(content, fields));
+    return sharingPrefix.some(({ fields, keys }) => keys.test(key) && isNoSession(content, fields));
   }
 
   /** Whether deleting the key is a logout, even if its user may log in again under the same key. */

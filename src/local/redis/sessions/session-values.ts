@@ -1,4 +1,4 @@
-/** Tells from a written value that it is no session of a library that saves JSON. */
+/** Tells from a written value that it is no session of the library whose prefix its key has. */
 import type { Value } from "../../../session/record.ts";
 import type { Change } from "../keyspace/record-layout.ts";
 import { rawOf } from "../keyspace/stored-value.ts";
@@ -7,18 +7,20 @@ import { rawOf } from "../keyspace/stored-value.ts";
 const webToken = /^eyJ[\w-]+\.([\w-]*)\.[\w-]*(?:\.[\w-]*\.[\w-]*)?$/;
 
 /**
- * Whether a string, or a hash with these fields, plainly lacks all of the library's `fields`. A value of
- * unknown form may come from a custom serializer, and so may be a session.
+ * Whether a string, or the fields of a hash, are plainly no session of a library. `fields` are those of
+ * its JSON, if they are known. A value of unknown form may come from a custom serializer.
  */
-export function lacksFields(
+export function isNoSession(
   content: Value | readonly Change[],
-  fields: readonly string[],
+  fields: readonly string[] | undefined,
 ): boolean {
-  if (typeof content === "object") return !content.some(({ name }) => fields.includes(name));
+  if (typeof content === "object")
+    return fields !== undefined && !content.some(({ name }) => fields.includes(name));
   const text = rawOf(content);
+  const payload = webToken.exec(text)?.[1];
+  if (fields === undefined) return payload !== undefined;
   // A serializer may nest the session in other JSON, or quote it once more.
   const field = new RegExp(`"(?:${fields.join("|")})\\\\*"\\s*:`);
-  const payload = webToken.exec(text)?.[1];
   if (payload !== undefined) return !field.test(Buffer.from(payload, "base64url").toString());
   return !field.test(text) && isJson(text);
 }

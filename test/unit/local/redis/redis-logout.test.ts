@@ -267,6 +267,19 @@ test("the default rule of sess: drops only what its libraries could have saved",
   }
 });
 
+test("the default rules of session: let a web token through, but not JSON", async (t) => {
+  const { one, two } = virtualRedis(t);
+  const [token, digest] = [tokenOf({ sub: "ada" }), idOf("a") + idOf("b")];
+  for (const key of [`session:${digest}`, `session:${digest.slice(0, 43)}`]) {
+    for (const value of [token, '{"user":"ada"}']) {
+      await one("SET", key, value, "NX");
+      await two("DEL", key);
+      await one("SET", key, value);
+      assert.equal(await two("GET", key), value === token ? token : null);
+    }
+  }
+});
+
 test("an operator's rule, and the default rules of other libraries, go by the key alone", async (t) => {
   const { one } = virtualRedis(t, { logoutRules: ["never=sess:*"] });
   for (const key of [`sess:${idOf("a")}`, `scs:session:${idOf("a")}`]) {
