@@ -12,6 +12,7 @@
  *     npm run sim -- --runs 1000 --overload    nodes share too little CPU for a while
  *     npm run sim -- --runs 1000 --lifetimes   lifetimes change while a node is away for long
  *     npm run sim -- --runs 1000 --absences    nodes are paused, restart in a partition, or outlast the retention
+ *     npm run sim -- --runs 1000 --one-fault   one crash, restart, stall or full disk on up to three nodes
  *     npm run sim -- --figures                 what their writes cost with 3, 8 and 40 nodes
  *
  * `--nodes K` overrides the number of nodes; `--disks` gives each node a disk, and `--wide` jumbo
@@ -29,6 +30,7 @@ import { drawOverload, Overload, type OverloadOptions } from "./scenarios/latenc
 import { type AbsenceOptions, Absences, drawAbsences } from "./workloads/absences.ts";
 import { type DeployOptions, Deploys, drawDeploy } from "./workloads/deploys.ts";
 import { drawLifetimes, type LifetimeOptions, Lifetimes } from "./workloads/lifetimes.ts";
+import { drawOneFault, OneFault, type OneFaultOptions } from "./workloads/one-fault.ts";
 
 function parse() {
   const { values } = parseArgs({
@@ -48,6 +50,7 @@ function parse() {
       overload: { type: "boolean", default: false },
       lifetimes: { type: "boolean", default: false },
       absences: { type: "boolean", default: false },
+      "one-fault": { type: "boolean", default: false },
       figures: { type: "boolean", default: false },
       trace: { type: "boolean", default: false },
       json: { type: "boolean", default: false },
@@ -69,6 +72,7 @@ function parse() {
     overload: values.overload,
     lifetimes: values.lifetimes,
     absences: values.absences,
+    oneFault: values["one-fault"],
     figures: values.figures,
     single: values.seed !== undefined,
     trace: values.trace,
@@ -161,6 +165,12 @@ async function runAbsences(options: AbsenceOptions): Promise<string> {
   return `  ${JSON.stringify(absences.model.judged)}`;
 }
 
+function runOneFault(options: OneFaultOptions): string {
+  const oneFault = new OneFault(options);
+  oneFault.run();
+  return `  ${JSON.stringify(oneFault.judged)}`;
+}
+
 async function main(): Promise<number> {
   const wishes = parse();
   if (wishes.deploys) return await runScripted(wishes, drawDeploy, runDeploy);
@@ -172,6 +182,9 @@ async function main(): Promise<number> {
   }
   if (wishes.absences) {
     return await runScripted(wishes, (seed) => drawAbsences(seed, wishes.nodes), runAbsences);
+  }
+  if (wishes.oneFault) {
+    return await runScripted(wishes, (seed) => drawOneFault(seed, wishes.nodes), runOneFault);
   }
   if (wishes.figures) {
     for (const line of figures(wishes.nodes === undefined ? [3, 8, 40] : [wishes.nodes]))
