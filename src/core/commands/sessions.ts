@@ -68,8 +68,11 @@ import { type Arrived, type HeldBefore, PendingDestroys } from "./pending-destro
 import { isKept, type Size, sessionBytesMaxOf, sizeAfter, sizeOf } from "./session-size.ts";
 import { shedRemovals } from "./shed-removals.ts";
 
-/** What a command under a lease depends on: the values of its keys, or only that they exist. */
-export type Condition = "values" | "existence";
+/**
+ * What a command under a lease depends on: the values of its keys, or only that they exist. A
+ * `transaction` depends on the values of several keys, and its writes reach a peer together.
+ */
+export type Condition = "values" | "existence" | "transaction";
 
 export interface SessionsOptions {
   /** The tag of this boot in stamps. */
@@ -101,7 +104,7 @@ export interface SessionHooks {
   willChange(record: StoredRecord, delta: SessionDelta): void;
   /** A write is to be sent to the peers. */
   changed(record: StoredRecord, stamp: Stamp, delta?: SessionDelta): void;
-  /** One write has changed both records, and no peer must learn of one without the other. */
+  /** One command has changed both records, and no peer must learn of one without the other. */
   movedTogether(source: StoredRecord, target: StoredRecord): void;
   /** Converts a time to the machine's clock, which may differ from the cluster's, for clients. */
   toMachineTime(wallMs: number): number;
@@ -131,6 +134,8 @@ export class Sessions {
   readonly #discovery: Parts["discovery"];
   readonly #hooks: SessionHooks;
   #condition: Condition | undefined;
+  /** The first record that the running transaction has written. */
+  #firstOfTransaction: StoredRecord | undefined;
 
   constructor(options: SessionsOptions, parts: Parts) {
     this.#options = options;
@@ -158,6 +163,7 @@ export class Sessions {
       return run();
     } finally {
       this.#condition = outer;
+      if (outer === undefined) this.#firstOfTransaction = undefined;
     }
   }
 
@@ -334,7 +340,7 @@ export class Sessions {
       ending,
       mayBeBrief ? this.#olderCopies.termFor(held, endedMs) : 0,
     );
-    if (ending.mayYield && visible && this.#condition === "values") {
+    if (ending.mayYield && visible && this.#condition && this.#condition !== "existence") {
       const early = new Backdating(this.#store, id, stamp, wallMs);
       const { floor, attributes } = early.ofDeletion(held);
       end = yielding({ ...end, attributes }, floor, early.ofExpiry);
@@ -599,6 +605,11 @@ export class Sessions {
     }
     if (this.#condition !== undefined) record.noteBackdated(delta);
     this.#hooks.changed(record, stamp, delta);
+    if (this.#condition === "transaction") {
+      this.#firstOfTransaction ??= record;
+      const first = this.#firstOfTransaction;
+      if (first !== record) this.#hooks.movedTogether(first, record);
+    }
     return { applied: true, stamp, refusal: undefined };
   }
 

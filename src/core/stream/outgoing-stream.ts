@@ -156,9 +156,17 @@ export class OutgoingStream {
 
   /** Both records are sent in one block, if one can hold them. */
   changedTogether(source: StoredRecord, target: StoredRecord): void {
-    const group = this.#groups.get(source) ?? new Set([source]);
-    for (const record of this.#groups.get(target) ?? [target]) group.add(record);
-    for (const record of group) this.#groups.set(record, group);
+    const [one, other] = [this.#groupOf(source), this.#groupOf(target)];
+    if (one === other) return;
+    // The smaller group moves, or a transaction with many keys would take quadratic time.
+    const [group, moved] = one.size >= other.size ? [one, other] : [other, one];
+    for (const record of moved) this.#groups.set(record, group.add(record));
+  }
+
+  #groupOf(record: StoredRecord): Set<StoredRecord> {
+    const group = this.#groups.get(record) ?? new Set([record]);
+    this.#groups.set(record, group);
+    return group;
   }
 
   /** The stamp time since which the oldest dirty record has waited. */

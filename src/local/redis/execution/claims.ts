@@ -21,8 +21,10 @@ export function claim({ keys, keyspace, mayClaim }: Call): void {
 }
 
 /** The count of `DEL` is the same before and after a concurrent write, so that one may be deleted. */
-export function conditionOf({ command }: Call): Condition {
-  return command.lease === "forCount" && command.access === "remove" ? "existence" : "values";
+export function conditionOf({ command, keys }: Call): Condition {
+  if (command.lease === "forCount" && command.access === "remove") return "existence";
+  // `EXEC` names no keys, and neither need a script.
+  return keys.length === 1 ? "values" : "transaction";
 }
 
 /** Claims the keys that a command deletes, if any of them exists. */

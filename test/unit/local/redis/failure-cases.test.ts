@@ -61,25 +61,28 @@ test("half-transaction: a later write replaces one key of a transaction that was
   assert.deepEqual(await merged("from", "to"), ["1", "10"]);
 });
 
-test("half-transaction: a node dies after it has sent only a part of a transaction", async (t) => {
-  const { cluster, sides, two } = virtualRedis(t);
-  const { node, server } = sides[0];
-  const keys = ["a", "b", "c", "d", "e", "f", "g", "h"];
-  const writes = keys.map((key, at) => ["SET", key, noiseBytes(at, 500).toString("hex")]);
-  const before = node.digest;
-  let sent = 0;
-  cluster.linked = (from) => from !== node.index || node.digest === before || sent++ < 2;
-  const socket = new FakeSocket(true, () => {});
-  server.accept(socket as unknown as Socket);
-  socket.emit("data", Buffer.concat([["MULTI"], ...writes, ["EXEC"]].map(encodeCommand)));
-  for (let left = 20; left > 0; left--) {
-    await turn();
-    cluster.advance(1);
-  }
-  node.kill();
-  cluster.advance(10_000);
-  assert.match(String(await two("EXISTS", ...keys)), /^:[1-7]$/);
-});
+for (const sentMax of [2, 4, 100]) {
+  test(`a node that dies after ${sentMax} datagrams leaves all of a transaction or nothing`, async (t) => {
+    const { cluster, sides, two } = virtualRedis(t);
+    const { node, server } = sides[0];
+    const keys = ["a", "b", "c", "d", "e", "f", "g", "h"];
+    const writes = keys.map((key, at) => ["SET", key, noiseBytes(at, 500).toString("hex")]);
+    const before = node.digest;
+    let sent = 0;
+    cluster.linked = (from) => from !== node.index || node.digest === before || sent++ < sentMax;
+    const socket = new FakeSocket(true, () => {});
+    server.accept(socket as unknown as Socket);
+    socket.emit("data", Buffer.concat([["MULTI"], ...writes, ["EXEC"]].map(encodeCommand)));
+    for (let left = 20; left > 0; left--) {
+      await turn();
+      cluster.advance(1);
+    }
+    assert.notEqual(node.digest, before);
+    node.kill();
+    cluster.advance(10_000);
+    assert.equal(await two("EXISTS", ...keys), sentMax === 100 ? ":8" : ":0");
+  });
+}
 
 test("late-delete: a compare-and-delete that was cut off removes the value of a later swap", async (t) => {
   const { majority, cutOffDuring, merged } = majoritySite(t);
