@@ -15,7 +15,8 @@ interface Write {
 
 /**
  * Delays a reply that no peer has confirmed until the operating system has this node's deletions, so
- * that a crash of the process undoes no logout. Nothing waits for the sync.
+ * that a crash of the process undoes no logout. Nothing waits for the sync. Saves do not wait at all:
+ * a write for each would triple their CPU time, and add half even when many share one write.
  *
  * A slow disk is treated like a slow peer: a reply waits for `barrierMsMax` at most, and while a write
  * is overdue no reply waits at all.
