@@ -111,9 +111,9 @@ export class SessioncastStore extends Store {
     return this.#write(() => this.#set(id, session), callback);
   }
 
-  /** Ends the session on all nodes. */
+  /** Ends the session on all nodes. A request's own logout also ends the related sessions. */
   destroy(id: string, callback?: Callback): Answer {
-    const end = takeLogout(id) || !this.#engine.logins.has(id) ? "logOut" : "destroy";
+    const end = takeLogout(id) ? "logOut" : "destroy";
     return this.#write(() => this.#engine[end](id), callback);
   }
 
@@ -127,7 +127,7 @@ export class SessioncastStore extends Store {
     });
   }
 
-  /** Calls back with all sessions under this store's prefix, each with its `id`. */
+  /** Calls back with all sessions of this store, each with its `id`. */
   all<S = StoredSession>(callback?: ResultCallback<(S & { id: string })[]>): Answer {
     const all = this.#all((session, id) => ({ ...(session as S), id }));
     return answer(callback, (done) => settle(all, done));
@@ -141,12 +141,12 @@ export class SessioncastStore extends Store {
     return answer(callback, (done) => settle(ids, done));
   }
 
-  /** Calls back with the number of sessions under this store's prefix. */
+  /** Calls back with the number of this store's sessions. */
   length(callback?: ResultCallback<number>): Answer {
     return answer(callback, (done) => settle(this.#count(), done));
   }
 
-  /** Destroys all sessions of this store's prefix, on all nodes. */
+  /** Destroys all sessions of this store, on all nodes. */
   clear(callback?: Callback): Answer {
     const { imported, sessions, ack } = this.#engine;
     return this.#write(() => imported?.clear().then(() => sessions.clear(ack)), callback);
@@ -156,7 +156,7 @@ export class SessioncastStore extends Store {
     return answer(callback, (done) => super.load<S>(id, done));
   }
 
-  /** Ends a user's sessions on all nodes, apart from the id `except`. Needs the `owner` option. */
+  /** Ends a user's sessions on all nodes, apart from the id `except`. Only with `owner` is it `complete`. */
   destroyAll(
     owner: OwnerId,
     { except }: { readonly except?: string | undefined } = {},

@@ -71,7 +71,6 @@ type HookArguments = [request: Request, reply: Reply, done: Done];
 interface RequestState {
   /** Undefined unless `consistency` is "session". */
   readonly visit: Visit | undefined;
-  readonly response?: HttpResponse;
   missed?: MissedId;
   /** The baseline of the session that the request started with, unless that is new. */
   baseline?: Baseline;
@@ -84,7 +83,7 @@ interface Ending {
   readonly id: string;
   readonly error: unknown;
   readonly wasLive: boolean;
-  /** False for the cleanup after a login, or if the plugin has created another session. */
+  /** False for a call by the app's own code, or if the plugin has created another session. */
   isLogout: boolean;
 }
 
@@ -116,6 +115,11 @@ export class SessioncastStore extends ClosableStore {
   #state: RequestState | undefined;
   /** Set while `destroy` calls the plugin back with its result. */
   #ended: Ending | undefined;
+  /**
+   * Without the wrapper, the store first sees one of the plugin's session objects at a save. If a
+   * request is served before that, its logout is "unseen", so each `destroy` counts as one.
+   */
+  #ownLogouts: "none" | "unseen" | "watched" = "none";
 
   constructor(options: SessioncastStoreOptions = {}) {
     super(options);
@@ -126,6 +130,7 @@ export class SessioncastStore extends ClosableStore {
   get<S = Answer>(id: string, ...none: never[]): Answer | S;
   get<S = Answer>(id: string, callback: ResultCallback<S | null>): Answer;
   get<S>(id: string, callback?: ResultCallback<S | null>): Answer {
+    if (callback && this.#ownLogouts === "none") this.#ownLogouts = "unseen";
     // The plugin always passes a callback, and nobody else needs a placeholder.
     const state = callback ? this.#state : { visit: undefined };
     return respond(callback, (done) => settle(this.#get(id, state) as Promise<S | null>, done));
@@ -153,9 +158,9 @@ export class SessioncastStore extends ClosableStore {
     return respond(callback, (done) => settleDone(save, done));
   }
 
-  /** Ends the session on all nodes. */
+  /** Ends the session on all nodes. A request's own logout also ends the related sessions. */
   destroy(id: string, callback?: Callback): Answer {
-    const isLogout = takeLogout(id) || !this.engine.logins.has(id);
+    const isLogout = takeLogout(id) || this.#ownLogouts === "unseen";
     return respond(callback, (done) =>
       settle(this.engine.destroy(id), (error, wasLive = false) =>
         this.#reportDestroy({ id, error, wasLive, isLogout }, done),
@@ -175,7 +180,7 @@ export class SessioncastStore extends ClosableStore {
    */
   consistent<P extends (...given: never[]) => unknown>(plugin: P): P {
     const outer = (app: App, options: PluginOptions, done: Done) => {
-      app.addHook("onRequest", (request, reply, next) => this.#enter(request, reply, next));
+      app.addHook("onRequest", (request, _reply, next) => this.#enter(request, next));
       app.register(plugin, options);
       app.after(() => {
         app.addHook("onRequest", (request, reply, next) => {
@@ -224,6 +229,7 @@ export class SessioncastStore extends ClosableStore {
   }
 
   async #set(id: string, session: object): Promise<void> {
+    this.#watchLogouts(session);
     const ended = this.#baselines.has(session) ? undefined : this.#ended;
     if (ended !== undefined) return this.#renew(ended, id, session);
     if (isRegenerated(session, id)) return this.#regenerate(new Baseline(id, "absent"), session);
@@ -231,6 +237,7 @@ export class SessioncastStore extends ClosableStore {
   }
 
   async #compareAndSet(id: string, generation: unknown, session: object): Promise<void> {
+    this.#watchLogouts(session);
     const isUnchanged = generation === id && generationOf(session, id) === id && isMovable(session);
     const known = isUnchanged ? this.#baselineOf(id, session) : undefined;
     if (known !== undefined) {
@@ -251,7 +258,6 @@ export class SessioncastStore extends ClosableStore {
   /** Since 11.2 the plugin regenerates by saving another generation. */
   async #regenerate(old: Baseline, session: object): Promise<void> {
     const newId = String(generationOf(session, old.id));
-    this.#noteLogin(old.id, session);
     await this.engine.retire(old);
     moveTo(session, newId);
     await this.#save(this.engine.rotations.successorOf(old, newId), session);
@@ -262,7 +268,6 @@ export class SessioncastStore extends ClosableStore {
    */
   async #renew(ended: Ending, newId: string, session: object): Promise<void> {
     ended.isLogout = false;
-    this.#noteLogin(ended.id, session);
     if (ended.error) {
       this.engine.outages.share(ended.id, newId);
       return this.#save(new Baseline(newId, "absent"), session);
@@ -280,18 +285,10 @@ export class SessioncastStore extends ClosableStore {
     return this.#sessions.save(baseline, isImplied ? valuesIn(session) : session);
   }
 
-  /** Without the wrapper, only the request's stream or socket leads to its response. */
-  #noteLogin(oldId: string, session: object): void {
-    watchLogouts(session, "sessionStoreId" in session ? "sessionStoreId" : "sessionId");
-    const key = Object.getOwnPropertySymbols(session).find(
-      (each) => each.description === "request",
-    );
-    const request = key && Reflect.get(session, key);
-    const { stream, socket } = request?.raw ?? {};
-    this.engine.logins.add(
-      oldId,
-      this.#states.get(request)?.response ?? stream ?? socket?._httpMessage,
-    );
+  #watchLogouts(session: object | null | undefined): void {
+    if (this.#ownLogouts === "watched" || !session) return;
+    if (watchLogouts(session, "sessionStoreId" in session ? "sessionStoreId" : "sessionId"))
+      this.#ownLogouts = "watched";
   }
 
   #baselineOf(id: string, session: object): Baseline | undefined {
@@ -309,9 +306,9 @@ export class SessioncastStore extends ClosableStore {
     }
   }
 
-  #enter(request: Request, reply: Reply, next: Done): void {
+  #enter(request: Request, next: Done): void {
     const visit = this.engine.consistency?.visit(request.headers.cookie);
-    const state: RequestState = { visit, response: reply.raw };
+    const state: RequestState = { visit };
     this.#states.set(request, state);
     this.#state = state;
     try {
@@ -322,6 +319,7 @@ export class SessioncastStore extends ClosableStore {
   }
 
   #entered(request: Request, next: Done): void {
+    this.#watchLogouts(request.session);
     const state = this.#rememberSession(request);
     const { missed, id } = state ?? {};
     if (state && missed && id !== undefined && request.session) {

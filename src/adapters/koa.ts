@@ -116,8 +116,9 @@ export class SessioncastStore extends ClosableStore {
       Object.defineProperty(ctx.session, "externalKey", { value: key, configurable: true });
     }
     const baseline = this.#baselineOf(state, key);
-    const owner = this.engine.ownerToSave(baseline, session);
-    const isWhole = inheritance?.handOver(ctx.session ?? {}, this.engine.ownerOf(session)) === true;
+    const owner = this.engine.owners.toSave(baseline, session);
+    const isWhole =
+      inheritance?.handOver(ctx.session ?? {}, this.engine.owners.of(session)) === true;
     const attributes = attributesOf(session, sessionLike);
     attributes.delete(endName);
     for (const name of isWhole ? attributes.keys() : []) {
@@ -125,11 +126,17 @@ export class SessioncastStore extends ClosableStore {
     }
     if (baseline.standing === "lost") for (const name of ownNames) attributes.delete(name);
     const idleMs = this.#idleMsOf(session, maxAge);
-    await this.engine.save(baseline, { attributes, idleMs, owner, inheritance, isWhole });
+    await this.engine.save(baseline, {
+      attributes,
+      idleMs,
+      owner,
+      isWhole,
+      ...(!owner && { inheritance }),
+    });
     this.#setCompanionCookie(ctx, key);
   }
 
-  /** Ends the session on all nodes. */
+  /** Ends the session on all nodes. A request's own logout also ends the related sessions. */
   async destroy(key: string, { ctx }: CallOptions = {}): Promise<void> {
     const state = this.#stateOf(ctx);
     const baseline = this.#baselineOf(state, key);
@@ -137,7 +144,7 @@ export class SessioncastStore extends ClosableStore {
     if (ctx?.session) {
       await this.engine.retire(baseline, ctx.res);
       state.retired = baseline;
-    } else if (ctx || !this.engine.logins.has(key)) await this.engine.logOut(key);
+    } else if (ctx) await this.engine.logOut(key);
     else await this.engine.destroy(key);
     // What this request stores under the same key from now on is a new session.
     state.baselines.set(key, new Baseline(key, "absent"));
@@ -157,8 +164,10 @@ export class SessioncastStore extends ClosableStore {
     stored: Session,
     values: object,
   ): void {
-    const owner = this.engine.ownerOf(values);
-    if (owner === undefined || ctx === undefined || state.inheritance !== undefined) return;
+    // Without `owner`, a session keeps its values at a change of the user, as in Koa's own stores.
+    if (this.engine.owners.areGuessed || ctx === undefined || state.inheritance !== undefined)
+      return;
+    const owner = this.engine.owners.of(values);
     if (Object.hasOwn(ctx, "session") || !("session" in ctx)) return;
     const inheritance = new Inheritance(baseline, lastOwnerOf(stored, owner), owner);
     state.inheritance = inheritance;
@@ -171,7 +180,7 @@ export class SessioncastStore extends ClosableStore {
       // If `owner` throws, the error handler must still be able to read the session.
       const previous = watched;
       watched = session;
-      const isCopy = previous === undefined || (owner && this.engine.ownerOf(session) === owner);
+      const isCopy = previous === undefined || (owner && this.engine.owners.of(session) === owner);
       if (isCopy) inheritance.watch(session, previous);
       return session;
     };

@@ -1,6 +1,9 @@
 export const limits = {
   /** The longest id that the client accepts. A test checks that it equals the client's limit. */
   idBytesMax: 255,
+  /** The same for an owner, and for the attributes of one session. */
+  ownerBytesMax: 255,
+  attributesPerSessionMax: 256,
   /** The default of a store's `timeoutMs`. */
   storeTimeoutMsDefault: 5_000,
   /** After this time a held stream sends when a save is confirmed, even if a later one is not. */
@@ -28,6 +31,9 @@ export const limits = {
   importedSuspendMs: 500,
   /** How many sessions a store remembers its last touch, outage or predecessor for. */
   sessionsRemembered: 20_000,
+  /** A random id has at least this many characters, and changes of character class. */
+  randomIdCharsMin: 16,
+  randomIdMixesMin: 3,
   /** A browser has several cookies of one name after their domain or path has changed. */
   cookiesMax: 4,
 } as const;

@@ -1,13 +1,17 @@
 import type { Client } from "../client/connect.ts";
 import { warnOnce, wrongOption } from "../client/option-values.ts";
 import { KeyValues, ttlMsOf } from "./engine/key-values.ts";
+import { isSessionKey } from "./engine/session-keys.ts";
 import { type SharedOptions, sharedEngine } from "./engine/shared-engine.ts";
 import type { StoreOptions } from "./engine/store-options.ts";
 
 export interface SessioncastDriverOptions extends SharedOptions, Pick<StoreOptions, "idleMs"> {
   /** Seconds from an item's last write until it expires. Without it, `idleMs` applies. */
   readonly ttl?: number | undefined;
-  /** Lets a removed key be written again, as caches need. A slow request can then undo a logout. */
+  /**
+   * Whether a removed key can be written again. By default each key can, unless it looks like the id
+   * of a session, so that a slow request cannot undo a logout.
+   */
   readonly reuseKeys?: boolean | undefined;
 }
 
@@ -34,9 +38,10 @@ export function sessioncastDriver(options: SessioncastDriverOptions = {}): Sessi
   // Nitro also passes the name under which it has loaded the driver.
   const withPrefix = { ...options, driver: undefined, prefix: options?.prefix ?? "unstorage:" };
   const engine = sharedEngine(place, withPrefix, ["idleMs", "ttl", "reuseKeys"]);
-  const { ttl, reuseKeys = false } = options ?? {};
+  const { ttl, reuseKeys } = options ?? {};
   ttlMsOf(ttl);
-  if (typeof reuseKeys !== "boolean") throw wrongOption("reuseKeys", reuseKeys, "true or false");
+  if (reuseKeys !== undefined && typeof reuseKeys !== "boolean")
+    throw wrongOption("reuseKeys", reuseKeys, "true or false");
   const items = new KeyValues(engine, engine.idleMs);
   async function* keysUnder(base = ""): AsyncGenerator<string> {
     for await (const { key } of items.entries()) if (key.startsWith(base)) yield key;
@@ -49,7 +54,10 @@ export function sessioncastDriver(options: SessioncastDriverOptions = {}): Sessi
     hasItem: async (key) => (await items.get(key)) !== null,
     getItem: (key) => items.get(key),
     async setItem(key, value, given) {
-      const how = { ttl: given?.ttl ?? ttl, isRemovalFinal: !reuseKeys };
+      const how = {
+        ttl: given?.ttl ?? ttl,
+        isRemovalFinal: !(reuseKeys ?? !isSessionKey(String(key))),
+      };
       if (!(await items.set(key, value, how))) warnOnce(droppedWarning);
     },
     removeItem: (key) => items.remove(key),

@@ -47,7 +47,7 @@ export interface WebSession<Data extends object = Record<string, unknown>> {
   save(): Promise<void>;
   /**
    * Gives the session a new id to prevent session fixation, adds these values and saves. If the
-   * `owner` option shows that the session belonged to another user, that user's data is discarded.
+   * session belonged to another user, that user's data is discarded.
    * A further step, such as `login({ mfa: true })`, keeps the options of the first.
    */
   login(values: Partial<Data>, options?: LoginOptions): Promise<void>;
@@ -155,8 +155,7 @@ class CookieSession implements WebSession {
     session.live(this.#cookie.lifetimeFor(choice));
     // The old id is gone, even if the save fails.
     this.#sendId();
-    // Unlike an assignment, this leaves the prototype alone if the values come from parsed JSON.
-    Object.defineProperties(this.data, Object.getOwnPropertyDescriptors({ ...values }));
+    session.login(values);
     await session.save();
     this.#sendId();
     this.#cookie.noteLogin();
@@ -171,19 +170,20 @@ class CookieSession implements WebSession {
   /**
    * Returns the options of an earlier login that still hold. A further step, such as a second
    * factor, keeps them. A login that names the user again keeps only a shorter lifetime, and another
-   * user starts afresh. Without `owner`, replacing a value counts as naming the user again.
+   * user starts afresh. Where no user is found, replacing a value counts as naming the user again.
    */
   #earlierChoice(values: object): LifetimeChoice {
     const { data, lastOwner, lifetime } = this.#session;
     const { choice } = lifetime;
     if (choice === undefined) return {};
-    const owner = this.#sessions.engine.ownerOf({ ...data, ...values });
+    const { owners } = this.#sessions.engine;
+    const owner = owners.of({ ...data, ...values });
     if (owner && lastOwner === undefined) return choice;
-    if (owner && owner !== lastOwner) return {};
+    if (owner ? owner !== lastOwner : this.#session.isOtherLogin(values)) return {};
     const isAgain =
-      owner === undefined
+      owner === null && owners.areGuessed
         ? Object.keys(values).some((name) => Object.hasOwn(data, name))
-        : this.#sessions.engine.namesUser(values);
+        : owners.isNamedIn(values);
     return isAgain && this.#cookie.isLonger(choice) ? {} : choice;
   }
 

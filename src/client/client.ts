@@ -79,7 +79,7 @@ import {
 } from "./request-arguments.ts";
 import { decodeSession, type Session } from "./session.ts";
 import { parseStamp, stampText } from "./stamp-text.ts";
-import { failFast, onlyNative, withKinds } from "./store-switches.ts";
+import { failFast, onlyUnprefixed, withKinds } from "./store-switches.ts";
 import { Tokens } from "./tokens.ts";
 import { unpackReport, withLargest } from "./values.ts";
 import { type SessionEvent, type Watch, Watches } from "./watches.ts";
@@ -336,7 +336,7 @@ export class Client extends EventEmitter<{ connect: []; disconnect: [] }> {
   /** Returns the number of live sessions. Rejects in the same cases as `list`. */
   count(): Promise<number>;
   count(only?: symbol): Promise<number> {
-    return this.#ask(only === onlyNative ? Verb.countNative : Verb.count, decodeCountReply);
+    return this.#ask(only === onlyUnprefixed ? Verb.countUnprefixed : Verb.count, decodeCountReply);
   }
 
   /** Returns the sidecar's statistics. The keys depend on its version. */

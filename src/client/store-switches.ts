@@ -6,5 +6,5 @@ export const failFast = Symbol.for("sessioncast.failFast");
 /** With this option, `list` adds `isKey` to each entry. Sidecars up to 0.7.0 refuse that. */
 export const withKinds = Symbol.for("sessioncast.withKinds");
 
-/** With this argument, `count` leaves out the keys of Redis. Sidecars up to 0.7.0 refuse that. */
-export const onlyNative = Symbol.for("sessioncast.onlyNative");
+/** With this argument, `count` covers the stores without a prefix. A sidecar of 0.10.0 refuses that. */
+export const onlyUnprefixed = Symbol.for("sessioncast.onlyUnprefixed");

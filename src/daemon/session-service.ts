@@ -109,6 +109,7 @@ export function sessionService(
     why: (id, done) => void teller.tell(id).then((story) => done({ ...story })),
     list: (query) => replica.sessions.list(query, clock.now()),
     count: (isNative) => (isNative ? replica.store.live.nativeSize : replica.store.live.size),
+    countUnprefixed: () => replica.store.live.unprefixedSize,
     keys: keyService(driver, clock),
     ...(replica.backing && { backing: backingService(replica.backing, host) }),
   };

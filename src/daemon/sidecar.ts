@@ -10,7 +10,7 @@ import { classifier } from "../local/eviction-classes.ts";
 import { KeySurvey } from "../local/key-survey.ts";
 import type { Removal } from "../local/protocol/requests.ts";
 import { isPageId } from "../local/redis/keyspace/key-ids.ts";
-import { isOfRedisClient } from "../local/redis-records.ts";
+import { originOf } from "../local/redis-records.ts";
 import type { InheritedSockets } from "../local/socket/inherited-sockets.ts";
 import { StartHold } from "../local/start-hold.ts";
 import { Driver, type DriverOptions } from "../net/driver.ts";
@@ -332,7 +332,7 @@ function driverOptions(
       tombstoneRetentionMs: sessions.tombstoneRetentionMs,
       stubsMax: memoryBudget(processMemory(), sessions).stubsMax,
       classify,
-      isKey: isOfRedisClient,
+      originOf,
       isPage: isPageId,
       // With a backing store, evicted keys are not lost.
       onReusedKeyEvicted: link ? undefined : (record) => evictedKeys.note(record),

@@ -1,3 +1,4 @@
+import { Origin } from "../core/store/packed/live-sessions.ts";
 import type { StoredRecord } from "../core/store/stored-record.ts";
 import { isKey } from "./eviction-classes.ts";
 import { isPlain } from "./redis/keyspace/key-ids.ts";
@@ -10,4 +11,15 @@ const storeMarkName = "sessioncast.prefix";
 export function isOfRedisClient(record: StoredRecord): boolean {
   if (!isPlain(record.id)) return true;
   return !record.has(storeMarkName) && (isKey(record) || record.has(stringName));
+}
+
+/** The empty text in MessagePack. */
+const emptyPrefix = "\xa0";
+
+/** Express and Fastify keep the cookie in each session, and their stores know their own by it. */
+export function originOf(record: StoredRecord): Origin {
+  if (isOfRedisClient(record)) return Origin.redisClient;
+  const prefix = record.attribute(storeMarkName)?.value;
+  const isUnprefixed = prefix === undefined ? record.has("cookie") : prefix === emptyPrefix;
+  return isUnprefixed ? Origin.unprefixedStore : Origin.other;
 }

@@ -122,6 +122,8 @@ export interface SessionService {
   usage(): StoreUsage;
   /** With `isNative`, it leaves out the records of Redis clients. */
   count(isNative?: boolean): number;
+  /** The number of sessions of the stores for Node that have no prefix. */
+  countUnprefixed(): number;
   readonly keys: KeyService;
   /** With a backing store, `list`, `count` and `destroyAll` concern only what is in memory. */
   readonly backing?: BackingService;

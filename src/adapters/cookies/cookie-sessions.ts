@@ -70,8 +70,10 @@ export class CookieSessions {
     // A login that failed in an outage leaves an empty new session, which frameworks try to save.
     if (isEmpty && baseline.standing === "absent" && this.#engine.outages.has(baseline.id)) return;
     if (baseline.standing === "lost") attributes.delete("cookie");
+    // A store without a prefix knows its sessions by their cookie, which the app's own object may lack.
+    else if (!attributes.has("cookie")) attributes.set(markName, this.#engine.sessions.prefix);
     const idleMs = this.#idleMsOf(baseline, session);
-    const owner = this.#engine.ownerToSave(baseline, session);
+    const owner = this.#engine.owners.toSave(baseline, session);
     // An object that no framework has made replaces any session with its id, also an imported one.
     const replaces = baseline.standing === "absent" && !("regenerate" in session);
     await this.#engine.save(baseline, { attributes, idleMs, owner, isWhole });
@@ -84,7 +86,7 @@ export class CookieSessions {
     try {
       const attributes = this.#attributesOf(baseline, session);
       if (baseline.standing === "absent") return attributes.size > Number(attributes.has("cookie"));
-      const wanted = this.#engine.ownerToSave(baseline, session);
+      const wanted = this.#engine.owners.toSave(baseline, session);
       const { set, unset, owner } = baseline.changesTo(attributes, wanted);
       return set.size > 0 || owner !== undefined || unset.some((name) => name !== markName);
     } catch {
@@ -102,7 +104,7 @@ export class CookieSessions {
     if (baseline.standing !== "stored") return this.#engine.touch(baseline, idleMs);
     if (this.#isPoll(baseline, session)) return this.#saveWithoutRenewal(baseline, session);
     const cookie = attributeWithCookie("cookie", Reflect.get(session, "cookie"));
-    const owner = this.#engine.ownerToSave(baseline, session);
+    const owner = this.#engine.owners.toSave(baseline, session);
     const isChanged = cookie instanceof Composite && !baseline.holds("cookie", cookie);
     if (!isChanged && !baseline.has(endName) && baseline.isOwnedBy(owner)) {
       return this.#engine.touch(baseline, idleMs);
@@ -146,7 +148,7 @@ export class CookieSessions {
       endNowMs <= loadedAtMs + idleMs + touchWindowMs(idleMs);
     const attributes = this.#attributesOf(baseline, session);
     attributes.set(endName, isOnlyOwnUse ? cookieEndMs : endNowMs);
-    const owner = this.#engine.ownerToSave(baseline, session);
+    const owner = this.#engine.owners.toSave(baseline, session);
     await this.#engine.save(baseline, { attributes, idleMs, owner });
   }
 

@@ -25,6 +25,7 @@ import {
   Inheritance,
   lastOwnerOf,
 } from "../login/inheritance.ts";
+import { judgeLogin, type Login, loginKeyName } from "../login/login-key.ts";
 import { digestOf } from "../login/rotations.ts";
 import { asDuration, durationMsMax } from "./cookie-session.ts";
 
@@ -38,8 +39,8 @@ export interface RequestSessionOptions<Values = AnyData>
   extends SharedOptions,
     Pick<StoreOptions, "idleMs" | "onUnavailable" | "merge" | "loginGraceMs"> {
   /**
-   * Returns the id of a session's user, or nothing for a guest. It lets `destroyAll` find a user's
-   * sessions, and makes a login as another user discard the previous user's data.
+   * Returns the id of a session's user, or nothing for a guest. Without it, the store looks at
+   * `passport.user`, `userId` and `user`, and `destroyAll` cannot promise to find all sessions.
    */
   readonly owner?: OwnerOf<string extends keyof Values ? AnyData : Partial<Values>> | undefined;
 }
@@ -64,7 +65,15 @@ type Data = Record<string, unknown>;
 const idBytes = 24;
 const idleName = "sessioncast.idle";
 const choiceName = "sessioncast.lifetime";
-const ownNames = [endName, idleName, choiceName, formerOwnerName, guestValuesName, markName];
+const ownNames = [
+  endName,
+  idleName,
+  choiceName,
+  loginKeyName,
+  formerOwnerName,
+  guestValuesName,
+  markName,
+];
 /** The names that an app cannot use in a session's data. */
 const reserved = reserving(null, "__proto__", ...ownNames);
 const nothing = new Baseline("", "absent");
@@ -107,16 +116,26 @@ export class RequestSessions {
       const { session: data, attributes } = withAttributes(loaded.attributes, reserved);
       const lifetime = lifetimeOf(loaded, id);
       const idleMs = this.idleMsOf(lifetime);
+      const loginKey = loginKeyOf(loaded);
+      if (loginKey !== undefined) attributes.set(loginKeyName, loginKey);
       const baseline = engine.baselineOf(
         id,
         loaded,
         withLifetime(attributes, lifetime, id),
         idleMs,
       );
-      const owner = engine.ownerOf(data);
+      const owner = engine.owners.of(data);
       const lastOwner = lastOwnerOf(loaded, owner);
       await engine.touch(baseline, Math.max(1, idleMs));
-      return new RequestSession(this, { named, baseline, data, lifetime, owner, lastOwner });
+      return new RequestSession(this, {
+        named,
+        baseline,
+        data,
+        lifetime,
+        owner,
+        lastOwner,
+        loginKey,
+      });
     }
     return new RequestSession(this, found);
   }
@@ -137,6 +156,7 @@ interface Opened {
   readonly lifetime?: Lifetime;
   readonly owner?: Owner | undefined;
   readonly lastOwner?: string | undefined;
+  readonly loginKey?: string | undefined;
 }
 
 /** A login that has found its session gone, because a logout or another login came first. */
@@ -152,17 +172,23 @@ export class RequestSession {
   readonly #sessions: RequestSessions;
   #inheritance: Inheritance;
   #late: LateLogin | undefined;
+  #loginKey: string | undefined;
+  /** Whether this request has asked for a new id. */
+  #isLogin = false;
+  /** Whether `login` has dropped another user's values, and no save has followed yet. */
+  #isHandedOver = false;
   #named: readonly string[];
   #baseline: Baseline | undefined;
   #lifetime: Lifetime;
   #idleMs: number;
 
   constructor(sessions: RequestSessions, opened: Opened) {
-    const { named, baseline, data = {}, lifetime = {}, owner, lastOwner } = opened;
+    const { named, baseline, data = {}, lifetime = {}, owner, lastOwner, loginKey } = opened;
     this.data = data;
     this.#sessions = sessions;
     this.#inheritance = new Inheritance(baseline ?? nothing, lastOwner, owner);
     if (baseline?.standing === "stored") this.#inheritance.watch(data);
+    this.#loginKey = loginKey;
     this.#named = named;
     this.#baseline = baseline;
     this.#lifetime = lifetime;
@@ -206,6 +232,29 @@ export class RequestSession {
     this.#idleMs = this.#sessions.idleMsOf(lifetime);
   }
 
+  /** Whether a login with these values is another user's, as far as `judgeLogin` can tell. */
+  isOtherLogin(values: object): boolean {
+    return this.#judge(values)?.isOtherUser === true;
+  }
+
+  /** Adds the values of a login. Call it after `regenerate`. */
+  login(values: object): void {
+    const { isOtherUser, loginKey } = this.#judge(values) ?? { loginKey: this.#loginKey };
+    this.#loginKey = loginKey;
+    // Unlike an assignment, this leaves the prototype alone if the values come from parsed JSON.
+    Object.defineProperties(this.data, Object.getOwnPropertyDescriptors({ ...values }));
+    if (!isOtherUser) return;
+    this.#inheritance.strip(this.data);
+    this.#isHandedOver = true;
+  }
+
+  /** Returns undefined if the user is known without a login key. */
+  #judge(values: object): Login | undefined {
+    const { owners } = this.#sessions.engine;
+    if (!owners.areGuessed || owners.isNamedIn({ ...this.data, ...values })) return undefined;
+    return judgeLogin(this.#loginKey, this.data, { ...values });
+  }
+
   /** Throws if these values could not be stored. */
   check(values: object): void {
     attributesOf({ ...this.data, ...values }, reserved);
@@ -226,16 +275,23 @@ export class RequestSession {
     if (this.#late !== undefined && !(await this.#admit(this.#late))) return false;
     this.#baseline ??= new Baseline(randomId(), "absent");
     const baseline = this.#baseline;
-    const owner = engine.ownerToSave(baseline, this.data);
-    const isWhole = this.#inheritance.handOver(this.data, engine.ownerOf(this.data));
+    const owner = engine.owners.toSave(baseline, this.data);
+    const user = engine.owners.of(this.data);
+    // A guessed user may be any value that changes, so only a login drops values for it.
+    const mayHandOver = this.#isLogin || !engine.owners.areGuessed;
+    const isWhole =
+      (mayHandOver && this.#inheritance.handOver(this.data, user)) || this.#isHandedOver;
     const attributes = withLifetime(
       attributesOf(this.data, reserved),
       baseline.isUnsaved ? {} : this.#lifetime,
       baseline.id,
     );
+    if (this.#loginKey !== undefined && !baseline.isUnsaved)
+      attributes.set(loginKeyName, this.#loginKey);
     const { set, unset } = baseline.changesTo(attributes);
-    const [idleMs, inheritance] = [this.#idleMs, this.#inheritance];
+    const [idleMs, inheritance] = [this.#idleMs, (owner ?? user) ? undefined : this.#inheritance];
     await engine.save(baseline, { attributes, idleMs, owner, inheritance, isWhole });
+    this.#isHandedOver = false;
     return set.size > 0 || unset.some((name) => !(name in reserved));
   }
 
@@ -245,17 +301,20 @@ export class RequestSession {
    */
   async regenerate(): Promise<void> {
     const { engine } = this.#sessions;
+    this.#isLogin = true;
     const [sent = "", newId] = [this.#named[0], randomId()];
     const old = this.#baseline ?? new Baseline(sent, "absent");
     const isGuest = (stored: Session) =>
-      engine.ownerOf(withAttributes(stored.attributes, reserved).session) === null &&
-      lastOwnerOf(stored, null) === undefined;
+      engine.owners.of(withAttributes(stored.attributes, reserved).session) === null &&
+      lastOwnerOf(stored, null) === undefined &&
+      loginKeyOf(stored) === undefined;
     const digests = (stored: Session) => (isGuest(stored) ? digestsOf(stored) : []);
     const moved = old.standing === "stored" && (await engine.move(old, newId, digests));
     if (moved) {
       this.#named = this.#named.filter((id) => id !== old.id);
       this.#baseline = old.under(newId);
       this.#inheritance.lastOwner = lastOwnerOf(moved, undefined) ?? this.lastOwner;
+      this.#loginKey = loginKeyOf(moved) ?? this.#loginKey;
       if (!isGuest(moved)) return;
       // A login is saved whole, so it must hold what the guest's parallel requests have saved.
       const { session: values, attributes } = withAttributes(moved.attributes, reserved);
@@ -267,7 +326,7 @@ export class RequestSession {
       }
       return;
     }
-    const wasGuest = old.standing === "stored" && this.lastOwner === undefined;
+    const wasGuest = old.standing === "stored" && (this.lastOwner ?? this.#loginKey) === undefined;
     const late = this.#late;
     await this.#end((id) => engine.destroy(id));
     const loaded = this.#inheritance.strip(this.data);
@@ -289,6 +348,7 @@ export class RequestSession {
     this.#named = [];
     this.#baseline = undefined;
     this.#late = undefined;
+    this.#loginKey = undefined;
     this.live({});
   }
 
@@ -298,11 +358,11 @@ export class RequestSession {
    */
   async #admit({ id, loaded }: LateLogin): Promise<boolean> {
     const { engine } = this.#sessions;
-    const isWaiting = loaded === undefined && Boolean(engine.ownerOf(this.data));
+    const isWaiting = loaded === undefined && Boolean(engine.owners.of(this.data));
     const graceOf = () => engine.graceOf(id);
     const grace = await (isWaiting ? afterFirstLogin(graceOf) : graceOf());
     if (typeof grace === "string") return true;
-    const owner = engine.ownerOf(this.data);
+    const owner = engine.owners.of(this.data);
     if (!owner) {
       const isEmpty = Object.keys(this.data).length === 0;
       return !isEmpty && grace.heirs.every((heir) => heir.owner === undefined);
@@ -313,6 +373,11 @@ export class RequestSession {
     }
     return true;
   }
+}
+
+function loginKeyOf({ attributes }: Session): string | undefined {
+  const loginKey = attributes[loginKeyName];
+  return typeof loginKey === "string" ? loginKey : undefined;
 }
 
 function lifetimeOf(stored: Session, id: string): Lifetime {

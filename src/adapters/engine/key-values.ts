@@ -59,7 +59,7 @@ export class KeyValues {
     if (id !== key) attributes.set("key", key);
     if (ttlMs !== undefined) attributes.set(endName, Date.now() + ttlMs);
     const owner = options.owner && engine.sessions.ownerOf(options.owner);
-    const wanted = { attributes, idleMs: ttlMs ?? this.#idleMs, owner };
+    const wanted = { attributes, idleMs: ttlMs ?? this.#idleMs, owner, isUnmarked: true };
     if (await engine.replace(id, wanted)) return true;
     if (options.isRemovalFinal) return false;
     await engine.save(new Baseline(id, "absent"), wanted);
@@ -86,7 +86,7 @@ export class KeyValues {
 
   /** Yields all entries, or those of one user. */
   async *entries(owner?: string): AsyncGenerator<Entry> {
-    for await (const session of this.#engine.sessions.each(owner)) {
+    for await (const session of this.#engine.sessions.each(owner, "value")) {
       const entry = entryOf(session);
       if (entry !== undefined) yield entry;
     }

@@ -6,7 +6,7 @@ import {
   SessioncastError,
 } from "../../client/connect.ts";
 import { warnOnce } from "../../client/option-values.ts";
-import { onlyNative, withKinds } from "../../client/store-switches.ts";
+import { onlyUnprefixed, withKinds } from "../../client/store-switches.ts";
 import { limits } from "../limits.ts";
 
 /**
@@ -50,7 +50,7 @@ export class Namespace {
     this.prefix = prefix;
   }
 
-  /** The value of the `markName` attribute. A store without a prefix owns all, and has none. */
+  /** The value of the `markName` attribute. A store without a prefix needs none; see `each`. */
   get mark(): string | undefined {
     return this.prefix === "" ? undefined : this.prefix;
   }
@@ -80,37 +80,48 @@ export class Namespace {
     return this.prefix === "" ? owner : `${this.prefix}:${owner}`;
   }
 
+  /** The sidecar counts if it can, since a read makes a crawler's session look like a returning user's. */
   async count(): Promise<number> {
-    if (this.prefix === "") {
-      const client: { count(only?: symbol): Promise<number> } = this.#client;
-      return client.count(onlyNative).catch((error) => {
-        if (codeOf(error) !== "SESSIONCAST_PROTOCOL") throw error;
-        return client.count();
-      });
-    }
+    if (this.prefix !== "") return this.#countByReading();
+    const client: { count(only?: symbol): Promise<number> } = this.#client;
+    return client.count(onlyUnprefixed).catch((error) => {
+      if (codeOf(error) !== "SESSIONCAST_PROTOCOL") throw error;
+      return this.#countByReading();
+    });
+  }
+
+  async #countByReading(): Promise<number> {
     let count = 0;
-    for await (const ids of this.#ownIds()) count += ids.length;
+    for await (const sessions of this.#ownPages()) count += sessions.length;
     return count;
   }
 
-  /** Yields all sessions, or those of one user, with the prefix removed from their ids. */
-  async *each(owner?: string): AsyncGenerator<Session> {
-    for await (const { natives } of this.pages(this.prefix, owner && this.ownerOf(owner))) {
-      for (const session of await this.#own(natives)) {
+  /**
+   * Yields all sessions, or those of one user, with the prefix removed from their ids. Without a
+   * prefix, `sign` is the attribute that tells this kind of store's sessions from other records.
+   */
+  async *each(owner?: string, sign?: string): AsyncGenerator<Session> {
+    for await (const sessions of this.#ownPages(owner, sign)) {
+      for (const session of sessions)
         yield { ...session, id: session.id.slice(this.prefix.length) };
-      }
     }
   }
 
   async clear(options: AckOptions): Promise<void> {
-    for await (const ids of this.#ownIds()) {
-      await Promise.all(ids.map((id) => this.#client.destroy(id, options)));
+    for await (const sessions of this.#ownPages()) {
+      await Promise.all(sessions.map(({ id }) => this.#client.destroy(id, options)));
     }
   }
 
-  async *#ownIds(): AsyncGenerator<readonly string[]> {
-    for await (const { natives } of this.pages(this.prefix)) {
-      yield this.prefix === "" ? natives : (await this.#own(natives)).map(({ id }) => id);
+  /** A record without a mark is of another program, or of a store without a prefix. */
+  async *#ownPages(owner?: string, sign = "cookie"): AsyncGenerator<Session[]> {
+    const isOwn = ({ attributes }: Session) =>
+      markName in attributes
+        ? attributes[markName] === this.prefix
+        : this.prefix !== "" || sign in attributes;
+    for await (const { natives } of this.pages(this.prefix, owner && this.ownerOf(owner))) {
+      const sessions = await Promise.all(natives.map((id) => this.read(id)));
+      yield sessions.flatMap((session) => (session && isOwn(session) ? session : []));
     }
   }
 
@@ -143,16 +154,6 @@ export class Namespace {
       };
       cursor = page.cursor;
     } while (cursor !== undefined);
-  }
-
-  /** Reads this store's sessions, and unmarked ones from other programs or older stores. */
-  async #own(ids: readonly string[]): Promise<Session[]> {
-    const sessions = await Promise.all(ids.map((id) => this.read(id)));
-    return sessions.flatMap((session) => {
-      const mark = session?.attributes[markName];
-      const isOwn = mark === undefined || this.prefix === "" || mark === this.prefix;
-      return session !== undefined && isOwn ? [session] : [];
-    });
   }
 
   /** Returns an unreadable session of another program as empty, so that it still counts. */

@@ -7,9 +7,17 @@ import { limits } from "../limits.ts";
 
 export const ownerMarkPrefix = "sessioncast.savedBy:";
 
+/** Each save needs its user's mark several times, and a hash costs more than the rest of a small save. */
+const marks = lru<string, string>(limits.sessionsRemembered);
+
 export function ownerMarkOf(owner: string | null): string {
-  const digest = owner === null ? "" : createHash("sha256").update(owner).digest("base64url");
-  return ownerMarkPrefix + digest.slice(0, 12);
+  if (owner === null) return ownerMarkPrefix;
+  const known = marks.get(owner);
+  if (known !== undefined) return known;
+  const mark =
+    ownerMarkPrefix + createHash("sha256").update(owner).digest("base64url").slice(0, 12);
+  marks.set(owner, mark);
+  return mark;
 }
 
 export function ownerMarksIn({ attributes }: Session): string[] {

@@ -10,8 +10,8 @@ import {
   type WriteResult,
 } from "../../client/connect.ts";
 import { warnOnce } from "../../client/option-values.ts";
+import { limits } from "../limits.ts";
 import { formerOwnerName, guestValuesName, type Inheritance } from "../login/inheritance.ts";
-import { OpenLogins } from "../login/open-logins.ts";
 import { ignoreOutage, type ReplacedId, Rotations } from "../login/rotations.ts";
 import { type Ack, ackAll, ackLocal } from "./acks.ts";
 import { type Attribute, type Attributes, valuesOf } from "./attributes.ts";
@@ -20,8 +20,9 @@ import { type CompanionCookie, Consistency, type Visit } from "./consistency.ts"
 import { endName, isOver } from "./fixed-end.ts";
 import { ImportedSessions, ignoreConflict, isImported } from "./imported-sessions.ts";
 import { isMissing, markName, Namespace, notePrefix, ownCopy, stringName } from "./namespace.ts";
-import { isOwnerId, type OwnerId, ownerIn, ownerTexts } from "./owner-id.ts";
+import { isOwnerId, type OwnerId, ownerTexts } from "./owner-id.ts";
 import { isMixed, ownerMarkOf, ownerMarksIn, readRepaired } from "./owner-marks.ts";
+import { Owners } from "./owners.ts";
 import { RecentOutages } from "./recent-outages.ts";
 import { RecentTouches } from "./recent-touches.ts";
 import { sharedClient } from "./shared-client.ts";
@@ -36,17 +37,19 @@ export interface Wanted {
   readonly attributes: Map<string, Attribute>;
   /** The idle timeout. With 0 or less, the session has expired and is destroyed. */
   readonly idleMs: number;
-  /** The result of `SessionEngine.ownerToSave`. */
+  /** The result of `Owners.toSave`. */
   readonly owner: Owner | undefined;
-  /** Records whose values the session holds, while it has no user. */
+  /** Given while the session has no user, to record whose values it holds. */
   readonly inheritance?: Inheritance | undefined;
   /** Whether the attributes also replace what parallel requests have saved. */
   readonly isWhole?: boolean;
+  /** Whether the owner gets no mark, so that the saves of two users are not kept apart. */
+  readonly isUnmarked?: boolean;
 }
 
 const ownerMissingWarning =
-  "destroyAll() ends no session of this store, because the store has no owner option: set it to a " +
-  "function that returns the user of a session, such as (session) => session.userId";
+  "destroyAll() may miss sessions, because the store has no owner option: set it to a function that " +
+  "returns the user of a session, such as (session) => session.userId";
 
 /** Loads, saves and destroys sessions for the stores of all frameworks. `StoreBase` lists its events. */
 export class SessionEngine {
@@ -57,8 +60,8 @@ export class SessionEngine {
   readonly idleMs: number;
   readonly merges: boolean;
   readonly sessions: Namespace;
+  readonly owners: Owners;
   readonly rotations: Rotations;
-  readonly logins = new OpenLogins();
   readonly touches = new RecentTouches();
   /** Only the stores that replace connect-redis have this. */
   imported: ImportedSessions | undefined;
@@ -85,6 +88,7 @@ export class SessionEngine {
       client ?? (connection === "own" ? new Client(clientOptions) : sharedClient(clientOptions));
     this.ack = settings.consistency === "all" ? ackAll : ackLocal;
     this.sessions = new Namespace(this.client, settings.prefix);
+    this.owners = new Owners(settings.owner, this.sessions);
     this.rotations = new Rotations(this.client, this.sessions, this.ack, settings.loginGraceMs);
     this.idleMs = settings.idleMs;
     this.merges = settings.merge;
@@ -110,7 +114,7 @@ export class SessionEngine {
     const ownerOf = ({ attributes }: Session) => {
       // The option may call Fastify's `session.get`.
       const values = { ...attributes, get: (name: string) => attributes[name] };
-      return (this.namesUser(values) && this.ownerOf(values)) || undefined;
+      return (this.owners.isNamedIn(values) && this.owners.of(values)) || undefined;
     };
     this.imported = new ImportedSessions(this.client, this.sessions, options, ownerOf);
   }
@@ -195,50 +199,13 @@ export class SessionEngine {
     return baseline;
   }
 
-  /** Returns the prefixed result of the `owner` option, or undefined if that option is not set. */
-  ownerOf(session: object): Owner | undefined {
-    if (this.#settings.owner === undefined) return undefined;
-    const owner = ownerIn(session, this.#settings.owner);
-    return owner === null ? null : this.sessions.ownerOf(owner);
-  }
-
-  /**
-   * Returns the owner to save a session with. JSON drops a getter such as Mongoose's `id`, so `owner`
-   * may find nothing in a loaded session, or make a text of `undefined`. That is no logout.
-   */
-  ownerToSave(baseline: Baseline, session: object): Owner | undefined {
-    const [owner, stored] = [this.ownerOf(session), baseline.owner];
-    const isLost = stored && owner !== stored && (owner === null || owner?.includes("undefined"));
-    if (!isLost || baseline.ownerMarks[0] !== ownerMarkOf(stored)) return owner;
-    try {
-      // The option may call a method, such as Fastify's `session.get`.
-      const loaded = Object.setPrototypeOf(baseline.values, Object.getPrototypeOf(session));
-      if (this.ownerOf(loaded) !== owner) return owner;
-    } catch {
-      return owner;
-    }
-    warnOnce(
-      "owner() misses the user of a loaded session: return a field that JSON keeps, such as _id",
-    );
-    return stored;
-  }
-
-  /** False also if the `owner` option throws, as `data.user.id` does for partial values. */
-  namesUser(values: object): boolean {
-    try {
-      return Boolean(this.ownerOf(values));
-    } catch {
-      return false;
-    }
-  }
-
   /**
    * Stores the attributes that this request has changed. A session that was destroyed meanwhile
    * stays destroyed. Saves of one session run in order, even if the caller does not await them.
    */
-  async save(baseline: Baseline, wanted: Wanted): Promise<void> {
+  async save(baseline: Baseline, given: Wanted): Promise<void> {
     const { id, standing } = baseline;
-    const { attributes, idleMs, owner } = wanted;
+    const { attributes, idleMs } = given;
     baseline.wasSaved = true;
     if (isMissing(id)) return warnOnce("a store's set() saves nothing without an id: pass one");
     if (baseline.isUnsaved) {
@@ -246,15 +213,20 @@ export class SessionEngine {
       return;
     }
     if (this.sessions.mark !== undefined) attributes.set(markName, this.sessions.mark);
-    if (!owner) wanted.inheritance?.record(id, attributes);
+    given.inheritance?.record(id, attributes);
+    const wanted = this.#withRoom(given);
     const { saving } = baseline;
     const write = (): Promise<unknown> => {
       if (idleMs <= 0) return this.#destroy(id);
       if (baseline.standing !== "stored") return this.#saveNew(baseline, wanted);
       if (baseline.isSuspended) baseline.resume(endName);
-      const changes = baseline.changesTo(attributes, owner);
-      const isNewOwner = wanted.isWhole || this.#isNewOwner(baseline, owner);
-      return isNewOwner || ((!this.merges || baseline.isImported) && hasValues(changes))
+      const changes = baseline.changesTo(attributes, wanted.owner);
+      if (wanted.isWhole) return this.#overwrite(baseline, wanted, changes, true);
+      const isNewOwner = !wanted.isUnmarked && this.owners.isChanged(baseline, wanted.owner);
+      const canMerge = this.merges && !baseline.isImported;
+      if (isNewOwner && canMerge && this.owners.isUnclaimed(baseline))
+        return this.#claim(baseline, wanted, changes);
+      return isNewOwner || (!canMerge && hasValues(changes))
         ? this.#overwrite(baseline, wanted, changes, isNewOwner)
         : this.#saveChanges(baseline, wanted, changes);
     };
@@ -330,10 +302,7 @@ export class SessionEngine {
     let isOwnGrace = false;
     const begin = async () => (isOwnGrace = await this.rotations.begin(id));
     if (standing === "stored") await this.#write(id, begin);
-    // This destroy is no logout, even without a response or after it.
-    const during = { headersSent: false };
-    for (const each of [response, during]) this.logins.add(id, each);
-    await destroy().finally(() => (during.headersSent = true));
+    await destroy();
     if (isOwnGrace && response?.headersSent) await this.rotations.cancel(id);
   }
 
@@ -394,14 +363,15 @@ export class SessionEngine {
   /** Call this once the request has filled a regenerated session; see `Rotations.conclude`. */
   conclude(baseline: Baseline, values: object): Promise<void> | undefined {
     // A save reports an `owner` that throws. Here the error page itself may be ending.
-    const ended = this.rotations.conclude(baseline, values, () => this.namesUser(values));
+    const ended = this.rotations.conclude(baseline, values, () => this.owners.isNamedIn(values));
     if (ended !== undefined) void this.#track(baseline.id, ended);
     return ended;
   }
 
   /** Destroys all sessions of a user, apart from the one whose id is `except`. */
   async destroyAll(owner: OwnerId, except: string | undefined): Promise<DestroyAllResult> {
-    if (this.#settings.owner === undefined) warnOnce(ownerMissingWarning);
+    const { areGuessed } = this.owners;
+    if (areGuessed) warnOnce(ownerMissingWarning);
     const kept = this.sessions.canHold(except) ? this.sessions.idOf(except) : undefined;
     const texts = ownerTexts(owner);
     const knowsOwners = await this.#assignImportedOwners(except);
@@ -417,13 +387,13 @@ export class SessionEngine {
     return {
       count,
       stamp,
-      complete: isUser && knowsOwners && results.every((each) => each.complete),
+      complete: isUser && knowsOwners && !areGuessed && results.every((each) => each.complete),
     };
   }
 
   /** Returns false after an outage, which must not keep `destroyAll` from ending the other sessions. */
   async #assignImportedOwners(except: string | undefined): Promise<boolean> {
-    if (this.imported === undefined || this.#settings.owner === undefined) return true;
+    if (this.imported === undefined) return true;
     try {
       await this.imported.assignOwners(this.sessions.canHold(except) ? except : undefined);
       return true;
@@ -495,18 +465,23 @@ export class SessionEngine {
     await this.rotations.succeed(regenerated.from, id, idleMs, regenerated.isReturningUser);
   }
 
+  /** A guessed owner and its mark take two attributes. They give way if the app needs the room. */
+  #withRoom(wanted: Wanted): Wanted {
+    const isFull = wanted.attributes.size > limits.attributesPerSessionMax - 2;
+    if (!isFull || !this.owners.areGuessed || wanted.owner === undefined) return wanted;
+    return { ...wanted, owner: null, isUnmarked: true };
+  }
+
   /**
-   * Whether this request has changed the user. The loaded values decide if the stored owner
-   * differs, since that may be missing or outdated, as when the app has only just set the option.
+   * Merges the first user into a session, so that what the guest's parallel requests save stays. If
+   * another login has come first, the sidecar refuses or mixes the two, and this one replaces all.
    */
-  #isNewOwner(baseline: Baseline, owner: Owner | undefined): boolean {
-    if (owner === undefined) return false;
-    if (baseline.isOwnedBy(owner) && baseline.ownerMarks[0] === ownerMarkOf(owner)) return false;
-    try {
-      return owner !== this.ownerOf(valuesOf(baseline.attributes));
-    } catch {
-      return true;
-    }
+  async #claim(baseline: Baseline, wanted: Wanted, changes: Changes): Promise<void> {
+    await this.#saveChanges(baseline, wanted, changes);
+    if (baseline.isNew) return;
+    const stored = await this.client.get(this.sessions.idOf(baseline.id));
+    if (stored && ownerMarksIn(stored).some((mark) => !baseline.ownerMarks.includes(mark)))
+      await this.#overwrite(baseline, wanted, changes, true);
   }
 
   #overwrite(
@@ -525,7 +500,7 @@ export class SessionEngine {
       // Unlike a patch, a whole save would start an expired session again.
       if (isLive && !wasLive) await this.#destroy(id);
       if (!isLive || !wasLive) return false;
-      if (changes.owner === null) await this.#disown(id);
+      if (changes.owner === null) await this.#disown(id, wanted);
       if (!isNewOwner || baseline.isNew) return true;
       // A node accepts the previous user's saves until it has this one. Now all nodes have it, so a
       // save that has slipped in shows as a second mark, and is overwritten.
@@ -545,7 +520,7 @@ export class SessionEngine {
       return;
     }
     const storedId = this.sessions.idOf(id);
-    const set = this.#valuesOf(changes.set, owner);
+    const set = markedValuesOf(changes.set, wanted);
     const unset = [
       ...changes.unset,
       ...ownerMarks.filter((name) => owner !== undefined && !(name in set)),
@@ -568,12 +543,12 @@ export class SessionEngine {
    */
   async #send(
     baseline: Baseline,
-    { idleMs, owner }: Wanted,
+    { idleMs, owner, isUnmarked }: Wanted,
     changes: Changes,
     write: () => Promise<boolean>,
   ): Promise<void> {
     const before = { idleMs: baseline.idleMs, ownerMarks: baseline.ownerMarks };
-    if (owner !== undefined) baseline.ownerMarks = [ownerMarkOf(owner)];
+    if (owner !== undefined) baseline.ownerMarks = isUnmarked ? [] : [ownerMarkOf(owner)];
     baseline.sent(changes);
     baseline.idleMs = idleMs;
     try {
@@ -589,26 +564,21 @@ export class SessionEngine {
   async #create(id: string, wanted: Wanted): Promise<boolean> {
     const { attributes, idleMs, owner } = wanted;
     const options = { idleMs, owner: owner ?? undefined, ...this.ack };
-    const values = this.#valuesOf(attributes, owner);
+    const values = markedValuesOf(attributes, wanted);
     const result = await this.client
       .create(this.sessions.idOf(id), values, options)
       .catch(ignoreConflict);
     if (result !== undefined) return this.#noteWrite(id, result, idleMs);
     // If it was destroyed in between, the id is free.
     if (!(await this.#replace(id, wanted))) return this.#create(id, wanted);
-    if (owner === null) await this.#disown(id);
+    if (owner === null) await this.#disown(id, wanted);
     return true;
   }
 
-  async #replace(
-    id: string,
-    { attributes, idleMs, owner }: Wanted,
-    ack = this.ack,
-  ): Promise<boolean> {
-    const [values, options] = [
-      this.#valuesOf(attributes, owner),
-      { idleMs, owner: owner ?? undefined, ...ack },
-    ];
+  async #replace(id: string, wanted: Wanted, ack = this.ack): Promise<boolean> {
+    const { attributes, idleMs, owner } = wanted;
+    const values = markedValuesOf(attributes, wanted);
+    const options = { idleMs, owner: owner ?? undefined, ...ack };
     return this.#noteWrite(
       id,
       await this.client.set(this.sessions.idOf(id), values, options),
@@ -620,15 +590,9 @@ export class SessionEngine {
    * Removes the stored owner, which a `set` keeps. The patch has a guest's mark, so the sidecar
    * refuses it if a user has logged in since.
    */
-  #disown(id: string): Promise<unknown> {
-    const changes = { owner: null, set: this.#valuesOf(new Map(), null), ...this.ack };
+  #disown(id: string, wanted: Wanted): Promise<unknown> {
+    const changes = { owner: null, set: markedValuesOf(new Map(), wanted), ...this.ack };
     return this.client.patch(this.sessions.idOf(id), changes).catch(ignoreConflict);
-  }
-
-  #valuesOf(attributes: Attributes, owner: Owner | undefined): Record<string, unknown> {
-    const values = valuesOf(attributes);
-    if (this.#settings.owner && owner !== undefined) values[ownerMarkOf(owner)] = true;
-    return values;
   }
 
   async #touch(baseline: Baseline, idleMs: number): Promise<void> {
@@ -679,6 +643,16 @@ export class SessionEngine {
       this.#events.emit(dropped, error);
     }
   }
+}
+
+/** Returns the values to send, with the mark of the session's user. */
+function markedValuesOf(
+  attributes: Attributes,
+  { owner, isUnmarked }: Wanted,
+): Record<string, unknown> {
+  const values = valuesOf(attributes);
+  if (owner !== undefined && !isUnmarked) values[ownerMarkOf(owner)] = true;
+  return values;
 }
 
 /** Whether the app has changed a value. A request that only renews a session must not overwrite it. */

@@ -37,7 +37,7 @@ export abstract class StoreBase extends EventEmitter {
     return this.#engine.sessions.prefix;
   }
 
-  /** Ends a user's sessions on all nodes, apart from the id `except`. Needs the `owner` option. */
+  /** Ends a user's sessions on all nodes, apart from the id `except`. Only with `owner` is it `complete`. */
   destroyAll(
     owner: OwnerId,
     { except }: { readonly except?: string | undefined } = {},

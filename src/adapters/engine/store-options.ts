@@ -32,8 +32,8 @@ export interface StoreOptions extends ClientOptions, ConsistencyOptions {
    */
   readonly onUnavailable?: "error" | "no-session" | undefined;
   /**
-   * Returns the id of a session's user, or nothing for a guest. `destroyAll` needs it. Example:
-   * `(session) => session.passport?.user`.
+   * Returns the id of a session's user, or nothing for a guest. Without it, the store looks at
+   * `passport.user`, `userId` and `user`, and `destroyAll` cannot promise to find all sessions.
    */
   // biome-ignore lint/suspicious/noExplicitAny: what a session looks like only the app knows
   readonly owner?: ((session: any) => OwnerId | null | undefined) | undefined;

@@ -1,6 +1,6 @@
 /**
- * A session's own logout also beats an unanswered login, which may destroy the same id to clean up.
- * express-session and @fastify/session make the same call to the store for both.
+ * A session's own logout also ends the login that has replaced its id, and an app's call of
+ * `store.destroy` ends only that id. A store gets the same call for both from express-session and @fastify/session.
  * So the `destroy` of their session class is wrapped, since Fastify does not show a store each object.
  */
 import { lru } from "../../base/lru.ts";
@@ -17,12 +17,12 @@ export function takeLogout(id: string): boolean {
   return ownLogouts.delete(id) || isLoggingOut;
 }
 
-/** `idName` is the property with the stored id. */
-export function watchLogouts(session: object, idName: string): void {
+/** `idName` is the property with the stored id. Returns false if the object is no session of a framework. */
+export function watchLogouts(session: object, idName: string): boolean {
   const prototype = Object.getPrototypeOf(session);
-  if (watched.has(prototype)) return;
+  if (watched.has(prototype)) return true;
   const destroy: unknown = prototype?.destroy;
-  if (typeof destroy !== "function" || !(idName in session)) return;
+  if (typeof destroy !== "function" || !(idName in session)) return false;
   watched.add(prototype);
   prototype.destroy = function (this: object, ...given: unknown[]) {
     ownLogouts.set(Reflect.get(this, idName), true);
@@ -33,4 +33,5 @@ export function watchLogouts(session: object, idName: string): void {
       isLoggingOut = false;
     }
   };
+  return true;
 }

@@ -31,7 +31,7 @@ import { Horizon } from "./expiry/horizon.ts";
 import { latestEndMs } from "./expiry/lifetime.ts";
 import { Journal } from "./journal.ts";
 import { limits } from "./limits.ts";
-import { type KeyTest, LiveSessions, ownerOf } from "./packed/live-sessions.ts";
+import { LiveSessions, type OriginOf, ownerOf } from "./packed/live-sessions.ts";
 import { Records } from "./packed/records.ts";
 import { StoredRecord } from "./stored-record.ts";
 
@@ -39,7 +39,7 @@ export interface StoreOptions extends CapacityBounds {
   readonly hashKey: HashKey;
   readonly tombstoneRetentionMs: number;
   readonly stubsMax: number;
-  readonly isKey?: KeyTest;
+  readonly originOf?: OriginOf;
 }
 
 /** A record that has left the store, and is kept until a backing store has it. */
@@ -113,7 +113,7 @@ export class Store {
     this.#hooks = hooks;
     this.records = new Records(codec, options.hashKey, this.trie);
     const { sessions, tombstones } = this.records;
-    this.live = new LiveSessions(sessions, options.isKey);
+    this.live = new LiveSessions(sessions, options.originOf);
     this.#expiryQueue = new ExpiryQueue(this.records, options.tombstoneRetentionMs);
     this.stubs = new Stubs(this.trie, options.stubsMax, counters.store);
     this.#capacity = new StoreCapacity(options, sessions, tombstones, {

@@ -11,6 +11,7 @@ import type {
 } from "../../core/commands/commands.ts";
 import type { Held } from "../../core/commands/key-commands.ts";
 import { type Doubt, doubts, type Need } from "../../core/reads/doubts.ts";
+import { Origin } from "../../core/store/packed/live-sessions.ts";
 import { ownerName } from "../../session/record.ts";
 import { LimitRefusals } from "../limit-refusals.ts";
 import { frameHeaderBytes } from "../protocol/framing.ts";
@@ -48,7 +49,7 @@ import type {
   ServiceRequest,
   WriteRequest,
 } from "../protocol/requests.ts";
-import { isOfRedisClient } from "../redis-records.ts";
+import { isOfRedisClient, originOf } from "../redis-records.ts";
 import { refusalOf, resolveThenRun } from "../resolve-then-run.ts";
 import { runAtomically } from "../run-atomically.ts";
 import type { BackingService, Lease, ScanFailure, SessionService } from "../service.ts";
@@ -266,6 +267,7 @@ export class RequestHandler {
         break;
       case Verb.count:
       case Verb.countNative:
+      case Verb.countUnprefixed:
         this.#afterJoin(requestId, caller, () => this.#count(request, caller));
         break;
       case Verb.destroyAll:
@@ -555,14 +557,22 @@ export class RequestHandler {
   }
 
   #count({ requestId, verb }: ServiceRequest, caller: Caller): void {
-    const isNative = verb === Verb.countNative;
+    const [isNative, isUnprefixed] = [verb === Verb.countNative, verb === Verb.countUnprefixed];
     const { backing } = this.#service;
     const write = (count: number) => encodeCountReply(this.#writer, requestId, count);
-    if (backing === undefined) write(this.#service.count(isNative));
+    if (backing === undefined)
+      write(isUnprefixed ? this.#service.countUnprefixed() : this.#service.count(isNative));
     else {
       const done = this.#afterScan(requestId, caller, write);
-      const idOf = ({ record }: Held) => (isNative && isOfRedisClient(record) ? [] : record.id);
-      countStored(backing, (records) => records.flatMap(idOf), done);
+      const isCounted = ({ record }: Held) =>
+        isUnprefixed
+          ? originOf(record) === Origin.unprefixedStore
+          : !(isNative && isOfRedisClient(record));
+      countStored(
+        backing,
+        (records) => records.filter(isCounted).map(({ record }) => record.id),
+        done,
+      );
     }
   }
 

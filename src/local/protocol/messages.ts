@@ -40,6 +40,7 @@ export const Verb = {
   survey: 29,
   listWithKinds: 30,
   countNative: 31,
+  countUnprefixed: 32,
 } as const;
 
 export type Verb = (typeof Verb)[keyof typeof Verb];

@@ -96,6 +96,7 @@ function decodeArguments(
       return decodeFeed(reader, requestId, verb);
     case Verb.count:
     case Verb.countNative:
+    case Verb.countUnprefixed:
     case Verb.stats:
     case Verb.ping:
     case Verb.reloadKeys:

@@ -144,6 +144,7 @@ export type FeedRequest =
 export type PlainVerb =
   | typeof Verb.count
   | typeof Verb.countNative
+  | typeof Verb.countUnprefixed
   | typeof Verb.stats
   | typeof Verb.ping
   | typeof Verb.reloadKeys

@@ -4,12 +4,14 @@ import type { AddressInfo } from "node:net";
 import { type TestContext, test } from "node:test";
 import express, { type Express, type Request, type Response } from "express";
 import session, { type CookieOptions, type SessionOptions } from "express-session";
+import { ownerMarkOf } from "../../../src/adapters/engine/owner-marks.ts";
 import {
   SessioncastStore,
   type SessioncastStoreOptions,
   type StoredSession,
 } from "../../../src/adapters/express.ts";
 import { createClient } from "../../../src/client/connect.ts";
+import { SessioncastError } from "../../../src/client/errors.ts";
 import { startServer } from "../../../src/local/native/server.ts";
 import { serveFake, socketPathFor } from "../../support/client/local-server.ts";
 import {
@@ -290,7 +292,8 @@ test("an id that the app generates again holds a new session, not the old one", 
   site.forgetCookie();
   await site.visit("/login");
   const stored = await site.store.client.get("of-the-app");
-  assert.deepEqual(Object.keys(stored?.attributes ?? {}).sort(), ["cookie", "user", "visits"]);
+  const names = ["cookie", ownerMarkOf("ada"), "user", "visits"];
+  assert.deepEqual(Object.keys(stored?.attributes ?? {}).sort(), names);
   assert.equal(stored?.attributes.visits, 0);
 });
 
@@ -325,13 +328,13 @@ test("several session() middlewares stay separate while sharing one client", asy
 test("another program's attribute with a reserved session name is kept", async (t) => {
   const site = await serveSite(t);
   const { client } = site.store;
-  await client.create("s-1", { save: "a file", user: "ada", cookie: {} });
+  await client.create("s-1", { save: "a file", visits: 1, cookie: {} });
   const loaded = await ask<session.Session & Visitor>((done) => site.store.load("s-1", done));
   assert(loaded);
-  loaded.user = "grace";
+  loaded.visits = 2;
   await ask((done) => site.store.set("s-1", loaded, done));
   const { cookie, ...stored } = (await client.get("s-1"))?.attributes ?? {};
-  assert.deepEqual(stored, { save: "a file", user: "grace" });
+  assert.deepEqual(stored, { save: "a file", visits: 2 });
 });
 
 test("set accepts the names of session methods, like express-session's own store", async (t) => {
@@ -472,23 +475,48 @@ test("touch neither creates nor overwrites", async (t) => {
 test("all, length and clear keep to the prefix", async (t) => {
   const { path, service } = await serveFake(t);
   const mine = storeOf(t, { socket: path, prefix: "mine:" });
-  const everything = storeOf(t, { socket: path });
+  const plain = storeOf(t, { socket: path });
   assert.deepEqual(await mine.all(), []);
   await mine.set("a", { cookie: {}, user: "ada" });
   await mine.set("b", { cookie: {}, user: "bob" });
-  await everything.set("other", { cookie: {}, user: "eve" });
+  await plain.set("other", { cookie: {}, user: "eve" });
   const found = (await mine.all()).sort((left, right) => (left.id < right.id ? -1 : 1));
   assert.deepEqual(found, [
     { id: "a", cookie: {}, user: "ada" },
     { id: "b", cookie: {}, user: "bob" },
   ]);
   assert.equal(await mine.length(), 2);
-  assert.equal(await everything.length(), 3);
+  assert.equal(await plain.length(), 1);
   await mine.clear();
   assert.equal(await mine.length(), 0);
   assert.equal(service.count(), 1);
-  await everything.clear();
+  await plain.clear();
   assert.equal(service.count(), 0);
+});
+
+test("a store without a prefix covers only the sessions of such stores", async (t) => {
+  const { path, service } = await serveFake(t);
+  const { store, set, all, length, clear } = storeOf(t, { socket: path });
+  const { client } = store;
+  await set("own", { cookie: {}, user: "ada" });
+  await set("bare", { user: "bob" });
+  // This is how stores have always written their sessions.
+  await client.create("stored", { cookie: {}, user: "eve" });
+  await storeOf(t, { socket: path, prefix: "blog:" }).set("other", { cookie: {} });
+  await client.issue({ user: "ada" }, "1h");
+  await client.lock("invoice", { ttlMs: "1h" });
+  await client.increment("tries", "count");
+  const own = ["bare", "own", "stored"];
+  assert.deepEqual([(await all()).map(({ id }) => id), await store.ids()], [own, own]);
+  service.calls.length = 0;
+  assert.equal(await length(), 3);
+  // A read would let the sessions of a crawler count as those of returning users.
+  assert.deepEqual(service.calls, markReads);
+  const refusal = new SessioncastError("SESSIONCAST_PROTOCOL", "the verb is unknown");
+  t.mock.method(client, "count").mock.mockImplementationOnce(() => Promise.reject(refusal));
+  assert.equal(await length(), 3);
+  await clear();
+  assert.deepEqual([await length(), service.count()], [0, 4]);
 });
 
 test("a store ignores the sessions of a store with an overlapping prefix", async (t) => {
@@ -514,9 +542,9 @@ test("a store ignores the sessions of a store with an overlapping prefix", async
 test("an unmarked session gets its prefix mark with its next change, without an extra write", async (t) => {
   const { path, service } = await serveFake(t);
   const { store, get, set } = storeOf(t, { socket: path, prefix: "shop" });
-  await store.client.create("shopold", { cookie: {}, user: "old" });
-  for (const user of ["ada", "ada"])
-    await set("old", Object.assign((await get("old")) ?? {}, { user }));
+  await store.client.create("shopold", { cookie: {}, name: "old" });
+  for (const name of ["ada", "ada"])
+    await set("old", Object.assign((await get("old")) ?? {}, { name }));
   assert.equal((await store.client.get("shopold"))?.attributes["sessioncast.prefix"], "shop");
   assert.deepEqual(service.calls.slice(1, -1), ["get", "patch", "get"]);
 });

@@ -65,10 +65,10 @@ test("compareAndSet replaces a plain session only if it has the expected generat
   const store = new SessioncastStore({ socket: path, timeoutMs });
   t.after(() => store.close());
   const replace = promisify<string, string, object, void>(store.compareAndSet.bind(store));
-  const next = { user: "ada", __fastifySessionMetadata: { generation: "second" } };
+  const next = { cookie: {}, name: "ada", __fastifySessionMetadata: { generation: "second" } };
   await assert.rejects(replace("id", "id", next), { code: "ENOENT" });
   await store.client.create("id", { cart: "book" });
   await replace("id", "id", next);
-  await assert.rejects(replace("id", "id", { user: "eve" }), { code: "ENOENT" });
+  await assert.rejects(replace("id", "id", { name: "eve" }), { code: "ENOENT" });
   assert.deepEqual((await store.client.get("id"))?.attributes, next);
 });

@@ -76,7 +76,7 @@ for (const redis of [undefined, {}]) {
       list({ ...options, [withKinds]: false } as object),
     );
     t.mock.method(store.client, "stats", async () => ({ local: { redis } }));
-    await store.client.create("a", { user: "ada" });
+    await store.client.create("a", { cookie: "a text" });
     await store.clear();
     assert.equal(await store.client.count(), redis ? 1 : 0);
   });

@@ -67,7 +67,7 @@ test("unstorage: reading prolongs an item, unless it has a ttl", async (t) => {
 });
 
 test("unstorage: a dropped write and wrong options are reported", async (t) => {
-  const { storage, client } = await openStorage(t);
+  const { storage, client } = await openStorage(t, { reuseKeys: false });
   const warn = t.mock.method(process, "emitWarning", () => {});
   await storage.setItem("key", 1);
   await storage.removeItem("key");
@@ -77,6 +77,36 @@ test("unstorage: a dropped write and wrong options are reported", async (t) => {
   assert.match(String(warn.mock.calls[1]?.arguments[0]), /no option "base": use prefix/);
   assert.throws(() => sessioncastDriver({ client, ttl: -1 }), /ttl is -1/);
   assert.throws(() => sessioncastDriver({ client, reuseKeys: "no" as never }), /true or false/);
+});
+
+test("unstorage: a removed key can be written again, unless it is the id of a session", async (t) => {
+  const { storage } = await openStorage(t);
+  t.mock.method(process, "emitWarning", () => {});
+  const [uuid, random] = ["abcdefab-3c1d-4e7a-9b52-0f6d8c2e41a7", "Xq3mT9vL0aZk7RbW_c2e"];
+  const sessions = [uuid, random, `session:${uuid}`, `shop:sess_${random}`, `sessions:${random}`];
+  const others = [
+    "user:42",
+    "newsletter-subscribers",
+    `user:${uuid}`,
+    `cart-${uuid}`,
+    `user-sessions:${uuid}`,
+    "session:ada",
+    `session:${uuid}:cart`,
+  ];
+  for (const key of [...sessions, ...others]) {
+    await storage.setItem(key, "first");
+    await storage.removeItem(key);
+    await storage.setItem(key, "second");
+    assert.equal(await storage.getItem(key), others.includes(key) ? "second" : null, key);
+  }
+});
+
+test("unstorage: a driver without a prefix leaves the records of others alone", async (t) => {
+  const { storage, client } = await openStorage(t, { prefix: "" });
+  await storage.setItem("own", 1);
+  await sessioncastStorage({ client }).set("code", "4711");
+  await client.create("session", { cookie: {} });
+  assert.deepEqual(await storage.getKeys(), ["own"]);
 });
 
 test("Better Auth: a value without a ttl stays, and one with a ttl ends on time", async (t) => {

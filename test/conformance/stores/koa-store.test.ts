@@ -39,14 +39,14 @@ test("another program's attribute with a name that koa-session cannot hold is ke
   const { path } = await serveFake(t);
   const store = new SessioncastStore({ socket: path, timeoutMs: 60_000 });
   t.after(() => store.close());
-  await store.client.create("k", { _trace: 1, length: 2, user: "ada", cart: "book" });
+  await store.client.create("k", { _trace: 1, length: 2, name: "ada", cart: "book" });
   const ctx = {};
   await store.get("k", undefined, { ctx });
-  await store.set("k", { user: "grace", _maxAge: 60_000 }, 70_000, { ctx });
+  await store.set("k", { name: "grace", _maxAge: 60_000 }, 70_000, { ctx });
   assert.deepEqual((await store.client.get("k"))?.attributes, {
     _trace: 1,
     length: 2,
-    user: "grace",
+    name: "grace",
     _maxAge: 60_000,
   });
 });

@@ -63,17 +63,20 @@ async function open(t: TestContext, framework: Framework, prefix = "") {
 }
 
 for (const framework of [...frameworks, ...unwrappedFastifies]) {
-  test(`${framework.name}: a request that destroys its own id beats a parallel login [slow]`, async (t) => {
-    assert.deepEqual(await race(await open(t, framework), "/wait/destroy", "/login/ada"), {});
+  test(`${framework.name}: a request that calls store.destroy spares a parallel login [slow]`, async (t) => {
+    const seen = await race(await open(t, framework), "/wait/destroy", "/login/ada");
+    assert.deepEqual(seen, { user: "ada" });
   });
 
-  test(`${framework.name}: a destroy outside any request ends the id's successor [slow]`, async (t) => {
+  test(`${framework.name}: store.destroy ends its id, and not the login that has replaced it [slow]`, async (t) => {
     const [{ origin, store, settled }, jar] = [await open(t, framework), new CookieJar()];
     await jar.visit(`${origin}/put/user/guest`);
     const { id } = Object((await jar.visit(`${origin}/id`)).body);
     await jar.visit(`${origin}/login/ada`);
     await store.destroy(id);
     await settled(id);
+    assert.deepEqual((await jar.visit(`${origin}/show`)).body, { user: "ada" });
+    await store.destroy(Object((await jar.visit(`${origin}/id`)).body).id);
     assert.deepEqual((await jar.visit(`${origin}/show`)).body, {});
   });
 
@@ -101,7 +104,7 @@ for (const framework of [...frameworks, ...unwrappedFastifies]) {
 
 for (const [name, logout, login] of [
   ['unset: "destroy" beats a login in a subclass that destroys later', "/unset", "/login"],
-  ["destroying the old id beats a login that still streams its page", "/destroy", "/login/stream"],
+  ["a logout beats a login that still streams its page", "/destroy", "/login/stream"],
 ] as const) {
   test(name, async (t) => {
     const [store, gate] = [new AuditingStore(await optionsFor(t)), new Gate()];
@@ -117,7 +120,7 @@ for (const [name, logout, login] of [
       if (path === login) await loginGate.pass();
       if (path === logout) await gate.pass();
       if (path === "/unset") Object.assign(request, { session: undefined });
-      if (path === "/destroy") await new Promise((done) => store.destroy(request.sessionID, done));
+      if (path === "/destroy") await new Promise((done) => request.session.destroy(done));
       response.end(JSON.stringify({ user: Object(request.session).user }));
     });
     assert.deepEqual(await race({ origin: await listen(t, app), gate }, logout, login), {});

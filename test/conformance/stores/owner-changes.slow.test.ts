@@ -31,6 +31,10 @@ const routes: Routes = async (path, session, gate) => {
     await gate.pass();
     session.data().hasCode = true;
   }
+  if (action === "login") session.data().user = value;
+  if (action === "admin") Object.assign(session.data(), { user: value, isAdmin: true });
+  if (action === "fill")
+    for (let key = 0; key < Number(value); key++) session.data()[`key${key}`] = key;
   if (action === "forget") delete session.data().user;
   return shown(session.data());
 };
@@ -94,6 +98,64 @@ for (const framework of [...frameworks, ...webFrameworks]) {
       }
     });
   }
+
+  test(`${name}: without owner, a second factor does not pass to the next user`, async (t) => {
+    const { a, b, visit, begin, show } = await open(t, framework, {});
+    for (const between of [[], ["/forget"]]) {
+      await visit(a, "/password/ada");
+      const endCode = await begin(a, "/code");
+      for (const path of [...between, "/password/bob"]) await visit(b, path);
+      await endCode();
+      assert.deepEqual(await show(), [bobWithoutCode, bobWithoutCode]);
+    }
+  });
+
+  test(`${name}: without owner, a guest's saves are merged with the first login`, async (t) => {
+    const { a, b, visit, begin, show } = await open(t, framework, {});
+    await visit(a, "/put/first");
+    const [endLogin, endLate] = [await begin(a, "/login/ada"), await begin(b, "/put/late")];
+    await visit(b, "/put/early");
+    await endLogin();
+    await endLate();
+    assert.deepEqual((await show())[1], { first: 1, early: 1, late: 1, user: "ada" });
+  });
+
+  test(`${name}: without owner, the later of a guest's two logins wins whole`, async (t) => {
+    const { a, b, visit, begin, show } = await open(t, framework, {});
+    await visit(a, "/put/first");
+    const endLogin = await begin(a, "/login/bob");
+    await visit(b, "/admin/ada");
+    await endLogin();
+    assert.deepEqual((await show())[1], { first: 1, user: "bob" });
+  });
+
+  test(`${name}: without owner, destroyAll ends what it finds, and is not complete`, async (t) => {
+    const { a, visit, show, stores } = await open(t, framework, {});
+    await visit(a, "/password/ada");
+    const { count, complete } = (await stores[1]?.destroyAll("ada")) ?? {};
+    assert.deepEqual([count, complete, await show()], [1, false, [{}, {}]]);
+  });
+
+  test(`${name}: a guess leaves the owner that another program has named`, async (t) => {
+    const { a, visit, stores } = await open(t, framework, {});
+    await visit(a, "/password/ada");
+    const client = stores[0]?.client;
+    const [{ id = "" } = {}] = (await client?.list({ owner: "ada" }))?.sessions ?? [];
+    await client?.patch(id, { owner: "42" });
+    await visit(a, "/code");
+    assert.equal((await client?.get(id))?.owner, "42");
+  });
+
+  test(`${name}: a guessed owner gives way to the most keys that a session may have`, async (t) => {
+    const { a, visit, stores } = await open(t, framework, {});
+    await visit(a, "/login/ada");
+    const client = stores[0]?.client;
+    const [{ id = "" } = {}] = (await client?.list({ owner: "ada" }))?.sessions ?? [];
+    const names = Object.keys((await client?.get(id))?.attributes ?? {});
+    const room = 256 - names.filter((each) => !each.includes("savedBy")).length;
+    await visit(a, `/fill/${room}`);
+    assert.equal(Object(await visit(a, "/show"))[`key${room - 1}`], room - 1);
+  });
 
   test(`${name}: a slow request does not bring back a user whom the app has removed`, async (t) => {
     const { a, b, visit, begin, show, stores } = await open(t, framework);

@@ -71,16 +71,66 @@ test("a second click gets the cart only as the same user, and never a used code"
   }
 });
 
-test("a second click inherits nothing without the owner option or a grace period", async (t) => {
+test("a second click inherits nothing without a known user or a grace period", async (t) => {
   for (const options of [{ owner: undefined }, { loginGraceMs: 0 }]) {
     await t.test(Object.keys(options).join(), async (t) => {
       const { browser, put, login, read } = await openSite(t, options);
       await put({ cart: "book" });
       const second = browser.copy();
-      for (const jar of [browser, second]) await login({ user: "ada" }, {}, jar);
-      assert.deepEqual(await read(second), { user: "ada" });
+      const values = "owner" in options ? { account: "ada" } : { user: "ada" };
+      for (const jar of [browser, second]) await login(values, {}, jar);
+      assert.deepEqual(await read(second), values);
     });
   }
+});
+
+const loginsAs: Record<string, (id: number) => object> = {
+  user: (id) => ({ user: `user ${id}` }),
+  "the id of user": (id) => ({ user: { role: "member", id } }),
+  userId: (userId) => ({ method: "password", userId }),
+  "the first key": (account) => ({ account, method: "password" }),
+  "an object under the first key": (id) => ({ user: { email: `${id}@example.com` } }),
+};
+for (const [place, as] of Object.entries(loginsAs)) {
+  test(`without owner, only another user in ${place} drops the session's values`, async (t) => {
+    const { put, login, read } = await openSite(t, { owner: undefined });
+    await put({ cart: "book", account: 0 });
+    await login({ ...as(1), role: "admin", step: "password" });
+    await login({ step: "done" });
+    await login(as(1));
+    const kept = { cart: "book", account: 0, role: "admin", step: "done" };
+    assert.deepEqual(await read(), { ...kept, ...as(1) });
+    await login({ ...as(2), step: "done" }, { maxAge: month });
+    assert.deepEqual(await read(), { ...as(2), step: "done" });
+  });
+
+  test(`without owner, a user who was removed from ${place} passes nothing on`, async (t) => {
+    const { browser, open, login, read } = await openSite(t, { owner: undefined });
+    await login({ ...as(1), role: "admin" }, { idleMs: hour, maxAge: hour });
+    const session = await open();
+    for (const name of Object.keys(as(1))) delete session.data[name];
+    await session.save();
+    await login(as(2));
+    assert.deepEqual([await read(), browser.maxAge], [as(2), undefined]);
+  });
+}
+
+test("without owner, a save that changes a guessed user drops nothing", async (t) => {
+  const { put, login, read } = await openSite(t, { owner: undefined });
+  await login({ user: "ada", role: "admin" });
+  await put({ user: "ada.lovelace" });
+  await login({ user: "ada.lovelace" });
+  assert.deepEqual(await read(), { user: "ada.lovelace", role: "admin" });
+});
+
+test("the first key of a login is no owner, and its value is stored only once", async (t) => {
+  const { store, browser, login } = await openSite(t, { owner: undefined });
+  await login({ token: "a secret" });
+  const stored = await store.client.get(browser.id ?? "");
+  assert.deepEqual(
+    [stored?.owner, JSON.stringify(stored).split("a secret").length],
+    [undefined, 2],
+  );
 });
 
 test("the later of two concurrent renewals leaves the cookie alone", async (t) => {

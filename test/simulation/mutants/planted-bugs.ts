@@ -1805,9 +1805,9 @@ const logins: readonly PlantedBug[] = [
   {
     name: "a login with a replaced id needs no user",
     file: "adapters/cookies/request-session.js",
-    find: "const owner = engine.ownerOf(this.data);\n        if (!owner) {",
+    find: "const owner = engine.owners.of(this.data);\n        if (!owner) {",
     replace:
-      "Object.assign(this.data, { user: grace.heirs[0]?.attributes.user, ...this.data }); const owner = engine.ownerOf(this.data); if (!owner) {",
+      "Object.assign(this.data, { user: grace.heirs[0]?.attributes.user, ...this.data }); const owner = engine.owners.of(this.data); if (!owner) {",
     why: "a copy of the cookie from before a password change logs in again",
     test: model,
   },
@@ -1854,7 +1854,7 @@ const logins: readonly PlantedBug[] = [
   {
     name: "a login forgets a user whom the app has removed",
     file: "adapters/engine/session-engine.js",
-    find: "wanted.inheritance?.record(id, attributes)",
+    find: "given.inheritance?.record(id, attributes)",
     replace: "",
     why: "the next user inherits the values",
     test: model,
@@ -1919,10 +1919,26 @@ const logins: readonly PlantedBug[] = [
   {
     name: "a change of the user is merged",
     file: "adapters/engine/session-engine.js",
-    find: "wanted.isWhole || this.#isNewOwner(baseline, owner)",
-    replace: "wanted.isWhole === true",
+    find: "!wanted.isUnmarked && this.owners.isChanged(baseline, wanted.owner)",
+    replace: "false",
     why: "a second factor that was passed meanwhile counts for the next user",
     test: "conformance/stores/owner-changes.slow",
+  },
+  {
+    name: "a guest's second login is dropped",
+    file: "adapters/engine/session-engine.js",
+    find: "!baseline.ownerMarks.includes(mark)",
+    replace: "false",
+    why: "the browser stays logged in as the user of the first login",
+    test: "conformance/stores/owner-changes.slow",
+  },
+  {
+    name: "the first key of a login tells no users apart",
+    file: "adapters/login/login-key.js",
+    find: "before !== undefined && before !== user",
+    replace: "false",
+    why: "the next user inherits the values",
+    test: "conformance/stores/web-logins.slow",
   },
   {
     name: "a session with the saves of two users is served",

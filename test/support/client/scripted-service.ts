@@ -2,6 +2,7 @@ import type { Doubt } from "../../../src/core/reads/doubts.ts";
 import type { ReplicaOptions } from "../../../src/core/replica.ts";
 import type { Change, Observer } from "../../../src/core/store/change.ts";
 import { touchMarginMs } from "../../../src/core/store/expiry/lifetime.ts";
+import { originOf } from "../../../src/local/redis-records.ts";
 import type { SessionService } from "../../../src/local/service.ts";
 import { LoneReplica, settleMs, startWallMs } from "../replica/lone-replica.ts";
 import { loneService } from "../replica/lone-service.ts";
@@ -49,7 +50,7 @@ export function scriptedService(
   startMs = Date.now(),
   options: Partial<ReplicaOptions> = {},
 ): ScriptedService {
-  const lone = new LoneReplica(options, startMs - startWallMs - settleMs);
+  const lone = new LoneReplica({ originOf, ...options }, startMs - startWallMs - settleMs);
   lone.settle();
   const real = loneService(lone);
   let observer: Observer | undefined;

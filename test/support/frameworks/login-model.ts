@@ -131,13 +131,15 @@ class Model {
   readonly #keepsValues: boolean;
   readonly #ownsLogin: boolean;
   readonly #knowsUsers: boolean;
+  readonly #hasOwner: boolean;
   readonly #linksIds: boolean;
 
   constructor(framework: Framework, kind: StoreKind) {
     this.#name = framework.name;
     this.#keepsValues = !framework.startsEmpty;
     this.#ownsLogin = webFrameworks.includes(framework);
-    this.#knowsUsers = kind === "with owner";
+    this.#knowsUsers = kind !== "its own store";
+    this.#hasOwner = kind === "with owner";
     this.#linksIds = kind !== "its own store";
   }
 
@@ -164,10 +166,11 @@ class Model {
       const next = this.#begin({ [key]: stamp });
       if (id && !this.#ownsLogin) next.missed = { id, node };
       return next;
-    } else if (action === "older-app" && isGuest && id?.lastUser) id.ofGuests = undefined;
+    } else if (action === "older-app" && this.#hasOwner && isGuest && id?.lastUser)
+      id.ofGuests = undefined;
     else if (action === "swap" && id && loaded && Object.keys(loaded.values).length > 0) {
       const { user } = click;
-      const kept = this.#keepsValues ? this.#kept(user, loaded) : loaded.values;
+      const kept = this.#keepsValues && this.#hasOwner ? this.#kept(user, loaded) : loaded.values;
       Object.assign(id, {
         values: { ...kept, user, needsCode: true },
         lastUser: user,
@@ -197,7 +200,7 @@ class Model {
       return this.#replace(id, this.#begin({ ...values, needsCode: false, secret: stamp }));
     } else if (action === "change" && values?.user) {
       const next = this.#replace(id, this.#begin({ ...values }));
-      for (const each of this.#knowsUsers ? this.#ids : []) {
+      for (const each of this.#hasOwner ? this.#ids : []) {
         if (each !== next && each.values?.user === values.user) each.values = undefined;
       }
       return next;
@@ -217,7 +220,7 @@ class Model {
   /** A login keeps what the framework keeps, apart from the values of another user. */
   #kept(user: string, loaded: Loaded | undefined): Values {
     if (!this.#keepsValues || loaded === undefined) return {};
-    const isOther = this.#knowsUsers && (loaded.lastUser ?? user) !== user;
+    const isOther = (this.#hasOwner || this.#ownsLogin) && (loaded.lastUser ?? user) !== user;
     return isOther ? { ...loaded.ofGuests } : loaded.values;
   }
 

@@ -1,7 +1,7 @@
 import type { TestContext } from "node:test";
 import type { ReplicaOptions } from "../../../src/core/replica.ts";
 import { startServer } from "../../../src/local/native/server.ts";
-import { isOfRedisClient } from "../../../src/local/redis-records.ts";
+import { originOf } from "../../../src/local/redis-records.ts";
 import type { SessionService } from "../../../src/local/service.ts";
 import { socketPathFor } from "../client/local-server.ts";
 import { limits } from "../limits.ts";
@@ -29,7 +29,7 @@ export async function virtualSidecars(t: TestContext, replica: Partial<ReplicaOp
   const cluster = new VirtualCluster({
     seed: 1,
     nodes: 2,
-    replica: { isKey: isOfRedisClient, ...replica },
+    replica: { originOf, ...replica },
   });
   cluster.startAll();
   cluster.advance(3_000 + limits.cautionMs);

@@ -1,10 +1,12 @@
 /** Options of the frameworks' stores as people type them. */
+
 import assert from "node:assert/strict";
 import { EventEmitter } from "node:events";
 import { readFileSync } from "node:fs";
 import { type TestContext, test } from "node:test";
 import { SessionEngine } from "../../../src/adapters/engine/session-engine.ts";
 import { type StoreOptions, storeOptionNames } from "../../../src/adapters/engine/store-options.ts";
+import { limits as ofStores } from "../../../src/adapters/limits.ts";
 import { createClient } from "../../../src/client/connect.ts";
 import { warningsOf } from "../../support/client/warnings-of.ts";
 import { limits } from "../../support/limits.ts";
@@ -57,13 +59,55 @@ test("an unknown option causes a warning that suggests the right name", async (t
 });
 
 test("a session owner must be a user id", (t) => {
-  const ownerOf = (user: unknown) => open(t, { owner: () => user }).ownerOf({});
+  const ownerOf = (user: unknown) => open(t, { owner: () => user }).owners.of({});
   assert.deepEqual(["ada", 7, 7n].map(ownerOf), ["ada", "7", "7"]);
   assert.deepEqual([undefined, null, "", false].map(ownerOf), [null, null, null, null]);
-  assert.equal(open(t, {}).ownerOf({}), undefined);
   assert.throws(
     () => ownerOf({ id: 7 }),
     /^SessioncastError: the result of owner\(\) is an object/,
+  );
+});
+
+test("without owner, the user is looked for in the usual places", (t) => {
+  const { owners } = open(t, { prefix: "shop" });
+  const document = { id: "getter", toJSON: () => ({ _id: { toJSON: () => "7" } }) };
+  const named = [
+    { passport: { user: 7 }, user: "other" },
+    { passport: { user: { id: 7 } } },
+    { userId: 7, user: "other" },
+    { user: "7" },
+    { user: document },
+  ];
+  for (const session of named) assert.equal(owners.of(session), "shop:7");
+  const throwing = { toJSON: () => assert.fail("it is caught") };
+  const getter = Object.create({ id: 7 });
+  const unnamed = [
+    null,
+    "",
+    true,
+    Number.NaN,
+    {},
+    [7],
+    { id: {} },
+    getter,
+    throwing,
+    "x".repeat(251),
+  ];
+  for (const user of unnamed) assert.equal(owners.of({ user }), null);
+  assert.equal(
+    open(t, { owner: (data: { account: number }) => data.account }).owners.of({
+      user: 7,
+      account: 1,
+    }),
+    "1",
+  );
+});
+
+test("the stores know the sidecar's limits", () => {
+  const { idBytesMax, ownerBytesMax, attributesPerSessionMax } = ofStores;
+  assert.deepEqual(
+    [idBytesMax, ownerBytesMax, attributesPerSessionMax],
+    [limits.sessionIdBytesMax, limits.ownerBytesMax, limits.attributesPerSessionMax],
   );
 });
 

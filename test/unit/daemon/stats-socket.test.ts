@@ -22,6 +22,7 @@ const argumentsOf: Record<keyof typeof Verb, unknown[]> = {
   list: ["", 10, ""],
   count: [],
   countNative: [],
+  countUnprefixed: [],
   stats: [],
   ping: [],
   rotate: ["s-1", "s-2"],

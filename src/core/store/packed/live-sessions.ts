@@ -5,8 +5,10 @@ import { OrderedRows } from "./ordered-rows.ts";
 import { compareBytes } from "./packed-id.ts";
 import type { PackedSessions } from "./packed-sessions.ts";
 
-/** Tells whether a record belongs to a client of Redis. */
-export type KeyTest = (record: StoredRecord) => boolean;
+/** Who has written a record: a client of Redis, a store for Node without a prefix, or another app. */
+export const Origin = { other: 0, redisClient: 1, unprefixedStore: 2 } as const;
+export type Origin = (typeof Origin)[keyof typeof Origin];
+export type OriginOf = (record: StoredRecord) => Origin;
 
 /**
  * Indexes the live sessions of this node by id, in byte order, and by owner. The sort keys are read
@@ -20,13 +22,14 @@ export class LiveSessions {
   readonly #ids: OrderedRows;
   /** The sessions that have an owner, grouped by owner; see `ownedText`. */
   readonly #owned: OrderedRows;
-  readonly #isKey: KeyTest;
-  /** Holds 1 at the row of each record that `#keyCount` includes. */
-  #keyRows = new Uint8Array(0);
+  readonly #originOf: OriginOf;
+  /** Holds the origin under which each row is counted. */
+  #origins = new Uint8Array(0);
   #keyCount = 0;
+  #unprefixedCount = 0;
 
-  constructor(sessions: PackedSessions, isKey: KeyTest = () => false) {
-    this.#isKey = isKey;
+  constructor(sessions: PackedSessions, originOf: OriginOf = () => Origin.other) {
+    this.#originOf = originOf;
     this.#sessions = sessions;
     this.#ids = new OrderedRows((row) => sessions.idBytes(row));
     this.#owned = new OrderedRows((row) => ownedText(sessions.ownerOf(row), sessions.idBytes(row)));
@@ -39,6 +42,11 @@ export class LiveSessions {
   /** The number of sessions that belong to no client of Redis. */
   get nativeSize(): number {
     return this.size - this.#keyCount;
+  }
+
+  /** The number of sessions of the stores without a prefix. */
+  get unprefixedSize(): number {
+    return this.#unprefixedCount;
   }
 
   /** The number of ids with this prefix. Byte 255 is an upper bound, as UTF-8 never has it. */
@@ -58,23 +66,26 @@ export class LiveSessions {
     if (isNote(record.id)) return;
     this.#ids.remove(this.#sessions.idBytes(record.row));
     this.disown(record, owner);
-    this.#setKey(record.row, false);
+    this.#setOrigin(record.row, Origin.other);
   }
 
   /** A write may turn a key into a native session, or the reverse. */
   changed(record: StoredRecord): void {
-    this.#setKey(record.row, !isNote(record.id) && this.#isKey(record));
+    this.#setOrigin(record.row, isNote(record.id) ? Origin.other : this.#originOf(record));
   }
 
-  #setKey(row: number, isKey: boolean): void {
-    if (isKey === (this.#keyRows[row] === 1)) return;
-    if (row >= this.#keyRows.length) {
+  #setOrigin(row: number, origin: Origin): void {
+    const before = this.#origins[row] ?? Origin.other;
+    if (origin === before) return;
+    if (row >= this.#origins.length) {
       const grown = new Uint8Array(2 * row);
-      grown.set(this.#keyRows);
-      this.#keyRows = grown;
+      grown.set(this.#origins);
+      this.#origins = grown;
     }
-    this.#keyRows[row] = Number(isKey);
-    this.#keyCount += isKey ? 1 : -1;
+    this.#origins[row] = origin;
+    const gainOf = (counted: Origin) => Number(origin === counted) - Number(before === counted);
+    this.#keyCount += gainOf(Origin.redisClient);
+    this.#unprefixedCount += gainOf(Origin.unprefixedStore);
   }
 
   own(record: StoredRecord): void {

@@ -1,4 +1,5 @@
 /** Finds the id in a key's name, so that reports can describe keys without revealing it. */
+import { looksRandom } from "../../../base/random-text.ts";
 import { limits } from "../limits.ts";
 
 /** An import records each key that it has copied under this prefix; see migration/notes.ts. */
@@ -6,9 +7,6 @@ export const importNotePrefix = "sessioncast:moved:";
 
 const longRuns = new RegExp(`[\\w+/=!#$%^*~-]{${limits.redisRandomIdCharsMin},}`, "g");
 const plainEnd = new RegExp(`(?<![A-Za-z\\d])[A-Za-z\\d]{${limits.redisPlainIdCharsMin},}$`);
-/** This matches where letters meet digits, a change of case inside a word, or a sign that no word follows. */
-const mixes =
-  /[A-Za-z](?=\d)|\d(?=[A-Za-z])|[a-z](?=[A-Z](?![a-z]{2}))|[!$^*](?![A-Za-z][a-z]{2})/g;
 const leadingWords = /^(?:(?:[a-z]{2,}|[A-Z]{3,})[_-]|\w*[a-z]{4}[!#$~])*/;
 /** The escapes in a URL mix letters and digits too. */
 const escapes = /%[\dA-F]{2}/g;
@@ -47,10 +45,7 @@ export function afterName(key: string, at: number): number {
 }
 
 function isMixed(text: string): boolean {
-  let left: number = limits.redisRandomIdMixesMin;
-  mixes.lastIndex = 0;
-  while (left > 0 && mixes.test(text)) left -= 1;
-  return left === 0;
+  return looksRandom(text, limits.redisRandomIdMixesMin);
 }
 
 /** Returns up to two leading words, such as `bull:mail:` or `laravel_database_`, and never an id. */
