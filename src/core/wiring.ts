@@ -378,6 +378,7 @@ export function wireParts(
     join,
     successors,
     restoration,
+    health,
     evidence,
     receipts,
   });

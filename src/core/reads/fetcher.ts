@@ -3,6 +3,9 @@ import { TokenBucket } from "../../base/token-bucket.ts";
 import { Tag } from "../../protocol/frames.ts";
 import { limits as protocolLimits } from "../../protocol/limits.ts";
 import { type Stamp, tagOf } from "../../session/stamp.ts";
+import { inquiryOf } from "../latency/inquiry.ts";
+import { limits as latencyLimits } from "../latency/limits.ts";
+import type { LocalHealth } from "../latency/local-health.ts";
 import type { Join } from "../lifecycle/join.ts";
 import type { Successors } from "../lifecycle/successors.ts";
 import type { Evidence } from "../membership/evidence.ts";
@@ -23,6 +26,7 @@ interface Parts extends PullParts, Uses<"peers" | "outbox" | "prng" | "counters"
   readonly join: Join;
   readonly successors: Pick<Successors, "coversDisk">;
   readonly restoration: { readonly isOpen: boolean };
+  readonly health: LocalHealth;
   readonly evidence: Evidence;
   readonly receipts: Receipts;
 }
@@ -255,6 +259,7 @@ export class Fetcher {
     if (!isJoining && !anyMayKnowMore(this.#parts.peers)) this.#negativeCache.clear();
     else this.#negativeCache.tick(nowMs);
     if (this.#pulls.size > 0) this.#waitForLargeSessions();
+    const patienceMs = isJoining && this.#byKey.size > 0 ? this.#patienceMs(nowMs) : 0;
     for (const fetch of this.#byKey.values()) {
       if (this.#isHere(fetch.id)) fetch.without.clear();
       if (!this.#parts.evidence.hasMinimum) this.#end(fetch, false);
@@ -263,12 +268,12 @@ export class Fetcher {
         this.#parts.store.nobodyHas(fetch.id);
         this.#end(fetch, true, true);
       } else if (this.#isNowhere(fetch, nowMs)) this.#end(fetch, true);
-      else if (nowMs >= fetch.giveUpMs) this.#end(fetch, false);
+      else if (nowMs >= fetch.giveUpMs && !this.#prolong(fetch, nowMs)) this.#end(fetch, false);
       else if (nowMs >= fetch.askDueMs) {
         // Without a given write, one lost answer of any peer may keep the fetch open.
         const mostMs = fetch.write === undefined ? limits.fetchRetryMsMax : undefined;
         fetch.askDueMs = Math.min(
-          nowMs + backOffMs(limits.fetchRetryMs, fetch.tries, mostMs),
+          nowMs + Math.max(backOffMs(limits.fetchRetryMs, fetch.tries, mostMs), patienceMs),
           fetch.giveUpMs,
         );
         fetch.tries += 1;
@@ -277,6 +282,34 @@ export class Fetcher {
       }
     }
     if (this.#pulls.size > 0) this.#pullLarge(nowMs);
+  }
+
+  /**
+   * The least pause between two tries of a joining node. Such a node fetches for every command, with
+   * cold code and while it reads its disk. If it falls behind its socket, the answers to its retries
+   * would fill that, until no answer comes in time.
+   */
+  #patienceMs(nowMs: number): number {
+    const { peers, health } = this.#parts;
+    const ofPeers = [...peers.up()].map((peer) => inquiryOf(peer).patienceMs(nowMs));
+    return Math.max(health.isLate(nowMs) ? latencyLimits.reachMs : 0, ...ofPeers);
+  }
+
+  /**
+   * Gives a joining node's fetch more time while a peer that could end it is heard, and has not
+   * answered. The answer may be waiting in this node's own socket. Returns whether it has done so.
+   */
+  #prolong(fetch: Fetch, nowMs: number): boolean {
+    const latestMs = fetch.openedMs + protocolLimits.readRepairMsMax;
+    if (!this.#isJoining() || fetch.write !== undefined || nowMs >= latestMs) return false;
+    const mayAnswer = (peer: Peer) =>
+      isReady(peer) &&
+      nowMs < peer.lastHeardMs + protocolLimits.heartbeatMs &&
+      !fetch.without.has(peer) &&
+      this.#parts.successors.coversDisk(peer);
+    if (![...this.#parts.peers.up()].some(mayAnswer)) return false;
+    fetch.giveUpMs = Math.min(nowMs + protocolLimits.fetchMsMax, latestMs);
+    return true;
   }
 
   /**

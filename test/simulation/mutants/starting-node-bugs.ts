@@ -53,6 +53,14 @@ export const startingNodes: readonly PlantedBug[] = [
     test: "simulation/scenarios/membership/discovery",
   },
   {
+    name: "starting nodes: a fetch gives up while its answer waits in the socket",
+    file: "core/reads/fetcher.js",
+    find: "!this.#prolong(fetch, nowMs)",
+    replace: "true",
+    why: "a restart on a busy host fails requests",
+    test: loading,
+  },
+  {
     name: "calls by owner: a full node asks no peer",
     file: "core/reads/owner-search.js",
     find: "store.isIncomplete && !store.isCache)",

@@ -2,6 +2,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { walkState } from "../../../../src/disk/state-walk.ts";
+import { Tag } from "../../../../src/protocol/frames.ts";
 import { limits } from "../../../support/limits.ts";
 import { commandCluster } from "../../../support/replica/virtual-commands.ts";
 import type { VirtualNode } from "../../../support/virtual-cluster.ts";
@@ -144,4 +145,23 @@ test("peers answer a restarted node that has acknowledged a write before it met 
     const found = [read(back, "s"), read(back, "nobody's")];
     assert.deepEqual(found, ["ada", undefined], `a write after ${afterMs} ms`);
   }
+});
+
+test("a loading node that is behind its socket waits for its answers, and asks less often", () => {
+  const { cluster, nodes, held } = site(2);
+  const [loading, peer] = nodes;
+  stop(loading)();
+  cluster.advance(100);
+  const unicast = peer.unicast.bind(peer);
+  let answers = 0;
+  peer.unicast = (address, frames) => {
+    if (!frames.some(({ tag }) => tag === Tag.found)) return unicast(address, frames);
+    answers += 1;
+    cluster.at(cluster.nowMs + 1_200, () => unicast(address, frames));
+  };
+  for (let lags = 0; lags < 10; lags++) loading.replica.health.lagged(200, loading.now.monotonicMs);
+  const outcome = loading.resolve("s");
+  assert(cluster.advanceUntil(() => outcome() !== undefined, limits.readRepairMsMax));
+  assert.deepEqual([outcome(), held(loading, "s")], ["known", "ada"]);
+  assert(answers <= 1_200 / limits.reachMs + 2, `${answers} answers`);
 });
