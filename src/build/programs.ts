@@ -1,7 +1,7 @@
 /**
  * The last step of `npm run build`. It joins the modules of the programs into a few files, because
- * loading hundreds of modules would take most of a start. Names are kept, and source maps lead back
- * to `src/`. Packages stay outside, so that npm updates them and the optional ones stay optional.
+ * loading hundreds of modules would take most of a start. Names are kept, for stack traces.
+ * Packages stay outside, so that npm updates them and the optional ones stay optional.
  */
 import { readFileSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
@@ -19,8 +19,6 @@ const common: BuildOptions = {
   target: "node20.19",
   minifyWhitespace: true,
   lineLimit: 200,
-  sourcemap: true,
-  sourcesContent: false,
 };
 
 writeFileSync(join(programRoot, "dist/cjs/package.json"), JSON.stringify({ type: "commonjs" }));

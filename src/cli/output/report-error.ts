@@ -6,7 +6,6 @@ import { isSessioncastError, remedyOf } from "../../monitor/remedies.ts";
 import { UsageError } from "../arguments/command.ts";
 import { printable } from "./format.ts";
 import { printError } from "./output.ts";
-import { withSourcePlaces } from "./source-places.ts";
 
 /**
  * Prints the error to stderr and returns the exit code. Only a bug gets a stack trace, and that omits
@@ -27,8 +26,7 @@ export function reportError(error: unknown, command?: string): number {
     printError(`sessioncast: ${text} (${error.code})`);
     return 1;
   }
-  const trace = withSourcePlaces(traceOf(error));
-  printError(`sessioncast: this is a bug in sessioncast (E_UNEXPECTED)\n${trace}`);
+  printError(`sessioncast: this is a bug in sessioncast (E_UNEXPECTED)\n${traceOf(error)}`);
   return 1;
 }
 

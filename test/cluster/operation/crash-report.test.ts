@@ -12,13 +12,13 @@ const bug = `
 `;
 
 for (const words of [["start"], ["start", "--port", "1234"]]) {
-  test(`a bug in ${words.join(" ")} is reported with names and lines of the source`, async () => {
+  test(`a bug in ${words.join(" ")} is reported with the names and places of its functions`, async () => {
     const settings = { NODE_OPTIONS: `--import data:text/javascript,${encodeURIComponent(bug)}` };
     const { code, stderr } = await runCommand(words, settings);
     assert.equal(code, 1);
     assert.match(stderr, /\(E_UNEXPECTED\)\nTypeError\n.* at startSidecar \(/s);
-    assert.doesNotMatch(stderr, /dist\/programs/);
-    const [, file = "", line] = /\((\/.*\.ts):(\d+):\d+\)/.exec(stderr) ?? [];
-    assert.match(readFileSync(file, "utf8").split("\n")[Number(line) - 1] ?? "", /hostname\(\)/);
+    const [, file = "", line] = /(\/[^(:]*dist\/programs\/[^:]*):(\d+):\d+/.exec(stderr) ?? [];
+    const built = readFileSync(new URL(file, "file:"), "utf8");
+    assert.match(built.split("\n")[Number(line) - 1] ?? "", /hostname/);
   });
 }
