@@ -20,11 +20,12 @@ export const limits = {
   mixedWaitMsMax: 512,
   /** The most ids that one request follows from a replaced id. */
   relatedIdsMax: 32,
-  /** Two ends of a cookie count as equal within 1/20 of the idle timeout, and at most this time. */
+  /** A request skips its touch if that gains at most 1/20 of the idle timeout, and at most this time. */
   touchWindowShare: 20,
   touchWindowMsMax: 10_000,
-  /** A touch is skipped if it gains less than the time that a sidecar adds to the idle timeout. */
-  touchSkippedMsMax: 750,
+  /** A skipped touch is sent later, unless it gains no more than a sidecar adds to the idle timeout. */
+  touchNeedlessMsMax: 750,
+  lateTouchEveryMs: 1_000,
   /** The longest delay of a timer. An earlier renewal would keep Koa from renewing its cookie. */
   keepAliveMsMax: 2 ** 31 - 1,
   /** An imported session is suspended this long before its TTL ends. */

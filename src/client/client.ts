@@ -26,6 +26,7 @@ import {
   encodeStore,
   encodeTake,
   encodeTouch,
+  encodeTouchLate,
   type PackedAttribute,
   type WriteExtras,
 } from "../local/protocol/request-encoder.ts";
@@ -198,6 +199,14 @@ export class Client extends EventEmitter<{ connect: []; disconnect: [] }> {
     // A plain touch keeps the cached copy. That then expires too early, which only costs a read.
     const changed = touch.idleMs === undefined ? [] : [id];
     return this.#write(changed, encodeTouch, touch);
+  }
+
+  /** Counts the idle timeout from a use that was `agoMs` ago, unless a later one is known. */
+  async touchLate(id: string, agoMs: Duration): Promise<WriteResult> {
+    requireId(id);
+    const touch = { id, agoMs: durationOption("agoMs", agoMs) };
+    // An older sidecar ends sessions late anyway.
+    return this.#connection.touchesLate ? this.#write([], encodeTouchLate, touch) : this.touch(id);
   }
 
   /**

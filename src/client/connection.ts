@@ -4,7 +4,7 @@ import { showValue } from "../base/shown-text.ts";
 import { expandPath, pathFault } from "../files/typed-path.ts";
 import { FrameSplitter } from "../local/protocol/framing.ts";
 import { limits as frameLimits } from "../local/protocol/limits.ts";
-import { consistencyFeature, Verb } from "../local/protocol/messages.ts";
+import { consistencyFeature, lateTouchFeature, Verb } from "../local/protocol/messages.ts";
 import { MsgpackReader } from "../local/protocol/msgpack-reader.ts";
 import { MsgpackWriter } from "../local/protocol/msgpack-writer.ts";
 import {
@@ -116,6 +116,8 @@ export class Connection {
   /** Until then, a socket that accepts but does not greet is assumed to be held for a restart. */
   #restartUntilMs = 0;
   #isConsistent = true;
+  /** Whether the last sidecar to greet has had the verb `touchLate`. */
+  touchesLate = false;
   /** The version of the protocol. Before the sidecar's greeting, the highest one is assumed. */
   #version = localVersions.highest;
   #link: Link | undefined;
@@ -489,6 +491,7 @@ export class Connection {
     }
     const features = greeting?.features;
     this.#isConsistent = Array.isArray(features) && features.includes(consistencyFeature);
+    this.touchesLate = Array.isArray(features) && features.includes(lateTouchFeature);
     this.#version = Number(greeting?.protocol);
     if (!this.#isConsistent || this.#version < localVersions.highest) {
       this.#writer.clear();

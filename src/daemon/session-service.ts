@@ -86,6 +86,7 @@ export function sessionService(
     patch: (id, set, unset, ifStamp, bytesMax) =>
       written(replica.sessions.patch(id, set, unset, clock.now(), ifStamp, bytesMax)),
     touch: (id, idleMs) => written(replica.sessions.touch(id, idleMs, clock.now())),
+    touchLate: (id, agoMs) => written(replica.sessions.touchLate(id, agoMs, clock.now())),
     destroy: (id, ending) => written(replica.sessions.destroy(id, clock.now(), ending)),
     rotate: (id, newId) => written(replica.sessions.rotate(id, newId, clock.now())),
     destroyAll: (owner, except) => written(replica.sessions.destroyAll(owner, except, clock.now())),

@@ -94,6 +94,8 @@ export interface SessionService {
   ): WriteOutcome;
   /** Extends a live session; `idleMs` changes how long it may stay unused. */
   touch(id: string, idleMs: number | undefined): WriteOutcome;
+  /** Counts the idle timeout from a use that was `agoMs` ago, unless a later one is known. */
+  touchLate(id: string, agoMs: number): WriteOutcome;
   destroy(id: string, ending?: Ending): WriteOutcome;
   /**
    * Moves a live session to a new id, and destroys the old one. Refused with `exists` while the new

@@ -24,6 +24,7 @@ import {
   encodeStore,
   encodeTake,
   encodeTouch,
+  encodeTouchLate,
   encodeTrack,
   encodeUnwatch,
   encodeWatch,
@@ -182,8 +183,11 @@ function rewrite(request: Request): Write {
       const packed = { ...request, set: asPacked(request.set), unset, owner };
       return (writer) => encodePatch(writer, requestId, packed);
     }
-    case Verb.touch:
+    case Verb.touch: {
+      const { id, agoMs } = request;
+      if (agoMs !== undefined) return (writer) => encodeTouchLate(writer, requestId, { id, agoMs });
       return (writer) => encodeTouch(writer, requestId, request);
+    }
     case Verb.destroy:
       return (writer) => encodeDestroy(writer, requestId, request);
     case Verb.rotate:

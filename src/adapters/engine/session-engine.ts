@@ -62,7 +62,9 @@ export class SessionEngine {
   readonly sessions: Namespace;
   readonly owners: Owners;
   readonly rotations: Rotations;
-  readonly touches = new RecentTouches();
+  readonly touches = new RecentTouches(async (id, agoMs) =>
+    this.client.touchLate(this.sessions.idOf(id), agoMs),
+  );
   /** Only the stores that replace connect-redis have this. */
   imported: ImportedSessions | undefined;
   outages = new RecentOutages();
@@ -134,6 +136,7 @@ export class SessionEngine {
   async close(): Promise<void> {
     this.client.off("connect", this.#onConnect);
     this.client.off("disconnect", this.#onDisconnect);
+    await this.touches.flush();
     if (this.#settings.client === undefined) await this.client.close();
   }
 
@@ -319,7 +322,7 @@ export class SessionEngine {
 
   /**
    * Renews a session's idle timeout. The touch is skipped, and undefined returned, if it would move
-   * the expiry by less than `touchWindowMs`. So a session may expire early by that much.
+   * the expiry by less than `touchWindowMs`; see `RecentTouches`.
    */
   touch(baseline: Baseline, idleMs: number): Promise<void> | undefined {
     const { id } = baseline;

@@ -308,6 +308,23 @@ export class Sessions {
     return record ? this.#touch(record, idleMs, this.stamp(now.wallMs), now) : nothingWritten;
   }
 
+  /** Counts the idle timeout from a use that was `agoMs` ago, unless a later one is known. */
+  touchLate(id: string, agoMs: number, { wallMs }: Now): WriteOutcome {
+    const record = this.#visible(id, wallMs);
+    if (record === undefined) return nothingWritten;
+    const { renewals } = this.#renewalParts;
+    const [stamp, usedMs] = [this.stamp(wallMs), wallMs - agoMs];
+    const next = nextExpiry(record, undefined, stamp, usedMs);
+    const held = renewals.of(record)?.expiry ?? record.expiry;
+    if (next === undefined || !endsTooEarly(held, next)) return onlyUsed;
+    // The renewal is stamped as of the use, so it loses against one that a peer has deferred since.
+    if (!renewals.extend(record, next, usedMs)) {
+      return this.write(touchOf(id, next), wallMs, stamp, record);
+    }
+    this.#noteUse(record, next, usedMs);
+    return onlyUsed;
+  }
+
   /**
    * Leaves a tombstone if the session is here, or if a partial record or a stub shows that it may be
    * elsewhere. An unknown id leaves none; if its session arrives later, it is ended then.

@@ -18,6 +18,7 @@ import { frameHeaderBytes } from "../protocol/framing.ts";
 import { limits as frameLimits } from "../protocol/limits.ts";
 import {
   consistencyFeature,
+  lateTouchFeature,
   nameOf,
   type RefusalReason,
   refusals,
@@ -315,7 +316,7 @@ export class RequestHandler {
   /** Tells the client who this is, and which version of the protocol both are to speak. */
   greet(requestId: number, protocol: number): void {
     const { version, node, cluster, state } = this.#service.hello();
-    const features = [consistencyFeature];
+    const features = [consistencyFeature, lateTouchFeature];
     const report = { protocol, version, node, cluster, state, pid: process.pid, features };
     encodeReportReply(this.#writer, requestId, report);
   }
@@ -685,6 +686,7 @@ function runWrite(service: SessionService, request: WriteRequest, caller: Caller
         patchBytesMaxOf(caller),
       );
     case Verb.touch:
+      if (request.agoMs !== undefined) return service.touchLate(id, request.agoMs);
       return service.touch(id, request.idleMs);
     case Verb.destroy:
       return service.destroy(id, { isConfirmed: request.ack?.peers === "all" });

@@ -41,6 +41,7 @@ export const Verb = {
   listWithKinds: 30,
   countNative: 31,
   countUnprefixed: 32,
+  touchLate: 33,
 } as const;
 
 export type Verb = (typeof Verb)[keyof typeof Verb];
@@ -60,6 +61,9 @@ export const Option = { ack: 1, ifStamp: 2, owner: 3, ackAll: 4, atomic: 5 } as 
 
 /** A sidecar names this among the `features` of hello if it has `ackAll` and the atomic requests. */
 export const consistencyFeature = "consistency";
+
+/** The same for the verb `touchLate`. */
+export const lateTouchFeature = "lateTouch";
 
 /** The client library begins the ids of its locks with this. */
 export const lockIdPrefix = "lock:";

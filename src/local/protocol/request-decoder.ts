@@ -57,6 +57,8 @@ function decodeArguments(
     case Verb.touch:
       if (!isWrite(count, 2)) break;
       return withOptions(reader, count > 2, decodeTouch(reader, requestId));
+    case Verb.touchLate:
+      return decodeTouchLate(reader, requestId, count);
     case Verb.rotate:
       if (!isWrite(count, 2)) break;
       return withOptions(reader, count > 2, decodeRotate(reader, requestId));
@@ -76,13 +78,7 @@ function decodeArguments(
       return { requestId, verb, job: reader.number() };
     case Verb.importState:
       if (count !== 3) break;
-      return {
-        requestId,
-        verb,
-        job: reader.number(),
-        evenOld: reader.boolean(),
-        bytes: reader.value(),
-      };
+      return decodeImport(reader, requestId);
     case Verb.preload:
       if (count !== 2) break;
       return { requestId, verb, job: reader.number(), mayLoad: reader.boolean() };
@@ -252,6 +248,19 @@ function decodeTouch(reader: MsgpackReader, requestId: number): WriteRequest | B
   return { requestId, verb: Verb.touch, id, idleMs, ack: undefined };
 }
 
+function decodeTouchLate(
+  reader: MsgpackReader,
+  requestId: number,
+  count: number,
+): Request | BadRequest {
+  if (count !== 2) return bad(requestId, "malformedFrame", reader);
+  const id = reader.text();
+  if (!isName(reader)) return bad(requestId, "idInvalid", reader);
+  const agoMs = reader.number();
+  if (!isDuration(agoMs)) return bad(requestId, "numberInvalid", reader);
+  return { requestId, verb: Verb.touch, id, idleMs: undefined, agoMs, ack: undefined };
+}
+
 function decodeList(
   reader: MsgpackReader,
   requestId: number,
@@ -295,6 +304,11 @@ function decodeDestroyAll(
   if (except !== undefined && !isName(reader)) return bad(requestId, "idInvalid", reader);
   const request = { requestId, verb: Verb.destroyAll, owner, except };
   return hasOptions ? withAckAll(reader, request) : request;
+}
+
+function decodeImport(reader: MsgpackReader, requestId: number): Request {
+  const [job, evenOld, bytes] = [reader.number(), reader.boolean(), reader.value()];
+  return { requestId, verb: Verb.importState, job, evenOld, bytes };
 }
 
 function decodeWhy(reader: MsgpackReader, requestId: number): Request | BadRequest {

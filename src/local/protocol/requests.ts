@@ -58,6 +58,8 @@ export interface PatchRequest extends Write {
 export interface TouchRequest extends Write {
   readonly verb: typeof Verb.touch;
   readonly idleMs: number | undefined;
+  /** How long ago the session was used, if the client has sent `touchLate`. */
+  readonly agoMs?: number;
 }
 
 export interface IncrementRequest extends Addressed {

@@ -3,7 +3,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { MemoryStore } from "express-session";
-import { limits } from "../../../src/adapters/limits.ts";
 import { SessioncastError } from "../../../src/client/connect.ts";
 import { lifeMs } from "../../support/client/scripted-service.ts";
 import { CookieJar } from "../../support/frameworks/cookie-jar.ts";
@@ -299,14 +298,15 @@ for (const framework of frameworks) {
       return shop.service.calls.join();
     };
     assert.equal(await cost(), "get,get");
-    pass(limits.touchSkippedMsMax);
+    // The window is a twentieth of the idle time, and ten seconds at most.
+    pass(9_000);
     assert.equal(await cost(), "get,get");
-    pass(1);
+    pass(2_000);
     assert.equal(await cost(), "get,touch");
     assert.equal(await cost(), "get,get");
-    pass(maxAge - 1);
+    pass(maxAge - 11_000);
     assert.deepEqual(await shop.show(), { user: "ada" });
-    pass(maxAge - 1);
+    pass(maxAge - 11_000);
     assert.deepEqual(await shop.show(), { user: "ada" });
     pass(lifeMs(maxAge));
     assert.deepEqual(await shop.show(), {});

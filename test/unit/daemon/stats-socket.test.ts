@@ -23,6 +23,7 @@ const argumentsOf: Record<keyof typeof Verb, unknown[]> = {
   count: [],
   countNative: [],
   countUnprefixed: [],
+  touchLate: ["id", 0],
   stats: [],
   ping: [],
   rotate: ["s-1", "s-2"],
