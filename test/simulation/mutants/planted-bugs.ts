@@ -521,6 +521,22 @@ const lifetimes: readonly PlantedBug[] = [
     test: "unit/core/commands/sessions",
   },
   {
+    name: "the writes of a transaction are sent one by one",
+    file: "core/commands/sessions.js",
+    find: 'this.#condition === "transaction"',
+    replace: "false",
+    why: "a node that dies leaves half of a transaction on its peers",
+    test: "unit/local/redis/failure-cases",
+  },
+  {
+    name: "a late touch is stamped as of its arrival",
+    file: "core/commands/sessions.js",
+    find: "renewals.extend(record, next, usedMs)",
+    replace: "renewals.extend(record, next, wallMs)",
+    why: "it shortens a session that a peer has just renewed",
+    test: "unit/core/renewals",
+  },
+  {
     name: "expired sessions are taken in",
     file: "core/store/store.js",
     find: "!changed || isPast(this.#forgetAtMs(record, delta), wallMs)",
