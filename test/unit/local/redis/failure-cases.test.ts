@@ -115,7 +115,7 @@ for (const [askedS, leftS] of [
   [300, 300],
   [3_600, 600],
 ] as const) {
-  test(`restart-lock: a lock that was taken for ${askedS} s ends ${leftS} s after a planned stop [slow]`, async (t) => {
+  test(`lapsed-lock: a lock that was taken for ${askedS} s ends ${leftS} s after a planned stop [slow]`, async (t) => {
     const { cluster, sides, one, two } = virtualRedis(t);
     const { node, server } = sides[1];
     const renew = takeOverRenewals(server);
