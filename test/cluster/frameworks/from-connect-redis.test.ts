@@ -144,7 +144,7 @@ for (const databases of ["separate", "shared"]) {
       ...(databases === "shared" ? ["EXPIRE throttle 9999"] : []),
     );
     await each(keys, "SELECT 3", "SET elsewhere 1", "SELECT 0", `SET sess:live ${json}`);
-    await store.client.create("native", { user: "eve" });
+    await store.client.create("native", { cookie: {}, user: "eve" });
     assert.deepEqual(
       [await store.ids(), await store.length(), await store.get("live")],
       [["native"], 1, null],
@@ -199,5 +199,6 @@ test("length lists no ids, and follows keys that come, change and go", { skip },
   assert.equal(await store.length(), 1);
   const shop = storeOn(0, { prefix: "shop:", importedDatabase: 0 });
   await shop.set("b", Object.assign(await shop.get("b"), { cart: 1 }));
-  assert.deepEqual([await store.length(), list.mock.callCount()], [2, 0]);
+  assert.deepEqual([await store.length(), list.mock.callCount()], [1, 0]);
+  assert.equal(await shop.length(), 1);
 });

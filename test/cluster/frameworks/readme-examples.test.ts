@@ -84,7 +84,7 @@ test("the app of Getting started logs in, and its logout ends the cookie", async
 });
 
 test("the app of Getting started gives each login a new id", async (t) => {
-  const { text } = procedure("config/manual/node-frameworks.md", "A new id at a login", [0, 3]);
+  const { text } = procedure("config/manual/node-frameworks.md", "A new id at a login", [0, 2]);
   assert.match(text, /getting-started\.md#run-an-app/, "that app shows the steps");
   const { url, app } = await start(t, "config/manual/getting-started.md", "express");
   const jar = new CookieJar();

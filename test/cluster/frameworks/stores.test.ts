@@ -14,8 +14,8 @@ const timeoutMs = 30_000;
 const maxAge = 600_000;
 /** Of the adapter: at most a twentieth of the idle time, and ten seconds. */
 const adapterWindowMs = 10_000;
-/** Of the sidecar: a twentieth of the idle time. */
-const sidecarWindowMs = 30_000;
+/** Of the sidecar: the time by which a session may outlive its idle timeout. */
+const sidecarWindowMs = 750;
 
 interface Node {
   readonly sidecar: SidecarProcess;

@@ -182,14 +182,15 @@ test("the configurations of Astro and Nuxt name a driver that keeps items for a 
   }
 });
 
-test("unstorage writes a removed key again only in the cache", async () => {
+test("unstorage writes a removed session id again only in the cache", async () => {
   const { sessions, cache } = await load("storage.js");
+  const id = "7c9e6679-7425-40de-944b-e07fc1f90ae7";
   for (const storage of [sessions, cache]) {
-    await storage.setItem("key", "first");
-    await storage.removeItem("key");
-    await storage.setItem("key", "second");
+    await storage.setItem(id, "first");
+    await storage.removeItem(id);
+    await storage.setItem(id, "second");
   }
-  assert.deepEqual([await sessions.getItem("key"), await cache.getItem("key")], [null, "second"]);
+  assert.deepEqual([await sessions.getItem(id), await cache.getItem(id)], [null, "second"]);
 });
 
 test("Better Auth logs in and out", async () => {
