@@ -1,6 +1,6 @@
 import { EventEmitter } from "node:events";
 import { decodeInvalidations } from "../local/protocol/event-codec.ts";
-import { Verb } from "../local/protocol/messages.ts";
+import { ErrorCode, Verb } from "../local/protocol/messages.ts";
 import type { MsgpackReader } from "../local/protocol/msgpack-reader.ts";
 import type { MsgpackWriter } from "../local/protocol/msgpack-writer.ts";
 import {
@@ -33,7 +33,7 @@ import {
 import type { LockRequest, PlainVerb } from "../local/protocol/requests.ts";
 import { requestAtomically } from "./atomic-request.ts";
 import { Connection, type Encode } from "./connection.ts";
-import { malformedReply } from "./errors.ts";
+import { malformedReply, SessioncastError } from "./errors.ts";
 import { limits } from "./limits.ts";
 import { acquireLock, type Lock, runLocked } from "./locks.ts";
 import { NearCache, type NearCacheStats } from "./near-cache.ts";
@@ -205,8 +205,9 @@ export class Client extends EventEmitter<{ connect: []; disconnect: [] }> {
   async touchLate(id: string, agoMs: Duration): Promise<WriteResult> {
     requireId(id);
     const touch = { id, agoMs: durationOption("agoMs", agoMs) };
-    // An older sidecar ends sessions late anyway.
-    return this.#connection.touchesLate ? this.#write([], encodeTouchLate, touch) : this.touch(id);
+    if (this.#connection.touchesLate) return this.#write([], encodeTouchLate, touch);
+    const message = "this sidecar has no touchLate(): upgrade the sidecar to 0.11.0 or later";
+    throw new SessioncastError(ErrorCode.protocol, message);
   }
 
   /**

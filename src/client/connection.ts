@@ -116,8 +116,8 @@ export class Connection {
   /** Until then, a socket that accepts but does not greet is assumed to be held for a restart. */
   #restartUntilMs = 0;
   #isConsistent = true;
-  /** Whether the last sidecar to greet has had the verb `touchLate`. */
-  touchesLate = false;
+  /** Whether the sidecar has the verb `touchLate`. Before the first greeting it is assumed. */
+  touchesLate = true;
   /** The version of the protocol. Before the sidecar's greeting, the highest one is assumed. */
   #version = localVersions.highest;
   #link: Link | undefined;
