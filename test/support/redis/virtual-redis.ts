@@ -9,7 +9,7 @@ import {
   RedisServer,
   type RedisServerOptions,
 } from "../../../src/local/redis/server/redis-server.ts";
-import { isOfRedisClient } from "../../../src/local/redis-records.ts";
+import { originOf } from "../../../src/local/redis-records.ts";
 import { FakeSocket } from "../client/fake-socket.ts";
 import { noiseBytes } from "../generators/noise.ts";
 import { limits } from "../limits.ts";
@@ -27,7 +27,7 @@ export function virtualRedis(
   clusterOptions: Partial<ClusterOptions> = {},
 ) {
   seedRandomBytes(t);
-  const replica = { isKey: isOfRedisClient, isPage: isPageId, ...clusterOptions.replica };
+  const replica = { originOf, isPage: isPageId, ...clusterOptions.replica };
   const cluster = new VirtualCluster({ seed: 1, nodes: 2, ...clusterOptions, replica });
   cluster.startAll();
   cluster.advance(3_000 + limits.cautionMs);
