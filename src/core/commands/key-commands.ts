@@ -59,6 +59,8 @@ export interface Edit extends RecordEdit {
   readonly isNewPage?: true;
   /** Whether readers use the stamp as a timestamp, so that it must not be backdated. */
   readonly isTimed?: true;
+  /** Whether it ends other records, and so may be a logout. */
+  readonly isDeletion?: true;
   /** Whether readers notice a change only by the times of the attributes' stamps. */
   readonly movesTimes?: true;
 }
@@ -149,6 +151,7 @@ export class KeyCommands {
     const early = !edit.isTimed && this.#sessions.backdating(id, stamp, wallMs, edit.begins);
     if (early) delta = backdated(delta, stamp, early, record, edit);
     this.#sessions.write(delta, wallMs, since, record, effect);
+    if (edit.isDeletion) this.#sessions.deletions += 1;
     if (edit.isNewPage) this.#store.backing.markWhole(id);
     return stamp;
   }

@@ -55,6 +55,25 @@ test("a crash undoes no acknowledged deletion, whatever the key's name", async (
   assert.equal((await (await slow.start()).stats()).sessions.count, 0);
 });
 
+test("a crash undoes no acknowledged flush", async (context) => {
+  const site = await openSite(context);
+  const socket = join(site.cluster.directory, "redis.sock");
+  const settings = { SESSIONCAST_LOCAL_REDIS_SOCKET: socket, SESSIONCAST_SESSIONS_FLUSH_MS: "1h" };
+  const node = site.add("app-1", settings);
+  const askAndEnd = async (signal: NodeJS.Signals, ...words: string[]) => {
+    await node.start();
+    const redis = await RedisClient.connect(socket);
+    const reply = await redis.ask(...words);
+    redis.close();
+    await node.kill(signal);
+    return reply;
+  };
+  await askAndEnd("SIGINT", "SET", "sess:ada", "value", "EX", "1800");
+  assert.equal(await askAndEnd("SIGINT", "EXISTS", "sess:ada"), ":1");
+  assert.equal(await askAndEnd("SIGKILL", "FLUSHDB"), "+OK");
+  assert.equal(await askAndEnd("SIGINT", "EXISTS", "sess:ada"), ":0");
+});
+
 /** "ada" and "bob" are on the disk, which then fills up. "ada" logs out, and "eve" logs in. */
 async function withFullDisk(site: DiskSite) {
   site.mount("app-1", "1m");

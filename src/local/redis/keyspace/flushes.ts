@@ -28,7 +28,12 @@ export class Flushes {
     const held = this.#keys.lookUp(flushesId, true);
     const attributes = databases.map((database) => ({ name: String(database), value: emptyText }));
     const edit = { begins: true, keeps: "all", attributes, expiresAtMs: 0 } as const;
-    this.#keys.edit(flushesId, held, { ...edit, isUnlimited: true, isTimed: true });
+    this.#keys.edit(flushesId, held, {
+      ...edit,
+      isUnlimited: true,
+      isTimed: true,
+      isDeletion: true,
+    });
   }
 
   /** This must be called when the record changes. The times outlast its eviction. */
