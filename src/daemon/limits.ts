@@ -1,4 +1,7 @@
 export const limits = {
+  /** The `gossip.discoveryMs` of a node with the default disk. Its first requests wait longer than that. */
+  defaultDiskDiscoveryMs: 2_000,
+
   // Warnings about lasting conditions; see `daemon/health/warnings.ts`.
   warningsEveryMs: 2_000,
   /** The first look after this time dates the note that the node serves alone; see `aloneNoteMsMax`. */

@@ -1,14 +1,22 @@
 import { existsSync, mkdirSync, statSync } from "node:fs";
 import { dirname, join } from "node:path";
 import { codeOf } from "../base/error-code.ts";
-import { type Configuration, hasKey } from "../configuration/configuration.ts";
+import { OperatorError } from "../base/operator-error.ts";
+import {
+  type Configuration,
+  hasKey,
+  type LoadedConfiguration,
+} from "../configuration/configuration.ts";
 import { schema } from "../configuration/configuration-schema.ts";
 import { makeWithMode } from "../files/permissions.ts";
 import { ensureKeyFile } from "../keys/key-file.ts";
 import { newKeyFile } from "../keys/key-file-edit.ts";
 import { stateDirectory } from "../local/socket/project-files.ts";
+import { checkDirectory } from "../local/socket/socket-directory.ts";
+import { limits } from "./limits.ts";
 import type { Log } from "./log/log.ts";
 import { NodeKeys } from "./node-keys.ts";
+import { diskAccessOf } from "./storage/session-disk.ts";
 
 /**
  * What a sidecar without a key takes from its user's state folder. Every account of a host can use
@@ -28,10 +36,11 @@ export interface UserState {
  * the one sidecar of a user that has the default socket. Throws OperatorError if the key file is bad.
  */
 export function openUserState(
-  { cluster, gossip, sessions, backing }: Configuration,
+  configuration: Configuration,
   mayUseDisk: boolean,
   log: Pick<Log, "warn">,
 ): UserState | undefined {
+  const { gossip, sessions, backing } = configuration;
   if (hasKey(gossip) || gossip.insecurePlaintext) return undefined;
   if (sessions.directory !== "" || backing.url !== "") return undefined;
   const keyFile = provideKeyFile(log);
@@ -39,8 +48,26 @@ export function openUserState(
     return { keys: new NodeKeys("", undefined, newKeyFile().text), keyFile, directory: "" };
   }
   const hasDisk = mayUseDisk && sessions.defaultDisk;
-  const directory = hasDisk ? diskIn(dirname(keyFile), cluster, log) : "";
+  const directory = hasDisk ? diskIn(dirname(keyFile), configuration, log) : "";
   return { keys: new NodeKeys(keyFile), keyFile, directory };
+}
+
+/**
+ * Adds the default disk to the settings. The other sidecars of this account run on this host and have no
+ * disk, so one that does not answer soon has nothing to bring, and the start need not wait long for it.
+ */
+export function withDefaultDisk(
+  { configuration, origins }: LoadedConfiguration,
+  own: UserState | undefined,
+): Configuration {
+  if (!own?.directory) return configuration;
+  const { gossip, sessions } = configuration;
+  const isChosen = origins["gossip.discoveryMs"] !== "default" || gossip.peers.length > 0;
+  return {
+    ...configuration,
+    gossip: isChosen ? gossip : { ...gossip, discoveryMs: limits.defaultDiskDiscoveryMs },
+    sessions: { ...sessions, directory: own.directory },
+  };
 }
 
 function provideKeyFile(log: Pick<Log, "warn">): string | undefined {
@@ -70,12 +97,28 @@ function makeOwnFolder(folder: string): boolean {
 }
 
 /** Each cluster has a directory of its own, since a node warns of another cluster's files. */
-function diskIn(folder: string, cluster: string, log: Pick<Log, "warn">): string {
-  const directory = join(folder, `disk-${cluster}`);
-  if (schema["sessions.directory"].read(directory) !== undefined) return directory;
+function diskIn(folder: string, configuration: Configuration, log: Pick<Log, "warn">): string {
+  const directory = join(folder, `disk-${configuration.cluster}`);
+  const obstacle = obstacleOf(directory, configuration);
+  if (obstacle === undefined) return directory;
   const text =
-    `the path ${directory} is too long or unusable, so sessions end with this sidecar: ` +
-    "set XDG_STATE_HOME to a short path";
+    `no sessions can be kept in ${directory} (${obstacle}), so they end with this sidecar: ` +
+    "set XDG_STATE_HOME to a short path that only this user may write to";
   log.warn("disk_unused", { text });
   return "";
+}
+
+/** Nobody has asked for this disk, so a place that cannot have one is no failure of the node. */
+function obstacleOf(directory: string, configuration: Configuration): string | undefined {
+  if (schema["sessions.directory"].read(directory) === undefined)
+    return "the path is too long or unusable";
+  // A disk that has been in use stays in use, or it would miss the logouts of this run.
+  if (existsSync(directory)) return undefined;
+  try {
+    checkDirectory(directory, diskAccessOf(configuration));
+    return undefined;
+  } catch (error) {
+    if (!(error instanceof OperatorError)) throw error;
+    return error.fact;
+  }
 }

@@ -6,7 +6,7 @@ import type { LocalSocketPaths } from "../../daemon/local-sockets.ts";
 import { createLog, formatLine } from "../../daemon/log/log.ts";
 import { LogOutput } from "../../daemon/log/log-output.ts";
 import { type Sidecar, startSidecar } from "../../daemon/sidecar.ts";
-import { openUserState, type UserState } from "../../daemon/user-state.ts";
+import { openUserState, type UserState, withDefaultDisk } from "../../daemon/user-state.ts";
 import { readVersion } from "../../daemon/version.ts";
 import { startWatchdog } from "../../daemon/watchdog.ts";
 import { InheritedSockets } from "../../local/socket/inherited-sockets.ts";
@@ -45,10 +45,11 @@ type OnStart = (sidecar: Sidecar, own: UserState | undefined) => void;
  */
 export async function serveUntil(
   stopped: Promise<string>,
-  { configuration, origins, credentialsDirectory, cacheDirectory }: LoadedConfiguration,
+  loaded: LoadedConfiguration,
   onStart: OnStart,
   { inherited, mayUseDisk = false }: { inherited?: InheritedSockets; mayUseDisk?: boolean } = {},
 ): Promise<void> {
+  const { configuration, origins, credentialsDirectory, cacheDirectory } = loaded;
   const output = openLogOutput();
   const log = createLog({
     level: configuration.log.level,
@@ -56,12 +57,10 @@ export async function serveUntil(
     now: Date.now,
   });
   startWatchdog(log);
-  const { gossip, sessions } = configuration;
   const own = openUserState(configuration, mayUseDisk, log);
-  const directory = own?.directory ?? sessions.directory;
-  const isKeyOfRun = gossip.key !== "" && origins["gossip.key"] === "default";
+  const isKeyOfRun = configuration.gossip.key !== "" && origins["gossip.key"] === "default";
   const starting = startSidecar({
-    configuration: { ...configuration, sessions: { ...sessions, directory } },
+    configuration: withDefaultDisk(loaded, own),
     credentialsDirectory,
     cacheDirectory,
     userKeys: own?.keys,

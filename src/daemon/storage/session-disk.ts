@@ -402,7 +402,7 @@ export class SessionDisk {
   }
 }
 
-function accessOf({ local: { insecureDirectory } }: Configuration): SocketAccess {
+export function diskAccessOf({ local: { insecureDirectory } }: Configuration): SocketAccess {
   return { mode: 0o600, directoryMode: 0o700, insecureDirectory, key: "sessions.directory" };
 }
 
@@ -419,7 +419,7 @@ export function makeSessionDisk(
   const { material } = keys;
   return new SessionDisk({
     path: sessions.directory,
-    access: accessOf(configuration),
+    access: diskAccessOf(configuration),
     flushMs: sessions.flushMs,
     driver,
     cluster: clusterIdentity(cluster, material.identity),

@@ -136,3 +136,34 @@ test("without a usable state folder a start serves, and says what it lacks", {
   const long = { XDG_STATE_HOME: join(machine.home, "x".repeat(80)) };
   assert.match(await withPlainStart(machine, logIn, long), /^0 .*warn disk_unused .*too long/s);
 });
+
+test("a state folder that everybody may replace gets no disk, and fails no stop", {
+  skip,
+}, async (t) => {
+  const machine = new Machine(t);
+  const open = join(machine.home, "open");
+  mkdirSync(open);
+  chmodSync(open, 0o777);
+  const said = await withPlainStart(machine, logIn, { XDG_STATE_HOME: open });
+  assert.match(said, /^0 .*warn disk_unused .*everybody may replace/s);
+  assert.doesNotMatch(said, /disk_failing/);
+});
+
+test("a start without settings waits only briefly for a second node that has gone", {
+  skip,
+}, async (t) => {
+  const machine = new Machine(t);
+  const port = { SESSIONCAST_GOSSIP_PORT: String(await freeUdpPort()) };
+  const socket = join(machine.home, "b.sock");
+  const second = machine.spawn(
+    "",
+    [...sessioncast, "start", "--node", "b", "--socket", socket],
+    port,
+  );
+  await second.until(() => /\bready\b/.test(second.output), "it is ready");
+  assert.match(await withPlainStart(machine, logIn, port), /^0 .*peer_up/s);
+  await machine.signal(second, "SIGKILL");
+  const said = await withPlainStart(machine, lookUp, port);
+  assert.match(said, /^0 .*\bada\b/s);
+  assert.doesNotMatch(said, /join_stalled/);
+});
