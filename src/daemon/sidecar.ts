@@ -47,6 +47,7 @@ import { Preload } from "./storage/preload.ts";
 import { makeSessionDisk } from "./storage/session-disk.ts";
 import { StateJobs } from "./storage/state-jobs.ts";
 import { chooseUplink } from "./uplink.ts";
+import { backupKeysOfUser } from "./user-state.ts";
 import { readVersion } from "./version.ts";
 
 export interface Sidecar extends LocalSocketPaths {
@@ -85,7 +86,7 @@ export async function startSidecar(options: SidecarOptions): Promise<Sidecar> {
   const { configuration, log, inherited } = options;
   const node = resolveNodeName(configuration.node, hostname());
   const { gossip, cluster, local, sessions, backing } = configuration;
-  const { keys, lasting } = keysOf(options);
+  const { keys, lasting, ofBackups } = keysOf(options);
   const memory = await NetworkMemory.read(configuration, options.cacheDirectory, lasting);
   const uplink = await chooseUplink(gossip, memory);
   const warnings = new Warnings(log);
@@ -123,7 +124,7 @@ export async function startSidecar(options: SidecarOptions): Promise<Sidecar> {
     hello: () => ({ ...about, state: driver.replica.state }),
     stats: () => collectStats(sources),
     reloadKeys,
-    ...new StateJobs(driver, cluster, lasting),
+    ...new StateJobs(driver, cluster, ofBackups),
     preload: new Preload(driver, node, sessions.tombstonesMax).ask,
     peerWarnings: watchApps(warnings, driver, node, sockets, survey, sessions.sessionBytesMax),
     survey: () => surveyReport(survey, teller, driver),
@@ -161,7 +162,9 @@ export async function startSidecar(options: SidecarOptions): Promise<Sidecar> {
 /** `lasting` is undefined if the keys end with this run, and so must seal no file. */
 function keysOf({ configuration, credentialsDirectory, userKeys, isKeyTemporary }: SidecarOptions) {
   const keys = NodeKeys.of(configuration.gossip, credentialsDirectory) ?? userKeys;
-  return { keys, lasting: isKeyTemporary ? undefined : keys };
+  const lasting = isKeyTemporary ? undefined : keys;
+  const ofBackups = configuration.gossip.insecurePlaintext ? backupKeysOfUser() : () => lasting;
+  return { keys, lasting, ofBackups };
 }
 
 function hasPeerToAsk({ replica }: Driver): boolean {

@@ -70,6 +70,23 @@ export function withDefaultDisk(
   };
 }
 
+/**
+ * A node that sends plaintext seals its backups with the key of its user, so that its sessions can move to
+ * a node with that key. The key is made only when a backup needs it.
+ */
+export function backupKeysOfUser(): () => NodeKeys | undefined {
+  let keys: NodeKeys | undefined;
+  return () => {
+    try {
+      const keyFile = keys === undefined ? provideKeyFile({ warn: () => {} }) : undefined;
+      if (keyFile !== undefined) keys = new NodeKeys(keyFile);
+    } catch (error) {
+      if (!(error instanceof OperatorError)) throw error;
+    }
+    return keys;
+  };
+}
+
 function provideKeyFile(log: Pick<Log, "warn">): string | undefined {
   let folder = "the home directory";
   let reason = "it belongs to another user";

@@ -41,22 +41,23 @@ const unknownJob = "this sidecar no longer has this export or import: start it a
 export class StateJobs implements Pick<SessionService, "exportState" | "importState"> {
   readonly #driver: Driver;
   readonly #cluster: string;
-  readonly #keys: NodeKeys | undefined;
+  readonly #keys: () => NodeKeys | undefined;
   readonly #exports = lru<number, ExportJob>(limits.stateJobsMax);
   readonly #imports = lru<number, ImportJob>(limits.stateJobsMax);
   #lastJob = 0;
 
-  constructor(driver: Driver, cluster: string, keys: NodeKeys | undefined) {
+  constructor(driver: Driver, cluster: string, keys: () => NodeKeys | undefined) {
     this.#driver = driver;
     this.#cluster = cluster;
     this.#keys = keys;
   }
 
   readonly exportState = (asked: number): StatePiece | string => {
-    if (this.#keys === undefined) return keyless;
+    const keys = this.#keys();
+    if (keys === undefined) return keyless;
     const { store, backing } = this.#driver.replica;
     if (backing !== undefined) return onlyCached;
-    const job = asked === 0 ? this.#begin(this.#exports, this.#newExport(this.#keys)) : asked;
+    const job = asked === 0 ? this.#begin(this.#exports, this.#newExport(keys)) : asked;
     const running = this.#exports.peek(job);
     if (running === undefined) return unknownJob;
     const about = { job, recordsInAll: store.recordCount };
@@ -74,8 +75,9 @@ export class StateJobs implements Pick<SessionService, "exportState" | "importSt
   };
 
   readonly importState = (asked: number, evenOld: boolean, bytes: Buffer): StateReport | string => {
-    if (this.#keys === undefined) return keyless;
-    const job = asked === 0 ? this.#begin(this.#imports, this.#newImport(this.#keys)) : asked;
+    const keys = this.#keys();
+    if (keys === undefined) return keyless;
+    const job = asked === 0 ? this.#begin(this.#imports, this.#newImport(keys)) : asked;
     const running = this.#imports.peek(job);
     if (running === undefined) return unknownJob;
     if ((this.#driver.replica.backing?.fullness ?? 0) >= 1) return backlogFull;

@@ -5,6 +5,7 @@ import { chmodSync, chownSync, existsSync, mkdirSync, readdirSync, statSync } fr
 import { join } from "node:path";
 import { type TestContext, test } from "node:test";
 import { readKeyFile } from "../../../src/keys/key-file.ts";
+import { runCommand } from "../../support/processes/command-line.ts";
 import { freeUdpPort } from "../../support/processes/free-port.ts";
 import { Machine, sessioncast } from "../../support/processes/machine.ts";
 import { releaseBin, withoutCommit } from "../../support/processes/old-release.ts";
@@ -64,7 +65,7 @@ test("root leaves the home of another user alone", {
   assert.deepEqual(readdirSync(home), []);
 });
 
-test("with plaintext, a node takes over the sessions of an earlier release without a key", {
+test("plaintext and a backup take the sessions of an earlier release to the key of the user", {
   skip: withoutCommit(keyless.commit),
 }, async (t) => {
   const cluster = await openCluster(t);
@@ -79,6 +80,12 @@ test("with plaintext, a node takes over the sessions of an earlier release witho
   assert.equal(await older.kill(), 0);
   assert.notEqual(await (await newer.client()).get("kept"), undefined);
   assert(!existsSync(join(cluster.directory, "sessioncast")));
+  const backup = join(cluster.directory, "backup");
+  assert.equal((await runCommand(["export", backup, "--socket", newer.socket])).code, 0);
+  await newer.kill();
+  const keyed = await cluster.add("keyed", { XDG_STATE_HOME: cluster.directory }).start();
+  assert.equal((await runCommand(["import", backup, "--socket", keyed.socket])).code, 0);
+  assert.notEqual(await (await keyed.client()).get("kept"), undefined);
 });
 
 /** Root's default socket is in /run, so root's sidecar gets the test's directory mounted there. */

@@ -79,6 +79,7 @@ test("without a key nothing is exported, and the command suggests a remedy", asy
     ...inMemory,
     SESSIONCAST_GOSSIP_KEY_FILE: "",
     SESSIONCAST_GOSSIP_INSECURE_PLAINTEXT: "true",
+    XDG_STATE_HOME: "/dev/null",
   };
   const node = await site.add("bare", settings).start();
   const { code, stderr } = await runCommand(["export", "--socket", node.socket]);
