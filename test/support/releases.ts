@@ -29,8 +29,5 @@ export function releaseOf(version: string): Release {
   return release;
 }
 
-/** Every later release has to share a cluster with this one, so it never changes. */
-export const oldestPeer = releaseOf("0.7.0");
+/** The only release that has to share a cluster with this checkout. The others matter for their stored data. */
 export const previousRelease = releases.at(-1) as Release;
-/** The two ends of the range of releases that share a cluster with this checkout. */
-export const peerReleases = [oldestPeer, previousRelease];

@@ -16,7 +16,7 @@ function faultsOf(pages: ReadonlyMap<string, Sections>, tests: string): string[]
   const calls = Array.from(tests.matchAll(call), ([, page = "", heading, blocks]) => {
     const section = pages.get(page)?.find((each) => each.heading === heading);
     return { page, heading, section, blocks: Number(blocks) };
-  }).filter(({ page }) => page !== "CHANGELOG.md");
+  });
   const outdated = calls
     .filter(({ section, blocks }) => section?.shellBlocks.length !== blocks)
     .map(

@@ -13,7 +13,7 @@ import {
   plainDeployment,
   securityContext,
 } from "../../support/kubernetes/layouts.ts";
-import { blockWith, commands, sections, upgradeBlockWith } from "../../support/kubernetes/page.ts";
+import { blockWith, commands, sections } from "../../support/kubernetes/page.ts";
 import {
   colours,
   helm,
@@ -30,6 +30,7 @@ import { limits } from "../../support/limits.ts";
 import { manifestText, podSpec, sidecarSpec } from "../../support/pods/kubernetes-manifest.ts";
 import { codeIn } from "../../support/procedures.ts";
 import { TestProcess } from "../../support/processes/test-process.ts";
+import { previousRelease } from "../../support/releases.ts";
 
 const work = process.env.KUBERNETES_WORK;
 const { restart } = commands;
@@ -414,38 +415,15 @@ async function machine(site: Site): Promise<void> {
   await site.survives("the machine returns", "kubectl uncordon machine-2");
 }
 
-async function upgrade(site: Site): Promise<void> {
-  const earlier = readFileSync(`${work}/0.7.0/config/kubernetes.yaml`, "utf8").replace(
-    /( +)image: .*shop:1/,
-    "$&\n$1envFrom: [{ secretRef: { name: shop } }]",
-  );
-  const released = earlier.replace("sessioncast:1", "sessioncast:0.7.0");
-  const label = upgradeBlockWith("kubectl label");
-  await site.deploy(released);
-  await site.survives("a rollout of 0.7.0", restart);
-  await site.survives("the new manifest and image", () =>
-    site.sh(label).then(() => site.apply(manifestText)),
-  );
-  await site.survives("a rollout of this release", restart);
-  await site.survives("the way back", () => site.apply(released));
-  await site.survives("the new image alone", () => site.apply(earlier));
-  await followSteps(site);
-  await site.survives("the component", label + commands.apply);
-}
-
 const skip = work === undefined && ".ci/long kubernetes runs it";
 
 describe("sites that have the cluster to themselves", { skip }, () => {
   scenario("adding", "a running Deployment gets the sidecar beside a Job", adding);
   scenario("metrics", "probes are cheap, and Prometheus scrapes the pods", metrics);
   scenario("weekly", "ordinary operations log nobody out", weekly);
-  scenario("upgrade", "users stay logged in from the manifest of 0.7.0 and back", upgrade);
-  for (const release of ["0.8.0", "0.9.0", "0.10.0"]) {
-    const name = `component-${release.replaceAll(".", "")}`;
-    scenario(name, `users stay logged in from ${release} and back`, (site) =>
-      component(site, release),
-    );
-  }
+  scenario("upgrade", "users stay logged in from the last release and back", (site) =>
+    component(site, previousRelease.version),
+  );
   scenario("colours", "a switch between two folders logs nobody out", colours);
   scenario("helm", "a switch between two Helm releases logs nobody out", helm);
   scenario("strangers", "the check before a switch shows a colour without the sessions", strangers);

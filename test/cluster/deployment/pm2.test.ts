@@ -3,7 +3,7 @@ import assert from "node:assert/strict";
 import { spawnSync } from "node:child_process";
 import { type TestContext, test } from "node:test";
 import { procedure } from "../../support/procedures.ts";
-import { Machine, shellBlocks } from "../../support/processes/machine.ts";
+import { Machine } from "../../support/processes/machine.ts";
 import { binPath } from "../../support/processes/sidecar-process.ts";
 
 const missing = ["pm2", "pnpm"].find((name) => spawnSync("which", [name]).status !== 0);
@@ -76,24 +76,4 @@ test("one recipe keeps the sessions of each project through a deploy", { skip },
   await machine.run("", "pm2 reload all");
   for (const { site, app } of sites)
     assert.match(await userIn(machine, app), new RegExp(`of-${site}\\.`));
-});
-
-test("the changelog's commands keep the sessions of a release folder", { skip }, async (t) => {
-  const machine = machineWithPackage(t);
-  await install(machine, "blog", installers.npm);
-  await deploy(machine, "shop", 1, installers.npm);
-  const earlierLine =
-    "pm2 start node_modules/.bin/sessioncast --kill-timeout 130000 -- start --persist";
-  for (const app of ["blog", "shop/current"]) {
-    await machine.run(app, earlierLine);
-    assert.match(await machine.ask(app, "wait", "--timeout", "2m"), /^0 /);
-    assert.match(await machine.ask(app, "set", "s", "user=ada"), /^0 /);
-  }
-  await deploy(machine, "shop", 2, installers.npm);
-  assert.match(await machine.run("", "pm2 describe sessioncast"), /id 1 .*exec cwd.*\/shop\//s);
-  const move = blockFor("shop", shellBlocks("CHANGELOG.md", "#### From the PM2 line of 0.8.0"));
-  await machine.run("", move.replace(" ID ", " 1 "));
-  assert.match(await machine.ask("blog", "get", "s"), /\bada\b/);
-  await startSidecar(machine, "shop");
-  assert.match(await userIn(machine, "shop/current"), /\bada\b/);
 });

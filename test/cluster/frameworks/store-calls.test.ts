@@ -1,4 +1,4 @@
-/** Generated calls, with odd arguments. What returns in connect-redis or in a release returns now. */
+/** Generated calls, with odd arguments. What returns in connect-redis or in the last release returns now. */
 import assert from "node:assert/strict";
 import { createRequire } from "node:module";
 import { join } from "node:path";
@@ -12,7 +12,7 @@ import { withoutLongTests } from "../../support/long-tests.ts";
 import { buildRelease, withoutCommit } from "../../support/processes/old-release.ts";
 import { startRedis } from "../../support/redis/engine-server.ts";
 import { withoutRedis } from "../../support/redis/redis-process.ts";
-import { releasesFrom } from "../../support/releases.ts";
+import { previousRelease } from "../../support/releases.ts";
 
 type Call = readonly [method: string, ...given: unknown[]];
 
@@ -97,31 +97,32 @@ test("the Express store answers as connect-redis does", { skip: withoutRedis() }
   await fc.assert(isSame, tries(100));
 });
 
-for (const { version, commit } of releasesFrom("0.5.0")) {
-  const skip = withoutLongTests || withoutCommit(commit);
-  test(`a call that returned in ${version} does not fail`, { skip }, async (t) => {
-    const adapters = join(buildRelease(commit), "dist/cjs/adapters");
-    const calls = fc.oneof(
-      call("set touch", anyId, anySession),
-      call("get load destroy", anyId),
-      call("destroyAll", anyId, fc.record({ except: anyId })),
-      call("all length clear"),
-    );
-    for (const name of ["express", "fastify", "koa"]) {
-      for (const prefix of ["", "shop"]) {
-        const old = await open(t, join(adapters, name), prefix);
-        const ours = await open(t, `sessioncast/${name}`, prefix);
-        let returned = 0;
-        const returns = fc.asyncProperty(calls, async (each) => {
-          const hasCallback = name !== "koa" && each[0] !== "destroyAll";
-          const [before] = await Promise.allSettled([run(old, each, hasCallback)]);
-          if (before.status === "rejected") return;
-          returned += 1;
-          await run(ours, each, hasCallback);
-        });
-        await fc.assert(returns, tries(3_000));
-        assert(returned > 0);
-      }
+const { version, commit } = previousRelease;
+
+test(`a call that returned in ${version} does not fail`, {
+  skip: withoutLongTests || withoutCommit(commit),
+}, async (t) => {
+  const adapters = join(buildRelease(commit), "dist/cjs/adapters");
+  const calls = fc.oneof(
+    call("set touch", anyId, anySession),
+    call("get load destroy", anyId),
+    call("destroyAll", anyId, fc.record({ except: anyId })),
+    call("all length clear"),
+  );
+  for (const name of ["express", "fastify", "koa"]) {
+    for (const prefix of ["", "shop"]) {
+      const old = await open(t, join(adapters, name), prefix);
+      const ours = await open(t, `sessioncast/${name}`, prefix);
+      let returned = 0;
+      const returns = fc.asyncProperty(calls, async (each) => {
+        const hasCallback = name !== "koa" && each[0] !== "destroyAll";
+        const [before] = await Promise.allSettled([run(old, each, hasCallback)]);
+        if (before.status === "rejected") return;
+        returned += 1;
+        await run(ours, each, hasCallback);
+      });
+      await fc.assert(returns, tries(3_000));
+      assert(returned > 0);
     }
-  });
-}
+  }
+});

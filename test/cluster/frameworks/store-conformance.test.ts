@@ -17,10 +17,9 @@ import {
   serveBetterAuth,
   serveUnstorage,
 } from "../../support/frameworks/whole-session-sites.ts";
-import { withoutLongTests } from "../../support/long-tests.ts";
 import { releaseBin, withoutCommit } from "../../support/processes/old-release.ts";
 import { ProcessCluster, type SidecarProcess } from "../../support/processes/sidecar-process.ts";
-import { oldestPeer, peerReleases } from "../../support/releases.ts";
+import { previousRelease } from "../../support/releases.ts";
 
 interface Subject {
   readonly name: string;
@@ -130,36 +129,34 @@ for (const subject of subjects) {
   testTwoSites(subject, (t) => Promise.all(onBoth((options) => subject.serve(t, options))));
 }
 
-for (const release of peerReleases) {
-  const { version, commit } = release;
-  const skip = (release !== oldestPeer && withoutLongTests) || withoutCommit(commit);
-  describe(`an app of ${version} on a new sidecar, and a new app on one of ${version}`, {
-    skip,
-  }, () => {
-    let mixed: ProcessCluster;
-    let newer: SidecarProcess;
-    let older: SidecarProcess;
-    let adapters: Adapters;
-    before(async () => {
-      adapters = await adaptersOf(commit);
-      mixed = await ProcessCluster.sealed();
-      newer = mixed.add("new");
-      older = Object.assign(mixed.add("old"), { bin: releaseBin(commit) });
-      await Promise.all([newer.start(), older.start()]);
-      await mixed.converged(0);
-    });
-    after(() => mixed.close());
+const { version, commit } = previousRelease;
 
-    for (const subject of subjects) {
-      testTwoSites(subject, (t) =>
-        Promise.all([
-          subject.serve(t, { socket: newer.socket, timeoutMs }, adapters),
-          subject.serve(t, { socket: older.socket, timeoutMs }),
-        ]),
-      );
-    }
+describe(`an app of ${version} on a new sidecar, and a new app on one of ${version}`, {
+  skip: withoutCommit(commit),
+}, () => {
+  let mixed: ProcessCluster;
+  let newer: SidecarProcess;
+  let older: SidecarProcess;
+  let adapters: Adapters;
+  before(async () => {
+    adapters = await adaptersOf(commit);
+    mixed = await ProcessCluster.sealed();
+    newer = mixed.add("new");
+    older = Object.assign(mixed.add("old"), { bin: releaseBin(commit) });
+    await Promise.all([newer.start(), older.start()]);
+    await mixed.converged(0);
   });
-}
+  after(() => mixed.close());
+
+  for (const subject of subjects) {
+    testTwoSites(subject, (t) =>
+      Promise.all([
+        subject.serve(t, { socket: newer.socket, timeoutMs }, adapters),
+        subject.serve(t, { socket: older.socket, timeoutMs }),
+      ]),
+    );
+  }
+});
 
 test("while a sidecar is away its requests fail, and nobody is logged out", async (t) => {
   const shops = [];

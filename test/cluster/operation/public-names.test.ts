@@ -1,6 +1,6 @@
 /**
  * Programs read the fields of `stats --json` and the metrics by name. A new name is added to
- * public-names.json, and none is ever taken out.
+ * public-names.json. A documented name is taken out only with a step in the changelog.
  */
 import { strict as assert } from "node:assert";
 import { readFileSync } from "node:fs";

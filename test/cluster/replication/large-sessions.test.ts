@@ -1,27 +1,23 @@
-/** Real sidecars carry sessions of the largest size everywhere, also beside older releases. */
+/** Real sidecars carry sessions of the largest size everywhere. */
 import assert from "node:assert/strict";
 import { randomBytes } from "node:crypto";
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
-import { before, describe, test } from "node:test";
-import type { Client } from "../../../src/client/connect.ts";
+import { test } from "node:test";
 import { sizing } from "../../../src/daemon/memory/sizing.ts";
 import { limits } from "../../support/limits.ts";
 import { withoutLongTests } from "../../support/long-tests.ts";
 import { backedSite, patiently } from "../../support/processes/backed-site.ts";
 import { runCommand } from "../../support/processes/command-line.ts";
 import { DiskSite } from "../../support/processes/disk-site.ts";
-import { buildRelease, releaseBin, withoutCommit } from "../../support/processes/old-release.ts";
 import { eventually, type SidecarProcess } from "../../support/processes/sidecar-process.ts";
 import { startRedis as startEngine } from "../../support/redis/engine-server.ts";
 import { newPhpKey, saveAndReadBack, startBystanders } from "../../support/redis/large-sessions.ts";
 import { startRedis, startSidecar } from "../../support/redis/migration-site.ts";
 import { withoutRedis } from "../../support/redis/redis-process.ts";
 import { RedisSite } from "../../support/redis/redis-site.ts";
-import { releaseOf } from "../../support/releases.ts";
 
 const large = randomBytes(limits.sessionBytesMax - 1_000);
-const tooLarge = { code: "SESSIONCAST_TOO_LARGE" };
 
 async function assertHeldBy(node: SidecarProcess): Promise<void> {
   const client = await node.client();
@@ -130,68 +126,3 @@ test("50 users save large sessions at once within the advised memory, and bystan
     assert(Number(peakKiB) * 1_024 < sizing({ bytesMax }).memoryLimit, `${peakKiB} KiB`);
   }
 });
-
-/** These releases share a cluster with this one, and limit a session to 1 MiB. */
-const olderReleases = ["0.7.0", "0.8.0"].map(releaseOf);
-
-for (const { version, commit } of olderReleases) {
-  describe(`beside ${version}`, { skip: withoutLongTests || withoutCommit(commit) }, () =>
-    testBeside(commit),
-  );
-}
-
-function testBeside(commit: string): void {
-  let bin = "";
-  before(() => {
-    bin = releaseBin(commit);
-  });
-
-  test("an old node takes a large session, passes it on, and opens it from a disk", async (t) => {
-    const site = await DiskSite.open();
-    t.after(() => site.close());
-    const older = await Object.assign(site.add("old"), { bin }).start();
-    const newer = await site.add("new").start();
-    await saveOn(newer);
-    await site.cluster.converged(1);
-    await site.written(newer);
-    await newer.kill("SIGKILL");
-
-    const client = await older.client();
-    await assert.rejects(client.get("admin"), tooLarge);
-    await assert.rejects(client.set("other", { large }), tooLarge);
-    assert((await client.set("small", { a: 1 })).applied, "other requests go on");
-    await older.kill("SIGKILL");
-
-    const alone = { SESSIONCAST_GOSSIP_DISCOVERY_MS: "1s" };
-    await Object.assign(site.add("new", alone), { bin }).start();
-    await assertHeldBy(await site.add("joining").start());
-  });
-
-  test("an old client gets an error for a large session, and goes on", async (t) => {
-    const site = await DiskSite.open();
-    t.after(() => site.close());
-    const node = await site.add("new").start();
-    await saveOn(node);
-    const library = await import(join(buildRelease(commit), "dist/src/client/connect.js"));
-    const client: Client = await library.connect({ socket: node.socket, timeoutMs: 60_000 });
-    t.after(() => client.close());
-    const [read, other] = [client.get("admin"), client.set("small", { a: 1 })];
-    await assert.rejects(read, tooLarge);
-    await assert.rejects(client.set("other", { large }), tooLarge);
-    assert((await other).applied);
-  });
-
-  test("an old node reads a large session from the backing store", {
-    skip: withoutRedis(),
-  }, async (t) => {
-    const site = await backedSite(t, (await startEngine(t)).url);
-    await saveOn(await site.start());
-    await site.stored();
-    await site.killAll();
-    const older = await Object.assign(site.add(), { bin }).start();
-    await site.reaches(older);
-    const client = await older.client();
-    assert((await patiently(() => client.touch("admin"))).applied);
-    await assertHeldBy(await site.start());
-  });
-}

@@ -1,7 +1,4 @@
-/**
- * Rolling upgrades to this checkout and their rollbacks, under load. They start from the oldest
- * release that shares a cluster with it, and from the previous release.
- */
+/** Rolling upgrades from the last release to this checkout and their rollbacks, under load. */
 import assert from "node:assert/strict";
 import { join } from "node:path";
 import { before, test } from "node:test";
@@ -33,22 +30,15 @@ import { RedisClient } from "../../support/redis/redis-client.ts";
 import { withoutRedis } from "../../support/redis/redis-process.ts";
 import type { RedisReply } from "../../support/redis/redis-replies.ts";
 import { RedisSite } from "../../support/redis/redis-site.ts";
-import {
-  oldestPeer,
-  peerReleases,
-  previousRelease,
-  type Release,
-  releaseOf,
-} from "../../support/releases.ts";
+import { previousRelease, type Release, releaseOf } from "../../support/releases.ts";
 
-/** Its nodes do not share a cluster with these, but its clients and directories have to work. */
+/** It is too old as a peer and as a sidecar, but its directories have to open. */
 const first = releaseOf("0.1.0");
-const skip =
-  [first, ...peerReleases].map(({ commit }) => withoutCommit(commit)).find(Boolean) ?? false;
+const skip = withoutCommit(first.commit) || withoutCommit(previousRelease.commit);
 
 // A build blocks this process, so all are made before a test starts its nodes.
 before(() => {
-  if (!skip) for (const { commit } of [first, ...peerReleases]) buildRelease(commit);
+  if (!skip) for (const { commit } of [first, previousRelease]) buildRelease(commit);
 });
 
 async function connectAs({ commit }: Release, { socket }: SidecarProcess): Promise<Client> {
@@ -58,22 +48,17 @@ async function connectAs({ commit }: Release, { socket }: SidecarProcess): Promi
 
 /**
  * Users behind a load balancer. Each logs in and updates a cart, and some log out.
- * Each node serves two apps: one has the client of this checkout, and one that of an older release.
+ * Each node serves two apps: one has the client of this checkout, and one that of the last release.
  */
 class Users {
   /** The acknowledged attributes of each session, or undefined after its logout. */
   readonly expected = new Map<string, object | undefined>();
-  readonly #older: Release;
   #turn = 0;
-
-  constructor(older: Release) {
-    this.#older = older;
-  }
 
   /** Sends requests to these nodes until `work` is done. */
   async during(nodes: readonly SidecarProcess[], work: () => Promise<unknown>): Promise<void> {
     const newClients = await Promise.all(nodes.map((node) => node.client()));
-    const oldClients = await Promise.all(nodes.map((node) => connectAs(this.#older, node)));
+    const oldClients = await Promise.all(nodes.map((node) => connectAs(previousRelease, node)));
     const clients = [...newClients, ...oldClients];
     let isDone = false;
     const load = async () => {
@@ -143,9 +128,12 @@ async function addNodes(site: DiskSite, mode: string): Promise<SidecarProcess[]>
   );
 }
 
-async function assertHealthy(node: SidecarProcess, older: Release): Promise<void> {
+async function assertHealthy(node: SidecarProcess): Promise<void> {
   const { version, datagrams, warningCodes } = await node.stats();
-  assert.equal(version, node.bin === binPath ? readVersion() : `${older.version}+${older.commit}`);
+  assert.equal(
+    version,
+    node.bin === binPath ? readVersion() : `${previousRelease.version}+${previousRelease.commit}`,
+  );
   assert.equal(datagrams.rejected.bad_frame ?? 0, 0, `${node.node} (${version}) counts bad_frame`);
   const logged = node.log.match(/(?<=^\S+ (?:warn|error) )\w+/gm) ?? [];
   // A join stalls on a slow machine with any release. One that never ends still fails.
@@ -155,9 +143,9 @@ async function assertHealthy(node: SidecarProcess, older: Release): Promise<void
   assert.deepEqual(raised, [], node.log);
 }
 
-async function allHaveMet(nodes: readonly SidecarProcess[], older: Release): Promise<void> {
+async function allHaveMet(nodes: readonly SidecarProcess[]): Promise<void> {
   await eventually(async () => {
-    for (const node of nodes) await assertHealthy(node, older);
+    for (const node of nodes) await assertHealthy(node);
     const all = await Promise.all(nodes.map((node) => node.stats()));
     return all.every(({ peers }) => peers.filter(({ state }) => state === "up").length === 2);
   }, "each node sees the other two");
@@ -209,25 +197,18 @@ test("clients and sidecars of 0.1.0 work with those of this release", { skip }, 
   assert.equal((await oldClient.destroyAll({ owner: "bob" })).count, 1);
 });
 
-/** The nodes have disks in unicast mode only. The short run has each release and each mode once. */
-const upgrades = [
-  { older: oldestPeer, mode: "unicast", isLong: false },
-  { older: oldestPeer, mode: "multicast", isLong: true },
-  { older: previousRelease, mode: "unicast", isLong: true },
-  { older: previousRelease, mode: "multicast", isLong: false },
-];
-
-for (const { older, mode, isLong } of upgrades) {
-  const name = `a rolling upgrade from ${older.version} and its rollback lose nothing: ${mode}`;
-  test(name, { skip: skip || (isLong && withoutLongTests) }, async (context) => {
-    const olderBin = releaseBin(older.commit);
+// The nodes have disks in unicast mode only.
+for (const mode of ["unicast", "multicast"]) {
+  const name = `a rolling upgrade from ${previousRelease.version} and its rollback lose nothing: ${mode}`;
+  test(name, { skip }, async (context) => {
+    const olderBin = releaseBin(previousRelease.commit);
     const site = await DiskSite.open();
     context.after(() => site.close());
     const nodes = await addNodes(site, mode);
     for (const node of nodes) node.bin = olderBin;
     await Promise.all(nodes.map((node) => node.start()));
-    await allHaveMet(nodes, older);
-    const users = new Users(older);
+    await allHaveMet(nodes);
+    const users = new Users();
 
     for (const bin of [binPath, olderBin]) {
       for (const node of nodes) {
@@ -241,11 +222,11 @@ for (const { older, mode, isLong } of upgrades) {
         });
         // Under endless load, a join from disk can compare digests for ten seconds.
         await site.cluster.converged();
-        await allHaveMet(nodes, older);
+        await allHaveMet(nodes);
         await allGossip(nodes);
         await users.during(nodes, () => users.visited(20));
         await site.cluster.converged();
-        for (const each of nodes) await assertHealthy(each, older);
+        for (const each of nodes) await assertHealthy(each);
       }
       await Promise.all(nodes.map((node) => users.assertHeldBy(node)));
     }
@@ -253,20 +234,10 @@ for (const { older, mode, isLong } of upgrades) {
   });
 }
 
-/** The older nodes of a cluster of three. The other nodes run this checkout. */
-const mixtures = [
-  { older: [oldestPeer], isLong: false },
-  { older: [oldestPeer, previousRelease], isLong: false },
-  { older: [oldestPeer, oldestPeer], isLong: true },
-  { older: [previousRelease], isLong: true },
-  { older: [previousRelease, previousRelease], isLong: true },
-];
-
-for (const { older, isLong } of mixtures) {
-  const versions = older.map(({ version }) => version).join(" and ");
-  const name = `saves, WAIT and counters hold on three nodes, with ${versions} among them`;
-  test(name, { skip: skip || (isLong && withoutLongTests) }, async (context) => {
-    const bins = older.map(({ commit }) => releaseBin(commit));
+for (const olderNodes of [1, 2]) {
+  const name = `saves, WAIT and counters hold on three nodes, ${olderNodes} of them of ${previousRelease.version}`;
+  test(name, { skip: skip || (olderNodes > 1 && withoutLongTests) }, async (context) => {
+    const bins = Array.from({ length: olderNodes }, () => releaseBin(previousRelease.commit));
     const settings = { SESSIONCAST_GOSSIP_NODES_MIN: "2" };
     const site = await RedisSite.sealed(3, { loss: 0.05, bins, settings });
     const stalls = new StallWatch(site);
@@ -376,29 +347,27 @@ test("Redis keys in 0.1.0 directories are found through their database", {
   assert.equal(await ask(b, 1, "DBSIZE"), ":0");
 });
 
-for (const { version, commit } of peerReleases) {
-  test(`a backing store is fully readable after an upgrade from ${version} and its rollback`, {
-    skip: skip || withoutRedis() || withoutLongTests,
-  }, async (context) => {
-    const olderBin = releaseBin(commit);
-    const site = await backedSite(context, (await startRedis(context)).url);
-    const expected = new Map<string, object | undefined>();
-    for (const [turn, bin] of [olderBin, binPath, olderBin, binPath].entries()) {
-      const client = await (await Object.assign(site.add(), { bin }).start()).client();
-      for (const [id, attributes] of expected) {
-        assert.deepEqual((await patiently(() => client.get(id)))?.attributes, attributes, id);
-      }
-      for (let user = 0; user < 50; user++) {
-        const id = `${turn}-${user}`;
-        await patiently(() => client.create(id, { user }));
-        if (user % 5 === 0) await client.destroy(id);
-        expected.set(id, user % 5 === 0 ? undefined : { user });
-      }
-      await site.stored();
-      await site.killAll();
+test(`a backing store is fully readable after an upgrade from ${previousRelease.version} and its rollback`, {
+  skip: skip || withoutRedis() || withoutLongTests,
+}, async (context) => {
+  const olderBin = releaseBin(previousRelease.commit);
+  const site = await backedSite(context, (await startRedis(context)).url);
+  const expected = new Map<string, object | undefined>();
+  for (const [turn, bin] of [olderBin, binPath, olderBin, binPath].entries()) {
+    const client = await (await Object.assign(site.add(), { bin }).start()).client();
+    for (const [id, attributes] of expected) {
+      assert.deepEqual((await patiently(() => client.get(id)))?.attributes, attributes, id);
     }
-  });
-}
+    for (let user = 0; user < 50; user++) {
+      const id = `${turn}-${user}`;
+      await patiently(() => client.create(id, { user }));
+      if (user % 5 === 0) await client.destroy(id);
+      expected.set(id, user % 5 === 0 ? undefined : { user });
+    }
+    await site.stored();
+    await site.killAll();
+  }
+});
 
 test("a node warns of a peer that is too old, until that is upgraded", {
   skip,
@@ -411,6 +380,6 @@ test("a node warns of a peer that is too old, until that is upgraded", {
   await Object.assign(older, { bin: releaseBin(first.commit) }).launch();
   await eventually(warns, "the node warns");
   await older.kill("SIGKILL");
-  await Object.assign(older, { bin: releaseBin(oldestPeer.commit) }).start();
+  await Object.assign(older, { bin: releaseBin(previousRelease.commit) }).start();
   await eventually(async () => !(await warns()), "the warning is over");
 });

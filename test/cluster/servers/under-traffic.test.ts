@@ -3,7 +3,7 @@ import { strict as assert } from "node:assert";
 import { existsSync, readFileSync } from "node:fs";
 import { join } from "node:path";
 import { type TestContext, test } from "node:test";
-import { peerReleases, previousRelease, type Release, releaseOf } from "../../support/releases.ts";
+import { previousRelease, type Release } from "../../support/releases.ts";
 import { type BootedServer, withoutServers } from "../../support/servers/booted-server.ts";
 import { built } from "../redis-apps/app-builds.ts";
 import { buildDeb, releaseWithDeb } from "./deb.ts";
@@ -125,11 +125,11 @@ const growingPhp: Stack = {
   },
 };
 
-/** The moves between packages, beside one user with a large session. `withOlder` is what becomes of that user's saves under the older release. */
-function packagesWithLargeSession(withOlder: string): Record<string, Mishap> {
+/** The moves between packages, beside one user with a large session. */
+function packagesWithLargeSession(): Record<string, Mishap> {
   let admin: User | undefined;
-  const thenAdminGets =
-    (outcome: string, move: Mishap): Mishap =>
+  const thenAdminSaves =
+    (move: Mishap): Mishap =>
     async (site, audience) => {
       await move(site, audience);
       if (admin === undefined) {
@@ -137,16 +137,15 @@ function packagesWithLargeSession(withOlder: string): Record<string, Mishap> {
         await admin.load("GET", "/?grow");
       }
       // The first page shows what was saved before the move, and the later ones what is saved now.
-      assert.match(await admin.visit("GET"), new RegExp(`^ok|^${withOlder}`));
-      for (let page = 0; page < 4; page++) assert.equal(await admin.visit("GET"), outcome);
+      for (let page = 0; page < 5; page++) assert.equal(await admin.visit("GET"), "ok");
     };
   return {
-    "the upgrade": thenAdminGets("ok", toThisPackage),
-    "the rollback": thenAdminGets(withOlder, toPreviousPackage),
-    "the upgrade again": thenAdminGets("ok", packages["the upgrade again, and a disk"]),
-    "the rollback with a disk": thenAdminGets(withOlder, toPreviousPackage),
-    "a restart from that disk": thenAdminGets(withOlder, maintenance),
-    "the last upgrade": thenAdminGets("ok", toThisPackage),
+    "the upgrade": thenAdminSaves(toThisPackage),
+    "the rollback": thenAdminSaves(toPreviousPackage),
+    "the upgrade again": thenAdminSaves(packages["the upgrade again, and a disk"]),
+    "the rollback with a disk": thenAdminSaves(toPreviousPackage),
+    "a restart from that disk": thenAdminSaves(maintenance),
+    "the last upgrade": thenAdminSaves(toThisPackage),
   };
 }
 
@@ -172,10 +171,10 @@ function siteTest(
   stack: Stack,
   install: (site: ServerSite) => Promise<void>,
   rows: Readonly<Record<string, Mishap>>,
-  { older = previousRelease, hasOlderNginxFile = false } = {},
+  { hasOlderNginxFile = false } = {},
 ): void {
   test(`${stack.name} ${name}`, { skip }, (t) => {
-    const shared = prepare(stack, older);
+    const shared = prepare(stack, previousRelease);
     const work = async (site: ServerSite) => {
       await withLogs(t, site, () => install(site).then(() => installApps(site, stack)));
       await goThrough(t, site, rows);
@@ -199,25 +198,12 @@ for (const stack of [php, express, spring]) {
   siteTest("with listed peers and disks", stack, install, rows);
   siteTest("between releases", stack, (site) => installByHand(site, "/opt/previous"), releases);
 }
-for (const older of peerReleases) {
-  siteTest(
-    `between packages, from ${older.version}`,
-    pastedPhp,
-    (site) => installPreviousPackage(site, php.option),
-    packages,
-    { older, hasOlderNginxFile: true },
-  );
-}
-// Such a session is too large for 0.8.0.
-for (const [older, outcome] of [
-  [releaseOf("0.8.0"), "write lost"],
-  [previousRelease, "ok"],
-] as const) {
-  siteTest(
-    `between packages, from ${older.version} with a session of 7 MiB`,
-    growingPhp,
-    (site) => installPreviousPackage(site, php.option),
-    packagesWithLargeSession(outcome),
-    { older, hasOlderNginxFile: true },
-  );
-}
+const fromPackage = (site: ServerSite) => installPreviousPackage(site, php.option);
+siteTest("between packages", pastedPhp, fromPackage, packages, { hasOlderNginxFile: true });
+siteTest(
+  "between packages, with a session of 7 MiB",
+  growingPhp,
+  fromPackage,
+  packagesWithLargeSession(),
+  { hasOlderNginxFile: true },
+);

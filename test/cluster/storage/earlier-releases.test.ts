@@ -19,7 +19,7 @@ import {
 import { startRedis } from "../../support/redis/engine-server.ts";
 import { RedisClient } from "../../support/redis/redis-client.ts";
 import { withoutRedis } from "../../support/redis/redis-process.ts";
-import { peerReleases, releaseOf, releases, releasesFrom } from "../../support/releases.ts";
+import { previousRelease, releaseOf, releases, releasesFrom } from "../../support/releases.ts";
 
 const users = Array.from({ length: 60 }, (_, user) => user);
 const isLoggedOut = (user: number) => user % 5 === 0;
@@ -85,7 +85,7 @@ for (const release of releases) {
       await assertHeldBy(await older.start());
     });
 
-    if (peerReleases.includes(release))
+    if (release === previousRelease)
       test("includes what this release has written, after a rollback", async (context) => {
         const site = await DiskSite.open();
         context.after(() => site.close());

@@ -56,9 +56,6 @@ release() {
   sidecar "$1" "$work/$1"
 }
 
-release 0.7.0 8b5434ca
-release 0.8.0 f14f85bb
-release 0.9.0 3241d98d
 release 0.10.0 0f76e6c9
 sidecar 1 "$checkout"
 

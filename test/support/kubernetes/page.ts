@@ -47,16 +47,7 @@ export const commands = {
 
 /** Returns the code block of the manual's pages on Kubernetes that contains these words. */
 export function blockWith(words: string): string {
-  return onlyBlock(page, words);
-}
-
-/** Returns the code block of the changelog that contains these words. */
-export function upgradeBlockWith(words: string): string {
-  return onlyBlock(read("CHANGELOG.md"), words);
-}
-
-function onlyBlock(text: string, words: string): string {
-  const blocks = [...text.matchAll(/^```\w+\n(.*?)^```/gms)].map(([, code = ""]) => code);
+  const blocks = [...page.matchAll(/^```\w+\n(.*?)^```/gms)].map(([, code = ""]) => code);
   const [found, ...others] = blocks.filter((code) => code.includes(words));
   assert(found !== undefined && others.length === 0, `not exactly one block has "${words}"`);
   return found;

@@ -34,12 +34,11 @@ test("a join file of release 0.5.0 is read, chooses nothing, and is written as i
   assert.equal(joinText(joinFile), ofRelease5);
 });
 
-test("choices and retired keys add only lines that release 0.5.0 skips", () => {
+test("choices and retired keys are read as they were written", () => {
   const choices = { appUser: "www-data,shop", redisSocket: true, redisPort: "6380", disk: false };
   const joinFile = { ...parseJoinFile(ofRelease5, "join"), choices, retired: ["1a2b3c4d"] };
   const text = joinText(joinFile);
   assert.deepEqual(parseJoinFile(text, "join"), joinFile);
-  assert.equal(text.replace(/^SESSIONCAST_SETUP_.*\n/gm, ""), ofRelease5);
 });
 
 test("a comment in the key file, which the sidecar's user can write, chooses nothing", () => {
