@@ -51,19 +51,15 @@ export async function listSessions(
   return { sessions, more: cursor !== undefined };
 }
 
-/** Lists owners too, if the sidecar can. A `get` of each session would count as a visit. */
+/** Lists owners too. A `get` of each session would count as a visit. */
 export async function listWithOwners(
-  client: Client,
   socket: string | undefined,
   filter: ListOptions,
   limit: number,
 ): Promise<Listing> {
   const { askPage } = await import("../client/operator-reports.ts");
   const list = (options: ListOptions) => askPage(socket, options);
-  return listSessions({ list }, filter, limit).catch((error: Error & { code?: string }) => {
-    if (error.code !== "SESSIONCAST_PROTOCOL") throw error;
-    return listSessions(client, filter, limit);
-  });
+  return listSessions({ list }, filter, limit);
 }
 
 /**
@@ -87,9 +83,7 @@ export async function resolveId(client: Client, typed: string): Promise<string> 
 /** The sessions are already deleted, so a failure to log that does not fail the command. */
 export async function logRemoval(socket: string | undefined, removal: Removal): Promise<void> {
   const { askToLog } = await import("../client/operator-reports.ts");
-  await askToLog(socket, removal).catch((error: Error & { code?: string }) => {
-    const isOlderSidecar = error.code === "SESSIONCAST_PROTOCOL";
-    if (!isOlderSidecar)
-      printError(`sessioncast: the sidecar has not logged this: ${error.message}`);
+  await askToLog(socket, removal).catch((error: Error) => {
+    printError(`sessioncast: the sidecar has not logged this: ${error.message}`);
   });
 }

@@ -40,19 +40,16 @@ export async function askStories(
   }
 }
 
-/** What the peers have refused or dropped of their apps' commands. Sidecars up to 0.3.0 refuse that. */
+/** What the peers have refused or dropped of their apps' commands. */
 export function askPeerWarnings(socket: string | undefined): Promise<Report> {
   const encode: Encode = (writer, requestId) => encodePlain(writer, requestId, Verb.peerWarnings);
   return ask(socket, encode, decodeReport);
 }
 
-/** How apps keep their sessions. Returns undefined if the sidecar is of 0.4.0 or earlier. */
-export function askSurvey(socket: string | undefined): Promise<Report | undefined> {
+/** How apps keep their sessions. */
+export function askSurvey(socket: string | undefined): Promise<Report> {
   const encode: Encode = (writer, requestId) => encodePlain(writer, requestId, Verb.survey);
-  return ask(socket, encode, decodeReport).catch((error: Error & { code?: string }) => {
-    if (error.code !== "SESSIONCAST_PROTOCOL") throw error;
-    return undefined;
-  });
+  return ask(socket, encode, decodeReport);
 }
 
 /** How far the nodes have come with measuring or loading the backing store. */
@@ -61,13 +58,13 @@ export function askPreload(socket: string | undefined, job: number, mayLoad: boo
   return ask(socket, encode, decodeReport);
 }
 
-/** Has the sidecar log what a command has deleted. Sidecars up to 0.3.0 refuse that. */
+/** Has the sidecar log what a command has deleted. */
 export function askToLog(socket: string | undefined, removal: Removal): Promise<void> {
   const encode: Encode = (writer, requestId) => encodeLogRemoval(writer, requestId, removal);
   return ask(socket, encode, decodeNilReply);
 }
 
-/** A page of `list` with the owners. Sidecars up to 0.3.0 refuse that. */
+/** A page of `list` with the owners. */
 export async function askPage(socket: string | undefined, options: ListOptions) {
   const query = { ...listRequest(options), withOwners: true };
   const encode: Encode = (writer, requestId) => encodeList(writer, requestId, query);

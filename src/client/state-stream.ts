@@ -7,7 +7,6 @@ import { limits } from "./limits.ts";
 /** What a sidecar says of a file that it merges. */
 export interface Imported {
   readonly records: number;
-  /** Sidecars of 0.3.0 do not count them. */
   readonly withoutRoom: number;
   readonly damagedBytes: number;
   readonly isWhole: boolean;
@@ -54,7 +53,7 @@ export class StateStream {
         decodeReport,
       );
       job = Number(report.job);
-      const { records, withoutRoom = 0, damagedBytes, isWhole } = report;
+      const { records, withoutRoom, damagedBytes, isWhole } = report;
       return {
         records: Number(records),
         withoutRoom: Number(withoutRoom),

@@ -62,7 +62,7 @@ export class Tokens {
     const id = this.#idOf(token);
     const known = await this.#client.get<T>(id);
     if (known !== undefined) return known;
-    // An issuer of 0.1.0, or one with another `ack`, has not waited for this node.
+    // An issuer with another `ack` has not waited for this node.
     await pause(limits.tokenArrivalMs);
     return this.#client.get<T>(id);
   }

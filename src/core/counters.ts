@@ -80,8 +80,6 @@ export class Counters {
     fetchesThrottled: 0,
     fetchesFailed: 0,
     fetchesServed: 0,
-    /** Always 0. It stays for programs that read it. */
-    endedAsTooOld: 0,
   };
   readonly confirmations = {
     asked: 0,

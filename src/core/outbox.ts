@@ -25,8 +25,6 @@ export interface GroupOutbox extends Outbox {
   readonly fanOut: number;
   /** The size that reaches every peer that is up. */
   readonly datagramBytes: number;
-  /** The most fragments of one block that every peer that is up accepts. */
-  readonly fragmentsMax: number;
 }
 
 /** Limits the datagrams that are sent again; see `RetryBudget`. */

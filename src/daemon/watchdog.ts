@@ -13,7 +13,7 @@ import { OperatorError } from "../base/operator-error.ts";
 import { limits } from "./limits.ts";
 import type { Log } from "./log/log.ts";
 
-/** Earlier releases refuse unknown variables that begin with SESSIONCAST_, and must run in this unit. */
+/** The name has no SESSIONCAST_, since a sidecar refuses such a variable unless it is a setting. */
 const variable = "SIDECAR_WATCHDOG_SEC";
 
 /**

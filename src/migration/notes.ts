@@ -52,7 +52,7 @@ export function noteBytes(prefix: string, key: Buffer): number {
  * Stores each key's version from the last run in a key of the cluster, which is called its note.
  *
  * A note is `<digest> <end> <hour>`. If a key and its note cannot be written in one transaction, the
- * note first announces the write, by adding `<digest> <end> <side>`. Releases up to 0.9.0 ignore that.
+ * note first announces the write, by adding `<digest> <end> <side>`.
  */
 export class Notes {
   readonly prefix: string;

@@ -64,8 +64,7 @@ export function noRoomError(): OperatorError {
 async function usageOf(sidecar: Endpoint, connection: Redis): Promise<Usage> {
   const info = await sidecar.ask(connection.info("memory", "stats"));
   const field = (name: string) => new RegExp(`^${name}:(\\S+)`, "m").exec(info)?.[1];
-  // Sidecars of 0.3.0 show only the sum of sessions and tombstones.
-  const used = Number(field("used_memory_dataset") ?? field("used_memory"));
+  const used = Number(field("used_memory_dataset"));
   const freeBytes = Number(field("maxmemory")) * limits.migrationFullShare - used;
   return {
     freeBytes: field("maxmemory_policy") === "noeviction" ? Number.POSITIVE_INFINITY : freeBytes,

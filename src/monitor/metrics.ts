@@ -255,7 +255,7 @@ export const metrics: readonly Metric[] = [
     help: "1 for each node that belongs to the cluster but is dead or cut off from this node. A node that left by a planned stop is not listed.",
     samples: ({ stats }) =>
       stats &&
-      [...(unreachableMembers(stats)?.values() ?? [])].map((member) => ({
+      [...unreachableMembers(stats).values()].map((member) => ({
         labels: labelsOf(member),
         value: 1,
       })),

@@ -19,10 +19,7 @@ export function memberKey({ node, address }: ReportedPeer): string {
   return `${node} ${address}`;
 }
 
-/** The unreachable members by `memberKey`, or undefined if the sidecar is too old to list them. */
-export function unreachableMembers({
-  unreachable,
-}: ReportedStats): Map<string, ReportedPeer> | undefined {
-  if (!Array.isArray(unreachable)) return undefined;
+/** The unreachable members by `memberKey`. */
+export function unreachableMembers({ unreachable }: ReportedStats): Map<string, ReportedPeer> {
   return new Map(groupsOf(unreachable).map((member) => [memberKey(member), member]));
 }

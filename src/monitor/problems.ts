@@ -38,7 +38,6 @@ export async function askReport(ask: () => Promise<ReportedStats>): Promise<Repo
   }
 }
 
-/** A warning without a code, as from a sidecar of 0.1.0, gets the code "warning". */
 function problemsIn({ warnings, warningCodes }: ReportedStats): Problem[] {
   const codes = textsOf(warningCodes);
   return textsOf(warnings).map((text, at) => problemOf({ code: codes[at] ?? "warning", text }));

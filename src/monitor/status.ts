@@ -33,7 +33,7 @@ interface Link {
   readonly name: string;
   readonly address: string;
   readonly state: string;
-  /** Whether this node cannot reach the member. Older sidecars do not report this. */
+  /** Whether this node cannot reach the member. */
   readonly isUnreachable?: boolean;
   /** 0 for a member that is not in the node's peer table. */
   readonly lastHeardMs: number;
@@ -75,7 +75,6 @@ export function statusOf(
 function linksOf(stats: ReportedStats): Link[] {
   const peers = presentPeers(stats);
   const unreachable = unreachableMembers(stats);
-  if (unreachable === undefined) return peers.map((peer) => linkOf(peer, stats));
   const known = new Set(peers.map(memberKey));
   const unlisted = [...unreachable.values()]
     .filter((member) => !known.has(memberKey(member)))

@@ -12,9 +12,9 @@ export function fragmentBytesOf(datagramBytes: number): number {
   return bodyBytesOf(datagramBytes) - 12;
 }
 
-/** The largest block of the stream, which a peer of any release can receive. */
+/** The largest block of the stream that a peer accepts. */
 export const fragmentedBytesMax =
-  limits.fragmentsForAnyPeerMax * fragmentBytesOf(limits.datagramBytesMax);
+  limits.blockSizeFragments * fragmentBytesOf(limits.datagramBytesMax);
 
 export function chunkBytesOf(datagramBytes: number): number {
   return bodyBytesOf(datagramBytes) - 9;

@@ -70,9 +70,9 @@ export const limits = {
   // The stream of deltas.
   nakRangesMax: 100,
   nakSequencesMax: 128,
-  /** The most fragments of a block: for peers with the feature `longBlocks`, and for all others. */
   fragmentsPerMessageMax: 8_192,
-  fragmentsForAnyPeerMax: 1_024,
+  /** A block is at most this many fragments of the largest size, and is large above this many of the usual size. */
+  blockSizeFragments: 1_024,
   /** A write is sent in full if its edit script would exceed this share of its size. */
   differenceShareMax: 0.5,
 

@@ -25,8 +25,8 @@ test("sizes and counts fit each other", () => {
     "the fragments of the largest block fit a narrow path",
   );
   assert(
-    limits.fragmentsForAnyPeerMax * fragmentBytesMax > limits.smallRecordBytesMax,
-    "beside an older peer, only a large session needs fragments above the default MTU",
+    limits.blockSizeFragments * fragmentBytesMax > limits.smallRecordBytesMax,
+    "only a large session makes a large block",
   );
   const attributes = Array(limits.attributesPerSessionMax).fill({ name: "", value: "" });
   assert(

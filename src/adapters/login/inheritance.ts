@@ -7,8 +7,7 @@ import { digestOf } from "./rotations.ts";
 
 /**
  * The attribute that names the last user of a session whose user the app has removed, followed by a
- * nonce for that logout. An app of 0.4.0 replaces only this attribute when a user comes and goes,
- * so the nonce has to be here, although that app then takes a returning user for another one.
+ * nonce for that logout. Stored sessions have the nonce here, and some lack it.
  */
 export const formerOwnerName = "sessioncast.formerOwner";
 /**

@@ -33,7 +33,7 @@ getent group sessioncast >/dev/null || groupadd --system sessioncast
 getent passwd sessioncast >/dev/null ||
   useradd --system --gid sessioncast --no-create-home --home-dir / --shell /usr/sbin/nologin sessioncast
 
-# A removal has left these lists. They are outdated if a release that ignores them has run since.
+# A removal has left these lists. They are outdated if a sidecar has been installed by hand since.
 if is_running; then rm -f "$state/enabled" "$state/active"; fi
 enabled=$(cat "$state/enabled" 2>/dev/null) || true
 active=$(cat "$state/active" 2>/dev/null) || true

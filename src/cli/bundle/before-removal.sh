@@ -13,8 +13,6 @@ command -v systemctl >/dev/null || exit 0
 # dpkg says "remove", and rpm says how many versions remain. All else is an upgrade.
 case $1 in
   remove | 0) ;;
-  # An older release lacks this unit, and a newer one starts it again.
-  upgrade) if is_booted; then limited 20 systemctl stop sessioncast-join.path || true; fi; exit 0 ;;
   *) exit 0 ;;
 esac
 

@@ -75,13 +75,6 @@ export function soleSessions(stats: ReportedStats): number {
 
 function whyNot(stats: ReportedStats, sessions: number): string {
   const up = presentPeers(stats).filter(isUp);
-  if (up.length > 0 && up.every(({ hasAll }) => hasAll === undefined)) {
-    throw new OperatorError(
-      "E_NOT_DRAINED",
-      "this sidecar still runs version 0.1.0, which cannot tell whether others have its sessions",
-      "Stop it once sessioncast wait has returned on another node",
-    );
-  }
   if (up.length === 0) return `no other node is up, and this one has ${count(sessions, "session")}`;
   const all = up.map(({ node, phase, records, stubs }) => {
     if (phase !== "ready") return `${node} is ${phase}, and has ${numberOf(records)} so far`;

@@ -38,12 +38,7 @@ export const listCommand: Command<typeof options> = {
   handler: async (argv) => {
     const limit = readPositiveInteger("limit", argv.limit);
     const { listing, total } = await withClient(argv.socket, async (client) => ({
-      listing: await listWithOwners(
-        client,
-        argv.socket,
-        { prefix: argv.prefix, owner: argv.owner },
-        limit,
-      ),
+      listing: await listWithOwners(argv.socket, { prefix: argv.prefix, owner: argv.owner }, limit),
       total: await client.count(),
     }));
     if (argv.json) printJson({ ...listingJson(listing, argv.full), total });

@@ -86,11 +86,9 @@ function hasImport(socket: string | undefined, prefix = connectRedisPrefix): Pro
 async function adviceOnUnowned(socket: string | undefined): Promise<string | undefined> {
   const { askSurvey } = await import("../../client/operator-reports.ts");
   const survey = await askSurvey(socket);
-  if (survey?.hasRedisSessions === true) return redisAdvice;
-  if (survey?.lacksOwners === false) return undefined;
+  if (survey.hasRedisSessions === true) return redisAdvice;
+  if (survey.lacksOwners === false) return undefined;
   const servesRedis = (await readStats(socket)).local?.redis !== undefined;
-  // An older sidecar does not tell what its Redis clients store.
-  if (survey === undefined) return servesRedis ? redisAdvice : undefined;
   const advice =
     "This node has seen no session with an owner: a store for Node needs the option owner";
   return servesRedis ? `${advice}. ${redisAdvice}` : advice;

@@ -96,12 +96,10 @@ function describePeers({ digest }: ReportedStats, peers: readonly ReportedPeer[]
   return counts.join(", ") || "none";
 }
 
-/** Appends the code that the log uses for each warning. Older sidecars send no codes. */
+/** Appends the code that the log uses for each warning. */
 function warningTexts({ warnings, warningCodes }: ReportedStats): readonly string[] {
   const codes = textsOf(warningCodes);
-  return textsOf(warnings).map((text, at) => {
-    return printable(codes[at] === undefined ? text : `${text} (${codes[at]})`);
-  });
+  return textsOf(warnings).map((text, at) => printable(`${text} (${codes[at]})`));
 }
 
 export function formatWarnings(stats: ReportedStats): string {

@@ -1,4 +1,3 @@
-import { Feature } from "../../protocol/features.ts";
 import { type Copies, type Frame, Tag } from "../../protocol/frames.ts";
 import { limits as protocolLimits } from "../../protocol/limits.ts";
 import type { Counters } from "../counters.ts";
@@ -26,7 +25,6 @@ export class Group implements GroupOutbox {
   readonly #counters: Counters;
   #copies: readonly Address[] = [];
   #datagramBytes: number = protocolLimits.datagramBytesUsual;
-  #hasLongBlocks = true;
 
   constructor(mode: GossipMode, outbox: Outbox, counters: Counters) {
     this.#mode = mode;
@@ -69,11 +67,6 @@ export class Group implements GroupOutbox {
     return this.#datagramBytes;
   }
 
-  get fragmentsMax(): number {
-    const { fragmentsPerMessageMax, fragmentsForAnyPeerMax } = protocolLimits;
-    return this.#hasLongBlocks ? fragmentsPerMessageMax : fragmentsForAnyPeerMax;
-  }
-
   /**
    * Begins or ends the copies to a peer whom this node's multicast does not reach. Only nodes in
    * multicast mode look for missing multicast, so a node in unicast mode asks for copies in return.
@@ -92,10 +85,8 @@ export class Group implements GroupOutbox {
     const all = this.#mode === "unicast";
     const copies: Address[] = [];
     let datagramBytes = Number.POSITIVE_INFINITY;
-    this.#hasLongBlocks = true;
-    for (const { state, reachability, address, path, features = 0 } of peers.all()) {
+    for (const { state, reachability, address, path } of peers.all()) {
       if (state !== "up") continue;
-      if ((features & Feature.longBlocks) === 0) this.#hasLongBlocks = false;
       datagramBytes = Math.min(datagramBytes, path.datagramBytes);
       if (all || nowMs < reachability.copiesUntilMs) copies.push(address);
     }

@@ -1,6 +1,5 @@
 import { hostOf } from "../../base/host-of.ts";
 import type { Prng } from "../../base/prng.ts";
-import { Feature } from "../../protocol/features.ts";
 import type { BootId, Phase } from "../../protocol/frames.ts";
 import type { Hash64 } from "../../session/fingerprint.ts";
 import { tagOf } from "../../session/stamp.ts";
@@ -126,7 +125,7 @@ export class PeerEntry {
 
   /** Whether the peer has announced its features, and so has verified this node. */
   get hasAnnounced(): boolean {
-    return ((this.features ?? 0) & Feature.consistency) !== 0;
+    return (this.features ?? 0) !== 0;
   }
 
   /** Whether both nodes have verified each other, so that each acts on the other's frames. */

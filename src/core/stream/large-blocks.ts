@@ -5,7 +5,7 @@ import { copyOf, type SessionDelta } from "../../session/record.ts";
 import { packedBytesMax, type StoredRecord } from "../store/stored-record.ts";
 
 /** Only a large session makes a longer block, which is called a large block. */
-export const ordinaryBlockBytesMax = limits.fragmentsForAnyPeerMax * fragmentBytesMax;
+export const ordinaryBlockBytesMax = limits.blockSizeFragments * fragmentBytesMax;
 
 /** Remembers when a large session was last on its way between nodes, which delays other frames. */
 export class LargeBlocks {

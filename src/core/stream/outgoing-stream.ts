@@ -517,15 +517,12 @@ export class OutgoingStream {
   }
 }
 
-function splitBlock(
-  block: Uint8Array,
-  { datagramBytes, fragmentsMax }: GroupOutbox,
-): OutgoingBlock {
+function splitBlock(block: Uint8Array, { datagramBytes }: GroupOutbox): OutgoingBlock {
   if (block.length <= blockBytesOf(datagramBytes))
     return { block, count: 1, pieceBytes: 0, index: 0 };
-  // A peer of an older release takes so few fragments that those of a large block exceed the MTU.
+  // On a very narrow path, the fragments of a large block exceed the MTU, since their count is limited.
   // If they are lost, or the network drops IP fragments, anti-entropy brings the block.
-  const leastBytes = Math.ceil(block.length / fragmentsMax);
+  const leastBytes = Math.ceil(block.length / protocolLimits.fragmentsPerMessageMax);
   const pieceBytes = Math.max(fragmentBytesOf(datagramBytes), leastBytes);
   const count = Math.ceil(block.length / pieceBytes);
   return { block, count, pieceBytes, index: 0 };

@@ -22,7 +22,7 @@ const troubles: readonly Trouble[] = [
     has: ({ state, features }) => state === "up" && features !== undefined && isTooOld(features),
     text: (peers) =>
       `${peers}: runs a release that is too old to share a cluster with this one, so sessions and ` +
-      "logouts may be lost: upgrade it now to 0.7.0 or later",
+      "logouts may be lost: upgrade it now to 0.10.0 or later",
   },
   {
     code: "peer_unreached",

@@ -6,7 +6,6 @@ import type { Store } from "../../core/store/store.ts";
 import { limits as localLimits } from "../../local/limits.ts";
 import type { WaitHistogram, Waits } from "../../local/waits.ts";
 import type { Driver } from "../../net/driver.ts";
-import { featureNames } from "../../protocol/features.ts";
 import { describeSearch } from "../health/discovery-warnings.ts";
 import { livenessOf } from "../health/peer-liveness.ts";
 import { describeReachability } from "../health/peer-reachability.ts";
@@ -221,7 +220,6 @@ function describePeer(peer: Peer, now: Now) {
     phase: peer.phase,
     ...describeKeys(peer),
     boot: peer.boot,
-    features: featureNames(peer.features ?? 0),
     lastHeardMs: Math.round(now.monotonicMs - peer.lastHeardMs),
     records: peer.count,
     stubs: peer.stubs,

@@ -72,9 +72,8 @@ export class Preload {
     const name = `${replica.boot} ${job}`;
     this.#advance(name, mayLoad);
     const peers = [...replica.peers.up()].length;
-    // The command line of 0.3.0 gives up without `isUnderstood`.
     const report = (answers: readonly Uint8Array[]) =>
-      done({ own: this.#state(), peers, answers: answers.flatMap(parsed), isUnderstood: true });
+      done({ own: this.#state(), peers, answers: answers.flatMap(parsed) });
     const question = Buffer.from(mayLoad ? name : "", "latin1");
     const nowMs = this.#driver.now().monotonicMs;
     replica.messages.questions.ask(Topic.preload, question, nowMs, report);

@@ -141,7 +141,7 @@ export class StateJobs implements Pick<SessionService, "exportState" | "importSt
 
 const nothing = Buffer.alloc(0);
 
-/** A block with a large session would exceed the frames of older clients. */
+/** A block with a large session goes in several pieces, so that each reply stays small. */
 function takePiece(job: ExportJob): Buffer {
   const piece = job.rest.subarray(0, limits.exportPieceBytesMax);
   job.rest = job.rest.subarray(piece.length);

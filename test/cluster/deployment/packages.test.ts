@@ -126,7 +126,7 @@ for (const [format, install, remove] of [
         `node -e 'fetch("http://127.0.0.1:9464/readyz").then((r) => assert(r.ok))'`,
       );
       const isKept = "sha256sum --check sums; sessioncast get cart";
-      // Release 0.5.0 leaves the list of a removal as it is, if it is installed next.
+      // The list of an earlier removal does not count while a sidecar runs.
       server.write("/var/lib/sessioncast-install/active", "sessioncast.service");
       for (const name of [newer, older]) {
         const [socket, service] = [await runOf("socket"), await runOf("service")];
@@ -158,7 +158,7 @@ for (const [format, install, remove] of [
     const [server, older, newer] = await Promise.all([boot(t), make(format), make(format, "2")]);
     const put = (name: string) => server.run(`${install} /opt/made/${name}`);
     await put(older);
-    // Release 0.5.0 has made no offer.
+    // Without its directory, the package has not offered a disk yet.
     await server.run(`sessioncast setup --no-disk; sessioncast set cart items=3
       rm -r /var/lib/sessioncast-install`);
     assert.match(await put(newer), /setup --disk.*only copy of 1 session.*not restarted/s);
@@ -198,7 +198,7 @@ test("the block that setup prints makes PHP use the sidecar", long, async (t) =>
   const undo = /^ {2}(rm .*)/m.exec(await server.run("dpkg --remove sessioncast"))?.[1];
   await server.run(`${undo}; systemctl restart ${fpm}`);
   assert.equal(await server.run(page), "200 own visit 1");
-  // The package of release 0.5.0 lacks the drop-in, too.
+  // PHP still starts after the sidecar, although the package is gone.
   assert.match(await server.run(`systemctl show -p After ${fpm}`), /sessioncast\.service/);
 });
 

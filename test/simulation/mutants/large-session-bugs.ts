@@ -7,9 +7,9 @@ const evictions = "unit/core/store/large-sessions.slow";
 export const largeSessions: readonly PlantedBug[] = [
   {
     name: "large sessions: their fragments exceed the MTU",
-    file: "core/membership/group.js",
-    find: "this.#hasLongBlocks ? fragmentsPerMessageMax",
-    replace: "false ? fragmentsPerMessageMax",
+    file: "core/stream/outgoing-stream.js",
+    find: "block.length / protocolLimits.fragmentsPerMessageMax",
+    replace: "block.length / protocolLimits.blockSizeFragments",
     why: "a save is acknowledged while no peer has it, where IP fragments are dropped",
     test: scenarios,
   },
@@ -35,14 +35,6 @@ export const largeSessions: readonly PlantedBug[] = [
     find: "isSent || held === undefined",
     replace: "true",
     why: "a second node takes the same lock",
-    test: scenarios,
-  },
-  {
-    name: "large sessions: an older peer gets too many fragments",
-    file: "core/membership/group.js",
-    find: "(features & Feature.longBlocks) === 0",
-    replace: "false",
-    why: "it drops them as malformed",
     test: scenarios,
   },
   {

@@ -33,7 +33,6 @@ export interface Stats {
     readonly lastHeardMs: number;
     readonly address: string;
     readonly datagramBytes: number;
-    readonly features?: readonly string[];
     readonly confirmMs?: number | null;
     readonly multicast?: boolean;
     readonly multicastFault?: string;

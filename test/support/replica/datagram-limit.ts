@@ -3,8 +3,8 @@ import { limits } from "../../../src/protocol/limits.ts";
 
 /** Only a block that has run out of fragments may exceed the host's MTU, so that IP fragments it. */
 export function datagramBytesMaxOf(frames: readonly Frame[], hostBytesMax: number): number {
-  const counts = [limits.fragmentsForAnyPeerMax, limits.fragmentsPerMessageMax];
+  const most = limits.fragmentsPerMessageMax;
   const isOutOfFragments = (frame: Frame) =>
-    frame.tag === Tag.fragment && counts.some((most) => [most - 1, most].includes(frame.count));
+    frame.tag === Tag.fragment && [most - 1, most].includes(frame.count);
   return frames.some(isOutOfFragments) ? limits.datagramBytesMax : hostBytesMax;
 }

@@ -18,7 +18,6 @@ export class RecordingOutbox implements GroupOutbox {
   /** What the network has not taken, as the test says. */
   sendQueueBytes = 0;
   fanOut = 1;
-  fragmentsMax: number = limits.fragmentsPerMessageMax;
   datagramBytes: number = limits.datagramBytesUsual;
   datagramBytesMax: number = limits.datagramBytesUsual;
 

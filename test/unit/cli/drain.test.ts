@@ -31,7 +31,6 @@ const obstacles = [
   ],
   [[{ ...successor, stubs: 2, hasAll: false }], /app-2 has evicted 2 sessions/],
   [[{ ...successor, hasAll: false }], /app-2 may lack some/],
-  [[{ node: "app-2", state: "up", phase: "ready" }], /this sidecar still runs version 0\.1\.0/],
 ] as const;
 for (const [peers, reason] of obstacles) {
   test(`drain reports why a node may not stop yet: ${reason.source}`, async (t) => {

@@ -289,10 +289,6 @@ describe("warnings", () => {
     assert.equal(text, "warnings:\n  it is hot (no_key)\n  it is\\u{a}\\u{1b}[31mloud (isolated)");
   });
 
-  test("warnings of a sidecar that sends no warning names are shown too", () => {
-    assert.equal(formatWarnings({ warnings: ["it is hot"] }), "warnings:\n  it is hot");
-  });
-
   test("the output says so when there are no warnings", () => {
     assert.equal(formatWarnings({ warnings: [] }), "warnings  none");
   });

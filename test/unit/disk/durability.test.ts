@@ -3,7 +3,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { ackOfAll } from "../../../src/core/consistency/write-barrier.ts";
 import { DiskLog, type DiskWork } from "../../../src/disk/disk-log.ts";
-import { Feature } from "../../../src/protocol/features.ts";
+import { announcement } from "../../../src/protocol/features.ts";
 import { Tag } from "../../../src/protocol/frames.ts";
 import { ownerName } from "../../../src/session/record.ts";
 import { limits } from "../../support/limits.ts";
@@ -147,7 +147,7 @@ test("a save and the release of a lock do not wait for the disk", () => {
 test("a logout waits for the disk only if no peer confirms it", () => {
   const node = new Node(withReadyPeer());
   const { peers, boot } = node.lone.replica;
-  for (const peer of peers.all()) peer.announceFeatures(Feature.consistency);
+  for (const peer of peers.all()) peer.announceFeatures(announcement().index);
   node.lone.outbox.takeSent();
   node.logOut("ada");
   const { last } = onlyOf(node.lone.outbox.framesOf(Tag.confirm));

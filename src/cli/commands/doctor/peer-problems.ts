@@ -10,7 +10,7 @@ export async function examinePeers(
   stats: ReportedStats,
 ): Promise<{ problems: Problem[]; remarks: string[]; answers: Fields[] }> {
   const up = presentPeers(stats).filter(isUp);
-  // A sidecar of 0.3.0 and the stats socket refuse the request, which leaves all peers unasked.
+  // The stats socket refuses the request, which leaves all peers unasked.
   const report = up.length === 0 ? {} : await askPeerWarnings(socket).catch(() => ({}));
   const answers = listOf(recordOf(report).answers).map(recordOf);
   const silent = up.filter((peer) => !answers.some(({ node }) => node === peer.node));

@@ -1,6 +1,6 @@
 /**
  * The one file that a new server needs: a key file, followed by lines `SESSIONCAST_NAME=value`.
- * Every release ignores the names that it does not know. Release 0.5.0 knows only those of `shared`.
+ * Every release ignores the names that it does not know.
  */
 import { closeSync, openSync } from "node:fs";
 import { codeOf } from "../../../base/error-code.ts";

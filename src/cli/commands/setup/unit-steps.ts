@@ -23,8 +23,6 @@ import { type Step, writeIfChanged } from "./steps.ts";
 export const diskDirectory = "/var/lib/sessioncast";
 const unitDirectory = "/etc/systemd/system";
 const heading = "# sessioncast setup overwrites this file. Make your changes with systemctl edit.";
-/** Earlier releases shipped these lines, so they are no edits. */
-const formerLines = ["Environment=NODE_OPTIONS=--max-old-space-size=256"];
 /** Operators edit such lines. The others say how a release is run, and must change with it. */
 const operatorsLine =
   /^(?:Environment|(?:Load|Set)Credential|StateDirectory|ReadWritePaths|Bind\w*Paths|Memory|Limit|CPU|Nice|TimeoutStop|User|Group|SupplementaryGroups|ListenStream|Socket)\w*\s*=/;
@@ -136,7 +134,7 @@ function keepEdits(name: string, old: string, shipped: string): Step[] {
   }
   const write = `${unitDirectory}/${name}.d/00-kept.conf`;
   const kept = readIfPresent(write)?.toString() ?? sectionOf(name);
-  const known = [...linesOf(shipped), ...linesOf(kept), ...formerLines];
+  const known = [...linesOf(shipped), ...linesOf(kept)];
   const added = linesOf(old).filter((line) => operatorsLine.test(line) && !known.includes(line));
   if (added.length === 0) return [];
   // Such a line holds the key itself, or a password.

@@ -327,7 +327,7 @@ export class Collection {
         keeps: "all",
         attributes,
         expiresAtMs: undefined,
-        // WATCH adds up the times in the pages, also on a node of 0.3.0.
+        // WATCH adds up the times in the pages.
         movesTimes: true,
       });
     } else if (id.startsWith(reservedPrefix)) {

@@ -51,7 +51,7 @@ export const stringName = `${reservedPrefix}string`;
 export const keyName = `${reservedPrefix}key`;
 /**
  * These attributes mark the type of a key. A hash has none. A list keeps its value where a string
- * does, so that a node of 0.3.0 can expire, rename, replace and delete it.
+ * does, so that it expires, and is renamed, replaced and deleted, as a string is.
  */
 export const kindNames = {
   list: `${reservedPrefix}list`,

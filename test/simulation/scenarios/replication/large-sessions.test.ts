@@ -2,21 +2,14 @@
 import { strict as assert } from "node:assert";
 import { test } from "node:test";
 import { fragmentedBytesMax } from "../../../../src/protocol/datagram-room.ts";
-import { Feature } from "../../../../src/protocol/features.ts";
 import { fragmentBytesMax } from "../../../../src/protocol/limits.ts";
 import { limits } from "../../../support/limits.ts";
 import { MemoryBacking } from "../../../support/replica/memory-backing.ts";
 import { commandCluster } from "../../../support/replica/virtual-commands.ts";
-import type { VirtualNode } from "../../../support/virtual-cluster.ts";
 
 const largest = "v".repeat(limits.sessionBytesMax - 100);
 const lifetime = { idleMs: 0, absoluteMs: 0 };
 const dropsIpFragments = () => limits.datagramBytesUsual;
-
-/** Lets the node take its peers for 0.8.0, to which a large block goes in fragments above the MTU. */
-function seeOlderPeers({ replica }: VirtualNode): void {
-  for (const peer of replica.peers.all()) peer.announceFeatures(Feature.longBlocks - 1);
-}
 
 test("the limit of a session is a twelfth of a small store, but at least 1 MiB", () => {
   const sizes = [2, 12, 48, 95, 256].map((mebi) => {
@@ -70,13 +63,6 @@ test("a dead peer delays a large session only once", () => {
   assert(ms < limits.slowBarrierMsMax + 500, `${ms} ms`);
 });
 
-test("an older peer gets a large session in as few fragments as it accepts", () => {
-  const { nodes, save } = commandCluster();
-  seeOlderPeers(nodes[0]);
-  assert.equal(save(nodes[0], "s", largest).result, 2);
-  assert.equal(nodes[0].replica.counters.stream.fragmentsSent, limits.fragmentsForAnyPeerMax);
-});
-
 test("anti-entropy does not send a large session that is still on its way", () => {
   const { cluster, nodes, write, held } = commandCluster({
     replica: { rateBytesPerSecondMax: 2e6 },
@@ -94,13 +80,16 @@ test("anti-entropy does not send a large session that is still on its way", () =
 
 test("a read waits for a large session that its node has missed, while that keeps arriving", () => {
   const { cluster, nodes, save, read } = commandCluster();
-  cluster.passes = dropsIpFragments;
-  cluster.faults.delayMs = 18;
+  // On so narrow a path, the fragments of the session exceed the MTU, and are all dropped.
+  cluster.datagramBytesMax = limits.datagramBytesMin;
+  cluster.passes = () => limits.datagramBytesMin;
+  cluster.advance(10_000);
+  cluster.faults.delayMs = 6;
   save(nodes[0], "s", "old");
-  seeOlderPeers(nodes[0]);
-  save(nodes[0], "s", largest);
+  const value = "v".repeat(limits.fragmentsPerMessageMax * 1_000 - 500);
+  assert.equal(save(nodes[0], "s", value).result, 0);
   const askedMs = cluster.nowMs;
-  assert(read(nodes[1], "s") === largest);
+  assert(read(nodes[1], "s") === value);
   assert(cluster.nowMs - askedMs > limits.readRepairMsMax, "it took longer than other reads may");
 });
 

@@ -1,6 +1,6 @@
 import { strict as assert } from "node:assert";
 import { test } from "node:test";
-import { Feature } from "../../../../src/protocol/features.ts";
+import { announcement } from "../../../../src/protocol/features.ts";
 import { Tag } from "../../../../src/protocol/frames.ts";
 import { stampsPerMs } from "../../../../src/session/stamp.ts";
 import { deltaCodec } from "../../../../src/wire/delta-codec.ts";
@@ -55,7 +55,7 @@ test("the journal gets the full value of a save that is sent as a difference", (
   const { lone, values, save } = journaling();
   const peer = lone.replica.peers.get(peerBoot);
   assert(peer !== undefined);
-  peer.announceFeatures(Feature.differences);
+  peer.announceFeatures(announcement().index);
   const pages = ["1", "2"].map((page) => page + noise(1, 8_192));
   for (const page of pages) {
     save("cart", page);
