@@ -24,10 +24,6 @@ export async function requestAtomically<T>(
     if (!(cause instanceof SessioncastError) || cause.code !== ErrorCode.unavailable) throw cause;
     throw new SessioncastError(ErrorCode.notDone, `nothing was done: ${cause.message}`, { cause });
   }
-  if (!connection.isConsistent) {
-    const message = "this sidecar has no atomic calls: upgrade the sidecar to 0.2.0 or later";
-    throw new SessioncastError(ErrorCode.protocol, message);
-  }
   try {
     return await connection.request(encode, decode, () => extraMs);
   } catch (cause) {

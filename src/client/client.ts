@@ -43,7 +43,6 @@ import {
   type Duration,
   durationOption,
   textOption,
-  warnOnce,
 } from "./option-values.ts";
 import type {
   AckOptions,
@@ -436,19 +435,10 @@ export class Client extends EventEmitter<{ connect: []; disconnect: [] }> {
     decode: (reader: MsgpackReader) => T,
   ): Promise<T> {
     const { ack, atomic } = request;
-    const write: Encode = (writer, requestId) => encode(writer, requestId, this.#fitted(request));
+    const write: Encode = (writer, requestId) => encode(writer, requestId, request);
     if (atomic) return requestAtomically(this.#connection, write, decode);
     if (ack?.peers === "all") return this.#connection.requestConfirmed(write, decode);
     return this.#connection.request(write, decode);
-  }
-
-  /** A sidecar of 0.1.0 cannot wait for all peers, so the write is answered as in that version. */
-  #fitted<R extends WriteExtras>(request: R): R {
-    if (this.#connection.isConsistent || request.ack?.peers !== "all") return request;
-    warnOnce(
-      "this sidecar cannot wait for all nodes, so saves do not: upgrade it to 0.2.0 or later",
-    );
-    return { ...request, ack: undefined };
   }
 
   async #atomically<T>(id: string, encode: Encode, decode: (reader: MsgpackReader) => T) {

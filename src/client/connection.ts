@@ -4,7 +4,7 @@ import { showValue } from "../base/shown-text.ts";
 import { expandPath, pathFault } from "../files/typed-path.ts";
 import { FrameSplitter } from "../local/protocol/framing.ts";
 import { limits as frameLimits } from "../local/protocol/limits.ts";
-import { consistencyFeature, lateTouchFeature, Verb } from "../local/protocol/messages.ts";
+import { lateTouchFeature, Verb } from "../local/protocol/messages.ts";
 import { MsgpackReader } from "../local/protocol/msgpack-reader.ts";
 import { MsgpackWriter } from "../local/protocol/msgpack-writer.ts";
 import {
@@ -13,12 +13,7 @@ import {
   decodeReportReply,
 } from "../local/protocol/reply-codec.ts";
 import { encodeHello, encodePlain, encodeTrack } from "../local/protocol/request-encoder.ts";
-import {
-  commonVersion,
-  frameBytesMaxOf,
-  localVersions,
-  versionMismatch,
-} from "../local/protocol/versions.ts";
+import { clientVersions, commonVersion, versionMismatch } from "../local/protocol/versions.ts";
 import { connectFailure } from "../local/socket/connect-failure.ts";
 import { isProjectSocket } from "../local/socket/project-files.ts";
 import { clientSocketPath } from "../local/socket/socket-path.ts";
@@ -109,17 +104,12 @@ export class Connection {
    * reported before its answer. The time of reading would prove nothing, as the app may be busy.
    */
   #heardMs = Number.NEGATIVE_INFINITY;
-  /** The requests that wait for the greeting. They are encoded again if the sidecar is older. */
-  readonly #early: (() => void)[] = [];
   /** The requests that were made after the sidecar said that it stops. */
   readonly #postponed: (() => void)[] = [];
   /** Until then, a socket that accepts but does not greet is assumed to be held for a restart. */
   #restartUntilMs = 0;
-  #isConsistent = true;
   /** Whether the sidecar has the verb `touchLate`. Before the first greeting it is assumed. */
   touchesLate = true;
-  /** The version of the protocol. Before the sidecar's greeting, the highest one is assumed. */
-  #version = localVersions.highest;
   #link: Link | undefined;
   /** Set while requests fail at once; see `failsFast`. */
   #stallError: (() => SessioncastError) | undefined;
@@ -156,11 +146,6 @@ export class Connection {
     return this.#link?.stage === "ready";
   }
 
-  /** Whether the sidecar can wait for all peers and take leases. Before its greeting it is assumed. */
-  get isConsistent(): boolean {
-    return this.#isConsistent;
-  }
-
   /**
    * `encode` must write one frame and must not throw; `decode` may, and the request rejects.
    * `overtime` may extend the timeout. No request is ever sent twice.
@@ -188,9 +173,7 @@ export class Connection {
       if (unsent > limits.clientBacklogBytesMax)
         throw unavailable("the sidecar is not reading requests fast enough");
       const requestId = this.#pending.add(decode, resolve, reject, overtime);
-      if (!this.#write(encode, requestId)) return;
-      if (!this.isReady) this.#early.push(() => this.#write(encode, requestId));
-      this.#send();
+      if (this.#write(encode, requestId)) this.#send();
     });
   }
 
@@ -225,11 +208,10 @@ export class Connection {
     const start = this.#writer.position;
     encode(this.#writer, requestId);
     const bytes = this.#writer.position - start;
-    const bytesMax = frameBytesMaxOf(this.#version);
+    const bytesMax = frameLimits.localFrameBytesMax;
     if (bytes <= bytesMax) return true;
     this.#writer.truncate(start);
-    const remedy = bytes <= frameLimits.localFrameBytesMax ? ": upgrade the sidecar" : "";
-    const message = `the request exceeds the limit of ${bytesMax} bytes${remedy}`;
+    const message = `the request exceeds the limit of ${bytesMax} bytes`;
     this.#pending.take(requestId)?.reject(new SessioncastError("SESSIONCAST_TOO_LARGE", message));
     return false;
   }
@@ -490,14 +472,7 @@ export class Connection {
       return;
     }
     const features = greeting?.features;
-    this.#isConsistent = Array.isArray(features) && features.includes(consistencyFeature);
     this.touchesLate = Array.isArray(features) && features.includes(lateTouchFeature);
-    this.#version = Number(greeting?.protocol);
-    if (!this.#isConsistent || this.#version < localVersions.highest) {
-      this.#writer.clear();
-      for (const encode of this.#early) encode();
-    }
-    this.#early.length = 0;
     link.stage = "ready";
     this.#restartUntilMs = 0;
     this.#stallError = undefined;
@@ -515,8 +490,8 @@ export class Connection {
     const chosen = greeting?.protocol;
     if (typeof chosen !== "number" || !this.#reader.finished) return malformedReply();
     const its = { lowest: chosen, highest: chosen };
-    if (commonVersion(its, localVersions) !== undefined) return undefined;
-    return new SessioncastError("SESSIONCAST_PROTOCOL", versionMismatch(its, localVersions));
+    if (commonVersion(its, clientVersions) !== undefined) return undefined;
+    return new SessioncastError("SESSIONCAST_PROTOCOL", versionMismatch(its, clientVersions));
   }
 
   #fail(link: Link, error: () => SessioncastError): void {
@@ -554,9 +529,6 @@ export class Connection {
       link.socket.destroy();
     }
     this.#writer.renew();
-    this.#early.length = 0;
-    this.#isConsistent = true;
-    this.#version = localVersions.highest;
     for (const waiter of this.#waiters.splice(0)) waiter.reject(error());
     this.#pending.rejectAll(error);
   }

@@ -83,8 +83,8 @@ export function sessionService(
       written(replica.sessions.create(id, attributes, lifetime, clock.now())),
     set: (id, attributes, lifetime) =>
       written(replica.sessions.set(id, attributes, lifetime, clock.now())),
-    patch: (id, set, unset, ifStamp, bytesMax) =>
-      written(replica.sessions.patch(id, set, unset, clock.now(), ifStamp, bytesMax)),
+    patch: (id, set, unset, ifStamp) =>
+      written(replica.sessions.patch(id, set, unset, clock.now(), ifStamp)),
     touch: (id, idleMs) => written(replica.sessions.touch(id, idleMs, clock.now())),
     touchLate: (id, agoMs) => written(replica.sessions.touchLate(id, agoMs, clock.now())),
     destroy: (id, ending) => written(replica.sessions.destroy(id, clock.now(), ending)),

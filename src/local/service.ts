@@ -82,15 +82,13 @@ export interface SessionService {
   set(id: string, attributes: readonly NamedValue[], lifetime: Lifetime): WriteOutcome;
   /**
    * Changes some attributes of a live session; `applied: false`: there is none. Refused with
-   * `changed` if `ifStamp` is given and is not the stamp that `get` shows. Refused with
-   * `too_large` also if the session would exceed `bytesMax`.
+   * `changed` if `ifStamp` is given and is not the stamp that `get` shows.
    */
   patch(
     id: string,
     set: readonly NamedValue[],
     unset: readonly string[],
     ifStamp: Stamp | undefined,
-    bytesMax?: number,
   ): WriteOutcome;
   /** Extends a live session; `idleMs` changes how long it may stay unused. */
   touch(id: string, idleMs: number | undefined): WriteOutcome;

@@ -8,12 +8,12 @@ import { join } from "node:path";
 import { Client } from "../../src/client/client.ts";
 import { SessioncastError } from "../../src/client/errors.ts";
 import { encodeReportReply } from "../../src/local/protocol/reply-codec.ts";
-import { localVersions } from "../../src/local/protocol/versions.ts";
+import { clientVersions } from "../../src/local/protocol/versions.ts";
 import { replyFrames } from "./client-targets.ts";
 import { written } from "./server-targets.ts";
 import type { Features, FuzzTarget } from "./target.ts";
 
-const protocol = localVersions.highest;
+const protocol = clientVersions.highest;
 const hello = { protocol, version: "0", node: "n", cluster: "c", state: "ready", pid: 1 };
 const greeting = written((writer) => encodeReportReply(writer, 1, hello));
 

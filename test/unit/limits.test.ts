@@ -76,7 +76,7 @@ test("sizes and counts fit each other", () => {
     "the client whose turn it is has room for the longest frame",
   );
   assert(
-    limits.eventsPerFrameMax * (limits.sessionIdBytesMax + 8) < limits.localFrameBytesMaxOfVersion2,
+    limits.eventsPerFrameMax * (limits.sessionIdBytesMax + 8) < limits.smallFrameBytesMax,
     "events of the longest ids fit a frame",
   );
 });

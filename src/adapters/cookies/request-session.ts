@@ -390,7 +390,7 @@ function lifetimeOf(stored: Session, id: string): Lifetime {
   };
 }
 
-/** Ties a lifetime choice to one id, since an app of 0.3.0 copies it to the next login. */
+/** Ties a lifetime choice to one id, so that it does not count in a session to which it was copied. */
 function tagOf(id: string): string {
   return digestOf(id).slice(0, 8);
 }

@@ -128,29 +128,14 @@ export class Namespace {
   /** Lists ids one page at a time, since a node may hold a million. */
   async *pages(prefix: string, owner?: string): AsyncGenerator<Page> {
     let cursor: string | undefined;
-    // No key of Redis has an owner.
-    let asksKinds = owner === undefined;
-    const list = () => {
-      const options = { prefix, owner, cursor, limit: pageMax, [withKinds]: asksKinds };
-      return this.#client.list(options);
-    };
-    let asked: Promise<boolean> | undefined;
-    const servesRedis = () =>
-      (asked ??= this.#client.stats().then(({ local }) => Boolean(Object(local).redis)));
-    const isKey = async (listed: { readonly id: string; readonly isKey?: boolean }) =>
-      owner === undefined &&
-      (listed.isKey ?? mayBeKey(await this.read(listed.id), await servesRedis()));
     do {
-      const page = await list().catch((error) => {
-        if (codeOf(error) !== "SESSIONCAST_PROTOCOL") throw error;
-        asksKinds = false;
-        return list();
-      });
-      const areKeys = await Promise.all(page.sessions.map(isKey));
-      const ids = page.sessions.map(({ id }) => id);
+      // No key of Redis has an owner.
+      const options = { prefix, owner, cursor, limit: pageMax, [withKinds]: owner === undefined };
+      const page = await this.#client.list(options);
+      const listed: readonly { readonly id: string; readonly isKey?: boolean }[] = page.sessions;
       yield {
-        natives: ids.filter((_, at) => !areKeys[at]),
-        keys: ids.filter((_, at) => areKeys[at]),
+        natives: listed.filter(({ isKey }) => !isKey).map(({ id }) => id),
+        keys: listed.filter(({ isKey }) => isKey).map(({ id }) => id),
       };
       cursor = page.cursor;
     } while (cursor !== undefined);
@@ -165,14 +150,4 @@ export class Namespace {
       return { id, attributes: {}, stamp: "", expiresAt: undefined, owner: undefined };
     }
   }
-}
-
-/** An older sidecar does not say what is a key, so all that its Redis clients may have written is spared. */
-function mayBeKey(session: Session | undefined, servesRedis: boolean): boolean {
-  const { attributes = {}, owner } = session ?? {};
-  if (markName in attributes) return false;
-  const isText = (value: unknown) => typeof value === "string" || ArrayBuffer.isView(value);
-  return (
-    stringName in attributes || (servesRedis && !owner && Object.values(attributes).every(isText))
-  );
 }

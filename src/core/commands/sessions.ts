@@ -260,7 +260,6 @@ export class Sessions {
 
   /**
    * `ifStamp`: the patch applies only if this is the latest write that the session holds here.
-   * `bytesMax`: the client's own limit for the session's size, if that is lower than this node's.
    */
   patch(
     id: string,
@@ -268,7 +267,6 @@ export class Sessions {
     unset: readonly string[],
     now: Now,
     ifStamp?: Stamp,
-    bytesMax?: number,
   ): WriteOutcome {
     const { wallMs } = now;
     const record = this.#visible(id, wallMs);
@@ -287,8 +285,7 @@ export class Sessions {
       if (isRemoved) attributes.push({ name, stamp, value: undefined });
     }
     const after = sizeAfter(record, attributes);
-    const refusal =
-      attributes.length > 0 ? this.#refusalOf(id, after, record, bytesMax) : undefined;
+    const refusal = attributes.length > 0 ? this.#refusalOf(id, after, record) : undefined;
     if (refusal !== undefined) return refusal;
     const floor = shedRemovals(record, attributes, present.tag, wallMs, this.#hooks.mayBeBehind);
     if (floor === undefined && after.removals > limits.recentRemovalsMax) {
@@ -491,7 +488,6 @@ export class Sessions {
     id: string,
     { attributes, bytes }: Size,
     held?: StoredRecord,
-    bytesMax: number = protocolLimits.sessionBytesMax,
   ): WriteOutcome | undefined {
     const { attributesPerSessionMax, smallRecordBytesMax } = protocolLimits;
     if (id.length === 0) return refused("bad_id");
@@ -500,7 +496,7 @@ export class Sessions {
       return { ...refused("too_many_attributes"), excess };
     }
     if (bytes <= smallRecordBytesMax) return undefined;
-    const limit = Math.min(this.sessionBytesMax, bytesMax);
+    const limit = this.sessionBytesMax;
     if (bytes <= limit) return undefined;
     const isShrunk = held !== undefined && bytes < sizeOf(held.inPlace()).bytes;
     if (isShrunk && bytes <= protocolLimits.sessionBytesMax) return undefined;
@@ -658,7 +654,7 @@ function nextExpiry(
   return expiryAt(stamp, idleMs ?? expiry.idleMs, wallMs);
 }
 
-/** An end is never moved back for a mere use: an older release may rely on its whole touch window. */
+/** An end is never moved back for a mere use: a peer may rely on its whole touch window. */
 function isNeededByPeers(record: StoredRecord, next: Expiry): boolean {
   return isOtherIdleTime(record, next.idleMs) || endsTooEarly(record.expiry, next);
 }

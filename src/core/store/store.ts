@@ -326,7 +326,7 @@ export class Store {
       record.gaveUp = wasStub || this.stubs.isIncomplete;
     }
     if (!changed) return { record, changed };
-    // After a rollback, 0.6.0 would skip an aged tombstone and load the old copy that has renewed it.
+    // A load skips a tombstone whose term is over, and would then take the old copy that has renewed it.
     const isOldCopy = delta.life?.alive && !record.life.alive;
     this.journal.changed(isOldCopy ? { ...delta, life: record.life, floor: record.floor } : delta);
     this.trie.toggle(record.leaf, difference);

@@ -2,7 +2,6 @@
 import { roomyStoreBytes } from "../../core/commands/session-size.ts";
 import type { LimitRefusal } from "../../local/limit-refusals.ts";
 import type { NativeLimit } from "../../local/native/request-handler.ts";
-import { limits as frameLimits } from "../../local/protocol/limits.ts";
 import { refusals as nativeRefusals } from "../../local/protocol/messages.ts";
 import { refusals as redisRefusals } from "../../local/redis/execution/refusals.ts";
 import { limits as redisLimits } from "../../local/redis/limits.ts";
@@ -110,15 +109,13 @@ function explainRedis({ reason, excess }: Refused<RedisLimit>, setting: number):
 
 const nativeRemedies: Readonly<Record<Exclude<NativeLimit, "sessionTooLarge">, string>> = {
   attributesTooMany: "keep such values together in one attribute, as an object",
-  replyTooLarge: "upgrade the package sessioncast in the app, or keep less in the session",
+  replyTooLarge: "keep less in the session",
 };
 
 function explainNative({ reason, excess }: Refused<NativeLimit>, setting: number): string {
   if (reason !== "sessionTooLarge")
     return `${nativeRefusals[reason][1]}: ${nativeRemedies[reason]}`;
-  const limit = excess?.limit ?? 0;
-  if (limit !== frameLimits.sessionBytesMaxOfVersion2) return explainSessionSize(limit, setting);
-  return `a session exceeds the limit of ${sizeText(limit)}: ${nativeRemedies.replyTooLarge}`;
+  return explainSessionSize(excess?.limit ?? 0, setting);
 }
 
 function explainSessionSize(limit: number, setting: number): string {

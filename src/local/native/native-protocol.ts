@@ -4,12 +4,7 @@ import { encodeWatchEvents } from "../protocol/event-codec.ts";
 import { nameOf, type RefusalReason, Verb } from "../protocol/messages.ts";
 import type { MsgpackWriter } from "../protocol/msgpack-writer.ts";
 import type { BadRequest, HelloRequest, Request } from "../protocol/requests.ts";
-import {
-  commonVersion,
-  frameBytesMaxOf,
-  type Versions,
-  versionMismatch,
-} from "../protocol/versions.ts";
+import { commonVersion, type Versions, versionMismatch } from "../protocol/versions.ts";
 import type { Connection, LogFields, Protocol } from "../socket/connection.ts";
 import type { ClientRole } from "../socket/connections.ts";
 import { limits as socketLimits } from "../socket/limits.ts";
@@ -40,7 +35,6 @@ export class NativeProtocol implements Protocol, Caller {
   readonly input: RequestStream;
   waitingBytes = 0;
   awaitsLargeTurn = false;
-  frameBytesMax = 0;
   role: ClientRole = "unknown";
   readonly #context: NativeContext;
   readonly #isReserved: boolean;
@@ -154,7 +148,6 @@ export class NativeProtocol implements Protocol, Caller {
       return;
     }
     this.#isGreeted = true;
-    this.frameBytesMax = frameBytesMaxOf(version);
     this.#helloId = requestId;
     if (this.#owesNotice) this.connection.wake();
     clearTimeout(this.#timer);

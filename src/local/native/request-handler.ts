@@ -70,8 +70,6 @@ export interface Caller {
   waitingBytes: number;
   /** Whether a read waits for the turn of a large reply; see `LargeTransfers`. */
   awaitsLargeTurn: boolean;
-  /** The longest frame that its version of the protocol allows. */
-  readonly frameBytesMax: number;
 }
 
 export type NativeLimit = "sessionTooLarge" | "attributesTooMany" | "replyTooLarge";
@@ -260,7 +258,7 @@ export class RequestHandler {
       case Verb.take:
       case Verb.lock:
       case Verb.extendLock:
-        if (this.#mayWrite(request)) this.#runAtomic(request, caller);
+        if (this.#mayWrite(request)) this.#runAtomic(request);
         break;
       case Verb.list:
         if (service.knowsAll()) this.#list(request, caller);
@@ -327,12 +325,12 @@ export class RequestHandler {
     encodeRefusal(this.#writer, requestId, reason, detail);
   }
 
-  #runAtomic(request: AtomicRequest, caller: Caller): void {
+  #runAtomic(request: AtomicRequest): void {
     const { requestId } = request;
     const service = this.#service;
     const writer = this.#writer;
     if (request.verb === Verb.take) {
-      take(service, request.id, (view) => this.#show(request, view, caller));
+      take(service, request.id, (view) => this.#show(request, view));
       return;
     }
     const result =
@@ -371,23 +369,19 @@ export class RequestHandler {
 
   #get(request: GetRequest, caller: Caller): void {
     const view = this.#service.read(request.id);
-    if (this.#show(request, view, caller) && view !== undefined)
-      caller.subscription.read(request.id);
+    if (this.#show(request, view) && view !== undefined) caller.subscription.read(request.id);
   }
 
   /** Replies with a session. Returns false if it has sent an error, since no frame holds the session. */
-  #show(
-    request: GetRequest | AtomicRequest,
-    view: PackedView | undefined,
-    caller: Caller,
-  ): boolean {
+  #show(request: GetRequest | AtomicRequest, view: PackedView | undefined): boolean {
     const writer = this.#writer;
     const start = writer.position;
     encodeGetReply(writer, request.requestId, view);
     const size = writer.position - start - frameHeaderBytes;
-    if (size <= caller.frameBytesMax) return true;
+    const limit = frameLimits.localFrameBytesMax;
+    if (size <= limit) return true;
     writer.truncate(start);
-    this.#refuseOverLimit(request, "replyTooLarge", { size, limit: caller.frameBytesMax });
+    this.#refuseOverLimit(request, "replyTooLarge", { size, limit });
     return false;
   }
 
@@ -617,8 +611,8 @@ export class RequestHandler {
     const { requestId, ack } = request;
     const service = this.#service;
     const outcome = mayDefer(request)
-      ? runWrite(service, request, caller)
-      : service.undeferred(() => runWrite(service, request, caller));
+      ? runWrite(service, request)
+      : service.undeferred(() => runWrite(service, request));
     if (outcome.refusal !== undefined) this.#refuseWrite(request, outcome);
     else if (ack === undefined) encodeWriteReply(this.#writer, requestId, outcome);
     else {
@@ -664,13 +658,7 @@ function mayDefer({ verb, ack }: WriteRequest): boolean {
   return ack === undefined || (verb === Verb.set && ack.peers === "all");
 }
 
-/** A client must not patch a session beyond what it can read, or its user could not even log out. */
-function patchBytesMaxOf({ frameBytesMax }: Caller): number | undefined {
-  const isOld = frameBytesMax < frameLimits.localFrameBytesMax;
-  return isOld ? frameLimits.sessionBytesMaxOfVersion2 : undefined;
-}
-
-function runWrite(service: SessionService, request: WriteRequest, caller: Caller): WriteOutcome {
+function runWrite(service: SessionService, request: WriteRequest): WriteOutcome {
   const { id } = request;
   switch (request.verb) {
     case Verb.create:
@@ -678,13 +666,7 @@ function runWrite(service: SessionService, request: WriteRequest, caller: Caller
     case Verb.set:
       return service.set(id, request.attributes, request.lifetime);
     case Verb.patch:
-      return service.patch(
-        id,
-        request.set,
-        request.unset,
-        request.ifStamp,
-        patchBytesMaxOf(caller),
-      );
+      return service.patch(id, request.set, request.unset, request.ifStamp);
     case Verb.touch:
       if (request.agoMs !== undefined) return service.touchLate(id, request.agoMs);
       return service.touch(id, request.idleMs);

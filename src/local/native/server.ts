@@ -1,6 +1,7 @@
+import { limits as frameLimits } from "../protocol/limits.ts";
 import { lockIdPrefix, type Verb } from "../protocol/messages.ts";
 import { MsgpackWriter } from "../protocol/msgpack-writer.ts";
-import { frameBytesMaxOf, localVersions, type Versions } from "../protocol/versions.ts";
+import { sidecarVersions, type Versions } from "../protocol/versions.ts";
 import type { SessionService } from "../service.ts";
 import type { Connection, Protocol } from "../socket/connection.ts";
 import { limits as socketLimits } from "../socket/limits.ts";
@@ -45,11 +46,11 @@ export class LocalServer extends SocketServer<ServerCounters> {
         (events) => this.connections.grew(events * socketLimits.localEventBytes),
       ),
       handler: new RequestHandler(service, writer, counters, this.waits, options.verbs),
-      versions: options.versions ?? localVersions,
+      versions: options.versions ?? sidecarVersions,
       // A socket that serves only some verbs gets no sessions, and may be open to more users.
-      requestBytesMax: frameBytesMaxOf(
-        options.verbs ? localVersions.lowest : localVersions.highest,
-      ),
+      requestBytesMax: options.verbs
+        ? frameLimits.smallFrameBytesMax
+        : frameLimits.localFrameBytesMax,
       keyKinds: {
         isSession: () => true,
         isHeldLock: (id) => id.startsWith(lockIdPrefix) && service.get(id) !== undefined,

@@ -1,9 +1,7 @@
 export const limits = {
-  /** The longest frame, and the same in version 2 of the protocol. */
   localFrameBytesMax: 12_582_912,
-  localFrameBytesMaxOfVersion2: 2_097_152,
-  /** The largest session that fits a reply of version 2, which needs room for its other fields. */
-  sessionBytesMaxOfVersion2: 2_096_128,
+  /** The longest frame that holds no session: a report, or a request on the stats socket. */
+  smallFrameBytesMax: 2_097_152,
   /** How deep reports may nest, which stops one that refers to itself. */
   reportDepthMax: 16,
   localCursorBytesMax: 512,

@@ -59,7 +59,7 @@ export const Status = { done: 0, refused: 1, event: 2 } as const;
 /** The options that may follow the arguments of a write, in a map with these numbers as keys. */
 export const Option = { ack: 1, ifStamp: 2, owner: 3, ackAll: 4, atomic: 5 } as const;
 
-/** A sidecar names this among the `features` of hello if it has `ackAll` and the atomic requests. */
+/** Clients may look for this among the `features` of hello before they use `ackAll` or atomic requests. */
 export const consistencyFeature = "consistency";
 
 /** The same for the verb `touchLate`. */

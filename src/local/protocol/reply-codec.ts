@@ -95,9 +95,9 @@ function isText(bytes: Uint8Array, at: number, length: number): boolean {
   return isUtf8(bytes.subarray(at, at + length));
 }
 
-/** Ends the frame of a report, which clients of all versions must be able to read. */
+/** Ends the frame of a report, or replaces it with a refusal if the report is too long. */
 function endFrame(writer: MsgpackWriter, requestId: number, body: number): void {
-  if (writer.position - body <= limits.localFrameBytesMaxOfVersion2) {
+  if (writer.position - body <= limits.smallFrameBytesMax) {
     writer.endFrame(body);
     return;
   }

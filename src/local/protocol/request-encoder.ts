@@ -10,7 +10,7 @@ import type {
   PreloadRequest,
   Removal,
 } from "./requests.ts";
-import { localVersions, type Versions } from "./versions.ts";
+import { clientVersions, type Versions } from "./versions.ts";
 
 /** An attribute as a client sends it. Only clients interpret its bytes. */
 export interface PackedAttribute {
@@ -29,7 +29,7 @@ export interface WriteExtras {
 export function encodeHello(
   writer: MsgpackWriter,
   requestId: number,
-  versions: Versions = localVersions,
+  versions: Versions = clientVersions,
 ): void {
   const body = begin(writer, requestId, Verb.hello, 2);
   writer.number(versions.lowest);

@@ -1,18 +1,14 @@
-import { limits } from "./limits.ts";
-
 /** The versions of the local protocol that a program speaks: these two, and all between. */
 export interface Versions {
   readonly lowest: number;
   readonly highest: number;
 }
 
-/** The versions that this code speaks, on either side of the socket. */
-export const localVersions: Versions = { lowest: 2, highest: 3 };
+/** The versions that the sidecar accepts. It serves both alike, and clients in other languages may name either. */
+export const sidecarVersions: Versions = { lowest: 2, highest: 3 };
 
-/** Version 3 differs from version 2 only in that its frames have room for the largest session. */
-export function frameBytesMaxOf(version: number): number {
-  return version >= 3 ? limits.localFrameBytesMax : limits.localFrameBytesMaxOfVersion2;
-}
+/** The version that this client speaks. A sidecar without it is too old, and refuses the client. */
+export const clientVersions: Versions = { lowest: 3, highest: 3 };
 
 /** The version that both are to speak; undefined: there is none. */
 export function commonVersion(one: Versions, other: Versions): number | undefined {

@@ -53,7 +53,7 @@ export function readWaiting(socket: Socket, receive: (chunk: Buffer) => void): b
  * lose the requests in it. The socket is non-blocking, and the buffer is smaller than the bound.
  */
 function readRest(descriptor: number, receive: (chunk: Buffer) => void): boolean {
-  for (let total = 0, bytes = 0; total < limits.localFrameBytesMaxOfVersion2; total += bytes) {
+  for (let total = 0, bytes = 0; total < limits.smallFrameBytesMax; total += bytes) {
     try {
       bytes = readSync(descriptor, incoming);
     } catch {

@@ -158,43 +158,22 @@ async function allGossip(nodes: readonly SidecarProcess[]): Promise<void> {
   }
 }
 
-test("clients and sidecars of 0.1.0 work with those of this release", { skip }, async (context) => {
+test("the client and the commands refuse a sidecar that is too old", { skip }, async (context) => {
   const site = await DiskSite.open();
   context.after(() => site.close());
-  const [older, newer] = (await addNodes(site, "multicast")) as [SidecarProcess, SidecarProcess];
-  older.bin = releaseBin(first.commit);
-  await older.start();
-  const warnings = context.mock.method(process, "emitWarning", () => {});
+  const older = Object.assign(site.add("old"), { bin: releaseBin(first.commit) });
+  await older.launch();
   const client = createClient({ socket: older.socket, timeoutMs: 60_000 });
   context.after(() => client.close());
-  // These are made before the client knows which sidecar it has, and keep their order.
-  const [created, read, ended] = await Promise.all([
-    client.create("s", { a: 1 }, { owner: "ada", ack: "all" }),
-    client.get("s"),
-    client.destroyAll({ owner: "ada", ack: "all" }),
-  ]);
-  assert.deepEqual(
-    [created.confirmations, read?.attributes, ended.count],
-    [undefined, { a: 1 }, 1],
-  );
-  assert(await client.verify(await client.issue({}, "1h")));
-  assert.equal(warnings.mock.callCount(), 1);
-  const refusal = { code: "SESSIONCAST_PROTOCOL", message: /upgrade the sidecar/ };
+  const message = /the sidecar speaks version 2 .* version 3: upgrade the sidecar/;
+  const refusal = { code: "SESSIONCAST_PROTOCOL", message };
+  await assert.rejects(client.create("s", { a: 1 }), refusal);
   await assert.rejects(client.increment("c", "n"), refusal);
-  await assert.rejects(client.create("c", {}, { atomic: true }), refusal);
-
-  await client.create("u", {}, { owner: "eve" });
-  const logout = await runCommand(["logout", "eve", "--socket", older.socket]);
-  assert.deepEqual([logout.code, logout.stdout], [0, "destroyed 1 session\n"]);
-  assert.doesNotMatch(logout.stderr, /not logged/);
-
-  await older.kill("SIGKILL");
-  await newer.start();
-  const oldClient = await connectAs(first, newer);
-  context.after(() => oldClient.close());
-  const { stamp } = await oldClient.create("t", { a: 1 }, { owner: "bob" });
-  assert((await oldClient.patch("t", { set: { a: 2 }, ifStamp: stamp, ack: 1 })).applied);
-  assert.equal((await oldClient.destroyAll({ owner: "bob" })).count, 1);
+  for (const words of [["stats"], ["list"], ["logout", "ada"], ["drain"]]) {
+    const { code, stderr } = await runCommand([...words, "--socket", older.socket]);
+    assert.notEqual(code, 0);
+    assert.match(stderr, message);
+  }
 });
 
 // The nodes have disks in unicast mode only.

@@ -4,7 +4,6 @@ import { type TestContext, test } from "node:test";
 import { markName, stringName } from "../../../src/adapters/engine/namespace.ts";
 import { SessioncastStore } from "../../../src/adapters/express.ts";
 import { SessioncastError } from "../../../src/client/connect.ts";
-import { withKinds } from "../../../src/client/store-switches.ts";
 import { virtualSidecars } from "../../support/replica/virtual-service.ts";
 
 const owner = ({ user }: { user?: string }) => user;
@@ -67,20 +66,6 @@ test("a logout can be repeated while the backing store cannot tell of an import"
   await store.destroy("a");
   await assert.doesNotReject(store.destroy("a"));
 });
-
-for (const redis of [undefined, {}]) {
-  test(`clear ${redis ? "spares" : "ends"} a record of texts on an older sidecar ${redis ? "with" : "without"} Redis clients`, async (t) => {
-    const store = await open(t);
-    const list = store.client.list.bind(store.client);
-    t.mock.method(store.client, "list", (options: object) =>
-      list({ ...options, [withKinds]: false } as object),
-    );
-    t.mock.method(store.client, "stats", async () => ({ local: { redis } }));
-    await store.client.create("a", { cookie: "a text" });
-    await store.clear();
-    assert.equal(await store.client.count(), redis ? 1 : 0);
-  });
-}
 
 test("a later import adds nothing to a session that a store of 0.7.0 has saved", async (t) => {
   const store = await open(t, { prefix: "shop:", importedDatabase: 0 });

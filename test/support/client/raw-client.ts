@@ -4,7 +4,7 @@ import type { TestContext } from "node:test";
 import { pack, Unpackr } from "msgpackr";
 import { FrameSplitter } from "../../../src/local/protocol/framing.ts";
 import { Verb } from "../../../src/local/protocol/messages.ts";
-import { localVersions } from "../../../src/local/protocol/versions.ts";
+import { clientVersions } from "../../../src/local/protocol/versions.ts";
 
 const unpackr = new Unpackr({ useRecords: false, int64AsType: "number" });
 
@@ -19,7 +19,7 @@ export function frameOfBytes(body: Uint8Array): Buffer {
   return Buffer.concat([header, body]);
 }
 
-const { lowest, highest } = localVersions;
+const { lowest, highest } = clientVersions;
 export const helloFrame = frameOf([1, Verb.hello, lowest, highest]);
 
 /** What a sidecar answers to the greeting, as far as a client needs it. */

@@ -11,6 +11,8 @@ import {
 } from "node:fs";
 import { join } from "node:path";
 import { fileURLToPath } from "node:url";
+import { type Client, connect } from "../../../src/client/connect.ts";
+import { previousRelease, releases } from "../releases.ts";
 
 const root = fileURLToPath(new URL("../../../../", import.meta.url));
 
@@ -44,6 +46,16 @@ export function buildRelease(commit: string): string {
 /** Returns the program `sessioncast` of a commit. */
 export function releaseBin(commit: string): string {
   return join(buildRelease(commit), "bin/sessioncast.js");
+}
+
+/** Connects to a sidecar that runs `bin`. One from before the last release gets its own client. */
+export async function connectTo(bin: string, socket: string, timeoutMs: number): Promise<Client> {
+  const release = releases.find(({ commit }) =>
+    bin.startsWith(join(root, "dist/releases", commit)),
+  );
+  if (release === undefined || release === previousRelease) return connect({ socket, timeoutMs });
+  const library = await import(join(buildRelease(release.commit), "dist/src/client/connect.js"));
+  return library.connect({ socket, timeoutMs });
 }
 
 function build(commit: string, directory: string): void {

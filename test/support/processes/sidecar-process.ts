@@ -4,12 +4,13 @@ import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { fileURLToPath } from "node:url";
-import { type Client, connect } from "../../../src/client/connect.ts";
+import type { Client } from "../../../src/client/connect.ts";
 import { createKeyFile } from "../../../src/keys/key-file.ts";
 import { eventually, patienceMs } from "../until.ts";
 import { freeUdpPort } from "./free-port.ts";
 import type { HeldSockets } from "./held-sockets.ts";
 import { withoutMulticast } from "./multicast.ts";
+import { connectTo } from "./old-release.ts";
 import { stateHome } from "./state-home.ts";
 import { TestProcess } from "./test-process.ts";
 import { memorySettingsOf } from "./unit-file.ts";
@@ -232,7 +233,7 @@ export class SidecarProcess {
   }
 
   async client(): Promise<Client> {
-    this.#client ??= await connect({ socket: this.socket, timeoutMs: patienceMs });
+    this.#client ??= await connectTo(this.bin, this.socket, patienceMs);
     return this.#client;
   }
 

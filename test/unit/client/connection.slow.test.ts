@@ -13,7 +13,7 @@ import {
 } from "../../../src/client/connect.ts";
 import { PendingRequests } from "../../../src/client/pending-requests.ts";
 import { startServer } from "../../../src/local/native/server.ts";
-import { localVersions, type Versions } from "../../../src/local/protocol/versions.ts";
+import { clientVersions, type Versions } from "../../../src/local/protocol/versions.ts";
 import { catchThrown } from "../../support/catch-thrown.ts";
 import { serveFake, socketPathFor } from "../../support/client/local-server.ts";
 import { frameOf, greetingFrame } from "../../support/client/raw-client.ts";
@@ -279,7 +279,7 @@ test("a protocol mismatch is distinguished from a missing sidecar", async (t) =>
 });
 
 test("client and sidecar speak a version that both know", async (t) => {
-  const { highest } = localVersions;
+  const { highest } = clientVersions;
   const { path } = await serveFake(t, { versions: { lowest: 1, highest: highest + 3 } });
   const client = await connect({ socket: path, timeoutMs: hour });
   t.after(() => client.close());
@@ -293,7 +293,7 @@ const strangers: [string, (own: Versions) => Versions, string][] = [
 
 for (const [what, versionsOf, side] of strangers) {
   test(`the client suggests a remedy for a sidecar that is only ${what}`, async (t) => {
-    const { path } = await serveFake(t, { versions: versionsOf(localVersions) });
+    const { path } = await serveFake(t, { versions: versionsOf(clientVersions) });
     const refused = (error: unknown) =>
       refusal("SESSIONCAST_PROTOCOL")(error) &&
       /the sidecar speaks .+, the client .+: /.test(String(error)) &&
@@ -304,7 +304,7 @@ for (const [what, versionsOf, side] of strangers) {
 }
 
 test("the client rejects a sidecar that chooses a version it did not offer", async (t) => {
-  const { lowest, highest } = localVersions;
+  const { lowest, highest } = clientVersions;
   for (const chosen of [lowest - 1, highest + 1, "2", undefined]) {
     const { path } = await serveRaw(t, (socket) => {
       if (socket.bytesWritten === 0) socket.write(greetingFrame(chosen ?? null));

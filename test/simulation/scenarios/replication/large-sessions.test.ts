@@ -83,6 +83,7 @@ test("a read waits for a large session that its node has missed, while that keep
   // On so narrow a path, the fragments of the session exceed the MTU, and are all dropped.
   cluster.datagramBytesMax = limits.datagramBytesMin;
   cluster.passes = () => limits.datagramBytesMin;
+  for (const node of nodes) node.start();
   cluster.advance(10_000);
   cluster.faults.delayMs = 6;
   save(nodes[0], "s", "old");

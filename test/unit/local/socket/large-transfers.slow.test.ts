@@ -6,10 +6,8 @@ import { setTimeout as delay } from "node:timers/promises";
 import { Redis } from "ioredis";
 import { pack } from "msgpackr";
 import { connect as connectClient } from "../../../../src/client/connect.ts";
-import { LimitWarnings } from "../../../../src/daemon/health/limit-warnings.ts";
 import { Verb } from "../../../../src/local/protocol/messages.ts";
-import { serveFake } from "../../../support/client/local-server.ts";
-import { frameOf, RawClient } from "../../../support/client/raw-client.ts";
+import { RawClient } from "../../../support/client/raw-client.ts";
 import { served } from "../../../support/client/served-client.ts";
 import { limits } from "../../../support/limits.ts";
 import { RedisClient } from "../../../support/redis/redis-client.ts";
@@ -167,46 +165,13 @@ test("a client that closes during its turn passes the turn on", async (t) => {
   }
 });
 
-test("a client of protocol version 2 gets an error for a larger session, and goes on", async (t) => {
+test("a client that names protocol version 2 is served like any other", async (t) => {
   const { client, path } = await served(t);
   await client.create("large", { large });
-  const older = await RawClient.connect(t, path);
-  await older.ask([1, Verb.hello, 2]);
-  for (const verb of [Verb.get, Verb.take]) {
-    const reply = (await older.ask([2, verb, "large"])) as unknown[];
-    assert.deepEqual(reply.slice(0, 3), [2, 1, "SESSIONCAST_TOO_LARGE"]);
-  }
-  assert.deepEqual(await older.ask([3, Verb.ping]), [3, 0, null]);
-  assert(await client.get("large"), "a take that fails ends no session");
-  older.send(frameOf([4, Verb.get, "missing"]));
-  assert.deepEqual(await older.reply(), [4, 0, null]);
-});
-
-test("a client of protocol version 2 cannot grow a session beyond what it can read", async (t) => {
-  const { client, path, server } = await served(t);
-  await client.create("growing", {});
-  const older = await RawClient.connect(t, path);
-  await older.ask([1, Verb.hello, 2]);
-  const ask = async (...request: unknown[]) => (await older.ask([2, ...request])) as unknown[];
-  // Ever smaller attributes fill the session up to its limit.
-  for (let bytes = 2 ** 20; bytes >= 1; bytes = Math.floor(bytes * 0.8)) {
-    await ask(Verb.patch, "growing", { [`a${bytes}`]: pack(Buffer.alloc(bytes)) }, []);
-    assert.equal((await ask(Verb.get, "growing"))[1], 0, `it is read after ${bytes} more bytes`);
-  }
-  const [warning] = new LimitWarnings().ofNative(server.overLimits.all, 0);
-  assert.match(warning?.text ?? "", /\(2 MiB\).*: upgrade the package sessioncast in the app/);
-  assert((await client.patch("growing", { set: { more: Buffer.alloc(2 ** 20) } })).applied);
-});
-
-test("a client does not send a sidecar of version 2 what would close the connection", async (t) => {
-  const { path, server } = await serveFake(t, { versions: { lowest: 2, highest: 2 } });
-  const client = await connectClient({ socket: path, timeoutMs: 60_000 });
-  t.after(() => client.close());
-  const saved = client.create("small", { a: 1 });
-  await assert.rejects(client.create("large", { large }), {
-    code: "SESSIONCAST_TOO_LARGE",
-    message: /exceeds the limit of 2097152 bytes: upgrade the sidecar/,
-  });
-  assert((await saved).applied);
-  assert.equal(server.counters.refusals.oversizeFrame, 0);
+  const raw = await RawClient.connect(t, path);
+  await raw.ask([1, Verb.hello, 2]);
+  const ask = async (...request: unknown[]) => (await raw.ask([2, ...request])) as unknown[];
+  assert.equal((await ask(Verb.patch, "large", { a: pack(1) }, []))[1], 0);
+  const reply = await ask(Verb.get, "large");
+  assert(reply[1] === 0 && pack(reply).length > large.length);
 });
