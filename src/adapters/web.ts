@@ -179,7 +179,7 @@ class CookieSession implements WebSession {
     const { owners } = this.#sessions.engine;
     const owner = owners.of({ ...data, ...values });
     if (owner && lastOwner === undefined) return choice;
-    if (owner ? owner !== lastOwner : this.#session.isOtherLogin(values)) return {};
+    if ((owner && owner !== lastOwner) || this.#session.isOtherLogin(values)) return {};
     const isAgain =
       owner === null && owners.areGuessed
         ? Object.keys(values).some((name) => Object.hasOwn(data, name))

@@ -12,7 +12,7 @@ import {
 import { Baseline, type Owner } from "../engine/baseline.ts";
 import { endName, endOf } from "../engine/fixed-end.ts";
 import { markName } from "../engine/namespace.ts";
-import type { OwnerId } from "../engine/owner-id.ts";
+import { isOtherUsualOwner, type OwnerId } from "../engine/owner-id.ts";
 import { touchWindowMs } from "../engine/recent-touches.ts";
 import type { SessionEngine } from "../engine/session-engine.ts";
 import { type SharedOptions, sharedEngine } from "../engine/shared-engine.ts";
@@ -232,7 +232,7 @@ export class RequestSession {
     this.#idleMs = this.#sessions.idleMsOf(lifetime);
   }
 
-  /** Whether a login with these values is another user's, as far as `judgeLogin` can tell. */
+  /** Whether a login with these values is another user's, as far as a store without `owner` can tell. */
   isOtherLogin(values: object): boolean {
     return this.#judge(values)?.isOtherUser === true;
   }
@@ -248,11 +248,14 @@ export class RequestSession {
     this.#isHandedOver = true;
   }
 
-  /** Returns undefined if the user is known without a login key. */
+  /** Returns undefined if the `owner` option tells the users apart. */
   #judge(values: object): Login | undefined {
     const { owners } = this.#sessions.engine;
-    if (!owners.areGuessed || owners.isNamedIn({ ...this.data, ...values })) return undefined;
-    return judgeLogin(this.#loginKey, this.data, { ...values });
+    if (!owners.areGuessed) return undefined;
+    const [loginKey, given] = [this.#loginKey, { ...values }];
+    if (!owners.isNamedIn({ ...this.data, ...given }))
+      return judgeLogin(loginKey, this.data, given);
+    return { isOtherUser: isOtherUsualOwner(this.#baseline?.values ?? {}, given), loginKey };
   }
 
   /** Throws if these values could not be stored. */
@@ -304,8 +307,10 @@ export class RequestSession {
     this.#isLogin = true;
     const [sent = "", newId] = [this.#named[0], randomId()];
     const old = this.#baseline ?? new Baseline(sent, "absent");
+    const userOf = (stored: Session) =>
+      engine.owners.of(withAttributes(stored.attributes, reserved).session);
     const isGuest = (stored: Session) =>
-      engine.owners.of(withAttributes(stored.attributes, reserved).session) === null &&
+      userOf(stored) === null &&
       lastOwnerOf(stored, null) === undefined &&
       loginKeyOf(stored) === undefined;
     const digests = (stored: Session) => (isGuest(stored) ? digestsOf(stored) : []);
@@ -313,7 +318,9 @@ export class RequestSession {
     if (moved) {
       this.#named = this.#named.filter((id) => id !== old.id);
       this.#baseline = old.under(newId);
-      this.#inheritance.lastOwner = lastOwnerOf(moved, undefined) ?? this.lastOwner;
+      // A guess is compared with a guess: the stored owner may be outdated, or follow another rule.
+      const guess = engine.owners.areGuessed ? userOf(moved) : undefined;
+      this.#inheritance.lastOwner = lastOwnerOf(moved, guess) ?? this.lastOwner;
       this.#loginKey = loginKeyOf(moved) ?? this.#loginKey;
       if (!isGuest(moved)) return;
       // A login is saved whole, so it must hold what the guest's parallel requests have saved.

@@ -42,6 +42,16 @@ export function usualOwnerIn(session: object): string | null {
   }
 }
 
+/**
+ * Whether a login puts another user into one of the usual places. A look at the session after the
+ * login would miss that if the last user is still in a place that comes first.
+ */
+export function isOtherUsualOwner(loaded: object, login: object): boolean {
+  const replaced = Object.entries(loaded).filter(([name]) => Object.hasOwn(login, name));
+  const [before, after] = [usualOwnerIn(Object.fromEntries(replaced)), usualOwnerIn(login)];
+  return before !== null && after !== null && after !== before && after !== usualOwnerIn(loaded);
+}
+
 /** Returns the id that a value is or has. Only what JSON keeps counts, as the next request gets that. */
 export function idIn(value: unknown): string | null {
   const stored = storedFormOf(value);

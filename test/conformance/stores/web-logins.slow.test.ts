@@ -123,6 +123,32 @@ test("without owner, a save that changes a guessed user drops nothing", async (t
   assert.deepEqual(await read(), { user: "ada.lovelace", role: "admin" });
 });
 
+test("without owner, a login as another user counts although userId still names the last", async (t) => {
+  const { browser, put, login, read } = await openSite(t, { owner: undefined });
+  await login({ user: "ada", role: "admin" }, { maxAge: hour });
+  await put({ userId: 1 });
+  await login({ user: "ada" });
+  await login({ user: { id: 1 } });
+  assert.deepEqual(await read(), { user: { id: 1 }, userId: 1, role: "admin" });
+  await login({ user: "bob" });
+  assert.deepEqual([await read(), browser.maxAge], [{ user: "bob" }, undefined]);
+});
+
+const afterOutdatedOwner = [
+  { name: "a second step", step: { mfa: true }, kept: { user: "bob", role: "admin" } },
+  { name: "a login of that owner", step: { user: "ada" }, kept: {} },
+];
+for (const { name, step, kept } of afterOutdatedOwner) {
+  test(`without owner, an outdated stored owner does not mislead ${name}`, async (t) => {
+    const { store, browser, login, read } = await openSite(t, { owner: undefined });
+    await login({ user: "ada" });
+    // A store that does not look for the user leaves the owner as it is.
+    await store.client.patch(browser.id ?? "", { set: { user: "bob", role: "admin" } });
+    await login(step);
+    assert.deepEqual(await read(), { ...kept, ...step });
+  });
+}
+
 test("the first key of a login is no owner, and its value is stored only once", async (t) => {
   const { store, browser, login } = await openSite(t, { owner: undefined });
   await login({ token: "a secret" });
