@@ -5,6 +5,12 @@ export function nearestName(name: string, known: readonly string[]): string {
   return nearest(known, (candidate) => nameDistance(name, candidate));
 }
 
+/** Returns the known name that this one probably misspells, if there is one. */
+export function nearName(name: string, known: readonly string[]): string | undefined {
+  const near = nearestName(name, known);
+  return nameDistance(name, near) <= name.length / 2 ? near : undefined;
+}
+
 /** The edit distance between two names, ignoring case. */
 export function nameDistance(left: string, right: string): number {
   const [a, b] = [left, right].map((name) => name.slice(0, comparedCharactersMax).toLowerCase());

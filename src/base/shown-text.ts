@@ -1,9 +1,10 @@
 /**
  * Escapes the characters that a terminal would act on or hide, so that one line stays one line.
- * JSON itself escapes only those below U+0020.
+ * JSON itself escapes only those below U+0020, and stays valid. The zero-width joiner and non-joiner
+ * are harmless, and scripts and emoji need them.
  */
-export function escapeUnseen(json: string): string {
-  return json.replace(/[\p{Cc}\p{Cf}\p{Zl}\p{Zp}]/gu, (character) => {
+export function escapeUnseen(text: string): string {
+  return text.replace(/(?![\u200c\u200d])[\p{Cc}\p{Cf}\p{Zl}\p{Zp}]/gu, (character) => {
     const units = Array.from({ length: character.length }, (_, at) => character.charCodeAt(at));
     return units.map((unit) => `\\u${unit.toString(16).padStart(4, "0")}`).join("");
   });

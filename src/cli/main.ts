@@ -1,19 +1,7 @@
 import yargs, { type Argv, type InferredOptionTypes } from "yargs";
 import { readVersion } from "../daemon/version.ts";
-import {
-  type Command,
-  type CommandWords,
-  type GroupedCommand,
-  nameOfCommand,
-  UsageError,
-} from "./arguments/command.ts";
-import { formatCommandOverview } from "./arguments/command-overview.ts";
-import {
-  commandIn,
-  prepareArguments,
-  rewordParserError,
-  unescapeArguments,
-} from "./arguments/words.ts";
+import { type Command, type CommandWords, nameOfCommand, UsageError } from "./arguments/command.ts";
+import { markWords, unmarkWords, withoutIds } from "./arguments/words.ts";
 import { configCommand } from "./commands/config.ts";
 import { demoCommand } from "./commands/demo/demo.ts";
 import { destroyCommand } from "./commands/destroy.ts";
@@ -40,7 +28,7 @@ import { statsCommand } from "./commands/stats.ts";
 import { waitCommand } from "./commands/wait.ts";
 import { watchCommand } from "./commands/watch.ts";
 import { whyCommand } from "./commands/why/why.ts";
-import { handleOutputErrors, print, printError } from "./output/output.ts";
+import { handleOutputErrors, printError } from "./output/output.ts";
 import { reportCrashes, reportError } from "./output/report-error.ts";
 import { terminalColumns } from "./output/terminal.ts";
 import { describeChoice } from "./process/running-projects.ts";
@@ -49,42 +37,41 @@ import { describeChoice } from "./process/running-projects.ts";
 export async function main(argv: readonly string[]): Promise<void> {
   handleOutputErrors();
   reportCrashes();
-  const commands: GroupedCommand[] = [];
+  const commands: CommandWords[] = [];
   const parser = createParser(commands);
-  const command = commandIn(argv, commands);
+  const command = commands.find((each) => nameOfCommand(each) === argv[0]);
   parser.fail((message, error) => {
     const isUsage = error === undefined || error.name === "YError";
-    throw isUsage
-      ? new UsageError(rewordParserError(message, command?.command ?? "<command>"))
-      : error;
+    throw isUsage ? new UsageError(withoutIds(message)) : error;
   });
   try {
-    const words = prepareArguments(argv, commands);
-    if (words[0] === "--help") print(formatCommandOverview(commands, terminalColumns()));
-    else await parser.parseAsync(words);
+    await parser.parseAsync(markWords(argv, command));
   } catch (error) {
     process.exitCode = reportError(error, command && nameOfCommand(command));
   }
 }
 
 /** Returns the parser, and appends the definition of each command to `commands`. */
-export function createParser(commands: GroupedCommand[]) {
+export function createParser(commands: CommandWords[]) {
   const parser = yargs()
     .scriptName("sessioncast")
     .version(readVersion())
     .alias({ help: "h", version: "v" })
     .locale("en")
     .wrap(terminalColumns())
-    .demandCommand(1)
+    .usage("$0 <command>\n\nReplicates sessions between app servers, with no central store.")
+    .epilogue("$0 <command> --help shows the options and examples of a command.")
+    .demandCommand(1, "name a command first")
+    .recommendCommands()
+    .updateStrings({ "Did you mean %s?": "there is no such command. Did you mean %s?" })
     .strict()
-    .middleware(unescapeArguments, true)
+    .middleware(unmarkWords, true)
     .check(refuseRepeated)
     .exitProcess(false);
   const add = <Flags extends CommandWords["options"], Positionals>(
-    group: string,
     command: Command<Flags, Positionals>,
   ) => {
-    commands.push({ ...command, group });
+    commands.push(command);
     const builder = (inner: Argv) =>
       command
         .builder(inner)
@@ -94,32 +81,32 @@ export function createParser(commands: GroupedCommand[]) {
       >;
     parser.command({ ...command, builder });
   };
-  add("Run a node", startCommand);
-  add("Run a node", runCommand);
-  add("Run a node", setupCommand);
-  add("Run a node", waitCommand);
-  add("Run a node", drainCommand);
-  add("Run a node", configCommand);
-  add("Run a node", demoCommand);
-  add("Monitor", doctorCommand);
-  add("Monitor", healthCommand);
-  add("Monitor", statsCommand);
-  add("Monitor", peersCommand);
-  add("Monitor", metricsCommand);
-  add("Monitor", exporterCommand);
-  add("Inspect sessions", whyCommand);
-  add("Inspect sessions", getCommand);
-  add("Inspect sessions", listCommand);
-  add("Inspect sessions", watchCommand);
-  add("Change sessions", setCommand);
-  add("Change sessions", destroyCommand);
-  add("Change sessions", logoutCommand);
-  add("Change sessions", rotateCommand);
-  add("Move data", exportCommand);
-  add("Move data", importCommand);
-  add("Move data", preloadCommand);
-  add("Manage encryption keys", keygenCommand);
-  add("Manage encryption keys", keysCommand);
+  add(startCommand);
+  add(runCommand);
+  add(setupCommand);
+  add(waitCommand);
+  add(drainCommand);
+  add(configCommand);
+  add(demoCommand);
+  add(doctorCommand);
+  add(healthCommand);
+  add(statsCommand);
+  add(peersCommand);
+  add(metricsCommand);
+  add(exporterCommand);
+  add(whyCommand);
+  add(getCommand);
+  add(listCommand);
+  add(watchCommand);
+  add(setCommand);
+  add(destroyCommand);
+  add(logoutCommand);
+  add(rotateCommand);
+  add(exportCommand);
+  add(importCommand);
+  add(preloadCommand);
+  add(keygenCommand);
+  add(keysCommand);
   return parser;
 }
 

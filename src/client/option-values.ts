@@ -1,6 +1,6 @@
 import { bareText } from "../base/bare-text.ts";
 import { parseDuration } from "../base/duration.ts";
-import { nameDistance, nearestName } from "../base/nearest-name.ts";
+import { nearName } from "../base/nearest-name.ts";
 import { parseSize } from "../base/size.ts";
 import { limits as protocolLimits } from "../protocol/limits.ts";
 import { invalid, type SessioncastError } from "./errors.ts";
@@ -126,9 +126,7 @@ export function warnOnce(text: string): void {
 
 function rightName(name: string, known: readonly string[]): string | undefined {
   const elsewhere = Object.hasOwn(namesElsewhere, name) ? namesElsewhere[name] : undefined;
-  const nearest = nearestName(name, known);
-  const isNear = nameDistance(name, nearest) <= name.length / 2;
-  const right = elsewhere && known.includes(elsewhere) ? elsewhere : isNear ? nearest : undefined;
+  const right = elsewhere && known.includes(elsewhere) ? elsewhere : nearName(name, known);
   return right?.endsWith("Ms") ? `use ${right}, such as 60000 or "1m"` : right && `use ${right}`;
 }
 

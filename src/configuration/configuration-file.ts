@@ -3,51 +3,46 @@ import { codeOf } from "../base/error-code.ts";
 import { nameDistance, nearest } from "../base/nearest-name.ts";
 import { OperatorError } from "../base/operator-error.ts";
 import { showKey, showValue } from "../base/shown-text.ts";
-import { readText } from "../files/text-file.ts";
+import { decodeText, readBytes } from "../files/text-file.ts";
 import { requirePath } from "../files/typed-path.ts";
 import { remedyOfDenied } from "../keys/key-file-access.ts";
+import { parseCommentedJson } from "./commented-json.ts";
 import {
   type ConfigurationKey,
   configurationKeys,
   isConfigurationKey,
 } from "./configuration-schema.ts";
 import { type Candidate, type Candidates, fileVariable } from "./configuration-sources.ts";
-import { type JsonFault, positionOf, scanJson } from "./json-scan.ts";
 import { limits } from "./limits.ts";
-import { otherFormat, plainJson } from "./plain-json.ts";
 
 /** Reads the configuration file. `typed` is its path as the user gave it. */
 export function readFile(typed: string): Candidates {
   const file = requirePath(typed, "the configuration file");
-  const text = plainJson(readWhole(file));
-  const { fault = lostLetter(text), places } = scanJson(text);
-  const malformed = (fact: string, remedy: string) =>
-    new OperatorError("E_CONFIG_JSON", `the configuration file ${file} ${fact}`, remedy);
-  const format = otherFormat(text);
-  if (format !== undefined) throw malformed(format, `Write it as ${example}, or {} for defaults`);
-  if (fault !== undefined) {
-    const { line, column, remedy } = fault;
-    throw malformed(`is not valid JSON at line ${line}, column ${column}`, remedy);
+  const name = `the configuration file ${file}`;
+  const text = decodeText(readWhole(file), "E_CONFIG_FILE", name);
+  const { value, lineOf } = parseCommentedJson(text, name);
+  if (!isSection(value)) {
+    const remedy = `Write it as ${example}, or {} for defaults`;
+    throw new OperatorError("E_CONFIG_JSON", `${name} does not begin with {`, remedy);
   }
-  const placeOf = (key: string) => `file: ${file}, line ${places.get(key)?.line ?? 1}`;
-  return new Map(candidatesIn(JSON.parse(text), "", placeOf));
+  return new Map(candidatesIn(value, "", (key) => `file: ${file}, line ${lineOf(key)}`));
 }
 
 const example = '{ "gossip": { "port": 45883 } }';
 
-function readWhole(file: string): string {
-  let text: string | undefined;
+function readWhole(file: string): Buffer {
+  let bytes: Buffer | undefined;
   try {
     const descriptor = openSync(file, "r");
     try {
-      text = readText(descriptor, limits.configurationFileBytesMax);
+      bytes = readBytes(descriptor, limits.configurationFileBytesMax);
     } finally {
       closeSync(descriptor);
     }
   } catch (cause) {
     throw unreadable(file, cause);
   }
-  if (text !== undefined) return text;
+  if (bytes !== undefined) return bytes;
   throw new OperatorError(
     "E_CONFIG_FILE",
     `the file ${file} has more than ${limits.configurationFileBytesMax} bytes`,
@@ -63,14 +58,6 @@ function unreadable(file: string, cause: unknown): OperatorError {
       : `Correct the path that --config or ${fileVariable} gives, or leave it out to use defaults`;
   const fact = `the configuration file ${file} cannot be read (${code})`;
   return new OperatorError("E_CONFIG_FILE", fact, remedy, { cause });
-}
-
-/** Finds a character that could not be decoded. Comments, which may have some, are gone by now. */
-function lostLetter(text: string): JsonFault | undefined {
-  const offset = text.indexOf("\ufffd");
-  if (offset < 0) return undefined;
-  const remedy = "Save the file as UTF-8: it has a letter there in another encoding";
-  return { ...positionOf(text, offset), remedy };
 }
 
 /** `path` is the key prefix of the section, with its trailing dot. It is empty at the top level. */

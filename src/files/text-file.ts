@@ -1,10 +1,9 @@
+import { isUtf8 } from "node:buffer";
 import { readSync } from "node:fs";
+import { OperatorError } from "../base/operator-error.ts";
 
-/**
- * Reads an open file as text, or returns undefined if it is larger than `bytesMax`. Bytes that
- * cannot be decoded become U+FFFD.
- */
-export function readText(descriptor: number, bytesMax: number): string | undefined {
+/** Reads an open file, or returns undefined if it is larger than `bytesMax`. */
+export function readBytes(descriptor: number, bytesMax: number): Buffer | undefined {
   const buffer = Buffer.allocUnsafe(bytesMax + 1);
   let length = 0;
   for (;;) {
@@ -12,17 +11,15 @@ export function readText(descriptor: number, bytesMax: number): string | undefin
     length += read;
     if (read === 0 || length === buffer.length) break;
   }
-  return length > bytesMax ? undefined : decodeText(buffer.subarray(0, length));
+  return length > bytesMax ? undefined : buffer.subarray(0, length);
 }
 
 /**
- * Decodes UTF-8, or UTF-16 as Windows writes it. UTF-16 is recognised by a byte order mark, or by
- * the zero byte of a first character below U+0100. Byte order marks are removed.
+ * Decodes UTF-8, and removes a byte order mark. For any other encoding it throws an OperatorError
+ * with this `code`, which calls the file `name`.
  */
-export function decodeText(bytes: Uint8Array): string {
-  const [first, second] = bytes;
-  const isLittle = (first === 0xff && second === 0xfe) || second === 0;
-  const isBig = (first === 0xfe && second === 0xff) || first === 0;
-  const encoding = isBig ? "utf-16be" : isLittle ? "utf-16le" : "utf-8";
-  return new TextDecoder(encoding).decode(bytes);
+export function decodeText(bytes: Buffer, code: OperatorError["code"], name: string): string {
+  // UTF-16 without a byte order mark can be valid UTF-8, but has zero bytes.
+  if (isUtf8(bytes) && !bytes.includes(0)) return new TextDecoder().decode(bytes);
+  throw new OperatorError(code, `${name} is not text in UTF-8`, "Save it as UTF-8");
 }

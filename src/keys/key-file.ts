@@ -23,7 +23,7 @@ import { OperatorError } from "../base/operator-error.ts";
 import { shellWord } from "../base/shell-word.ts";
 import { isTrusted, makeWithMode } from "../files/permissions.ts";
 import { syncDirectory } from "../files/sync-directory.ts";
-import { readText } from "../files/text-file.ts";
+import { decodeText, readBytes } from "../files/text-file.ts";
 import {
   isCredential,
   isInSecretVolume,
@@ -160,13 +160,13 @@ function openToRead(path: string): { real: string; descriptor: number } {
 }
 
 function readWhole(path: string, descriptor: number): string {
-  let text: string | undefined;
+  let bytes: Buffer | undefined;
   try {
-    text = readText(descriptor, limits.keyFileBytesMax);
+    bytes = readBytes(descriptor, limits.keyFileBytesMax);
   } catch (cause) {
     throw unreadable(path, cause);
   }
-  if (text !== undefined) return text;
+  if (bytes !== undefined) return decodeText(bytes, "E_KEY_FILE", `the key file ${path}`);
   throw new OperatorError(
     "E_KEY_FILE",
     `the key file ${path} has more than ${limits.keyFileBytesMax} bytes`,

@@ -1,7 +1,7 @@
 import { closeSync, constants, fstatSync, openSync, realpathSync } from "node:fs";
 import { OperatorError } from "../base/operator-error.ts";
 import { shellWord } from "../base/shell-word.ts";
-import { readText } from "../files/text-file.ts";
+import { decodeText, readBytes } from "../files/text-file.ts";
 import {
   isInSecretVolume,
   isPlatformSecret,
@@ -37,16 +37,17 @@ export function readEnginePassword(path: string, value = ""): string | undefined
 }
 
 function readLine(path: string, variable: string, remedy?: string): string {
-  const password = readPrivate(path, variable, remedy)?.trim();
+  const bytes = readPrivate(path, variable, remedy);
   const max = limits.redisPasswordFileBytesMax;
-  if (password === undefined) throw unusable(path, `has more than ${max} bytes`, remedy);
+  if (bytes === undefined) throw unusable(path, `has more than ${max} bytes`, remedy);
+  const password = decodeText(bytes, "E_PASSWORD_FILE", `the password file ${path}`).trim();
   if (/[\r\n]/.test(password)) throw unusable(path, "has more than one line", remedy);
   if (!/[\p{Cc}\uFFFD]/u.test(password)) return password;
-  throw unusable(path, "is not text in UTF-8 or UTF-16", remedy);
+  throw unusable(path, "has a character that is not text", remedy);
 }
 
 /** Checks the open descriptor and not the path, since the file could be replaced in between. */
-function readPrivate(path: string, variable: string, usualRemedy?: string): string | undefined {
+function readPrivate(path: string, variable: string, usualRemedy?: string): Buffer | undefined {
   let descriptor: number | undefined;
   try {
     const real = realpathSync(path);
@@ -59,7 +60,7 @@ function readPrivate(path: string, variable: string, usualRemedy?: string): stri
     if ((found.mode & othersMask) !== 0 && !isSecret) {
       throw unusable(path, "is open to all users of this host", remedyOfMode("o=", path, variable));
     }
-    return readText(descriptor, limits.redisPasswordFileBytesMax);
+    return readBytes(descriptor, limits.redisPasswordFileBytesMax);
   } catch (cause) {
     if (cause instanceof OperatorError) throw cause;
     const { code } = cause as NodeJS.ErrnoException;

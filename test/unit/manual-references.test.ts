@@ -2,7 +2,7 @@
 import assert from "node:assert/strict";
 import { readdirSync, readFileSync } from "node:fs";
 import { test } from "node:test";
-import { type GroupedCommand, nameOfCommand } from "../../src/cli/arguments/command.ts";
+import { type CommandWords, nameOfCommand } from "../../src/cli/arguments/command.ts";
 import { createParser } from "../../src/cli/main.ts";
 import { severityOf, warningCodes } from "../../src/daemon/health/warning-codes.ts";
 import { generatedFiles } from "../generate/generated-files.ts";
@@ -36,16 +36,11 @@ const namesIn = (text: string) => rowsOf(text).flatMap(([first]) => codeIn(first
 
 test("the command reference has every command, argument, option and default, and no others", () => {
   const page = reference("commands");
-  const commands: GroupedCommand[] = [];
+  const commands: CommandWords[] = [];
   createParser(commands);
   const names = commands.map(nameOfCommand).sort();
   assert.deepEqual(captures(page, /^### (.+)$/gm).sort(), names);
   assert.deepEqual(captures(section(page, "Command reference"), /\]\(#(\w+)\)/g).sort(), names);
-  for (const [title, links = ""] of rowsOf(section(page, "Command reference"))) {
-    if (!links.includes("](#")) continue;
-    const listed = commands.filter(({ group }) => group === title).map(nameOfCommand);
-    assert.deepEqual(codeIn(links), listed, `--help has the group "${title}"`);
-  }
   const groups = new Map([
     ["configuration options", namesIn(section(page, "Configuration options"))],
     ["Redis options", namesIn(section(page, "Redis options"))],

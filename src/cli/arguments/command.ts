@@ -5,16 +5,9 @@ export interface CommandWords {
   /** The name and the positional arguments, such as `get <id>`. */
   readonly command: string;
   readonly describe: string;
-  /** The names that other programs use for this command. */
-  readonly synonyms?: readonly string[];
   readonly options: Readonly<Record<string, Options>>;
   /** Whether the first positional argument starts another program's command line. */
   readonly wrapsProgram?: boolean;
-}
-
-/** A command with the title under which the help lists it. */
-export interface GroupedCommand extends CommandWords {
-  readonly group: string;
 }
 
 /** The handler gets the values of `Flags`, which are its options, and those of `Positionals`. */

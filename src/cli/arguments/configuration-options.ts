@@ -47,22 +47,11 @@ export async function loadFromArguments(
   argv: Partial<InferredOptionTypes<typeof configurationOptions>>,
 ): Promise<LoadedConfiguration> {
   const { loadConfiguration } = await import("../../configuration/configuration.ts");
+  const { flagNames } = await import("../../configuration/configuration-sources.ts");
+  const flags = Object.entries(flagNames).map(([key, flag]) => [key, argv[flag]]);
   return loadConfiguration({
     file: argv.config,
     environment: process.env,
-    flags: {
-      node: argv.node,
-      cluster: argv.cluster,
-      "local.socket": argv.socket,
-      "gossip.mode": argv.mode,
-      "gossip.peers": argv.peers,
-      "gossip.group": argv.group,
-      "gossip.port": argv.port,
-      "gossip.interface": argv.interface,
-      "gossip.keyFile": argv["key-file"],
-      "gossip.insecurePlaintext": argv["insecure-plaintext"],
-      "backing.url": argv["backing-url"],
-      "log.level": argv["log-level"],
-    },
+    flags: Object.fromEntries(flags),
   });
 }

@@ -7,7 +7,6 @@ import { logRemoval, withClient } from "../sidecar-client.ts";
 
 export const destroyCommand: Command<typeof soughtOptions, { id: string }> = {
   command: "destroy <id>",
-  synonyms: ["delete", "del", "remove", "rm"],
   options: soughtOptions,
   describe: "Delete a session on all nodes (exit code 1 if not found)",
   builder: (yargs) =>

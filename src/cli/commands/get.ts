@@ -6,7 +6,6 @@ import { withClient } from "../sidecar-client.ts";
 
 export const getCommand: Command<typeof soughtOptions, { id: string }> = {
   command: "get <id>",
-  synonyms: ["show"],
   options: soughtOptions,
   describe: "Show a session (exit code 1 if not found)",
   builder: (yargs) =>

@@ -9,7 +9,6 @@ const options = {
 
 export const healthCommand: Command<typeof options> = {
   command: "health",
-  synonyms: ["alive"],
   options,
   describe: "Silent health check: exit code 0 if the sidecar responds, else 1",
   builder: (yargs) =>

@@ -26,7 +26,6 @@ const options = {
 
 export const listCommand: Command<typeof options> = {
   command: "list",
-  synonyms: ["ls"],
   options,
   describe: "List the sessions in the local sidecar or its backing store",
   builder: (yargs) =>

@@ -19,7 +19,6 @@ const columnsMax = 100;
 
 export const peersCommand: Command<typeof options> = {
   command: "peers",
-  synonyms: ["nodes", "members"],
   options,
   describe: "Show the other nodes of the cluster, as the local sidecar sees them",
   builder: (yargs) =>

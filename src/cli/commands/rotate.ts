@@ -7,7 +7,6 @@ import { resolveId, withClient } from "../sidecar-client.ts";
 
 export const rotateCommand: Command<typeof sessionOptions, { id: string; newId: string }> = {
   command: "rotate <id> <newId>",
-  synonyms: ["rename", "mv"],
   options: sessionOptions,
   describe: "Give a session a new id and invalidate the old one (exit code 1 if not found)",
   builder: (yargs) =>

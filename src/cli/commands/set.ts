@@ -20,7 +20,6 @@ const options = {
 
 export const setCommand: Command<typeof options, { id: string; attributes: readonly string[] }> = {
   command: "set <id> <attributes..>",
-  synonyms: ["put"],
   options,
   describe: "Set attributes of a session, creating it if needed",
   builder: (yargs) =>

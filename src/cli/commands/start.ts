@@ -3,7 +3,6 @@ import { loadFromArguments, sidecarOptions } from "../arguments/configuration-op
 
 export const startCommand: Command<typeof sidecarOptions> = {
   command: "start",
-  synonyms: ["serve"],
   options: sidecarOptions,
   describe: "Run the sidecar in the foreground; no configuration is needed on one machine",
   builder: (yargs) =>

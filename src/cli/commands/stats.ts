@@ -17,7 +17,6 @@ const options = {
 
 export const statsCommand: Command<typeof options> = {
   command: "stats",
-  synonyms: ["status", "info"],
   options,
   describe: "Show a one-screen summary of the local node and its cluster",
   builder: (yargs) =>

@@ -15,7 +15,6 @@ const options = {
 
 export const watchCommand: Command<typeof options> = {
   command: "watch",
-  synonyms: ["tail", "monitor"],
   options,
   describe: "Print session events (create, change, destroy, expire) until Ctrl-C",
   builder: (yargs) =>

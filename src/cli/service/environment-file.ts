@@ -1,5 +1,4 @@
 /** The format of systemd's `EnvironmentFile=`, which only resembles that of a shell. */
-import { decodeText } from "../../files/text-file.ts";
 
 export type Variables = Readonly<Record<string, string>>;
 
@@ -28,17 +27,14 @@ function unquote(part: string): string {
 /** Returns the settings that an editor shows in the file, but that systemd does not see. */
 export function ignoredSettings(bytes: Buffer): string[] {
   const seen = parseVariables(bytes.toString());
-  const meant = decodeText(bytes).matchAll(/^[ \t]*(?:export[ \t]+)?(SESSIONCAST_\w+)/gm);
+  // An editor hides a byte order mark, and the zero bytes of UTF-16.
+  const shown = bytes.toString().replace(/[\0\uFEFF\uFFFD]/g, "");
+  const meant = shown.matchAll(/^[ \t]*(?:export[ \t]+)?(SESSIONCAST_\w+)/gm);
   return [...meant].map(([, name = ""]) => name).filter((name) => !(name in seen));
 }
 
-/**
- * Sets variables whose values need no quotes, and keeps every other byte. Only UTF-16 and a byte
- * order mark are converted, because systemd reads neither.
- */
-export function withVariables(bytes: Buffer, variables: Variables): Buffer {
-  const isForeign = bytes.includes(0) || bytes.toString().startsWith("\uFEFF");
-  const text = (isForeign ? Buffer.from(decodeText(bytes)) : bytes).toString("latin1");
+/** Sets variables whose values need no quotes, and keeps all other text. */
+export function withVariables(text: string, variables: Variables): string {
   const present = parseVariables(text);
   const end = text.includes("\r\n") ? "\r\n" : "\n";
   const edited = text.replace(assignment, (line, name: string) =>
@@ -48,5 +44,5 @@ export function withVariables(bytes: Buffer, variables: Variables): Buffer {
     .filter(([name]) => !(name in present))
     .map(([name, value]) => `${name}=${value}${end}`);
   const gap = added.length > 0 && /[^\n]$/.test(edited) ? end : "";
-  return Buffer.from(edited + gap + added.join(""), "latin1");
+  return edited + gap + added.join("");
 }

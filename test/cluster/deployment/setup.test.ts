@@ -87,10 +87,7 @@ test("without multicast, setup says what to do, and --peers does it", long, asyn
     /sees app-1/,
   );
   const third = await add();
-  third.write(
-    "/srv/join",
-    Buffer.from(`\uFEFF${joinOf(second).replaceAll("\n", "\r\n")}`, "utf16le"),
-  );
+  third.write("/srv/join", Buffer.from(`\uFEFF${joinOf(second).replaceAll("\n", "\r\n")}`));
   assert.match(
     await third.run("sessioncast setup --join /srv/join; sessioncast get cart"),
     /unicast.*items/s,

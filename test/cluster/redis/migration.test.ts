@@ -415,7 +415,7 @@ test("an app's user moves keys, with a password file and a pasted URL", { skip }
     startSidecar(t),
   ]);
   const password = ["--password-file", join(directory, "password")];
-  writeFileSync(join(directory, "password"), "\ufeffhunter2\r\n", "utf16le");
+  writeFileSync(join(directory, "password"), "\ufeffhunter2\r\n");
   await each(redis, "ACL SETUSER app on >hunter2 ~* +@all -@dangerous", "ACL SETUSER default off");
   await each(redis, "SET zero 0", "SELECT 1", "SET one 1", "SELECT 3", "SET three 3");
   assert.match(

@@ -11,21 +11,16 @@ test("an environment file is read as systemd reads it", () => {
   assert.deepEqual(parseVariables(text), { C: "a b # c", D: 'a"\nE=bcd"', F: "ab", H: "" });
 });
 
-test("an edit keeps comments in Latin-1, quotes and line ends", () => {
-  const edited = withVariables(Buffer.from("# f\xfcr\r\nA=1\r\nB='2'", "latin1"), {
-    A: "3",
-    B: "2",
-    C: "4",
-  });
-  assert.equal(edited.toString("latin1"), "# f\xfcr\r\nA=3\r\nB='2'\r\nC=4\r\n");
+test("an edit keeps comments, quotes and line ends", () => {
+  const edited = withVariables("# für\r\nA=1\r\nB='2'", { A: "3", B: "2", C: "4" });
+  assert.equal(edited, "# für\r\nA=3\r\nB='2'\r\nC=4\r\n");
 });
 
-test("settings that systemd would not see are named, and an edit converts their encoding", () => {
+test("settings that systemd would not see are named", () => {
   const line = "SESSIONCAST_NODE=a\n";
   assert.deepEqual(ignoredSettings(Buffer.from(`export ${line}`)), ["SESSIONCAST_NODE"]);
   for (const encoding of ["utf8", "utf16le"] as const) {
     const bytes = Buffer.from(`\uFEFF${line}`, encoding);
     assert.deepEqual(ignoredSettings(bytes), ["SESSIONCAST_NODE"]);
-    assert.equal(withVariables(bytes, {}).toString(), line);
   }
 });

@@ -18,8 +18,7 @@ describe("help", together, () => {
     const { code, stdout, stderr } = await run(["--help"]);
     assert.equal(code, 0);
     assert.equal(stderr, "");
-    for (const verb of verbs) assert.match(stdout, new RegExp(`^ {2}${verb}\\b`, "m"));
-    assert.match(stdout, /^Inspect sessions:\n {2}why <id> +Show /m);
+    for (const verb of verbs) assert.match(stdout, new RegExp(`^ {2}sessioncast ${verb}\\b`, "m"));
   });
 
   for (const words of [["--help"], ["list", "--help"], ["doctor", "--socket", "/nowhere/x.sock"]]) {
@@ -40,7 +39,7 @@ describe("help", together, () => {
   }
 
   test("every way of asking for the version prints the package version", async () => {
-    for (const words of [["--version"], ["-v"], ["version"]]) {
+    for (const words of [["--version"], ["-v"]]) {
       const { code, stdout } = await run(words);
       assert.equal(code, 0);
       assert.match(stdout, /^\d+\.\d+\.\d+\n$/);
@@ -52,48 +51,44 @@ describe("help", together, () => {
     const { stdout: ofGet } = await run(["get", "--help"]);
     assert.equal((await run(["-h"])).stdout, overview);
     assert.equal((await run(["help"])).stdout, overview);
-    assert.equal((await run(["help", "get"])).stdout, ofGet);
-    assert.equal((await run(["show", "-h"])).stdout, ofGet);
+    assert.equal((await run(["get", "-h"])).stdout, ofGet);
   });
 });
 
 describe("wrong usage exits with 2 and one line that says why", together, () => {
   const cases: readonly (readonly [readonly string[], RegExp])[] = [
-    [[], /name a command: the commands are start, .*sessioncast --help/],
-    [["--bogus"], /name a command/],
-    [["bogus-command"], /no command bogus-command: the commands are start, run/],
-    [["--cluster", "list"], /name a command/],
-    [["statz"], /no command statz\. Did you mean stats\? See sessioncast --help/],
-    [["delet", "a"], /Did you mean destroy\?/],
-    [["gte", "a"], /Did you mean get\?/],
-    [["stat"], /Did you mean stats\?/],
-    [["stop"], /systemctl stop sessioncast/],
-    [["list", "--user", "ada"], /Did you mean --owner\?/],
-    [["3kQzSecret"], /no command 3k…076a0b: /],
-    [
-      ["stats", "--bogus"],
-      /stats has no option --bogus\. Its options are --socket, .*stats --help/,
-    ],
+    [[], /name a command first\. See sessioncast --help/],
+    [["--bogus"], /name a command first/],
+    [["-XySecret"], /^sessioncast: name a command first/],
+    [["bogus-command"], /Unknown argument: bogus-command\. See sessioncast --help/],
+    [["--cluster", "list"], /name a command first/],
+    [["--full", "destroy", "get"], /name a command first/],
+    [["statz"], /no such command\. Did you mean stats\? See sessioncast --help/],
+    [["status"], /Did you mean stats\?/],
+    [["3kQzSecret"], /Unknown argument: 3k…076a0b\./],
+    [["stats", "--bogus"], /stats has no option --bogus\. See sessioncast stats --help/],
     [["stats", "--sokcet", "/s"], /Did you mean --socket\?/],
     [["stats", "-socket", "/s"], /no option -socket\. Did you mean --socket\?/],
     [["stats", "—json"], /no option —json\. Did you mean --json\?/],
-    [["stats", "-s", "/s"], /Did you mean --socket\?/],
+    [["keygen", "—add"], /no option —add\. Did you mean --add\?/],
+    [["stats", "-s", "/s"], /stats has no option -s\./],
     [["stats", "--SOCKET=/secret"], /no option \S*\. Did you mean --socket\?/],
-    [["stats", "--socket"], /--socket needs a value/],
-    [["stats", "--socket", "--json"], /--socket needs a value/],
-    [["get"], /missing arguments: sessioncast get <id>/],
+    [["stats", "--socket"], /Not enough arguments following: socket/],
+    [["stats", "--socket", "--json"], /Not enough arguments following: socket/],
+    [["stats", "--socket", "--", "a"], /--socket needs a value/],
+    [["get"], /Not enough non-option arguments.*sessioncast get --help/],
     [["get", "a", "--bogus"], /bogus/],
     [["set", "a", "n=1", "--bogus"], /bogus/],
-    [["get", "a", "b"], /unexpected arguments \(b\): sessioncast /],
-    [["set", "a"], /missing arguments: sessioncast set <id> <attributes/],
+    [["get", "a", "b"], /Unknown argument: b\./],
+    [["set", "a"], /Not enough non-option arguments.*sessioncast set --help/],
     [["set", "a", "word"], /attribute 1 is not of the form name=value/],
     [["set", "a", "n=1", "--idle", "30"], /"30" is not a duration/],
     [["set", "--", "-Xy7", "word"], /attribute 1 is not of the form name=value/],
     [["set", "a", "--", "n=1", "-word"], /attribute 2 is not of the form name=value/],
     [["set", "a", "n=1", "word", "m=1"], /attribute 2 is not of the form name=value/],
-    [["get", "--", "-a", "-b"], /unexpected arguments \(-b\)/],
-    [["get", "a", "3kQzSecret"], /unexpected arguments \(3k…076a0b\)/],
-    [["get", "a", "-XySecret"], /unexpected arguments \(-X…\w{6}\)/],
+    [["get", "--", "-a", "-b"], /Unknown argument: -b\./],
+    [["get", "a", "3kQzSecret"], /Unknown argument: 3k…076a0b\./],
+    [["get", "a", "-XySecret"], /Unknown argument: -X…\w{6}\./],
     [["stats", "-XySecret"], /no option -X…\w{6}\./],
     [["config", "--node", "a", "--node", "b"], /--node is given twice/],
     [["list", "--limit", "0"], /--limit "0"/],
@@ -102,7 +97,7 @@ describe("wrong usage exits with 2 and one line that says why", together, () => 
     [["keygen", "--use", "1a2b3c4d", "--retire", "1a2b3c4d"], /mutually exclusive/],
     [["keygen", "--retire", "1a2b"], /eight hex digits/],
     [["keys", "relaod"], /Choices: "reload"/],
-    [["keygen", "a", "b"], /unexpected arguments \(b\): sessioncast /],
+    [["keygen", "a", "b"], /Unknown argument: b\./],
   ];
   for (const [words, reason] of cases) {
     test(`sessioncast ${words.join(" ")}`, async () => {
@@ -130,8 +125,8 @@ describe("config", together, () => {
     assert.match(stdout, /^sessions\.idleMs +1800000 \(30m\) +default$/m);
   });
 
-  test("options may come before the command, with values that are spelled like commands", async () => {
-    const { stdout } = await run(["--cluster", "list", "--node", "config", "--json", "config"]);
+  test("the value of an option may be spelled like a command", async () => {
+    const { stdout } = await run(["config", "--cluster", "list", "--node", "config", "--json"]);
     const { cluster, node } = JSON.parse(stdout);
     assert.deepEqual([cluster.value, node.value], ["list", "config"]);
   });
@@ -171,9 +166,9 @@ describe("without a sidecar", together, () => {
     ["get", "a"],
     ["get", "-Xy7Secret"],
     ["get", "--Xy7Secret"],
-    ["delete", "a"],
+    ["destroy", "a"],
     ["set", "a", "n=1"],
-    ["ls", "--prefix", "-Xy"],
+    ["list", "--prefix", "-Xy"],
   ]) {
     test(`${words.join(" ")} exits with 1 and says what to do`, async () => {
       const { code, stdout, stderr } = await run([...words, "--socket", "/nowhere/x.sock"]);

@@ -1,29 +1,21 @@
 import assert from "node:assert/strict";
 import { describe, test } from "node:test";
+import { inspect } from "node:util";
 import { fileOf, given, refusal } from "../../support/configuration-sources.ts";
 
 describe("tolerated file syntax", () => {
   const plain = '{\n  "cluster": "shop",\n  "local": { "socket": "/run/café.sock" }\n}\n';
   const meant = { cluster: "shop", "local.socket": "/run/café.sock" };
-  const bigEndian = Buffer.from(`\ufeff${plain}`, "utf16le").swap16();
   const written: Readonly<Record<string, string | Uint8Array>> = {
     "as it should be": plain,
     "with a byte order mark": `\ufeff${plain}`,
-    "in UTF-16": Buffer.from(`\ufeff${plain}`, "utf16le"),
-    "in UTF-16, without a mark": Buffer.from(plain, "utf16le"),
-    "in UTF-16, the other way round": bigEndian,
-    "the same without a mark": bigEndian.subarray(2),
     "with line ends of Windows": plain.replaceAll("\n", "\r\n"),
     "with comments": `// of the "shop"\n# and\n/* more,\n } */${plain.replace(",", ", // a")}`,
-    "with a comment in Windows-1252": Buffer.concat([
-      Buffer.from("# caf\xe9\n", "latin1"),
-      Buffer.from(plain),
-    ]),
+    "with a mark, comments and line ends of Windows": `\ufeff// café\n${plain}`
+      .replace("}\n}", "}, // the last\n}")
+      .replaceAll("\n", "\r\n"),
     "with commas behind the last entries": plain.replace('" }', '", }').replace("}\n}", "},\n}"),
     "with a comment behind such a comma": plain.replace("}\n}", "}, // the last\n}"),
-    "with curly quotes": plain.replaceAll(/"([^"]*)"/g, "“$1”"),
-    "with single quotes": plain.replaceAll('"', "'"),
-    "out of a page in Markdown": `\`\`\`json\n${plain}\`\`\`\n`,
     "with a dot for the section": '{ "cluster": "shop", "local.socket": "/run/café.sock" }',
   };
   for (const [how, content] of Object.entries(written)) {
@@ -37,52 +29,58 @@ describe("tolerated file syntax", () => {
 });
 
 describe("a file that cannot be parsed", () => {
-  const malformed: readonly (readonly [string | Uint8Array, string, RegExp])[] = [
-    ['{\n  "cluster": x\n}', "line 2, column 14", /text needs double quotes/],
-    ['{ "cluster": "a"', "line 1, column 17", /missing at the end/],
-    ['{ "cluster": "a" } {', "line 1, column 20", /put all of it into one/],
-    ['{ "cluster": "\\q" }', "line 1, column 14", /each backslash in it twice/],
-    ['{ "cluster": "a\n" }', "line 1, column 14", /End this text/],
-    ['{ "node": "a"\n  "cluster": "b" }', "line 2, column 3", /Write a comma/],
-    ["{ node: 1 }", "line 1, column 3", /key in double quotes/],
-    ['{ "node" "a" }', "line 1, column 10", /colon/],
-    ['{\r\n\t"gossip": { "port": 01 } }', "line 2, column 22", /Write a value/],
-    [`{"a":${"[".repeat(200_000)}`, "line 1, column 200006", /missing at the end/],
-    ['{ "gossip": {},\n  "gossip": {} }', "line 2, column 3", /"gossip" was there before/],
-    ['{ "log": { "level": 1, "level": 2 } }', "line 1, column 24", /"log\.level" was there before/],
-    ['{ "log.level": 1, "log": { "level": 2 } }', "line 1, column 28", /"log\.level" was there/],
-    [Buffer.from('{\n "node": "caf\xe9" }', "latin1"), "line 2, column 14", /UTF-8/],
+  const secret = "5ec7e7".repeat(10);
+  const malformed: readonly (readonly [string, string])[] = [
+    ['{ "node": "a"\n  "cluster": "b" }', " at line 2"],
+    ['/* a\n b */ {\r\n\t"gossip": { "port": 01 } }', " at line 3"],
+    ['{ "cluster": "\\q" }', " at line 1"],
+    ["{ 'node': 'a' }", " at line 1"],
+    [`# a key file\n${secret}\n`, " at line 2"],
+    [`key ${secret}`, ""],
+    [`{ "node": x${secret} }`, ""],
+    [`{"a":${"[".repeat(200_000)}`, ""],
+    ["", ""],
+    ["\n // nothing yet\n", ""],
+    ["gossip:\n  port: 21311\n", ""],
+    ["SESSIONCAST_CLUSTER=shop\n", ""],
   ];
-  for (const [content, position, remedy] of malformed) {
-    test(`the error has a position: ${JSON.stringify(String(content).slice(0, 30))}`, () => {
+  for (const [content, place] of malformed) {
+    test(`the error quotes nothing: ${JSON.stringify(content.slice(0, 30))}`, () => {
       const file = fileOf(content);
       const error = refusal({ file });
       assert.equal(error.code, "E_CONFIG_JSON");
-      assert.equal(error.fact, `the configuration file ${file} is not valid JSON at ${position}`);
-      assert.match(error.remedy, remedy);
+      assert.equal(error.fact, `the configuration file ${file} is not valid JSON${place}`);
+      assert.match(error.remedy, /^Write it as \{/);
+      assert.doesNotMatch(inspect(error), /5ec7e7/);
     });
   }
 
-  const others: readonly (readonly [string, RegExp])[] = [
-    ["", /is empty$/],
-    ["\n // nothing yet\n", /is empty$/],
-    ["gossip:\n  port: 21311\n", /is YAML and not JSON$/],
-    ["---\ncluster: shop\n", /is YAML and not JSON$/],
-    ["SESSIONCAST_CLUSTER=shop\n", /has lines with = and is not JSON$/],
-    ["[gossip]\nport = 21311\n", /has lines with = and is not JSON$/],
-    ['"log": { "level": "warn" }', /does not begin with \{$/],
-    ["\u007fELF", /does not begin with \{$/],
-    ['[{ "node": "a" }, { "node": "b" }]', /does not begin with \{$/],
-    ["null", /does not begin with \{$/],
-  ];
-  for (const [content, fact] of others) {
-    test(`the error names the mistake: ${JSON.stringify(content)}`, () => {
-      const error = refusal({ file: fileOf(content) });
-      assert.equal(error.code, "E_CONFIG_JSON");
-      assert.match(error.fact, fact);
-      assert.match(error.remedy, /\{.*\}/);
-    });
-  }
+  test("JSON that is no object is refused", () => {
+    for (const content of ["null", "7", `"${secret}"`, '[{ "node": "a" }]']) {
+      assert.match(refusal({ file: fileOf(content) }).fact, /json does not begin with \{$/);
+    }
+  });
+
+  test("a name that stands twice is refused", () => {
+    for (const [content, fact] of [
+      ['{ "gossip": {},\n  "gossip": {} }', '"gossip" a second time at line 2'],
+      ['{ "node": "}", "n\\u006fde" : "b" }', '"node" a second time at line 1'],
+      ['{ "log": { "level": 1, "level": 2 } }', '"log.level" a second time at line 1'],
+      ['{ "log.level": 1, "log": { "level": 2 } }', '"log.level" a second time at line 1'],
+    ]) {
+      const file = fileOf(content);
+      assert.equal(refusal({ file }).fact, `the configuration file ${file} has ${fact}`);
+    }
+  });
+
+  test("another encoding than UTF-8 is refused", () => {
+    const marked = Buffer.from('\ufeff{ "node": "a" }', "utf16le");
+    const bigEndian = Buffer.from(marked).swap16();
+    const latin = Buffer.from('{ "node": "caf\xe9" }', "latin1");
+    for (const bytes of [marked, marked.subarray(2), bigEndian, bigEndian.subarray(2), latin]) {
+      assert.equal(refusal({ file: fileOf(bytes) }).remedy, "Save it as UTF-8");
+    }
+  });
 
   test("a missing file, a directory and an oversized file are reported with the reason", () => {
     for (const [file, reason] of [

@@ -18,9 +18,6 @@ test("a path is expanded as a shell would expand it", () => {
     ["~/a.sock", `${home}/a.sock`],
     ['"~/a.sock"', `${home}/a.sock`],
     ["~", home],
-    ["unix:/run/a.sock", "/run/a.sock"],
-    ["unix:///run/a.sock", "/run/a.sock"],
-    ["file:///etc/a.json", "/etc/a.json"],
     ["a.sock", "a.sock"],
     ["/run/ada's app.sock", "/run/ada's app.sock"],
     ["/run/شبکه‌ها/👩‍💻.sock", "/run/شبکه‌ها/👩‍💻.sock"],
@@ -31,22 +28,25 @@ test("a path is expanded as a shell would expand it", () => {
   }
 });
 
-const faults: readonly (readonly [string, RegExp])[] = [
-  ["/run/a\u0007.sock", /nobody sees \(U\+0007\)/],
-  ["/run/a\nb.sock", /nobody sees \(U\+000A\)/],
-  ["/run/\u200ba.sock", /nobody sees \(U\+200B\)/],
-  ["/run/caf\ufffd.sock", / letters? /],
-  ["/run/\ud800.sock", / letters? /],
-  ['"/run/a.sock', /quote that belongs to no pair/],
-  ["/run/a.sock'", /quote that belongs to no pair/],
-  ["~ada/a.sock", /whose home directory/],
-  [`\${HOME}/a.sock`, /a variable in it/],
-  ["$HOME/a.sock", /a variable in it/],
-  ["/run/my\\ app.sock", /a backslash as a shell needs it/],
+const invalid: readonly string[] = [
+  "/run/a\u0007.sock",
+  "/run/a\nb.sock",
+  "/run/\u200ba.sock",
+  "/run/caf\ufffd.sock",
+  "/run/\ud800.sock",
+  '"/run/a.sock',
+  "/run/a.sock'",
+  "~ada/a.sock",
+  `\${HOME}/a.sock`,
+  "$HOME/a.sock",
+  "/run/my\\ app.sock",
+  "unix:/run/a.sock",
+  "file:///etc/a.json",
 ];
 
 test("an invalid path is rejected with the reason, wherever it is given", () => {
-  for (const [text, fault] of faults) {
+  const fault = /is no plain path/;
+  for (const text of invalid) {
     for (const key of ["local.socket", "local.statsSocket", "gossip.keyFile"]) {
       assert.match(refusal({ file: fileOf({ [key]: text }) }).message, fault);
       assert.match(refusal({ flags: { [key]: text } }).fact, fault);

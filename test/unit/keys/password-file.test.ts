@@ -30,7 +30,6 @@ function portOf(port: string, file = saved(password)) {
 test("a password is read the same, however an editor saved it", () => {
   for (const text of [password, `${password}\n`, `\uFEFF${password}\r\n`, ` ${password} \n\n`]) {
     assert.equal(readPasswordFile(saved(text)), password);
-    assert.equal(readPasswordFile(saved(Buffer.from(text, "utf16le"))), password);
   }
 });
 
@@ -49,7 +48,8 @@ test("a file that cannot protect the port is refused, and its content is not sho
     [() => saved("horse\n"), /fewer than 16/],
     [() => saved(`${password}\nhorse`), /more than one line/],
     [() => saved("horse".repeat(300)), /more than 1024 bytes/],
-    [() => saved(Buffer.from(password, "latin1")), /not text/],
+    [() => saved(Buffer.from(password, "latin1")), /Save it as UTF-8/],
+    [() => saved(Buffer.from("horse".repeat(4), "utf16le")), /Save it as UTF-8/],
     [() => directory, /not a regular file/],
     [() => join(directory, "none"), /ENOENT.*openssl rand/s],
     [() => "", /has no password.*local\.redisPasswordFile/s],

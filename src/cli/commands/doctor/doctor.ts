@@ -11,7 +11,6 @@ const options = { ...configurationOptions, ...jsonOption };
 
 export const doctorCommand: Command<typeof options> = {
   command: "doctor",
-  synonyms: ["check", "diagnose"],
   options,
   describe: "List the local node's problems and their fixes, worst first",
   builder: (yargs) =>

@@ -1,7 +1,7 @@
 import { closeSync, openSync } from "node:fs";
 import type { InferredOptionTypes, Options } from "yargs";
 import { OperatorError } from "../../../base/operator-error.ts";
-import { readText } from "../../../files/text-file.ts";
+import { decodeText, readBytes } from "../../../files/text-file.ts";
 import type { Endpoint } from "../../../migration/endpoint.ts";
 import type { Move, Summary } from "../../../migration/move-keys.ts";
 import type { EngineOptions } from "../../../redis-connector/connector.ts";
@@ -160,11 +160,13 @@ function textIn(
   if (!path) return undefined;
   try {
     const descriptor = openSync(path, "r");
-    const text = readText(descriptor, fileBytesMax);
+    const bytes = readBytes(descriptor, fileBytesMax);
     closeSync(descriptor);
-    if (text !== undefined) return text.trim();
-    throw Object.assign(new Error(), { code: "EFBIG" });
+    if (bytes === undefined) throw Object.assign(new Error(), { code: "EFBIG" });
+    const code = kind === "ca" ? "E_MIGRATION" : "E_PASSWORD_FILE";
+    return decodeText(bytes, code, `the file ${path}`).trim();
   } catch (cause) {
+    if (cause instanceof OperatorError) throw cause;
     const fact = `file ${path} cannot be read (${(cause as NodeJS.ErrnoException).code})`;
     if (kind === "ca")
       throw new OperatorError("E_MIGRATION", `the ${fact}`, "Check its path and mode");

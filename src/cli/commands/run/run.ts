@@ -4,7 +4,6 @@ import { checkPlatform } from "../../process/platform.ts";
 
 export const runCommand: Command<typeof sidecarOptions, { app: readonly string[] }> = {
   command: "run <app..>",
-  synonyms: ["exec"],
   options: sidecarOptions,
   wrapsProgram: true,
   describe: "Run an app with its own sidecar, and exit with the app's exit code",

@@ -11,7 +11,7 @@ import {
   type ConfigurationFlags,
   environmentName,
 } from "../../../configuration/configuration-sources.ts";
-import { readText } from "../../../files/text-file.ts";
+import { decodeText, readBytes } from "../../../files/text-file.ts";
 import { requirePath } from "../../../files/typed-path.ts";
 import { parseKeyFile } from "../../../keys/key-file-text.ts";
 import { parseVariables } from "../../service/environment-file.ts";
@@ -88,7 +88,8 @@ export function parseJoinFile(content: string, path: string): JoinFile {
 export function readJoinFile(typed: string): JoinFile {
   if (/[0-9a-f]{64}/i.test(typed)) throw unusable("--join takes a file, and not a key");
   const path = requirePath(typed, "the join file");
-  return parseJoinFile(read(path) ?? "", path);
+  const text = decodeText(read(path) ?? Buffer.alloc(0), "E_SETUP", `the join file ${path}`);
+  return parseJoinFile(text, path);
 }
 
 /** Returns this server's own join file. One that is damaged counts as none, and `setup` replaces it. */
@@ -101,11 +102,11 @@ export function ownJoinFile(): JoinFile | undefined {
   }
 }
 
-function read(path: string): string | undefined {
+function read(path: string): Buffer | undefined {
   let descriptor: number | undefined;
   try {
     descriptor = openSync(path, "r");
-    return readText(descriptor, limits.joinFileBytesMax);
+    return readBytes(descriptor, limits.joinFileBytesMax);
   } catch (cause) {
     throw unusable(`the join file ${path} cannot be read (${codeOf(cause)})`);
   } finally {

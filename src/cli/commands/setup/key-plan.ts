@@ -46,7 +46,7 @@ export async function planKey(
     const text = joinFile?.keyText ?? newKeyFile().text;
     return { text, steps: [{ write: path, content: text, mode: 0o600, owner: `${user}:` }] };
   }
-  const text = decodeText(bytes);
+  const text = decodeText(bytes, "E_KEY_FILE", `the key file ${path}`);
   parseKeyFile(text, path);
   // keygen and scp leave a key that only root can read.
   const isRoots =

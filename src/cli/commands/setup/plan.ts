@@ -65,9 +65,10 @@ export async function planSetup(asked: Wishes): Promise<Plan> {
   requireServer();
   const service = readService();
   const bytes = readIfPresent(environmentFile) ?? Buffer.alloc(0);
+  const text = decodeText(bytes, "E_CONFIG_FILE", environmentFile);
   const environment = {
     SESSIONCAST_SOCKET: serviceSocket,
-    ...parseVariables(decodeText(bytes)),
+    ...parseVariables(text),
     ...service.environment,
   };
   const before = presentSettings(environment);
@@ -77,7 +78,7 @@ export async function planSetup(asked: Wishes): Promise<Plan> {
     : { wishes: asked, remarks: [] };
   const key = await planKey(service, before.configuration, joinFile);
   const changes = changedSettings(environment, before, wishes, joinFile?.settings, key.text);
-  const content = withVariables(bytes, changes);
+  const content = Buffer.from(withVariables(text, changes));
   const files = new Map([[environmentFile, content]]);
   const next = { ...service, files, environment: { ...environment, ...changes } };
   const after = settingsOf(next.environment);

@@ -22,7 +22,7 @@ export function renewJoinFile(): "current" | "no_join_file" | "no_key_file" {
     const bytes = readIfPresent(path);
     if (bytes === undefined) return "no_key_file";
     if (copied?.equals(bytes)) return "current";
-    if (copyKeys(decodeText(bytes), path)) copied = bytes;
+    if (copyKeys(decodeText(bytes, "E_KEY_FILE", `the key file ${path}`), path)) copied = bytes;
   }
 }
 

@@ -21,7 +21,6 @@ const options = {
 
 export const setupCommand: Command<typeof options> = {
   command: "setup",
-  synonyms: ["install", "init"],
   options,
   describe: "Make this server a node of a cluster, as a systemd service",
   builder: (yargs) =>

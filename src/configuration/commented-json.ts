@@ -1,0 +1,58 @@
+import { OperatorError } from "../base/operator-error.ts";
+import { showValue } from "../base/shown-text.ts";
+
+/** Each pattern also matches strings, so that it finds nothing inside a string. */
+const quoted = /"[^"\\\n]*(?:\\.[^"\\\n]*)*"/.source;
+const comment = new RegExp(String.raw`${quoted}|//.*|#.*|/\*[^]*?\*/`, "g");
+const trailingComma = new RegExp(String.raw`${quoted}|,(?=\s*[}\]])`, "g");
+const nameOrBrace = new RegExp(String.raw`(${quoted})(\s*:)?|[{}]`, "g");
+
+export interface CommentedJson {
+  readonly value: unknown;
+  /** Returns the line of a name, which is `section.name` inside a section. */
+  lineOf(name: string): number;
+}
+
+/** Parses JSON with comments and trailing commas. Errors (E_CONFIG_JSON) call the text `file`. */
+export function parseCommentedJson(text: string, file: string): CommentedJson {
+  const json = text.replace(comment, blank).replace(trailingComma, blank);
+  const lineAt = (offset: number) => text.slice(0, offset).split("\n").length;
+  let value: unknown;
+  try {
+    value = JSON.parse(json);
+  } catch (error) {
+    // Only the position is taken from the error, which may quote a key file given by mistake.
+    const [, offset] = /JSON at position (\d+)/.exec(String(error)) ?? [];
+    const place = offset === undefined ? "" : ` at line ${lineAt(Number(offset))}`;
+    const remedy = 'Write it as { "gossip": { "port": 45883 } }, with double quotes around texts';
+    throw new OperatorError("E_CONFIG_JSON", `${file} is not valid JSON${place}`, remedy);
+  }
+  const offsets = new Map<string, number>();
+  for (const [name, offset] of namesIn(json)) {
+    // JSON.parse has silently dropped the first value.
+    if (offsets.has(name)) {
+      const fact = `${file} has ${showValue(name)} a second time at line ${lineAt(offset)}`;
+      throw new OperatorError("E_CONFIG_JSON", fact, "Write all of it in one place");
+    }
+    offsets.set(name, offset);
+  }
+  return { value, lineOf: (name) => lineAt(offsets.get(name) ?? 0) };
+}
+
+/** Spaces keep every other character at its offset. */
+function blank(token: string): string {
+  return token.startsWith('"') ? token : " ".repeat(token.length);
+}
+
+/** Yields the names of the two outer levels of valid JSON, each with its offset. */
+function* namesIn(json: string): Generator<[name: string, offset: number]> {
+  let depth = 0;
+  let section = "";
+  for (const { 0: token, 1: name = "", 2: colon, index } of json.matchAll(nameOrBrace)) {
+    if (token === "{") depth += 1;
+    if (token === "}") depth -= 1;
+    if (colon === undefined || depth > 2) continue;
+    if (depth === 1) section = JSON.parse(name);
+    yield [depth === 1 ? section : `${section}.${JSON.parse(name)}`, index];
+  }
+}
