@@ -61,28 +61,3 @@ export function canonicalHost(host: string): string {
     : plain.toLowerCase();
   return scope === undefined ? canonical : `${canonical}%${scope}`;
 }
-
-/** Whether a subnet, such as "10.0.1.0/24", has this address. */
-export function isInSubnet(host: string, subnet: string): boolean {
-  const [base = "", length] = subnet.split("/");
-  return bitsOf(host).startsWith(bitsOf(canonicalHost(base)).slice(0, familyMark + Number(length)));
-}
-
-/** The characters of `bitsOf` that tell the family. */
-const familyMark = 2;
-
-/** The bits of an address as the system writes it, after the mark of its family. */
-function bitsOf(address: string): string {
-  if (!isIpv6(address)) {
-    const octets = address.split(".");
-    return `4 ${octets.map((octet) => binary(Number(octet), 8)).join("")}`;
-  }
-  const [head = [], tail = []] = address.split("::").map((part) => part.split(":").filter(Boolean));
-  const zeros = Array.from({ length: 8 - head.length - tail.length }, () => "0");
-  const groups = [...head, ...zeros, ...tail];
-  return `6 ${groups.map((group) => binary(Number.parseInt(group, 16), 16)).join("")}`;
-}
-
-function binary(value: number, bits: number): string {
-  return value.toString(2).padStart(bits, "0");
-}

@@ -1,6 +1,7 @@
 import type { NetworkInterfaceInfo } from "node:os";
 import { OperatorError } from "../base/operator-error.ts";
-import { canonicalHost, isInSubnet, isIpv6 } from "./address.ts";
+import { canonicalHost, isIpv6 } from "./address.ts";
+import { isInSubnet } from "./subnet.ts";
 
 export interface ChosenInterface {
   readonly name: string;

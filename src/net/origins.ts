@@ -1,8 +1,9 @@
 import { lru } from "../base/lru.ts";
 import type { Address } from "../core/outbox.ts";
-import { isInSubnet, parseAddress } from "./address.ts";
+import { parseAddress } from "./address.ts";
 import { type ChosenInterface, type Interfaces, isLoopback, linkOf } from "./interface-choice.ts";
 import { limits } from "./limits.ts";
+import { isInSubnet } from "./subnet.ts";
 
 /**
  * Decides with which hosts a node exchanges datagrams. Linux hands a socket that is bound to the

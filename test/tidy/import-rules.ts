@@ -111,7 +111,7 @@ const allowedImports: Readonly<Record<string, Allowed>> = {
       "keys",
       "configuration",
     ],
-    packages: ["yargs"],
+    packages: ["yargs", "tar"],
     builtins: "any",
   },
 };
@@ -173,12 +173,17 @@ function peerStateLeaks(path: string, text: string): Violation[] {
   });
 }
 
+/** These files only check and match addresses, and open no socket. */
+const addressCheckers = ["src/configuration/numeric-address.ts", "src/net/subnet.ts"];
+
 const packageOwners: ReadonlyMap<string, string> = new Map([
   // A general decoder builds what bytes name: nothing reaches it but by the file that guards it.
   ["msgpackr", "src/client/values.ts"],
   // The app may not have it, and then has to be told.
   ["express-session", "src/adapters/express/express-base.ts"],
   ["wasmoon", "src/local/redis/lua/lua-vm.ts"],
+  // A development dependency: only a checkout has it.
+  ["tar", "src/cli/bundle/tar.ts"],
 ]);
 
 /**
@@ -221,8 +226,7 @@ function judge(
   specifier: string,
 ): string | undefined {
   if (specifier.startsWith(".")) return judgeRelative(path, folder, allowed, specifier);
-  // This file only checks the syntax of addresses, and opens no socket.
-  if (specifier === "node:net" && path === "src/configuration/numeric-address.ts") return undefined;
+  if (specifier === "node:net" && addressCheckers.includes(path)) return undefined;
   if (specifier.startsWith("node:") || builtinModules.includes(specifier)) {
     return judgeBuiltin(folder, allowed, specifier);
   }

@@ -7,7 +7,7 @@ import { mkdtempSync, rmSync, symlinkSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { createInterface } from "node:readline";
-import { setImmediate as nextTurn, setTimeout as pause } from "node:timers/promises";
+import { setTimeout as pause } from "node:timers/promises";
 import { fileURLToPath } from "node:url";
 import { connect } from "sessioncast";
 import { createBalancer } from "./balancer.mjs";
@@ -24,47 +24,24 @@ process.on("exit", () => {
 });
 for (const signal of ["SIGINT", "SIGTERM", "SIGHUP"]) process.on(signal, () => process.exit());
 
-// Without multicast, each sidecar needs its own port, and a list of the others.
-const hasMulticast = await canMulticast();
+// Unicast works on every machine. Each sidecar then needs its own port, and a list of the others.
 const ports = new Set();
-while (ports.size < (hasMulticast ? 1 : 3)) ports.add(String(await freeUdpPort()));
-const unicast = {
-  SESSIONCAST_GOSSIP_MODE: "unicast",
-  SESSIONCAST_GOSSIP_PEERS: [...ports].map((port) => `127.0.0.1:${port}`).join(),
-};
+while (ports.size < 3) ports.add(String(await freeUdpPort()));
 
-// With its own key and port, this cluster meets no other sidecar of the machine.
+// With its own key and ports, this cluster meets no other sidecar of the machine.
 const inherited = Object.entries(process.env).filter(([name]) => !name.startsWith("SESSIONCAST_"));
 const shared = {
   ...Object.fromEntries(inherited),
   SESSION_SECRET: randomBytes(32).toString("hex"),
   SESSIONCAST_CLUSTER: "shop",
   SESSIONCAST_GOSSIP_KEY_FILE: join(directory, "key"),
-  ...(hasMulticast ? {} : unicast),
+  SESSIONCAST_GOSSIP_MODE: "unicast",
+  SESSIONCAST_GOSSIP_PEERS: [...ports].map((port) => `127.0.0.1:${port}`).join(),
   // These fit a laptop as it comes, so that the status page has nothing to warn of.
   SESSIONCAST_GOSSIP_RECEIVE_BUFFER_BYTES: "131072",
   SESSIONCAST_SESSIONS_BYTES_MAX: "16777216",
   SESSIONCAST_LOG_LEVEL: "error",
 };
-
-/** Whether multicast works on loopback. macOS refuses it without the permission "Local Network". */
-async function canMulticast() {
-  const group = "239.255.83.67";
-  const socket = createSocket("udp4");
-  try {
-    await once(socket.bind(0, group), "listening");
-    socket.addMembership(group, "127.0.0.1");
-    socket.setMulticastInterface("127.0.0.1");
-    socket.send("probe", socket.address().port, group, () => {});
-    // After a stall of this process, the datagram is read before the verdict.
-    const late = pause(1_000, undefined, { ref: false }).then(() => nextTurn(false));
-    return await Promise.race([once(socket, "message").then(() => true), late]);
-  } catch {
-    return false;
-  } finally {
-    socket.close();
-  }
-}
 
 async function freeUdpPort() {
   const socket = createSocket("udp4");
@@ -145,7 +122,7 @@ class Server {
   }
 }
 
-const servers = ["a", "b", "c"].map((name, at) => new Server(name, [...ports][at % ports.size]));
+const servers = ["a", "b", "c"].map((name, at) => new Server(name, [...ports][at]));
 const serversUp = () => servers.filter(({ origin }) => origin !== undefined);
 const statusSocket = join(directory, "status.sock");
 
@@ -168,9 +145,6 @@ async function listen(balancer, port) {
 }
 
 say("Starting three servers, each with the shop and a sidecar.");
-say(
-  `The sidecars use ${hasMulticast ? "multicast" : "unicast, since multicast does not work here"}.`,
-);
 execFileSync(process.execPath, [sessioncast, "keygen", shared.SESSIONCAST_GOSSIP_KEY_FILE], {
   env: shared,
 });

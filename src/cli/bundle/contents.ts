@@ -29,9 +29,9 @@ function bundledPackages(): string[] {
   return installedPackages([...Object.keys(dependencies), ...optionalPeers]);
 }
 
-/** Throws unless the compilers are installed, and each package of the bundle with its licence. */
+/** Throws unless the build tools are installed, and each package of the bundle with its licence. */
 export function requirePackages(): void {
-  for (const name of ["typescript", "esbuild"]) locate(name, ".");
+  for (const name of ["typescript", "esbuild", "tar"]) locate(name, ".");
   for (const folder of bundledPackages()) licenseOfPackage(folder);
 }
 

@@ -17,12 +17,12 @@ const architectures: Readonly<Record<string, string>> = {
   ppc64: "ppc64el",
 };
 
-/** Writes the package into `directory`, and returns its name. */
-export function writeDeb(
+/** Writes the package into `directory`, which it also works in, and returns its name. */
+export async function writeDeb(
   files: readonly Entry[],
   directory: string,
   options: PackageOptions,
-): string {
+): Promise<string> {
   const { version, revision, runtime, level } = options;
   const architecture = architectures[runtime.arch] ?? runtime.arch;
   // With a tilde, a prerelease sorts before its release.
@@ -55,16 +55,14 @@ export function writeDeb(
     { path: "prerm", content: Buffer.from(scriptOf("before-removal")), isExecutable: true },
     { path: "postrm", content: Buffer.from(scriptOf("after-removal")), isExecutable: true },
   ];
-  const packed = (entries: readonly Entry[]) => {
-    const relative = entries.map((entry) => ({ ...entry, path: `./${join(".", entry.path)}` }));
-    return gzippedTarOf(relative, level);
-  };
+  const packed = (entries: readonly Entry[]) =>
+    gzippedTarOf(entries, { directory, prefix: ".", level });
   const name = `sessioncast_${full}_${architecture}.deb`;
   const archive = [
     Buffer.from("!<arch>\n"),
     ...member("debian-binary", Buffer.from("2.0\n")),
-    ...member("control.tar.gz", packed(control)),
-    ...member("data.tar.gz", packed(data)),
+    ...member("control.tar.gz", await packed(control)),
+    ...member("data.tar.gz", await packed(data)),
   ];
   writeFileSync(join(directory, name), Buffer.concat(archive));
   return name;

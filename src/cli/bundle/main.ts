@@ -70,7 +70,7 @@ async function main(): Promise<void> {
   // The file appears in `out` only when it is complete.
   const stage = mkdtempSync(resolve(out, ".sessioncast-"));
   try {
-    const name = write(format === "tar" ? contents : filesOf(contents), stage, options);
+    const name = await write(format === "tar" ? contents : filesOf(contents), stage, options);
     renameSync(join(stage, name), resolve(out, name));
     print(resolve(out, name));
   } finally {
@@ -90,14 +90,14 @@ function buildAndRepeat(): void {
   process.exitCode = spawnSync(process.execPath, words, { stdio: "inherit" }).status ?? 1;
 }
 
-function writeArchive(
+async function writeArchive(
   contents: readonly Entry[],
   directory: string,
   { version, runtime, level }: PackageOptions,
-): string {
+): Promise<string> {
   const name = `sessioncast-${version}-${runtime.platform}-${runtime.arch}`;
-  const entries = contents.map((entry) => ({ ...entry, path: join(name, entry.path) }));
-  writeFileSync(join(directory, `${name}.tar.gz`), gzippedTarOf(entries, level));
+  const archive = await gzippedTarOf(contents, { directory, prefix: name, level });
+  writeFileSync(join(directory, `${name}.tar.gz`), archive);
   return `${name}.tar.gz`;
 }
 

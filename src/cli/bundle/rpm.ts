@@ -1,13 +1,12 @@
 /** Describes the bundle to rpmbuild, which makes an .rpm of it. */
 import { spawnSync } from "node:child_process";
-import { mkdirSync, symlinkSync, writeFileSync } from "node:fs";
+import { writeFileSync } from "node:fs";
 import { dirname, join } from "node:path";
 import { OperatorError } from "../../base/operator-error.ts";
-import { makeWithMode } from "../../files/permissions.ts";
 import { packaged } from "../service/shipped-units.ts";
 import { librariesOf } from "./libraries.ts";
 import { descriptionOf, type PackageOptions, scriptOf, summary } from "./system-package.ts";
-import type { Entry } from "./tar.ts";
+import { type Entry, writeEntries } from "./tar.ts";
 
 /** rpm's names differ from Node's for these. */
 const architectures: Readonly<Record<string, string>> = {
@@ -35,7 +34,7 @@ export function writeRpm(
   const version = options.version.replace("-", "~");
   const architecture = architectures[runtime.arch] ?? runtime.arch;
   const name = `sessioncast-${version}-${revision}.${architecture}.rpm`;
-  for (const entry of files) stage(entry, join(directory, "files", entry.path));
+  writeEntries(files, join(directory, "files"));
   writeFileSync(join(directory, "spec"), specOf(files, { ...options, version }));
   const macros = {
     _topdir: directory,
@@ -53,15 +52,6 @@ export function writeRpm(
   if (status === 0) return name;
   const remedy = `Check that ${dirname(directory)} has room, and a path without spaces`;
   throw new OperatorError("E_BUNDLE", `rpmbuild failed: ${stderr.trim()}`, remedy);
-}
-
-function stage(entry: Entry, path: string): void {
-  makeWithMode(0o755, () => mkdirSync(dirname(path), { recursive: true }));
-  if ("linkTo" in entry) symlinkSync(entry.linkTo, path);
-  else {
-    const mode = entry.isExecutable ? 0o755 : 0o644;
-    makeWithMode(mode, () => writeFileSync(path, entry.content, { mode }));
-  }
 }
 
 function specOf(files: readonly Entry[], { version, revision, runtime }: PackageOptions): string {

@@ -1,10 +1,9 @@
-import { spawn } from "node:child_process";
-import { fstatSync, writeSync } from "node:fs";
+import { writeSync } from "node:fs";
 import { OperatorError } from "../../base/operator-error.ts";
 
 const readerGone = new AbortController();
 
-/** This is aborted when the reader of stdout has gone, as in `sessioncast watch | head`. */
+/** This is aborted at the first write after the reader of stdout has gone, as in `sessioncast watch | head`. */
 export const outputClosed: AbortSignal = readerGone.signal;
 
 export function print(text: string): void {
@@ -17,22 +16,6 @@ export function printJson(value: unknown): void {
 
 export function printError(text: string): void {
   process.stderr.write(`${text}\n`);
-}
-
-/**
- * A process notices a closed pipe only when it writes, and `watch` may have nothing to write for
- * hours. GNU tail notices at once and dies of SIGPIPE, so one runs as a sentinel. Any other tail, or
- * none, is harmless. Returns a function that stops it.
- */
-export function watchReader(): () => void {
-  if (!fstatSync(process.stdout.fd).isFIFO()) return () => {};
-  const words = ["-f", "/dev/null", `--pid=${process.pid}`];
-  const tail = spawn("tail", words, { stdio: ["ignore", "inherit", "ignore"] });
-  tail.on("error", () => {});
-  tail.on("exit", (_, signal) => {
-    if (signal === "SIGPIPE") readerGone.abort();
-  });
-  return () => tail.kill();
 }
 
 /** Ignores write errors, for a process that must keep running. */

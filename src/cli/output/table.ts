@@ -18,7 +18,7 @@ export function formatTable(
 ): string {
   const whole = [columns.map(({ title }) => title), ...rows];
   const widthOf = (at: number, lines: readonly (readonly string[])[]) =>
-    Math.max(...lines.map((line) => width(line[at] ?? "")));
+    Math.max(...lines.map((line) => line[at]?.length ?? 0));
   const others = columns
     .slice(1)
     .reduce((sum, _, at) => sum + gap.length + widthOf(at + 1, whole), 0);
@@ -30,38 +30,19 @@ export function formatTable(
 }
 
 export function formatPairs(pairs: readonly (readonly [string, string])[], indent = ""): string {
-  const widest = Math.max(0, ...pairs.map(([key]) => width(key)));
+  const widest = Math.max(0, ...pairs.map(([key]) => key.length));
   return pairs
-    .map(([key, value]) => `${indent}${pad(key, widest)}${gap}${value}`.trimEnd())
+    .map(([key, value]) => `${indent}${key.padEnd(widest)}${gap}${value}`.trimEnd())
     .join("\n");
 }
 
 function cut(cell: string, columnsMax: number): string {
-  if (width(cell) <= columnsMax) return cell;
+  if (cell.length <= columnsMax) return cell;
   return `${[...cell].slice(0, Math.max(cutCharactersMin, columnsMax - 1)).join("")}…`;
 }
 
 function pad(cell: string, columnWidth: number, align: Column["align"] = "left"): string {
-  const spaces = " ".repeat(Math.max(0, columnWidth - width(cell)));
-  return align === "left" ? cell + spaces : spaces + cell;
-}
-
-const asciiOnly = /^[ -~]*$/;
-/** Emoji and East Asian scripts take two columns, except for the half-width forms. */
-const wide = new RegExp(
-  "\\p{Emoji_Presentation}|\\ufe0f|(?![\\uff61-\\uffdc])[\\u3000\\uff01-\\uff60\\uffe0-\\uffe6" +
-    "\\p{scx=Han}\\p{scx=Hangul}\\p{scx=Hira}\\p{scx=Kana}\\p{scx=Bopo}\\p{scx=Yi}]",
-  "u",
-);
-
-/** Returns the width in terminal columns. A grapheme of several code points, such as é, counts once. */
-export function width(cell: string): number {
-  if (asciiOnly.test(cell)) return cell.length;
-  let columns = 0;
-  for (const { segment } of new Intl.Segmenter().segment(cell)) {
-    if (!/^[\p{M}\p{Cf}]*$/u.test(segment)) columns += wide.test(segment) ? 2 : 1;
-  }
-  return columns;
+  return align === "left" ? cell.padEnd(columnWidth) : cell.padStart(columnWidth);
 }
 
 /** Wraps text at `columnsMax`. Continuation lines are indented two spaces more than the first. */
@@ -70,7 +51,7 @@ export function wrap(text: string, columnsMax: number, indent = ""): string[] {
   let line = indent;
   for (const word of text.split(" ")) {
     const longer = line.trim() === "" ? line + word : `${line} ${word}`;
-    if (line.trim() !== "" && width(longer) > columnsMax) {
+    if (line.trim() !== "" && longer.length > columnsMax) {
       lines.push(line);
       line = `${indent}  ${word}`;
     } else {

@@ -1,28 +1,39 @@
 import { setTimeout as delay } from "node:timers/promises";
 import { formatDuration } from "../output/format.ts";
-import { outputClosed, printError, watchReader } from "../output/output.ts";
+import { outputClosed, printError } from "../output/output.ts";
 
 const pollEveryMs = 200;
 /** A long wait prints its reason at this interval. */
 const reportEveryMs = 5_000;
 
 /** Polls until `obstacle` returns undefined or the timeout passes. Returns the remaining obstacle. */
-export async function waitWhile(
+export async function pollWhile(
+  obstacle: () => Promise<string | undefined>,
+  { timeoutMs, everyMs, signal }: { timeoutMs: number; everyMs: number; signal?: AbortSignal },
+  onWait?: (reason: string, waitedMs: number) => void,
+): Promise<string | undefined> {
+  const startMs = performance.now();
+  for (;;) {
+    signal?.throwIfAborted();
+    const reason = await obstacle();
+    const waitedMs = performance.now() - startMs;
+    if (reason === undefined || waitedMs >= timeoutMs) return reason;
+    onWait?.(reason, waitedMs);
+    await delay(Math.min(everyMs, timeoutMs - waitedMs), undefined, { signal });
+  }
+}
+
+/** Polls as `pollWhile` does, and tells the user why a wait is long. */
+export function waitWhile(
   obstacle: () => Promise<string | undefined>,
   timeoutMs: number,
 ): Promise<string | undefined> {
-  const startMs = performance.now();
-  let reportAtMs = startMs + reportEveryMs;
-  for (;;) {
-    const reason = await obstacle();
-    const nowMs = performance.now();
-    if (reason === undefined || nowMs - startMs >= timeoutMs) return reason;
-    if (nowMs >= reportAtMs) {
-      reportAtMs += reportEveryMs;
-      printError(`sessioncast: waiting for ${formatDuration(nowMs - startMs)}: ${reason}`);
-    }
-    await delay(Math.min(pollEveryMs, startMs + timeoutMs - nowMs));
-  }
+  let reportAtMs = reportEveryMs;
+  return pollWhile(obstacle, { timeoutMs, everyMs: pollEveryMs }, (reason, waitedMs) => {
+    if (waitedMs < reportAtMs) return;
+    reportAtMs += reportEveryMs;
+    printError(`sessioncast: waiting for ${formatDuration(waitedMs)}: ${reason}`);
+  });
 }
 
 const watchEveryMs = 1_000;
@@ -52,11 +63,9 @@ async function untilStopped(work: (signal: AbortSignal) => Promise<void>): Promi
   const onSignal = () => stop.abort();
   process.once("SIGINT", onSignal);
   process.once("SIGTERM", onSignal);
-  const stopWatching = watchReader();
   try {
     await work(AbortSignal.any([stop.signal, outputClosed]));
   } finally {
-    stopWatching();
     process.off("SIGINT", onSignal);
     process.off("SIGTERM", onSignal);
   }

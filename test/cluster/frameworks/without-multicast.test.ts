@@ -24,7 +24,6 @@ test("without multicast, a login shows on all servers of the shop", async (t) =>
   const [jar, body] = [new CookieJar(), new URLSearchParams("username=grace&password=secret")];
   await jar.visitText(`${origin}/login`, { method: "POST", body });
   for (let page = 0; page < 3; page++) assert.match((await jar.visitText(origin)).text, /grace/);
-  assert.match(shop.output, /use unicast/);
 });
 
 test("without multicast, the demo passes", async () => {

@@ -1,11 +1,11 @@
 import assert from "node:assert/strict";
-import { spawn, spawnSync } from "node:child_process";
+import { spawn } from "node:child_process";
 import { once } from "node:events";
 import { text } from "node:stream/consumers";
 import { test } from "node:test";
 import { served } from "../../support/client/served-client.ts";
 import { program } from "../../support/processes/command-line.ts";
-import { until } from "../../support/until.ts";
+import { eventually, until } from "../../support/until.ts";
 
 /** A pipe and no socket, as Node would make for a process: a shell has to make it. */
 function inShell(script: string, socket: string) {
@@ -13,17 +13,18 @@ function inShell(script: string, socket: string) {
   return spawn("sh", words, { stdio: ["ignore", "pipe", "pipe"] });
 }
 
-const isGnu = spawnSync("tail", ["--version"]).stdout?.includes("GNU");
-
-test("watch exits when its reader closes, even without further events", {
-  skip: !isGnu && "no GNU tail",
-}, async (t) => {
+test("watch exits at an event after its reader has closed", async (t) => {
   const { client, path, server } = await served(t);
   const shell = inShell('"$0" "$1" watch --full --socket "$2" | head -n 1', path);
+  const outputs = Promise.all([text(shell.stdout), text(shell.stderr)]);
   await until(() => server.watching === 1);
-  await client.create("only", {});
-  const [shown, errors] = await Promise.all([text(shell.stdout), text(shell.stderr)]);
-  assert.match(shown, /^\S+ created +only\n$/);
+  await client.create("first", {});
+  await eventually(async () => {
+    await client.patch("first", { set: { at: performance.now() } });
+    return server.watching === 0;
+  }, "watch has exited");
+  const [shown, errors] = await outputs;
+  assert.match(shown, /^\S+ created +first\n$/);
   assert.equal(errors, "");
 });
 

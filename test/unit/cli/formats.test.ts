@@ -16,7 +16,7 @@ import { jsonValue } from "../../../src/cli/output/output.ts";
 import { formatWarnings } from "../../../src/cli/output/overview.ts";
 import { formatEnd } from "../../../src/cli/output/session-output.ts";
 import { idField, shortId, shownId } from "../../../src/cli/output/short-id.ts";
-import { formatPairs, formatTable, width } from "../../../src/cli/output/table.ts";
+import { formatPairs, formatTable } from "../../../src/cli/output/table.ts";
 
 describe("durations", () => {
   test("each unit is parsed", () => {
@@ -125,10 +125,10 @@ describe("polling", () => {
   const signal = new AbortController().signal;
   const options = { deadlineMs: 50, everyMs: 1, signal, describe: () => "it is not there" };
 
-  test("polling ends with the first value", async () => {
+  test("polling ends as soon as the condition holds", async () => {
     let asked = 0;
-    const check = async () => (++asked < 3 ? undefined : "here");
-    assert.equal(await until({ ...options, deadlineMs: 10_000, check }), "here");
+    const check = async () => ++asked >= 3;
+    await until({ ...options, deadlineMs: 10_000, check });
     assert.equal(asked, 3);
   });
 
@@ -167,13 +167,6 @@ describe("tables", () => {
   test("a missing cell is empty and a table may have no rows", () => {
     assert.equal(formatTable([{ title: "a" }, { title: "b" }], [["1"]]), "a  b\n1");
     assert.equal(formatTable([{ title: "a" }], []), "a");
-  });
-
-  test("column widths use the display width in a terminal", () => {
-    const texts = ["日本", "e\u0301é", "한국", "ｶﾅ", "👩‍👩‍👧", "❤️", "🇩🇪", "שלום", "नि", "。！"];
-    assert.deepEqual(texts.map(width), [4, 2, 4, 2, 2, 2, 2, 4, 1, 4]);
-    const table = formatTable([{ title: "session" }, { title: "ends" }], [["日本", "never"]]);
-    assert.equal(table, "session  ends\n日本     never");
   });
 
   test("pairs align their values", () => {

@@ -2,7 +2,6 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { formatOverview } from "../../../src/cli/output/overview.ts";
 import { formatPeers, peerTroubles } from "../../../src/cli/output/peer-table.ts";
-import { width } from "../../../src/cli/output/table.ts";
 import { presentPeers } from "../../../src/monitor/present-peers.ts";
 import type { ReportedPeer, ReportedStats } from "../../../src/monitor/reported-stats.ts";
 
@@ -69,7 +68,7 @@ test("the overview fits one screen with any number of warnings and peers", () =>
       });
       const lines = linesOf(text);
       assert.ok(lines.length <= 30, `${warnings} warnings, ${peers} peers: ${lines.length} lines`);
-      for (const line of lines) assert.ok(width(line) <= 80, line);
+      for (const line of lines) assert.ok(line.length <= 80, line);
       if (warnings > 0) assert.match(text, /;\n.*no key: /);
       if (peers > 15) assert.match(text, /^and \d+ more: sessioncast peers$/m);
       if (warnings > 5) assert.match(text, /and \d+ more \(see --all\): some_name/);
@@ -97,7 +96,7 @@ test("the peer table fits 100 columns, lists troubled peers first, and omits ear
       ["b", "up", "others"],
     ],
   );
-  for (const line of linesOf(text)) assert.ok(width(line) <= 100, line);
+  for (const line of linesOf(text)) assert.ok(line.length <= 100, line);
 });
 
 test("a peer's problem is shown below the table, with a remedy", () => {

@@ -1,11 +1,11 @@
-import { setTimeout as delay } from "node:timers/promises";
+import { pollWhile } from "../../process/polling.ts";
 
-export interface Condition<T> {
+export interface Condition {
   readonly deadlineMs: number;
   readonly everyMs: number;
   readonly signal: AbortSignal;
-  /** Returns undefined until the condition holds. Any error but a FatalError is retried too. */
-  check(): Promise<T | undefined>;
+  /** Returns whether the condition holds. Any error but a FatalError is retried too. */
+  check(): Promise<boolean>;
   /** Returns the text that follows "gave up after 5 s: ". */
   describe(): string;
 }
@@ -16,24 +16,16 @@ export class FatalError extends Error {
 }
 
 /** The demo polls, because it should observe only what any user could observe. */
-export async function until<T>(condition: Condition<T>): Promise<T> {
-  const giveUpAtMs = performance.now() + condition.deadlineMs;
-  let lastError: unknown;
-  do {
-    condition.signal.throwIfAborted();
+export async function until(condition: Condition): Promise<void> {
+  const obstacle = async () => {
     try {
-      const value = await condition.check();
-      if (value !== undefined) return value;
-      lastError = undefined;
+      return (await condition.check()) ? undefined : condition.describe();
     } catch (error) {
-      if (error instanceof FatalError) throw error;
-      lastError = error;
+      if (error instanceof FatalError || !(error instanceof Error)) throw error;
+      return `${condition.describe()}; last error: ${error.message}`;
     }
-    await delay(condition.everyMs, undefined, { signal: condition.signal });
-  } while (performance.now() < giveUpAtMs);
-  const reason = lastError instanceof Error ? `; last error: ${lastError.message}` : "";
-  throw new Error(
-    `gave up after ${condition.deadlineMs / 1000} s: ${condition.describe()}${reason}`,
-    { cause: lastError },
-  );
+  };
+  const reason = await pollWhile(obstacle, { ...condition, timeoutMs: condition.deadlineMs });
+  if (reason === undefined) return;
+  throw new Error(`gave up after ${condition.deadlineMs / 1000} s: ${reason}`);
 }

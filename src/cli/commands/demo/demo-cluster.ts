@@ -45,7 +45,7 @@ export class DemoCluster {
       check: async () => {
         const all = await Promise.all(this.nodes.map((node) => node.stats()));
         seen = all.map(({ state, sessions }) => `${state}, ${sessions.count} sessions`).join(" | ");
-        return options.holds(all) || undefined;
+        return options.holds(all);
       },
     });
   }

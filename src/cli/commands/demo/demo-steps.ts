@@ -176,7 +176,7 @@ async function untilAttribute(
     everyMs: readEveryMs,
     signal,
     describe: () => `node ${node.name} did not show ${name}=${String(value)}`,
-    check: async () => (await attributesOn(node))[name] === value || undefined,
+    check: async () => (await attributesOn(node))[name] === value,
   });
 }
 

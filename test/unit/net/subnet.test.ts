@@ -1,0 +1,20 @@
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import { isInSubnet } from "../../../src/net/subnet.ts";
+
+test("a subnet has the addresses of its own family that share its prefix", () => {
+  for (const [host, subnet, isIn] of [
+    ["10.0.1.255", "10.0.1.7/24", true],
+    ["10.0.2.0", "10.0.1.7/24", false],
+    ["10.0.2.0", "0.0.0.0/0", true],
+    ["fd00::1:2", "FD00:0::1/64", true],
+    ["fd00:0:0:1::2", "fd00::1/64", false],
+    ["::ffff:10.0.1.1", "10.0.1.0/24", false],
+    ["10.0.1.1", "::/0", false],
+    ["10.0.1.1", "10.0.1.1/33", false],
+    ["10.0.1.1", "10.0.1.1", false],
+    ["app-1", "eth0/24", false],
+  ] as const) {
+    assert.equal(isInSubnet(host, subnet), isIn, `${host} in ${subnet}`);
+  }
+});
