@@ -3,7 +3,7 @@
  * JSON itself escapes only those below U+0020, and stays valid. The zero-width joiner and non-joiner
  * are harmless, and scripts and emoji need them.
  */
-export function escapeUnseen(text: string): string {
+export function printable(text: string): string {
   return text.replace(/(?![\u200c\u200d])[\p{Cc}\p{Cf}\p{Zl}\p{Zp}]/gu, (character) => {
     const units = Array.from({ length: character.length }, (_, at) => character.charCodeAt(at));
     return units.map((unit) => `\\u${unit.toString(16).padStart(4, "0")}`).join("");
@@ -14,7 +14,7 @@ const shownCharactersMax = 80;
 
 /** As JSON, cut to a line: a wrong value may be a whole file pasted in. */
 export function showValue(value: unknown): string {
-  const json = escapeUnseen(JSON.stringify(value) ?? String(value));
+  const json = printable(JSON.stringify(value) ?? String(value));
   return json.length <= shownCharactersMax ? json : `${json.slice(0, shownCharactersMax)}…`;
 }
 

@@ -1,7 +1,8 @@
 import { OperatorError } from "../base/operator-error.ts";
 import type { Client, ListOptions, SessionList } from "../client/connect.ts";
+import type { Stats } from "../daemon/stats/stats.ts";
 import type { Removal } from "../local/protocol/requests.ts";
-import { askStats, type ReportedStats } from "../monitor/reported-stats.ts";
+import { askStats } from "../monitor/ask-stats.ts";
 import { printError } from "./output/output.ts";
 import { shortId } from "./output/short-id.ts";
 
@@ -20,7 +21,7 @@ export async function withClient<T>(
   }
 }
 
-export function readStats(socket: string | undefined, timeoutMs?: number): Promise<ReportedStats> {
+export function readStats(socket: string | undefined, timeoutMs?: number): Promise<Stats> {
   return withClient(socket, askStats, timeoutMs);
 }
 

@@ -1,6 +1,7 @@
 import { bareText } from "../base/bare-text.ts";
 import { parseDuration } from "../base/duration.ts";
 import { nearName } from "../base/nearest-name.ts";
+import { showValue } from "../base/shown-text.ts";
 import { parseSize } from "../base/size.ts";
 import { limits as protocolLimits } from "../protocol/limits.ts";
 import { invalid, type SessioncastError } from "./errors.ts";
@@ -32,7 +33,6 @@ export interface Bounds {
 }
 
 const anyDuration: Bounds = { min: 0, max: protocolLimits.durationMsMax };
-const shownCharactersMax = 40;
 
 /** Option names of other libraries, mapped to ours for "did you mean" hints. */
 const namesElsewhere: Readonly<Record<string, string>> = {
@@ -143,10 +143,7 @@ function isWithin(value: unknown, { min, max }: Bounds): value is number {
 
 /** Texts are cut and quoted. Of what else there is only the kind is told: it may be a session. */
 export function shown(value: unknown): string {
-  if (typeof value === "string") {
-    const isLong = value.length > shownCharactersMax;
-    return JSON.stringify(isLong ? `${value.slice(0, shownCharactersMax)}...` : value);
-  }
+  if (typeof value === "string") return showValue(value);
   if (typeof value === "function") return "a function";
   if (typeof value !== "object" || value === null) return String(value);
   return Array.isArray(value) ? "an array" : "an object";

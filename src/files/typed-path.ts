@@ -2,7 +2,7 @@ import { homedir } from "node:os";
 import { resolve } from "node:path";
 import { bareText } from "../base/bare-text.ts";
 import { OperatorError } from "../base/operator-error.ts";
-import { escapeUnseen, showValue } from "../base/shown-text.ts";
+import { printable, showValue } from "../base/shown-text.ts";
 
 /**
  * Expands a path that no shell has read: from a file, a variable or an option of an app. Nothing
@@ -15,7 +15,7 @@ export function expandPath(typed: string): string {
 
 /** Returns the reason why the path is invalid, or undefined if it is valid. */
 export function pathFault(path: string): string | undefined {
-  if (!unexpanded.test(path) && escapeUnseen(path) === path) return undefined;
+  if (!unexpanded.test(path) && printable(path) === path) return undefined;
   return "is no plain path: it has a variable, a scheme, ~user, or a stray quote or other character";
 }
 

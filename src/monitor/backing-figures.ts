@@ -1,5 +1,6 @@
-import { numberOf } from "./report-fields.ts";
-import type { ReportedStats } from "./reported-stats.ts";
+import type { Stats } from "../daemon/stats/stats.ts";
+
+type BackingStats = NonNullable<Stats["backing"]>;
 
 export interface BackingFigures {
   readonly isReachable: boolean;
@@ -11,24 +12,21 @@ export interface BackingFigures {
   readonly hitPercent: number;
 }
 
-export function backingFiguresOf({ backing }: ReportedStats): BackingFigures {
-  const { isReachable, lagMs, backlog, backlogBytes, backlogBytesMax, hits, misses } =
-    backing ?? {};
-  const commands = numberOf(hits) + numberOf(misses);
+export function backingFiguresOf(backing: BackingStats): BackingFigures {
+  const { isReachable, lagMs, backlog, backlogBytes, backlogBytesMax, hits, misses } = backing;
+  const commands = hits + misses;
   return {
-    isReachable: isReachable === true,
-    lagMs: numberOf(lagMs),
-    backlog: numberOf(backlog),
-    backlogPercent: Math.round(
-      (100 * numberOf(backlogBytes)) / Math.max(1, numberOf(backlogBytesMax)),
-    ),
-    hitPercent: commands === 0 ? 100 : Math.round((100 * numberOf(hits)) / commands),
+    isReachable,
+    lagMs,
+    backlog,
+    backlogPercent: Math.round((100 * backlogBytes) / Math.max(1, backlogBytesMax)),
+    hitPercent: commands === 0 ? 100 : Math.round((100 * hits) / commands),
   };
 }
 
 /** Returns a summary such as `up, lag 80 ms, backlog 12 (0 %), hit rate 97 %`. */
-export function describeBacking(stats: ReportedStats): string {
-  const { isReachable, lagMs, backlog, backlogPercent, hitPercent } = backingFiguresOf(stats);
+export function describeBacking(backing: BackingStats): string {
+  const { isReachable, lagMs, backlog, backlogPercent, hitPercent } = backingFiguresOf(backing);
   const waiting = `lag ${lagMs} ms, backlog ${backlog} (${backlogPercent} %)`;
   return `${isReachable ? "up" : "DOWN"}, ${waiting}, hit rate ${hitPercent} %`;
 }

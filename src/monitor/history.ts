@@ -1,6 +1,5 @@
+import type { Stats } from "../daemon/stats/stats.ts";
 import { limits } from "./limits.ts";
-import { numberOf } from "./report-fields.ts";
-import type { ReportedStats } from "./reported-stats.ts";
 
 /** The time series of the status page. A sample is null if its value was unknown. */
 export interface Charts {
@@ -23,30 +22,29 @@ export class History {
     lossesPerSecond: [],
     residentBytes: [],
   };
-  #last: ReportedStats | undefined;
+  #last: Stats | undefined;
   #lastMs = 0;
 
   /** Appends a sample to each chart. `stats` is undefined if the sidecar did not answer. */
-  add(stats: ReportedStats | undefined, nowMs: number): void {
+  add(stats: Stats | undefined, nowMs: number): void {
     const last = this.#last;
     const seconds = (nowMs - this.#lastMs) / 1_000;
-    const rate = (counters: (of: ReportedStats) => readonly unknown[]) => {
+    const rate = (counters: (of: Stats) => readonly number[]) => {
       if (stats === undefined || last === undefined) return null;
-      const sum = (of: ReportedStats) => {
-        return counters(of).reduce((total: number, value) => total + numberOf(value), 0);
+      const sum = (of: Stats) => {
+        return counters(of).reduce((total, value) => total + value, 0);
       };
       const grown = sum(stats) - sum(last);
       // A counter that has decreased was reset by a restart of the sidecar.
       return Math.round((grown < 0 ? sum(stats) : grown) / seconds);
     };
-    const size = (value: unknown) => (stats === undefined ? null : numberOf(value));
     const sample: { readonly [K in keyof Charts]: number | null } = {
-      sessions: size(stats?.sessions?.count),
-      updatesPerSecond: rate(({ stream }) => [stream?.deltasSent, stream?.deltasApplied]),
-      lagMs: size(stats?.pacing?.lagMs),
-      repairsPerSecond: rate(({ naks }) => [naks?.sequencesAsked]),
-      lossesPerSecond: rate(({ naks }) => [naks?.sequencesLost, naks?.sequencesAbandoned]),
-      residentBytes: size(stats?.memory?.residentBytes),
+      sessions: stats?.sessions.count ?? null,
+      updatesPerSecond: rate(({ stream }) => [stream.deltasSent, stream.deltasApplied]),
+      lagMs: stats?.pacing.lagMs ?? null,
+      repairsPerSecond: rate(({ naks }) => [naks.sequencesAsked]),
+      lossesPerSecond: rate(({ naks }) => [naks.sequencesLost, naks.sequencesAbandoned]),
+      residentBytes: stats?.memory.residentBytes ?? null,
     };
     for (const [name, values] of Object.entries(this.charts)) {
       values.push(sample[name as keyof Charts]);

@@ -2,12 +2,11 @@
  * Declares each metric. `npm run generate` makes the tables of the metrics reference from this.
  * These are the figures for alerts and dashboards; `stats --json` has all counters.
  */
-import type { Stats } from "../daemon/stats/stats.ts";
+import type { PeerStats, Stats } from "../daemon/stats/stats.ts";
 import type { Family, Sample } from "./open-metrics.ts";
-import { isUp, memberKey, presentPeers, unreachableMembers } from "./present-peers.ts";
+import { isUp, memberKey, presentPeers } from "./present-peers.ts";
 import { type Report, remarksIn } from "./problems.ts";
-import { numberOf, recordOf } from "./report-fields.ts";
-import type { ReportedPeer, ReportedStats } from "./reported-stats.ts";
+import { recordOf } from "./report-fields.ts";
 
 /** The section of the reference that lists a metric. */
 export type Topic = "health" | "requests" | "sessions" | "peers" | "replication" | "storage";
@@ -139,7 +138,7 @@ export const metrics: readonly Metric[] = [
     help: "1 for each active remark, warning or error that sessioncast doctor reports.",
     see: "the [codes](warnings.md)",
     samples: ({ stats, problems }) => {
-      const all = [...remarksIn(stats), ...problems];
+      const all = [...(stats ? remarksIn(stats) : []), ...problems];
       const codes = new Map(all.map(({ code, severity }) => [code, severity]));
       return [...codes].map(([code, severity]) => ({ labels: { code, severity }, value: 1 }));
     },
@@ -153,7 +152,7 @@ export const metrics: readonly Metric[] = [
     samples: ({ stats }) => {
       if (stats === undefined) return undefined;
       const { version, node, cluster } = stats;
-      const labels = { version: String(version), node: String(node), cluster: String(cluster) };
+      const labels = { version, node, cluster };
       return [{ labels, value: 1 }];
     },
   }),
@@ -186,7 +185,7 @@ export const metrics: readonly Metric[] = [
     type: "counter",
     topic: "health",
     help: "CPU time used by the sidecar.",
-    samples: ({ stats }) => stats && [{ value: numberOf(stats.cpuMicros) / 1e6 }],
+    samples: ({ stats }) => stats && [{ value: stats.cpuMicros / 1e6 }],
   }),
   metric({
     name: "event_loop_delay_seconds",
@@ -198,7 +197,7 @@ export const metrics: readonly Metric[] = [
       stats &&
       quantiles.map(([name, quantile]) => ({
         labels: { quantile },
-        value: numberOf(stats.eventLoopDelayMs?.[name]) / 1e3,
+        value: stats.eventLoopDelayMs[name] / 1e3,
       })),
   }),
   metric({
@@ -210,9 +209,9 @@ export const metrics: readonly Metric[] = [
     see: "the [reasons](#rejected-datagrams)",
     samples: ({ stats }) =>
       stats &&
-      Object.entries(recordOf(stats.datagrams?.rejected)).map(([reason, count]) => ({
+      Object.entries(stats.datagrams.rejected).map(([reason, count]) => ({
         labels: { reason },
-        value: numberOf(count),
+        value: count,
       })),
   }),
   ofPeers("peer_up", "1 if the peer responds to this node, otherwise 0.", isUp),
@@ -227,7 +226,7 @@ export const metrics: readonly Metric[] = [
     "peer_missed_ratio",
     "Fraction of this node's recent datagrams that the peer has missed.",
     (peer) => {
-      return numberOf(peer.missedShare);
+      return peer.missedShare;
     },
   ),
   ofPeers(
@@ -255,10 +254,12 @@ export const metrics: readonly Metric[] = [
     help: "1 for each node that belongs to the cluster but is dead or cut off from this node. A node that left by a planned stop is not listed.",
     samples: ({ stats }) =>
       stats &&
-      [...unreachableMembers(stats).values()].map((member) => ({
-        labels: labelsOf(member),
-        value: 1,
-      })),
+      [...new Map(stats.unreachable.map((each) => [memberKey(each), each])).values()].map(
+        (member) => ({
+          labels: labelsOf(member),
+          value: 1,
+        }),
+      ),
   }),
 ];
 
@@ -291,8 +292,8 @@ function ofField(type: Family["type"], [name, path, topic, help]: Row): Metric {
 
 /** A histogram of wait times. It is left out if the sidecar does not report them. */
 function ofWaits(name: string, kind: "reads" | "saves" | "leases", help: string): Metric {
-  const bucket = (le: string, value: unknown): Sample<"le"> => {
-    return { suffix: "_bucket", labels: { le }, value: numberOf(value) };
+  const bucket = (le: string, value = 0): Sample<"le"> => {
+    return { suffix: "_bucket", labels: { le }, value };
   };
   return metric({
     name,
@@ -301,14 +302,14 @@ function ofWaits(name: string, kind: "reads" | "saves" | "leases", help: string)
     labels: ["le"],
     help,
     samples: ({ stats }) => {
-      const boundsMs = stats?.waits?.boundsMs;
-      const { buckets, count, sumMs } = stats?.waits?.[kind] ?? {};
-      if (!Array.isArray(boundsMs) || !Array.isArray(buckets)) return undefined;
+      if (!stats?.waits) return undefined;
+      const { boundsMs } = stats.waits;
+      const { buckets, count, sumMs } = stats.waits[kind];
       return [
-        ...boundsMs.map((ms, at) => bucket(String(numberOf(ms) / 1e3), buckets[at])),
+        ...boundsMs.map((ms, at) => bucket(String(ms / 1e3), buckets[at])),
         bucket("+Inf", count),
-        { suffix: "_count", value: numberOf(count) },
-        { suffix: "_sum", value: numberOf(sumMs) / 1e3 },
+        { suffix: "_count", value: count },
+        { suffix: "_sum", value: sumMs / 1e3 },
       ];
     },
   });
@@ -318,7 +319,7 @@ function ofWaits(name: string, kind: "reads" | "saves" | "leases", help: string)
 function ofPeers(
   name: string,
   help: string,
-  measure: (peer: ReportedPeer, stats: ReportedStats) => number | boolean | undefined,
+  measure: (peer: PeerStats, stats: Stats) => number | boolean | undefined,
 ): Metric {
   return metric({
     name,
@@ -338,6 +339,9 @@ function ofPeers(
   });
 }
 
-function labelsOf({ node, address }: ReportedPeer): Record<"peer" | "address", string> {
-  return { peer: String(node), address: String(address) };
+function labelsOf({
+  node,
+  address,
+}: Pick<PeerStats, "node" | "address">): Record<"peer" | "address", string> {
+  return { peer: node, address };
 }

@@ -1,9 +1,8 @@
 import { OperatorError } from "../base/operator-error.ts";
 import { type Severity, severityOf } from "../daemon/health/warning-codes.ts";
+import type { Stats } from "../daemon/stats/stats.ts";
 import { withoutAdvice } from "../local/socket/connect-failure.ts";
 import { isSessioncastError, remedyOf } from "./remedies.ts";
-import { textsOf } from "./report-fields.ts";
-import type { ReportedStats } from "./reported-stats.ts";
 
 /** A node's problem. Its code is the same in the log, `stats`, `doctor`, metrics and the page. */
 export interface Problem {
@@ -15,7 +14,7 @@ export interface Problem {
 
 export interface Report {
   /** Undefined if the sidecar does not answer. */
-  readonly stats: ReportedStats | undefined;
+  readonly stats: Stats | undefined;
   /** Sorted by severity, the worst first. */
   readonly problems: readonly Problem[];
 }
@@ -29,7 +28,7 @@ export function problemOf({
 }
 
 /** Fetches a sidecar's health. Reports an unreachable sidecar as a problem instead of throwing. */
-export async function askReport(ask: () => Promise<ReportedStats>): Promise<Report> {
+export async function askReport(ask: () => Promise<Stats>): Promise<Report> {
   try {
     const stats = await ask();
     return { stats, problems: problemsIn(stats) };
@@ -38,13 +37,15 @@ export async function askReport(ask: () => Promise<ReportedStats>): Promise<Repo
   }
 }
 
-function problemsIn({ warnings, warningCodes }: ReportedStats): Problem[] {
-  const codes = textsOf(warningCodes);
-  return textsOf(warnings).map((text, at) => problemOf({ code: codes[at] ?? "warning", text }));
+function problemsIn({
+  warnings,
+  warningCodes,
+}: Pick<Stats, "warnings" | "warningCodes">): Problem[] {
+  return warnings.map((text, at) => problemOf({ code: warningCodes[at] ?? "warning", text }));
 }
 
 /** Returns what a node reports although it needs no action. */
-export function remarksIn({ remarks, remarkCodes }: ReportedStats = {}): Problem[] {
+export function remarksIn({ remarks, remarkCodes }: Stats): Problem[] {
   const found = problemsIn({ warnings: remarks, warningCodes: remarkCodes });
   return found.map((each) => ({ ...each, severity: "remark" }));
 }

@@ -1,4 +1,4 @@
-/** An object in a sidecar's report, with any fields. Readers of `stats` use `ReportedStats`. */
+/** An object in a survey or in a session's story, with any fields. */
 export type Fields = Readonly<Record<string, unknown>>;
 
 export function recordOf(value: unknown): Fields {

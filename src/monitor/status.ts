@@ -1,9 +1,8 @@
+import type { PeerStats, Stats } from "../daemon/stats/stats.ts";
 import { type BackingFigures, backingFiguresOf } from "./backing-figures.ts";
 import type { Charts } from "./history.ts";
-import { isUp, memberKey, presentPeers, unreachableMembers } from "./present-peers.ts";
+import { isUp, memberKey, presentPeers } from "./present-peers.ts";
 import type { Problem, Report } from "./problems.ts";
-import { numberOf } from "./report-fields.ts";
-import type { ReportedPeer, ReportedStats } from "./reported-stats.ts";
 
 /** The JSON that the status page polls every second. */
 export interface Status {
@@ -52,53 +51,58 @@ export function statusOf(
   { charts, everyMs }: Pick<Status, "charts" | "everyMs">,
 ): Status {
   if (stats === undefined) return { problems, peers: [], charts, everyMs };
-  const { count, bytes, bytesMax, stubs } = stats.sessions ?? {};
+  const { count, bytes, bytesMax, stubs } = stats.sessions;
   const node = {
-    name: String(stats.node),
-    cluster: String(stats.cluster),
-    version: String(stats.version),
-    state: String(stats.state),
-    uptimeMs: numberOf(stats.uptimeMs),
-    sessions: {
-      count: numberOf(count),
-      bytes: numberOf(bytes),
-      bytesMax: numberOf(bytesMax),
-      stubs: numberOf(stubs),
-    },
-    ...(stats.backing !== undefined && { backing: backingFiguresOf(stats) }),
-    clients: numberOf(stats.local?.clients),
-    residentBytes: numberOf(stats.memory?.residentBytes),
+    name: stats.node,
+    cluster: stats.cluster,
+    version: stats.version,
+    state: stats.state,
+    uptimeMs: stats.uptimeMs,
+    sessions: { count, bytes, bytesMax, stubs },
+    ...(stats.backing !== undefined && { backing: backingFiguresOf(stats.backing) }),
+    clients: stats.local.clients,
+    residentBytes: stats.memory.residentBytes,
   };
   return { node, problems, peers: linksOf(stats), charts, everyMs };
 }
 
-function linksOf(stats: ReportedStats): Link[] {
+function linksOf(stats: Stats): Link[] {
   const peers = presentPeers(stats);
-  const unreachable = unreachableMembers(stats);
   const known = new Set(peers.map(memberKey));
-  const unlisted = [...unreachable.values()]
+  const unreachable = new Set(stats.unreachable.map(memberKey));
+  const silence = {
+    isHeardBy: "nothing",
+    hearsBy: "nothing",
+    lastHeardMs: 0,
+    missedShare: 0,
+  } as const;
+  const unlisted = stats.unreachable
     .filter((member) => !known.has(memberKey(member)))
-    .map((member): ReportedPeer => ({ ...member, state: "down" }));
-  return [...unlisted, ...peers].map((peer) => {
-    return { ...linkOf(peer, stats), isUnreachable: unreachable.has(memberKey(peer)) };
-  });
+    .map(({ node, address }) => ({ name: node || "-", address, state: "down", ...silence }));
+  return [
+    ...unlisted.map((link) => ({ ...link, isUnreachable: true })),
+    ...peers.map((peer) => ({
+      ...linkOf(peer, stats),
+      isUnreachable: unreachable.has(memberKey(peer)),
+    })),
+  ];
 }
 
-function linkOf(peer: ReportedPeer, { paths }: ReportedStats): Link {
+function linkOf(peer: PeerStats, { paths }: Stats): Link {
   // Without multicast, every peer gets its own unicast copy of each datagram.
-  const hasGroup = paths?.mode !== "unicast";
+  const hasGroup = paths.mode !== "unicast";
   const routeOf = (getsCopies: boolean): Route => {
     if (!isUp(peer)) return "nothing";
     return hasGroup && !getsCopies ? "multicast" : "copies";
   };
   return {
-    name: String(peer.node || "-"),
-    address: String(peer.address),
-    state: isUp(peer) && peer.phase !== "ready" ? String(peer.phase) : String(peer.state),
-    lastHeardMs: numberOf(peer.lastHeardMs),
+    name: peer.node || "-",
+    address: peer.address,
+    state: isUp(peer) && peer.phase !== "ready" ? peer.phase : peer.state,
+    lastHeardMs: peer.lastHeardMs,
     isHeardBy: routeOf(peer.multicast === false),
     hearsBy: routeOf(peer.getsCopies === true),
-    missedShare: numberOf(peer.missedShare),
+    missedShare: peer.missedShare,
     ...(typeof peer.confirmMs === "number" && { confirmMs: peer.confirmMs }),
     ...(peer.isSlow === true && { isSlow: true }),
   };

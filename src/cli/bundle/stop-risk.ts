@@ -1,22 +1,21 @@
 /** Decides from a sidecar's stats whether a package may stop or restart it with nobody watching. */
 import type { Configuration } from "../../configuration/configuration.ts";
+import type { Stats } from "../../daemon/stats/stats.ts";
 import { isUp, presentPeers } from "../../monitor/present-peers.ts";
-import { listOf } from "../../monitor/report-fields.ts";
-import type { ReportedStats } from "../../monitor/reported-stats.ts";
 import { holderOfAll, soleSessions } from "../commands/drain.ts";
 import { count } from "../output/format.ts";
 
 /** Returns what a stop would lose, if anything. `directory` is where the next start will look. */
-export function lossAtStop(stats: ReportedStats, directory: string): string | undefined {
+export function lossAtStop(stats: Stats, directory: string): string | undefined {
   const sessions = soleSessions(stats);
-  const disk = stats.disk ?? {};
-  if (sessions === 0 || (disk.isKeeping && !disk.fault && disk.directory === directory)) return;
+  const { disk } = stats;
+  if (sessions === 0 || (disk?.isKeeping && !disk.fault && disk.directory === directory)) return;
   return `this server has the only copy of ${count(sessions, "session")}, in memory`;
 }
 
 /** Returns why the node would lose sessions in a restart, or would not be ready soon after it. */
 export function riskOfRestart(
-  stats: ReportedStats,
+  stats: Stats,
   { gossip, sessions }: Configuration,
 ): string | undefined {
   if (stats.state !== "ready") return `the sidecar is ${stats.state}, and a restart would wait too`;
@@ -28,6 +27,6 @@ export function riskOfRestart(
   if (loss !== undefined || holderOfAll(stats) !== undefined) return loss;
   // The disk has the sessions, but a start looks for these members before it serves any app.
   const silent = presentPeers(stats).filter(({ state }) => state === "down");
-  if (ready.length > 0 || silent.length + listOf(stats.unreachable).length === 0) return;
+  if (ready.length > 0 || silent.length + stats.unreachable.length === 0) return;
   return "no other server answers, and a restart would wait for them";
 }

@@ -1,3 +1,5 @@
+import { printable } from "../../base/shown-text.ts";
+import { formatSize } from "../../base/size.ts";
 import type { LoadedConfiguration } from "../../configuration/configuration.ts";
 import type { Command } from "../arguments/command.ts";
 import {
@@ -6,7 +8,7 @@ import {
   loadFromArguments,
 } from "../arguments/configuration-options.ts";
 import { jsonOption } from "../arguments/shared-options.ts";
-import { formatDuration, formatSize, printable } from "../output/format.ts";
+import { formatDuration } from "../output/format.ts";
 import { print, printError, printJson } from "../output/output.ts";
 import { formatTable } from "../output/table.ts";
 

@@ -1,10 +1,10 @@
 import { OperatorError } from "../../base/operator-error.ts";
+import { printable } from "../../base/shown-text.ts";
+import type { PeerStats, Stats } from "../../daemon/stats/stats.ts";
 import { isUp, presentPeers } from "../../monitor/present-peers.ts";
-import { numberOf } from "../../monitor/report-fields.ts";
-import type { ReportedPeer, ReportedStats } from "../../monitor/reported-stats.ts";
 import type { Command } from "../arguments/command.ts";
 import { readDuration, socketOption, stringOption } from "../arguments/shared-options.ts";
-import { count, formatDuration, printable } from "../output/format.ts";
+import { count, formatDuration } from "../output/format.ts";
 import { print } from "../output/output.ts";
 import { waitWhile } from "../process/polling.ts";
 import { readStats } from "../sidecar-client.ts";
@@ -60,26 +60,25 @@ export async function drain(socket: string | undefined, timeoutMs: number): Prom
   );
 }
 
-function unstoredSessions(stats: ReportedStats): number {
-  return numberOf(stats.backing?.unstored ?? stats.sessions?.count);
+function unstoredSessions(stats: Stats): number {
+  return stats.backing?.unstored ?? stats.sessions.count;
 }
 
-export function holderOfAll(stats: ReportedStats): ReportedPeer | undefined {
-  return presentPeers(stats).find(({ hasAll }) => hasAll === true);
+export function holderOfAll(stats: Stats): PeerStats | undefined {
+  return presentPeers(stats).find(({ hasAll }) => hasAll);
 }
 
 /** Returns how many sessions may be on no other node, and in no backing store. */
-export function soleSessions(stats: ReportedStats): number {
+export function soleSessions(stats: Stats): number {
   return holderOfAll(stats) === undefined ? unstoredSessions(stats) : 0;
 }
 
-function whyNot(stats: ReportedStats, sessions: number): string {
+function whyNot(stats: Stats, sessions: number): string {
   const up = presentPeers(stats).filter(isUp);
   if (up.length === 0) return `no other node is up, and this one has ${count(sessions, "session")}`;
   const all = up.map(({ node, phase, records, stubs }) => {
-    if (phase !== "ready") return `${node} is ${phase}, and has ${numberOf(records)} so far`;
-    const lacking = numberOf(stubs);
-    if (lacking > 0) return `${node} has evicted ${count(lacking, "session")}`;
+    if (phase !== "ready") return `${node} is ${phase}, and has ${records} so far`;
+    if (stubs > 0) return `${node} has evicted ${count(stubs, "session")}`;
     return `${node} may lack some, and is still synchronizing`;
   });
   return `${count(sessions, "session")} are here; ${all.join("; ")}`;

@@ -1,3 +1,4 @@
+import { printable } from "../../base/shown-text.ts";
 import type { Command } from "../arguments/command.ts";
 import {
   fullOption,
@@ -6,7 +7,7 @@ import {
   socketOption,
   stringOption,
 } from "../arguments/shared-options.ts";
-import { count, printable } from "../output/format.ts";
+import { count } from "../output/format.ts";
 import { print, printJson } from "../output/output.ts";
 import { formatEnd } from "../output/session-output.ts";
 import { idField, shownId } from "../output/short-id.ts";

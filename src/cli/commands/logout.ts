@@ -88,7 +88,7 @@ async function adviceOnUnowned(socket: string | undefined): Promise<string | und
   const survey = await askSurvey(socket);
   if (survey.hasRedisSessions === true) return redisAdvice;
   if (survey.lacksOwners === false) return undefined;
-  const servesRedis = (await readStats(socket)).local?.redis !== undefined;
+  const servesRedis = (await readStats(socket)).local.redis !== undefined;
   const advice =
     "This node has seen no session with an owner: a store for Node needs the option owner";
   return servesRedis ? `${advice}. ${redisAdvice}` : advice;

@@ -1,4 +1,5 @@
-import { askStats, type ReportedStats } from "../../monitor/reported-stats.ts";
+import type { Stats } from "../../daemon/stats/stats.ts";
+import { askStats } from "../../monitor/ask-stats.ts";
 import type { Command } from "../arguments/command.ts";
 import { jsonOption, socketOption } from "../arguments/shared-options.ts";
 import { formatCounters } from "../output/counters.ts";
@@ -51,10 +52,7 @@ function messageIfTransient(error: unknown): string {
   throw error;
 }
 
-function format(
-  stats: ReportedStats,
-  shown: { readonly json: boolean; readonly all: boolean },
-): string {
+function format(stats: Stats, shown: { readonly json: boolean; readonly all: boolean }): string {
   if (shown.json) return JSON.stringify(stats, jsonValue);
   if (!shown.all) return formatOverview(stats);
   const { warnings, warningCodes, remarks, remarkCodes, ...counters } = stats;

@@ -1,5 +1,7 @@
+import { printable } from "../../base/shown-text.ts";
+import { formatBytes } from "../../base/size.ts";
 import type { Fields } from "../../monitor/report-fields.ts";
-import { formatBytes, formatDuration, printable } from "./format.ts";
+import { formatDuration } from "./format.ts";
 import { formatPairs } from "./table.ts";
 
 /**

@@ -1,35 +1,5 @@
 import { basename, relative } from "node:path";
 import { shellWord } from "../../base/shell-word.ts";
-/**
- * Escapes the characters of untrusted text that could move a terminal's cursor or break a table's
- * line. The zero-width joiner and non-joiner are harmless, and scripts and emoji need them.
- */
-export function printable(text: string): string {
-  return text.replace(/(?![\u200c\u200d])[\p{Cc}\p{Cf}\p{Zl}\p{Zp}]/gu, (character) => {
-    const point = character.codePointAt(0) ?? 0;
-    return `\\u{${point.toString(16)}}`;
-  });
-}
-
-const kibi = 1024;
-const byteUnits = ["KiB", "MiB", "GiB", "TiB"] as const;
-
-/** Returns a rounded size, such as `256 MiB`. */
-export function formatSize(bytes: number): string {
-  let scaled = bytes;
-  let unit = "B";
-  for (const larger of byteUnits) {
-    if (scaled < kibi) break;
-    scaled /= kibi;
-    unit = larger;
-  }
-  return `${trimmed(scaled)} ${unit}`;
-}
-
-/** Returns the exact size, and a rounded one if it is large: `268435456 B (256 MiB)`. */
-export function formatBytes(bytes: number): string {
-  return bytes < kibi ? `${bytes} B` : `${bytes} B (${formatSize(bytes)})`;
-}
 
 const secondMs = 1_000;
 const minuteMs = 60 * secondMs;

@@ -1,8 +1,9 @@
+import { printable } from "../../base/shown-text.ts";
+import { formatSize } from "../../base/size.ts";
+import type { PeerStats, Stats } from "../../daemon/stats/stats.ts";
 import { describeBacking } from "../../monitor/backing-figures.ts";
 import { isUp, presentPeers } from "../../monitor/present-peers.ts";
-import { numberOf, textsOf } from "../../monitor/report-fields.ts";
-import type { ReportedPeer, ReportedStats } from "../../monitor/reported-stats.ts";
-import { count, formatDuration, formatSize, printable } from "./format.ts";
+import { count, formatDuration } from "./format.ts";
 import { formatPeers } from "./peer-table.ts";
 import { formatPairs, wrap } from "./table.ts";
 
@@ -12,7 +13,7 @@ const listedLinesMax = 15;
 const peerLinesMin = 4;
 
 /** Summarizes the node on one screen. `stats --all` shows the rest. */
-export function formatOverview(stats: ReportedStats): string {
+export function formatOverview(stats: Stats): string {
   const peers = presentPeers(stats);
   const reserved = Math.min(peerLinesMin, peers.length);
   const warnings = warningLines(stats, listedLinesMax - reserved);
@@ -37,23 +38,31 @@ const states: Readonly<Record<string, string>> = {
 };
 
 export function formatHeading(
-  { node, cluster, state, warnings }: { readonly [Name in keyof ReportedStats]?: unknown },
+  {
+    node,
+    cluster,
+    state,
+    warnings,
+  }: Pick<Stats, "node" | "cluster"> & {
+    readonly state: string;
+    readonly warnings: readonly unknown[];
+  },
   noun = "warning",
 ): string {
-  const faults = textsOf(warnings).length;
+  const faults = warnings.length;
   const trouble = faults === 0 ? "no problems found" : `${count(faults, noun)}:`;
-  const what = states[String(state)] ?? `is ${state}`;
+  const what = states[state] ?? `is ${state}`;
   return printable(`${node} of cluster ${cluster} ${what}; ${trouble}`);
 }
 
 /** Returns as many full warnings as fit, followed by the codes of the others. */
-function warningLines(stats: ReportedStats, linesMax: number): string[] {
+function warningLines(stats: Stats, linesMax: number): string[] {
   const texts = warningTexts(stats).map((text) => wrap(text, columnsMax, "  "));
   const lines: string[] = [];
   for (const [at, text] of texts.entries()) {
     const isLast = at === texts.length - 1;
     if (at > 0 && lines.length + text.length + (isLast ? 0 : 1) > linesMax) {
-      const names = textsOf(stats.warningCodes).slice(at).join(", ");
+      const names = stats.warningCodes.slice(at).join(", ");
       const others = printable(`  and ${texts.length - at} more (see --all): ${names}`);
       return [...lines, others.slice(0, columnsMax)];
     }
@@ -62,33 +71,30 @@ function warningLines(stats: ReportedStats, linesMax: number): string[] {
   return lines;
 }
 
-function figures(
-  stats: ReportedStats,
-  peers: readonly ReportedPeer[],
-): (readonly [string, string])[] {
-  const sessions = stats.sessions ?? {};
-  const [bytes, bytesMax] = [sessions.bytes, sessions.bytesMax].map(numberOf).map(formatSize);
-  const stubs = numberOf(sessions.stubs);
+function figures(stats: Stats, peers: readonly PeerStats[]): (readonly [string, string])[] {
+  const { sessions } = stats;
+  const [bytes, bytesMax] = [sessions.bytes, sessions.bytesMax].map(formatSize);
+  const { stubs } = sessions;
   const elsewhere = stubs === 0 ? "" : `, and ${stubs} evicted from this node`;
-  const expired = numberOf(sessions.keptExpired);
-  const kept = `${expired}, kept in ${formatSize(numberOf(sessions.keptExpiredBytes))}`;
+  const expired = sessions.keptExpired;
+  const kept = `${expired}, kept in ${formatSize(sessions.keptExpiredBytes)}`;
   return [
-    ["sessions", `${numberOf(sessions.count)}, in ${bytes} of ${bytesMax}${elsewhere}`],
+    ["sessions", `${sessions.count}, in ${bytes} of ${bytesMax}${elsewhere}`],
     ...(expired === 0 ? [] : [["expired", kept] as const]),
-    ...(stats.backing === undefined ? [] : [["backing", describeBacking(stats)] as const]),
-    ["memory", formatSize(numberOf(stats.memory?.residentBytes))],
-    ["clients", `${numberOf(stats.local?.clients)}, commands included`],
-    ["running", `${formatDuration(numberOf(stats.uptimeMs))}, version ${stats.version}`],
+    ...(stats.backing === undefined ? [] : [["backing", describeBacking(stats.backing)] as const]),
+    ["memory", formatSize(stats.memory.residentBytes)],
+    ["clients", `${stats.local.clients}, commands included`],
+    ["running", `${formatDuration(stats.uptimeMs)}, version ${stats.version}`],
     ["peers", describePeers(stats, peers)],
   ];
 }
 
 /** Returns a text such as `2 up with the same sessions, 1 down`. */
-function describePeers({ digest }: ReportedStats, peers: readonly ReportedPeer[]): string {
+function describePeers({ digest }: Stats, peers: readonly PeerStats[]): string {
   const present = peers.filter(isUp);
   const isEqual = present.every((peer) => peer.digest === digest || peer.isBacked === true);
   const sameness = isEqual ? "with the same sessions" : "not all with the same sessions now";
-  const absent = new Set(peers.filter((peer) => !isUp(peer)).map(({ state }) => String(state)));
+  const absent = new Set(peers.filter((peer) => !isUp(peer)).map(({ state }) => state));
   const counts = [...absent].map((state) => {
     return `${peers.filter((peer) => peer.state === state).length} ${state}`;
   });
@@ -97,12 +103,14 @@ function describePeers({ digest }: ReportedStats, peers: readonly ReportedPeer[]
 }
 
 /** Appends the code that the log uses for each warning. */
-function warningTexts({ warnings, warningCodes }: ReportedStats): readonly string[] {
-  const codes = textsOf(warningCodes);
-  return textsOf(warnings).map((text, at) => printable(`${text} (${codes[at]})`));
+function warningTexts({
+  warnings,
+  warningCodes,
+}: Pick<Stats, "warnings" | "warningCodes">): readonly string[] {
+  return warnings.map((text, at) => printable(`${text} (${warningCodes[at]})`));
 }
 
-export function formatWarnings(stats: ReportedStats): string {
+export function formatWarnings(stats: Stats): string {
   const texts = warningTexts(stats);
   const remarks = warningTexts({ warnings: stats.remarks, warningCodes: stats.remarkCodes });
   const warnings = texts.length === 0 ? "warnings  none" : ["warnings:", ...texts].join("\n  ");

@@ -1,25 +1,25 @@
+import { printable } from "../../base/shown-text.ts";
+import type { PeerStats } from "../../daemon/stats/stats.ts";
 import { isUp } from "../../monitor/present-peers.ts";
-import { numberOf } from "../../monitor/report-fields.ts";
-import type { ReportedPeer } from "../../monitor/reported-stats.ts";
-import { formatDuration, printable } from "./format.ts";
+import { formatDuration } from "./format.ts";
 import { formatTable, wrap } from "./table.ts";
 
 const titles = ["node", "state", "sessions", "heard"];
 
 /** Prints one line per peer. `digest` is the digest of this node's sessions. */
 export function formatPeers(
-  peers: readonly ReportedPeer[],
+  peers: readonly PeerStats[],
   shown: { readonly digest: unknown; readonly columnsMax: number; readonly addresses: boolean },
 ): string {
   const addresses = shown.addresses ? ["address"] : [];
   const isTimed = peers.some(({ confirmMs }) => typeof confirmMs === "number");
   const rows = peers.map((peer) => [
-    printable(String(peer.node || "-")),
-    String(isUp(peer) && peer.phase !== "ready" ? peer.phase : peer.state),
+    printable(peer.node || "-"),
+    isUp(peer) && peer.phase !== "ready" ? peer.phase : peer.state,
     isUp(peer) ? sameness(peer, shown.digest) : "-",
-    `${formatDuration(numberOf(peer.lastHeardMs))} ago`,
+    `${formatDuration(peer.lastHeardMs)} ago`,
     ...(isTimed ? [confirmationTime(peer)] : []),
-    ...(shown.addresses ? [printable(String(peer.address))] : []),
+    ...(shown.addresses ? [printable(peer.address)] : []),
   ]);
   const columns = [...titles, ...(isTimed ? ["confirms"] : []), ...addresses].map((title) => ({
     title,
@@ -27,22 +27,19 @@ export function formatPeers(
   return formatTable(columns, rows, shown.columnsMax);
 }
 
-function confirmationTime(peer: ReportedPeer): string {
+function confirmationTime(peer: PeerStats): string {
   const { confirmMs } = peer;
   return isUp(peer) && typeof confirmMs === "number" ? `${confirmMs.toFixed(1)} ms` : "-";
 }
 
-function sameness({ digest, isBacked }: ReportedPeer, own: unknown): string {
+function sameness({ digest, isBacked }: PeerStats, own: unknown): string {
   return isBacked === true ? "a cache" : digest === own ? "the same" : "others";
 }
 
 /** Describes each problem of a peer or of the path to it, with its remedy. */
-export function peerTroubles(
-  peers: readonly ReportedPeer[],
-  columnsMax: number,
-): readonly string[] {
+export function peerTroubles(peers: readonly PeerStats[], columnsMax: number): readonly string[] {
   return peers.flatMap((peer) => {
-    const share = Math.round(100 * numberOf(peer.missedShare));
+    const share = Math.round(100 * peer.missedShare);
     const troubles = [
       peer.state === "down" && "not responding: if it does not come back, start its sidecar",
       peer.multicastFault && `its multicast does not arrive: ${peer.multicastFault}`,

@@ -1,10 +1,10 @@
 import { codeOf } from "../../base/error-code.ts";
 import { traceOf } from "../../base/error-trace.ts";
 import { OperatorError } from "../../base/operator-error.ts";
+import { printable } from "../../base/shown-text.ts";
 import { withoutAdvice } from "../../local/socket/connect-failure.ts";
 import { isSessioncastError, remedyOf } from "../../monitor/remedies.ts";
 import { UsageError } from "../arguments/command.ts";
-import { printable } from "./format.ts";
 import { printError } from "./output.ts";
 
 /**

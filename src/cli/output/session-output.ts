@@ -1,5 +1,6 @@
+import { printable } from "../../base/shown-text.ts";
 import type { Session } from "../../client/connect.ts";
-import { formatDuration, printable } from "./format.ts";
+import { formatDuration } from "./format.ts";
 import { withoutTokens } from "./hidden-tokens.ts";
 import { jsonValue, print, printError } from "./output.ts";
 import { idField, shownId } from "./short-id.ts";

@@ -1,5 +1,5 @@
 import { createHash } from "node:crypto";
-import { printable } from "./format.ts";
+import { printable } from "../../base/shown-text.ts";
 
 const charactersMax = 4;
 const digestCharacters = 6;

@@ -1,8 +1,8 @@
 import { codeOf } from "../../base/error-code.ts";
 import { OperatorError } from "../../base/operator-error.ts";
+import { printable } from "../../base/shown-text.ts";
 import { withoutAdvice } from "../../local/socket/connect-failure.ts";
-import { numberOf } from "../../monitor/report-fields.ts";
-import { count, formatDuration, printable } from "../output/format.ts";
+import { count, formatDuration } from "../output/format.ts";
 import { isTransient } from "../output/report-error.ts";
 import { readStats } from "../sidecar-client.ts";
 import { waitWhile } from "./polling.ts";
@@ -30,7 +30,7 @@ async function whyNotReady(socket: string | undefined): Promise<string | undefin
     const { state, sessions, waitsFor } = await readStats(socket);
     if (state === "ready") return undefined;
     if (typeof waitsFor === "string") return `the sidecar is ${state}: ${printable(waitsFor)}`;
-    const held = count(numberOf(sessions?.count), "session");
+    const held = count(sessions.count, "session");
     return `the sidecar is ${state} and has ${held} so far`;
   } catch (error) {
     if (isTransient(error)) return withoutAdvice(error.message);

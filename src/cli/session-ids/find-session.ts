@@ -5,11 +5,11 @@
  * candidates.ts. `why` asks only for stories, which does not count as a use of a session.
  */
 import { OperatorError } from "../../base/operator-error.ts";
+import { printable } from "../../base/shown-text.ts";
 import type { Client } from "../../client/connect.ts";
 import { askStories, askSurvey } from "../../client/operator-reports.ts";
 import { libraries, springKeys } from "../../local/redis/sessions/libraries.ts";
 import { type Fields, recordOf, textsOf } from "../../monitor/report-fields.ts";
-import { printable } from "../output/format.ts";
 import { shortId } from "../output/short-id.ts";
 import { resolveId } from "../sidecar-client.ts";
 import { type Candidate, type Candidates, candidatesOf } from "./candidates.ts";

@@ -1,5 +1,7 @@
 /** Describes a node's large sessions, and warns if they keep holding up the writes of other users. */
+
 import type { Now } from "../../base/now.ts";
+import { formatSize } from "../../base/size.ts";
 import type { Replica } from "../../core/replica.ts";
 import type { Store } from "../../core/store/store.ts";
 import type { StoredRecord } from "../../core/store/stored-record.ts";
@@ -23,7 +25,7 @@ export function describeLarge(sessions: readonly StoredRecord[]): string {
   }
   return [...largest]
     .slice(0, limits.largePatternsShownMax)
-    .map(([keys, bytes]) => `${keys} with up to ${(bytes / 1e6).toFixed(1)} MB`)
+    .map(([keys, bytes]) => `${keys} with up to ${formatSize(bytes)}`)
     .join(", ");
 }
 

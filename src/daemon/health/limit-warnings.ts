@@ -1,4 +1,5 @@
 /** Warns of requests that a limit has refused. PHP and others answer with 200 all the same. */
+import { formatBytes } from "../../base/size.ts";
 import { roomyStoreBytes } from "../../core/commands/session-size.ts";
 import type { LimitRefusal } from "../../local/limit-refusals.ts";
 import type { NativeLimit } from "../../local/native/request-handler.ts";
@@ -91,14 +92,14 @@ function explainRedis({ reason, excess }: Refused<RedisLimit>, setting: number):
   if (reason === "sessionTooLarge") return explainSessionSize(excess?.limit ?? 0, setting);
   if (reason === "tooLarge") {
     return (
-      `a key that is not known as a session exceeds the limit of ${sizeText(excess?.limit ?? 0)}. ` +
+      `a key that is not known as a session exceeds the limit of ${formatBytes(excess?.limit ?? 0)}. ` +
       "If these keys are sessions, give them a rule in local.redisLogoutRules on every node, " +
-      `which allows up to ${sizeText(setting)}. Otherwise store less, ${orRedis}`
+      `which allows up to ${formatBytes(setting)}. Otherwise store less, ${orRedis}`
     );
   }
   if (reason === "commandTooLong") {
     return (
-      `a command exceeds the limit of ${sizeText(redisLimits.redisCommandBytesMax)} or ` +
+      `a command exceeds the limit of ${formatBytes(redisLimits.redisCommandBytesMax)} or ` +
       `${redisLimits.redisArgumentsMax} arguments, which closes its connection: send less at once, ${orRedis}`
     );
   }
@@ -121,23 +122,19 @@ function explainNative({ reason, excess }: Refused<NativeLimit>, setting: number
 function explainSessionSize(limit: number, setting: number): string {
   const { sessionBytesMax } = protocolLimits;
   const fact =
-    `a session exceeds the limit of ${sizeText(limit)}, ` +
+    `a session exceeds the limit of ${formatBytes(limit)}, ` +
     "so that it is not saved and its user may be logged out";
   const keepLess = "keep less in the session, or use another store for that app";
   if (limit === sessionBytesMax) return `${fact}: ${keepLess}`;
   if (limit === setting) {
     return (
       `${fact}: sessions.sessionBytesMax sets that limit, and may be raised to ` +
-      `${sizeText(sessionBytesMax)}. Otherwise ${keepLess}`
+      `${formatBytes(sessionBytesMax)}. Otherwise ${keepLess}`
     );
   }
   const [alone, backed] = [false, true].map((each) => Math.ceil(roomyStoreBytes(each) / mebi));
   return (
     `${fact}: give every node a sessions.bytesMax of ${alone} MiB, or ${backed} MiB with a ` +
-    `backing store, and the memory for that, which allows ${sizeText(setting)}. Otherwise ${keepLess}`
+    `backing store, and the memory for that, which allows ${formatBytes(setting)}. Otherwise ${keepLess}`
   );
-}
-
-function sizeText(bytes: number): string {
-  return `${bytes} bytes (${Number((bytes / mebi).toFixed(1))} MiB)`;
 }

@@ -1,4 +1,4 @@
-import { escapeUnseen } from "../../base/shown-text.ts";
+import { printable } from "../../base/shown-text.ts";
 import { type LogLevel, logLevels } from "../../configuration/configuration-schema.ts";
 
 export type LogFields = Readonly<Record<string, string | number | boolean>>;
@@ -57,5 +57,5 @@ const barePattern = /^[!#-<>-[\]-~]+$/;
 /** Quotes a value if needed, and escapes control characters, since it may come from a peer. */
 function quoted(text: string): string {
   if (barePattern.test(text)) return text;
-  return escapeUnseen(JSON.stringify(text));
+  return printable(JSON.stringify(text));
 }

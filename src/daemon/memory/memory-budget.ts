@@ -1,5 +1,6 @@
 import { freemem, totalmem } from "node:os";
 import { getHeapStatistics } from "node:v8";
+import { formatMebibytes } from "../../base/size.ts";
 import type { Configuration } from "../../configuration/configuration.ts";
 import type { StoreMemory } from "../../core/store/eviction/capacity.ts";
 import { limits as storeLimits } from "../../core/store/limits.ts";
@@ -86,31 +87,28 @@ function heapBudget(totalBytes: number): number {
   return limits.smallHeapBytes + Math.max(0, totalBytes - limits.smallContainerBytes) / 2;
 }
 
-const mebi = 1_048_576;
-
 export function memoryWarnings(
   { totalBytes, freeBytes }: ProcessMemory,
   { storeBytes }: MemoryBudget,
   { bytesMax, stubsMax }: Pick<Configuration["sessions"], "bytesMax" | "stubsMax">,
   hasBridge = false,
 ): Warning[] {
-  const inMebi = (bytes: number) => `${Math.floor(bytes / mebi)} MiB`;
-  const wanted = `sessions.bytesMax is ${inMebi(bytesMax)}, and`;
+  const wanted = `sessions.bytesMax is ${formatMebibytes(bytesMax)}, and`;
   // Returning users may displace tombstones, except for the share reserved for those.
   const share = 1 - storeLimits.tombstoneReserveShare;
   const roomBytes = storeBytes * share;
   if (roomBytes < bytesMax) {
     const { memoryLimit } = sizing({ bytesMax }, { stubsMax, hasBridge });
     const isPossible = bytesMax <= limits.storeBytesMax * share;
-    const remedy = isPossible ? `Give it ${inMebi(memoryLimit)}, or lower` : "Lower";
+    const remedy = isPossible ? `Give it ${formatMebibytes(memoryLimit)}, or lower` : "Lower";
     const text =
-      `${wanted} there is room for ${inMebi(roomBytes)} in the ${inMebi(totalBytes)} of memory ` +
+      `${wanted} there is room for ${formatMebibytes(roomBytes)} in the ${formatMebibytes(totalBytes)} of memory ` +
       `that this process may have. ${remedy} sessions.bytesMax`;
     return [{ code: "memory_short", text }];
   }
   if (freeBytes >= bytesMax) return [];
   const text =
-    `${wanted} only ${inMebi(freeBytes)} of memory were free at the start: the system may end ` +
+    `${wanted} only ${formatMebibytes(freeBytes)} of memory were free at the start: the system may end ` +
     "this process when it has that many sessions. Free some memory, or lower sessions.bytesMax";
   return [{ code: "memory_short", text }];
 }

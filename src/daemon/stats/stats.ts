@@ -38,9 +38,10 @@ export interface StatsSources {
 
 /**
  * What this release reports. The functions below declare no return types, so that each field is
- * written once. Its readers use `ReportedStats`, which allows for other releases.
+ * written once. Commands also read the stats of the last release, so a new field is optional.
  */
 export type Stats = ReturnType<typeof collectStats>;
+export type PeerStats = Stats["peers"][number];
 
 /**
  * Returns the plain data that `sessioncast stats` shows. Its counters never decrease. Programs read

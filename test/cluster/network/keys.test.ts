@@ -3,8 +3,8 @@ import { appendFileSync, chmodSync } from "node:fs";
 import { join } from "node:path";
 import { test } from "node:test";
 import { heldKeys, nextStep } from "../../../src/cli/commands/keys/key-rotation.ts";
+import type { Stats } from "../../../src/daemon/stats/stats.ts";
 import { addKey, retireKey, useKey } from "../../../src/keys/key-file-edit.ts";
-import type { ReportedStats } from "../../../src/monitor/reported-stats.ts";
 import { testKey } from "../../support/generators/test-keys.ts";
 import { runCommand } from "../../support/processes/command-line.ts";
 import { KeyFiles, writeKeys } from "../../support/processes/key-files.ts";
@@ -22,7 +22,7 @@ const names = ["one", "two", "three"];
 
 /** What a node proposes to do next. */
 async function proposal(node: SidecarProcess): Promise<string> {
-  const held = heldKeys((await node.stats()) as ReportedStats);
+  const held = heldKeys((await node.stats()) as unknown as Stats);
   assert(held !== undefined, "it has keys");
   return nextStep(held.holders, held.older);
 }

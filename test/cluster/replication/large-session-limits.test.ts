@@ -112,7 +112,7 @@ for (const [form, [newKey, connect]] of Object.entries(forms)) {
     const before = await connect(site);
     for (const key of keys) await before.save(key, "ada");
     for (let count = 0; count < 30; count++) await before.save(newKey(), text(2_000_000));
-    await doctorSays(/Large sessions have filled \d+ % of this node \(\S+\* with up to 2.0 MB\)/);
+    await doctorSays(/Large sessions have filled \d+ % of this node \(\S+\* with up to 1.9 MiB\)/);
     await restart();
     const after = await connect(site);
     for (const key of keys) assert.equal(await after.read(key), "ada");
@@ -132,7 +132,7 @@ for (const [form, [newKey, connect]] of Object.entries(forms)) {
     assert((await read(key)) === text(3_000_000));
     await save(key, text(2_999_999));
     assert((await read(key)) === text(2_999_999));
-    await doctorSays(/limit of 1048576 bytes .* sessions.sessionBytesMax sets that limit/);
+    await doctorSays(/limit of 1048576 B .* sessions.sessionBytesMax sets that limit/);
     await end(key);
     assert.equal(await read(key), null);
   });

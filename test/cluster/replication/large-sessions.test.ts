@@ -106,7 +106,7 @@ test("doctor names a session that is over the limit, on any node", async (t) => 
   await eventually(async () => {
     const { stdout } = await runCommand(["doctor", "--socket", site.nodes[0]?.socket ?? ""]);
     const text = stdout.replace(/\s+/g, " ");
-    return /limit of 8300000 bytes.*keep less.* on PHPREDIS_SESSION:\* with 9000\d+/.test(text);
+    return /limit of 8300000 B .*keep less.* on PHPREDIS_SESSION:\* with 9000\d+/.test(text);
   }, "doctor names the session");
 });
 

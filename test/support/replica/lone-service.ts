@@ -1,6 +1,7 @@
 import { strict as assert } from "node:assert";
 import { type ServiceHost, sessionService } from "../../../src/daemon/session-service.ts";
 import type { SessionService } from "../../../src/local/service.ts";
+import { statsWith } from "../sample-stats.ts";
 import type { LoneReplica } from "./lone-replica.ts";
 
 /** The daemon's service over a replica. It has stubs for what other parts of the daemon answer. */
@@ -16,7 +17,7 @@ export function serviceOf(host: ServiceHost): SessionService {
         cluster: "test",
         state: replica.phase,
       }),
-      stats: () => ({ ...replica.counters, buffers: replica.buffers }),
+      stats: () => ({ ...statsWith({}), ...replica.counters, buffers: replica.buffers }),
       reloadKeys: () => "this sidecar was started without a key file",
       exportState: () => "this sidecar has no key",
       importState: () => "this sidecar has no key",

@@ -7,6 +7,7 @@ import { type TestContext, test } from "node:test";
 import { serveFake } from "../../support/client/local-server.ts";
 import { runCommand } from "../../support/processes/command-line.ts";
 import { freeUdpPort } from "../../support/processes/free-port.ts";
+import { statsWith } from "../../support/sample-stats.ts";
 
 function folder(t: TestContext): string {
   const path = mkdtempSync(join(tmpdir(), "sessioncast-doctor-"));
@@ -17,7 +18,7 @@ function folder(t: TestContext): string {
 /** The path of a sidecar that shows this in `stats`. */
 async function sidecarWith(t: TestContext, stats: Record<string, unknown>): Promise<string> {
   const { path, service } = await serveFake(t);
-  service.stats = () => ({ node: "app-1", cluster: "shop", state: "ready", ...stats });
+  service.stats = () => statsWith(stats);
   return path;
 }
 

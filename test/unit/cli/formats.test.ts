@@ -1,22 +1,20 @@
 import assert from "node:assert/strict";
 import { describe, test } from "node:test";
 import { shellWord } from "../../../src/base/shell-word.ts";
+import { printable } from "../../../src/base/shown-text.ts";
+import { formatBytes } from "../../../src/base/size.ts";
 import { UsageError } from "../../../src/cli/arguments/command.ts";
 import { readDuration } from "../../../src/cli/arguments/shared-options.ts";
 import { FatalError, until } from "../../../src/cli/commands/demo/deadline.ts";
 import { parseAssignments, parseValue } from "../../../src/cli/commands/set.ts";
 import { formatCounters } from "../../../src/cli/output/counters.ts";
-import {
-  commandName,
-  formatBytes,
-  formatDuration,
-  printable,
-} from "../../../src/cli/output/format.ts";
+import { commandName, formatDuration } from "../../../src/cli/output/format.ts";
 import { jsonValue } from "../../../src/cli/output/output.ts";
 import { formatWarnings } from "../../../src/cli/output/overview.ts";
 import { formatEnd } from "../../../src/cli/output/session-output.ts";
 import { idField, shortId, shownId } from "../../../src/cli/output/short-id.ts";
 import { formatPairs, formatTable } from "../../../src/cli/output/table.ts";
+import { statsWith } from "../../support/sample-stats.ts";
 
 describe("durations", () => {
   test("each unit is parsed", () => {
@@ -212,7 +210,7 @@ describe("sizes, ids and untrusted text", () => {
   });
 
   test("control characters are escaped", () => {
-    assert.equal(printable("a\u001b[2J\n\u202eb"), "a\\u{1b}[2J\\u{a}\\u{202e}b");
+    assert.equal(printable("a\u001b[2J\n\u202eb"), "a\\u001b[2J\\u000a\\u202eb");
     assert.doesNotMatch(shortId("\u001b\u009b\nabcdefghi"), /\p{Cc}/u);
     assert.equal(printable("👩‍💻 می‌خواهم"), "👩‍💻 می‌خواهم");
   });
@@ -278,12 +276,12 @@ describe("counters", () => {
 describe("warnings", () => {
   test("each warning has a line with its log name", () => {
     const warnings = ["it is hot", "it is\n\u001b[31mloud"];
-    const text = formatWarnings({ warnings, warningCodes: ["no_key", "isolated"] });
-    assert.equal(text, "warnings:\n  it is hot (no_key)\n  it is\\u{a}\\u{1b}[31mloud (isolated)");
+    const text = formatWarnings(statsWith({ warnings, warningCodes: ["no_key", "isolated"] }));
+    assert.equal(text, "warnings:\n  it is hot (no_key)\n  it is\\u000a\\u001b[31mloud (isolated)");
   });
 
   test("the output says so when there are no warnings", () => {
-    assert.equal(formatWarnings({ warnings: [] }), "warnings  none");
+    assert.equal(formatWarnings(statsWith({})), "warnings  none");
   });
 });
 

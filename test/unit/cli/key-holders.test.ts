@@ -1,18 +1,19 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { heldKeys } from "../../../src/cli/commands/keys/key-rotation.ts";
-import type { ReportedPeer } from "../../../src/monitor/reported-stats.ts";
+import type { PeerStats } from "../../../src/daemon/stats/stats.ts";
+import { peerWith, statsWith } from "../../support/sample-stats.ts";
 
 const [a, b, c] = ["0000aaaa", "1111bbbb", "2222cccc"];
 
-function peer(node: string, state: ReportedPeer["state"], address = "127.0.0.1:1") {
-  return { node, state, address, uses: a, opens: [b] };
+function peer(node: string, state: PeerStats["state"], address = "127.0.0.1:1") {
+  return peerWith({ node, state, address, uses: a, opens: [b] });
 }
 
 test("this node comes first, then the others by name", () => {
   const keys = { uses: a, opens: [b, c], older: [c] };
   const peers = [peer("app-3", "up"), peer("app-2", "suspected")];
-  assert.deepEqual(heldKeys({ node: "app-9", keys, peers }), {
+  assert.deepEqual(heldKeys(statsWith({ node: "app-9", keys, peers })), {
     holders: [
       { node: "app-9", state: "here", uses: a, opens: [b, c] },
       { node: "app-2", state: "suspected", uses: a, opens: [b] },
@@ -29,9 +30,9 @@ test("departed nodes and earlier boots do not count as key holders", () => {
     peer("app-2", "down"),
     peer("app-3", "left"),
     peer("app-4", "down"),
-    { ...peer("", "unproven", "10.0.0.5:7"), uses: undefined, opens: [] },
+    peerWith({ node: "", state: "unproven", address: "10.0.0.5:7" }),
   ];
-  const held = heldKeys({ node: "app-1", keys: { uses: a, opens: [] }, peers });
+  const held = heldKeys(statsWith({ node: "app-1", keys: { uses: a, opens: [] }, peers }));
   assert.deepEqual(
     held?.holders.map(({ node, state }) => `${node} ${state}`),
     ["app-1 here", "10.0.0.5:7 unproven", "app-2 up", "app-4 down"],
@@ -40,9 +41,9 @@ test("departed nodes and earlier boots do not count as key holders", () => {
 
 test("two nodes of one name are both shown", () => {
   const peers = [peer("app-1", "up"), peer("app-1", "up")];
-  assert.equal(heldKeys({ node: "app-1", keys: { uses: a }, peers })?.holders.length, 3);
+  assert.equal(heldKeys(statsWith({ node: "app-1", keys: { uses: a }, peers }))?.holders.length, 3);
 });
 
 test("a node without keys is reported as such", () => {
-  assert.equal(heldKeys({ node: "app-1", peers: [peer("app-2", "up")] }), undefined);
+  assert.equal(heldKeys(statsWith({ node: "app-1", peers: [peer("app-2", "up")] })), undefined);
 });

@@ -10,7 +10,7 @@ test("list shows owners, as text and as JSON, and reads no session for that", as
   const read = t.mock.method(lone.replica.sessions, "read");
   const list = (...words: string[]) => runCommand(["list", "--full", "--socket", path, ...words]);
   const [text, json] = await Promise.all([list(), list("--json")]);
-  assert.match(text.stdout, /^session +ends +owner\na +\S.* zoë\\u\{1b\}\nb +[^\n]*\S\n2 shown/);
+  assert.match(text.stdout, /^session +ends +owner\na +\S.* zoë\\u001b\nb +[^\n]*\S\n2 shown/);
   const { sessions } = JSON.parse(json.stdout) as { sessions: { owner?: string }[] };
   assert.deepEqual(
     sessions.map(({ owner }) => owner),

@@ -2,12 +2,13 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { formatOverview } from "../../../src/cli/output/overview.ts";
 import { formatPeers, peerTroubles } from "../../../src/cli/output/peer-table.ts";
+import type { PeerStats } from "../../../src/daemon/stats/stats.ts";
 import { presentPeers } from "../../../src/monitor/present-peers.ts";
-import type { ReportedPeer, ReportedStats } from "../../../src/monitor/reported-stats.ts";
+import { peerWith, statsWith } from "../../support/sample-stats.ts";
 
 const mebi = 1_048_576;
 
-const stats: ReportedStats = {
+const stats = statsWith({
   node: "a",
   cluster: "shop",
   version: "0.1.0",
@@ -20,14 +21,10 @@ const stats: ReportedStats = {
   warnings: [],
   warningCodes: [],
   peers: [peer("c", "down"), peer("b", "up")],
-};
+});
 
-function peer(
-  node: string,
-  state: ReportedPeer["state"],
-  address = "10.0.0.2:45883",
-): ReportedPeer {
-  return { node, state, address, phase: "ready", digest: "d1", lastHeardMs: 100 };
+function peer(node: string, state: PeerStats["state"], address = "10.0.0.2:45883"): PeerStats {
+  return peerWith({ node, state, address, digest: "d1", lastHeardMs: 100 });
 }
 
 function linesOf(text: string): string[] {
@@ -76,14 +73,11 @@ test("the overview fits one screen with any number of warnings and peers", () =>
   }
 });
 
-test("the overview tolerates missing fields from a sidecar of another version", () => {
-  assert.match(formatOverview({ node: "a", cluster: "c", state: "joining" }), /is joining/);
-});
-
 test("the peer table fits 100 columns, lists troubled peers first, and omits earlier boots", () => {
   const far = "[fd00:1234:5678:9abc:def0:1234:5678:9abc]:45883";
   const long = "ip-10-0-12-34.eu-central-1.compute.internal";
   const peers = presentPeers({
+    ...stats,
     peers: [peer("b", "up"), peer("b", "down"), peer(long, "suspected", far), peer("c", "left")],
   });
   const text = formatPeers(peers, { digest: "d2", columnsMax: 100, addresses: true });

@@ -2,9 +2,10 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { lossAtStop, riskOfRestart } from "../../../src/cli/bundle/stop-risk.ts";
 import { loadConfiguration } from "../../../src/configuration/configuration.ts";
+import { statsWith } from "../../support/sample-stats.ts";
 
 const directory = "/var/lib/sessioncast";
-const alone = { state: "ready", sessions: { count: 3 }, peers: [], unreachable: [] } as const;
+const alone = statsWith({ sessions: { count: 3 } });
 const disk = { directory, isKeeping: true };
 const peer = { node: "app-2", state: "up", phase: "ready", hasAll: true } as const;
 
@@ -35,7 +36,7 @@ test("a package does not end the only copy", () => {
     { disk: { ...disk, fault: "ENOSPC" } },
   ] as const) {
     assert.match(riskOf(stats), /only copy of 3 sessions/, JSON.stringify(stats));
-    assert.match(String(lossAtStop({ ...alone, ...stats }, directory)), /only copy/);
+    assert.match(String(lossAtStop({ ...alone, ...(stats as object) }, directory)), /only copy/);
   }
   assert.match(riskOf({ disk }, { "sessions.directory": "" }), /only copy/);
 });

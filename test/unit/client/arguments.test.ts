@@ -177,7 +177,7 @@ test("an oversized value is rejected, naming the attribute and the limit", async
     [
       () => client.set("s", { [name]: 1 }),
       "INVALID",
-      `the name "${"n".repeat(40)}..." has 300 bytes; the limit for attribute names is 255`,
+      `the name "${"n".repeat(79)}… has 300 bytes; the limit for attribute names is 255`,
     ],
   ];
   for (const [write, code, message] of wrong) {

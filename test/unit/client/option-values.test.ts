@@ -35,7 +35,7 @@ test("an invalid duration is rejected with the option, the value and the expecte
     [{ secret: "s" }, "an object"],
     [["s"], "an array"],
     [() => 1, "a function"],
-    ["x".repeat(50), `"${"x".repeat(40)}..."`],
+    ["x".repeat(90), `"${"x".repeat(79)}…`],
   ];
   for (const [value, shown] of wrong) {
     assert.throws(() => durationOption("idleMs", value), invalid(`idleMs is ${shown}, ${meant}`));

@@ -9,6 +9,7 @@ import { startExporter } from "../../../src/monitor/exporter.ts";
 import { History } from "../../../src/monitor/history.ts";
 import { limits } from "../../support/limits.ts";
 import { promtool, withoutPromtool } from "../../support/processes/promtool.ts";
+import { statsWith } from "../../support/sample-stats.ts";
 
 /** An exporter of a sidecar that shows these `stats`; undefined: there is none. */
 async function exporterOf(t: TestContext, stats: () => Record<string, unknown> | undefined) {
@@ -16,7 +17,7 @@ async function exporterOf(t: TestContext, stats: () => Record<string, unknown> |
     ask: async () => {
       const shown = stats();
       if (shown === undefined) throw new SessioncastError("SESSIONCAST_UNAVAILABLE", "none");
-      return shown as never;
+      return statsWith(shown);
     },
     host: "127.0.0.1",
     port: 0,
@@ -33,7 +34,7 @@ async function exporterOf(t: TestContext, stats: () => Record<string, unknown> |
   };
 }
 
-const well = { node: "app-1", state: "ready", peers: [], warnings: [], warningCodes: [] };
+const well = statsWith({});
 
 test("probes report whether the sidecar is live and whether it is ready", async (t) => {
   for (const [stats, healthz, readyz] of [
@@ -51,7 +52,7 @@ test("probes report whether the sidecar is live and whether it is ready", async 
 
 test("idle connections do not keep a probe out", async (t) => {
   const host = "127.0.0.1";
-  const { port, close } = await startExporter({ ask: async () => well as never, host, port: 0 });
+  const { port, close } = await startExporter({ ask: async () => well, host, port: 0 });
   t.after(close);
   const idle = Array.from({ length: limits.exporterConnectionsMax }, () => connect(port, host));
   const oneIsClosed = Promise.race(idle.map((socket) => once(socket, "close")));
@@ -62,7 +63,7 @@ test("idle connections do not keep a probe out", async (t) => {
 
 test("a client may pipeline a few requests, but cannot pile up answers", async (t) => {
   const host = "127.0.0.1";
-  const { port, close } = await startExporter({ ask: async () => well as never, host, port: 0 });
+  const { port, close } = await startExporter({ ask: async () => well, host, port: 0 });
   t.after(close);
   const head = "GET /metrics HTTP/1.1\r\nHost: localhost\r\n";
   const countAnswers = async (count: number): Promise<number> => {
@@ -118,10 +119,10 @@ test("the exporter is read-only, and rejects DNS rebinding", async (t) => {
 });
 
 test("a port in use is reported", async (t) => {
-  const taken = await startExporter({ ask: async () => well as never, host: "127.0.0.1", port: 0 });
+  const taken = await startExporter({ ask: async () => well, host: "127.0.0.1", port: 0 });
   t.after(() => taken.close());
   const second = startExporter({
-    ask: async () => well as never,
+    ask: async () => well,
     host: "127.0.0.1",
     port: taken.port,
   });
@@ -130,7 +131,7 @@ test("a port in use is reported", async (t) => {
 
 test("charts show rates, have gaps for missing data, and span at most an hour", () => {
   const history = new History();
-  const statsOf = (sent: number) => ({ stream: { deltasSent: sent, deltasApplied: 0 } });
+  const statsOf = (sent: number) => statsWith({ stream: { deltasSent: sent, deltasApplied: 0 } });
   const { updatesPerSecond: rates } = history.charts;
   history.add(statsOf(100), 0);
   history.add(statsOf(600), 5_000);

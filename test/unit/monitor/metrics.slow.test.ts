@@ -10,10 +10,12 @@ import { createLog } from "../../../src/daemon/log/log.ts";
 import { startSidecar } from "../../../src/daemon/sidecar.ts";
 import { describeWaits } from "../../../src/daemon/stats/stats.ts";
 import { Waits } from "../../../src/local/waits.ts";
+import { askStats } from "../../../src/monitor/ask-stats.ts";
 import { metricsOf } from "../../../src/monitor/metrics.ts";
 import { type Family, formatMetrics } from "../../../src/monitor/open-metrics.ts";
 import { freeUdpPort } from "../../support/processes/free-port.ts";
 import { promtool, withoutPromtool } from "../../support/processes/promtool.ts";
+import { peerWith, statsWith } from "../../support/sample-stats.ts";
 
 const config = fileURLToPath(new URL("../../../../config/", import.meta.url));
 const skip = withoutPromtool();
@@ -53,8 +55,11 @@ test("a sidecar that does not answer is down, with the same code as in doctor", 
 
 test("each series appears once, whatever names peers have", () => {
   const peer = { node: "b", address: "10.0.0.2:1", state: "down" } as const;
-  const peers = [peer, peer, { ...peer, node: "c", state: "up" }] as const;
-  const text = formatMetrics(metricsOf({ stats: { peers }, problems: [] }), "prometheus");
+  const peers = [peer, peer, { ...peer, node: "c", state: "up" } as const].map(peerWith);
+  const text = formatMetrics(
+    metricsOf({ stats: statsWith({ peers }), problems: [] }),
+    "prometheus",
+  );
   const series = text.split("\n").map((line) => line.replace(/ \S+$/, ""));
   assert.equal(new Set(series).size, series.length, text);
 });
@@ -62,7 +67,7 @@ test("each series appears once, whatever names peers have", () => {
 test("waits are cumulative histograms in seconds, whose bounds are inclusive", { skip }, () => {
   const waits = new Waits();
   for (const waitMs of [0, 1, 1.5, 59_997.5]) waits.saves.add(waitMs);
-  const report = { stats: { waits: describeWaits(waits) }, problems: [] };
+  const report = { stats: statsWith({ waits: describeWaits(waits) }), problems: [] };
   const histograms = metricsOf(report).filter(({ type }) => type === "histogram");
   const text = formatMetrics(histograms, "prometheus");
   assert.equal(promtool(["check", "metrics"], text), "");
@@ -76,7 +81,8 @@ test("waits are cumulative histograms in seconds, whose bounds are inclusive", {
 });
 
 function samplesOf(name: string, stats: Record<string, unknown>) {
-  return metricsOf({ stats, problems: [] }).find((family) => family.name === name)?.samples;
+  return metricsOf({ stats: statsWith(stats), problems: [] }).find((family) => family.name === name)
+    ?.samples;
 }
 
 test("multicast arrives only from a live peer in multicast mode", () => {
@@ -222,7 +228,7 @@ test("the alarm rules and the dashboard name only metrics of a sidecar", async (
   t.after(() => sidecar.close());
   const client = await connect({ socket, timeoutMs: 60_000 });
   t.after(() => client.close());
-  const exported = metricsOf({ stats: await client.stats(), problems: [] });
+  const exported = metricsOf({ stats: await askStats(client), problems: [] });
   const names = new Set(
     exported.flatMap(({ name, type }) => {
       if (type === "histogram") return [`${name}_bucket`];

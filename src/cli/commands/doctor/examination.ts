@@ -1,6 +1,8 @@
 import { codeOf } from "../../../base/error-code.ts";
+import { printable } from "../../../base/shown-text.ts";
 import { askSurvey } from "../../../client/operator-reports.ts";
 import type { LoadedConfiguration } from "../../../configuration/configuration.ts";
+import type { Stats } from "../../../daemon/stats/stats.ts";
 import { describeBacking } from "../../../monitor/backing-figures.ts";
 import { isUp, presentPeers } from "../../../monitor/present-peers.ts";
 import {
@@ -11,9 +13,7 @@ import {
   remarksIn,
 } from "../../../monitor/problems.ts";
 import { isHeldWithoutAnswer, isServiceDown } from "../../../monitor/remedies.ts";
-import { numberOf } from "../../../monitor/report-fields.ts";
-import type { ReportedStats } from "../../../monitor/reported-stats.ts";
-import { count, printable } from "../../output/format.ts";
+import { count } from "../../output/format.ts";
 import { formatHeading } from "../../output/overview.ts";
 import { isTransient } from "../../output/report-error.ts";
 import { wrap } from "../../output/table.ts";
@@ -86,7 +86,7 @@ export async function examine(
       ? problems.filter(({ code }) => trialWarnings.includes(code))
       : [];
     if (stats.backing !== undefined)
-      remarks.push(`Its backing store is ${describeBacking(stats)}.`);
+      remarks.push(`Its backing store is ${describeBacking(stats.backing)}.`);
     // The stats socket refuses the request.
     const survey = (await askSurvey(socket || undefined).catch(() => undefined)) ?? {};
     remarks.push(...flushRemarks(survey));
@@ -94,9 +94,9 @@ export async function examine(
     if (!problems.some(({ code, severity }) => code === "writes_dropped" && severity !== "remark"))
       remarks.push(...proposeRules(survey, ofPeers.answers));
     return withRemarksApart({
-      state: String(state),
-      node: String(node),
-      cluster: String(cluster),
+      state,
+      node,
+      cluster,
       problems: problems.filter((problem) => !harmless.includes(problem)),
       remarks: [...remarks, ...harmless.map(({ text }) => `Before you add a server: ${text}`)],
     });
@@ -140,15 +140,15 @@ function settingsRemark(own: readonly string[]): string {
 /** A developer's first sidecar cannot avoid these warnings. */
 const trialWarnings = ["no_key", "receive_buffer_small"];
 
-function isTrial(stats: ReportedStats): boolean {
+function isTrial(stats: Stats): boolean {
   return isOnLoopback(stats) && presentPeers(stats).length === 0;
 }
 
-function isOnLoopback({ datagrams }: ReportedStats): boolean {
-  return /^(?:127\.|\[::1\])/.test(String(datagrams?.address));
+function isOnLoopback({ datagrams }: Stats): boolean {
+  return /^(?:127\.|\[::1\])/.test(String(datagrams.address));
 }
 
-function remarksOn(stats: ReportedStats): string[] {
+function remarksOn(stats: Stats): string[] {
   const up = presentPeers(stats).filter(isUp).length;
   if (up > 0) return [`It has ${count(up, "peer")}.`];
   return [
@@ -158,17 +158,18 @@ function remarksOn(stats: ReportedStats): string[] {
   ];
 }
 
-function unconfirmedRemarks({ consistency }: ReportedStats): string[] {
-  const { writes, unconfirmed } = consistency ?? {};
-  if (numberOf(unconfirmed) === 0) return [];
-  const all = count(numberOf(writes), "write");
+function unconfirmedRemarks({ consistency }: Stats): string[] {
+  const { writes, unconfirmed } = consistency;
+  if (unconfirmed === 0) return [];
+  const all = count(writes, "write");
   return [`Since startup, ${unconfirmed} of ${all} returned before every peer had confirmed.`];
 }
 
 export function formatExamination(found: Examination): string {
-  const { problems, remarks, node } = found;
+  const { problems, remarks, node, cluster = "", state } = found;
   const warnings = problems.map(({ text }) => text);
-  const heading = node === undefined ? [] : [formatHeading({ ...found, warnings }, "problem")];
+  const heading =
+    node === undefined ? [] : [formatHeading({ node, cluster, state, warnings }, "problem")];
   const listed = problems.map(({ text, code }, at) => `${at + 1}. ${text} (${code})`);
   const gap = listed.length === 0 || remarks.length === 0 ? [] : [""];
   const lines = [...heading, ...listed, ...gap, ...remarks].map(printable);

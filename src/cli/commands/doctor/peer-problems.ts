@@ -1,13 +1,13 @@
 import { askPeerWarnings } from "../../../client/operator-reports.ts";
+import type { Stats } from "../../../daemon/stats/stats.ts";
 import { isUp, presentPeers } from "../../../monitor/present-peers.ts";
 import { type Problem, problemOf } from "../../../monitor/problems.ts";
 import { type Fields, listOf, recordOf } from "../../../monitor/report-fields.ts";
-import type { ReportedStats } from "../../../monitor/reported-stats.ts";
 
 /** Asks what the peers have refused or dropped, and names those that did not say. Their answer is empty. */
 export async function examinePeers(
   socket: string | undefined,
-  stats: ReportedStats,
+  stats: Stats,
 ): Promise<{ problems: Problem[]; remarks: string[]; answers: Fields[] }> {
   const up = presentPeers(stats).filter(isUp);
   // The stats socket refuses the request, which leaves all peers unasked.
@@ -16,7 +16,7 @@ export async function examinePeers(
   const silent = up.filter((peer) => !answers.some(({ node }) => node === peer.node));
   const names = silent.map(({ node }) => node).join(", ");
   const remark = `It could not learn which Redis commands were refused on ${names}: run doctor there too.`;
-  const hasRedis = stats.local?.redis !== undefined;
+  const hasRedis = stats.local.redis !== undefined;
   return {
     problems: problemsOf(answers),
     remarks: hasRedis && silent.length > 0 ? [remark] : [],

@@ -1,13 +1,14 @@
 import { open, rename, unlink } from "node:fs/promises";
 import { dirname } from "node:path";
 import { OperatorError } from "../../../base/operator-error.ts";
+import { formatSize } from "../../../base/size.ts";
 import type { StateStream } from "../../../client/state-stream.ts";
 import { syncDirectory } from "../../../files/sync-directory.ts";
 import { syncFile } from "../../../files/sync-file.ts";
 import { isUrl } from "../../../redis-connector/engine-url.ts";
 import { type Command, UsageError } from "../../arguments/command.ts";
 import { socketOption } from "../../arguments/shared-options.ts";
-import { count, formatSize } from "../../output/format.ts";
+import { count } from "../../output/format.ts";
 import { Progress, printError } from "../../output/output.ts";
 import { moveOptions, runMove } from "./redis-keys.ts";
 

@@ -1,13 +1,13 @@
 /** Formats the report of `import --check`. */
 
+import { printable } from "../../../base/shown-text.ts";
+import { formatMebibytes, formatSize } from "../../../base/size.ts";
 import { sizing } from "../../../daemon/memory/sizing.ts";
 import type { Fit, KeyGroup } from "../../../migration/check-fit.ts";
 import type { MissingCommand } from "../../../migration/command-usage.ts";
 import type { UnprotectedPattern } from "../../../migration/unprotected-keys.ts";
-import { formatSize, printable } from "../../output/format.ts";
 import { formatTable } from "../../output/table.ts";
 
-const mebi = 1_048_576;
 /** Further groups are summed up in one row. */
 const rowsMax = 20;
 
@@ -33,8 +33,8 @@ export function describeFit({ groups, unprotected, largestBytes, missing }: Fit)
     ...describeUnprotected(unprotected),
     "Redis keeps no statistics of options, so try each app on a sidecar and run sessioncast doctor.",
     `Each node needs about ${formatSize(sessionBytes)} for the keys and the import's records of them. ` +
-      `Let sessions.bytesMax be ${bytesMax / mebi} MiB at least, with a memory limit of ` +
-      `${memoryLimit / mebi} MiB, and more if the keys will grow.`,
+      `Let sessions.bytesMax be ${formatMebibytes(bytesMax)} at least, with a memory limit of ` +
+      `${formatMebibytes(memoryLimit)}, and more if the keys will grow.`,
   ].join("\n\n");
 }
 

@@ -2,11 +2,12 @@ import { createReadStream, type Stats } from "node:fs";
 import { stat } from "node:fs/promises";
 import { codeOf } from "../../../base/error-code.ts";
 import { OperatorError } from "../../../base/operator-error.ts";
+import { formatSize } from "../../../base/size.ts";
 import { Directory } from "../../../disk/directory.ts";
 import { isUrl } from "../../../redis-connector/engine-url.ts";
 import { type Command, UsageError } from "../../arguments/command.ts";
 import { socketOption } from "../../arguments/shared-options.ts";
-import { count, formatSize } from "../../output/format.ts";
+import { count } from "../../output/format.ts";
 import { Progress, print, printError } from "../../output/output.ts";
 import { moveOptions, runCheck, runMove } from "./redis-keys.ts";
 

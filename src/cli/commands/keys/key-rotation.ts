@@ -1,9 +1,4 @@
-import { textsOf } from "../../../monitor/report-fields.ts";
-import {
-  groupsOf,
-  type ReportedPeer,
-  type ReportedStats,
-} from "../../../monitor/reported-stats.ts";
+import type { PeerStats, Stats } from "../../../daemon/stats/stats.ts";
 
 /** The keys of one node, named by their fingerprints. */
 export interface KeyHolder {
@@ -93,24 +88,27 @@ export interface HeldKeys {
 }
 
 /** Returns undefined if this node has no keys. */
-export function heldKeys(stats: ReportedStats): HeldKeys | undefined {
-  const own = stats.keys ?? {};
-  if (typeof own.uses !== "string") return undefined;
-  const here = holderOf({ node: stats.node, ...own }, "here");
-  const peers = groupsOf(stats.peers).map((peer) => holderOf(peer, String(peer.state)));
+export function heldKeys(stats: Stats): HeldKeys | undefined {
+  const own = stats.keys;
+  if (own?.uses === undefined) return undefined;
+  const here = holderOf({ node: stats.node, address: "", ...own }, "here");
+  const peers = stats.peers.map((peer) => holderOf(peer, peer.state));
   const present = new Set([here, ...peers].filter(isKnown).map(({ node }) => node));
   // Nodes that have left are ignored, and so are earlier boots of a node that is up.
   const others = peers
     .filter((peer) => peer.state !== "left" && (isKnown(peer) || !present.has(peer.node)))
     .sort((left, right) => (left.node < right.node ? -1 : 1));
-  return { holders: [here, ...others], older: textsOf(own.older) };
+  return { holders: [here, ...others], older: own.older };
 }
 
-function holderOf({ node, address, uses, opens }: ReportedPeer, state: string): KeyHolder {
+function holderOf(
+  { node, address, uses = "", opens = [] }: Pick<PeerStats, "node" | "address" | "uses" | "opens">,
+  state: string,
+): KeyHolder {
   return {
-    node: String(node || address),
+    node: node || address,
     state,
-    uses: typeof uses === "string" ? uses : "",
-    opens: textsOf(opens),
+    uses,
+    opens,
   };
 }

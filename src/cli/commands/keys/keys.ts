@@ -1,9 +1,9 @@
 import { OperatorError } from "../../../base/operator-error.ts";
+import { printable } from "../../../base/shown-text.ts";
 import type { Client } from "../../../client/connect.ts";
-import { askStats } from "../../../monitor/reported-stats.ts";
+import { askStats } from "../../../monitor/ask-stats.ts";
 import type { Command } from "../../arguments/command.ts";
 import { jsonOption, socketOption } from "../../arguments/shared-options.ts";
-import { printable } from "../../output/format.ts";
 import { print, printJson } from "../../output/output.ts";
 import { formatTable } from "../../output/table.ts";
 import { withClient } from "../../sidecar-client.ts";

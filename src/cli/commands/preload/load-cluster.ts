@@ -1,10 +1,12 @@
 import { randomInt } from "node:crypto";
 import { setTimeout as delay } from "node:timers/promises";
 import { OperatorError } from "../../../base/operator-error.ts";
+import { printable } from "../../../base/shown-text.ts";
+import { formatSize } from "../../../base/size.ts";
 import { askPreload } from "../../../client/operator-reports.ts";
 import { limits } from "../../../daemon/limits.ts";
 import type { Amounts, PreloadState } from "../../../daemon/storage/preload.ts";
-import { count, formatDuration, formatSize, printable } from "../../output/format.ts";
+import { count, formatDuration } from "../../output/format.ts";
 import { Progress, print } from "../../output/output.ts";
 
 interface Report {

@@ -1,9 +1,10 @@
 import { OperatorError } from "../../../base/operator-error.ts";
+import { printable } from "../../../base/shown-text.ts";
 import type { Configuration } from "../../../configuration/configuration.ts";
+import type { Stats } from "../../../daemon/stats/stats.ts";
 import { isUp, presentPeers } from "../../../monitor/present-peers.ts";
 import { askReport, type Report } from "../../../monitor/problems.ts";
-import type { ReportedStats } from "../../../monitor/reported-stats.ts";
-import { formatDuration, printable } from "../../output/format.ts";
+import { formatDuration } from "../../output/format.ts";
 import { waitWhile } from "../../process/polling.ts";
 import { readStats } from "../../sidecar-client.ts";
 
@@ -33,7 +34,7 @@ export async function awaitNode(
   }
   const peers = peersOf(stats);
   if (needsPeer && peers.length === 0) {
-    const fact = `the service runs at ${stats.datagrams?.address}, but sees no peer ${waited}`;
+    const fact = `the service runs at ${stats.datagrams.address}, but sees no peer ${waited}`;
     const reasons = problems.map(({ text }) => text);
     const remedy = `${remedyOfSilence(gossip)}. If keys have changed since you copied the join file, copy it again`;
     throw new OperatorError("E_NO_PEER", [fact, ...reasons].join("; "), remedy);
@@ -43,7 +44,7 @@ export async function awaitNode(
   return printable(`${stats.node} of cluster ${stats.cluster} is ${state}, and sees ${sees}.`);
 }
 
-function peersOf(stats: ReportedStats): unknown[] {
+function peersOf(stats: Stats): unknown[] {
   return presentPeers(stats)
     .filter(isUp)
     .map(({ node }) => node);

@@ -78,6 +78,7 @@ export async function planKey(
 async function peersOf({ unit }: Service, { local }: Configuration): Promise<KeyHolder[]> {
   // A connection would start a service that is stopped.
   if (!(Number(unit("MainPID")) > 0)) return [];
-  const stats = await readStats(local.socket).catch(() => ({}));
-  return heldKeys(stats)?.holders.filter(({ state }) => state === "up") ?? [];
+  const stats = await readStats(local.socket).catch(() => undefined);
+  const held = stats && heldKeys(stats);
+  return held?.holders.filter(({ state }) => state === "up") ?? [];
 }

@@ -1,5 +1,6 @@
+import { printable } from "../../../base/shown-text.ts";
 import { type Fields, numberOf, recordOf, textsOf } from "../../../monitor/report-fields.ts";
-import { formatDuration, printable } from "../../output/format.ts";
+import { formatDuration } from "../../output/format.ts";
 import { formatEnd } from "../../output/session-output.ts";
 import { idField, shownId } from "../../output/short-id.ts";
 import { formatPairs } from "../../output/table.ts";

@@ -52,7 +52,7 @@ test("repeated hold-ups raise a warning with the prefix, the size and the remedy
   assert.equal(warning && severityOf(warning.code), "warning");
   assert.match(
     warning?.text ?? "",
-    /^large sessions \(shop:\* with up to 2.0 MB\) have .* 2 times .* sessions.sessionBytesMax .* refuses the saves/,
+    /^large sessions \(shop:\* with up to 1.9 MiB\) have .* 2 times .* sessions.sessionBytesMax .* refuses the saves/,
   );
   cluster.advance(limits.holdUpsWindowMs);
   assert.deepEqual(look(), []);

@@ -151,7 +151,7 @@ test("the warning says that large sessions have filled the node, and its counts 
   assert.deepEqual([Number(all), Number(users) + Number(visits)], [evicted, evicted]);
   assert.match(
     text,
-    /lost unless a peer .* Large sessions have filled 8\d % .*large_user:\* with up to 1.3 MB/,
+    /lost unless a peer .* Large sessions have filled 8\d % .*large_user:\* with up to 1.2 MiB/,
   );
   assert.doesNotMatch(text, /bytesMax by/);
   add("user", 200);

@@ -27,7 +27,7 @@ test("a session over its limit is named with its prefix, its size, the limit and
   const save = ["SETEX", `PHPREDIS_SESSION:${id}`, "60", text(9_000_000)];
   const { reply, warning } = await warningAfter(t, save, save);
   assert.match(String(reply), /^-ERR .* exceeds the limit of 8300000 bytes/);
-  assert.match(warning, /limit of 8300000 bytes \(7.9 MiB\).*logged out: keep less in the session/);
+  assert.match(warning, /limit of 8300000 B \(7.9 MiB\).*logged out: keep less in the session/);
   assert.match(warning, /SETEX on PHPREDIS_SESSION:\* with 90000\d\d bytes \(2\)$/);
 });
 
@@ -77,7 +77,7 @@ test("in a small store, the remedy is the sessions.bytesMax that allows the larg
   const excess = { size: 3_000_000, limit: 2_097_152 };
   const refused = { reason: "sessionTooLarge", command: "SET", keys: "s:*", count: 1 } as const;
   const [warning] = new LimitWarnings().ofRedis([{ ...refused, excess }], 0);
-  assert.match(warning?.text ?? "", /limit of 2097152 bytes .* sessions.bytesMax of 95 MiB/);
+  assert.match(warning?.text ?? "", /limit of 2097152 B .* sessions.bytesMax of 95 MiB/);
 });
 
 test("the warnings name the limits that Node apps meet", async (t) => {
@@ -87,7 +87,7 @@ test("the warnings name the limits that Node apps meet", async (t) => {
   await client.set(`shop:${id}`, Object.fromEntries(many(256).map((name) => [name, 1])));
   await assert.rejects(client.patch(`shop:${id}`, { set: { more: 1 } }), refused);
   const texts = new LimitWarnings().ofNative(server.overLimits.all, 0).map((each) => each.text);
-  assert.match(texts[0] ?? "", /limit of 8300000 bytes.* set on shop:\* with 84000\d\d bytes/);
+  assert.match(texts[0] ?? "", /limit of 8300000 B .* set on shop:\* with 84000\d\d bytes/);
   assert.match(texts[1] ?? "", /256 attributes: keep .* patch on shop:\* with 257 attributes/);
 });
 
