@@ -7,13 +7,17 @@ const sessionPrefix =
   /^(?:.*[:_.-])?(?:sess|session|sid)(?:[:_.-]?(?:id|data))?[:_.-]|^(?:.*:)?sessions[:_.-]/i;
 const camelCaseSession = /(?<=[a-z])Session/;
 const uuid = /^[\da-f]{8}(?:-[\da-f]{4}){3}-[\da-f]{12}$/i;
-/** A leading word, as in `cart-…`, is a prefix that names something else. */
-const bareId = /^(?![A-Za-z][a-z]{3,}[_.-])[\w.+=~-]+$/;
+const idCharacters = /^[\w.+=~-]+$/;
+/** As in `cart-…`. A few random ids begin like this too. */
+const leadingWord = /^[A-Za-z][a-z]{3,}[_.-]/;
 
 /** Whether a key is a random id, alone or after a prefix that names a session. */
 export function isSessionKey(key: string): boolean {
-  const id = key.replace(camelCaseSession, "-session").replace(sessionPrefix, "");
+  const plain = key.replace(camelCaseSession, "-session");
+  const id = plain.replace(sessionPrefix, "");
   if (uuid.test(id)) return true;
-  const isLong = id.length >= limits.randomIdCharsMin;
-  return isLong && bareId.test(id) && looksRandom(id, limits.randomIdMixesMin);
+  if (id.length < limits.randomIdCharsMin || !idCharacters.test(id)) return false;
+  // After a prefix that names a session, one sign of chance is enough.
+  if (id !== plain) return looksRandom(id, 1);
+  return !leadingWord.test(id) && looksRandom(id, limits.randomIdMixesMin);
 }

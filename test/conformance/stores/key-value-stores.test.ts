@@ -83,7 +83,14 @@ test("unstorage: a removed key can be written again, unless it is the id of a se
   const { storage } = await openStorage(t);
   t.mock.method(process, "emitWarning", () => {});
   const [uuid, random] = ["abcdefab-3c1d-4e7a-9b52-0f6d8c2e41a7", "Xq3mT9vL0aZk7RbW_c2e"];
-  const sessions = [uuid, random, `session:${uuid}`, `shop:sess_${random}`, `sessions:${random}`];
+  const sessions = [
+    uuid,
+    random,
+    `session:${uuid}`,
+    `shop:sess_${random}`,
+    "session:Wxyz_kqmbrt7RpeHadsun",
+    `sessions:${random}`,
+  ];
   for (const prefix of ["authSession", "sessionId", "session_id", "session:data"])
     sessions.push(`${prefix}:${uuid}`);
   const others = [
