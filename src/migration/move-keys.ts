@@ -11,7 +11,7 @@ import { KeyAccess } from "./key-access.ts";
 import { limits } from "./limits.ts";
 import { Mover, type Tally } from "./mover.ts";
 import { Notes, notesDatabase, prefixOfNotes, prefixOfServer } from "./notes.ts";
-import { forgetOtherNotes, refuseOtherAddress } from "./other-addresses.ts";
+import { acceptOtherNotes, refuseOtherAddress } from "./other-addresses.ts";
 import { Runs } from "./runs.ts";
 import { scan } from "./scan.ts";
 import { noRoomError, SidecarRoom } from "./sidecar-room.ts";
@@ -54,7 +54,8 @@ export async function moveKeys(move: Move): Promise<Summary> {
     const scopes = databases.map((database) => ({ database, pattern: move.pattern }));
     // A Redis that cannot be reached must not cost the notes, nor count as a run.
     await move.redis.connect(0);
-    if (!move.isFresh) await refuseOtherAddress(move, scopes);
+    if (move.isFresh) await acceptOtherNotes(move, scopes);
+    else await refuseOtherAddress(move, scopes);
     for (const scope of scopes) {
       await runs.begin(scope, move.isFresh, () => forgetNotes(move, scope.database));
       summary.isLate ||= await runs.hasLostNotes(scope);
@@ -67,7 +68,6 @@ export async function moveKeys(move: Move): Promise<Summary> {
       for (const endpoint of [move.redis, move.sidecar]) endpoint.close();
     }
     if (!hasFitted) throw noRoomError();
-    if (move.isFresh) await forgetOtherNotes(move, scopes);
     // The first connection is closed by now.
     const ended = await Runs.read(move.sidecar, move.redis);
     for (const scope of scopes) {

@@ -6,7 +6,15 @@
 import { OperatorError } from "../base/operator-error.ts";
 import { importNotePrefix } from "../local/redis/sessions/key-patterns.ts";
 import type { Endpoint } from "./endpoint.ts";
-import { idOfServer, Notes, notesDatabase, prefixOfNotes } from "./notes.ts";
+import { KeyAccess } from "./key-access.ts";
+import {
+  idOfServer,
+  Notes,
+  noteLifeMs,
+  notesDatabase,
+  prefixOfNotes,
+  prefixOfServer,
+} from "./notes.ts";
 import type { Scope } from "./runs.ts";
 import { scan } from "./scan.ts";
 
@@ -18,9 +26,7 @@ interface Sides {
 /** Call it before the run writes anything, so that a run with the earlier address is still exact. */
 export async function refuseOtherAddress(sides: Sides, scopes: readonly Scope[]): Promise<void> {
   let count = 0;
-  for (const scope of scopes) {
-    for await (const found of keysNotedElsewhere(sides, scope)) count += found.length;
-  }
+  for (const scope of scopes) count += await countKeysNotedElsewhere(sides, scope);
   if (count === 0) return;
   throw new OperatorError(
     "E_MIGRATION",
@@ -30,29 +36,46 @@ export async function refuseOtherAddress(sides: Sides, scopes: readonly Scope[])
   );
 }
 
-/** Ends a run with `--fresh`. A key that it has left as it was has no note, and would stop the next run. */
-export async function forgetOtherNotes(sides: Sides, scopes: readonly Scope[]): Promise<void> {
-  for (const scope of scopes) {
-    const notes = new Notes(sides.sidecar, prefixOfNotes(sides.redis, scope.database));
-    for await (const found of keysNotedElsewhere(sides, scope))
-      await notes.run(found.flat().map((name) => ["DEL", Buffer.from(name, "latin1")]));
-  }
+/**
+ * Records that a run with `--fresh` has accepted the notes that other addresses have so far. Those notes
+ * stay, since they may be of another Redis, whose next run needs them for its logouts.
+ */
+export async function acceptOtherNotes(sides: Sides, scopes: readonly Scope[]): Promise<void> {
+  const access = new KeyAccess(sides.sidecar, notesDatabase);
+  await access.ask(
+    scopes.map((scope) => ["SET", acceptanceOf(sides.redis, scope), "", "PX", `${noteLifeMs}`]),
+  );
 }
 
-/** Yields pages of such keys. Each key is given as the names of its notes. */
-async function* keysNotedElsewhere(sides: Sides, scope: Scope): AsyncGenerator<string[][]> {
+/** Names a key that lasts as long as a note. So a note with less time left than that key is older. */
+function acceptanceOf(redis: Endpoint, { database, pattern }: Scope): string {
+  return `${prefixOfServer(redis)}accepted:${database}:${pattern}`;
+}
+
+async function countKeysNotedElsewhere(sides: Sides, scope: Scope): Promise<number> {
   const { redis, sidecar } = sides;
   const others = await otherNotes(sides, scope);
-  if (others.size === 0) return;
+  if (others.size === 0) return 0;
   const notes = new Notes(sidecar, prefixOfNotes(redis, scope.database));
+  const access = new KeyAccess(sidecar, notesDatabase);
+  const acceptances = [scope, { ...scope, pattern: "*" }].map((each) => acceptanceOf(redis, each));
+  const timesLeft = async (names: readonly (string | Buffer)[]) =>
+    (await access.ask(names.map((name) => ["PTTL", name]))).map(Number);
+  let count = 0;
   for (const node of await redis.primaries(scope.database)) {
     for await (const page of scan(redis, node, scope.pattern)) {
       const keys = page.filter((key) => others.has(key.toString("latin1")));
       const own = keys.length === 0 ? [] : await notes.get(keys);
-      const unnoted = keys.filter((_, at) => own[at] === undefined);
-      yield unnoted.map((key) => others.get(key.toString("latin1")) ?? []);
+      const suspects = keys.filter((_, at) => own[at] === undefined);
+      if (suspects.length === 0) continue;
+      const acceptedMs = Math.max(...(await timesLeft(acceptances)));
+      const names = suspects.map((key) => others.get(key.toString("latin1")) ?? []);
+      const leftMs = await timesLeft(names.flat().map((name) => Buffer.from(name, "latin1")));
+      const isNewer = (ms: number) => ms > acceptedMs;
+      count += names.filter(({ length }) => leftMs.splice(0, length).some(isNewer)).length;
     }
   }
+  return count;
 }
 
 /** Returns the names of the notes under other addresses, by their key. All texts are latin1. */

@@ -64,6 +64,23 @@ test("a second Redis is imported, and needs --fresh once if it has the same keys
   for (const { url } of [two, one]) assert.match(await run("import", url), /^0 copied 0 keys/);
 });
 
+test("after --fresh for a second Redis, the logouts of both carry over", { skip }, async (t) => {
+  const [one, two, site] = await Promise.all([startRedis(t), startRedis(t), startSidecar(t)]);
+  const { ours, run } = site;
+  await each(one.redis, "SET cache:menu 1", "SET sess:42 one");
+  await run("import", one.url);
+  await each(two.redis, "SET sess:42 two", "SET sess:two 1");
+  await run("import", two.url, "--fresh");
+  await each(two.redis, "SET cache:menu 1", "DEL sess:two");
+  assert.match(await run("import", two.url), /^0 copied 0 keys, removed 1, /);
+  await each(one.redis, "DEL sess:42", "SET later 1");
+  assert.match(await run("import", one.url), /^0 copied 1 key, removed 1, /);
+  assert.equal(await ours.ask("EXISTS", "sess:42", "sess:two"), ":0");
+  // What another address has moved since then may be a second spelling again.
+  await each(two.redis, "SET later 1");
+  assert.match(await run("import", two.url), /^1 .*another address has moved 1 of the keys/);
+});
+
 test("a Redis that has failed to save, or pauses writes, is imported", { skip }, async (t) => {
   const [source, { run }] = await Promise.all([startRedis(t, "--save", "3600 1"), startSidecar(t)]);
   const { redis, url, socket } = source;
