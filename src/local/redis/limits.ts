@@ -158,6 +158,8 @@ export const limits = {
   redisShortIdCharsMin: 8,
   /** The longest key without a prefix that a report names by one `?` for each character. */
   redisBareIdCharsMax: 64,
+  /** A value of up to this size that is created with NX is no session: tower-sessions needs more for its id and expiry. */
+  redisMarkerBytesMax: 24,
   /** A key with a shorter TTL is not taken for a session by its behaviour. */
   redisSessionTtlMsMin: 240_000,
   /** A longer value is not taken for the number of a rate limiter. */

@@ -104,6 +104,13 @@ test("a session that is created with NX under a bare id is a session, and no loc
   await expect(0, ["SET", idOf(6), session(60), "EX", 600]);
 });
 
+test("a marker under a bare id stays a lock if its client serializes it", async (t) => {
+  const { expect } = site(t, { logoutRules: [] });
+  const [json, php, pickle, binary] = [`"${uuid}"`, "b:1;", "\x80\x05\x88.", "\x01\xfe".repeat(10)];
+  for (const [at, value] of [json, php, `s:36:${json};`, pickle, binary].entries())
+    await expect("lock", ["SET", idOf(at), value, "NX", "EX", 3_600]);
+});
+
 test("native sessions and locks are distinguished from keys, even with shared databases", async (t) => {
   const { service, newClasses, expect } = site(t, { isShared: true });
   const data = [{ name: "holder", value: "\xa1a" }];

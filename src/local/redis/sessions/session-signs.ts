@@ -33,8 +33,8 @@ const indexNames = /sessions|session[_:.-]?(?:ids|index|keys)|user[_:.-]?sess|(?
 const sessionsInCache = /cache.{0,64}sess/i;
 /** Some random ids do not look random, and those of PHP may have commas. */
 const finalId = new RegExp(`^(?:${phpId})$|[A-Za-z\\d]{${limits.redisPlainIdCharsMin}}$`);
-/** What a lock or a one-time marker holds: nothing, a number, a word or a token. */
-const plainToken = /^[\w.:|+/=@ -]*$/;
+/** What a lock or a one-time marker holds: nothing, a number, a word or a token, perhaps as JSON or PHP. */
+const plainToken = /^[\w.:|+/=@ ";-]*$/;
 /** 128 bits in base64url. Some of these ids do not look random, or begin like a word. */
 const base64Id = new RegExp(`^${noWords}(?=.*[A-Z])[\\w-]{21}[AQgw]$`);
 const number = /^[\d.e+-]+$/;
@@ -68,7 +68,9 @@ export function isNewSession(
 ): boolean {
   if (ttlMs < limits.redisSessionTtlMsMin || !isBareId(key) || /lock|mutex/i.test(key))
     return false;
-  const isShort = valueBytesOf(string) <= limits.redisBareIdCharsMax;
+  const bytes = valueBytesOf(string);
+  if (bytes <= limits.redisMarkerBytesMax) return false;
+  const isShort = bytes <= limits.redisBareIdCharsMax;
   return !(isShort && plainToken.test(rawOf(string.value ?? emptyText))) && !rules.isOff(key);
 }
 
