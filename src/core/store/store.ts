@@ -326,7 +326,7 @@ export class Store {
       record.gaveUp = wasStub || this.stubs.isIncomplete;
     }
     if (!changed) return { record, changed };
-    // A load skips a tombstone whose term is over, and would then take the old copy that has renewed it.
+    // The journal gets an old copy as a tombstone, so it stays ended if a load misses the earlier tombstone.
     const isOldCopy = delta.life?.alive && !record.life.alive;
     this.journal.changed(isOldCopy ? { ...delta, life: record.life, floor: record.floor } : delta);
     this.trie.toggle(record.leaf, difference);

@@ -3,6 +3,7 @@ import { test } from "node:test";
 import { announcement } from "../../../../src/protocol/features.ts";
 import { Tag } from "../../../../src/protocol/frames.ts";
 import { stampsPerMs } from "../../../../src/session/stamp.ts";
+import { tombstone } from "../../../../src/session/tombstone.ts";
 import { deltaCodec } from "../../../../src/wire/delta-codec.ts";
 import { noise } from "../../../support/generators/edited-values.ts";
 import { limits } from "../../../support/limits.ts";
@@ -75,4 +76,22 @@ test("the journal does not wait for a stalled stream", () => {
   save("late");
   lone.tick();
   assert.deepEqual([noted, sent().length], [["early", "late"], 1]);
+});
+
+test("an old copy that has renewed a tombstone stays ended if the earlier block is lost", () => {
+  const lone = withReadyPeer();
+  const { store } = lone.replica;
+  const { wallMs } = lone.now;
+  const journal: Uint8Array[] = [];
+  store.journal.attach((change) => void journal.push(blockOf([change])));
+  const stamp = { time: lone.peerTime - 1, tag: 2 };
+  const expiry = { stamp, idleMs: 7 * dayMs, idleDeadlineMs: wallMs + 7 * dayMs };
+  store.apply(tombstone("ended", { time: lone.peerTime, tag: 2 }), wallMs);
+  store.apply({ ...created("ended", stamp.time), expiry }, wallMs);
+
+  const loaded = withReadyPeer().replica.store;
+  assert.equal(journal.length, 2);
+  for (const delta of deltaCodec.decode(journal[1] as Uint8Array) ?? [])
+    loaded.apply(delta, wallMs);
+  assert.equal(loaded.peek("ended")?.life.alive, false);
 });
