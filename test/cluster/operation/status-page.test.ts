@@ -4,6 +4,7 @@ import type { Page } from "playwright-core";
 import { startExporter } from "../../../src/monitor/exporter.ts";
 import { openBrowser, withoutBrowser } from "../../support/processes/browser.ts";
 import { ProcessCluster } from "../../support/processes/sidecar-process.ts";
+import { statsWith } from "../../support/sample-stats.ts";
 
 const skip = withoutBrowser();
 
@@ -13,7 +14,7 @@ async function pageOf(
   stats: () => object | Promise<object>,
   width = 1_280,
 ): Promise<Page> {
-  const ask = async () => (await stats()) as never;
+  const ask = async () => statsWith(await stats());
   const exporter = await startExporter({ ask, host: "127.0.0.1", port: 0 });
   t.after(() => exporter.close());
   const browser = await openBrowser();
