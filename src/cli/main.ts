@@ -1,6 +1,7 @@
 import yargs, { type Argv, type InferredOptionTypes } from "yargs";
 import { readVersion } from "../daemon/version.ts";
 import { type Command, type CommandWords, nameOfCommand, UsageError } from "./arguments/command.ts";
+import { adviseOnCommand } from "./arguments/unknown-command.ts";
 import { markWords, unmarkWords, withoutIds } from "./arguments/words.ts";
 import { configCommand } from "./commands/config.ts";
 import { demoCommand } from "./commands/demo/demo.ts";
@@ -45,6 +46,7 @@ export async function main(argv: readonly string[]): Promise<void> {
     throw isUsage ? new UsageError(withoutIds(message)) : error;
   });
   try {
+    if (command === undefined) adviseOnCommand(argv[0] ?? "", commands.map(nameOfCommand));
     await parser.parseAsync(markWords(argv, command));
   } catch (error) {
     process.exitCode = reportError(error, command && nameOfCommand(command));
@@ -62,8 +64,6 @@ export function createParser(commands: CommandWords[]) {
     .usage("$0 <command>\n\nReplicates sessions between app servers, with no central store.")
     .epilogue("$0 <command> --help shows the options and examples of a command.")
     .demandCommand(1, "name a command first")
-    .recommendCommands()
-    .updateStrings({ "Did you mean %s?": "there is no such command. Did you mean %s?" })
     .strict()
     .middleware(unmarkWords, true)
     .check(refuseRepeated)

@@ -6,6 +6,10 @@ const quoted = /"[^"\\\n]*(?:\\.[^"\\\n]*)*"/.source;
 const comment = new RegExp(String.raw`${quoted}|//.*|#.*|/\*[^]*?\*/`, "g");
 const trailingComma = new RegExp(String.raw`${quoted}|,(?=\s*[}\]])`, "g");
 const nameOrBrace = new RegExp(String.raw`(${quoted})(\s*:)?|[{}]`, "g");
+const validToken = new RegExp(
+  String.raw`${quoted}|\b(?:true|false|null)\b|-?\d[\d.eE+-]*|[{}[\]:,]`,
+  "g",
+);
 
 export interface CommentedJson {
   readonly value: unknown;
@@ -22,8 +26,9 @@ export function parseCommentedJson(text: string, file: string): CommentedJson {
     value = JSON.parse(json);
   } catch (error) {
     // Only the position is taken from the error, which may quote a key file given by mistake.
-    const [, offset] = /JSON at position (\d+)/.exec(String(error)) ?? [];
-    const place = offset === undefined ? "" : ` at line ${lineAt(Number(offset))}`;
+    const [, position] = /JSON at position (\d+)/.exec(String(error)) ?? [];
+    const offset = position === undefined ? offsetOfBareWord(json) : Number(position);
+    const place = offset < 0 ? "" : ` at line ${lineAt(offset)}`;
     const remedy = 'Write it as { "gossip": { "port": 45883 } }, with double quotes around texts';
     throw new OperatorError("E_CONFIG_JSON", `${file} is not valid JSON${place}`, remedy);
   }
@@ -37,6 +42,11 @@ export function parseCommentedJson(text: string, file: string): CommentedJson {
     offsets.set(name, offset);
   }
   return { value, lineOf: (name) => lineAt(offsets.get(name) ?? 0) };
+}
+
+/** JSON.parse gives no position for a value without double quotes. Returns -1 if there is none. */
+function offsetOfBareWord(json: string): number {
+  return json.replace(validToken, (token) => " ".repeat(token.length)).search(/\S/);
 }
 
 /** Spaces keep every other character at its offset. */

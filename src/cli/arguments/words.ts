@@ -24,11 +24,12 @@ export function markWords(argv: readonly string[], command: CommandWords | undef
   for (const [at, word] of argv.entries()) {
     const previous = argv[at - 1] ?? "";
     const isValue = optionOf(previous, command)?.type === "string" && !previous.includes("=");
-    if (word === "--" && isValue) throw new UsageError(`${previous} needs a value`);
+    const isGlobal = globalOption.test(word);
+    if (isValue && (word === "--" || isGlobal)) throw new UsageError(`${previous} needs a value`);
     if (word === "--" || (command.wrapsProgram && at > 0 && !isValue && !dashes.test(word))) {
       return [...words, ...argv.slice(word === "--" ? at + 1 : at).map((each) => mark + each)];
     }
-    const isForYargs = !dashes.test(word) || globalOption.test(word) || optionOf(word, command);
+    const isForYargs = !dashes.test(word) || isGlobal || optionOf(word, command);
     if (!isForYargs && !isValue) requireId(word, command);
     words.push(isForYargs ? word : mark + word);
   }
@@ -48,9 +49,11 @@ function unmarked(word: string): string {
 
 /** Finds the option `key-file` for `--key-file=x` and for `--keyFile`. */
 function optionOf(word: string, { options }: CommandWords) {
-  const [, typed = ""] = /^--(?:no-)?([a-zA-Z-]+)(?:=|$)/.exec(word) ?? [];
+  const [, negation, typed = ""] = /^--(no-)?([a-zA-Z-]+)(?:=|$)/.exec(word) ?? [];
   const name = typed.replaceAll(/[A-Z]/g, (letter) => `-${letter.toLowerCase()}`);
-  return Object.hasOwn(options, name) ? options[name] : undefined;
+  const option = Object.hasOwn(options, name) ? options[name] : undefined;
+  // For `--no-owner`, yargs would give the command `false` in place of a text.
+  return negation && option?.type !== "boolean" ? undefined : option;
 }
 
 /** Throws unless this word, which starts with a dash, can be an id and is not spelled like an option. */

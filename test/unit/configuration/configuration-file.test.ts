@@ -35,14 +35,16 @@ describe("a file that cannot be parsed", () => {
     ['/* a\n b */ {\r\n\t"gossip": { "port": 01 } }', " at line 3"],
     ['{ "cluster": "\\q" }', " at line 1"],
     ["{ 'node': 'a' }", " at line 1"],
+    [`{ "a": [true, -1.5e3],\n  "node": 'a' }`, " at line 2"],
+    ['{\n  "gossip": {\n    "insecurePlaintext": TRUE } }', " at line 3"],
     [`# a key file\n${secret}\n`, " at line 2"],
-    [`key ${secret}`, ""],
-    [`{ "node": x${secret} }`, ""],
+    [`key ${secret}`, " at line 1"],
+    [`{ "node": x${secret} }`, " at line 1"],
     [`{"a":${"[".repeat(200_000)}`, ""],
     ["", ""],
     ["\n // nothing yet\n", ""],
-    ["gossip:\n  port: 21311\n", ""],
-    ["SESSIONCAST_CLUSTER=shop\n", ""],
+    ["gossip:\n  port: 21311\n", " at line 1"],
+    ["SESSIONCAST_CLUSTER=shop\n", " at line 1"],
   ];
   for (const [content, place] of malformed) {
     test(`the error quotes nothing: ${JSON.stringify(content.slice(0, 30))}`, () => {
