@@ -24,7 +24,7 @@ async function serve(t: TestContext) {
 
 test("each native session request is recorded once, as 0 if it did not wait", async (t) => {
   const { client, waits } = await serve(t);
-  await client.create("s", { a: 1 });
+  await client.create("s", { a: 1 }, { ack: "local" });
   await client.get("s");
   await client.touch("s");
   await client.stats();
