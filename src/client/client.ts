@@ -79,7 +79,7 @@ import {
 } from "./request-arguments.ts";
 import { decodeSession, type Session } from "./session.ts";
 import { parseStamp, stampText } from "./stamp-text.ts";
-import { failFast, onlyUnprefixed, withKinds } from "./store-switches.ts";
+import { failFast, namesApart, onlyUnprefixed, withKinds } from "./store-switches.ts";
 import { Tokens } from "./tokens.ts";
 import { unpackReport, withLargest } from "./values.ts";
 import { type SessionEvent, type Watch, Watches } from "./watches.ts";
@@ -461,7 +461,10 @@ export class Client extends EventEmitter<{ connect: []; disconnect: [] }> {
     const near = this.#near;
     return this.#connection.request(
       (writer, requestId) => encodeGet(writer, requestId, request),
-      (reader) => (near ? near.keep(id, reader, mutable) : decodeSession(id, reader)),
+      (reader) =>
+        near
+          ? near.keep(id, reader, mutable)
+          : decodeSession(id, reader, Object(options)[namesApart]),
     );
   }
 

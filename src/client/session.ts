@@ -2,6 +2,7 @@ import { assign } from "../base/assign.ts";
 import type { MsgpackReader } from "../local/protocol/msgpack-reader.ts";
 import { decodeGetReply } from "../local/protocol/reply-codec.ts";
 import { stampText } from "./stamp-text.ts";
+import { namesApart } from "./store-switches.ts";
 import { unpackValue } from "./values.ts";
 
 export interface Session<T extends object = Record<string, unknown>> {
@@ -16,19 +17,26 @@ export interface Session<T extends object = Record<string, unknown>> {
 }
 
 /** Returns the session, or undefined if the reply says that it does not exist. */
-export function decodeSession(id: string, reader: MsgpackReader): Session | undefined {
+export function decodeSession(
+  id: string,
+  reader: MsgpackReader,
+  prefixApart?: string,
+): Session | undefined {
   const attributes: Record<string, unknown> = {};
+  const apart: string[] = [];
   const reply = decodeGetReply(reader, (name, buffer, start, end) => {
+    if (prefixApart !== undefined && name.startsWith(prefixApart)) return void apart.push(name);
     const value = unpackValue(name, buffer, start, end);
     if (name === "__proto__") assign(attributes, name, value);
     else attributes[name] = value;
   });
   if (reply === undefined) return undefined;
-  return {
+  const session = {
     id,
     attributes,
     stamp: stampText(reply.stamp),
     expiresAt: reply.expiresAtMs === 0 ? undefined : reply.expiresAtMs,
     owner: reply.owner,
   };
+  return prefixApart === undefined ? session : Object.assign(session, { [namesApart]: apart });
 }

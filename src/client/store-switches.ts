@@ -8,3 +8,10 @@ export const withKinds = Symbol.for("sessioncast.withKinds");
 
 /** With this argument, `count` covers the stores without a prefix. A sidecar of 0.10.0 refuses that. */
 export const onlyUnprefixed = Symbol.for("sessioncast.onlyUnprefixed");
+
+/**
+ * This option of `get` is a prefix. The names of attributes that begin with it are listed under the same
+ * symbol in the session, and not in `attributes`. A name that differs for each user would otherwise make
+ * V8 give each session's object a shape of its own. A near cache ignores the option.
+ */
+export const namesApart = Symbol.for("sessioncast.namesApart");

@@ -3,6 +3,7 @@ import { createHash } from "node:crypto";
 import { setTimeout } from "node:timers/promises";
 import { lru } from "../../base/lru.ts";
 import type { Session } from "../../client/connect.ts";
+import { namesApart } from "../../client/store-switches.ts";
 import { limits } from "../limits.ts";
 
 export const ownerMarkPrefix = "sessioncast.savedBy:";
@@ -20,8 +21,14 @@ export function ownerMarkOf(owner: string | null): string {
   return mark;
 }
 
-export function ownerMarksIn({ attributes }: Session): string[] {
-  return Object.keys(attributes).filter((name) => name.startsWith(ownerMarkPrefix));
+/** The options of `get` for a request's session. They ask for a copy that the app may modify. */
+export const forRequest = { mutable: true, [namesApart]: ownerMarkPrefix } as const;
+
+export function ownerMarksIn(session: Session): string[] {
+  const apart: string[] | undefined = Reflect.get(session, namesApart);
+  return (
+    apart ?? Object.keys(session.attributes).filter((name) => name.startsWith(ownerMarkPrefix))
+  );
 }
 
 /** Whether two nodes have accepted saves of different users at once, so that their values are mixed. */

@@ -21,7 +21,7 @@ import { endName, isOver } from "./fixed-end.ts";
 import { ImportedSessions, ignoreConflict, isImported } from "./imported-sessions.ts";
 import { isMissing, markName, Namespace, notePrefix, ownCopy, stringName } from "./namespace.ts";
 import { isOwnerId, type OwnerId, ownerTexts } from "./owner-id.ts";
-import { isMixed, ownerMarkOf, ownerMarksIn, readRepaired } from "./owner-marks.ts";
+import { forRequest, isMixed, ownerMarkOf, ownerMarksIn, readRepaired } from "./owner-marks.ts";
 import { Owners } from "./owners.ts";
 import { RecentOutages } from "./recent-outages.ts";
 import { RecentTouches } from "./recent-touches.ts";
@@ -433,12 +433,12 @@ export class SessionEngine {
   #read(id: string, visit: Visit | undefined): Promise<Session | undefined> {
     const stamps =
       visit && !visit.isBehind ? (this.consistency?.atLeast(visit, id, Date.now()) ?? []) : [];
-    if (visit === undefined || stamps.length === 0) return this.client.get(id, ownCopy);
+    if (visit === undefined || stamps.length === 0) return this.client.get(id, forRequest);
     return this.#readAll(id, stamps).catch((error: unknown) => {
       if (codeOf(error) !== "SESSIONCAST_BEHIND") throw error;
       visit.isBehind = true;
       this.#events.emit("behind");
-      return this.client.get(id, ownCopy);
+      return this.client.get(id, forRequest);
     });
   }
 
@@ -446,7 +446,7 @@ export class SessionEngine {
   async #readAll(id: string, stamps: readonly string[]): Promise<Session | undefined> {
     let latest: Session | undefined;
     const reads = stamps.map(async (atLeast) => {
-      latest = await this.client.get(id, { atLeast, ...ownCopy });
+      latest = await this.client.get(id, { atLeast, ...forRequest });
     });
     await Promise.all(reads);
     return latest;
