@@ -1,4 +1,10 @@
-/** Says which parts a node has, and which part uses which. `replica.ts` runs them. */
+/**
+ * Says which parts a node has, and which part uses which. `replica.ts` runs them.
+ *
+ * The parts are made in six groups, in the order of the core's folders. A group gets all earlier
+ * parts, and returns them with its own. It reaches a later group only through `Later`. Where two
+ * parts of one group call each other, a comment names the one that is made second.
+ */
 
 import type { Now } from "../base/now.ts";
 import type { Prng } from "../base/prng.ts";
@@ -97,38 +103,58 @@ interface Runner {
   paused(pausedMs: number, now: Now): void;
 }
 
-export type Parts = Readonly<ReturnType<typeof wireParts>>;
+/** The parts that an earlier group calls. No constructor may call them, as they do not exist yet. */
+interface Later {
+  readonly barrier: WriteBarrier;
+  readonly join: Join;
+  readonly departure: Departure;
+  readonly backing: BackingSeam;
+  readonly fetcher: Fetcher;
+  readonly leases: Leases;
+  readonly intake: Intake;
+}
 
-/** Makes the parts in the order of their dependencies. A part reaches a later one by a callback. */
-// biome-ignore lint/complexity/noExcessiveLinesPerFunction: it is a flat list, and the callbacks need one scope.
+/** What each group is given, besides the earlier parts. */
+interface Context {
+  readonly options: ReplicaOptions;
+  readonly codec: DeltaCodec;
+  readonly node: Runner;
+  later(): Later;
+}
+
+export type Parts = Readonly<ReturnType<typeof wireTop>>;
+
 export function wireParts(
   options: ReplicaOptions,
   codec: DeltaCodec,
   shell: Outbox,
   prng: Prng,
   node: Runner,
-) {
-  const { boot, mode = "multicast" } = options;
-  const { now } = node;
+): Parts {
+  const context: Context = { options, codec, node, later: () => parts };
+  const basics = wireBasics(context, shell, prng);
+  const withStream = wireStream(context, basics);
+  const withCommands = wireCommands(context, withStream);
+  const withLifecycle = wireLifecycle(context, withCommands);
+  const withReads = wireReads(context, withLifecycle);
+  const parts = wireTop(context, withReads);
+  return parts;
+}
+
+/** `membership/`, `store/` and `latency/`: the peers and the records, which all other parts use. */
+function wireBasics({ options, codec, node, later }: Context, shell: Outbox, prng: Prng) {
+  const { boot, mode = "multicast", nodesMin = 1 } = options;
   const counters = new Counters();
   const time = new ClusterTime();
   const health = new LocalHealth();
-  const tag = tagOf(boot);
-  const nodesMin = options.nodesMin ?? 1;
   const budget = new RetryBudget(health, counters);
   const clock = new HybridClock(protocolLimits.clockDriftMsMax);
-  const phase = (): Phase => departure.phaseOf(join.phase);
+  const phase = (): Phase => later().departure.phaseOf(later().join.phase);
   const heartbeat = (hello = false): Heartbeat => node.heartbeat(hello);
-  const lost = (peer: Peer): void => antiEntropy.suspect(peer, now().monotonicMs);
   // All parts send through the group, which knows the paths to all peers.
   const group = new Group(mode, shell, counters);
-  const isCache = options.backingStore !== undefined;
-  const store: Store = new Store({ ...options, isCache }, codec, counters, {
-    evicted: (id) => fetcher.discardAnswers(id),
-    backing: () => backing,
-  });
-  const olderCopies: OlderCopies = new OlderCopies(store, () => sessions.mayBeBehind);
-  const membership: Membership = new Membership(
+  const heartbeats = new HeartbeatSchedule(prng);
+  const membership = new Membership(
     {
       boot,
       name: options.name,
@@ -143,37 +169,38 @@ export function wireParts(
   );
   const { peers, discovery, evidence } = membership;
   // The shared dependencies, from which each part selects with `Uses`.
-  const common = {
-    boot,
-    nodesMin,
-    peers,
-    outbox: group,
-    budget,
-    prng,
-    counters,
-    phase,
-    heartbeat,
-  };
-  const partitions: Partitions = new Partitions({
-    ...common,
-    discovery,
-    returned: (fromMs) => backing.scans.loadOwners(sessions.pendingDestroys.ownersSince(fromMs)),
+  const common = { boot, nodesMin, peers, outbox: group, budget, prng, counters, phase, heartbeat };
+  const isCache = options.backingStore !== undefined;
+  const store = new Store({ ...options, isCache }, codec, counters, {
+    evicted: (id) => later().fetcher.discardAnswers(id),
+    backing: () => later().backing,
   });
+  const slowPeers = new SlowPeers({
+    ...common,
+    health,
+    reportChanged: (nowMs) => heartbeats.hurry(budget.spend(group.fanOut, nowMs)),
+  });
+  const own = { time, clock, health, group, heartbeats, membership, store, slowPeers };
+  return { ...common, ...own, common, mode, discovery, evidence, tag: tagOf(boot) };
+}
 
-  // Writes leave as numbered deltas, as fast as the pacer allows.
-  const heartbeats = new HeartbeatSchedule(prng);
+/** `stream/` and `renewals/`: changes leave as numbered deltas, as fast as the pacer allows. */
+function wireStream(context: Context, earlier: ReturnType<typeof wireBasics>) {
+  const { options, codec, node, later } = context;
+  const { boot, tag, counters, group, peers, store } = earlier;
+  const { now } = node;
   const pacer = new Pacer(options.rateBytesPerSecondMax ?? streamLimits.rateBytesPerSecondDefault);
   const rateControl = new RateControl(pacer, counters);
-  const outgoing: OutgoingStream = new OutgoingStream(
+  const outgoing = new OutgoingStream(
     {
       boot,
       tag,
       keeper: store.records,
       makesDifferences: node.areDifferencesOfUse,
-      awaitPeers: (nowMs, done) => barrier.waitForSent(nowMs, done),
+      awaitPeers: (nowMs, done) => later().barrier.waitForSent(nowMs, done),
       givenUp: (record) => {
-        barrier.givenUp(Math.max(latestOf(record), record.dirtySince ?? 0));
-        backing.unsent(now());
+        later().barrier.givenUp(Math.max(latestOf(record), record.dirtySince ?? 0));
+        later().backing.unsent(now());
       },
     },
     codec,
@@ -181,29 +208,43 @@ export function wireParts(
     group,
     counters,
   );
-  const gaps = new Gaps({
-    ...common,
-    queuedMs,
-    onLost: lost,
-  });
-
-  // Commands of clients and deltas of peers are merged into the same store.
-  const renewals: Renewals = new Renewals(
+  const renewals = new Renewals(
     {
       tag,
       store,
       stream: outgoing,
       defersRenewals: () =>
-        options.deferRenewals !== false && join.phase === "ready" && !departure.handover.hasBegun,
-      renewed: (record, delta) => backing.wrote(record, delta),
+        options.deferRenewals !== false &&
+        later().join.phase === "ready" &&
+        !later().departure.handover.hasBegun,
+      renewed: (record, delta) => later().backing.wrote(record, delta),
     },
     counters,
   );
-  const replication: ReplicationProgress = new ReplicationProgress({
+  const replication = new ReplicationProgress({
     tag,
     store,
     peers,
-    committedTime: () => barrier.committedTime,
+    committedTime: () => later().barrier.committedTime,
+  });
+  return { ...earlier, pacer, rateControl, outgoing, renewals, replication };
+}
+
+/**
+ * `commands/`, `consistency/` and `messages/`: a command changes the store, and its reply waits at
+ * the barrier, so that reads can stay local.
+ */
+function wireCommands({ options, node, later }: Context, earlier: ReturnType<typeof wireStream>) {
+  const { common, tag, counters, time, clock, peers, discovery, store, slowPeers } = earlier;
+  const { outgoing, renewals, replication } = earlier;
+  const { now } = node;
+  // These two call `sessions`, which calls `keyCommands`.
+  const olderCopies: OlderCopies = new OlderCopies(store, () => sessions.mayBeBehind);
+  const partitions: Partitions = new Partitions({
+    ...common,
+    discovery,
+    returned: (fromMs) =>
+      later().backing.scans.loadOwners(sessions.pendingDestroys.ownersSince(fromMs)),
   });
   const sessions: Sessions = new Sessions(
     {
@@ -225,7 +266,7 @@ export function wireParts(
       hooks: {
         willChange: (record, delta) => outgoing.packer.willChange(record, delta),
         changed: (record, stamp, delta) => {
-          backing.wrote(record, delta);
+          later().backing.wrote(record, delta);
           outgoing.changed(record, stamp);
           barrier.holdUps.wrote(record);
         },
@@ -236,30 +277,35 @@ export function wireParts(
     },
   );
   const keyCommands: KeyCommands = new KeyCommands(
-    {
-      store,
-      sessions,
-      time,
-      renewals,
-      replication,
-    },
+    { store, sessions, time, renewals, replication },
     options.absoluteMsDefault,
   );
-  const intake: Intake = new Intake(codec, store, clock, counters, {
-    olderCopies,
-    isJoining: () => join.phase === "joining",
-    written: (id) => {
-      fetcher.discardAnswers(id);
-      soleWrites.received(now().monotonicMs);
-    },
-    offer: (peer, ranges) => antiEntropy.offer(peer, ranges),
-    arrived: (...given) => sessions.arrived(...given),
-    stubArrived: (idHash) => {
-      if (sessions.pendingDestroys.has(idHash)) stubChecks.add(idHash);
-    },
-    wholeArrived: (idHash) => stubChecks.checked(idHash),
-    backing: () => backing,
+  const barrier: WriteBarrier = new WriteBarrier({
+    ...common,
+    slowPeers,
+    stream: outgoing,
+    clock,
+    discovery,
+    disk: new DiskBarrier({ journal: store.journal, sessions }),
   });
+  const messages = new Messages({
+    ...common,
+    barrier,
+    onNotice: (peer, text) => later().backing.receive(peer, text, now()),
+  });
+  return { ...earlier, olderCopies, partitions, sessions, keyCommands, barrier, messages };
+}
+
+/**
+ * `reconcile/`, `time/` and `lifecycle/`: a node gets what it lacks from its disk and its peers, and
+ * hands over what only it has. They are one group because anti-entropy and the time need the join.
+ */
+function wireLifecycle(context: Context, earlier: ReturnType<typeof wireCommands>) {
+  const { options, codec, node, later } = context;
+  const { common, counters, time, clock, discovery, evidence, store } = earlier;
+  const { heartbeats, outgoing, renewals, sessions, messages } = earlier;
+  const { now } = node;
+  // These two call `agreement`.
   const restoration: Restoration = new Restoration({
     store,
     codec,
@@ -268,23 +314,14 @@ export function wireParts(
     sessions,
     followTime: (aheadMs, at) => agreement.restored(aheadMs, at),
   });
-
-  // Anti-entropy finds what repair misses. Refill, join and reads also use transfers.
-  const donor: Donor = new Donor({
-    ...common,
-    isSlow: () => slowPeers.reports.isAgreed("slow", common.boot),
-    store,
-    codec,
-    restoringUntilMs: () => (restoration.isOpen ? restoration.lastWrittenMs : undefined),
-    isDispensable: () =>
-      [...peers.up()].filter((peer) => peer.phase !== "joining").length >= nodesMin,
-    isCatchingUp: (asker, nowMs) => freshness.isCatchingUp(asker, nowMs),
-  });
+  const stoodStill = (witness: Peer): void => agreement.stoodStill(witness, now());
+  const histories: Histories = new Histories({ ...common, store, restoration, stoodStill });
+  // The puller reports to those that pull: `join`, `antiEntropy` and `refill`.
   const puller: Puller = new Puller({
     ...common,
     received: (peer, blocks) =>
       antiEntropy.take(peer, () =>
-        intake.takeTransfer(peer, blocks, fetcher.transferListener(peer), now()),
+        later().intake.takeTransfer(peer, blocks, later().fetcher.transferListener(peer), now()),
       ),
     ended: (transfer, completed) => {
       if (join.ended(transfer, completed, now().monotonicMs)) return;
@@ -292,8 +329,6 @@ export function wireParts(
       if (!completed || transfer.skipped > 0) refill.failed(transfer.peer);
     },
   });
-  const stoodStill = (witness: Peer): void => agreement.stoodStill(witness, now());
-  const histories: Histories = new Histories({ ...common, store, restoration, stoodStill });
   const starting = { ...common, store, restoration, histories, evidence };
   const diskCheck = new DiskCheck(starting);
   const join: Join = new Join({ ...starting, puller, diskCheck });
@@ -305,9 +340,11 @@ export function wireParts(
     stream: outgoing,
     join,
   });
+  const lost = (peer: Peer): void => antiEntropy.suspect(peer, now().monotonicMs);
+  const gaps = new Gaps({ ...common, queuedMs, onLost: lost });
   const baseMisses = new BaseMisses({ store, puller, counters, onLost: lost });
   const refill = new Refill(store, puller, counters);
-  const stubChecks: StubChecks = new StubChecks({ store, puller }, counters);
+  const stubChecks = new StubChecks({ store, puller }, counters);
   const storedDestroys = new StoredDestroys({ store, sessions, stubChecks, join });
   const soleWrites = new SoleWrites({
     ...common,
@@ -316,17 +353,16 @@ export function wireParts(
     stream: outgoing,
     ownRetentionMs: options.tombstoneRetentionMs,
   });
-  const departure: Departure = new Departure(
+  const departure = new Departure(
     {
       ...common,
       store,
       soleWrites,
       isOnDisk: () => options.isOnDisk?.() === true,
-      hasUnsent: () => node.isPending() || messages.pending || backing.isSaving,
+      hasUnsent: () => node.isPending() || messages.pending || later().backing.isSaving,
     },
     options.handoverMs,
   );
-  const sweep = new Sweep({ store, restoration, join, peers, gaps, stream: outgoing, olderCopies });
   const agreement: TimeAgreement = new TimeAgreement({
     ...common,
     time,
@@ -337,41 +373,29 @@ export function wireParts(
     renewals,
     join,
     histories,
-    missed: (ms) => leases.missed(ms),
+    missed: (ms) => later().leases.missed(ms),
     paused: node.paused,
   });
+  const reconciling = { puller, antiEntropy, gaps, baseMisses, refill, stubChecks };
+  const joining = { restoration, diskCheck, join, successors, storedDestroys };
+  return { ...earlier, ...reconciling, ...joining, histories, agreement, soleWrites, departure };
+}
 
-  // Writes wait at the barrier, so that reads can stay local.
-  const slowPeers: SlowPeers = new SlowPeers({
-    ...common,
-    health,
-    reportChanged: (nowMs) => heartbeats.hurry(budget.spend(group.fanOut, nowMs)),
-  });
-  const barrier: WriteBarrier = new WriteBarrier({
-    ...common,
-    slowPeers,
-    stream: outgoing,
-    clock,
-    discovery,
-    disk: new DiskBarrier({ journal: store.journal, sessions }),
-  });
+/** `backing/` and `reads/`: whether memory may answer a command, and who is asked if not. */
+function wireReads(context: Context, earlier: ReturnType<typeof wireLifecycle>) {
+  const { options, codec } = context;
+  const { common, tag, counters, clock, health, discovery, evidence, store, slowPeers } = earlier;
+  const { outgoing, partitions, sessions, messages } = earlier;
+  const { restoration, puller, join, successors, agreement } = earlier;
+  const { now } = context.node;
+  // `receipts` and `cache` call `reads`.
   const receipts: Receipts = new Receipts({
     ...common,
     slowPeers,
     hasReaders: () => reads.hasReaders,
   });
-  const freshness: Freshness = new Freshness({
-    ...common,
-    receipts,
-    partitions,
-    evidence,
-  });
-  const messages: Messages = new Messages({
-    ...common,
-    barrier,
-    onNotice: (peer, text) => backing.receive(peer, text, now()),
-  });
-  const fetcher: Fetcher = new Fetcher({
+  const freshness = new Freshness({ ...common, receipts, partitions, evidence });
+  const fetcher = new Fetcher({
     ...common,
     store,
     puller,
@@ -402,18 +426,6 @@ export function wireParts(
       options.backingStore,
     );
   const backing: BackingSeam = cache ?? noBacking(counters, () => store.live.size);
-  const leases: Leases = new Leases({
-    ...common,
-    slowPeers,
-    store,
-    puller,
-    evidence,
-    discovery,
-    barrier,
-    receipts,
-    loader: backing,
-    writeBack: (id) => sessions.resend(id, now()),
-  });
   const reads: Reads = new Reads({
     ...common,
     tag,
@@ -438,77 +450,56 @@ export function wireParts(
     reads,
     nowMs: () => now().monotonicMs,
   });
-  const announcing = { store, restoration, join, evidence, peers, reads, counters };
-  const announcer = new Announcer(announcing, codec, options.hashKey);
-  const dispatch: Dispatch = new Dispatch({
+  return { ...earlier, receipts, freshness, fetcher, cache, backing, reads, ownerSearch };
+}
+
+/** `leases/`, and the files at the top of the core, which pass frames and changes to many parts. */
+function wireTop({ options, codec, node }: Context, earlier: ReturnType<typeof wireReads>) {
+  const { common, nodesMin, counters, clock, peers, discovery, evidence, store } = earlier;
+  const { slowPeers, outgoing, olderCopies, sessions, barrier } = earlier;
+  const { restoration, puller, antiEntropy, stubChecks, join, soleWrites } = earlier;
+  const { receipts, freshness, fetcher, backing } = earlier;
+  const { now } = node;
+  const leases = new Leases({
     ...common,
     slowPeers,
-    barrier,
-    receipts,
-    leases,
-    messages,
-    membership,
-    stream: outgoing,
-    intake,
-    baseMisses,
-    donor,
-    puller,
-    antiEntropy,
-    refill,
-    stubChecks,
-    fetcher,
-    join,
-    histories,
-  });
-
-  return {
-    mode,
-    phase,
-    counters,
-    time,
-    health,
     store,
-    membership,
-    partitions,
-    renewals,
-    sessions,
-    keyCommands,
-    restoration,
-    join,
-    diskCheck,
-    successors,
-    storedDestroys,
-    histories,
-    slowPeers,
-    barrier,
-    messages,
-    fetcher,
-    leases,
-    reads,
-    ownerSearch,
-    announcer,
-    budget,
-    clock,
-    group,
-    heartbeats,
-    pacer,
-    rateControl,
-    outgoing,
-    gaps,
-    replication,
-    intake,
-    donor,
     puller,
-    antiEntropy,
-    baseMisses,
-    soleWrites,
-    departure,
-    sweep,
-    agreement,
+    evidence,
+    discovery,
+    barrier,
     receipts,
-    freshness,
-    cache,
-    backing,
-    dispatch,
-  };
+    loader: backing,
+    writeBack: (id) => sessions.resend(id, now()),
+  });
+  // The donor is of `reconcile/`, but it asks `reads/`, and only `dispatch` uses it.
+  const donor = new Donor({
+    ...common,
+    isSlow: () => slowPeers.reports.isAgreed("slow", common.boot),
+    store,
+    codec,
+    restoringUntilMs: () => (restoration.isOpen ? restoration.lastWrittenMs : undefined),
+    isDispensable: () =>
+      [...peers.up()].filter((peer) => peer.phase !== "joining").length >= nodesMin,
+    isCatchingUp: (asker, nowMs) => freshness.isCatchingUp(asker, nowMs),
+  });
+  const intake = new Intake(codec, store, clock, counters, {
+    olderCopies,
+    isJoining: () => join.phase === "joining",
+    written: (id) => {
+      fetcher.discardAnswers(id);
+      soleWrites.received(now().monotonicMs);
+    },
+    offer: (peer, ranges) => antiEntropy.offer(peer, ranges),
+    arrived: (...given) => sessions.arrived(...given),
+    stubArrived: (idHash) => {
+      if (sessions.pendingDestroys.has(idHash)) stubChecks.add(idHash);
+    },
+    wholeArrived: (idHash) => stubChecks.checked(idHash),
+    backing: () => backing,
+  });
+  const sweep = new Sweep({ ...earlier, stream: outgoing });
+  const announcer = new Announcer(earlier, codec, options.hashKey);
+  const dispatch = new Dispatch({ ...earlier, stream: outgoing, leases, donor, intake });
+  return { ...earlier, leases, donor, intake, sweep, announcer, dispatch };
 }
