@@ -3,7 +3,7 @@ import { readVersion } from "../daemon/version.ts";
 import { type Command, type CommandWords, nameOfCommand, UsageError } from "./arguments/command.ts";
 import { adviseOnCommand } from "./arguments/unknown-command.ts";
 import { markWords, unmarkWords, withoutIds } from "./arguments/words.ts";
-import { configCommand } from "./commands/config.ts";
+import { configCommand } from "./commands/config/config.ts";
 import { demoCommand } from "./commands/demo/demo.ts";
 import { destroyCommand } from "./commands/destroy.ts";
 import { doctorCommand } from "./commands/doctor/doctor.ts";

@@ -46,10 +46,10 @@ export function askPeerWarnings(socket: string | undefined): Promise<Report> {
   return ask(socket, encode, decodeReport);
 }
 
-/** How apps keep their sessions. */
-export function askSurvey(socket: string | undefined): Promise<Report> {
+/** How apps keep their sessions, and the sidecar's settings. */
+export function askSurvey(socket: string | undefined, waitMs?: number): Promise<Report> {
   const encode: Encode = (writer, requestId) => encodePlain(writer, requestId, Verb.survey);
-  return ask(socket, encode, decodeReport);
+  return ask(socket, encode, decodeReport, waitMs);
 }
 
 /** How far the nodes have come with measuring or loading the backing store. */
@@ -79,8 +79,9 @@ async function ask<T>(
   socket: string | undefined,
   encode: Encode,
   decode: (reader: MsgpackReader) => T,
+  waitMs = timeoutMs,
 ): Promise<T> {
-  const connection = new Connection({ path: socket, timeoutMs });
+  const connection = new Connection({ path: socket, timeoutMs: waitMs });
   try {
     return await connection.request(encode, decode);
   } finally {

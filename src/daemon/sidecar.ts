@@ -1,7 +1,12 @@
 import { randomBytes } from "node:crypto";
 import { hostname } from "node:os";
 import { OperatorError } from "../base/operator-error.ts";
-import { type Configuration, resolveNodeName } from "../configuration/configuration.ts";
+import {
+  type Configuration,
+  type ConfigurationEntry,
+  resolveNodeName,
+} from "../configuration/configuration.ts";
+import { valuesOf } from "../configuration/setting-values.ts";
 import type { Linger } from "../core/lifecycle/handover.ts";
 import type { CoreEvent } from "../core/outbox.ts";
 import type { Classifier } from "../core/store/eviction/eviction-class.ts";
@@ -66,6 +71,8 @@ export interface Sidecar extends LocalSocketPaths {
 
 export interface SidecarOptions {
   readonly configuration: Configuration;
+  /** The settings as the operator gave them, which `config` and `doctor` compare. */
+  readonly entries: readonly ConfigurationEntry[];
   readonly credentialsDirectory: string | undefined;
   readonly cacheDirectory?: string | undefined;
   /** The keys of a node whose configuration has none; see `UserState`. */
@@ -126,8 +133,8 @@ export async function startSidecar(options: SidecarOptions): Promise<Sidecar> {
     reloadKeys,
     ...new StateJobs(driver, cluster, ofBackups),
     preload: new Preload(driver, node, sessions.tombstonesMax).ask,
-    peerWarnings: watchApps(warnings, driver, node, sockets, survey, sessions.sessionBytesMax),
-    survey: () => surveyReport(survey, teller, driver),
+    peerWarnings: watchApps(warnings, driver, node, sockets, survey, options),
+    survey: () => surveyReport(survey, teller, driver, options),
     logRemoval: (removal) => logRemoval(log, removal),
   });
   const hold = new StartHold(service.knowsAll);
@@ -234,10 +241,12 @@ function surveyReport(
   survey: KeySurvey,
   { lastFlush: flush }: StoryTeller,
   driver: Driver,
+  { entries }: SidecarOptions,
 ): Record<string, unknown> {
   const { store, backing } = driver.replica;
   const lacksOwners = !store.live.hasSeenOwner && (store.live.size > 0 || backing !== undefined);
-  return { ...survey.findings(driver.now().monotonicMs), lacksOwners, ...(flush && { flush }) };
+  const findings = survey.findings(driver.now().monotonicMs);
+  return { ...findings, lacksOwners, settings: valuesOf(entries), ...(flush && { flush }) };
 }
 
 function logRemoval(log: Log, { isOfOwner, count, complete }: Removal): void {

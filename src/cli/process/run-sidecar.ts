@@ -61,6 +61,7 @@ export async function serveUntil(
   const isKeyOfRun = configuration.gossip.key !== "" && origins["gossip.key"] === "default";
   const starting = startSidecar({
     configuration: withDefaultDisk(loaded, own),
+    entries: loaded.entries,
     credentialsDirectory,
     cacheDirectory,
     userKeys: own?.keys,

@@ -1,9 +1,12 @@
 /**
  * Warns of the commands of apps that were refused or dropped. A load balancer sends the one request
  * with such a command to any server, so `doctor` asks all of them. Nothing is sent until it does, and
- * only the node concerned logs and alerts. The answer also has what speaks against a proposed rule.
+ * only the node concerned logs and alerts. The answer also has what speaks against a proposed rule,
+ * and the settings that `doctor` compares.
  */
 import { parseJson } from "../../base/parse-json.ts";
+import type { Configuration, ConfigurationEntry } from "../../configuration/configuration.ts";
+import { comparedKeys, valuesOf } from "../../configuration/setting-values.ts";
 import { Topic } from "../../core/messages/questions.ts";
 import type { KeySurvey } from "../../local/key-survey.ts";
 import type { SessionService } from "../../local/service.ts";
@@ -21,10 +24,14 @@ export function watchApps(
   node: string,
   sockets: LocalSockets,
   survey: KeySurvey,
-  sessionBytesMax: number,
+  {
+    configuration,
+    entries,
+  }: { configuration: Configuration; entries: readonly ConfigurationEntry[] },
 ): SessionService["peerWarnings"] {
   const [refusals, drops] = [new RefusalWarnings(), new DroppedWriteWarnings(survey.rules)];
-  const limits = new LimitWarnings(sessionBytesMax);
+  const limits = new LimitWarnings(configuration.sessions.sessionBytesMax);
+  const settings = valuesOf(entries, comparedKeys);
   const crowdedOut = ({ apps, redis }: LocalSockets) =>
     (apps?.counters.clientsCrowdedOut ?? 0) + (redis?.counters.clientsCrowdedOut ?? 0);
   const look: Condition = (nowMs) => [
@@ -40,7 +47,7 @@ export function watchApps(
     const { monotonicMs } = driver.now();
     const present = look(monotonicMs).map(({ about, ...told }) => told);
     const doubted = survey.findings(monotonicMs).forms.filter(({ doubt }) => doubt !== undefined);
-    return Buffer.from(JSON.stringify({ node, warnings: present, doubted }));
+    return Buffer.from(JSON.stringify({ node, warnings: present, doubted, settings }));
   });
   return (done) => {
     questions.ask(Topic.warnings, new Uint8Array(0), driver.now().monotonicMs, (answers) =>

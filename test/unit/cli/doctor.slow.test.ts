@@ -19,6 +19,8 @@ function folder(t: TestContext): string {
 async function sidecarWith(t: TestContext, stats: Record<string, unknown>): Promise<string> {
   const { path, service } = await serveFake(t);
   service.stats = () => statsWith(stats);
+  service.survey = () => ({ settings: {} });
+  service.peerWarnings = (done) => done({ answers: [{ node: "app-2", settings: {} }] });
   return path;
 }
 

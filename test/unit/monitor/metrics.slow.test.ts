@@ -224,7 +224,12 @@ test("the alarm rules and the dashboard name only metrics of a sidecar", async (
   };
   const { configuration } = loadConfiguration({ environment, flags: {} });
   const log = createLog({ level: "error", write: () => {}, now: Date.now });
-  const sidecar = await startSidecar({ configuration, credentialsDirectory: undefined, log });
+  const sidecar = await startSidecar({
+    configuration,
+    entries: [],
+    credentialsDirectory: undefined,
+    log,
+  });
   t.after(() => sidecar.close());
   const client = await connect({ socket, timeoutMs: 60_000 });
   t.after(() => client.close());

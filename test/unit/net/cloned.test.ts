@@ -91,8 +91,7 @@ async function startCopy(t: TestContext, witness: Running) {
     SESSIONCAST_GOSSIP_PEERS: witness.address,
     SESSIONCAST_GOSSIP_KEY_FILE: keyFile,
   };
-  const { configuration } = loadConfiguration({ environment, flags: {} });
-  const options = { configuration, credentialsDirectory: undefined, log: silent };
+  const options = { ...loadConfiguration({ environment, flags: {} }), log: silent };
   const sidecar = await startSidecar(options);
   t.after(() => sidecar.close());
   const { peers } = witness.driver.replica;

@@ -20,6 +20,7 @@ import { wrap } from "../../output/table.ts";
 import { terminalColumns } from "../../output/terminal.ts";
 import type { NextStart } from "../../service/next-start.ts";
 import { readStats } from "../../sidecar-client.ts";
+import { compareSettings } from "./differing-settings.ts";
 import { flushRemarks } from "./flush-remark.ts";
 import { examinePeers } from "./peer-problems.ts";
 import { proposeRules } from "./rule-proposal.ts";
@@ -89,7 +90,9 @@ export async function examine(
       remarks.push(`Its backing store is ${describeBacking(stats.backing)}.`);
     // The stats socket refuses the request.
     const survey = (await askSurvey(socket || undefined).catch(() => undefined)) ?? {};
-    remarks.push(...flushRemarks(survey));
+    const ofSettings = compareSettings(stats, survey, ofPeers.answers);
+    problems.push(...ofSettings.problems);
+    remarks.push(...ofSettings.remarks, ...flushRemarks(survey));
     // A proposal keeps all configured rules, and so would contradict the line that removes one.
     if (!problems.some(({ code, severity }) => code === "writes_dropped" && severity !== "remark"))
       remarks.push(...proposeRules(survey, ofPeers.answers));
