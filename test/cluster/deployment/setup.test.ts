@@ -44,9 +44,44 @@ test("setup can be rehearsed and repeated, and doctor foresees a failing start",
   assert.deepEqual([await files(), await pidOf(server)], before);
   await server.run("sessioncast set cart items=3; systemctl restart sessioncast");
   assert.match(await server.run("sessioncast get cart"), /items/, "a new server has a disk");
+  await comparesWithoutStarting(server);
+  await admitsDaemon(server, said);
   await server.run("chown root /etc/sessioncast/key");
   await assert.rejects(server.run("sessioncast doctor"), /is ready.*would fail.*E_KEY_FILE/s);
 });
+
+/** `config` compares the running service with its next start, and leaves a stopped one stopped. */
+async function comparesWithoutStarting(server: BootedServer): Promise<void> {
+  assert.match(await server.run("sessioncast config"), /runs with these settings/);
+  await server.run(`echo SESSIONCAST_SESSIONS_ABSOLUTE_MS=8h >> ${settings}`);
+  assert.match(await server.run("sessioncast config"), /absoluteMs is 0 in the running sidecar/);
+  await server.run(`systemctl stop sessioncast.service; sessioncast config
+    sessioncast config --socket /var/run/sessioncast/sessioncast.sock
+    setpriv --reuid www-data --regid sessioncast --clear-groups sessioncast config --port 1`);
+  const states = await server.run("systemctl is-active sessioncast.socket sessioncast || true");
+  assert.equal(states, "active\ninactive");
+  await server.run("systemctl start sessioncast");
+}
+
+/** A daemon that calls only setgid and setuid lacks its user's other groups, until it follows `setup`. */
+async function admitsDaemon(server: BootedServer, said: string): Promise<void> {
+  server.write(
+    "/srv/daemon.cjs",
+    `process.setgid("www-data"); process.setuid("www-data");
+    require("net").connect("/run/sessioncast/sessioncast.sock", () => console.log("connected"))
+      .on("error", ({ code }) => console.log(code)).end().resume();`,
+  );
+  const runWith = (line: string) => {
+    const unit =
+      "[Service]\nType=oneshot\nExecStart=node /srv/daemon.cjs\nStandardOutput=truncate:/srv/said";
+    server.write("/etc/systemd/system/daemon.service", `${unit}\n${line}\n`);
+    return server.run("systemctl daemon-reload; systemctl start daemon; cat /srv/said");
+  };
+  assert.equal(await runWith(""), "EACCES");
+  const [remedy] = /\S+(?= to \[Service\])/.exec(said) ?? assert.fail(said);
+  assert.equal(await runWith(remedy), "connected");
+  assert(readFileSync("config/manual/network-and-keys.md", "utf8").includes(remedy));
+}
 
 test("config names each mistake, and systemd agrees with it", long, async (t) => {
   const server = await (await serversOf(t))();

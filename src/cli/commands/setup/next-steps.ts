@@ -25,7 +25,7 @@ interface Block {
 
 export function nextSteps({ configuration, choices }: Plan, wishes: Wishes): string {
   const access = choices.appUser
-    ? `The group sessioncast has ${choices.appUser}. An app gets it when it is restarted. Under PM2, log in anew and run pm2 update.`
+    ? `The group sessioncast has ${choices.appUser}. An app gets it when it is restarted. Under PM2, log in anew and run pm2 update. A daemon that starts as root and changes its user by itself may not get it: add SupplementaryGroups=sessioncast to [Service] in its unit.`
     : "The app's user must be in the group sessioncast; --app-user adds it.";
   const {
     heading,
