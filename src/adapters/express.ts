@@ -1,9 +1,8 @@
 import { promisify } from "node:util";
 import type { DestroyAllResult } from "../client/connect.ts";
 import type { StoredSession } from "./cookies/cookie-session.ts";
-import { CookieSessions, type LoadedSession } from "./cookies/cookie-sessions.ts";
+import type { LoadedSession } from "./cookies/cookie-sessions.ts";
 import { reserving } from "./engine/attributes.ts";
-import { Baseline } from "./engine/baseline.ts";
 import {
   type Answer,
   answer,
@@ -14,7 +13,6 @@ import {
   settleSoon,
 } from "./engine/callback.ts";
 import type { Visit } from "./engine/consistency.ts";
-import { decoded } from "./engine/imported-sessions.ts";
 import { keepAlive } from "./engine/keep-alive.ts";
 import type { OwnerId } from "./engine/owner-id.ts";
 import { SessionEngine } from "./engine/session-engine.ts";
@@ -23,8 +21,10 @@ import { type ConnectRedisOptions, fromConnectRedis } from "./express/connect-re
 import { Session, Store } from "./express/express-base.ts";
 import { ExpressExchange, type StoreParts } from "./express/express-exchange.ts";
 import type { HttpResponse, Middleware, SessionRequest } from "./express/express-requests.ts";
+import { ExpressSessions, OpenSession, renewsCookie } from "./express/express-sessions.ts";
 import { HeldResponse } from "./express/held-response.ts";
 import { ResponseDraft } from "./express/response-draft.ts";
+import { withImports } from "./imports/with-imports.ts";
 import { takeLogout, watchLogouts } from "./login/own-logouts.ts";
 
 export type { StoredSession } from "./cookies/cookie-session.ts";
@@ -34,9 +34,6 @@ type Generate = (request: SessionRequest) => void;
 
 /** Has every name that express-session's session objects reserve. */
 const sessionLike = reserving(Session.prototype, "id", "req");
-const { touch: renewCookie } = Session.prototype;
-/** Reserves only `__proto__`, which not even a plain object can hold. */
-const plainLike = reserving(null, "__proto__");
 
 /**
  * A store for express-session that keeps sessions in the local sidecar. A request saves only the
@@ -45,8 +42,8 @@ const plainLike = reserving(null, "__proto__");
  */
 export class SessioncastStore extends Store {
   readonly #engine: SessionEngine;
-  readonly #sessions: CookieSessions;
-  readonly #baselines = new WeakMap<object, Baseline>();
+  readonly #sessions: ExpressSessions;
+  readonly #opened = new WeakMap<object, OpenSession>();
   readonly #touches: boolean;
   readonly #parts: StoreParts;
   readonly #exchanges = new WeakMap<object, ExpressExchange>();
@@ -64,12 +61,11 @@ export class SessioncastStore extends Store {
   constructor(options: ConnectRedisOptions = {}) {
     super();
     const own = fromConnectRedis(options);
-    this.#engine = new SessionEngine(own, this);
-    this.#engine.readImports(own);
+    this.#engine = new SessionEngine(own, this, { wrapSource: withImports(own) });
     this.#touches = !options.disableTouch;
-    this.#sessions = new CookieSessions(this.#engine, plainLike, renewsCookie);
-    const [engine, sessions, baselines] = [this.#engine, this.#sessions, this.#baselines];
-    this.#parts = { engine, sessions, baselines, store: this };
+    this.#sessions = new ExpressSessions(this.#engine);
+    const [engine, sessions, opened] = [this.#engine, this.#sessions, this.#opened];
+    this.#parts = { engine, sessions, opened, store: this };
   }
 
   /** The client through which this store talks to the sidecar. */
@@ -120,10 +116,10 @@ export class SessioncastStore extends Store {
   /** Renews the session's TTL without changing its data. Does nothing for a missing session. */
   touch(id: string, session: object, callback?: Callback): Answer {
     return answer(callback, (done) => {
-      if (this.#baselines.has(session) && HeldResponse.saveInstead(done)) return;
+      if (this.#opened.has(session) && HeldResponse.saveInstead(done)) return;
       if (!this.#touches) return process.nextTick(done);
       const values = Object(session);
-      this.#write(() => this.#sessions.touch(this.#baselineOf(id, values), values), done);
+      this.#write(() => this.#sessions.touch(this.#openOf(id, values), values), done);
     });
   }
 
@@ -143,13 +139,12 @@ export class SessioncastStore extends Store {
 
   /** Calls back with the number of this store's sessions. */
   length(callback?: ResultCallback<number>): Answer {
-    return answer(callback, (done) => settle(this.#count(), done));
+    return answer(callback, (done) => settle(this.#engine.source.count(), done));
   }
 
   /** Destroys all sessions of this store, on all nodes. */
   clear(callback?: Callback): Answer {
-    const { imported, sessions, ack } = this.#engine;
-    return this.#write(() => imported?.clear().then(() => sessions.clear(ack)), callback);
+    return this.#write(() => this.#engine.source.clear(), callback);
   }
 
   override load<S>(id: string, callback?: ResultCallback<S>): Answer {
@@ -213,8 +208,8 @@ export class SessioncastStore extends Store {
       generate?.(request);
       const { session, sessionID: id = "" } = request;
       const missed = asked ? { id: asked, isReplaced: asked === this.#replacedId } : undefined;
-      const baseline = this.#engine.rotations.insteadOf(missed, id);
-      if (session) this.#attach(request, session, baseline);
+      const baseline = this.#engine.baselineInsteadOf(missed, id);
+      if (session) this.#attach(request, session, new OpenSession(baseline));
     };
   }
 
@@ -231,7 +226,7 @@ export class SessioncastStore extends Store {
   /** Gives the request a new session, which is saved even if destroying the old one failed. */
   override regenerate(request: SessionRequest, callback?: Callback): Answer {
     const { sessionID: id = "", session } = request;
-    const baseline = this.#baselineOf(id, session ?? {});
+    const { baseline } = this.#openOf(id, session ?? {});
     const release = this.#held.get(request)?.wait();
     // A subclass may store the session under another id, or do more when it ends.
     const destroy = promisify((done: Callback) => void this.destroy(id, done));
@@ -249,7 +244,11 @@ export class SessioncastStore extends Store {
         const { session: renewed, sessionID: newId = "" } = request;
         if (error) this.#engine.outages.share(id, newId);
         else if (renewed)
-          this.#attach(request, renewed, this.#engine.rotations.successorOf(baseline, newId));
+          this.#attach(
+            request,
+            renewed,
+            new OpenSession(this.#engine.successorOf(baseline, newId)),
+          );
         done(error);
       }),
     );
@@ -257,16 +256,16 @@ export class SessioncastStore extends Store {
 
   override createSession<S>(request: SessionRequest, session: object): S {
     this.#requireVisit(request);
-    const baseline = this.#baselines.get(session);
-    if (baseline?.standing === "lost") this.#fillSubstitute(request, session as StoredSession);
+    const open = this.#opened.get(session);
+    if (open?.baseline.state === "lost") this.#fillSubstitute(request, session as StoredSession);
     // Attributes named like a session's methods are hidden from the app, but stay stored.
     for (const name of Object.keys(session)) {
-      if (baseline === undefined || !(name in sessionLike)) continue;
+      if (open === undefined || !(name in sessionLike)) continue;
       Reflect.deleteProperty(session, name);
-      baseline.forget(name);
+      this.#engine.leaveStored(open.baseline, name);
     }
     const live = super.createSession<S & object>(request, session);
-    this.#attach(request, live, baseline);
+    this.#attach(request, live, open);
     return live;
   }
 
@@ -275,11 +274,11 @@ export class SessioncastStore extends Store {
   }
 
   /**
-   * Links a session and its baseline to the request. Without the wrapper, this creates the
+   * Links a session object to the request. Without the wrapper, this creates the
    * exchange.
    */
-  #attach(request: SessionRequest, session: object, baseline: Baseline | undefined): void {
-    if (baseline !== undefined) this.#baselines.set(session, baseline);
+  #attach(request: SessionRequest, session: object, open: OpenSession | undefined): void {
+    if (open !== undefined) this.#opened.set(session, open);
     watchLogouts(session, "id");
     const known = this.#exchanges.get(request);
     const response = known?.response ?? (request.res as HttpResponse | undefined);
@@ -288,44 +287,38 @@ export class SessioncastStore extends Store {
     this.#exchanges.set(request, exchange);
     // An app that has replaced `touch` decides by itself what renews a session.
     const renews = this.#touches && this.touch === SessioncastStore.prototype.touch;
-    if (baseline && !exchange.baseline && renews)
+    if (open && !exchange.open && renews)
       keepAlive(
         this.#engine,
-        baseline,
+        open.baseline,
         response,
         () => !!request.session && renewsCookie(request.session),
       );
-    exchange.attach(baseline);
+    exchange.attach(open);
     if (known || !this.#engine.awaitsPeers || typeof response.cork !== "function") return;
     this.#held.set(request, new HeldResponse(exchange, request.next ?? (() => {})));
   }
 
-  #register({ session = { cookie: {} }, baseline }: LoadedSession): StoredSession {
-    this.#baselines.set(session, baseline);
+  #register(loaded: LoadedSession): StoredSession {
+    const { session = { cookie: {} }, baseline } = loaded;
+    const open = new OpenSession(baseline, session);
+    this.#opened.set(session, open);
     const values = oidcValuesOf(session);
-    if (values !== undefined) this.#baselines.set(values, baseline);
+    if (values !== undefined) this.#opened.set(values, open);
     return session;
   }
 
   #set(id: string, session: object): Promise<void> {
-    const baseline = this.#baselineOf(id, session);
-    this.#baselines.set(session, baseline);
-    const saving = this.#sessions.save(baseline, session);
-    const note = (state?: "failed") => {
-      if (baseline.lastSave === saving) baseline.lastSave = state;
-    };
-    baseline.lastSave = saving;
-    saving.then(
-      () => note(),
-      () => note("failed"),
-    );
-    return saving;
+    const open = this.#openOf(id, session);
+    this.#opened.set(session, open);
+    return this.#sessions.set(open, session);
   }
 
-  #baselineOf(id: string, session: object): Baseline {
-    const baseline =
-      this.#baselines.get(session) ?? this.#baselines.get(oidcValuesOf(session) ?? {});
-    return baseline && baseline.id === id ? baseline : new Baseline(id, "absent");
+  /** An object that was not loaded under this id counts as a new session. */
+  #openOf(id: string, session: object): OpenSession {
+    const open = this.#opened.get(session) ?? this.#opened.get(oidcValuesOf(session) ?? {});
+    if (open && open.baseline.id === id) return open;
+    return new OpenSession(this.#engine.emptyBaseline(id, "absent"));
   }
 
   /** Gives a substitute session a default cookie and the old id, which the browser then keeps. */
@@ -345,25 +338,12 @@ export class SessioncastStore extends Store {
 
   async #all<T>(pick: (session: StoredSession, id: string) => T): Promise<T[]> {
     const all = new Map<string, T>();
-    // In this order, a session that a request takes over meanwhile is not missed.
-    for (const source of [this.#engine.imported, this.#engine.sessions]) {
-      for await (const each of source?.each() ?? []) {
-        const taken = this.#sessions.take(each.id, decoded(each) ?? each);
-        if (taken !== "none") all.set(each.id, pick(taken.session, each.id));
-      }
+    for await (const each of this.#engine.source.each()) {
+      const taken = this.#sessions.take(each.id, each);
+      if (taken !== "none") all.set(each.id, pick(taken.session, each.id));
     }
     return [...all.values()];
   }
-
-  async #count(): Promise<number> {
-    const { sessions, imported } = this.#engine;
-    return (await sessions.count()) + ((await imported?.count()) ?? 0);
-  }
-}
-
-/** Apps replace `session.touch` so that a request, such as a poll, does not prolong the session. */
-function renewsCookie(session: object): boolean {
-  return (Reflect.get(session, "touch") ?? renewCookie) === renewCookie;
 }
 
 /**

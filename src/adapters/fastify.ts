@@ -2,7 +2,7 @@ import { lru } from "../base/lru.ts";
 import type { StoredSession } from "./cookies/cookie-session.ts";
 import { CookieSessions } from "./cookies/cookie-sessions.ts";
 import { reserving } from "./engine/attributes.ts";
-import { Baseline } from "./engine/baseline.ts";
+import type { Baseline } from "./engine/baseline.ts";
 import {
   type Answer,
   answer,
@@ -19,6 +19,7 @@ import { ClosableStore } from "./engine/store-base.ts";
 import type { StoreOptions } from "./engine/store-options.ts";
 import type { HttpResponse } from "./express/express-requests.ts";
 import { sendAfter } from "./express/socket-hold.ts";
+import { withImports } from "./imports/with-imports.ts";
 import { limits } from "./limits.ts";
 import {
   generationOf,
@@ -108,6 +109,8 @@ const sessionLike = reserving(
 export class SessioncastStore extends ClosableStore {
   readonly #sessions = new CookieSessions(this.engine, sessionLike);
   readonly #baselines = new WeakMap<object, Baseline>();
+  /** The baselines whose cookie `#leave` can still drop, if a save finds that the session has ended. */
+  readonly #guarded = new WeakSet<Baseline>();
   readonly #states = new WeakMap<object, RequestState>();
   /** The ids of placeholder sessions for requests with a replaced id. They are never stored. */
   readonly #placeholders = lru<string, true>(limits.sessionsRemembered);
@@ -122,8 +125,7 @@ export class SessioncastStore extends ClosableStore {
   #ownLogouts: "none" | "unseen" | "watched" = "none";
 
   constructor(options: SessioncastStoreOptions = {}) {
-    super(options);
-    this.engine.readImports(options);
+    super(options, withImports(options));
   }
 
   /** Calls back with the session, or `null` if there is none. `S` is the app's session type. */
@@ -215,7 +217,7 @@ export class SessioncastStore extends ClosableStore {
     this.engine.rotations.loaded(id);
     const { baseline, session = { cookie: {} } } = loaded;
     if (state !== undefined) state.baseline = baseline;
-    baseline.repeatsCookie = state !== undefined;
+    if (state !== undefined) this.#guarded.add(baseline);
     // A session that could not be loaded has no stored cookie, so it gets the configured one.
     const cookie = { ...session.cookie, [baselineKey]: baseline };
     this.#baselines.set(session, baseline);
@@ -225,15 +227,19 @@ export class SessioncastStore extends ClosableStore {
   /** Without the wrapper, a null session would make the plugin clear a login's new cookie. */
   #placeholder(id: string): StoredSession {
     this.#placeholders.set(id, true);
-    return { cookie: { [baselineKey]: new Baseline(id, "replaced") } as object };
+    return { cookie: { [baselineKey]: this.engine.emptyBaseline(id, "replaced") } as object };
   }
 
   async #set(id: string, session: object): Promise<void> {
     this.#watchLogouts(session);
     const ended = this.#baselines.has(session) ? undefined : this.#ended;
     if (ended !== undefined) return this.#renew(ended, id, session);
-    if (isRegenerated(session, id)) return this.#regenerate(new Baseline(id, "absent"), session);
-    await this.#save(this.#baselineOf(id, session) ?? new Baseline(id, "absent"), session);
+    if (isRegenerated(session, id))
+      return this.#regenerate(this.engine.emptyBaseline(id, "absent"), session);
+    await this.#save(
+      this.#baselineOf(id, session) ?? this.engine.emptyBaseline(id, "absent"),
+      session,
+    );
   }
 
   async #compareAndSet(id: string, generation: unknown, session: object): Promise<void> {
@@ -242,17 +248,17 @@ export class SessioncastStore extends ClosableStore {
     const known = isUnchanged ? this.#baselineOf(id, session) : undefined;
     if (known !== undefined) {
       await this.#save(known, session);
-      if (known.hasEnded) throw sessionGone();
+      if (known.state === "ended") throw sessionGone();
       return;
     }
     const loaded = this.#placeholders.peek(id)
-      ? { session: undefined, baseline: new Baseline(id, "replaced") }
+      ? { session: undefined, baseline: this.engine.emptyBaseline(id, "replaced") }
       : await this.#sessions.load(id, undefined);
     if (typeof loaded === "string") throw sessionGone();
     if (loaded.session && generationOf(loaded.session, id) !== generation) throw sessionGone();
     if (isRegenerated(session, id)) return this.#regenerate(loaded.baseline, session);
-    await this.#sessions.save(loaded.baseline, session, true);
-    if (loaded.baseline.hasEnded) throw sessionGone();
+    await this.#sessions.save(loaded.baseline, session, { isWhole: true });
+    if (loaded.baseline.state === "ended") throw sessionGone();
   }
 
   /** Since 11.2 the plugin regenerates by saving another generation. */
@@ -260,7 +266,7 @@ export class SessioncastStore extends ClosableStore {
     const newId = String(generationOf(session, old.id));
     await this.engine.retire(old);
     moveTo(session, newId);
-    await this.#save(this.engine.rotations.successorOf(old, newId), session);
+    await this.#save(this.engine.successorOf(old, newId), session);
   }
 
   /**
@@ -270,10 +276,10 @@ export class SessioncastStore extends ClosableStore {
     ended.isLogout = false;
     if (ended.error) {
       this.engine.outages.share(ended.id, newId);
-      return this.#save(new Baseline(newId, "absent"), session);
+      return this.#save(this.engine.emptyBaseline(newId, "absent"), session);
     }
-    const old = new Baseline(ended.id, ended.wasLive ? "stored" : "absent");
-    const next = this.engine.rotations.successorOf(old, newId);
+    const old = this.engine.emptyBaseline(ended.id, ended.wasLive ? "stored" : "absent");
+    const next = this.engine.successorOf(old, newId);
     this.#baselines.set(session, next);
     if (ended.wasLive) await this.engine.retired(ended.id);
     await this.#save(next, session);
@@ -282,7 +288,10 @@ export class SessioncastStore extends ClosableStore {
   #save(baseline: Baseline, session: object): Promise<void> {
     this.#baselines.set(session, baseline);
     const isImplied = generationOf(session, "") === baseline.id;
-    return this.#sessions.save(baseline, isImplied ? valuesIn(session) : session);
+    const repeatsCookie = this.#guarded.has(baseline);
+    return this.#sessions.save(baseline, isImplied ? valuesIn(session) : session, {
+      repeatsCookie,
+    });
   }
 
   #watchLogouts(session: object | null | undefined): void {
@@ -323,7 +332,7 @@ export class SessioncastStore extends ClosableStore {
     const state = this.#rememberSession(request);
     const { missed, id } = state ?? {};
     if (state && missed && id !== undefined && request.session) {
-      const baseline = this.engine.rotations.insteadOf(missed, id);
+      const baseline = this.engine.baselineInsteadOf(missed, id);
       if (missed.isReplaced) {
         state.baseline = baseline;
         this.#baselines.set(request.session, baseline);
@@ -384,8 +393,7 @@ function carriedBy(session: object): Baseline | undefined {
   for (const key of Object.getOwnPropertySymbols(session)) {
     const kept: unknown = Reflect.get(session, key);
     if (typeof kept !== "object" || kept === null || !(baselineKey in kept)) continue;
-    const baseline = kept[baselineKey];
-    if (baseline instanceof Baseline) return baseline;
+    return kept[baselineKey] as Baseline;
   }
   return undefined;
 }

@@ -1,7 +1,7 @@
 import type { Session } from "../client/connect.ts";
 import { asDuration } from "./cookies/cookie-session.ts";
 import { attributesOf, reserving, withAttributes } from "./engine/attributes.ts";
-import { Baseline } from "./engine/baseline.ts";
+import type { Baseline } from "./engine/baseline.ts";
 import type { Visit } from "./engine/consistency.ts";
 import { keepAlive } from "./engine/keep-alive.ts";
 import { ClosableStore } from "./engine/store-base.ts";
@@ -39,6 +39,7 @@ interface RequestState {
   /** The session that `regenerate` has ended, until the next one is saved. */
   retired?: Baseline | undefined;
   inheritance?: Inheritance;
+  /** Whether `#guardCookie` watches the response. */
   isGuarded?: boolean;
 }
 
@@ -64,6 +65,10 @@ const sessionLike = reserving(
 export class SessioncastStore extends ClosableStore {
   readonly #states = new WeakMap<object, RequestState>();
 
+  constructor(options: SessioncastStoreOptions = {}) {
+    super(options);
+  }
+
   /** Returns the session, or undefined if there is none. `S` is the app's session type. */
   async get<S = KoaSession>(
     key: string,
@@ -75,7 +80,7 @@ export class SessioncastStore extends ClosableStore {
     this.#setCompanionCookie(ctx, key);
     if (loaded !== "none" && loaded !== "lost") this.#guardCookie(ctx, state);
     if (loaded === "lost") {
-      state.baselines.set(key, new Baseline(key, "lost"));
+      state.baselines.set(key, this.engine.emptyBaseline(key, "lost"));
       return {} as S;
     }
     if (typeof loaded === "string") {
@@ -86,7 +91,6 @@ export class SessioncastStore extends ClosableStore {
     const { session, attributes } = withAttributes(loaded.attributes, sessionLike);
     for (const name of attributes.keys()) if (!isLoadedByKoa(name)) attributes.delete(name);
     const baseline = this.engine.baselineOf(key, loaded, attributes, this.#idleMsOf(session));
-    baseline.repeatsCookie = state.isGuarded === true;
     state.baselines.set(key, baseline);
     const { rolling, renew } = ctx?.sessionOptions ?? {};
     if (rolling || renew) keepAlive(this.engine, baseline, ctx.res);
@@ -108,7 +112,7 @@ export class SessioncastStore extends ClosableStore {
     const { retired, inheritance } = state;
     if (retired !== undefined) {
       state.retired = undefined;
-      const successor = this.engine.rotations.successorOf(retired, key);
+      const successor = this.engine.successorOf(retired, key);
       this.engine.rotations.join(retired, successor);
       state.baselines.set(key, successor);
       this.#concludeAtEnd(ctx, successor);
@@ -116,7 +120,7 @@ export class SessioncastStore extends ClosableStore {
       Object.defineProperty(ctx.session, "externalKey", { value: key, configurable: true });
     }
     const baseline = this.#baselineOf(state, key);
-    const owner = this.engine.owners.toSave(baseline, session);
+    const owner = this.engine.owners.toSave(baseline.snapshot, session);
     const isWhole =
       inheritance?.handOver(ctx.session ?? {}, this.engine.owners.of(session)) === true;
     const attributes = attributesOf(session, sessionLike);
@@ -124,13 +128,14 @@ export class SessioncastStore extends ClosableStore {
     for (const name of isWhole ? attributes.keys() : []) {
       if (!ownNames.includes(name) && !Object.hasOwn(ctx.session, name)) attributes.delete(name);
     }
-    if (baseline.standing === "lost") for (const name of ownNames) attributes.delete(name);
+    if (baseline.state === "lost") for (const name of ownNames) attributes.delete(name);
     const idleMs = this.#idleMsOf(session, maxAge);
     await this.engine.save(baseline, {
       attributes,
       idleMs,
       owner,
       isWhole,
+      repeatsCookie: state.isGuarded && !baseline.isNew,
       ...(!owner && { inheritance }),
     });
     this.#setCompanionCookie(ctx, key);
@@ -147,7 +152,7 @@ export class SessioncastStore extends ClosableStore {
     } else if (ctx) await this.engine.logOut(key);
     else await this.engine.destroy(key);
     // What this request stores under the same key from now on is a new session.
-    state.baselines.set(key, new Baseline(key, "absent"));
+    state.baselines.set(key, this.engine.emptyBaseline(key, "absent"));
     this.#setCompanionCookie(ctx, key);
   }
 
@@ -225,7 +230,7 @@ export class SessioncastStore extends ClosableStore {
 
   /** A key that the request has not loaded is one that koa-session generated for a new session. */
   #baselineOf({ baselines, missed }: RequestState, key: string): Baseline {
-    const baseline = baselines.get(key) ?? this.engine.rotations.insteadOf(missed, key);
+    const baseline = baselines.get(key) ?? this.engine.baselineInsteadOf(missed, key);
     baselines.set(key, baseline);
     return baseline;
   }

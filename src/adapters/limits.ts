@@ -28,8 +28,8 @@ export const limits = {
   lateTouchEveryMs: 1_000,
   /** The longest delay of a timer. An earlier renewal would keep Koa from renewing its cookie. */
   keepAliveMsMax: 2 ** 31 - 1,
-  /** An imported session is suspended this long before its TTL ends. */
-  importedSuspendMs: 500,
+  /** A session with a deadline in place of an idle timeout is suspended this long before the deadline. */
+  suspendBeforeDeadlineMs: 500,
   /** How many sessions a store remembers its last touch, outage or predecessor for. */
   sessionsRemembered: 20_000,
   /** A random id has at least this many characters, and changes of character class. */

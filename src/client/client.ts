@@ -79,7 +79,7 @@ import {
 } from "./request-arguments.ts";
 import { decodeSession, type Session } from "./session.ts";
 import { parseStamp, stampText } from "./stamp-text.ts";
-import { failFast, namesApart, onlyUnprefixed, withKinds } from "./store-switches.ts";
+import { failFast, namesApart, onlyUnprefixed, usedAgo, withKinds } from "./store-switches.ts";
 import { Tokens } from "./tokens.ts";
 import { unpackReport, withLargest } from "./values.ts";
 import { type SessionEvent, type Watch, Watches } from "./watches.ts";
@@ -194,19 +194,12 @@ export class Client extends EventEmitter<{ connect: []; disconnect: [] }> {
 
   /** Resets the session's idle timeout, and changes it if `idleMs` is given. */
   async touch(id: string, options: TouchOptions = {}): Promise<WriteResult> {
+    const agoMs: number | undefined = Object(options)[usedAgo];
+    if (agoMs !== undefined) return this.#touchLate(id, agoMs);
     const touch = touchRequest(id, options, this.#timeoutMs);
     // A plain touch keeps the cached copy. That then expires too early, which only costs a read.
     const changed = touch.idleMs === undefined ? [] : [id];
     return this.#write(changed, encodeTouch, touch);
-  }
-
-  /** Counts the idle timeout from a use that was `agoMs` ago, unless a later one is known. */
-  async touchLate(id: string, agoMs: Duration): Promise<WriteResult> {
-    requireId(id);
-    const touch = { id, agoMs: durationOption("agoMs", agoMs) };
-    if (this.#connection.touchesLate) return this.#write([], encodeTouchLate, touch);
-    const message = "this sidecar has no touchLate(): upgrade the sidecar to 0.11.0 or later";
-    throw new SessioncastError(ErrorCode.protocol, message);
   }
 
   /**
@@ -395,6 +388,14 @@ export class Client extends EventEmitter<{ connect: []; disconnect: [] }> {
   #ask<T>(verb: PlainVerb, decode: (reader: MsgpackReader) => T): Promise<T> {
     const encode: Encode = (writer, requestId) => encodePlain(writer, requestId, verb);
     return this.#connection.request(encode, decode);
+  }
+
+  #touchLate(id: string, agoMs: number): Promise<WriteResult> {
+    requireId(id);
+    const touch = { id, agoMs: durationOption("agoMs", agoMs) };
+    if (this.#connection.touchesLate) return this.#write([], encodeTouchLate, touch);
+    const message = "this sidecar takes no late touch: upgrade the sidecar to 0.11.0 or later";
+    throw new SessioncastError(ErrorCode.protocol, message);
   }
 
   #store(

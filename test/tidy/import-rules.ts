@@ -173,6 +173,20 @@ function peerStateLeaks(path: string, text: string): Violation[] {
   });
 }
 
+/** Only the stores' engine changes a baseline, and only the stores that replace connect-redis know of imports. */
+const storeImporters: Readonly<Record<string, readonly string[]>> = {
+  "engine/tracked-baseline.ts": ["engine/session-engine.ts", "engine/session-writes.ts"],
+  "imports/": ["imports/", "express.ts", "fastify.ts"],
+};
+
+function judgeStoreImport(path: string, target: string): string | undefined {
+  const isIn = (file: string, place: string) => file.startsWith(`src/adapters/${place}`);
+  const [place, importers] =
+    Object.entries(storeImporters).find(([each]) => isIn(target, each)) ?? [];
+  if (importers === undefined || importers.some((each) => isIn(path, each))) return undefined;
+  return `only ${importers.join(", ")} may import adapters/${place}`;
+}
+
 /** These files only check and match addresses, and open no socket. */
 const addressCheckers = ["src/configuration/numeric-address.ts", "src/net/subnet.ts"];
 
@@ -205,6 +219,7 @@ function judgeRelative(path: string, folder: string, allowed: Allowed, specifier
   const targetFolder = folderOf(target);
   if (targetFolder === undefined) return `imports ${target}, which is in no folder of src`;
   if (folder === "core" && targetFolder === "core") return judgeCoreOrder(path, target);
+  if (folder === "adapters" && targetFolder === "adapters") return judgeStoreImport(path, target);
   if ([folder, ...allowed.folders].some((open) => `${target}/`.startsWith(`src/${open}/`)))
     return undefined;
   return `folder ${folder} must not import from ${targetFolder} (${specifier})`;

@@ -45,6 +45,8 @@ plant(
     ["src/daemon/start.ts", 'import { main } from "../cli/main.ts";'],
     ["src/client/connect.ts", 'import { Replica } from "../core/replica.ts";'],
     ["src/client/connect.ts", 'import "../local/native/server.ts";'],
+    ["src/adapters/koa.ts", 'import "./engine/tracked-baseline.ts";'],
+    ["src/adapters/engine/session-engine.ts", 'import "../imports/with-imports.ts";'],
     ["src/adapters/express.ts", 'import session from "express-session";'],
     ["src/local/redis/keyspace/glob.ts", 'require.resolve("wasmoon/dist/glue.wasm");'],
     ["src/cli/main.ts", "const verb = await import(place);"],

@@ -9,13 +9,14 @@ import {
   reserving,
   withAttributes,
 } from "../engine/attributes.ts";
-import { Baseline, type Owner } from "../engine/baseline.ts";
+import type { Baseline } from "../engine/baseline.ts";
 import { endName, endOf } from "../engine/fixed-end.ts";
 import { markName } from "../engine/namespace.ts";
 import { isOtherUsualOwner, type OwnerId } from "../engine/owner-id.ts";
 import { touchWindowMs } from "../engine/recent-touches.ts";
 import type { SessionEngine } from "../engine/session-engine.ts";
 import { type SharedOptions, sharedEngine } from "../engine/shared-engine.ts";
+import type { Owner } from "../engine/snapshot.ts";
 import type { StoreOptions } from "../engine/store-options.ts";
 import { limits } from "../limits.ts";
 import { afterFirstLogin, digestsOf, guestValuesFor } from "../login/double-click.ts";
@@ -76,7 +77,6 @@ const ownNames = [
 ];
 /** The names that an app cannot use in a session's data. */
 const reserved = reserving(null, "__proto__", ...ownNames);
-const nothing = new Baseline("", "absent");
 
 /** `place` names the store in messages. */
 export function engineOf(place: string, options: RequestSessionOptions<never>) {
@@ -110,8 +110,8 @@ export class RequestSessions {
     for (const id of named) {
       const loaded = await engine.loadNamed(id, undefined);
       if (loaded === "lost")
-        return new RequestSession(this, { named, baseline: new Baseline(id, "lost") });
-      if (loaded === "replaced") found = { named, baseline: new Baseline(id, "replaced") };
+        return new RequestSession(this, { named, baseline: engine.emptyBaseline(id, "lost") });
+      if (loaded === "replaced") found = { named, baseline: engine.emptyBaseline(id, "replaced") };
       if (typeof loaded === "string") continue;
       const { session: data, attributes } = withAttributes(loaded.attributes, reserved);
       const lifetime = lifetimeOf(loaded, id);
@@ -186,13 +186,13 @@ export class RequestSession {
     const { named, baseline, data = {}, lifetime = {}, owner, lastOwner, loginKey } = opened;
     this.data = data;
     this.#sessions = sessions;
-    this.#inheritance = new Inheritance(baseline ?? nothing, lastOwner, owner);
-    if (baseline?.standing === "stored") this.#inheritance.watch(data);
+    this.#inheritance = new Inheritance(baseline, lastOwner, owner);
+    if (baseline?.wasStored) this.#inheritance.watch(data);
     this.#loginKey = loginKey;
     this.#named = named;
     this.#baseline = baseline;
     this.#lifetime = lifetime;
-    this.#idleMs = baseline?.idleMs ?? sessions.idleMsOf(lifetime);
+    this.#idleMs = baseline?.snapshot.idleMs ?? sessions.idleMsOf(lifetime);
   }
 
   /** The user whose values the session holds, or undefined if it never had one. */
@@ -202,7 +202,7 @@ export class RequestSession {
 
   /** Undefined until the session is stored, and while it cannot be loaded. */
   get id(): string | undefined {
-    return this.#baseline?.standing === "stored" ? this.#baseline.id : undefined;
+    return this.#baseline?.wasStored ? this.#baseline.id : undefined;
   }
 
   /** Whether this request created the session, and not as the successor of another one. */
@@ -255,7 +255,10 @@ export class RequestSession {
     const [loginKey, given] = [this.#loginKey, { ...values }];
     if (!owners.isNamedIn({ ...this.data, ...given }))
       return judgeLogin(loginKey, this.data, given);
-    return { isOtherUser: isOtherUsualOwner(this.#baseline?.values ?? {}, given), loginKey };
+    return {
+      isOtherUser: isOtherUsualOwner(this.#baseline?.snapshot.values ?? {}, given),
+      loginKey,
+    };
   }
 
   /** Throws if these values could not be stored. */
@@ -266,7 +269,7 @@ export class RequestSession {
   /** Whether `other`, a later load of this session, found what this one knows to be stored. */
   isCurrent(other: RequestSession): boolean {
     if (other.id === undefined || other.#baseline === undefined) return false;
-    const changes = this.#baseline?.changesTo(other.#baseline.attributes);
+    const changes = this.#baseline?.snapshot.changesTo(other.#baseline.snapshot.attributes);
     return changes?.set.size === 0 && changes.unset.length === 0;
   }
 
@@ -276,9 +279,9 @@ export class RequestSession {
   async save(): Promise<boolean> {
     const { engine } = this.#sessions;
     if (this.#late !== undefined && !(await this.#admit(this.#late))) return false;
-    this.#baseline ??= new Baseline(randomId(), "absent");
+    this.#baseline ??= engine.emptyBaseline(randomId(), "absent");
     const baseline = this.#baseline;
-    const owner = engine.owners.toSave(baseline, this.data);
+    const owner = engine.owners.toSave(baseline.snapshot, this.data);
     const user = engine.owners.of(this.data);
     // A guessed user may be any value that changes, so only a login drops values for it.
     const mayHandOver = this.#isLogin || !engine.owners.areGuessed;
@@ -291,7 +294,7 @@ export class RequestSession {
     );
     if (this.#loginKey !== undefined && !baseline.isUnsaved)
       attributes.set(loginKeyName, this.#loginKey);
-    const { set, unset } = baseline.changesTo(attributes);
+    const { set, unset } = baseline.snapshot.changesTo(attributes);
     const [idleMs, inheritance] = [this.#idleMs, (owner ?? user) ? undefined : this.#inheritance];
     await engine.save(baseline, { attributes, idleMs, owner, inheritance, isWhole });
     this.#isHandedOver = false;
@@ -306,7 +309,7 @@ export class RequestSession {
     const { engine } = this.#sessions;
     this.#isLogin = true;
     const [sent = "", newId] = [this.#named[0], randomId()];
-    const old = this.#baseline ?? new Baseline(sent, "absent");
+    const old = this.#baseline ?? engine.emptyBaseline(sent, "absent");
     const userOf = (stored: Session) =>
       engine.owners.of(withAttributes(stored.attributes, reserved).session);
     const isGuest = (stored: Session) =>
@@ -314,18 +317,19 @@ export class RequestSession {
       lastOwnerOf(stored, null) === undefined &&
       loginKeyOf(stored) === undefined;
     const digests = (stored: Session) => (isGuest(stored) ? digestsOf(stored) : []);
-    const moved = old.standing === "stored" && (await engine.move(old, newId, digests));
+    const moved = old.wasStored && (await engine.move(old, newId, digests));
     if (moved) {
       this.#named = this.#named.filter((id) => id !== old.id);
-      this.#baseline = old.under(newId);
+      const { stored, baseline } = moved;
+      this.#baseline = baseline;
       // A guess is compared with a guess: the stored owner may be outdated, or follow another rule.
-      const guess = engine.owners.areGuessed ? userOf(moved) : undefined;
-      this.#inheritance.lastOwner = lastOwnerOf(moved, guess) ?? this.lastOwner;
-      this.#loginKey = loginKeyOf(moved) ?? this.#loginKey;
-      if (!isGuest(moved)) return;
+      const guess = engine.owners.areGuessed ? userOf(stored) : undefined;
+      this.#inheritance.lastOwner = lastOwnerOf(stored, guess) ?? this.lastOwner;
+      this.#loginKey = loginKeyOf(stored) ?? this.#loginKey;
+      if (!isGuest(stored)) return;
       // A login is saved whole, so it must hold what the guest's parallel requests have saved.
-      const { session: values, attributes } = withAttributes(moved.attributes, reserved);
-      const { set, unset } = old.changesTo(attributes);
+      const { session: values, attributes } = withAttributes(stored.attributes, reserved);
+      const { set, unset } = old.snapshot.changesTo(attributes);
       for (const name of [...set.keys(), ...unset]) {
         if (name in reserved || !this.#inheritance.isAsLoaded(this.data, name)) continue;
         if (set.has(name)) assign(this.data, name, values[name]);
@@ -333,21 +337,21 @@ export class RequestSession {
       }
       return;
     }
-    const wasGuest = old.standing === "stored" && (this.lastOwner ?? this.#loginKey) === undefined;
+    const wasGuest = old.wasStored && (this.lastOwner ?? this.#loginKey) === undefined;
     const late = this.#late;
     await this.#end((id) => engine.destroy(id));
     const loaded = this.#inheritance.strip(this.data);
-    this.#inheritance = new Inheritance(nothing, undefined);
+    this.#inheritance = new Inheritance();
     if (old.id === "") return;
     this.#late = late ?? { id: old.id, loaded: wasGuest ? loaded : undefined };
     this.#named = [this.#late.id];
-    this.#baseline = engine.rotations.successorOf(old, newId);
+    this.#baseline = engine.successorOf(old, newId);
   }
 
   /** Ends the session. A later save starts a new one. */
   async destroy(): Promise<void> {
     await this.#end((id) => this.#sessions.engine.logOut(id));
-    this.#inheritance = new Inheritance(nothing, undefined);
+    this.#inheritance = new Inheritance();
   }
 
   async #end(end: (id: string) => Promise<unknown>): Promise<void> {

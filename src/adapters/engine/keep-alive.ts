@@ -1,7 +1,6 @@
 import { limits } from "../limits.ts";
-import { ackLocal } from "./acks.ts";
 import type { Baseline } from "./baseline.ts";
-import { endName, endOf } from "./fixed-end.ts";
+import { endOf } from "./fixed-end.ts";
 import { type OpenResponse, whileOpen } from "./open-response.ts";
 import type { SessionEngine } from "./session-engine.ts";
 
@@ -14,12 +13,13 @@ import type { SessionEngine } from "./session-engine.ts";
  * all readers, but its record stays, and this request's save resumes it, as a save to Redis would.
  */
 export function keepAlive(
-  { client, sessions }: SessionEngine,
+  engine: SessionEngine,
   baseline: Baseline,
   response: OpenResponse | undefined,
   willRenew: () => boolean = () => true,
 ): void {
-  const { id, expiresAt, idleMs } = baseline;
+  const [{ client, sessions }, { id, snapshot }] = [engine, baseline];
+  const { expiresAt, idleMs } = snapshot;
   if (expiresAt === undefined || idleMs === undefined) return;
   whileOpen(response, (open) => {
     const storedId = sessions.idOf(id);
@@ -27,31 +27,26 @@ export function keepAlive(
     const isWanted = () => isOpen && !open.headersSent && willRenew();
     const schedule = (ms: number) =>
       setTimeout(renew, Math.min(Math.max(0, ms), limits.keepAliveMsMax)).unref();
-    /** Returns the time until the next look. */
-    const look = async (): Promise<number | undefined> => {
+    /** Renews or suspends the session if that is due. Returns the time until the next check. */
+    const check = async (): Promise<number | undefined> => {
       if (!isUploading(open)) {
         const stored = await client.get(storedId);
         if (stored?.expiresAt === undefined || !isWanted()) return undefined;
-        // A sidecar keeps a record a little beyond its idle timeout, but not beyond a key's TTL.
-        const earlyMs = baseline.isImported ? limits.importedSuspendMs : 0;
+        // A sidecar keeps a record a little beyond its idle timeout, but not beyond a deadline.
+        const earlyMs = snapshot.isMergeable ? 0 : limits.suspendBeforeDeadlineMs;
         const endMs = endOf(stored) ?? stored.expiresAt;
         // A session that is served after its deadline may have been used on another node.
-        if (endMs <= baseline.loadedAtMs) return undefined;
+        if (endMs <= snapshot.loadedAtMs) return undefined;
         if (endMs - earlyMs > Date.now()) return endMs - earlyMs - Date.now();
-        baseline.isSuspended = true;
-        await client.patch(storedId, {
-          set: { [endName]: endMs },
-          ifStamp: stored.stamp,
-          ...ackLocal,
-        });
+        await engine.suspend(baseline, stored, endMs);
       }
-      await client.touch(storedId, baseline.isImported ? { idleMs } : {});
+      await client.touch(storedId, snapshot.isMergeable ? {} : { idleMs });
       return idleMs / 2;
     };
     const renew = async () => {
       if (!isWanted()) return;
       // The request's own save reports an outage.
-      const nextMs = await look().catch(() => idleMs / 2);
+      const nextMs = await check().catch(() => idleMs / 2);
       if (isOpen && nextMs !== undefined) timer = schedule(nextMs);
     };
     let timer = schedule((expiresAt - Date.now()) / 2);

@@ -3,7 +3,6 @@ import type { Session } from "../../client/connect.ts";
 import { wrongOption } from "../../client/option-values.ts";
 import { asDuration } from "../cookies/cookie-session.ts";
 import type { Attribute } from "./attributes.ts";
-import { Baseline } from "./baseline.ts";
 import { endName, endOf, isOver } from "./fixed-end.ts";
 import type { SessionEngine } from "./session-engine.ts";
 
@@ -45,7 +44,8 @@ export class KeyValues {
     const loaded = await engine.load(id, undefined);
     const entry = typeof loaded === "object" ? entryOf(loaded) : undefined;
     if (entry === undefined) return null;
-    if (entry.endMs === undefined) await engine.touch(new Baseline(id, "stored"), this.#idleMs);
+    if (entry.endMs === undefined)
+      await engine.touch(engine.emptyBaseline(id, "stored"), this.#idleMs);
     return entry.value;
   }
 
@@ -62,7 +62,7 @@ export class KeyValues {
     const wanted = { attributes, idleMs: ttlMs ?? this.#idleMs, owner, isUnmarked: true };
     if (await engine.replace(id, wanted)) return true;
     if (options.isRemovalFinal) return false;
-    await engine.save(new Baseline(id, "absent"), wanted);
+    await engine.save(engine.emptyBaseline(id, "absent"), wanted);
     return true;
   }
 

@@ -1,10 +1,10 @@
 import { warnOnce } from "../../client/option-values.ts";
 import { limits } from "../limits.ts";
 import { valuesOf } from "./attributes.ts";
-import type { Baseline, Owner } from "./baseline.ts";
 import type { Namespace } from "./namespace.ts";
 import { ownerIn, usualOwnerIn } from "./owner-id.ts";
 import { ownerMarkOf } from "./owner-marks.ts";
+import type { Owner, ReadonlySnapshot } from "./snapshot.ts";
 import type { StoreOptions } from "./store-options.ts";
 
 /**
@@ -42,25 +42,25 @@ export class Owners {
   }
 
   /** Returns the owner to save a session with, or undefined to leave the stored owner as it is. */
-  toSave(baseline: Baseline, session: object): Owner | undefined {
-    const [owner, stored] = [this.of(session), baseline.owner];
-    if (!this.areGuessed) return this.#isLost(baseline, session, owner) ? stored : owner;
+  toSave(snapshot: ReadonlySnapshot, session: object): Owner | undefined {
+    const [owner, stored] = [this.of(session), snapshot.owner];
+    if (!this.areGuessed) return this.#isLost(snapshot, session, owner) ? stored : owner;
     if (stored === null) return owner ?? undefined;
     // If this request has kept the user, another program has named the owner, and knows better.
-    return stored && owner !== stored && owner === this.of(baseline.values) ? undefined : owner;
+    return stored && owner !== stored && owner === this.of(snapshot.values) ? undefined : owner;
   }
 
   /**
    * JSON drops a getter such as Mongoose's `id`, so the option may find nothing in a loaded session,
    * or make a text of `undefined`. That is no logout.
    */
-  #isLost(baseline: Baseline, session: object, owner: Owner): boolean {
-    const stored = baseline.owner;
+  #isLost(snapshot: ReadonlySnapshot, session: object, owner: Owner): boolean {
+    const stored = snapshot.owner;
     const mayBeLost = stored && owner !== stored && (owner === null || owner.includes("undefined"));
-    if (!mayBeLost || baseline.ownerMarks[0] !== ownerMarkOf(stored)) return false;
+    if (!mayBeLost || snapshot.ownerMarks[0] !== ownerMarkOf(stored)) return false;
     try {
       // The option may call a method, such as Fastify's `session.get`.
-      const loaded = Object.setPrototypeOf(baseline.values, Object.getPrototypeOf(session));
+      const loaded = Object.setPrototypeOf(snapshot.values, Object.getPrototypeOf(session));
       if (this.of(loaded) !== owner) return false;
     } catch {
       return false;
@@ -75,18 +75,18 @@ export class Owners {
    * Whether this request has changed the user. The loaded values decide if the stored owner
    * differs, since that may be missing or outdated, as when the app has only just set the option.
    */
-  isChanged(baseline: Baseline, owner: Owner | undefined): boolean {
+  isChanged(snapshot: ReadonlySnapshot, owner: Owner | undefined): boolean {
     if (owner === undefined) return false;
-    if (baseline.isOwnedBy(owner) && baseline.ownerMarks[0] === ownerMarkOf(owner)) return false;
+    if (snapshot.isOwnedBy(owner) && snapshot.ownerMarks[0] === ownerMarkOf(owner)) return false;
     try {
-      return owner !== this.of(valuesOf(baseline.attributes));
+      return owner !== this.of(valuesOf(snapshot.attributes));
     } catch {
       return true;
     }
   }
 
   /** Whether the guess has found nobody in this session so far. */
-  isUnclaimed(baseline: Baseline): boolean {
-    return this.areGuessed && baseline.ownerMarks.length === 0 && this.of(baseline.values) === null;
+  isUnclaimed(snapshot: ReadonlySnapshot): boolean {
+    return this.areGuessed && snapshot.ownerMarks.length === 0 && this.of(snapshot.values) === null;
   }
 }

@@ -30,5 +30,5 @@ export function sharedEngine(
   const ofEngine = Object.entries(options).filter(
     ([name]) => names.includes(name) && storeOptionNames.includes(name),
   );
-  return new SessionEngine(Object.fromEntries(ofEngine), events, "shared");
+  return new SessionEngine(Object.fromEntries(ofEngine), events, { sharesClient: true });
 }

@@ -1,7 +1,7 @@
 import { EventEmitter } from "node:events";
 import type { Client, DestroyAllResult } from "../../client/connect.ts";
 import type { OwnerId } from "./owner-id.ts";
-import { SessionEngine } from "./session-engine.ts";
+import { SessionEngine, type SourceWrapper } from "./session-engine.ts";
 import type { StoreOptions } from "./store-options.ts";
 
 /**
@@ -48,8 +48,8 @@ export abstract class StoreBase extends EventEmitter {
 
 /** A store with a connection of its own, as for Fastify and Koa. */
 export abstract class ClosableStore extends StoreBase {
-  constructor(options: StoreOptions = {}) {
-    super((events) => new SessionEngine(options, events));
+  constructor(options: StoreOptions, wrapSource?: SourceWrapper) {
+    super((events) => new SessionEngine(options, events, { wrapSource }));
   }
 
   /** Detaches the store from its client, and closes the client if the store created it. */

@@ -1,15 +1,15 @@
 /**
  * Keeps the operations on each session in order. Single requests to the sidecar stay in order
- * anyway, but creating a session can take two. So an operation waits only while a creation is in
- * progress.
+ * anyway, but an operation such as a creation can take several. Such an operation is exclusive, and
+ * others wait only while an exclusive one is in progress.
  */
 export class Turns {
   readonly #last = new Map<string, Promise<void>>();
 
-  /** Runs `work` at once, unless a creation or an operation queued behind one is in progress. */
-  take<T>(id: string, isStart: boolean, work: () => Promise<T>): Promise<T> {
+  /** Runs `work` at once, unless an exclusive operation, or one that is queued behind it, is in progress. */
+  take<T>(id: string, isExclusive: boolean, work: () => Promise<T>): Promise<T> {
     const before = this.#last.get(id);
-    if (before === undefined && !isStart) return work();
+    if (before === undefined && !isExclusive) return work();
     const done = before === undefined ? work() : before.then(work);
     const last = done.then(ignore, ignore).then(() => {
       if (this.#last.get(id) === last) this.#last.delete(id);

@@ -1,5 +1,3 @@
-import type { CookieSessions } from "../cookies/cookie-sessions.ts";
-import type { Baseline } from "../engine/baseline.ts";
 import type { Callback } from "../engine/callback.ts";
 import type { Visit } from "../engine/consistency.ts";
 import type { SessionEngine } from "../engine/session-engine.ts";
@@ -7,12 +5,13 @@ import { dropCookie, hasCookieWith } from "../login/outdated-cookie.ts";
 import { ownLogouts } from "../login/own-logouts.ts";
 import { Cookie } from "./express-base.ts";
 import type { HttpResponse, SessionRequest } from "./express-requests.ts";
+import type { ExpressSessions, OpenSession } from "./express-sessions.ts";
 
 /** What all requests of one store share. */
 export interface StoreParts {
   readonly engine: SessionEngine;
-  readonly sessions: CookieSessions;
-  readonly baselines: WeakMap<object, Baseline>;
+  readonly sessions: ExpressSessions;
+  readonly opened: WeakMap<object, OpenSession>;
   readonly store: { set(id: string, session: object, callback: Callback): unknown };
 }
 
@@ -23,8 +22,8 @@ export class ExpressExchange {
   readonly visit: Visit | undefined;
   readonly merges: boolean;
   readonly #parts: StoreParts;
-  /** The baseline of the response's session. It stays if the app replaces that after the headers. */
-  baseline: Baseline | undefined;
+  /** The session of the response. It stays if the app replaces the request's session after the headers. */
+  open: OpenSession | undefined;
   /** The id and cookie that the request began with, since `destroy` removes its session. */
   #first: { readonly id: string | undefined; readonly cookie: object | undefined } | undefined;
   #isChanged = false;
@@ -38,17 +37,17 @@ export class ExpressExchange {
   }
 
   /** Call this whenever the request gets a session. Only the first call hooks into the response. */
-  attach(baseline: Baseline | undefined): void {
+  attach(open: OpenSession | undefined): void {
     const { request, response } = this;
-    if (!response.headersSent) this.baseline = baseline;
+    if (!response.headersSent) this.open = open;
     // A save before the end cannot know yet whether the response will repeat the cookie.
-    if (baseline?.standing === "stored") baseline.repeatsCookie = !response.headersSent;
+    if (open?.baseline.wasStored) open.repeatsCookie = !response.headersSent;
     if (this.#first !== undefined) return;
-    this.#first = { id: baseline?.id ?? request.sessionID, cookie: request.session?.cookie };
+    this.#first = { id: open?.baseline.id ?? request.sessionID, cookie: request.session?.cookie };
     const { writeHead, end } = response;
     // An outdated id is hidden from express-session, so that its cookie cannot overwrite a login's.
     response.writeHead = (...given) => {
-      const id = this.baseline?.isOutdated ? this.baseline.id : undefined;
+      const id = this.#outdatedId();
       if (id === undefined || id !== request.sessionID) return writeHead.apply(response, given);
       delete request.sessionID;
       try {
@@ -71,32 +70,38 @@ export class ExpressExchange {
 
   /** Only the end of the response shows whether the app has regenerated the session to log out. */
   conclude(): void {
-    const [{ session }, baseline] = [this.request, this.#current()];
-    if (!session || baseline === undefined) return;
-    baseline.repeatsCookie = false;
-    this.#parts.engine.conclude(baseline, session)?.catch(() => {});
+    const [{ session }, open] = [this.request, this.#current()];
+    if (!session || open === undefined) return;
+    open.repeatsCookie = false;
+    this.#parts.engine.conclude(open.baseline, session)?.catch(() => {});
   }
 
   /** Whether the next bytes must wait for a save. A draft also waits to get its cookies right. */
   isDue(moment: "write" | "end" | "draft"): boolean {
-    const [{ session }, baseline] = [this.request, this.#current()];
-    this.baseline = baseline;
+    const [{ session }, open] = [this.request, this.#current()];
+    this.open = open;
     if (moment !== "draft" && !this.#parts.engine.awaitsPeers) return false;
     // express-session destroys a session that the app has unset, and saves one that it has made.
-    if (!session || baseline === undefined) return moment !== "write";
+    if (!session || open === undefined) return moment !== "write";
+    const { snapshot, wasStored } = open.baseline;
     // A whole save from an open stream would undo all that has happened since, even a logout.
-    const isWhole = (!this.merges || baseline.isImported) && baseline.standing === "stored";
+    const isWhole = (!this.merges || !snapshot.isMergeable) && wasStored;
     if (moment === "write" && isWhole && this.response.headersSent) return false;
-    this.#isChanged = this.#parts.sessions.isChanged(baseline, session);
+    this.#isChanged = this.#parts.sessions.isChanged(open, session);
     // Even a renewal may write, and so change the companion cookie.
-    const mayWrite = moment === "draft" && baseline.standing === "stored";
+    const mayWrite = moment === "draft" && wasStored;
     return this.#isChanged || (mayWrite && this.visit !== undefined);
   }
 
   save(callback: Callback): void {
     const { session, sessionID: id = "" } = this.request;
-    if (this.baseline && session) this.#parts.store.set(id, session, callback);
+    if (this.open && session) this.#parts.store.set(id, session, callback);
     else callback();
+  }
+
+  /** Drops all further saves of the session. */
+  abandon(): void {
+    if (this.open) this.#parts.engine.abandon(this.open.baseline);
   }
 
   /** Resolves when the pending writes have finished. Returns undefined if there are none. */
@@ -105,12 +110,12 @@ export class ExpressExchange {
   }
 
   /**
-   * Asks whether the session has ended if the headers resend its cookie, unless a save will show
-   * it.
+   * If the headers resend the session's cookie, this asks the sidecar whether the session has ended.
+   * A changed session needs no such check, since the reply to its save tells the same.
    */
   checkCookie(): Promise<unknown> | undefined {
-    const baseline = this.baseline;
-    if (this.#isChanged || baseline?.standing !== "stored" || baseline.isNew) return undefined;
+    const baseline = this.open?.baseline;
+    if (this.#isChanged || !baseline?.wasStored || baseline.isNew) return undefined;
     if (!hasCookieWith(this.response, baseline.id)) return undefined;
     return this.#parts.engine.checkEnded(baseline);
   }
@@ -118,7 +123,8 @@ export class ExpressExchange {
   /** Removes the cookie of an ended session, and adds the companion cookie with the same scope. */
   reviseCookies(): void {
     const { request, response, visit } = this;
-    if (this.baseline?.isOutdated) dropCookie(response, this.baseline.id);
+    const outdatedId = this.#outdatedId();
+    if (outdatedId !== undefined) dropCookie(response, outdatedId);
     const companion = visit && this.#parts.engine.companionCookie(visit, request.sessionID);
     if (companion === undefined) return;
     const { data } = Object(request.session?.cookie ?? this.#first?.cookie);
@@ -127,8 +133,12 @@ export class ExpressExchange {
     response.appendHeader("Set-Cookie", cookie.serialize(companion.name, companion.value));
   }
 
-  #current(): Baseline | undefined {
+  #outdatedId(): string | undefined {
+    return this.open?.baseline.isOutdated ? this.open.baseline.id : undefined;
+  }
+
+  #current(): OpenSession | undefined {
     const { session, sessionID: id } = this.request;
-    return session && typeof id === "string" ? this.#parts.baselines.get(session) : undefined;
+    return session && typeof id === "string" ? this.#parts.opened.get(session) : undefined;
   }
 }

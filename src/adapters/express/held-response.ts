@@ -91,7 +91,7 @@ export class HeldResponse {
     const isDraft = this.#draft !== undefined && !response.headersSent;
     exchange.conclude();
     const isDue = exchange.isDue(isDraft ? "draft" : "end");
-    const last = exchange.baseline?.lastSave;
+    const last = exchange.open?.lastSave;
     this.#isEnded = true;
     this.#isErrorPage = last === "failed" && response.statusCode >= 400;
     // express-session overlooks a change that undoes an early save, or whose save has failed.
@@ -213,7 +213,7 @@ export class HeldResponse {
     if (this.#hasFailed) return;
     this.#hasFailed = true;
     // The error response must not save again.
-    if (this.#exchange.baseline) this.#exchange.baseline.standing = "lost";
+    this.#exchange.abandon();
     const draft = this.#draft?.isRevisable ? this.#draft : undefined;
     const hasClientLeft = this.#response.destroyed;
     if (draft === undefined) abortResponse(this.#response);

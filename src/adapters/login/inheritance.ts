@@ -2,7 +2,8 @@ import { randomUUID } from "node:crypto";
 import { assign } from "../../base/assign.ts";
 import type { Session } from "../../client/connect.ts";
 import { type Attribute, attributeOf, Composite } from "../engine/attributes.ts";
-import type { Baseline, Owner } from "../engine/baseline.ts";
+import type { Baseline } from "../engine/baseline.ts";
+import { type Owner, type ReadonlySnapshot, Snapshot } from "../engine/snapshot.ts";
 import { digestOf } from "./rotations.ts";
 
 /**
@@ -28,18 +29,21 @@ const inspectKey = Symbol.for("nodejs.util.inspect.custom");
 export class Inheritance {
   /** The user whose values the session holds, or undefined if it never had one. */
   lastOwner: string | undefined;
-  readonly #loaded: Baseline;
+  /** The id and the content that the request has loaded. Its saves change neither. */
+  readonly #loadedId: string | undefined;
+  readonly #loaded: ReadonlySnapshot;
   /** The value of `formerOwnerName`. Undefined once there is a user. */
   #former: string | undefined;
   /** The names of the loaded values that guests have stored. Undefined once there is a user. */
   #ofGuests: ReadonlySet<string> | undefined;
 
   /** `owner` is the user that the loaded values name. */
-  constructor(baseline: Baseline, lastOwner: string | undefined, owner?: Owner) {
-    this.#loaded = baseline.under(baseline.id);
+  constructor(baseline?: Baseline, lastOwner?: string, owner?: Owner) {
+    this.#loadedId = baseline?.id;
+    this.#loaded = baseline?.snapshot.copy() ?? new Snapshot();
     this.lastOwner = lastOwner;
-    if (owner || !baseline.has(formerOwnerName)) return;
-    this.#former = String(baseline.attributes.get(formerOwnerName));
+    if (owner || !baseline?.snapshot.has(formerOwnerName)) return;
+    this.#former = String(baseline.snapshot.attributes.get(formerOwnerName));
     if (owner === null) this.#ofGuests = guestNamesIn(baseline, this.#former);
   }
 
@@ -94,7 +98,7 @@ export class Inheritance {
       this.#former = `${this.lastOwner}\n${randomUUID()}`;
       this.#ofGuests = undefined;
     }
-    if (id !== this.#loaded.id && this.#hasNewValues(attributes)) {
+    if (id !== this.#loadedId && this.#hasNewValues(attributes)) {
       // Without a nonce, later requests count nothing as a guest's until the next logout. This one
       // may still name its user, since Koa saves during `regenerate`.
       this.#former = this.lastOwner;
@@ -116,7 +120,7 @@ export class Inheritance {
   }
 }
 
-function guestNamesIn({ id, attributes }: Baseline, former: string): Set<string> {
+function guestNamesIn({ id, snapshot: { attributes } }: Baseline, former: string): Set<string> {
   const digests = new Set(String(attributes.get(guestValuesName)).split(" "));
   const ofGuests = [...attributes].filter((each) =>
     digests.has(valueDigestOf(...each, id + former)),

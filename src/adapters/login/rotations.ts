@@ -1,9 +1,10 @@
 import { createHash } from "node:crypto";
 import { codeOf } from "../../base/error-code.ts";
 import { lru } from "../../base/lru.ts";
-import { type Client, isUnavailable, type Session } from "../../client/connect.ts";
+import type { Client, Session } from "../../client/connect.ts";
 import { type Ack, ackLocal } from "../engine/acks.ts";
-import { Baseline } from "../engine/baseline.ts";
+import type { Baseline, Regeneration } from "../engine/baseline.ts";
+import { ignoreOutage } from "../engine/ignored-errors.ts";
 import { type Namespace, notePrefix } from "../engine/namespace.ts";
 import { limits } from "../limits.ts";
 
@@ -77,16 +78,11 @@ export class Rotations {
   }
 
   /**
-   * Returns the baseline of a session that the framework has created because it found none. The app
-   * can destroy only this one. But the missed session may still be replicating from another node, so
-   * a logout must end both.
+   * Records that the framework has begun the session `newId` because it found none under `id`. The
+   * app can destroy only the new session. But the missed session may still be replicating from
+   * another node, so a logout must end both.
    */
-  insteadOf(missed: MissedId | undefined, newId: string): Baseline {
-    if (missed !== undefined) this.#noteMissed(missed.id, newId);
-    return new Baseline(newId, missed?.isReplaced ? "replaced" : "absent");
-  }
-
-  #noteMissed(id: string, newId: string): void {
+  noteMissed(id: string, newId: string): void {
     if (id !== newId) this.#missed.set(newId, { id, wasLoaded: false });
   }
 
@@ -103,18 +99,15 @@ export class Rotations {
     return [...ids];
   }
 
-  /** Returns the baseline of the session that replaces a retired one. */
-  successorOf(old: Baseline, newId: string): Baseline {
+  /** Records that `newId` replaces a retired session, which this request may have saved. */
+  regenerationOf(old: Baseline, wasSaved: boolean, newId: string): Regeneration {
     // Before Fastify 11.2, a loaded session looks absent once another login has replaced it.
-    const missed = old.standing === "stored" ? undefined : this.#missed.peek(old.id);
+    const missed = old.wasStored ? undefined : this.#missed.peek(old.id);
     const from = missed === undefined || missed.wasLoaded ? old.id : missed.id;
-    const next = new Baseline(newId, "absent");
-    const isAfterSave = old.wasSaved && old.regenerated === undefined;
-    const isReturningUser =
-      (old.standing === "stored" && !old.isNew) || !!old.regenerated?.isReturningUser;
-    next.regenerated = { from, isAfterSave, isReturningUser, isConcluded: false };
-    this.#noteMissed(from, newId);
-    return next;
+    const isAfterSave = wasSaved && old.regenerated === undefined;
+    const isReturningUser = (old.wasStored && !old.isNew) || !!old.regenerated?.isReturningUser;
+    this.noteMissed(from, newId);
+    return { from, isAfterSave, isReturningUser, isConcluded: false };
   }
 
   /** Leaves it to a request's later regeneration to conclude its earlier one too. */
@@ -122,7 +115,7 @@ export class Rotations {
     if (earlier === undefined || later === undefined || earlier.isConcluded) return;
     earlier.isConcluded = true;
     later.isAfterSave = earlier.isAfterSave;
-    this.#noteMissed(earlier.from, later.from);
+    this.noteMissed(earlier.from, later.from);
   }
 
   /**
@@ -268,8 +261,4 @@ function isBlank(values: object): boolean {
       return false;
     }
   });
-}
-
-export function ignoreOutage(error: unknown): undefined {
-  if (!isUnavailable(error)) throw error;
 }

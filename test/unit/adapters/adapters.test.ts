@@ -7,10 +7,10 @@ import {
   idleMsOf,
 } from "../../../src/adapters/cookies/cookie-session.ts";
 import { attributesOf, valuesOf, withAttributes } from "../../../src/adapters/engine/attributes.ts";
-import { Baseline } from "../../../src/adapters/engine/baseline.ts";
 import { Consistency } from "../../../src/adapters/engine/consistency.ts";
 import { notePrefix } from "../../../src/adapters/engine/namespace.ts";
 import { ownerMarkPrefix } from "../../../src/adapters/engine/owner-marks.ts";
+import { Snapshot } from "../../../src/adapters/engine/snapshot.ts";
 import { limits } from "../../../src/protocol/limits.ts";
 import {
   ownerMarkPrefix as checkedPrefix,
@@ -29,7 +29,7 @@ test("a baseline reports changed, added and removed attributes once", () => {
     { same: [1, { a: 1 }], changed: { a: 1 }, removed: 1, none: undefined },
     {},
   );
-  const baseline = new Baseline("s", "stored", { attributes: before });
+  const baseline = new Snapshot({ attributes: before });
   const after = attributesOf({ same: [1, { a: 1 }], changed: { a: 2 }, added: null }, {});
   const changes = baseline.changesTo(after);
   assert.deepEqual([...changes.set.keys()], ["changed", "added"]);
@@ -42,7 +42,7 @@ test("a baseline reports changed, added and removed attributes once", () => {
 });
 
 test("a baseline reports a change of owner once", () => {
-  const baseline = new Baseline("s", "stored", { owner: "ada" });
+  const baseline = new Snapshot({ owner: "ada" });
   const ownerAfter = (owner: string | null | undefined) =>
     baseline.changesTo(new Map(), owner).owner;
   assert.deepEqual([undefined, "ada", null, "bob"].map(ownerAfter), [
@@ -79,7 +79,7 @@ test("large integers are passed to frameworks as strings", () => {
     of: [{ it: "1", is: true }],
     at: new Date(0),
   });
-  const { set } = new Baseline("s", "stored", { attributes }).changesTo(attributesOf(session, {}));
+  const { set } = new Snapshot({ attributes }).changesTo(attributesOf(session, {}));
   assert.equal(set.size, 0);
 });
 
@@ -113,7 +113,7 @@ test("a session's lifetime comes from its cookie", () => {
 test("a cookie whose expiry alone has moved counts as unchanged", () => {
   const stored = { originalMaxAge: 60_000, expires: at(60_000), path: "/", secure: true };
   const isAlike = (now: unknown, before: unknown = stored) => {
-    const baseline = new Baseline("s", "stored", {
+    const baseline = new Snapshot({
       attributes: attributesOf({ cookie: before }, {}, attributeWithCookie),
     });
     return (
@@ -145,7 +145,7 @@ test("a cookie is stored as it was when it was compared", () => {
   const before = attributesOf({ cookie: { ...cookie, of } }, {}, attributeWithCookie);
   of.app = 2;
   const now = attributesOf({ cookie: { ...cookie, of } }, {}, attributeWithCookie);
-  assert.equal(new Baseline("s", "stored", { attributes: before }).changesTo(now).set.size, 1);
+  assert.equal(new Snapshot({ attributes: before }).changesTo(now).set.size, 1);
   cookie.path = "/changed since";
   assert.deepEqual(valuesOf(attributes), { cookie: { ...cookie, path: "/" } });
 });
@@ -161,9 +161,7 @@ test("values are compared and stored in their JSON form", () => {
   };
   const attributes = attributesOf(of, {});
   assert.deepEqual(valuesOf(attributes), JSON.parse(JSON.stringify(of)));
-  const { set, unset } = new Baseline("s", "stored", { attributes }).changesTo(
-    attributesOf({ ...of }, {}),
-  );
+  const { set, unset } = new Snapshot({ attributes }).changesTo(attributesOf({ ...of }, {}));
   assert.deepEqual([set.size, unset.length], [0, 0]);
   const isNamed = {
     code: "SESSIONCAST_INVALID",

@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { EventEmitter } from "node:events";
 import { type TestContext, test } from "node:test";
 import { attributesOf } from "../../../src/adapters/engine/attributes.ts";
-import { Baseline } from "../../../src/adapters/engine/baseline.ts";
+import type { Baseline } from "../../../src/adapters/engine/baseline.ts";
 import { SessionEngine } from "../../../src/adapters/engine/session-engine.ts";
 import { serveFake } from "../../support/client/local-server.ts";
 
@@ -12,7 +12,7 @@ async function openEngine(t: TestContext) {
   const { path, service } = await serveFake(t);
   const engine = new SessionEngine({ socket: path }, new EventEmitter());
   t.after(() => engine.close());
-  const begun = () => new Baseline("s", "absent");
+  const begun = () => engine.emptyBaseline("s", "absent");
   const save = (baseline: Baseline, session: object) =>
     engine.save(baseline, { attributes: attributesOf(session, {}), idleMs, owner: undefined });
   const stored = async () => (await engine.client.get("s"))?.attributes;

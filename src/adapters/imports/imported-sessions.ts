@@ -1,4 +1,3 @@
-import { codeOf } from "../../base/error-code.ts";
 import {
   connectRedisPrefix,
   idOfKey,
@@ -8,13 +7,14 @@ import {
 } from "../../base/import-marks.ts";
 import { type Client, isUnavailable, type Session } from "../../client/connect.ts";
 import { countOption } from "../../client/option-values.ts";
+import { ackAll, ackLocal } from "../engine/acks.ts";
+import { ignoreConflict } from "../engine/ignored-errors.ts";
+import { adoptedName, markName, type Namespace, stringName } from "../engine/namespace.ts";
+import type { StoreOptions } from "../engine/store-options.ts";
 import { limits } from "../limits.ts";
-import { ackAll, ackLocal } from "./acks.ts";
-import { adoptedName, markName, type Namespace, stringName } from "./namespace.ts";
-import type { StoreOptions } from "./store-options.ts";
 
 /** Where an import has put the sessions, and a text that changes with each import. */
-interface Source {
+interface Import {
   readonly prefix: string;
   readonly version: string;
 }
@@ -84,8 +84,8 @@ export class ImportedSessions {
   readonly #isInPlace: boolean;
   /** Whether the app has said that connect-redis used the sidecar itself, which leaves no mark. */
   readonly #needsNoMark: boolean;
-  /** The last answer of `#readSource`, which may have been that there is no import. */
-  #lastAnswer: { readonly source: Source | undefined } | undefined;
+  /** The last answer of `#readImport`, which may have been that there is no import. */
+  #lastAnswer: { readonly found: Import | undefined } | undefined;
   /** The import for which `assignOwners` has run or is running. */
   #owners: { readonly version: string; readonly assigned: Promise<void> } | undefined;
 
@@ -134,7 +134,7 @@ export class ImportedSessions {
     // A store up to 0.7.0 has saved its own session beside the string, and that session counts.
     if (!isImported(session)) return session;
     // Without the import's mark, the string may be another app's session or an ended login.
-    if ((await this.#source()) === undefined) return undefined;
+    if ((await this.#findImport()) === undefined) return undefined;
     const adoption = { ...this.#adoptionOf(session), ifStamp: session.stamp, ...ackLocal };
     const patched = await this.#client
       .patch(this.#sessions.idOf(id), adoption)
@@ -181,9 +181,15 @@ export class ImportedSessions {
     return (await this.#client.destroy(key, ackAll)).applied;
   }
 
+  /** Whether the store's own id of a session still holds the imported string. */
+  async isStillString(id: string): Promise<boolean> {
+    const stored = await this.#client.get(this.#sessions.idOf(id));
+    return stored !== undefined && stringName in stored.attributes;
+  }
+
   async count(): Promise<number> {
     let count = 0;
-    if (await this.#source()) for await (const _ of this.each()) count += 1;
+    if (await this.#findImport()) for await (const _ of this.each()) count += 1;
     return count;
   }
 
@@ -203,13 +209,13 @@ export class ImportedSessions {
 
   /** Stores the user of each session, once after an import, so that `destroyAll` finds them. */
   async assignOwners(spared: string | undefined): Promise<void> {
-    const source = await this.#source();
-    if (source === undefined) return;
+    const found = await this.#findImport();
+    if (found === undefined) return;
     // The session that is to stay needs the id by which `destroyAll` spares it.
     if (spared) await this.load(spared, () => this.#sessions.read(this.#sessions.idOf(spared)));
-    if (this.#owners?.version !== source.version) {
-      const assigned = this.#assignOwners(source.prefix);
-      this.#owners = { version: source.version, assigned };
+    if (this.#owners?.version !== found.version) {
+      const assigned = this.#assignOwners(found.prefix);
+      this.#owners = { version: found.version, assigned };
       assigned.catch(() => (this.#owners = undefined));
     }
     await this.#owners.assigned;
@@ -232,7 +238,7 @@ export class ImportedSessions {
   }
 
   async *#pages(prefix: string | undefined): AsyncGenerator<Session[]> {
-    const hasImport = (await this.#source()) !== undefined;
+    const hasImport = (await this.#findImport()) !== undefined;
     // No import has told where its keys are.
     if (prefix === undefined) return;
     // A store up to 0.7.0 may have saved its session beside a string. Under the empty prefix, the
@@ -270,29 +276,29 @@ export class ImportedSessions {
   }
 
   async #prefix(): Promise<string | undefined> {
-    return this.#isInPlace ? this.#keyPrefix : (await this.#source())?.prefix;
+    return this.#isInPlace ? this.#keyPrefix : (await this.#findImport())?.prefix;
   }
 
   /**
    * While the backing store is down, the sidecar cannot tell whether a mark exists that its memory
    * lacks. The last answer holds then.
    */
-  async #source(): Promise<Source | undefined> {
+  async #findImport(): Promise<Import | undefined> {
     try {
-      this.#lastAnswer = { source: await this.#readSource() };
+      this.#lastAnswer = { found: await this.#readImport() };
     } catch (error) {
       if (!isUnavailable(error)) throw error;
       // A guess that there is no import would log the imported users out.
       if (this.#lastAnswer === undefined) throw error;
     }
-    return this.#lastAnswer.source;
+    return this.#lastAnswer.found;
   }
 
   /**
    * Looks for the import's mark under both ids that it can have. If the sidecar's databases are
    * separate, the id of a key names its database, unless that is 0. If they are shared, the id is the key.
    */
-  async #readSource(): Promise<Source | undefined> {
+  async #readImport(): Promise<Import | undefined> {
     const ids = importMarkIds(this.#database, this.#keyPrefix);
     const [separate, shared] = await Promise.all(ids.map((id) => this.#client.get(id)));
     const found = separate ?? shared;
@@ -318,8 +324,4 @@ export function decoded(stored: Session): Session | undefined {
   const session = { ...stored, attributes: { ...values, ...later } };
   fromStrings.add(session);
   return session;
-}
-
-export function ignoreConflict(error: unknown): undefined {
-  if (codeOf(error) !== "SESSIONCAST_CONFLICT") throw error;
 }

@@ -1,0 +1,135 @@
+import { codeOf } from "../../base/error-code.ts";
+import type { Client, DestroyAllResult, Session } from "../../client/connect.ts";
+import type { Ack } from "./acks.ts";
+import type { Baseline } from "./baseline.ts";
+import type { Consistency, Visit } from "./consistency.ts";
+import { type Namespace, ownCopy, stringName } from "./namespace.ts";
+import { forRequest, isMixed, readRepaired } from "./owner-marks.ts";
+
+/** A save that the engine wants to make. */
+export interface PlannedSave {
+  readonly baseline: Baseline;
+  /** Whether the save is to replace every session that the source has under this id. */
+  readonly replacesAll: boolean;
+  /** Makes the save. The source says whether the session is mergeable by now; see `Snapshot`. */
+  write(isMergeable: boolean): Promise<unknown>;
+}
+
+/**
+ * Where the engine finds the sessions of a store. Ids are the app's, without the store's prefix.
+ * `OwnSessions` has the sessions that the store has written, and a store may wrap that to add others.
+ */
+export interface SessionSource {
+  /** Returns the session from the near cache, or undefined if it must be loaded. */
+  peek(id: string): Session | undefined;
+  load(id: string, visit: Visit | undefined): Promise<Session | undefined>;
+  /** Whether a changed attribute can be merged into this loaded session. */
+  isMergeable(loaded: Session): boolean;
+  /** Calls `write`, once nothing else that the source holds can undo it. */
+  save(planned: PlannedSave): Promise<unknown>;
+  /** Returns whether the session was live. */
+  destroy(id: string): Promise<boolean>;
+  /** Destroys the sessions of these users, apart from the one whose id is `except`. */
+  destroyAll(owners: readonly string[], except: string | undefined): Promise<DestroyAllResult>;
+  /** Yields all sessions. One that changes meanwhile may come twice. */
+  each(): AsyncIterable<Session>;
+  count(): Promise<number>;
+  clear(): Promise<void>;
+}
+
+interface Parts {
+  readonly client: Client;
+  readonly sessions: Namespace;
+  readonly consistency: Consistency | undefined;
+  readonly ack: Ack;
+}
+
+/** The sessions that a store has written itself, each as separate attributes under the store's id. */
+export class OwnSessions implements SessionSource {
+  readonly #parts: Parts;
+  readonly #onBehind: () => void;
+
+  /** `onBehind` is called when a write that a visit's cookie names has not arrived in time. */
+  constructor(parts: Parts, onBehind: () => void) {
+    this.#parts = parts;
+    this.#onBehind = onBehind;
+  }
+
+  peek(id: string): Session | undefined {
+    const { client, sessions } = this.#parts;
+    const copy = client.peek(sessions.idOf(id), ownCopy);
+    return copy && (isMixed(copy) || stringName in copy.attributes) ? undefined : copy;
+  }
+
+  load(id: string, visit: Visit | undefined): Promise<Session | undefined> {
+    return readRepaired(() => this.#read(this.#parts.sessions.idOf(id), visit));
+  }
+
+  isMergeable(): boolean {
+    return true;
+  }
+
+  save({ write }: PlannedSave): Promise<unknown> {
+    return write(true);
+  }
+
+  async destroy(id: string): Promise<boolean> {
+    const { client, sessions, consistency, ack } = this.#parts;
+    const { applied, stamp } = await client.destroy(sessions.idOf(id), ack);
+    consistency?.noteWrite(sessions.idOf(id), stamp);
+    return applied;
+  }
+
+  async destroyAll(
+    owners: readonly string[],
+    except: string | undefined,
+  ): Promise<DestroyAllResult> {
+    const { client, sessions, ack } = this.#parts;
+    const kept = except === undefined ? undefined : sessions.idOf(except);
+    const results = await Promise.all(
+      owners.map((owner) =>
+        client.destroyAll({ except: kept, owner: sessions.ownerOf(owner), ...ack }),
+      ),
+    );
+    return {
+      count: results.reduce((sum, each) => sum + each.count, 0),
+      stamp: results.findLast((each) => each.stamp)?.stamp,
+      complete: results.every((each) => each.complete),
+    };
+  }
+
+  each(): AsyncIterable<Session> {
+    return this.#parts.sessions.each();
+  }
+
+  count(): Promise<number> {
+    return this.#parts.sessions.count();
+  }
+
+  clear(): Promise<void> {
+    return this.#parts.sessions.clear(this.#parts.ack);
+  }
+
+  #read(id: string, visit: Visit | undefined): Promise<Session | undefined> {
+    const { client, consistency } = this.#parts;
+    const stamps =
+      visit && !visit.isBehind ? (consistency?.atLeast(visit, id, Date.now()) ?? []) : [];
+    if (visit === undefined || stamps.length === 0) return client.get(id, forRequest);
+    return this.#readAfter(id, stamps).catch((error: unknown) => {
+      if (codeOf(error) !== "SESSIONCAST_BEHIND") throw error;
+      visit.isBehind = true;
+      this.#onBehind();
+      return client.get(id, forRequest);
+    });
+  }
+
+  /** Waits for the writes with these stamps, and returns the last reply, which includes them all. */
+  async #readAfter(id: string, stamps: readonly string[]): Promise<Session | undefined> {
+    let latest: Session | undefined;
+    const reads = stamps.map(async (atLeast) => {
+      latest = await this.#parts.client.get(id, { atLeast, ...forRequest });
+    });
+    await Promise.all(reads);
+    return latest;
+  }
+}

@@ -1,0 +1,118 @@
+import { type Attribute, type Attributes, Composite, Json, valuesOf } from "./attributes.ts";
+
+/** The user that a session belongs to, or null for a guest. */
+export type Owner = string | null;
+
+export interface Changes {
+  readonly set: Attributes;
+  readonly unset: readonly string[];
+  /** Undefined if the owner has not changed. */
+  readonly owner: Owner | undefined;
+}
+
+interface Known {
+  readonly attributes?: Map<string, Attribute>;
+  readonly owner?: Owner | undefined;
+  readonly ownerMarks?: readonly string[];
+  readonly idleMs?: number | undefined;
+  readonly expiresAt?: number | undefined;
+  readonly isMergeable?: boolean;
+}
+
+/** A snapshot as everything but the engine sees it. */
+export type ReadonlySnapshot = Readonly<Omit<Snapshot, "sent" | "failed" | "add" | "forget">>;
+
+/** Marks an attribute whose stored value is unknown. It equals no value, as JSON is never empty. */
+const unknownValue = new Json("");
+/** Marks the stored owner as unknown. No real owner is an empty string. */
+const unknownOwner = "";
+
+/** What one request knows to be stored of its session: what it has loaded, and then saved. */
+export class Snapshot {
+  owner: Owner;
+  ownerMarks: readonly string[];
+  /** The idle timeout that the session was stored with, if known. */
+  idleMs: number | undefined;
+  /**
+   * False while the session is stored as one value with a deadline. No changed attribute can be
+   * merged into such a value, and it has no idle timeout. A whole save makes the session mergeable.
+   */
+  isMergeable: boolean;
+  readonly loadedAtMs = Date.now();
+  /** When the session was going to expire as it was loaded. */
+  readonly expiresAt: number | undefined;
+  readonly #attributes: Map<string, Attribute>;
+
+  /** Takes ownership of `known.attributes`, and modifies that map. */
+  constructor(known: Known = {}) {
+    this.owner = known.owner ?? null;
+    this.ownerMarks = known.ownerMarks ?? [];
+    this.idleMs = known.idleMs;
+    this.isMergeable = known.isMergeable ?? true;
+    this.expiresAt = known.expiresAt;
+    this.#attributes = known.attributes ?? new Map();
+  }
+
+  /** A copy of the attributes that are known to be stored. */
+  get attributes(): Map<string, Attribute> {
+    return new Map(this.#attributes);
+  }
+
+  /** The values that are known to be stored, as the next request would load them. */
+  get values(): object {
+    return valuesOf(new Map([...this.#attributes].filter(([, each]) => each !== unknownValue)));
+  }
+
+  /** Returns a snapshot of the same content, which later saves of this one do not change. */
+  copy(): Snapshot {
+    const { attributes, owner, ownerMarks, idleMs } = this;
+    return new Snapshot({ attributes, owner, ownerMarks, idleMs });
+  }
+
+  has(name: string): boolean {
+    return this.#attributes.has(name);
+  }
+
+  /** Whether this value, or an equivalent one, is known to be stored. */
+  holds(name: string, attribute: Attribute): boolean {
+    const before = this.#attributes.get(name);
+    if (before === attribute) return true;
+    return (
+      before instanceof Composite && attribute instanceof Composite && attribute.isLike(before)
+    );
+  }
+
+  /** Whether the owner is unchanged. Undefined means that the app does not name owners. */
+  isOwnedBy(owner: Owner | undefined): boolean {
+    return owner === undefined || owner === this.owner;
+  }
+
+  changesTo(attributes: Attributes, owner?: Owner): Changes {
+    const set = [...attributes].filter(([name, attribute]) => !this.holds(name, attribute));
+    const unset = [...this.#attributes.keys()].filter((name) => !attributes.has(name));
+    return { set: new Map(set), unset, owner: this.isOwnedBy(owner) ? undefined : owner };
+  }
+
+  /** Records changes as sent, so that a second save of this request does not repeat them. */
+  sent({ set, unset, owner }: Changes): void {
+    if (owner !== undefined) this.owner = owner;
+    for (const [name, attribute] of set) this.#attributes.set(name, attribute);
+    for (const name of unset) this.#attributes.delete(name);
+  }
+
+  /** Records that the changes may not have arrived, so that the next save sends them again. */
+  failed({ set, unset, owner }: Changes): void {
+    if (owner !== undefined) this.owner = unknownOwner;
+    for (const name of [...set.keys(), ...unset]) this.#attributes.set(name, unknownValue);
+  }
+
+  /** Adds an attribute that was stored without a save, so that the next save removes it. */
+  add(name: string): void {
+    this.#attributes.set(name, 0);
+  }
+
+  /** Drops an attribute from the snapshot, so that saves leave it stored. */
+  forget(name: string): void {
+    this.#attributes.delete(name);
+  }
+}
