@@ -7,7 +7,7 @@ import { readPasswordFile } from "../keys/password-file.ts";
 import { limits as localLimits } from "../local/limits.ts";
 import { type LocalServer, startServer } from "../local/native/server.ts";
 import { statsVerbs } from "../local/protocol/messages.ts";
-import { limits as redisLimits } from "../local/redis/limits.ts";
+import { redisLimits } from "../local/redis/key-facts.ts";
 import {
   type RedisPortOptions,
   type RedisServer,

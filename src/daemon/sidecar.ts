@@ -10,12 +10,14 @@ import { valuesOf } from "../configuration/setting-values.ts";
 import type { Linger } from "../core/lifecycle/handover.ts";
 import type { CoreEvent } from "../core/outbox.ts";
 import type { Classifier } from "../core/store/eviction/eviction-class.ts";
-import { EvictedKeys } from "../local/evicted-keys.ts";
-import { classifier } from "../local/eviction-classes.ts";
-import { KeySurvey } from "../local/key-survey.ts";
 import type { Removal } from "../local/protocol/requests.ts";
-import { isPageId } from "../local/redis/keyspace/key-ids.ts";
-import { originOf } from "../local/redis-records.ts";
+import {
+  classifier,
+  EvictedKeys,
+  isPageId,
+  KeySurvey,
+  originOf,
+} from "../local/redis/key-facts.ts";
 import type { InheritedSockets } from "../local/socket/inherited-sockets.ts";
 import { StartHold } from "../local/start-hold.ts";
 import { Driver, type DriverOptions } from "../net/driver.ts";
@@ -234,7 +236,7 @@ function watchHealth(
 
 function makeSurvey(driver: Driver, sockets: LocalSockets, rules: readonly string[]): KeySurvey {
   const peek = (id: string) => driver.replica.store.peek(id);
-  return new KeySurvey({ peek, uses: () => sockets.redis?.databases.uses }, rules);
+  return new KeySurvey({ peek, uses: () => sockets.redis?.parts.sessions.uses }, rules);
 }
 
 function surveyReport(

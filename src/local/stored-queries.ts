@@ -5,7 +5,7 @@ import { limits } from "../core/backing/limits.ts";
 import type { ListPage, ListQuery } from "../core/commands/commands.ts";
 import type { Held } from "../core/commands/key-commands.ts";
 import { ownerName } from "../session/record.ts";
-import { isOfRedisClient } from "./redis-records.ts";
+import { isOfRedisClient } from "./redis/sessions/record-origins.ts";
 import type { BackingService, ScanFailure, StoredPage, StoredQuery } from "./service.ts";
 
 /** Scans from the start for as long as `onPage` returns true. `done` gets the last page. */

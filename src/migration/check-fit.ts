@@ -1,6 +1,6 @@
 /** Checks before an import which keys and commands of a Redis sessioncast supports. It only reads. */
 
-import { databaseCount } from "../local/redis/keyspace/key-ids.ts";
+import { databaseCount } from "../local/redis/key-facts.ts";
 import { reasonOf } from "../redis-connector/connector.ts";
 import { type MissingCommand, missingCommands, queueUse } from "./command-usage.ts";
 import type { Endpoint } from "./endpoint.ts";

@@ -1,5 +1,5 @@
 /** Reads from `INFO commandstats` which commands apps send that the sidecar lacks. */
-import { commandNamed } from "../local/redis/execution/command-table.ts";
+import { commandNamed } from "../local/redis/key-facts.ts";
 
 /**
  * Operators, replicas, monitors and client probes send these. If apps use a command too, only single

@@ -1,9 +1,7 @@
 import { isAscii } from "node:buffer";
 import { hash } from "node:crypto";
 import type { Redis } from "ioredis";
-import { fitsList } from "../local/redis/keyspace/list-value.ts";
-import { limits as redisLimits } from "../local/redis/limits.ts";
-import { isQueueName } from "../local/redis/sessions/list-uses.ts";
+import { fitsList, isQueueName, redisLimits } from "../local/redis/key-facts.ts";
 import { reasonOf, redirectOf } from "../redis-connector/connector.ts";
 import { type Host, nameOf } from "../redis-connector/engine-url.ts";
 import type { Endpoint } from "./endpoint.ts";

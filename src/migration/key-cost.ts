@@ -1,122 +1,34 @@
-/** Predicts how much memory a key takes in a sidecar, and whether it can be imported. */
-import { attributeBytes, chargeOf } from "../core/store/stored-record.ts";
-import { idOf, keyOfBytes, prefixesOf } from "../local/redis/keyspace/key-ids.ts";
-import { fitsList, listHeaderBytes } from "../local/redis/keyspace/list-value.ts";
-import {
-  databaseMark,
-  hashedPrefix,
-  type Kind,
-  keyName,
-  kindNames,
-  nameOfItem,
-  stringName,
-} from "../local/redis/keyspace/record-layout.ts";
-import { headerBytesOf, textTag } from "../local/redis/keyspace/stored-value.ts";
-import { limits as redisLimits } from "../local/redis/limits.ts";
-import { limits as protocolLimits } from "../protocol/limits.ts";
+import { KeyCost, type Kind, redisLimits } from "../local/redis/key-facts.ts";
 import { limits } from "./limits.ts";
 
-/** A page has one child for each hex digit. */
-const pageFanOut = 16;
-const emptyRecordBytes = chargeOf("", 0, 0);
-
-/** Adds up the cost of one key, item by item. Keys and names are latin1 strings. */
-export class KeyCost {
-  readonly #key: string;
-  readonly #id: string;
+/** The cost of a key that an import writes in one transaction, which has a limit of its own. */
+export class ImportCost extends KeyCost {
   readonly #kind: Kind;
+  readonly #keyBytes: number;
   #items = 0;
-  /** The size of names and values, as the limits of a record count it. */
-  #itemBytes = 0;
-  #textBytes = 0;
-  #largest = 0;
   /** The size of the items when they are sent as command arguments. */
   #sentBytes = 0;
-  #attributes = 0;
 
   constructor(database: number, key: string, kind: Kind) {
-    this.#key = key;
-    this.#id = idOf(database, keyOfBytes(key));
+    super(database, key, kind);
     this.#kind = kind;
-    if (this.#id.startsWith(prefixesOf(database)[1])) this.#addAttribute(keyName, key.length);
-    else if (database === 0) this.#addAttribute(databaseMark.name, 0);
-    if (kind !== "string" && kind !== "hash") this.#addAttribute(kindNames[kind], 1);
-    if (kind === "list") this.#addAttribute(stringName, listHeaderBytes);
+    this.#keyBytes = key.length;
   }
 
-  /** A string is one item without a name, a member of a set has no value, and an item of a list no name. */
-  add(item: string, valueBytes: number): this {
-    const kind = this.#kind;
-    if (kind === "list") return this.#addToList(valueBytes);
-    const name = kind === "string" ? stringName : nameOfItem(kind, item);
-    const isHashed = kind !== "string" && name.startsWith(hashedPrefix);
-    const packed = valueBytes + (isHashed ? `${item.length}:`.length + item.length : 0);
-    const stored = packed + headerBytesOf(textTag(packed));
-    const bytes = attributeBytes({ name, value: undefined }) + stored;
-    this.#addAttribute(name, stored);
+  override add(item: string, valueBytes: number): this {
     this.#items += 1;
-    this.#itemBytes += bytes;
-    this.#largest = Math.max(this.#largest, bytes);
-    this.#sentBytes += wordBytes(item.length) + (kind === "set" ? 0 : wordBytes(valueBytes));
-    return this;
+    this.#sentBytes += wordBytes(item.length) + (this.#kind === "set" ? 0 : wordBytes(valueBytes));
+    return super.add(item, valueBytes);
   }
 
-  /** The memory that a sidecar charges for the key. The share of its pages is an estimate. */
-  get bytes(): number {
-    const pages = this.#pages();
-    const textBytes = this.#textBytes + pages * (limits.pageTextBytes + this.#id.length);
-    return chargeOf(this.#id, this.#attributes, textBytes) + pages * emptyRecordBytes;
-  }
-
-  /** The size of the largest item, as the limit of a session counts it. */
-  get largestBytes(): number {
-    return this.#largest;
-  }
-
-  /**
-   * Whether a sidecar would refuse one of the items, or the transaction that writes them all. `isSession`
-   * says whether the sidecar may know the key as a session.
-   */
-  isTooLarge(isSession: boolean): boolean {
-    if (this.#kind === "list") return !fitsList(this.#items, this.#itemBytes);
-    const { sessionBytesMax, smallRecordBytesMax } = protocolLimits;
+  override isTooLarge(isSession: boolean): boolean {
+    if (super.isTooLarge(isSession)) return true;
+    if (this.#kind === "list") return false;
     // One command may delete a key of another type, and one sets the TTL.
     const commands = Math.ceil(this.#items / limits.migrationItemsPerCommandMax) + 2;
     const commandBytes =
-      redisLimits.redisQueuedCommandBytes + limits.commandFrameBytes + wordBytes(this.#key.length);
-    return (
-      this.#largest > (isSession ? sessionBytesMax : smallRecordBytesMax) ||
-      this.#sentBytes + commands * commandBytes > redisLimits.redisQueueBytesMax
-    );
-  }
-
-  #addToList(valueBytes: number): this {
-    this.#items += 1;
-    this.#itemBytes += valueBytes;
-    this.#textBytes += valueBytes + headerBytesOf(textTag(valueBytes));
-    return this;
-  }
-
-  #addAttribute(name: string, valueBytes: number): void {
-    this.#attributes += 1;
-    this.#textBytes += Buffer.byteLength(name) + valueBytes;
-  }
-
-  /** Items that do not fit in the key's record fill a trie level by level; see pages.ts. */
-  #pages(): number {
-    if (this.#items <= 1 || this.#kind === "list") return 0;
-    const mean = this.#itemBytes / this.#items;
-    const fitting = (items: number, bytes: number) => Math.min(items, Math.ceil(bytes / mean));
-    const { attributesPerSessionMax, smallRecordBytesMax } = protocolLimits;
-    const perPage = fitting(redisLimits.redisPageItemsMax, redisLimits.redisPageBytesMax);
-    let left = this.#items - fitting(attributesPerSessionMax, smallRecordBytesMax);
-    let pages = 0;
-    for (let width = 1; left > 0; width *= pageFanOut) {
-      // This is the expected number of pages on this level that get at least one item.
-      pages += width * (1 - Math.exp(-left / width));
-      left -= width * perPage * limits.pageFullShare;
-    }
-    return Math.ceil(pages);
+      redisLimits.redisQueuedCommandBytes + limits.commandFrameBytes + wordBytes(this.#keyBytes);
+    return this.#sentBytes + commands * commandBytes > redisLimits.redisQueueBytesMax;
   }
 }
 

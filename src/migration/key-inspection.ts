@@ -1,12 +1,9 @@
 /** Finds the type of each key in a database, and the memory that it would take in a sidecar. */
 import type { Redis } from "ioredis";
-import type { Kind } from "../local/redis/keyspace/record-layout.ts";
-import { prefixOf } from "../local/redis/sessions/key-patterns.ts";
-import { isKeyRing, isQueueName } from "../local/redis/sessions/list-uses.ts";
-import { LogoutRules } from "../local/redis/sessions/logout-rules.ts";
-import { hasSessionSizeLimit } from "../local/redis/sessions/session-signs.ts";
+import type { Kind } from "../local/redis/key-facts.ts";
+import { isKeyRing, isQueueName, mayBeLargeByName, prefixOf } from "../local/redis/key-facts.ts";
 import { expiringFields, hasExpiringFields } from "./field-ttls.ts";
-import { KeyCost } from "./key-cost.ts";
+import { ImportCost } from "./key-cost.ts";
 import { limits } from "./limits.ts";
 import { isTooLongForNote, noteBytes } from "./notes.ts";
 
@@ -34,7 +31,6 @@ export interface Place {
 }
 
 /** A check asks no sidecar, so it knows only the sessions that need no setting. */
-const defaultRules = new LogoutRules();
 
 /** The scan command of each type, and the number of reply elements per item. */
 const scans = { hash: ["HSCAN", 2], set: ["SSCAN", 1], zset: ["ZSCAN", 2] } as const;
@@ -60,7 +56,7 @@ async function inspectKey(place: Place, key: Buffer): Promise<InspectedKey[]> {
   if (!isKind(type)) return [{ ...found, bytes: 0, obstacle: `a ${type}` }];
   if (isTooLongForNote(prefixOfNotes, key)) return [{ ...found, bytes: 0, obstacle: tooLarge }];
   try {
-    const cost = new KeyCost(database, key.toString("latin1"), type);
+    const cost = new ImportCost(database, key.toString("latin1"), type);
     const obstacle = await measure(connection, key, type, cost);
     if (obstacle !== undefined) return [{ ...found, bytes: 0, obstacle }];
     const bytes = cost.bytes + noteBytes(prefixOfNotes, key);
@@ -78,8 +74,8 @@ function isKind(type: string): type is Kind {
 }
 
 /** Adds the key's items to `cost`, up to the first obstacle, which it returns. */
-async function measure(connection: Redis, key: Buffer, type: Kind, cost: KeyCost) {
-  const isSession = hasSessionSizeLimit(key.toString(), defaultRules);
+async function measure(connection: Redis, key: Buffer, type: Kind, cost: ImportCost) {
+  const isSession = mayBeLargeByName(key.toString());
   if (type === "string") {
     return cost.add("", await connection.strlen(key)).isTooLarge(isSession) ? tooLarge : undefined;
   }
@@ -100,7 +96,7 @@ async function measure(connection: Redis, key: Buffer, type: Kind, cost: KeyCost
   return undefined;
 }
 
-async function measureList(connection: Redis, key: Buffer, cost: KeyCost) {
+async function measureList(connection: Redis, key: Buffer, cost: ImportCost) {
   if (isQueueName(key.toString())) return "a job queue";
   for (let first = 0; ; first += limits.checkBatchItems) {
     const items = await connection.lrangeBuffer(key, first, first + limits.checkBatchItems - 1);

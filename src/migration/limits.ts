@@ -30,10 +30,6 @@ export const limits = {
   checkBatchItems: 64,
   /** Once there are this many groups, keys with a new prefix count as having none. */
   checkGroupsMax: 20_000,
-  /** The approximate length of a page's id, its link, and the name of the attribute that holds its key. */
-  pageTextBytes: 95,
-  /** Items spread unevenly, so pages begin to have children when they are this full on average. */
-  pageFullShare: 0.85,
   /** The most bytes that the framing and the short arguments of an import's command take. */
   commandFrameBytes: 48,
 } as const;

@@ -4,8 +4,7 @@
  */
 import { hash } from "node:crypto";
 import { setTimeout as pause } from "node:timers/promises";
-import { nodeSessionType } from "../local/redis/keyspace/key-listing.ts";
-import { importNotePrefix } from "../local/redis/sessions/key-patterns.ts";
+import { importNotePrefix, nodeSessionType } from "../local/redis/key-facts.ts";
 import type { Endpoint } from "./endpoint.ts";
 import { KeyAccess } from "./key-access.ts";
 import { limits } from "./limits.ts";

@@ -10,7 +10,7 @@ import {
   NotMoved,
   partlyChanged,
 } from "./key-access.ts";
-import { KeyCost } from "./key-cost.ts";
+import { ImportCost } from "./key-cost.ts";
 import { limits } from "./limits.ts";
 import { isTooLongForNote, type Note, type Notes, noteBytes, notesDatabase } from "./notes.ts";
 import type { SidecarRoom } from "./sidecar-room.ts";
@@ -291,8 +291,8 @@ async function both<One, Other>(
   return [await one, await other];
 }
 
-function costOf(database: number, key: Buffer, content: Content): KeyCost {
-  const cost = new KeyCost(database, key.toString("latin1"), content.type);
+function costOf(database: number, key: Buffer, content: Content): ImportCost {
+  const cost = new ImportCost(database, key.toString("latin1"), content.type);
   for (const [name, value] of content.items) cost.add(name, value.length);
   return cost;
 }

@@ -1,10 +1,9 @@
 import { createHash, randomUUID } from "node:crypto";
 import { importMarkOf, importMarksDatabase, parseSession } from "../base/import-marks.ts";
-import { importNotePrefix } from "../local/redis/sessions/key-patterns.ts";
+import { importNotePrefix, KeyCost } from "../local/redis/key-facts.ts";
 import { limits as protocolLimits } from "../protocol/limits.ts";
 import type { Endpoint } from "./endpoint.ts";
 import { type Change, type Command, KeyAccess } from "./key-access.ts";
-import { KeyCost } from "./key-cost.ts";
 import { limits } from "./limits.ts";
 import type { AnnouncedWrite, History, Side, Version } from "./three-way.ts";
 

@@ -4,7 +4,7 @@
  * sides. The sign of that is a key which this Redis has, and which has a note only under another address.
  */
 import { OperatorError } from "../base/operator-error.ts";
-import { importNotePrefix } from "../local/redis/sessions/key-patterns.ts";
+import { importNotePrefix } from "../local/redis/key-facts.ts";
 import type { Endpoint } from "./endpoint.ts";
 import { KeyAccess } from "./key-access.ts";
 import {

@@ -1,7 +1,4 @@
-import { patternOf } from "../local/redis/sessions/key-patterns.ts";
-import { isKeyRing } from "../local/redis/sessions/list-uses.ts";
-import { LogoutRules } from "../local/redis/sessions/logout-rules.ts";
-import { isIndexName, mayNameSession } from "../local/redis/sessions/session-signs.ts";
+import { isKeptByName, type Kind, mayNameSession, patternOf } from "../local/redis/key-facts.ts";
 import type { InspectedKey } from "./key-inspection.ts";
 
 export interface UnprotectedPattern {
@@ -14,14 +11,11 @@ export interface UnprotectedPattern {
 
 /** Counts the importable keys that a node with default settings would not recognize as sessions. */
 export class UnprotectedKeys {
-  readonly #rules = new LogoutRules();
   readonly #all = new Map<string, UnprotectedPattern>();
 
   add(keys: readonly InspectedKey[]): void {
     for (const { key, type, obstacle } of keys) {
-      if (obstacle !== undefined || this.#rules.belongsToSessions(key)) continue;
-      if (type !== "string" && isIndexName(key, type !== "hash")) continue;
-      if (type === "list" && isKeyRing(key, "")) continue;
+      if (obstacle !== undefined || isKeptByName(key, type as Kind)) continue;
       const pattern = patternOf(key);
       const counted = this.#all.get(pattern) ?? { pattern, keys: 0, hasRandomIds: false };
       counted.keys += 1;

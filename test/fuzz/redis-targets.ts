@@ -1,8 +1,8 @@
 /** What a client of the Redis protocol sends: cut into commands, and served. */
 import assert from "node:assert/strict";
 import { setImmediate as turn } from "node:timers/promises";
-import { refusals } from "../../src/local/redis/execution/refusals.ts";
 import { CommandStream } from "../../src/local/redis/resp/command-stream.ts";
+import { refusals } from "../../src/local/redis/resp/refusals.ts";
 import { redisConnection } from "../support/redis/redis-connection.ts";
 import { allReplies, encodeCommand } from "../support/redis/redis-replies.ts";
 import { LoneReplica } from "../support/replica/lone-replica.ts";

@@ -90,8 +90,7 @@ const allowedImports: Readonly<Record<string, Allowed>> = {
       "files/ioredis-version.ts",
       "protocol",
       "redis-connector",
-      "local/redis",
-      "core/store/stored-record.ts",
+      "local/redis/key-facts.ts",
     ],
     packages: ["ioredis"],
     builtins: "any",
@@ -140,12 +139,42 @@ const coreOrder = [
   "leases",
 ];
 
+/** The same for the Redis server. Its entry for the rest of the program comes last. */
+const redisOrder = [
+  "limits.ts",
+  "resp",
+  "keyspace",
+  "collections",
+  "pubsub",
+  "sessions",
+  "call",
+  "lua",
+  "commands",
+  "execution",
+  "server",
+];
+const redisFolder = "src/local/redis/";
+
+function judgeOrder(folder: string, order: readonly string[], path: string, target: string) {
+  const [from = "", to = ""] = [path, target].map(
+    (each) => each.slice(folder.length).split("/")[0],
+  );
+  const name = folder.slice("src/".length);
+  const rankOf = (entry: string) => (order.includes(entry) ? order.indexOf(entry) : order.length);
+  if (!to.endsWith(".ts") && !order.includes(to)) return `${name}${to} has no place in the order`;
+  if (rankOf(to) <= rankOf(from)) return undefined;
+  return `${name}${from} must not import from ${name}${to}`;
+}
+
 function judgeCoreOrder(path: string, target: string): string | undefined {
-  const [from = "", to = ""] = [path, target].map((each) => each.split("/")[2]);
-  const rankOf = (entry: string) =>
-    coreOrder.includes(entry) ? coreOrder.indexOf(entry) : coreOrder.length;
-  if (!to.endsWith(".ts") && !coreOrder.includes(to)) return `core/${to} has no place in the order`;
-  return rankOf(to) > rankOf(from) ? `core/${from} must not import from core/${to}` : undefined;
+  return judgeOrder("src/core/", coreOrder, path, target);
+}
+
+function judgeRedisImport(path: string, target: string): string | undefined {
+  if (path.startsWith(redisFolder)) return judgeOrder(redisFolder, redisOrder, path, target);
+  if (path.startsWith("src/local/") || target === `${redisFolder}key-facts.ts`) return undefined;
+  const startsServer = path === "src/daemon/local-sockets.ts" && target.endsWith("redis-server.ts");
+  return startsServer ? undefined : `imports ${target}; use local/redis/key-facts.ts`;
 }
 
 /**
@@ -220,6 +249,8 @@ function judgeRelative(path: string, folder: string, allowed: Allowed, specifier
   if (targetFolder === undefined) return `imports ${target}, which is in no folder of src`;
   if (folder === "core" && targetFolder === "core") return judgeCoreOrder(path, target);
   if (folder === "adapters" && targetFolder === "adapters") return judgeStoreImport(path, target);
+  const fault = target.startsWith(redisFolder) ? judgeRedisImport(path, target) : undefined;
+  if (fault !== undefined) return fault;
   if ([folder, ...allowed.folders].some((open) => `${target}/`.startsWith(`src/${open}/`)))
     return undefined;
   return `folder ${folder} must not import from ${targetFolder} (${specifier})`;

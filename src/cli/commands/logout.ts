@@ -1,5 +1,5 @@
 import { connectRedisPrefix, importMarkIds, importMarksDatabase } from "../../base/import-marks.ts";
-import { betterAuthPrefix } from "../../local/redis/sessions/libraries.ts";
+import { betterAuthPrefix } from "../../local/redis/key-facts.ts";
 import type { Command } from "../arguments/command.ts";
 import { jsonOption, socketOption, stringOption } from "../arguments/shared-options.ts";
 import { count } from "../output/format.ts";

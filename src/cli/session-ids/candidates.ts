@@ -1,8 +1,13 @@
 /** Turns the ids that a text may stand for into the ids of the records that may hold them. */
-import { Glob } from "../../local/redis/keyspace/glob.ts";
-import { databaseCount, idOf, isPlain, parseId } from "../../local/redis/keyspace/key-ids.ts";
-import { randomIdAt } from "../../local/redis/sessions/key-patterns.ts";
-import { LogoutRules } from "../../local/redis/sessions/logout-rules.ts";
+import {
+  databaseCount,
+  Glob,
+  idOf,
+  isPlain,
+  LogoutRules,
+  parseId,
+  randomIdAt,
+} from "../../local/redis/key-facts.ts";
 import { type Fields, textsOf } from "../../monitor/report-fields.ts";
 import type { CookieId } from "./cookie-ids.ts";
 
@@ -25,7 +30,7 @@ export interface Candidates {
   endingOf(id: string): Candidate | undefined;
 }
 
-/** `survey` is the sidecar's report; see local/key-survey.ts. */
+/** `survey` is the sidecar's report; see local/redis/sessions/key-survey.ts. */
 export function candidatesOf(ids: readonly CookieId[], survey: Fields = {}): Candidates {
   const rules = new LogoutRules(textsOf(survey.logoutRules));
   const sessionPrefixes = textsOf(survey.sessionPrefixes);

@@ -1,6 +1,5 @@
 import { parseJson } from "../../base/parse-json.ts";
-import { randomIdAt } from "../../local/redis/sessions/key-patterns.ts";
-import { libraries, type SessionLibrary } from "../../local/redis/sessions/libraries.ts";
+import { libraries, randomIdAt, type SessionLibrary } from "../../local/redis/key-facts.ts";
 import { recordOf } from "../../monitor/report-fields.ts";
 
 /** A session id that a text may contain. */

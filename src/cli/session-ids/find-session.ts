@@ -8,7 +8,7 @@ import { OperatorError } from "../../base/operator-error.ts";
 import { printable } from "../../base/shown-text.ts";
 import type { Client } from "../../client/connect.ts";
 import { askStories, askSurvey } from "../../client/operator-reports.ts";
-import { libraries, springKeys } from "../../local/redis/sessions/libraries.ts";
+import { libraries, springKeys } from "../../local/redis/key-facts.ts";
 import { type Fields, recordOf, textsOf } from "../../monitor/report-fields.ts";
 import { shortId } from "../output/short-id.ts";
 import { resolveId } from "../sidecar-client.ts";

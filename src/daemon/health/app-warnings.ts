@@ -8,7 +8,7 @@ import { parseJson } from "../../base/parse-json.ts";
 import type { Configuration, ConfigurationEntry } from "../../configuration/configuration.ts";
 import { comparedKeys, valuesOf } from "../../configuration/setting-values.ts";
 import { Topic } from "../../core/messages/questions.ts";
-import type { KeySurvey } from "../../local/key-survey.ts";
+import type { KeySurvey } from "../../local/redis/key-facts.ts";
 import type { SessionService } from "../../local/service.ts";
 import type { Driver } from "../../net/driver.ts";
 import type { LocalSockets } from "../local-sockets.ts";
@@ -39,7 +39,7 @@ export function watchApps(
     ...limits.ofNative(sockets.apps?.overLimits.all ?? [], nowMs),
     ...limits.ofBuffers(crowdedOut(sockets), nowMs),
     ...refusals.look(sockets.redis?.refused.all ?? [], nowMs),
-    ...drops.look(sockets.redis?.databases.dropped.all ?? [], nowMs),
+    ...drops.look(sockets.redis?.parts.sessions.dropped.all ?? [], nowMs),
   ];
   warnings.watch(look);
   const { questions } = driver.replica.messages;

@@ -1,6 +1,6 @@
 import { networkInterfaces } from "node:os";
 import type { Configuration } from "../../configuration/configuration.ts";
-import type { EvictedKeys } from "../../local/evicted-keys.ts";
+import type { EvictedKeys } from "../../local/redis/key-facts.ts";
 import { parseAddress } from "../../net/address.ts";
 import type { Driver } from "../../net/driver.ts";
 import { limits } from "../../net/limits.ts";

@@ -1,5 +1,5 @@
-import type { DroppedWrite } from "../../local/redis/sessions/dropped-writes.ts";
-import { type LogoutRules, settingOf } from "../../local/redis/sessions/logout-rules.ts";
+import type { DroppedWrite } from "../../local/redis/key-facts.ts";
+import { type LogoutRules, settingOf } from "../../local/redis/key-facts.ts";
 import { limits } from "../limits.ts";
 import { RecentCounts } from "./recent-counts.ts";
 import type { Warning } from "./warnings.ts";

@@ -1,5 +1,5 @@
-import { refusals } from "../../local/redis/execution/refusals.ts";
-import type { Cause, RefusedCommand } from "../../local/redis/reporting/refused-commands.ts";
+import type { Cause, RefusedCommand } from "../../local/redis/key-facts.ts";
+import { refusals } from "../../local/redis/key-facts.ts";
 import { limits } from "../limits.ts";
 import { RecentCounts } from "./recent-counts.ts";
 import type { Warning } from "./warnings.ts";

@@ -1,6 +1,6 @@
 import type { Configuration } from "../../configuration/configuration.ts";
 import type { Replica } from "../../core/replica.ts";
-import type { EvictedPattern } from "../../local/evicted-keys.ts";
+import type { EvictedPattern } from "../../local/redis/key-facts.ts";
 import { limits } from "../limits.ts";
 import { describeLarge, largeSessionsIn } from "./large-sessions.ts";
 import type { Warning } from "./warnings.ts";

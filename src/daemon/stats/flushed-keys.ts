@@ -1,6 +1,6 @@
 import { deadlinesOf, visibleUntilMs } from "../../core/store/expiry/lifetime.ts";
 import type { StoredRecord } from "../../core/store/stored-record.ts";
-import { flushTimeOf } from "../../local/redis/keyspace/flushes.ts";
+import { flushTimeOf } from "../../local/redis/key-facts.ts";
 import type { SessionState } from "../../session/record.ts";
 import { type Stamp, stampWallMs } from "../../session/stamp.ts";
 import { limits } from "../limits.ts";

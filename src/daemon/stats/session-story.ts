@@ -12,8 +12,8 @@ import {
   lastUseMs,
   visibleUntilMs,
 } from "../../core/store/expiry/lifetime.ts";
-import type { KeySurvey } from "../../local/key-survey.ts";
-import { flushesId } from "../../local/redis/keyspace/key-ids.ts";
+import type { KeySurvey } from "../../local/redis/key-facts.ts";
+import { flushesId } from "../../local/redis/key-facts.ts";
 import type { Driver } from "../../net/driver.ts";
 import { limits as protocolLimits } from "../../protocol/limits.ts";
 import type { SessionState } from "../../session/record.ts";

@@ -193,7 +193,7 @@ function describeSockets({ apps, stats, redis }: LocalSockets) {
         clients: redis.clients,
         unauthenticated: redis.unauthenticated,
         backlogBytes: redis.heldBytes,
-        indexBytes: redis.databases.indexes.bytes,
+        indexBytes: redis.parts.indexes.bytes,
         ...redis.counters,
         refusedCommands: redis.refused.counts,
       },

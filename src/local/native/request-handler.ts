@@ -50,7 +50,7 @@ import type {
   ServiceRequest,
   WriteRequest,
 } from "../protocol/requests.ts";
-import { isOfRedisClient, originOf } from "../redis-records.ts";
+import { isOfRedisClient, originOf } from "../redis/sessions/record-origins.ts";
 import { refusalOf, resolveThenRun } from "../resolve-then-run.ts";
 import { runAtomically } from "../run-atomically.ts";
 import type { BackingService, Lease, ScanFailure, SessionService } from "../service.ts";

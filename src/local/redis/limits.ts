@@ -114,6 +114,10 @@ export const limits = {
   /** A page of a large collection takes no new item once it has so many, or so many bytes. */
   redisPageItemsMax: 32,
   redisPageBytesMax: 32_768,
+  /** The approximate length of a page's id, its link, and the name of the attribute that holds its key. */
+  redisPageTextBytes: 95,
+  /** Items spread unevenly, so pages begin to have children when they are this full on average. */
+  redisPageFullShare: 0.85,
   /** A list is one value, so its items and their headers have to fit one record. */
   redisListItemsMax: 1_024,
   redisListBytesMax: 786_432,

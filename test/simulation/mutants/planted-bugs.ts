@@ -166,7 +166,7 @@ const disks: readonly PlantedBug[] = [
 const sockets: readonly PlantedBug[] = [
   {
     name: "sockets: a transaction ignores SELECT when it takes its lease",
-    file: "local/redis/execution/whole.js",
+    file: "local/redis/call/atomic-steps.js",
     find: 'command.name === "select"',
     replace: "false",
     why: "two nodes change a key of another database at once",
@@ -214,7 +214,7 @@ const sockets: readonly PlantedBug[] = [
   },
   {
     name: "sockets: a count of 1 needs no lease",
-    file: "local/redis/execution/claims.js",
+    file: "local/redis/commands/claims.js",
     find: "if (count > 0)",
     replace: "if (count > 1)",
     why: "two workers claim one job",
@@ -222,7 +222,7 @@ const sockets: readonly PlantedBug[] = [
   },
   {
     name: "sockets: a save is answered before peers have it",
-    file: "local/redis/execution/command-runner.js",
+    file: "local/redis/execution/completion.js",
     find: "saves.endBefore(client.connection.holdReplies(), startMs)",
     replace: "() => {}",
     why: "the next request misses it on another node",

@@ -49,7 +49,7 @@ export class SoakHost {
   }
 
   get garbage() {
-    return this.#server?.databases.garbage;
+    return this.#server?.parts.garbage;
   }
 
   /** Copies the directory of the stopped node. The returned function puts that copy back. */

@@ -11,7 +11,7 @@ import { fileURLToPath } from "node:url";
 import { Prng } from "../../../src/base/prng.ts";
 import { loadConfiguration } from "../../../src/configuration/configuration.ts";
 import { storeWarnings, tombstoneWarnings } from "../../../src/daemon/health/store-warnings.ts";
-import { classifier } from "../../../src/local/eviction-classes.ts";
+import { classifier } from "../../../src/local/redis/sessions/eviction-classes.ts";
 import { VirtualCluster } from "../../support/virtual-cluster.ts";
 import { SoakHost } from "./soak-host.ts";
 import { expectReplies, SoakSite, type Step, stepMs } from "./soak-site.ts";

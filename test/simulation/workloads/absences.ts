@@ -5,7 +5,7 @@
  * that saw all writes would, and may announce no other ends.
  */
 import { Prng } from "../../../src/base/prng.ts";
-import { classifier } from "../../../src/local/eviction-classes.ts";
+import { classifier } from "../../../src/local/redis/sessions/eviction-classes.ts";
 import { limits, useLimits } from "../../support/limits.ts";
 import { MemoryBacking } from "../../support/replica/memory-backing.ts";
 import { VirtualCluster } from "../../support/virtual-cluster.ts";

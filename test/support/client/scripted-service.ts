@@ -2,7 +2,7 @@ import type { Doubt } from "../../../src/core/reads/doubts.ts";
 import type { ReplicaOptions } from "../../../src/core/replica.ts";
 import type { Change, Observer } from "../../../src/core/store/change.ts";
 import { touchMarginMs } from "../../../src/core/store/expiry/lifetime.ts";
-import { originOf } from "../../../src/local/redis-records.ts";
+import { originOf } from "../../../src/local/redis/sessions/record-origins.ts";
 import type { SessionService } from "../../../src/local/service.ts";
 import { LoneReplica, settleMs, startWallMs } from "../replica/lone-replica.ts";
 import { loneService } from "../replica/lone-service.ts";

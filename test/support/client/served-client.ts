@@ -1,7 +1,7 @@
 import type { TestContext } from "node:test";
 import { type ClientOptions, connect } from "../../../src/client/connect.ts";
 import { startServer } from "../../../src/local/native/server.ts";
-import { originOf } from "../../../src/local/redis-records.ts";
+import { originOf } from "../../../src/local/redis/sessions/record-origins.ts";
 import { LoneReplica } from "../replica/lone-replica.ts";
 import { loneService } from "../replica/lone-service.ts";
 import { socketPathFor } from "./local-server.ts";

@@ -151,7 +151,7 @@ export class LockingSite {
     const hello = () => ({ ...service.hello(), node: `node-${index}` });
     const server = new RedisServer({ path: "", service: { ...service, hello } });
     // Their timers are real, and would make a seed depend on the speed of the machine.
-    server.databases.garbage.stop();
+    server.parts.garbage.stop();
     const renew = takeOverRenewals(server);
     this.#t.after(() => server.close());
     const { nowMs } = this.cluster;

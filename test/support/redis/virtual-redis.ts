@@ -9,7 +9,7 @@ import {
   RedisServer,
   type RedisServerOptions,
 } from "../../../src/local/redis/server/redis-server.ts";
-import { originOf } from "../../../src/local/redis-records.ts";
+import { originOf } from "../../../src/local/redis/sessions/record-origins.ts";
 import { FakeSocket } from "../client/fake-socket.ts";
 import { noiseBytes } from "../generators/noise.ts";
 import { limits } from "../limits.ts";
@@ -38,7 +38,7 @@ export function virtualRedis(
     const server = new RedisServer({ path: "", service, ...options });
     t.after(() => server.close());
     // Its timer is real, so on a slow machine it would scan the backing store in the middle of a test.
-    if (clusterOptions.backing !== undefined) server.databases.garbage.stop();
+    if (clusterOptions.backing !== undefined) server.parts.garbage.stop();
     /** Sends the commands in one chunk, on a connection of their own. */
     const pipeline = async (commands: readonly string[][]) => {
       const ask = connect(server, Buffer.concat(commands.map(encodeCommand)));
@@ -78,7 +78,7 @@ export function virtualRedis(
     /** Lets the garbage get old, and both nodes collect it. */
     collect(): void {
       for (let round = 0; round < 3; round++) {
-        for (const { server } of sides) while (server.databases.garbage.step());
+        for (const { server } of sides) while (server.parts.garbage.step());
         cluster.advance(limits.redisGarbageAgeMs);
       }
     },
@@ -86,7 +86,8 @@ export function virtualRedis(
 }
 
 /** Disables the real timer of the session locks, and returns a function that runs one of its rounds. */
-export function takeOverRenewals({ databases: { locks } }: RedisServer): () => void {
+export function takeOverRenewals({ parts }: RedisServer): () => void {
+  const { locks } = parts.sessions;
   const renew = locks.renew.bind(locks);
   locks.renew = () => {};
   return renew;

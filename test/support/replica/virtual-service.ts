@@ -1,7 +1,7 @@
 import type { TestContext } from "node:test";
 import type { ReplicaOptions } from "../../../src/core/replica.ts";
 import { startServer } from "../../../src/local/native/server.ts";
-import { originOf } from "../../../src/local/redis-records.ts";
+import { originOf } from "../../../src/local/redis/sessions/record-origins.ts";
 import type { SessionService } from "../../../src/local/service.ts";
 import { socketPathFor } from "../client/local-server.ts";
 import { limits } from "../limits.ts";

@@ -5,7 +5,7 @@ import { type TestContext, test } from "node:test";
 import { proposeRules } from "../../../src/cli/commands/doctor/rule-proposal.ts";
 import { schema } from "../../../src/configuration/configuration-schema.ts";
 import { DroppedWriteWarnings } from "../../../src/daemon/health/dropped-write-warnings.ts";
-import { KeySurvey } from "../../../src/local/key-survey.ts";
+import { KeySurvey } from "../../../src/local/redis/sessions/key-survey.ts";
 import { LogoutRules } from "../../../src/local/redis/sessions/logout-rules.ts";
 import { virtualRedis } from "../../support/redis/virtual-redis.ts";
 
@@ -27,7 +27,7 @@ async function run(t: TestContext, traffic: Traffic, logoutRules: readonly strin
   const surveys = sides.map(({ node: { replica }, server }) => {
     const sources = {
       peek: (id: string) => replica.store.peek(id),
-      uses: () => server.databases.uses,
+      uses: () => server.parts.sessions.uses,
     };
     const survey = new KeySurvey(sources, logoutRules);
     replica.store.observe((id) => survey.note(id));
@@ -50,7 +50,7 @@ async function run(t: TestContext, traffic: Traffic, logoutRules: readonly strin
   const [own, peer] = surveys.map((survey) => survey.findings(0));
   const said = proposeRules({ ...own }, [{ doubted: peer?.forms }]).join("\n");
   const drops = new DroppedWriteWarnings(new LogoutRules(logoutRules));
-  return { replies, said, warning: drops.look(sides[0].server.databases.dropped.all, 0)[0] };
+  return { replies, said, warning: drops.look(sides[0].server.parts.sessions.dropped.all, 0)[0] };
 }
 
 function rulesIn(text: string): readonly string[] | undefined {

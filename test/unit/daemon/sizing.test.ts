@@ -7,7 +7,7 @@ import { parseSize } from "../../../src/base/size.ts";
 import { schema } from "../../../src/configuration/configuration-schema.ts";
 import { memoryBudget, memoryWarnings } from "../../../src/daemon/memory/memory-budget.ts";
 import { sizing } from "../../../src/daemon/memory/sizing.ts";
-import { KeyCost } from "../../../src/migration/key-cost.ts";
+import { KeyCost } from "../../../src/local/redis/key-facts.ts";
 import { limits } from "../../support/limits.ts";
 import { environmentOf, sidecarSpec } from "../../support/pods/kubernetes-manifest.ts";
 import { procedure } from "../../support/procedures.ts";

@@ -1,7 +1,7 @@
 /** Examples of the law in property/restart.test.ts. */
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { storedValue } from "../../../src/local/redis/keyspace/stored-value.ts";
+import { storedValue } from "../../../src/local/redis/resp/stored-value.ts";
 import { limits } from "../../support/limits.ts";
 import { LoneReplica } from "../../support/replica/lone-replica.ts";
 import { RestartingReplica } from "../../support/replica/restarting-replica.ts";

@@ -3,10 +3,10 @@ import { strict as assert } from "node:assert";
 import { type TestContext, test } from "node:test";
 import type { EvictionClass } from "../../../src/core/store/eviction/eviction-class.ts";
 import { StoredRecord } from "../../../src/core/store/stored-record.ts";
-import { classifier } from "../../../src/local/eviction-classes.ts";
 import { lock } from "../../../src/local/native/atomic-commands.ts";
 import { Verb } from "../../../src/local/protocol/messages.ts";
 import type { RedisServerOptions } from "../../../src/local/redis/server/redis-server.ts";
+import { classifier } from "../../../src/local/redis/sessions/eviction-classes.ts";
 import { idOf } from "../../support/generators/session-id.ts";
 import { virtualRedis } from "../../support/redis/virtual-redis.ts";
 

@@ -1,9 +1,9 @@
 import assert from "node:assert/strict";
 import { createHash } from "node:crypto";
 import { type TestContext, test } from "node:test";
-import { KeySurvey } from "../../../src/local/key-survey.ts";
 import { limits } from "../../../src/local/limits.ts";
 import { randomIdAt } from "../../../src/local/redis/sessions/key-patterns.ts";
+import { KeySurvey } from "../../../src/local/redis/sessions/key-survey.ts";
 import { virtualRedis } from "../../support/redis/virtual-redis.ts";
 
 const bytesOf = (seed: number) => createHash("sha256").update(String(seed)).digest();

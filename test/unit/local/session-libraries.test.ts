@@ -2,7 +2,7 @@
 import { strict as assert } from "node:assert";
 import { test } from "node:test";
 import { idsOfCookie } from "../../../src/cli/session-ids/cookie-ids.ts";
-import { classifier } from "../../../src/local/eviction-classes.ts";
+import { classifier } from "../../../src/local/redis/sessions/eviction-classes.ts";
 import { type LogoutRule, libraries } from "../../../src/local/redis/sessions/libraries.ts";
 import { LogoutRules } from "../../../src/local/redis/sessions/logout-rules.ts";
 import { UnprotectedKeys } from "../../../src/migration/unprotected-keys.ts";

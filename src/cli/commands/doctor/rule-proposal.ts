@@ -1,6 +1,6 @@
 import { limits } from "../../../configuration/limits.ts";
-import { settingOf } from "../../../local/redis/sessions/logout-rules.ts";
-import type { Exclusion } from "../../../local/redis/sessions/session-forms.ts";
+import type { Exclusion } from "../../../local/redis/key-facts.ts";
+import { settingOf } from "../../../local/redis/key-facts.ts";
 import { type Fields, listOf, recordOf, textsOf } from "../../../monitor/report-fields.ts";
 
 const reasons: Readonly<Record<string, string>> = {

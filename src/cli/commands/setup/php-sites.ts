@@ -1,7 +1,7 @@
 /** Finds the PHP sites of a Debian or Ubuntu server: the pools of php-fpm, and the sites of Apache's module. */
 import { existsSync, readdirSync, readFileSync, statSync } from "node:fs";
 import { basename, dirname, join, resolve } from "node:path";
-import { Glob } from "../../../local/redis/keyspace/glob.ts";
+import { Glob } from "../../../local/redis/key-facts.ts";
 
 export interface PhpSite {
   readonly kind: "fpm" | "apache2";

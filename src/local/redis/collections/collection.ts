@@ -6,9 +6,20 @@ import { type Attribute, copyOf, type Value, valueBytesOf } from "../../../sessi
 import { compareStamps, type Stamp } from "../../../session/stamp.ts";
 import { settledTime } from "../../../session/write-stamps.ts";
 import type { KeyService } from "../../service.ts";
-import type { Oversize, Refusal } from "../execution/refusals.ts";
 import { reservedPrefix, treePrefix } from "../keyspace/key-ids.ts";
-import type { Keyspace } from "../keyspace/keyspace.ts";
+import type { CollectionVerdict, CollectionWrite, Keyspace } from "../keyspace/keyspace.ts";
+import {
+  chainOf,
+  childOf,
+  depthMax,
+  digitsOf,
+  linksOf,
+  linkTo,
+  newTree,
+  ownerIdName,
+  ownerIdValue,
+  PageMissing,
+} from "../keyspace/pages.ts";
 import {
   attributesOf,
   type Change,
@@ -23,26 +34,31 @@ import {
   type Slot,
   unpackItem,
 } from "../keyspace/record-layout.ts";
-import { emptyText } from "../keyspace/stored-value.ts";
 import { limits } from "../limits.ts";
-import type { ReadSet } from "../sessions/read-set.ts";
+import type { Oversize } from "../resp/refusals.ts";
+import { emptyText } from "../resp/stored-value.ts";
+import type { Indexes } from "./indexes.ts";
 import type { Index, Order, Snapshot } from "./item-lookup.ts";
 import type { Source } from "./loans.ts";
 import { PackedIndex } from "./packed-lookup.ts";
-import {
-  chainOf,
-  childOf,
-  depthMax,
-  digitsOf,
-  linksOf,
-  linkTo,
-  newTree,
-  ownerIdName,
-  ownerIdValue,
-  PageMissing,
-} from "./pages.ts";
 import { scanParts } from "./part-scan.ts";
 import { SortedItems } from "./sorted-items.ts";
+
+/** What a collection needs of the server. Every `Call` has these. */
+export interface CollectionParts {
+  readonly keyspace: Keyspace;
+  readonly indexes: Indexes;
+  /** The limits depend on what the key is used for; see sessions/key-limits.ts. */
+  readonly keyLimits: {
+    mayBeCache(key: string): boolean;
+    oversizeOf(key: string, size: number): Oversize | undefined;
+    oversizeOfWrite(
+      key: string,
+      change: Change,
+      holder: () => Held | undefined,
+    ): Oversize | undefined;
+  };
+}
 
 /** After this many lookups in one record, unpacking all of it is faster. */
 const lookupsMax = 6;
@@ -173,7 +189,7 @@ function bytesOf(name: string, value: Value | undefined): number {
  * so nothing is written before `commit`.
  */
 export class Collection {
-  readonly #keyspace: Keyspace;
+  readonly #parts: CollectionParts;
   readonly #keys: KeyService;
   readonly #slot: Slot;
   readonly #kind: CollectionKind;
@@ -194,15 +210,15 @@ export class Collection {
   #refusal: Oversize | undefined;
 
   constructor(
-    keyspace: Keyspace,
+    parts: CollectionParts,
     slot: Slot,
     kind: CollectionKind,
     existed: boolean,
     mayWait = false,
   ) {
     this.#mayWait = mayWait;
-    this.#keyspace = keyspace;
-    this.#keys = keyspace.keys;
+    this.#parts = parts;
+    this.#keys = parts.keyspace.keys;
     this.#slot = slot;
     this.#kind = kind;
     this.existed = existed;
@@ -234,7 +250,7 @@ export class Collection {
     const { held } = this.#top;
     if (held === undefined || !this.#hasPages()) return { items: this.#ownItems(), cursor: 0 };
     const need = { hasContent: true, mayWait: this.#mayWait, isScan: true };
-    const index = cursor === 0 ? this.#keyspace.indexes.present(held, this.#kind, need) : undefined;
+    const index = cursor === 0 ? this.#parts.indexes.present(held, this.#kind, need) : undefined;
     if (index !== undefined && !(index instanceof PackedIndex))
       return { items: this.all(), cursor };
     return scanParts(this.#keys, held, this.#kind, cursor);
@@ -252,7 +268,7 @@ export class Collection {
     if (holder !== undefined && value === undefined) return false;
     const packed = packItem(name, item, value ?? emptyText);
     const bytes = bytesOf(name, packed);
-    this.#refusal ??= this.#keyspace.oversizeOfWrite(
+    this.#refusal ??= this.#parts.keyLimits.oversizeOfWrite(
       this.#slot.key,
       { name, value: packed },
       () => holder?.held,
@@ -274,25 +290,46 @@ export class Collection {
     return holders.length > 0;
   }
 
-  /** Writes all changes or none. For `isNew`, see `StringWrite`. A transaction may use the new pages again. */
-  commit(readSet: ReadSet, isNew: boolean, inUse?: InUseMarks): Refusal | Oversize | undefined {
-    if (this.#refusal !== undefined || !(this.existed || this.#hasAdded)) return this.#refusal;
-    inUse?.add(this.#pages.keys());
-    const outcome = this.#keyspace.change(this.#slot, this.#kind, changesOf(this.#top), {
+  /** A value was too large, so none of the changes may be written. */
+  get refusal(): Oversize | undefined {
+    return this.#refusal;
+  }
+
+  /** Whether the command has put any item. If not, it may have removed the last one. */
+  get hasAdded(): boolean {
+    return this.#hasAdded;
+  }
+
+  /** Returns the changes of the top record, or undefined if the key neither exists nor begins. */
+  pendingWrite(): CollectionWrite | undefined {
+    if (!this.existed && !this.#hasAdded) return undefined;
+    return {
+      slot: this.#slot,
+      kind: this.#kind,
+      changes: changesOf(this.#top),
       begins: !this.existed,
-      isNew,
       hasPages: this.#hasPages(),
-      readSet,
-    });
-    if (outcome !== undefined) return outcome === "late" ? undefined : outcome;
+    };
+  }
+
+  /**
+   * Writes all changes, and returns the stamp time at which the key was created. The pages are added
+   * to `inUse`, since a transaction may use new ones again.
+   */
+  commit(
+    write: CollectionWrite,
+    verdict: CollectionVerdict,
+    inUse: InUseMarks | undefined,
+  ): number {
+    inUse?.add(this.#pages.keys());
+    const lifeTime = this.#parts.keyspace.setItems(write, verdict);
     // A write takes about as much heap as its page, so each page is dropped as it is written.
     this.#unpacked.clear();
     for (const page of this.#pages.values()) {
       this.#pages.delete(page.id);
       if (page.changes.size > 0) this.#write(page);
     }
-    if (!this.#hasAdded) this.#keyspace.mayBeEmpty(this.#slot.key);
-    return undefined;
+    return lifeTime;
   }
 
   #hasPages(): boolean {
@@ -304,7 +341,7 @@ export class Collection {
     const { held } = this.#top;
     if (held === undefined || !this.#hasPages()) return undefined;
     const need = { hasContent, mayWait: this.#mayWait };
-    const index = this.#keyspace.indexes.complete(held, this.#kind, need);
+    const index = this.#parts.indexes.complete(held, this.#kind, need);
     this.source = index;
     return index;
   }
@@ -392,7 +429,7 @@ export class Collection {
   /** A large session stays one record, so that peers get each save as a whole. */
   #fits(page: Page, bytes: number): boolean {
     const size = page.load(this.#keys.nowMs()).bytes + bytes;
-    return this.#keyspace.oversizeOf(this.#slot.key, size) === undefined;
+    return this.#parts.keyLimits.oversizeOf(this.#slot.key, size) === undefined;
   }
 
   #pageFor(name: string, bytes: number): Page {
@@ -415,7 +452,7 @@ export class Collection {
     const page = this.#add(childOf(last.id, digit));
     // A page may reach a node before its key, and must tell it whether it may be evicted as cache.
     const { id, key } = this.#slot;
-    if (!this.#keyspace.belongsToSessions(key)) page.set(ownerIdName, ownerIdValue(id));
+    if (this.#parts.keyLimits.mayBeCache(key)) page.set(ownerIdName, ownerIdValue(id));
     return page;
   }
 

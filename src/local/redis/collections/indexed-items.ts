@@ -3,11 +3,11 @@ import { isKeepMark } from "../../../session/keep-mark.ts";
 import type { Attribute } from "../../../session/record.ts";
 import { compareStamps, type Stamp } from "../../../session/stamp.ts";
 import type { KeyService } from "../../service.ts";
+import { childrenOf } from "../keyspace/pages.ts";
 import { type CollectionKind, type Item, isItem, itemOf } from "../keyspace/record-layout.ts";
-import { emptyText } from "../keyspace/stored-value.ts";
 import { limits } from "../limits.ts";
+import { emptyText } from "../resp/stored-value.ts";
 import { type Index, stampSumModulus } from "./item-lookup.ts";
-import { childrenOf } from "./pages.ts";
 import { SortedItems } from "./sorted-items.ts";
 
 /** An item as one page has it. It never changes, so a copied list of them is a snapshot. */

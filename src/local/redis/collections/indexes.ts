@@ -2,13 +2,13 @@ import type { Held } from "../../../core/commands/key-commands.ts";
 import { limits as readsLimits } from "../../../core/reconcile/limits.ts";
 import type { KeyService, SessionService } from "../../service.ts";
 import { pagePrefix } from "../keyspace/key-ids.ts";
+import { PageMissing, walkPages } from "../keyspace/pages.ts";
 import { type CollectionKind, holdsItems } from "../keyspace/record-layout.ts";
 import { limits } from "../limits.ts";
 import { IndexedItems } from "./indexed-items.ts";
 import type { Index } from "./item-lookup.ts";
 import { Loans } from "./loans.ts";
 import { PackedIndex } from "./packed-lookup.ts";
-import { PageMissing, walkPages } from "./pages.ts";
 
 /** A command needs an index that is being built. It has written nothing. */
 export class IndexPending extends Error {

@@ -1,5 +1,5 @@
 import type { CollectionKind, Item } from "../keyspace/record-layout.ts";
-import { emptyText } from "../keyspace/stored-value.ts";
+import { emptyText } from "../resp/stored-value.ts";
 import type { Order, Snapshot } from "./item-lookup.ts";
 import { compareItems, countLeading } from "./sorted-items.ts";
 

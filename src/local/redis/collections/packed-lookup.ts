@@ -1,11 +1,11 @@
 import type { Held } from "../../../core/commands/key-commands.ts";
 import { valueBytesOf } from "../../../session/record.ts";
 import type { KeyService } from "../../service.ts";
+import { childrenOf, pageGroupsOf } from "../keyspace/pages.ts";
 import { type CollectionKind, itemOf } from "../keyspace/record-layout.ts";
 import { limits } from "../limits.ts";
 import { type Index, stampSumModulus } from "./item-lookup.ts";
 import { PackedItems, PackedLists, packedOverheadOf } from "./packed-items.ts";
-import { childrenOf, pageGroupsOf } from "./pages.ts";
 import { PartReader } from "./parts.ts";
 
 interface Part {

@@ -1,9 +1,9 @@
 import type { Held } from "../../../core/commands/key-commands.ts";
 import { hashId } from "../../../session/fingerprint.ts";
 import type { KeyService } from "../../service.ts";
+import { PageMissing } from "../keyspace/pages.ts";
 import { type CollectionKind, type Item, itemOf } from "../keyspace/record-layout.ts";
 import { limits } from "../limits.ts";
-import { PageMissing } from "./pages.ts";
 import { PartReader } from "./parts.ts";
 
 const checkModulus = 1_024;

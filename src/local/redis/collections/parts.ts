@@ -10,9 +10,9 @@ import type { Attribute } from "../../../session/record.ts";
 import { compareStamps } from "../../../session/stamp.ts";
 import type { KeyService } from "../../service.ts";
 import { treePrefix } from "../keyspace/key-ids.ts";
+import { chainOf, childOf, digitsOf, linksOf, pagesPrefixOf } from "../keyspace/pages.ts";
 import { type CollectionKind, isItem } from "../keyspace/record-layout.ts";
 import { stampSumModulus } from "./item-lookup.ts";
-import { chainOf, childOf, digitsOf, linksOf, pagesPrefixOf } from "./pages.ts";
 
 const partDigits = 3;
 const partsPerTree = 16 ** partDigits;

@@ -7,7 +7,7 @@ import {
   controlsClient,
   hasCapacityForNames,
   type Run,
-} from "../execution/command.ts";
+} from "../call/command.ts";
 import { limits as redisLimits } from "../limits.ts";
 
 const kinds = ["subscribe", "psubscribe", "unsubscribe", "punsubscribe"] as const;

@@ -1,3 +1,4 @@
+import type { ClientState } from "../call/client-state.ts";
 import {
   argumentsFrom,
   type Call,
@@ -6,12 +7,12 @@ import {
   controlsClient,
   type Run,
   refuseCount,
-} from "../execution/command.ts";
+} from "../call/command.ts";
 import { databaseCount } from "../keyspace/key-ids.ts";
 import type { Channels } from "../pubsub/channels.ts";
 import { eventsKey } from "../pubsub/key-events.ts";
-import { configurationLike, describeServer, redisVersion } from "../reporting/server-report.ts";
-import type { ClientState } from "../server/client-state.ts";
+import { redisVersion } from "../resp/redis-version.ts";
+import { configurationLike, describeServer } from "./server-report.ts";
 
 /** Clients send AUTH when they get this exact error of Redis. */
 const helloWithoutPassword =

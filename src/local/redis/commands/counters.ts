@@ -1,16 +1,10 @@
 import type { Value } from "../../../session/record.ts";
-import {
-  type Call,
-  type Command,
-  commit,
-  oneItem,
-  type Run,
-  updatesKey,
-  writing,
-} from "../execution/command.ts";
-import { rawOf, storedValue } from "../keyspace/stored-value.ts";
+import { type Call, type Command, oneItem, type Run, updatesKey } from "../call/command.ts";
 import { decimalSum, floatOf, integerOf, isInt64 } from "../resp/numbers.ts";
+import { rawOf, storedValue } from "../resp/stored-value.ts";
+import { writing } from "./reads.ts";
 import { updateString } from "./strings.ts";
+import { commit } from "./writes.ts";
 
 /** Returns the sum with the old value, or refuses the command. */
 type Add = (old: Value | undefined, isField: boolean) => bigint | string | undefined;

@@ -1,4 +1,4 @@
-import type { Call } from "../execution/command.ts";
+import type { Call } from "../call/command.ts";
 import { integerOf, isInt64 } from "../resp/numbers.ts";
 
 /** `isTime` means a time since 1970 instead of a duration. */

@@ -1,16 +1,17 @@
-import { claim, claimKeys } from "../execution/claims.ts";
 import {
   argumentsFrom,
   type Call,
   type Command,
-  findFor,
   keyOf,
   type Run,
   readsKey,
   writesKey,
-} from "../execution/command.ts";
+} from "../call/command.ts";
 import type { Entry } from "../keyspace/record-layout.ts";
+import { claim, claimKeys } from "./claims.ts";
 import { type ExpiryUnit, pastMs, readExpiry } from "./expiry-option.ts";
+import { findFor } from "./reads.ts";
+import { deleteKey } from "./writes.ts";
 
 type Condition = (newMs: number, oldMs: number) => boolean;
 
@@ -35,9 +36,9 @@ function faultOfOptions(given: readonly string[]): string | undefined {
 }
 
 /** Sets the expiry time of a key. `pastMs` deletes the key, and 0 makes it persistent. */
-export function expireAt({ client, keyspace }: Call, found: Entry, endMs: number): void {
-  if (endMs === pastMs) keyspace.delete(found.key, client.readSet);
-  else if (endMs > 0 || found.held.expiresAtMs > 0) keyspace.expire(found, endMs);
+export function expireAt(call: Call, found: Entry, endMs: number): void {
+  if (endMs === pastMs) deleteKey(call, found.key);
+  else if (endMs > 0 || found.held.expiresAtMs > 0) call.keyspace.expire(found, endMs);
 }
 
 function expire(unit: ExpiryUnit): Run {

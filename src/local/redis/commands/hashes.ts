@@ -1,28 +1,26 @@
 import type { Value } from "../../../session/record.ts";
-import { commitCounted } from "../execution/claims.ts";
 import {
   type Call,
   type Command,
-  commit,
   manyItems,
   oneItem,
   type Run,
-  type RunOn,
-  reading,
   readsItem,
   readsItems,
   readsKey,
   refuseCount,
   updatesKey,
   writesKey,
-  writing,
-} from "../execution/command.ts";
-import { replyEach } from "../execution/slices.ts";
+} from "../call/command.ts";
 import type { Item } from "../keyspace/record-layout.ts";
-import { rawOf } from "../keyspace/stored-value.ts";
-import type { Arguments } from "../resp/arguments.ts";
+import { rawOf } from "../resp/stored-value.ts";
+import { isFirstSpringSave } from "../sessions/logout-rules.ts";
+import { commitCounted } from "./claims.ts";
 import { countItems, onItem, onItems, removalCommand, replyExists, scanItems } from "./items.ts";
+import { type RunOn, reading, writing } from "./reads.ts";
+import { replyEach } from "./slices.ts";
 import { replyValue } from "./strings.ts";
+import { commit } from "./writes.ts";
 
 function set(isCounted: boolean): Run {
   const run = writing("hash", (call, fields) => {
@@ -43,15 +41,6 @@ const setIfNew: RunOn = (call, fields) => {
   fields.put(args.raw(2), args.value(3));
   if (commit(call, fields, true)) reply.integer(1);
 };
-
-/** Only the first save of a Spring session has this field. A piece without it might be dropped. */
-function isFirstSpringSave(args: Arguments): boolean {
-  const field = "creationTime";
-  for (let index = 2; index < args.count; index++) {
-    if (args.bytesOf(index) === field.length && args.raw(index) === field) return true;
-  }
-  return false;
-}
 
 const isWholeSave: Command["isWholeSave"] = ({ args }, isLeased) =>
   !isLeased && isFirstSpringSave(args);

@@ -1,24 +1,23 @@
 /** Hashes, sets and sorted sets share these commands. */
 
 import type { Value } from "../../../session/record.ts";
-import type { Collection } from "../collections/collection.ts";
-import { commitCounted } from "../execution/claims.ts";
+import type { Slices } from "../call/client-state.ts";
 import {
   argumentsFrom,
   type Call,
   type Command,
   manyItems,
   type Run,
-  reading,
   removesKey,
-  writing,
-} from "../execution/command.ts";
-import { eachOf, runSlices } from "../execution/slices.ts";
+} from "../call/command.ts";
+import type { Collection } from "../collections/collection.ts";
 import type { Glob } from "../keyspace/glob.ts";
 import type { CollectionKind, Item } from "../keyspace/record-layout.ts";
 import { scoreText } from "../resp/numbers.ts";
-import type { Slices } from "../server/client-state.ts";
+import { commitCounted } from "./claims.ts";
 import { readScan } from "./listings.ts";
+import { reading, writing } from "./reads.ts";
+import { eachOf, runSlices } from "./slices.ts";
 
 /** HDEL, SREM or ZREM. */
 export function removalCommand(name: string, kind: CollectionKind): Command {

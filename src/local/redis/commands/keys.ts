@@ -1,28 +1,28 @@
-import { Collection } from "../collections/collection.ts";
-import { chainOf } from "../collections/pages.ts";
-import { claimKeys } from "../execution/claims.ts";
 import {
   allKeys,
   type Call,
   type Command,
-  findFor,
   keyOf,
   listOfKeys,
   type Run,
   readsKey,
   replyOk,
   updatesKey,
-} from "../execution/command.ts";
-import type { Oversize, Refusal } from "../execution/refusals.ts";
+} from "../call/command.ts";
+import { Collection } from "../collections/collection.ts";
+import { chainOf } from "../keyspace/pages.ts";
 import { type Entry, isCollection, isNative } from "../keyspace/record-layout.ts";
-import { storedValue } from "../keyspace/stored-value.ts";
 import { scoreText } from "../resp/numbers.ts";
+import type { Oversize, Refusal } from "../resp/refusals.ts";
+import { storedValue } from "../resp/stored-value.ts";
+import { claimKeys } from "./claims.ts";
 import { listingCommands } from "./listings.ts";
+import { findFor } from "./reads.ts";
+import { deleteKey, renameKey, writeCollection } from "./writes.ts";
 
 function del(call: Call): void {
-  const { client, keys, keyspace, reply } = call;
   claimKeys(call);
-  reply.integer(keys.filter((key) => keyspace.delete(key, client.readSet)).length);
+  call.reply.integer(call.keys.filter((key) => deleteKey(call, key)).length);
 }
 
 function exists(call: Call): void {
@@ -46,25 +46,22 @@ const object: Run = (call) => {
 };
 
 /** The page ids of a chain contain its key, so a chained set is renamed by copying its members. */
-function move(
-  { client, keyspace }: Call,
-  source: Entry,
-  newKey: string,
-): Refusal | Oversize | undefined {
+function move(call: Call, source: Entry, newKey: string): Refusal | Oversize | undefined {
+  const { keyspace } = call;
   const { key, kind, held } = source;
   if (!isCollection(kind) || chainOf(keyspace.keys, held).length === 0) {
-    return keyspace.rename(source, newKey, client.readSet);
+    return renameKey(call, source, newKey);
   }
-  const members = new Collection(keyspace, source, kind, true).all();
-  keyspace.delete(newKey, client.readSet, true);
-  const target = new Collection(keyspace, keyspace.locate(newKey), kind, false);
+  const members = new Collection(call, source, kind, true).all();
+  deleteKey(call, newKey, true);
+  const target = new Collection(call, keyspace.locate(newKey), kind, false);
   for (const { name, score } of members) {
     target.put(name, kind === "zset" ? storedValue(scoreText(score)) : undefined);
   }
-  const refusal = target.commit(client.readSet, true);
+  const refusal = writeCollection(call, target, true);
   if (refusal !== undefined) return refusal;
   if (held.expiresAtMs > 0) keyspace.expire(keyspace.find(newKey) as Entry, held.expiresAtMs);
-  keyspace.delete(key, client.readSet, true);
+  deleteKey(call, key, true);
   return undefined;
 }
 

@@ -6,18 +6,12 @@ import { limits as commandsLimits } from "../../../core/commands/limits.ts";
 import { limits as frameLimits } from "../../protocol/limits.ts";
 import type { BackingService, ScanFailure, StoredPage } from "../../service.ts";
 import { countStored, scanAll } from "../../stored-queries.ts";
-import {
-  type Call,
-  type Command,
-  checkPatterns,
-  type Finish,
-  type Run,
-} from "../execution/command.ts";
-import { replyEach, runSlices } from "../execution/slices.ts";
+import type { Slices } from "../call/client-state.ts";
+import { type Call, type Command, checkPatterns, type Finish, type Run } from "../call/command.ts";
 import { Glob } from "../keyspace/glob.ts";
 import { allKeysLike, estimateKeys, type KeyQuery, listKeys } from "../keyspace/key-listing.ts";
 import { limits } from "../limits.ts";
-import type { Slices } from "../server/client-state.ts";
+import { replyEach, runSlices } from "./slices.ts";
 
 /** Parses the cursor and options of SCAN or a relative, or refuses the command. */
 export function readScan(call: Call, at: number): (KeyQuery & { cursor: number }) | undefined {

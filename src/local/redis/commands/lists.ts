@@ -3,20 +3,21 @@ import type { Value } from "../../../session/record.ts";
 import {
   type Call,
   type Command,
-  findFor,
   keyOf,
   type Run,
   readsKey,
   removesKey,
   updatesKey,
-} from "../execution/command.ts";
-import { LeaseNeeded } from "../execution/lease-needed.ts";
+} from "../call/command.ts";
+import { LeaseNeeded } from "../call/lease-needed.ts";
 import { fitsList, listIn } from "../keyspace/list-value.ts";
 import type { Slot } from "../keyspace/record-layout.ts";
-import { rawOf } from "../keyspace/stored-value.ts";
 import { integerOf } from "../resp/numbers.ts";
+import { rawOf } from "../resp/stored-value.ts";
 import { isQueueName } from "../sessions/list-uses.ts";
+import { findFor } from "./reads.ts";
 import { replyValue } from "./strings.ts";
+import { writeList } from "./writes.ts";
 
 interface List {
   readonly slot: Slot;
@@ -52,7 +53,7 @@ function onRange(run: (call: Call, range: readonly Value[], list: List) => void)
 
 function push(end: "head" | "tail", mayCreate: boolean): Run {
   return (call) => {
-    const { args, keyspace, reply } = call;
+    const { args, reply } = call;
     const list = listOf(call);
     if (list === undefined) return;
     const { slot, items } = list;
@@ -64,7 +65,7 @@ function push(end: "head" | "tail", mayCreate: boolean): Run {
     if (!fitsList(count, bytes)) return reply.refuse("listTooLong");
     const added = Array.from({ length: args.count - 2 }, (_, at) => args.value(at + 2));
     const all = end === "head" ? [...added.reverse(), ...items] : [...items, ...added];
-    const refusal = keyspace.setList(slot, all, call.client.readSet);
+    const refusal = writeList(call, slot, all);
     if (refusal === undefined) reply.integer(count);
     else reply.refuse(refusal);
   };
@@ -72,10 +73,9 @@ function push(end: "head" | "tail", mayCreate: boolean): Run {
 
 /** Keeps only these items. If that is all of them, the command is a read and needs no lease. */
 function keep(call: Call, { slot, items }: List, kept: readonly Value[]): void {
-  const { client, keyspace, mayClaim } = call;
   if (kept.length === items.length) return;
-  if (!mayClaim) throw new LeaseNeeded();
-  keyspace.setList(slot, kept, client.readSet);
+  if (!call.mayClaim) throw new LeaseNeeded();
+  writeList(call, slot, kept);
 }
 
 const trim = onRange((call, range, list) => {

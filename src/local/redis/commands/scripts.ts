@@ -6,18 +6,18 @@ import {
   keyOf,
   refuseCount,
   removesKey,
-} from "../execution/command.ts";
-import type { Refusal } from "../execution/refusals.ts";
+} from "../call/command.ts";
+import type { Script } from "../call/script-cache.ts";
 import { limits } from "../limits.ts";
 import { knownScripts, release } from "../lua/known-scripts.ts";
 import { translate } from "../lua/lua-5-1.ts";
 import { LuaEngine, type ScriptInput, shaOf } from "../lua/lua-engine.ts";
 import { readModule, ScriptEnded } from "../lua/lua-vm.ts";
 import { errorReply, isError, type Reply, writeReply } from "../lua/replies.ts";
-import type { Script } from "../lua/script-cache.ts";
 import { type RunCommand, runScript } from "../lua/script-commands.ts";
 import { keyArgumentsOf } from "../lua/script-keys.ts";
 import type { Arguments } from "../resp/arguments.ts";
+import type { Refusal } from "../resp/refusals.ts";
 
 const flags: ReadonlySet<string> = new Set([
   ...["no-writes", "allow-oom", "allow-stale", "no-cluster", "allow-cross-slot-keys"],
@@ -195,7 +195,7 @@ const delex: Pick<Command, "run" | "releasedToken"> = {
 const releasesLock = {
   ...removesKey,
   lease: "always",
-  skipsLease: (call: Call) => call.keyspace.isSessionLock(keyOf(call)),
+  skipsLease: (call: Call) => call.sessions.rules.isSessionLock(keyOf(call)),
 } as const;
 
 const subcommands = ["load", "exists", "flush", "kill"];

@@ -1,25 +1,23 @@
-import { Collection } from "../collections/collection.ts";
-import { KeyTooLarge } from "../collections/indexes.ts";
-import { commitCounted } from "../execution/claims.ts";
 import {
   allKeys,
   argumentsFrom,
   type Call,
   type Command,
-  findFor,
   manyItems,
   mayWait,
   type Run,
-  reading,
   readsItem,
   readsItems,
   readsKey,
   writesKey,
-  writing,
-} from "../execution/command.ts";
-import { replyEach } from "../execution/slices.ts";
+} from "../call/command.ts";
+import { Collection } from "../collections/collection.ts";
+import { KeyTooLarge } from "../collections/indexes.ts";
 import { limits } from "../limits.ts";
+import { commitCounted } from "./claims.ts";
 import { countItems, onItem, onItems, removalCommand, replyExists, scanItems } from "./items.ts";
+import { findFor, reading, writing } from "./reads.ts";
+import { replyEach } from "./slices.ts";
 
 const add = writing("set", (call, members) => {
   const added = argumentsFrom(call, 2).filter((member) => members.put(member));
@@ -40,8 +38,8 @@ class Members {
   bytes = 0;
   readonly #bytesMax: number;
 
-  constructor({ keyspace }: Call) {
-    this.#bytesMax = keyspace.indexes.bytesMax;
+  constructor({ indexes }: Call) {
+    this.#bytesMax = indexes.bytesMax;
   }
 
   addAll(set: Collection): void {
@@ -83,7 +81,7 @@ function combining(combine: Combine): Run {
     const result = new Members(call);
     combine(result, keys, (key) => {
       const slot = keyspace.locate(key);
-      return new Collection(keyspace, slot, "set", keyspace.exists(slot), mayWait(call));
+      return new Collection(call, slot, "set", keyspace.exists(slot), mayWait(call));
     });
     reply.set(result.names.size);
     replyEach(call, [...result.names], (name) => reply.bulk(name), { bytes: result.bytes });

@@ -1,32 +1,31 @@
 /** The order of a sorted set is not stored. A large one keeps it in its index. */
 
 import type { Value } from "../../../session/record.ts";
-import type { Collection } from "../collections/collection.ts";
-import type { Order, Snapshot } from "../collections/item-lookup.ts";
-import { commitCounted } from "../execution/claims.ts";
 import {
   type Call,
   type Command,
-  commit,
   keyOf,
   type Piece,
   type Run,
-  reading,
   readsItem,
   readsItems,
   readsKey,
   removesKey,
   updatesKey,
   writesKey,
-  writing,
-} from "../execution/command.ts";
-import { type Pieces, runPieces, splitList } from "../execution/command-pieces.ts";
-import { replyEach, runSlices } from "../execution/slices.ts";
+} from "../call/command.ts";
+import { type Pieces, runPieces, splitList } from "../call/command-pieces.ts";
+import type { Collection } from "../collections/collection.ts";
+import type { Order, Snapshot } from "../collections/item-lookup.ts";
 import { type Item, scoreOf } from "../keyspace/record-layout.ts";
-import { rawOf, storedValue } from "../keyspace/stored-value.ts";
 import { limits } from "../limits.ts";
 import { floatOf, integerOf, scoreText } from "../resp/numbers.ts";
+import { rawOf, storedValue } from "../resp/stored-value.ts";
+import { commitCounted } from "./claims.ts";
 import { countItems, onItem, removalCommand, scanItems } from "./items.ts";
+import { reading, writing } from "./reads.ts";
+import { replyEach, runSlices } from "./slices.ts";
+import { commit } from "./writes.ts";
 
 interface Scored {
   readonly member: string;

@@ -3,7 +3,6 @@ import {
   allKeys,
   type Call,
   type Command,
-  findFor,
   isConditional,
   keyOf,
   listOfKeys,
@@ -14,19 +13,14 @@ import {
   replyOk,
   updatesKey,
   writesKey,
-} from "../execution/command.ts";
-import type { Oversize, Refusal } from "../execution/refusals.ts";
-import type { StringWrite } from "../keyspace/keyspace.ts";
-import { type Entry, type Slot, stringOf } from "../keyspace/record-layout.ts";
-import { rawOf, storedValue } from "../keyspace/stored-value.ts";
-import { mayHaveKeepAlive } from "../sessions/lock-keys.ts";
-import type { TakenLock } from "../sessions/lock-state.ts";
-import { termsOf } from "../sessions/lock-terms.ts";
+} from "../call/command.ts";
+import { type Entry, stringOf } from "../keyspace/record-layout.ts";
+import { rawOf, storedValue } from "../resp/stored-value.ts";
 import { noteSeen } from "../sessions/lost-locks.ts";
-import { isCodeIgniterLock, phpLockOf, sessionOfPhpLock } from "../sessions/php-locks.ts";
-import { isRunningHere } from "../sessions/php-workers.ts";
 import { expireAt } from "./expiry.ts";
-import { type ExpiryUnit, isExpiryUnit, pastMs, readExpiry } from "./expiry-option.ts";
+import { type ExpiryUnit, isExpiryUnit, readExpiry } from "./expiry-option.ts";
+import { findFor } from "./reads.ts";
+import { deleteKey, refusalOfString, writeString } from "./writes.ts";
 
 export function replyValue({ reply }: Call, value: Value | undefined): void {
   if (value === undefined) reply.null();
@@ -39,60 +33,6 @@ function reading(run: (call: Call, found: Entry | undefined) => void): Run {
     if (found !== undefined && found.kind !== "string") call.reply.refuse("wrongType");
     else run(call, found);
   };
-}
-
-function write(call: Call, slot: Slot, string: StringWrite): Refusal | Oversize | undefined {
-  const { client, command, databases, keyspace } = call;
-  const { key } = slot;
-  if (string.expiresAtMs === pastMs) return void keyspace.delete(key, client.readSet);
-  // A save whose client has gone is refused if its lock is lost. It may have waited through a
-  // stall, while later requests have saved.
-  const lock = client.connection.isInputOver ? client.takenLock : undefined;
-  if (lock !== undefined && keyspace.hasLostLock(key, lock.key, lock.token)) return "lockLost";
-  const mayLock = string.isNew && string.expiresAtMs !== undefined && mayHaveKeepAlive(key);
-  if (mayLock) return takeLock(call, slot, string);
-  const isSave = command.isWholeSave !== undefined && !string.isNew;
-  if (isSave && databases.lostLocks.refuses(client, keyspace, slot, string.value))
-    return "lockLost";
-  const refusal = keyspace.setString(slot, string, client.readSet);
-  if (refusal === undefined) noteSeen(client, keyspace, key);
-  return refusal;
-}
-
-function takeLock(
-  { client, keyspace, databases }: Call,
-  slot: Slot,
-  string: StringWrite,
-): Refusal | Oversize | undefined {
-  const [{ key, id }, token, nowMs] = [slot, rawOf(string.value), keyspace.keys.nowMs()];
-  const php = phpLockOf(keyspace, key, token);
-  if (php === undefined && !keyspace.isSessionLock(key))
-    return keyspace.setString(slot, string, client.readSet);
-  const isOfRequest = php === "certain" || isCodeIgniterLock(keyspace, key);
-  const terms = termsOf(string.expiresAtMs ?? 0, nowMs, php !== undefined);
-  const expiresAtMs = isOfRequest && terms.ttlMs ? nowMs + terms.ttlMs : string.expiresAtMs;
-  const isTakenOver = slot.held?.record.life.alive === true;
-  const write = { ...string, expiresAtMs, hasKeepAlive: isOfRequest };
-  const refusal = keyspace.setString(slot, write, client.readSet);
-  if (refusal !== undefined) return refusal;
-  const lock: TakenLock = {
-    keyspace,
-    key,
-    token,
-    tag: keyspace.keys.lookUp(id, false, true)?.record.life.stamp.tag ?? 0,
-    terms,
-    sessionKey: isOfRequest || php !== undefined ? sessionOfPhpLock(key) : undefined,
-    isTakenOver,
-    isWorkerVisible: isRunningHere(token),
-    state: isOfRequest ? "held" : "unconfirmed",
-    yieldsAtMs: undefined,
-    hasEverLapsed: false,
-    seenVersion: undefined,
-  };
-  databases.locks.add(lock, client.takenLock);
-  client.takenLock = lock;
-  client.awaitsGrant = true;
-  return undefined;
 }
 
 /**
@@ -111,7 +51,7 @@ export function updateString<T extends bigint | string>(
   if (next === undefined) return undefined;
   const value = storedValue(String(next));
   const isNew = call.command.name !== "append";
-  const refusal = write(call, slot, { value, expiresAtMs: undefined, isNew });
+  const refusal = writeString(call, slot, { value, expiresAtMs: undefined, isNew });
   return refusal === undefined ? next : void reply.refuse(refusal);
 }
 
@@ -120,9 +60,12 @@ const getSlowly = reading((call, found) => replyValue(call, found && stringOf(fo
 /** GET matters most for speed, so its value is copied straight from the store to the reply. */
 function get(call: Call): void {
   const { client, ids, keyspace, reply } = call;
-  const record = keyspace.locateString(keyOf(call), ids[0] as string, client.readSet);
+  const record = keyspace.locateString(ids[0] as string);
   if (record === undefined) getSlowly(call);
-  else reply.copyValue(record.bytes, record.valueAt, record.valueBytes);
+  else {
+    client.readSet.read(keyOf(call), record.lifeTime, record.floorTime);
+    reply.copyValue(record.bytes, record.valueAt, record.valueBytes);
+  }
   noteSeen(client, keyspace, keyOf(call));
 }
 
@@ -181,7 +124,7 @@ function setWith(call: Call, options: SetOptions): void {
   const isMet = condition === undefined || holds === (condition === "XX" || condition === "IFEQ");
   const isNew = condition === "NX";
   const refusal = isMet
-    ? write(call, slot, { value: args.value(2), expiresAtMs, isNew })
+    ? writeString(call, slot, { value: args.value(2), expiresAtMs, isNew })
     : undefined;
   if (refusal !== undefined) reply.refuse(refusal);
   else if (returnsOld) replyValue(call, old);
@@ -201,8 +144,8 @@ function set(call: Call): void {
  * the backing store, and PHP would retry a refusal until all its workers wait.
  */
 function isWholeSave(call: Call, isLeased: boolean): boolean {
-  const { args, command, keyspace } = call;
-  if (isLeased) return keyspace.isSessionLock(keyOf(call));
+  const { args, command, sessions } = call;
+  if (isLeased) return sessions.rules.isSessionLock(keyOf(call));
   return !isConditional(command, args) && !(args.count > 3 && args.word(3) === "KEEPTTL");
 }
 
@@ -216,7 +159,7 @@ function setWithTime(unit: ExpiryUnit): Run {
     const expiresAtMs = readExpiry(call, unit, 2);
     if (expiresAtMs === undefined) return;
     const slot = call.keyspace.locate(keyOf(call));
-    replyOk(call, write(call, slot, { value: call.args.value(3), expiresAtMs }));
+    replyOk(call, writeString(call, slot, { value: call.args.value(3), expiresAtMs }));
   };
 }
 
@@ -228,11 +171,11 @@ function setMany(isNew: boolean): Run {
     if (isNew && keys.some((key) => keyspace.find(key) !== undefined)) return reply.integer(0);
     const pairs = keys.map((key, index) => [key, args.value(2 * index + 2)] as const);
     for (const [key, value] of pairs) {
-      const refusal = keyspace.refusalOfString(key, value);
+      const refusal = refusalOfString(call, key, value);
       if (refusal !== undefined) return reply.refuse(refusal);
     }
     for (const [key, value] of pairs)
-      write(call, keyspace.locate(key), { value, expiresAtMs: 0, isNew });
+      writeString(call, keyspace.locate(key), { value, expiresAtMs: 0, isNew });
     if (isNew) reply.integer(1);
     else reply.ok();
   };
@@ -255,7 +198,7 @@ const getAndExpire: Run = (call) => {
 
 function getAndDelete(call: Call, found: Entry | undefined): void {
   replyValue(call, found && stringOf(found));
-  if (found !== undefined) call.keyspace.delete(found.key, call.client.readSet);
+  if (found !== undefined) deleteKey(call, found.key);
 }
 
 function getMany(call: Call): void {

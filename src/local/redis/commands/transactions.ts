@@ -1,7 +1,5 @@
 import { isKeepMark } from "../../../session/keep-mark.ts";
-import type { IndexNeed } from "../collections/indexes.ts";
-import type { Index } from "../collections/item-lookup.ts";
-import { childrenOf } from "../collections/pages.ts";
+import { prepareTransaction } from "../call/atomic-steps.ts";
 import {
   allKeys,
   type Call,
@@ -10,16 +8,18 @@ import {
   hasCapacityForNames,
   mayWait,
   type Run,
-} from "../execution/command.ts";
-import { prepareTransaction } from "../execution/whole.ts";
+} from "../call/command.ts";
+import type { IndexNeed } from "../collections/indexes.ts";
+import type { Index } from "../collections/item-lookup.ts";
 import { idOf } from "../keyspace/key-ids.ts";
 import type { Keyspace } from "../keyspace/keyspace.ts";
+import { childrenOf } from "../keyspace/pages.ts";
 import { attributesOf, isCollection, type Slot } from "../keyspace/record-layout.ts";
 import { limits } from "../limits.ts";
 
 /** Returns undefined if the key has no pages. */
 function indexOf(
-  { keys, indexes }: Keyspace,
+  { indexes, service: { keys } }: Call,
   { held, kind }: Slot,
   need: IndexNeed,
 ): Index | undefined {
@@ -28,7 +28,7 @@ function indexOf(
 }
 
 /** Returns a text that changes when the key, its TTL or a page is written, and when it ends. */
-function versionOf(keyspace: Keyspace, key: string, canWait: boolean): string {
+function versionOf(call: Call, keyspace: Keyspace, key: string, canWait: boolean): string {
   const slot = keyspace.locate(key);
   const { held } = slot;
   if (held === undefined) return "";
@@ -39,13 +39,13 @@ function versionOf(keyspace: Keyspace, key: string, canWait: boolean): string {
   for (const each of attributesOf(held)) {
     if (!isKeepMark(each)) sum += BigInt(each.stamp.time) + BigInt(each.stamp.tag);
   }
-  sum += BigInt(indexOf(keyspace, slot, { hasContent: false, mayWait: canWait })?.stampSum ?? 0);
+  sum += BigInt(indexOf(call, slot, { hasContent: false, mayWait: canWait })?.stampSum ?? 0);
   return String(sum);
 }
 
-function isChanged({ client }: Call): boolean {
-  for (const { keyspace, key, version } of client.watched.values()) {
-    if (versionOf(keyspace, key, false) !== version) return true;
+function isChanged(call: Call): boolean {
+  for (const { keyspace, key, version } of call.client.watched.values()) {
+    if (versionOf(call, keyspace, key, false) !== version) return true;
   }
   return false;
 }
@@ -101,7 +101,11 @@ const watch: Run = (call) => {
   for (const key of added) {
     const id = idOf(keyspace.database, key);
     if (client.watched.has(id)) continue;
-    client.watched.set(id, { keyspace, key, version: versionOf(keyspace, key, mayWait(call)) });
+    client.watched.set(id, {
+      keyspace,
+      key,
+      version: versionOf(call, keyspace, key, mayWait(call)),
+    });
     client.watchedBytes += key.length + limits.redisNameBytes;
   }
   reply.ok();

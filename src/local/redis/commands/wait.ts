@@ -1,5 +1,5 @@
 import { limits as protocolLimits } from "../../../protocol/limits.ts";
-import type { Command, Finish } from "../execution/command.ts";
+import type { Command, Finish } from "../call/command.ts";
 import { limits } from "../limits.ts";
 
 /** WAIT blocks until enough peers hold the client's writes. A timeout of 0 means no limit. */

@@ -1,11 +1,7 @@
-import { libraries } from "../sessions/libraries.ts";
+import { type Call, isWrite } from "../call/command.ts";
 import type { TakenLock } from "../sessions/lock-state.ts";
-import type { LogoutRules } from "../sessions/logout-rules.ts";
-import { type Call, isWrite } from "./command.ts";
-
-const suffixesRetriedSoon = libraries.flatMap(({ lockSuffix, retriesLockSoon }) =>
-  lockSuffix !== undefined && retriesLockSoon ? [lockSuffix] : [],
-);
+import { isRetriedSoon, type LogoutRules } from "../sessions/logout-rules.ts";
+import { releaseLock } from "../sessions/stored-locks.ts";
 
 /** Returns the client's session lock if the command deletes it, also in a transaction or a script. */
 export function deletedOwnLock({
@@ -16,7 +12,7 @@ export function deletedOwnLock({
   client,
 }: Call): TakenLock | undefined {
   const lock = client.takenLock;
-  // A script has its own view of a keyspace, so the numbers of the databases are compared.
+  // A script's trial has its own view of a keyspace, so the numbers of the databases are compared.
   if (lock?.keyspace.database !== keyspace.database) return undefined;
   if (!keys.includes(lock.key)) return undefined;
   const { access, releasedToken } = command;
@@ -34,8 +30,7 @@ export function isAnsweredAtOnce(call: Call): boolean {
   if (lock === undefined) return false;
   // Another key of the command may be a session, and a logout has to wait for peers.
   if (call.keys.length > 1) return false;
-  // A further try is costly with a library that sleeps for a second first, as CodeIgniter 3 does.
-  return suffixesRetriedSoon.some((suffix) => lock.key.endsWith(suffix));
+  return isRetriedSoon(lock.key);
 }
 
 /**
@@ -74,8 +69,8 @@ export class LockReleases {
   /** Runs the command and replies if it releases a session lock that memory has. */
   release({ command, args, keys: [key = ""], keyspace, reply }: Call): boolean {
     const token = command.releasedToken?.(args);
-    if (token === undefined || !keyspace.isSessionLock(key)) return false;
-    if (!keyspace.releaseLock(key, token)) return false;
+    if (token === undefined || !this.#rules.isSessionLock(key)) return false;
+    if (!releaseLock({ keyspace, key, token })) return false;
     reply.integer(1);
     return true;
   }

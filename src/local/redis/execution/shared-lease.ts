@@ -5,10 +5,10 @@
  */
 import type { LeaseScope } from "../../../core/leases/lease-scope.ts";
 import { limits } from "../../../protocol/limits.ts";
-import type { SharedLease } from "../server/client-state.ts";
-import { scopesOf } from "./claims.ts";
-import { type Call, isConditional, keysOf } from "./command.ts";
-import { findCommand } from "./command-table.ts";
+import type { SharedLease } from "../call/client-state.ts";
+import { type Call, type Command, isConditional, keysOf } from "../call/command.ts";
+import { findCommand } from "../commands/command-table.ts";
+import type { Arguments } from "../resp/arguments.ts";
 
 /** `followers` counts the next commands up to the last one that may need the lease. */
 export interface LeasePlan {
@@ -54,4 +54,20 @@ function includes(leased: LeaseScope, needed: LeaseScope): boolean {
   if (typeof needed === "string") return leased === needed;
   if (typeof leased === "string") return leased === needed.id;
   return leased.id === needed.id && leased.item === needed.item;
+}
+
+/** A claim leases only its fields or members, so that nodes do not queue on a shared set. */
+function scopesOf(
+  command: Command,
+  args: Arguments,
+  ids: readonly string[],
+): readonly LeaseScope[] {
+  const list = command.list?.(args);
+  if (list?.writtenTo === undefined || args.count > limits.leaseSlotsMax) return ids;
+  const scopes: LeaseScope[] = [];
+  const first = list.first + (list.writtenTo === "zset" ? list.step - 1 : 0);
+  for (let index = first; index < args.count; index += list.step) {
+    for (const id of ids) scopes.push({ id, item: args.raw(index) });
+  }
+  return scopes.length > 0 ? scopes : ids;
 }

@@ -1,9 +1,9 @@
 import type { StoredRecord } from "../../../core/store/stored-record.ts";
 import type { SessionState } from "../../../session/record.ts";
 import type { KeyService } from "../../service.ts";
+import { emptyText } from "../resp/stored-value.ts";
 import { databaseCount, flushesId, isPlain, parseId } from "./key-ids.ts";
 import { isMarked, kindOf, stringName, valueIn } from "./record-layout.ts";
-import { emptyText } from "./stored-value.ts";
 
 /**
  * Tracks when each database was last flushed. A flush is one replicated write, whose stamp hides

@@ -2,13 +2,13 @@ import { limits as backingLimits } from "../../../core/backing/limits.ts";
 import type { Discard, Held } from "../../../core/commands/key-commands.ts";
 import { stampWallMs } from "../../../session/stamp.ts";
 import type { KeyService, SessionService } from "../../service.ts";
-import type { Indexes } from "../collections/indexes.ts";
-import { chainOf, linksOf, ownerIdName, pagesPrefixOf } from "../collections/pages.ts";
 import { limits } from "../limits.ts";
+import { rawOf } from "../resp/stored-value.ts";
 import { type Flushes, flushTimeOf } from "./flushes.ts";
 import { flushesId, pagePrefix, treePrefix } from "./key-ids.ts";
+import type { ItemFinder } from "./keyspace.ts";
+import { chainOf, linksOf, ownerIdName, pagesPrefixOf } from "./pages.ts";
 import { isCollection, kindOf, valueIn } from "./record-layout.ts";
-import { rawOf } from "./stored-value.ts";
 
 const stepMax = limits.redisCollectedPerStepMax;
 
@@ -20,7 +20,7 @@ export class GarbageCollector {
   readonly #service: SessionService;
   readonly #keys: KeyService;
   readonly #flushes: Flushes;
-  readonly #indexes: Indexes;
+  readonly #items: ItemFinder;
   /** These map ids to the time since which they look like garbage, oldest first. */
   readonly #emptied = new Map<string, { sinceMs: number; by: Discard }>();
   readonly #orphans = new Map<string, number>();
@@ -34,8 +34,8 @@ export class GarbageCollector {
   #timer: NodeJS.Timeout | undefined;
   #isBusy = false;
 
-  constructor(service: SessionService, flushes: Flushes, indexes: Indexes) {
-    this.#indexes = indexes;
+  constructor(service: SessionService, flushes: Flushes, items: ItemFinder) {
+    this.#items = items;
     this.#service = service;
     this.#keys = service.keys;
     this.#flushes = flushes;
@@ -140,7 +140,7 @@ export class GarbageCollector {
       const held = this.#keys.lookUp(id, false);
       if (!held?.isVisible) continue;
       const kind = kindOf(held.record);
-      if (!isCollection(kind) || this.#indexes.hasItems(this.#keys, held, kind)) continue;
+      if (!isCollection(kind) || this.#items.hasItems(this.#keys, held, kind)) continue;
       // A tombstone counts from the last write to this record, which may be long before that to a page.
       this.#discard(held, linksOf(held.record).length > 0 ? "expiry" : by);
     }

@@ -2,11 +2,11 @@
 
 import type { SessionService } from "../../service.ts";
 import { limits } from "../limits.ts";
+import { rawOf } from "../resp/stored-value.ts";
 import type { Glob } from "./glob.ts";
 import { bytesOfKey, isPlain, keyOfBytes, parseId, prefixesOf, reservedPrefix } from "./key-ids.ts";
 import type { Keyspace } from "./keyspace.ts";
 import { keyName, valueIn } from "./record-layout.ts";
-import { rawOf } from "./stored-value.ts";
 
 /** Only a scan for this type lists the sessions of Node apps, which `export` must not overlook. */
 export const nodeSessionType = "sessioncast.session";

@@ -6,8 +6,8 @@
 import type { StoredRecord } from "../../../core/store/stored-record.ts";
 import type { Value } from "../../../session/record.ts";
 import { limits } from "../limits.ts";
+import { headerBytesOf } from "../resp/stored-value.ts";
 import { stringName, valueIn } from "./record-layout.ts";
-import { headerBytesOf } from "./stored-value.ts";
 
 /** This tag begins an array whose length follows in two bytes. */
 const arrayTag = 0xdc;

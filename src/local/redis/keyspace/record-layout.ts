@@ -10,8 +10,8 @@ import {
   valueBytesOf,
 } from "../../../session/record.ts";
 import { floatOf } from "../resp/numbers.ts";
+import { emptyText, headerBytesOf, rawOf, storedValue } from "../resp/stored-value.ts";
 import { bytesOfKey, hashOf, isShortText, keyOfBytes, reservedPrefix } from "./key-ids.ts";
-import { emptyText, headerBytesOf, rawOf, storedValue } from "./stored-value.ts";
 
 export type CollectionKind = "hash" | "set" | "zset";
 export type Kind = "string" | "list" | CollectionKind;
@@ -44,6 +44,10 @@ export interface Slot {
 export interface Entry extends Slot {
   readonly held: Held;
   readonly kind: Kind;
+}
+
+export function isTombstone(held: Held | undefined): held is Held {
+  return held?.record.place === "tombstones";
 }
 
 export const stringName = `${reservedPrefix}string`;

@@ -1,6 +1,6 @@
 // This code builds the sandbox. It runs once, with all of Lua's libraries and the host's functions.
 // A script gets only the globals that `sandbox` lists.
-import { redisVersion } from "../reporting/server-report.ts";
+import { redisVersion } from "../resp/redis-version.ts";
 import { bit, cmsgpack, struct } from "./binary-libraries.ts";
 import { cjson } from "./cjson.ts";
 import { standardLibraries } from "./lua-5-1.ts";

@@ -1,4 +1,5 @@
 import { createHash } from "node:crypto";
+import type { Script } from "../call/script-cache.ts";
 import { limits } from "../limits.ts";
 import { Arguments } from "../resp/arguments.ts";
 import { scoreText } from "../resp/numbers.ts";
@@ -7,7 +8,6 @@ import { environment } from "./environment.ts";
 import { translate } from "./lua-5-1.ts";
 import { LuaVm, ScriptEnded, type State } from "./lua-vm.ts";
 import { errorReply, isError, type Reply } from "./replies.ts";
-import type { Script } from "./script-cache.ts";
 import type { RunCommand } from "./script-commands.ts";
 
 /** The steps that are charged for a call of the host, besides its strings. */

@@ -1,9 +1,9 @@
 // A script runs commands as a client does.
 
-import { type Call, type Command, hasEffect } from "../execution/command.ts";
+import type { ClientState } from "../call/client-state.ts";
+import { type Call, type Command, hasEffect } from "../call/command.ts";
 import { keyOfBytes } from "../keyspace/key-ids.ts";
 import { Arguments } from "../resp/arguments.ts";
-import type { ClientState } from "../server/client-state.ts";
 import { errorReply, isError, parseReply, type Reply } from "./replies.ts";
 import { ScriptKeys } from "./script-keys.ts";
 

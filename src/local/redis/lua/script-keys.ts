@@ -1,5 +1,5 @@
-import type { Call, ScriptGuard } from "../execution/command.ts";
-import { LeaseNeeded } from "../execution/lease-needed.ts";
+import type { Call, ScriptGuard } from "../call/command.ts";
+import { LeaseNeeded } from "../call/lease-needed.ts";
 import { limits } from "../limits.ts";
 import { Trial } from "./trial.ts";
 

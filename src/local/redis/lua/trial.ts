@@ -13,9 +13,9 @@
 import type { Ending } from "../../../core/commands/commands.ts";
 import type { Edit, Held } from "../../../core/commands/key-commands.ts";
 import type { Stamp } from "../../../session/stamp.ts";
-import { childrenOf } from "../collections/pages.ts";
-import { type Call, hasEffect, isConditional, keyOf } from "../execution/command.ts";
-import { LeaseNeeded } from "../execution/lease-needed.ts";
+import { type Call, hasEffect, isConditional, keyOf } from "../call/command.ts";
+import { LeaseNeeded } from "../call/lease-needed.ts";
+import { childrenOf } from "../keyspace/pages.ts";
 import { isLock } from "../sessions/lock-keys.ts";
 
 export class Trial {
@@ -86,12 +86,13 @@ export class Trial {
   }
 
   #releaseLock(call: Call, id: string, ending: Ending | undefined): void {
-    const { keys, keyspace, service } = call;
+    const { keys, keyspace, service, sessions } = call;
     const key = keyOf(call);
     const { held, kind } = keyspace.locate(key, false);
     const isOnlyKey = keys.length === 1 && this.#script.keys.length === 1;
     if (!isOnlyKey || this.#unleased.size > 0 || held?.record.id !== id) this.#fail();
-    const isSessionLock = kind === "string" && isLock(held.record) && keyspace.isSessionLock(key);
+    const isSessionLock =
+      kind === "string" && isLock(held.record) && sessions.rules.isSessionLock(key);
     if (!isSessionLock || !keyspace.keys.mayBackdateEnd(held)) this.#fail();
     // The release must not overtake a save in the same pipeline, which the next holder has to see.
     if (this.#release !== undefined || this.#script.client.connection.holdsReplies) this.#fail();

@@ -1,8 +1,8 @@
 import type { Change } from "../../../core/store/change.ts";
 import type { StoredRecord } from "../../../core/store/stored-record.ts";
-import { linksOf } from "../collections/pages.ts";
 import type { Flushes } from "../keyspace/flushes.ts";
 import { bytesOfKey, isPlain, parseId } from "../keyspace/key-ids.ts";
+import { linksOf } from "../keyspace/pages.ts";
 import {
   holdsItems,
   isCollection,
@@ -12,7 +12,7 @@ import {
   kindOf,
   valueIn,
 } from "../keyspace/record-layout.ts";
-import { rawOf } from "../keyspace/stored-value.ts";
+import { rawOf } from "../resp/stored-value.ts";
 import type { Channels } from "./channels.ts";
 
 export const eventsKey = "notify-keyspace-events";

@@ -1,7 +1,7 @@
 import { isUtf8 } from "node:buffer";
 import type { Native } from "../../../base/native-text.ts";
 import type { Value } from "../../../session/record.ts";
-import { bytesTag, headerBytesOf, textTag } from "../keyspace/stored-value.ts";
+import { bytesTag, headerBytesOf, textTag } from "./stored-value.ts";
 
 /** Below this length a loop checks for text faster than a native call. */
 const shortBytes = 64;

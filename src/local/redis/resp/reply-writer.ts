@@ -1,13 +1,8 @@
 import type { Value } from "../../../session/record.ts";
 import { OutputBuffer } from "../../protocol/output-buffer.ts";
-import {
-  type Oversize,
-  type Refusal,
-  type RefusalCounters,
-  refusals,
-} from "../execution/refusals.ts";
-import { headerBytesOf } from "../keyspace/stored-value.ts";
 import type { Arguments } from "./arguments.ts";
+import { type Oversize, type Refusal, type RefusalCounters, refusals } from "./refusals.ts";
+import { headerBytesOf } from "./stored-value.ts";
 
 const zero = 0x30;
 

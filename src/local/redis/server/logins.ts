@@ -1,9 +1,9 @@
 import { createHash, timingSafeEqual } from "node:crypto";
 import type { Connection } from "../../socket/connection.ts";
 import type { Connections } from "../../socket/connections.ts";
-import type { Refusal, RefusalCounters } from "../execution/refusals.ts";
 import { limits } from "../limits.ts";
 import type { Arguments } from "../resp/arguments.ts";
+import type { Refusal, RefusalCounters } from "../resp/refusals.ts";
 
 export interface LoginOptions {
   readonly password: string;

@@ -4,28 +4,25 @@ import type { ClientRole, Connections } from "../../socket/connections.ts";
 import { limits as socketLimits } from "../../socket/limits.ts";
 import { type Drain, RecentKeys } from "../../socket/recent-keys.ts";
 import type { SocketCounters } from "../../socket/socket-counters.ts";
+import type { ClientState, Slices, Transaction, Watch } from "../call/client-state.ts";
+import type { ServerParts } from "../call/command.ts";
 import { endSubscriptions } from "../commands/connection.ts";
 import type { CommandRunner } from "../execution/command-runner.ts";
-import { LockWait } from "../execution/lock-waits.ts";
-import type { Refusal } from "../execution/refusals.ts";
-import type { Databases } from "../keyspace/databases.ts";
 import { limits } from "../limits.ts";
-import type { Channels } from "../pubsub/channels.ts";
-import type { RefusedCommands } from "../reporting/refused-commands.ts";
 import type { Arguments } from "../resp/arguments.ts";
 import { CommandStream } from "../resp/command-stream.ts";
+import type { Refusal } from "../resp/refusals.ts";
 import type { ReplyWriter } from "../resp/reply-writer.ts";
 import { isReleaseSent } from "../sessions/lock-state.ts";
+import { LockWait } from "../sessions/lock-waits.ts";
 import { ReadSet } from "../sessions/read-set.ts";
 import { mayNameSession } from "../sessions/session-signs.ts";
-import type { ClientState, Slices, Transaction, Watch } from "./client-state.ts";
 import { isHttp, type Logins } from "./logins.ts";
+import type { RefusedCommands } from "./refused-commands.ts";
 
 /** All clients of a server share these. */
-export interface RedisContext {
+export interface RedisContext extends ServerParts {
   readonly runner: CommandRunner;
-  readonly channels: Channels;
-  readonly databases: Databases;
   readonly reply: ReplyWriter;
   readonly refused: RefusedCommands;
   readonly counters: SocketCounters;
@@ -88,7 +85,7 @@ export class RedisProtocol implements Protocol, ClientState {
     this.isAuthenticated = logins === undefined;
     this.connection = connection;
     this.#context = context;
-    this.readSet = new ReadSet(context.databases.reads);
+    this.readSet = new ReadSet(context.sessions.reads);
     this.input = new CommandStream(() => context.runner.beginBatch());
   }
 
@@ -143,8 +140,9 @@ export class RedisProtocol implements Protocol, ClientState {
     this.awaitsGrant &&= this.connection.holdsReplies;
     this.#context.reply.command = args;
     const keyspace = this.#context.databases.get(this.database);
+    const { rules } = this.#context.sessions;
     if (!this.isAuthenticated) this.#runUnauthenticated(args);
-    else if (!this.transaction && this.lockWait.admit(args, keyspace) === "hopeless")
+    else if (!this.transaction && this.lockWait.admit(args, keyspace, rules) === "hopeless")
       this.connection.drop("cannot get its session lock");
     else this.#context.runner.run(args, this);
     this.#command = this.isBlocked || this.slices !== undefined ? args : undefined;
@@ -167,7 +165,7 @@ export class RedisProtocol implements Protocol, ClientState {
     this.lockWait.mayDelay = false;
     if (this.transaction !== undefined || this.watched.size > 0) return true;
     const { databases } = this.#context;
-    const { rules } = databases.reads;
+    const { rules } = this.#context.sessions;
     const kinds = {
       isSession: (key: string) => rules.isSession(key) || mayNameSession(key),
       isHeldLock: (key: string) =>
@@ -203,7 +201,7 @@ export class RedisProtocol implements Protocol, ClientState {
     if (this.takenLock !== undefined) {
       const { wasClosedByClient, mayHaveLostReply } = this.connection;
       const mayHaveLostGrant = mayHaveLostReply && this.awaitsGrant;
-      this.#context.databases.locks.closed(this.takenLock, { wasClosedByClient, mayHaveLostGrant });
+      this.#context.sessions.locks.closed(this.takenLock, { wasClosedByClient, mayHaveLostGrant });
     }
     this.endWait?.();
     this.inUse?.release();
@@ -215,10 +213,8 @@ export class RedisProtocol implements Protocol, ClientState {
   /** Looks at the input when it has no whole command. */
   #checkIncomplete(): void {
     const { fault, overlong, bytesSinceCommand, awaitedBytes } = this.input;
-    if (overlong !== undefined && this.isAuthenticated) {
-      const keyspace = this.#context.databases.get(this.database);
-      this.#context.refused.noteOverlong(overlong, keyspace);
-    }
+    if (overlong !== undefined && this.isAuthenticated)
+      this.#context.refused.noteOverlong(overlong, this.#context.keyLimits);
     if (fault !== undefined) this.refuse("protocolError", `ERR Protocol error: ${fault}`);
     else if (!this.isAuthenticated) {
       if (bytesSinceCommand > limits.redisUnauthenticatedBytesMax)
@@ -230,10 +226,9 @@ export class RedisProtocol implements Protocol, ClientState {
   /** Whether the arriving command is for a session. Messages and caches must not wait for a turn. */
   #namesSession(): boolean {
     const { arrived } = this.input;
-    const keyspace = this.#context.databases.get(this.database);
     for (let at = 1; at < Math.min(arrived.count, limits.redisLargeKeyArgumentsMax); at++) {
       const mayBeKey = arrived.bytesOf(at) <= protocolLimits.redisKeyBytesMax;
-      if (mayBeKey && keyspace.mayBeLarge(arrived.raw(at))) return true;
+      if (mayBeKey && this.#context.keyLimits.mayBeLarge(arrived.raw(at))) return true;
     }
     return false;
   }

@@ -5,27 +5,22 @@ import type { Drainable } from "../../socket/connections.ts";
 import { LoopbackPort, type PortAddress } from "../../socket/loopback-port.ts";
 import { SocketCounters } from "../../socket/socket-counters.ts";
 import { type SocketOptions, SocketServer } from "../../socket/socket-server.ts";
-import type { StartHold } from "../../start-hold.ts";
-import type { Waits } from "../../waits.ts";
-import { CommandRunner } from "../execution/command-runner.ts";
-import { createRefusalCounters } from "../execution/refusals.ts";
-import { type DatabaseOptions, Databases } from "../keyspace/databases.ts";
+import { Activity } from "../call/activity.ts";
+import type { ServerParts } from "../call/command.ts";
+import { CommandRunner, type RunnerOptions } from "../execution/command-runner.ts";
 import { limits } from "../limits.ts";
-import { Channels } from "../pubsub/channels.ts";
-import { Activity } from "../reporting/activity.ts";
-import { RefusedCommands } from "../reporting/refused-commands.ts";
+import { createRefusalCounters } from "../resp/refusals.ts";
 import { ReplyWriter } from "../resp/reply-writer.ts";
 import { type LoginOptions, Logins } from "./logins.ts";
 import { type RedisContext, RedisProtocol } from "./redis-protocol.ts";
+import { RefusedCommands } from "./refused-commands.ts";
+import { buildParts, type PartOptions } from "./server-parts.ts";
 
 export interface RedisPortOptions extends PortAddress, LoginOptions {}
 
 /** With an empty `path` there is no Unix socket. */
-export interface RedisServerOptions extends SocketOptions, Omit<DatabaseOptions, "log"> {
+export interface RedisServerOptions extends SocketOptions, RunnerOptions, Omit<PartOptions, "log"> {
   readonly port?: RedisPortOptions | undefined;
-  /** By default the server has histograms of its own. */
-  readonly waits?: Waits;
-  readonly hold?: StartHold | undefined;
 }
 
 export class RedisCounters extends SocketCounters {
@@ -39,7 +34,7 @@ export class RedisCounters extends SocketCounters {
 /** The server for clients of Redis, on a Unix socket, a TCP port of loopback, or both. */
 export class RedisServer extends SocketServer<RedisCounters> {
   readonly refused: RefusedCommands;
-  readonly databases: Databases;
+  readonly parts: ServerParts;
   readonly #context: RedisContext;
   readonly #options: RedisServerOptions;
   readonly #logins: Logins | undefined;
@@ -52,12 +47,10 @@ export class RedisServer extends SocketServer<RedisCounters> {
     const reply = new ReplyWriter(counters.refusals, (...refusal) => refused.note(...refusal));
     super({ directClientsMax: limits.redisDirectClientsMax, ...options }, counters, reply);
     const { connections } = this;
-    const channels = new Channels(options);
-    this.databases = new Databases(options, channels, counters);
-    const activity = new Activity(this, options.port?.port ?? 0);
-    const runner = new CommandRunner(options, reply, channels, this.databases, activity);
-    const { databases } = this;
-    this.#context = { reply, refused, counters, connections, channels, runner, databases };
+    const parts = buildParts(options, counters, new Activity(this, options.port?.port ?? 0));
+    const runner = new CommandRunner(parts, reply, options);
+    this.parts = parts;
+    this.#context = { ...parts, reply, refused, counters, connections, runner };
     this.#options = options;
     this.refused = refused;
     this.#logins = options.port && new Logins(options.port, connections, counters.refusals);
@@ -105,8 +98,8 @@ export class RedisServer extends SocketServer<RedisCounters> {
 
   override close(): Promise<void> {
     this.#logins?.shutDown();
-    this.databases.garbage.stop();
-    this.databases.locks.endKeepAlives();
+    this.parts.garbage.stop();
+    this.parts.sessions.locks.endKeepAlives();
     return super.close();
   }
 

@@ -8,7 +8,7 @@ import type { Value } from "../../../session/record.ts";
 import { stampWallMs } from "../../../session/stamp.ts";
 import type { KeyService } from "../../service.ts";
 import { type Change, valueIn } from "../keyspace/record-layout.ts";
-import { rawOf } from "../keyspace/stored-value.ts";
+import { rawOf } from "../resp/stored-value.ts";
 
 const accessField = "lastAccessedTime";
 const intervalField = "maxInactiveInterval";

@@ -6,7 +6,7 @@
  * 1. While the holder's connection is open, its sidecar writes a keep-alive into the lock every 1.5 s.
  *    One such pass over all locks is a round. A lock that gets no keep-alive for 6 s has lapsed.
  * 2. When the client closes its connection, the sidecar releases the lock.
- * 3. A lapsed lock is free for `SET NX`, but `GET` still shows its token; see `Keyspace.exists`.
+ * 3. A lapsed lock is free for `SET NX`, but `GET` still shows its token; see `isAbandoned`.
  *
  * lock-state.ts has the states of a lock, and lock-waits.ts the side of a request that waits for it.
  * In these races, request A holds the lock, and request B wants it.
@@ -24,7 +24,7 @@
  * 3. The sidecar wakes, and still has A's lock in memory. A keep-alive could now override B's lock, so
  *    the first round only notes the lapse. By the next round, the peers have sent B's lock.
  * 4. The sidecar reads A's save, which would replace B's. It refuses that save, because the client has
- *    gone and the lock is lost; see `Keyspace.hasLostLock`. If A is still there, lost-locks.ts decides.
+ *    gone and the lock is lost; see lost-locks.ts, which also decides if A is still there.
  *
  * A's worker is killed, but a child process has inherited the connection:
  * 1. The connection stays open, so rule 2 does not apply.
@@ -45,12 +45,13 @@ import type { Held } from "../../../core/commands/key-commands.ts";
 import { ackOfAll } from "../../../core/consistency/write-barrier.ts";
 import type { SessionService } from "../../service.ts";
 import { idOf } from "../keyspace/key-ids.ts";
-import { keepAliveEndMark, keepAliveMark } from "../keyspace/record-layout.ts";
+import { type Entry, keepAliveEndMark, keepAliveMark } from "../keyspace/record-layout.ts";
 import { limits } from "../limits.ts";
-import { hasLapsed, keepAliveAgeMs } from "./lock-keys.ts";
+import { hasLapsed, keepAliveAgeMs, mayHaveKeepAlive } from "./lock-keys.ts";
 import { advance, isGivenUp, isOfRequest, type TakenLock } from "./lock-state.ts";
 import { leaveNote } from "./lost-locks.ts";
 import { isRunningHere, namesWorker } from "./php-workers.ts";
+import { releaseLock, storedLock } from "./stored-locks.ts";
 
 /** How the connection of a lock's holder has ended. */
 export interface Close {
@@ -83,7 +84,7 @@ export class HeldLocks {
     if (isOfRequest(lock)) return;
     advance(lock, "sessionUsed");
     const held = this.#renewable(lock);
-    if (held !== undefined) lock.keyspace.renewLock(held, lock.terms.ttlMs, [keepAliveMark]);
+    if (held !== undefined) lock.keyspace.mark(held, [keepAliveMark], lock.terms.ttlMs);
   }
 
   /** Notes that a client with this token has asked in vain for the lock in this record. */
@@ -129,11 +130,14 @@ export class HeldLocks {
     for (const lock of this.#byId.values()) this.#endKeepAlive(lock);
   }
 
-  /** Whether this node means to keep the lock in this record alive, even if a stall has made it late. */
-  isKeptAlive(id: string): boolean {
+  /**
+   * Whether the key is a session lock that has lapsed, and so is free. It is not if this node means to
+   * keep it alive, and a stall has only made the keep-alive late.
+   */
+  isAbandoned({ key, id, held }: Entry): boolean {
+    if (!mayHaveKeepAlive(key) || !hasLapsed(held.record, this.#service.keys)) return false;
     const lock = this.#byId.get(id);
-    if (lock === undefined) return false;
-    return this.#getsKeepAlive(lock) && this.#renewable(lock) !== undefined;
+    return lock === undefined || !this.#getsKeepAlive(lock) || this.#renewable(lock) === undefined;
   }
 
   /** Runs one round of keep-alives. */
@@ -161,9 +165,9 @@ export class HeldLocks {
     const ageMs = keepAliveAgeMs(held.record, keys);
     if (ageMs !== undefined && ageMs < limits.redisLockYoungMs) return;
     const { keyspace, terms } = lock;
-    if (this.#getsKeepAlive(lock)) keyspace.renewLock(held, terms.ttlMs, [keepAliveMark]);
+    if (this.#getsKeepAlive(lock)) keyspace.mark(held, [keepAliveMark], terms.ttlMs);
     // The lock is left to lapse, but its key stays, so that the holder can save if nobody takes it.
-    else if (terms.ttlMs !== undefined) keyspace.renewLock(held, terms.ttlMs);
+    else if (terms.ttlMs !== undefined) keyspace.mark(held, [], terms.ttlMs);
   }
 
   /** Returns the lock's record, unless this node must no longer write to it. */
@@ -174,7 +178,7 @@ export class HeldLocks {
     if (isGivenUp(lock)) return undefined;
     // A request that hangs must not block its user for ever.
     if (lock.keyspace.keys.nowMs() > lock.terms.untilMs) return undefined;
-    const held = lock.keyspace.heldLock(lock.key, lock.token, lock.tag);
+    const held = storedLock(lock);
     // The key has expired or was deleted, or another request has taken it.
     if (held === undefined) return undefined;
     // The lock has fallen back on its TTL, which is final.
@@ -214,13 +218,13 @@ export class HeldLocks {
     if (this.#hasYielded(lock)) return;
     // Another request may have taken the lock, unknown to this node.
     if (hasLapsed(held.record, this.#service.keys)) return;
-    lock.keyspace.renewLock(held, lock.terms.ttlMs, [keepAliveEndMark]);
+    lock.keyspace.mark(held, [keepAliveEndMark], lock.terms.ttlMs);
     leaveNote(lock);
   }
 
-  #release({ keyspace, key, token, tag }: TakenLock): void {
+  #release(lock: TakenLock): void {
     // Nobody waits for the receipts, but a lost release is sent again sooner if they are asked for.
-    if (keyspace.releaseLock(key, token, tag)) this.#service.replicate(ackOfAll, () => {});
+    if (releaseLock(lock)) this.#service.replicate(ackOfAll, () => {});
   }
 
   /** Returns false, and changes nothing, if the lock is not the latest of its key. */

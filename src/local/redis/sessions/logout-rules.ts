@@ -13,6 +13,7 @@ import type { Value } from "../../../session/record.ts";
 import { Glob } from "../keyspace/glob.ts";
 import type { Change } from "../keyspace/record-layout.ts";
 import { limits } from "../limits.ts";
+import type { Arguments } from "../resp/arguments.ts";
 import { importNotePrefix } from "./key-patterns.ts";
 import { type LogoutRule, libraries, type SessionLibrary, springKeys } from "./libraries.ts";
 import { isNoSession } from "./session-values.ts";
@@ -36,6 +37,9 @@ const known = anyOf(
 );
 const lockSuffixes = libraries.flatMap(({ lockSuffix }) => lockSuffix ?? []);
 const lock = new RegExp(`(?:${lockSuffixes.map(quoted).join("|")})$`);
+const suffixesRetriedSoon = libraries.flatMap(({ lockSuffix, retriesLockSoon }) =>
+  lockSuffix !== undefined && retriesLockSoon ? [lockSuffix] : [],
+);
 const lockedByFields = libraries.flatMap((each) =>
   each.lockFields ? [{ fields: each.lockFields, keys: anyOf([formOf(each)]) }] : [],
 );
@@ -229,6 +233,11 @@ export class LogoutRules {
   }
 }
 
+/** Whether a request that finds this lock taken tries again at once. CodeIgniter 3 first sleeps for a second. */
+export function isRetriedSoon(lockKey: string): boolean {
+  return suffixesRetriedSoon.some((suffix) => lockKey.endsWith(suffix));
+}
+
 /** Whether this field of a hash is part of the lock that a request holds on its session. */
 export function isLockField(key: string, field: string): boolean {
   return lockedByFields.some(({ fields, keys }) => fields.includes(field) && keys.test(key));
@@ -242,4 +251,13 @@ export function isPartialSpringSave(fields: readonly Change[]): boolean {
   return fields.every(({ name }) =>
     /^(?:lastAccessedTime$|maxInactiveInterval$|sessionAttr:)/.test(name),
   );
+}
+
+/** Whether an `HSET` is the first save of a Spring session. A piece of it would look like a partial save. */
+export function isFirstSpringSave(args: Arguments): boolean {
+  const field = "creationTime";
+  for (let index = 2; index < args.count; index++) {
+    if (args.bytesOf(index) === field.length && args.raw(index) === field) return true;
+  }
+  return false;
 }

@@ -12,23 +12,25 @@
 import { createHash } from "node:crypto";
 import type { Held } from "../../../core/commands/key-commands.ts";
 import { notePrefix, type Value, valueBytesOf } from "../../../session/record.ts";
+import type { SessionService } from "../../service.ts";
+import type { Log } from "../keyspace/databases.ts";
 import { hashOf, idOf } from "../keyspace/key-ids.ts";
 import type { Keyspace } from "../keyspace/keyspace.ts";
 import { lockMark, type Slot, stringName, valueIn } from "../keyspace/record-layout.ts";
-import { emptyText, rawOf, storedValue } from "../keyspace/stored-value.ts";
 import { limits } from "../limits.ts";
+import { emptyText, rawOf, storedValue } from "../resp/stored-value.ts";
 import { patternOf } from "./key-patterns.ts";
 import { hasLapsed } from "./lock-keys.ts";
 import { isOfRequest, isReleaseSent, type TakenLock } from "./lock-state.ts";
+import type { LogoutRules } from "./logout-rules.ts";
 import { lockOfPhpSession } from "./php-locks.ts";
 import type { ReadSet } from "./read-set.ts";
+import { storedLock } from "./stored-locks.ts";
 
 interface Client {
   readonly takenLock: TakenLock | undefined;
   readonly readSet: ReadSet;
 }
-
-type Log = (event: string, fields: Record<string, string | number>) => void;
 
 /** The version of a session that does not exist. */
 const missing = "";
@@ -37,11 +39,20 @@ const versionName = "version";
 const emptySessions = ["", "a:0:{}", "\0\0\0\x02\x14\0"].map((raw) => storedValue(raw));
 
 export class LostLocks {
+  readonly #service: SessionService;
+  readonly #rules: LogoutRules;
   /** The stamp time at which this sidecar has started. */
   readonly #startTime: number;
   readonly #log: Log | undefined;
 
-  constructor(startTime: number, log: Log | undefined) {
+  constructor(
+    service: SessionService,
+    rules: LogoutRules,
+    startTime: number,
+    log: Log | undefined,
+  ) {
+    this.#service = service;
+    this.#rules = rules;
     this.#startTime = startTime;
     this.#log = log;
   }
@@ -58,6 +69,34 @@ export class LostLocks {
     return lockKey === undefined
       ? undefined
       : [noteIdOf(keyspace, key), idOf(keyspace.database, lockKey)];
+  }
+
+  /**
+   * Whether a write whose client has gone has to be refused. It may have waited through a stall, so it
+   * is refused if its key is the session of this lock, and another holder may have saved meanwhile.
+   */
+  refusesAbandoned(
+    taken: Pick<TakenLock, "key" | "token">,
+    keyspace: Keyspace,
+    key: string,
+  ): boolean {
+    // The lock protects only its session.
+    if (key === taken.key || key !== this.#rules.sessionOfLock(taken.key)) return false;
+    const lock = storedLock({ keyspace, key: taken.key, token: taken.token })?.record;
+    // The lock was released or has expired, or another request has taken it.
+    if (lock === undefined) return true;
+    // After a stall this node has asked its peers for the session, but not for the lock. So only the
+    // session can show that another request has had the lock meanwhile.
+    const id = idOf(keyspace.database, key);
+    const session = keyspace.keys.lookUp(id, false)?.record;
+    // If the backing store has failed, this node has asked nobody, and any request may have saved.
+    if (session === undefined) return this.#service.backing?.isUsable(id) === false;
+    // No other request can have taken a lock that has not lapsed.
+    if (!hasLapsed(lock, keyspace.keys)) return false;
+    const saved = (session.attribute(stringName) ?? session.life).stamp;
+    const locked = lock.life.stamp;
+    // Another node has saved the session since the lock was taken.
+    return saved.tag !== locked.tag && saved.time > locked.time;
   }
 
   /** Whether this save has to be refused, which it logs. */
@@ -112,10 +151,9 @@ function lockOn(client: Client, keyspace: Keyspace, key: string): TakenLock | un
 function isLost(lock: TakenLock): boolean {
   // A client that has sent its release saves without a lock, as it could with Redis.
   if (!isOfRequest(lock) || isReleaseSent(lock)) return false;
-  const { keyspace, key, token, tag } = lock;
-  const held = keyspace.heldLock(key, token, tag);
+  const held = storedLock(lock);
   // After a stall, this node may have asked its peers for the session, and not know the next holder yet.
-  return held === undefined || lock.hasEverLapsed || hasLapsed(held.record, keyspace.keys);
+  return held === undefined || lock.hasEverLapsed || hasLapsed(held.record, lock.keyspace.keys);
 }
 
 /** A renewal may write the same value with a new stamp, so only a value that is costly to hash goes by that. */

@@ -20,8 +20,8 @@ import {
   memberPrefix,
   stringName,
 } from "../keyspace/record-layout.ts";
-import { emptyText, rawOf } from "../keyspace/stored-value.ts";
 import { limits } from "../limits.ts";
+import { emptyText, rawOf } from "../resp/stored-value.ts";
 import { afterName, importNotePrefix, longIdAt, randomIdAt } from "./key-patterns.ts";
 import type { KeyUse } from "./key-uses.ts";
 import { noWords, phpId, phpIdCharsMin } from "./libraries.ts";

@@ -1,7 +1,7 @@
 /** Tells from a written value that it is no session of the library whose prefix its key has. */
 import type { Value } from "../../../session/record.ts";
 import type { Change } from "../keyspace/record-layout.ts";
-import { rawOf } from "../keyspace/stored-value.ts";
+import { rawOf } from "../resp/stored-value.ts";
 
 /** A signed token has three parts, and an encrypted one five. `eyJ` is the start of the JSON header. */
 const webToken = /^eyJ[\w-]+\.([\w-]*)\.[\w-]*(?:\.[\w-]*\.[\w-]*)?$/;

@@ -3,7 +3,7 @@ import assert from "node:assert/strict";
 import { type TestContext, test } from "node:test";
 import type { ReplicaOptions } from "../../../../src/core/replica.ts";
 import { tombstoneWarnings } from "../../../../src/daemon/health/store-warnings.ts";
-import { classifier } from "../../../../src/local/eviction-classes.ts";
+import { classifier } from "../../../../src/local/redis/sessions/eviction-classes.ts";
 import { idOf } from "../../../support/generators/session-id.ts";
 import { limits, useLimits } from "../../../support/limits.ts";
 import { MemoryBacking } from "../../../support/replica/memory-backing.ts";

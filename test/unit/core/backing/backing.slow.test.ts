@@ -430,7 +430,7 @@ test("SCAN, KEYS, DBSIZE and flushes cover what no node holds", async (t) => {
   await two("FLUSHDB");
   await flood();
   for (let round = 0; round < 8; round++) {
-    for (const { server } of sides) server.databases.garbage.step();
+    for (const { server } of sides) server.parts.garbage.step();
     cluster.advance(limits.redisGarbageAgeMs / 2);
   }
   const endless = [...backing.records.values()].filter(

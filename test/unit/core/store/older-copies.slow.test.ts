@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { type TestContext, test } from "node:test";
 import type { Classifier } from "../../../../src/core/store/eviction/eviction-class.ts";
 import { tombstoneWarnings } from "../../../../src/daemon/health/store-warnings.ts";
-import { classifier } from "../../../../src/local/eviction-classes.ts";
+import { classifier } from "../../../../src/local/redis/sessions/eviction-classes.ts";
 import { wholeDelta } from "../../../../src/session/record.ts";
 import { briefTermOf } from "../../../../src/session/tombstone.ts";
 import { idOf } from "../../../support/generators/session-id.ts";

@@ -31,7 +31,7 @@ test("an emptied collection does not exist, and garbage collection spares a recr
   cluster.advance(limits.redisGarbageAgeMs);
   const adding = two("SADD", "again", "new");
   cluster.advance(0.01);
-  sides[0].server.databases.garbage.step();
+  sides[0].server.parts.garbage.step();
   await adding;
   collect();
   assert.deepEqual(sortedItems(await one("SMEMBERS", "again")), ["new"]);

@@ -2,7 +2,7 @@
 import { strict as assert } from "node:assert";
 import { test } from "node:test";
 import { kindNames, stringName } from "../../../../src/local/redis/keyspace/record-layout.ts";
-import { storedValue } from "../../../../src/local/redis/keyspace/stored-value.ts";
+import { storedValue } from "../../../../src/local/redis/resp/stored-value.ts";
 import type { SessionService } from "../../../../src/local/service.ts";
 import { idOf } from "../../../support/generators/session-id.ts";
 import { limits } from "../../../support/limits.ts";

@@ -135,7 +135,7 @@ test("an index is dropped with its key, however the key is removed", async (t) =
   await two("DEL", "s");
   collect();
   await turn();
-  assert.equal(sides[0].server.databases.indexes.bytes, 0);
+  assert.equal(sides[0].server.parts.indexes.bytes, 0);
 });
 
 test("an index includes writes to evicted pages", async (t) => {
@@ -192,7 +192,7 @@ test("indexes keep within their memory, and one that is too large displaces no o
   useLimits({ ...smallPages, redisIndexPartBytes: 0, redisIndexMarkBytes: 0 });
   const indexBytesMax = 60_000;
   const { sides, one } = virtualRedis(t, { isLocal: true, indexBytesMax });
-  const { counters, databases } = sides[0].server;
+  const { counters, parts } = sides[0].server;
   const sizes = { a: 60, b: 60, c: 60, large: 250 };
   for (const [key, size] of Object.entries(sizes)) await one("SADD", key, ...members(size));
   const builds: number[] = [];
@@ -201,7 +201,7 @@ test("indexes keep within their memory, and one that is too large displaces no o
     assert.equal(await one("SCARD", key), `:${sizes[key]}`);
     await turn();
     builds.push(counters.indexesBuilt - before);
-    assert(databases.indexes.bytes <= indexBytesMax);
+    assert(parts.indexes.bytes <= indexBytesMax);
   }
   assert.deepEqual(builds, [1, 1, 1, 0, 0, 1, 0, 1]);
   assert.equal(counters.indexesEvicted, 3);

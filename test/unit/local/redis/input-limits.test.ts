@@ -1,7 +1,7 @@
 /** What would take too much memory is refused first. `load/every-command` tries the real sizes. */
 import { strict as assert } from "node:assert";
 import { test } from "node:test";
-import { refusals } from "../../../../src/local/redis/execution/refusals.ts";
+import { refusals } from "../../../../src/local/redis/resp/refusals.ts";
 import { limits, useLimits } from "../../../support/limits.ts";
 import { virtualRedis } from "../../../support/redis/virtual-redis.ts";
 

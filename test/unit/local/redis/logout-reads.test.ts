@@ -1,7 +1,7 @@
 /** Logout rules go by what a client was told, whatever the type of the key and the command. */
 import assert from "node:assert/strict";
 import { type TestContext, test } from "node:test";
-import { allCommands } from "../../../../src/local/redis/execution/command-table.ts";
+import { allCommands } from "../../../../src/local/redis/commands/command-table.ts";
 import { idOf } from "../../../support/generators/session-id.ts";
 import { type Ask, virtualRedis } from "../../../support/redis/virtual-redis.ts";
 

@@ -1,7 +1,7 @@
 /** Redis clients reach the sessions of Node apps only by name, and only in database 0. */
 import { strict as assert } from "node:assert";
 import { test } from "node:test";
-import { storedValue } from "../../../../src/local/redis/keyspace/stored-value.ts";
+import { storedValue } from "../../../../src/local/redis/resp/stored-value.ts";
 import type { SessionService } from "../../../../src/local/service.ts";
 import { sortedItems, virtualRedis } from "../../../support/redis/virtual-redis.ts";
 

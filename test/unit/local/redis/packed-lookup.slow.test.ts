@@ -3,8 +3,8 @@ import { strict as assert } from "node:assert";
 import { beforeEach, test } from "node:test";
 import { Prng } from "../../../../src/base/prng.ts";
 import { Loans } from "../../../../src/local/redis/collections/loans.ts";
-import { linksOf } from "../../../../src/local/redis/collections/pages.ts";
-import { refusals } from "../../../../src/local/redis/execution/refusals.ts";
+import { linksOf } from "../../../../src/local/redis/keyspace/pages.ts";
+import { refusals } from "../../../../src/local/redis/resp/refusals.ts";
 import { useLimits } from "../../../support/limits.ts";
 import type { RedisReply } from "../../../support/redis/redis-replies.ts";
 import { type Ask, sortedItems, virtualRedis } from "../../../support/redis/virtual-redis.ts";
@@ -74,7 +74,7 @@ test("a packed index follows concurrent writes to two trees", async (t) => {
   );
   for (const { server } of sides) {
     assert.equal(server.counters.indexesBuilt, 1);
-    assert(server.databases.indexes.bytes < 5_000);
+    assert(server.parts.indexes.bytes < 5_000);
   }
 });
 

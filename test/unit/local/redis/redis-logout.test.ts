@@ -309,7 +309,8 @@ test("a dropped write is reported with its rule and prefix, and with a remedy if
   const key = `shiro:session:${uuid}`;
   const { server, quick, slow } = await loggedIn(t, key);
   const warnings = new DroppedWriteWarnings(new LogoutRules());
-  const look = (nowMs = 0) => warnings.look(server.databases.dropped.all, nowMs)[0]?.text ?? "";
+  const look = (nowMs = 0) =>
+    warnings.look(server.parts.sessions.dropped.all, nowMs)[0]?.text ?? "";
   await quick.ask("DEL", key);
   assert.equal(look(), "");
   await slow.ask("SET", key, "late");
@@ -329,7 +330,7 @@ test("a single dropped write is a warning if it comes over a minute after the lo
   const isRemarkAfter = async (ms: number) => {
     cluster.advance(ms);
     await one("SET", key, "again");
-    return warnings.look(sides[0].server.databases.dropped.all, 0)[0]?.isRemark;
+    return warnings.look(sides[0].server.parts.sessions.dropped.all, 0)[0]?.isRemark;
   };
   await two("SETEX", key, "3600", "ada");
   await two("DEL", key);

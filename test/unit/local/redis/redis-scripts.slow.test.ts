@@ -1,9 +1,9 @@
 /** Where scripts differ from Redis on purpose: their limits, their keys and what they can reach. */
 import { strict as assert } from "node:assert";
 import { type TestContext, test } from "node:test";
-import { type Refusal, refusals } from "../../../../src/local/redis/execution/refusals.ts";
+import { scriptCache } from "../../../../src/local/redis/call/script-cache.ts";
 import { shaOf } from "../../../../src/local/redis/lua/lua-engine.ts";
-import { scriptCache } from "../../../../src/local/redis/lua/script-cache.ts";
+import { type Refusal, refusals } from "../../../../src/local/redis/resp/refusals.ts";
 import { limits } from "../../../support/limits.ts";
 import { RedisClient } from "../../../support/redis/redis-client.ts";
 import { redisConnection } from "../../../support/redis/redis-connection.ts";

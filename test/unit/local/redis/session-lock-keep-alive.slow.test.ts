@@ -217,7 +217,7 @@ test("a lock that another thread waits for outlasts a sidecar that stops as plan
   const { connect, server, node, cluster, isFree } = siteOf(t);
   await connect(take(lock, containedWorker));
   await connect(take(lock, containedWorker));
-  server.databases.locks.endKeepAlives();
+  server.parts.sessions.locks.endKeepAlives();
   node.leave();
   cluster.advance(9_000);
   assert.equal(await isFree(), false);
@@ -247,7 +247,7 @@ for (const isRenewed of [true, false]) {
   test(`a request ${isRenewed ? "goes on waiting for a renewed" : "fails at an orphaned"} lock`, async (t) => {
     const { connect, pass, server } = siteOf(t);
     await connect(take(lock, containedWorker, 300_000));
-    if (!isRenewed) server.databases.locks.endKeepAlives();
+    if (!isRenewed) server.parts.sessions.locks.endKeepAlives();
     const { socket, send } = await connect();
     for (let round = 0; round < 4; round++) {
       await send(take(lock, "rival"));

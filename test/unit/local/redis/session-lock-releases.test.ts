@@ -148,15 +148,17 @@ test("a lock is released by its token, and only by that, while the backing store
 test("asking whether a lock is lost reads nothing from the backing store", async (t) => {
   const backing = new MemoryBacking();
   const { cluster, sides, two } = virtualRedis(t, {}, { backing });
-  const keyspace = sides[1].server.databases.get(0);
+  const { databases, sessions } = sides[1].server.parts;
+  const isLost = () =>
+    sessions.lostLocks.refusesAbandoned({ key: lock, token: "token" }, databases.get(0), session);
   assert.equal(await two(...take), "+OK");
   cluster.advance(1_000);
   const { reads } = backing;
-  assert.equal(keyspace.hasLostLock(session, lock, "token"), true, "the session is unknown");
+  assert.equal(isLost(), true, "the session is unknown");
   cluster.advance(1_000);
   assert.equal(backing.reads, reads);
   assert.equal(await two("GET", session), null);
-  assert.equal(keyspace.hasLostLock(session, lock, "token"), false, "nobody has saved it");
+  assert.equal(isLost(), false, "nobody has saved it");
 });
 
 for (const [name, key, release, isAtOnce] of [
@@ -243,7 +245,7 @@ for (const way of ["socket", "port"]) {
       if (worker) {
         worker.kill();
         await once(worker, "exit");
-        server.databases.locks.renew();
+        server.parts.sessions.locks.renew();
       }
       for (const command of release) await stalled.ask(...command);
       await later.ask("DEL", lock);

@@ -1,7 +1,7 @@
 /** Scripts that use keys which are not in KEYS. */
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { refusals } from "../../../../src/local/redis/execution/refusals.ts";
+import { refusals } from "../../../../src/local/redis/resp/refusals.ts";
 import { virtualRedis } from "../../../support/redis/virtual-redis.ts";
 
 test("a script that reads before it writes is atomic on the keys that it finds", async (t) => {

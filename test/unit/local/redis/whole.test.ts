@@ -1,7 +1,7 @@
 /** A transaction or script runs whole or not at all, whatever has left the memory. */
 import { strict as assert } from "node:assert";
 import { beforeEach, type TestContext, test } from "node:test";
-import { refusals } from "../../../../src/local/redis/execution/refusals.ts";
+import { refusals } from "../../../../src/local/redis/resp/refusals.ts";
 import { useLimits } from "../../../support/limits.ts";
 import type { RedisReply } from "../../../support/redis/redis-replies.ts";
 import { type Ask, virtualRedis } from "../../../support/redis/virtual-redis.ts";

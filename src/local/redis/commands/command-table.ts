@@ -1,19 +1,19 @@
-import { channelCommands } from "../commands/channels.ts";
-import { connectionCommands } from "../commands/connection.ts";
-import { counterCommands } from "../commands/counters.ts";
-import { expiryCommands } from "../commands/expiry.ts";
-import { hashCommands } from "../commands/hashes.ts";
-import { keyCommands } from "../commands/keys.ts";
-import { listCommands } from "../commands/lists.ts";
-import { scriptCommands } from "../commands/scripts.ts";
-import { setCommands } from "../commands/sets.ts";
-import { sortedSetCommands } from "../commands/sorted-sets.ts";
-import { stringCommands } from "../commands/strings.ts";
-import { transactionCommands } from "../commands/transactions.ts";
-import { waitCommand } from "../commands/wait.ts";
+import { argumentsFrom, type Command, isWrite } from "../call/command.ts";
 import type { Arguments } from "../resp/arguments.ts";
 import type { ReplyWriter } from "../resp/reply-writer.ts";
-import { argumentsFrom, type Command, isWrite } from "./command.ts";
+import { channelCommands } from "./channels.ts";
+import { connectionCommands } from "./connection.ts";
+import { counterCommands } from "./counters.ts";
+import { expiryCommands } from "./expiry.ts";
+import { hashCommands } from "./hashes.ts";
+import { keyCommands } from "./keys.ts";
+import { listCommands } from "./lists.ts";
+import { scriptCommands } from "./scripts.ts";
+import { setCommands } from "./sets.ts";
+import { sortedSetCommands } from "./sorted-sets.ts";
+import { stringCommands } from "./strings.ts";
+import { transactionCommands } from "./transactions.ts";
+import { waitCommand } from "./wait.ts";
 
 /** Writes an entry of COMMAND INFO, with empty ACL categories, tips, key specs and subcommands. */
 function describe(reply: ReplyWriter, command: Command): void {

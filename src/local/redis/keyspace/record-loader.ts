@@ -1,10 +1,10 @@
 import type { Need, Resolved } from "../../../core/reads/doubts.ts";
 import { limits as readsLimits } from "../../../core/reconcile/limits.ts";
 import type { SessionService } from "../../service.ts";
-import { chainOf, childrenOf } from "../collections/pages.ts";
-import type { Flushes } from "../keyspace/flushes.ts";
-import { chainMark, flushesId } from "../keyspace/key-ids.ts";
 import { limits } from "../limits.ts";
+import type { Flushes } from "./flushes.ts";
+import { chainMark, flushesId } from "./key-ids.ts";
+import { chainOf, childrenOf } from "./pages.ts";
 
 type Batch = readonly [ids: readonly string[], need: Need];
 /** An undefined batch ends the turn, so that a large collection does not hold up other clients. */

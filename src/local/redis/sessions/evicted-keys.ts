@@ -1,8 +1,8 @@
-import type { Classifier } from "../core/store/eviction/eviction-class.ts";
-import type { StoredRecord } from "../core/store/stored-record.ts";
+import type { Classifier } from "../../../core/store/eviction/eviction-class.ts";
+import type { StoredRecord } from "../../../core/store/stored-record.ts";
+import { limits } from "../../limits.ts";
 import { keyOfRecord } from "./eviction-classes.ts";
-import { limits } from "./limits.ts";
-import { patternOf } from "./redis/sessions/key-patterns.ts";
+import { patternOf } from "./key-patterns.ts";
 
 export interface EvictedPattern {
   /** See `patternOf`. */

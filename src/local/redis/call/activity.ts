@@ -1,7 +1,7 @@
 import type { Connections } from "../../socket/connections.ts";
 import type { SocketCounters } from "../../socket/socket-counters.ts";
-import type { RefusalCounters } from "../execution/refusals.ts";
 import { limits } from "../limits.ts";
+import type { RefusalCounters } from "../resp/refusals.ts";
 
 /** The calls of one command. Only some are timed, since reading the clock would slow a GET. */
 export class Calls {

@@ -1,11 +1,10 @@
 /** Derives a record's eviction class from the layout that its socket wrote; see redis/LAYOUT.md. */
-import { importMarkPrefix } from "../base/import-marks.ts";
-import type { Classifier, EvictionClass } from "../core/store/eviction/eviction-class.ts";
-import type { StoredRecord } from "../core/store/stored-record.ts";
-import { isFixed } from "../session/record.ts";
-import { holderName } from "./native/atomic-commands.ts";
-import { ownerIdName } from "./redis/collections/pages.ts";
-import { Glob } from "./redis/keyspace/glob.ts";
+import { importMarkPrefix } from "../../../base/import-marks.ts";
+import type { Classifier, EvictionClass } from "../../../core/store/eviction/eviction-class.ts";
+import type { StoredRecord } from "../../../core/store/stored-record.ts";
+import { isFixed } from "../../../session/record.ts";
+import { holderName } from "../../native/atomic-commands.ts";
+import { Glob } from "../keyspace/glob.ts";
 import {
   chainMark,
   databaseCount,
@@ -16,8 +15,9 @@ import {
   parseId,
   reservedPrefix,
   treePrefix,
-} from "./redis/keyspace/key-ids.ts";
-import { listIn } from "./redis/keyspace/list-value.ts";
+} from "../keyspace/key-ids.ts";
+import { listIn } from "../keyspace/list-value.ts";
+import { ownerIdName } from "../keyspace/pages.ts";
 import {
   databaseMark,
   isSet,
@@ -25,17 +25,17 @@ import {
   kindNames,
   stringName,
   valueIn,
-} from "./redis/keyspace/record-layout.ts";
-import { rawOf } from "./redis/keyspace/stored-value.ts";
-import { isKeyRing } from "./redis/sessions/list-uses.ts";
-import { isLock } from "./redis/sessions/lock-keys.ts";
-import { LogoutRules } from "./redis/sessions/logout-rules.ts";
+} from "../keyspace/record-layout.ts";
+import { rawOf } from "../resp/stored-value.ts";
+import { isKeyRing } from "./list-uses.ts";
+import { isLock } from "./lock-keys.ts";
+import { LogoutRules } from "./logout-rules.ts";
 import {
   isCreatedSession,
   isProbableIndex,
   isProbableList,
   isProbableSession,
-} from "./redis/sessions/session-signs.ts";
+} from "./session-signs.ts";
 
 /** `evictLast` has patterns of keys and ids in the syntax of `KEYS`. */
 export function classifier(options: {

@@ -1,56 +1,72 @@
 import type { BackingService, SessionService } from "../../service.ts";
-import { Collection } from "../collections/collection.ts";
+import type { Indexes } from "../collections/indexes.ts";
 import type { Databases } from "../keyspace/databases.ts";
+import type { GarbageCollector } from "../keyspace/garbage-collector.ts";
 import { keyOfBytes } from "../keyspace/key-ids.ts";
 import type { Keyspace } from "../keyspace/keyspace.ts";
-import type { CollectionKind, Entry, Kind, Slot } from "../keyspace/record-layout.ts";
+import type { CollectionKind } from "../keyspace/record-layout.ts";
+import type { RecordLoader } from "../keyspace/record-loader.ts";
 import type { ScanCursors } from "../keyspace/scan-cursors.ts";
 import { limits } from "../limits.ts";
-import type { ScriptCache } from "../lua/script-cache.ts";
 import type { Channels } from "../pubsub/channels.ts";
 import type { KeyEvents } from "../pubsub/key-events.ts";
-import type { Activity } from "../reporting/activity.ts";
 import type { Arguments } from "../resp/arguments.ts";
+import type { Oversize, Refusal } from "../resp/refusals.ts";
 import type { ReplyWriter } from "../resp/reply-writer.ts";
-import type { ClientState } from "../server/client-state.ts";
-import { isLockField } from "../sessions/logout-rules.ts";
-import type { RecordLoader } from "./record-loader.ts";
-import type { Oversize, Refusal } from "./refusals.ts";
+import type { KeyLimits } from "../sessions/key-limits.ts";
+import type { Sessions } from "../sessions/sessions.ts";
+import type { Activity } from "./activity.ts";
+import type { ClientState, SharedLease } from "./client-state.ts";
+import type { ScriptCache } from "./script-cache.ts";
+
+/** The parts of a server that its commands work with; server/server-parts.ts builds them. */
+export interface ServerParts {
+  readonly service: SessionService;
+  readonly databases: Databases;
+  readonly loader: RecordLoader;
+  readonly garbage: GarbageCollector;
+  readonly cursors: ScanCursors;
+  readonly indexes: Indexes;
+  readonly channels: Channels;
+  readonly events: KeyEvents;
+  readonly sessions: Sessions;
+  readonly keyLimits: KeyLimits;
+  readonly scripts: ScriptCache;
+  readonly activity: Activity;
+}
 
 /** One execution of a command. It writes exactly one reply. */
-export interface Call {
+export interface Call extends ServerParts {
   readonly command: Command;
   readonly args: Arguments;
   /** The keys that the command names, as text. */
   readonly keys: readonly string[];
   /** The ids of the records that may hold these keys. The first is the first key's own id. */
-  readonly ids: readonly string[];
+  ids: readonly string[];
   readonly client: ClientState;
   readonly reply: ReplyWriter;
   /** The database that the client has selected. */
   readonly keyspace: Keyspace;
-  readonly databases: Databases;
-  readonly service: SessionService;
-  readonly loader: RecordLoader;
   readonly runner: Runner;
-  readonly cursors: ScanCursors;
-  readonly scripts: ScriptCache;
-  readonly channels: Channels;
-  readonly events: KeyEvents;
-  readonly activity: Activity;
   /** Whether it runs inside a transaction or a script, and so cannot wait. */
   readonly isQueued: boolean;
+  /** Whether a script runs it. */
+  readonly isScripted: boolean;
   /** Whether it holds a lease or needs none; see claims.ts. */
   mayClaim: boolean;
   /** How often it has restarted because it lacked a lease. */
-  readonly restarts: number;
+  restarts: number;
+  /** Whether its last wait has just brought its records up to date, or as far as that is possible. */
+  isLoaded: boolean;
+  /** The lease under which it is about to run. */
+  lease: SharedLease | undefined;
   /** The pages that earlier attempts have missed. */
   missedPages: readonly string[];
   /** How often it has waited for an index. */
   indexWaits: number;
   /** How often it has waited for earlier writes to be sent. */
   sendWaits: number;
-  /** When it first had to wait; see waits.ts. */
+  /** When it first had to wait; see local/waits.ts. */
   startMs: number | undefined;
 }
 
@@ -89,7 +105,7 @@ export interface ArgumentList {
 
 /**
  * Describes how a command runs. Only MULTI, EXEC, DISCARD, SELECT, DEL and UNLINK are also known by
- * name to the files beside this one. Commands that the sidecar lacks are listed in command-names.ts
+ * name outside commands/. Commands that the sidecar lacks are listed in server/command-names.ts
  * for the log, and in migration/command-usage.ts for `import --check`.
  */
 export interface Command {
@@ -113,7 +129,7 @@ export interface Command {
   readonly inScripts?: "never";
   /** It uses all pages of a large collection. With `items` its index must hold them all at once. */
   readonly index?: "count" | "items";
-  /** Where it names fields or members, whose pages a transaction loads first; see whole.ts. */
+  /** Where it names fields or members, whose pages a transaction loads first; see atomic-steps.ts. */
   readonly items?: (args: Arguments) => readonly [first: number, step: number];
   /** Its second key takes over the pages of its first. */
   readonly movesKey?: true;
@@ -210,7 +226,7 @@ export function writtenItems(command: Command, args: Arguments): number {
 }
 
 /** Whether the heap allows so many keys or written items in one turn. */
-export function fitsOneStep(count: number, { indexes }: Keyspace): boolean {
+export function fitsOneStep(count: number, { indexes }: ServerParts): boolean {
   if (count <= limits.redisAtOnceFreeMax) return true;
   return count * limits.redisAtOnceItemBytes <= indexes.bytesMax;
 }
@@ -258,57 +274,6 @@ export function argumentsFrom({ args }: Call, first: number, end: number = args.
   return Array.from({ length: end - first }, (_, at) => args.raw(first + at));
 }
 
-/**
- * Looks up a key for a command that reads. `kind` is the type whose content the reply shows, if it
- * shows any. Reads have to come here, since logout rules judge a write by what its client was told.
- */
-export function findFor(call: Call, key: string, kind?: Kind): Entry | undefined {
-  const slot = call.keyspace.locate(key);
-  const found = call.keyspace.exists(slot) ? slot : undefined;
-  noteRead(call, slot, found !== undefined, kind);
-  return found;
-}
-
-function noteRead({ client, databases }: Call, slot: Slot, exists: boolean, kind?: Kind): void {
-  const { key } = slot;
-  const record = slot.held?.record;
-  if (record?.place === "tombstones") databases.uses.missed(key);
-  if (record === undefined || !exists) client.readSet.missed(key);
-  else if (slot.kind !== kind) client.readSet.found(key, record);
-  else client.readSet.read(key, record.life.stamp.time, record.floor.time);
-}
-
-export type RunOn = (call: Call, items: Collection) => void;
-
-/** Makes a command that reads a collection of this kind, which may be missing. */
-export function reading(kind: CollectionKind, run: RunOn): Run {
-  return on(kind, true, run);
-}
-
-/** Makes a command that writes a collection. Unlike a read, it tells its client of no logout. */
-export function writing(kind: CollectionKind, run: RunOn): Run {
-  return on(kind, false, run);
-}
-
-function on(kind: CollectionKind, isRead: boolean, run: RunOn): Run {
-  return (call) => {
-    const { args, keyspace, reply } = call;
-    const slot = keyspace.locate(keyOf(call));
-    const exists = keyspace.exists(slot);
-    if (exists && slot.kind !== kind) return reply.refuse("wrongType");
-    const isOfSession = isRead && !(args.count === 3 && isLockField(slot.key, args.raw(2)));
-    if (isOfSession) noteRead(call, slot, exists, kind);
-    run(call, new Collection(keyspace, slot, kind, exists, mayWait(call)));
-  };
-}
-
-/** Writes the changes of a collection. Returns false if it has replied with a refusal. */
-export function commit({ client, reply }: Call, items: Collection, isNew = false): boolean {
-  const refusal = items.commit(client.readSet, isNew, client.inUse);
-  if (refusal !== undefined) reply.refuse(refusal);
-  return refusal === undefined;
-}
-
 /** Returns false if it has refused the command, because one of these patterns is too long. */
 export function checkPatterns({ args, reply }: Call, first: number, end = first + 1): boolean {
   for (let at = first; at < end; at++) {
@@ -326,7 +291,7 @@ export function hasCapacityForNames(
   names: readonly string[],
 ): boolean {
   const bytes = names.reduce((sum, name) => sum + name.length + limits.redisNameBytes, usedBytes);
-  const hasRoom = bytes <= call.keyspace.indexes.bytesMax;
+  const hasRoom = bytes <= call.indexes.bytesMax;
   if (!hasRoom) call.reply.refuse("namesTooMany");
   return hasRoom;
 }

@@ -4,11 +4,11 @@
  * commands.
  */
 
+import type { Slices } from "../call/client-state.ts";
+import { type Call, isWrite } from "../call/command.ts";
 import type { Snapshot } from "../collections/item-lookup.ts";
 import type { Source } from "../collections/loans.ts";
 import { limits } from "../limits.ts";
-import type { Slices } from "../server/client-state.ts";
-import { type Call, isWrite } from "./command.ts";
 
 const referenceBytes = 8;
 
@@ -17,14 +17,14 @@ const referenceBytes = 8;
  * what the slices keep in memory.
  */
 export function runSlices(call: Call, slices: Slices, source?: Source): void {
-  const { client, isQueued, keyspace, reply } = call;
+  const { client, indexes, isQueued, reply } = call;
   if (isQueued) {
     // Only a command that reads writes a long reply.
     while (!slices.next().done) if (reply.isOver && !isWrite(call.command)) return;
   } else if (!slices.next().done) {
     client.slices = slices;
     const disconnect = () => client.connection.drop("does not read");
-    client.endLoan = source && keyspace.indexes.loans.add(source, disconnect);
+    client.endLoan = source && indexes.loans.add(source, disconnect);
   }
 }
 

@@ -4,13 +4,13 @@ import type { InUseMarks } from "../../../core/store/eviction/records-in-use.ts"
 import type { Lease } from "../../service.ts";
 import type { Connection } from "../../socket/connection.ts";
 import type { RecentKeys } from "../../socket/recent-keys.ts";
-import type { LockWait } from "../execution/lock-waits.ts";
 import type { Keyspace } from "../keyspace/keyspace.ts";
 import type { Subscriber } from "../pubsub/channels.ts";
 import type { Arguments } from "../resp/arguments.ts";
+import type { Refusal } from "../resp/refusals.ts";
 import type { TakenLock } from "../sessions/lock-state.ts";
+import type { LockWait } from "../sessions/lock-waits.ts";
 import type { ReadSet } from "../sessions/read-set.ts";
-import type { Logins } from "./logins.ts";
 
 /** A long command; see slices.ts. Each slice yields the bytes that it keeps until the next one. */
 export type Slices = Generator<number, void, void>;
@@ -35,12 +35,19 @@ export interface SharedLease {
   readonly scopes: readonly LeaseScope[];
   /** The number of commands that have run under it. */
   users: number;
+  /** The number of commands after the first that it was planned for. */
+  readonly followers: number;
+}
+
+export interface PasswordCheck {
+  /** Returns undefined if the password is right. */
+  logIn(connection: Connection, password: string): Refusal | undefined;
 }
 
 export interface ClientState extends Subscriber {
   readonly id: number;
   /** This is undefined for a client of the Unix socket, which needs no password. */
-  readonly logins: Logins | undefined;
+  readonly logins: PasswordCheck | undefined;
   isAuthenticated: boolean;
   name: string;
   database: number;

@@ -1,5 +1,5 @@
+import { findCommand } from "../commands/command-table.ts";
 import type { Arguments } from "../resp/arguments.ts";
-import { findCommand } from "./command-table.ts";
 
 /** A warning may name these Redis commands, which the sidecar lacks. */
 const unsupported = wordsOf(`

@@ -13,15 +13,9 @@ import type { StoredRecord } from "../../../core/store/stored-record.ts";
 import { hashId } from "../../../session/fingerprint.ts";
 import type { Value } from "../../../session/record.ts";
 import type { KeyService } from "../../service.ts";
-import {
-  chainMark,
-  isPageId,
-  pagePrefix,
-  reservedPrefix,
-  treePrefix,
-} from "../keyspace/key-ids.ts";
-import { isMarked, kindOf } from "../keyspace/record-layout.ts";
-import { storedValue } from "../keyspace/stored-value.ts";
+import { storedValue } from "../resp/stored-value.ts";
+import { chainMark, isPageId, pagePrefix, reservedPrefix, treePrefix } from "./key-ids.ts";
+import { isMarked, kindOf } from "./record-layout.ts";
 
 /** This attribute of a page holds its key's id. RENAME updates it only in a tree's top page. */
 export const ownerIdName = `${reservedPrefix}of`;

@@ -5,20 +5,20 @@
  * A change only puts its id into a ring. The ring is examined every few seconds, so the work does not
  * grow with the load, and a busy node sees a sample. Changes from peers count too, so any node can tell.
  */
-import { lru } from "../base/lru.ts";
-import { Ring } from "../base/ring.ts";
-import type { Change } from "../core/store/change.ts";
-import type { StoredRecord } from "../core/store/stored-record.ts";
+import { lru } from "../../../base/lru.ts";
+import { Ring } from "../../../base/ring.ts";
+import type { Change } from "../../../core/store/change.ts";
+import type { StoredRecord } from "../../../core/store/stored-record.ts";
+import { limits } from "../../limits.ts";
+import { isPlain, parseId } from "../keyspace/key-ids.ts";
+import { isNative, kindOf } from "../keyspace/record-layout.ts";
 import { isKey } from "./eviction-classes.ts";
-import { limits } from "./limits.ts";
-import { isPlain, parseId } from "./redis/keyspace/key-ids.ts";
-import { isNative, kindOf } from "./redis/keyspace/record-layout.ts";
-import { randomIdAt } from "./redis/sessions/key-patterns.ts";
-import type { KeyUses } from "./redis/sessions/key-uses.ts";
-import { springKeys } from "./redis/sessions/libraries.ts";
-import { LogoutRules } from "./redis/sessions/logout-rules.ts";
-import { type Exclusion, type FoundForm, SessionForms } from "./redis/sessions/session-forms.ts";
-import { isProbableSession, useOf } from "./redis/sessions/session-signs.ts";
+import { randomIdAt } from "./key-patterns.ts";
+import type { KeyUses } from "./key-uses.ts";
+import { springKeys } from "./libraries.ts";
+import { LogoutRules } from "./logout-rules.ts";
+import { type Exclusion, type FoundForm, SessionForms } from "./session-forms.ts";
+import { isProbableSession, useOf } from "./session-signs.ts";
 
 export interface KeyFindings {
   /** The entries of `local.redisLogoutRules`. */

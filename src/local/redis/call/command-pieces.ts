@@ -4,15 +4,15 @@
  * are then joined.
  */
 
-import { digitsOf, linksOf } from "../collections/pages.ts";
 import { keyOfBytes } from "../keyspace/key-ids.ts";
 import type { Keyspace } from "../keyspace/keyspace.ts";
+import { digitsOf, linksOf } from "../keyspace/pages.ts";
 import { type CollectionKind, nameOfItem } from "../keyspace/record-layout.ts";
 import { limits } from "../limits.ts";
 import type { Arguments } from "../resp/arguments.ts";
-import type { Slices } from "../server/client-state.ts";
+import { refusals } from "../resp/refusals.ts";
+import type { Slices } from "./client-state.ts";
 import { type Call, type Command, isWrite, type Piece } from "./command.ts";
-import { refusals } from "./refusals.ts";
 
 /** Undefined stands for a slice that was spent on sorting. */
 export type Pieces = Iterable<Piece | undefined>;

@@ -1,13 +1,11 @@
 import type { SessionService } from "../../service.ts";
-import type { Call } from "../execution/command.ts";
+import type { Call } from "../call/command.ts";
 import type { Databases } from "../keyspace/databases.ts";
 import { Glob } from "../keyspace/glob.ts";
 import { databaseCount } from "../keyspace/key-ids.ts";
 import { estimateKeys } from "../keyspace/key-listing.ts";
 import { eventLetters, eventsKey } from "../pubsub/key-events.ts";
-
-/** The Redis version that is reported. It is the lowest that all clients accept. */
-export const redisVersion = "7.2.0";
+import { redisVersion } from "../resp/redis-version.ts";
 
 type Section = (call: Call) => Readonly<Record<string, string | number>>;
 

@@ -19,15 +19,16 @@ import type { Keyspace } from "../keyspace/keyspace.ts";
 import { type Entry, keepAliveMark } from "../keyspace/record-layout.ts";
 import { limits } from "../limits.ts";
 import type { Arguments } from "../resp/arguments.ts";
-import type { HeldLocks } from "../sessions/held-locks.ts";
-import { phpLockSuffix } from "../sessions/lock-keys.ts";
-import { type Certainty, phpLockOf } from "../sessions/php-locks.ts";
+import type { HeldLocks } from "./held-locks.ts";
+import { phpLockSuffix } from "./lock-keys.ts";
+import type { LogoutRules } from "./logout-rules.ts";
+import { type Certainty, phpLockOf } from "./php-locks.ts";
 
 interface LockCall {
   readonly args: Arguments;
   readonly keyspace: Keyspace;
   readonly client: { readonly connection: Connection };
-  readonly databases: { readonly locks: HeldLocks };
+  readonly sessions: { readonly locks: HeldLocks; readonly rules: LogoutRules };
 }
 
 /**
@@ -52,8 +53,8 @@ export class LockWait {
   #seen = { deadlineMs: 0, sinceMs: 0 };
 
   /** Notes the client's next command. If that is a hopeless try, the caller has to close the connection. */
-  admit(args: Arguments, keyspace: Keyspace): "runs" | "hopeless" {
-    if (triedLockOf(args, keyspace) === undefined) {
+  admit(args: Arguments, keyspace: Keyspace, rules: LogoutRules): "runs" | "hopeless" {
+    if (triedLockOf(args, keyspace, rules) === undefined) {
       this.#state = "idle";
       this.#denials = 0;
       return "runs";
@@ -65,17 +66,17 @@ export class LockWait {
 
   /** Notes a reply to `SET` that is no error. `rival` is the lock, if another request has it. */
   answered(call: LockCall, rival: Entry | undefined): void {
-    const { args, databases, keyspace } = call;
+    const { args, sessions, keyspace } = call;
     // This `SET` was no try for a session lock.
     if (this.#state !== "asked") return;
     this.#state = "answered";
     // The client has got the lock.
     if (rival === undefined) return;
-    databases.locks.denied(rival.id, args.raw(2));
+    sessions.locks.denied(rival.id, args.raw(2));
     // The key may be the lock of a job, whose TTL and whose waiting clients are left alone.
     if (!isSurelySessionLock(call, rival)) return;
     // An older version of the sidecar may store a lock without a TTL, and the holder may be dead.
-    if (rival.held.expiresAtMs === 0) keyspace.renewLock(rival.held, limits.redisLockTtlMsMax);
+    if (rival.held.expiresAtMs === 0) keyspace.mark(rival.held, [], limits.redisLockTtlMsMax);
     this.#countDenial(call, rival);
   }
 
@@ -94,14 +95,21 @@ export class LockWait {
 }
 
 /** A lock that has had a keep-alive was confirmed by the node of its holder. */
-function isSurelySessionLock({ args, keyspace }: LockCall, rival: Entry): boolean {
-  return rival.held.record.has(keepAliveMark.name) || triedLockOf(args, keyspace) === "certain";
+function isSurelySessionLock({ args, keyspace, sessions }: LockCall, rival: Entry): boolean {
+  return (
+    rival.held.record.has(keepAliveMark.name) ||
+    triedLockOf(args, keyspace, sessions.rules) === "certain"
+  );
 }
 
 /** Tells how surely the command asks for a lock of phpredis, or returns undefined if it does not. */
-function triedLockOf(args: Arguments, keyspace: Keyspace): Certainty | undefined {
+function triedLockOf(
+  args: Arguments,
+  keyspace: Keyspace,
+  rules: LogoutRules,
+): Certainty | undefined {
   // Every command passes here, so the cheapest tests come first.
   if (args.count < 4 || !args.id.endsWith(phpLockSuffix)) return undefined;
   if (args.word(0) !== "SET" || args.word(3) !== "NX") return undefined;
-  return phpLockOf(keyspace, args.id, args.raw(2));
+  return phpLockOf(keyspace, rules, args.id, args.raw(2));
 }

@@ -1,10 +1,10 @@
 import { LimitRefusals } from "../../limit-refusals.ts";
-import { loggedNameOf } from "../execution/command-names.ts";
-import { findCommand } from "../execution/command-table.ts";
-import type { Oversize, Refusal } from "../execution/refusals.ts";
-import type { Keyspace } from "../keyspace/keyspace.ts";
+import { findCommand } from "../commands/command-table.ts";
 import type { Arguments } from "../resp/arguments.ts";
 import type { Overlong } from "../resp/command-stream.ts";
+import type { Oversize, Refusal } from "../resp/refusals.ts";
+import type { KeyLimits } from "../sessions/key-limits.ts";
+import { loggedNameOf } from "./command-names.ts";
 
 /** These refusals are for limits that Redis lacks, or sets far higher. */
 const limitRefusals = [
@@ -103,9 +103,9 @@ export class RefusedCommands {
   }
 
   /** Such a command ends its connection, and PHP then only logs that it could not save. */
-  noteOverlong({ start, argumentBytes }: Overlong, keyspace: Keyspace): void {
+  noteOverlong({ start, argumentBytes }: Overlong, keyLimits: KeyLimits): void {
     const key = firstKeyOf(start);
-    const oversize = key === undefined ? undefined : keyspace.oversizeOf(key, argumentBytes);
+    const oversize = key === undefined ? undefined : keyLimits.oversizeOf(key, argumentBytes);
     this.#noteLimit(oversize ? "tooLarge" : "commandTooLong", start, oversize);
   }
 

@@ -1,8 +1,8 @@
-import { Origin } from "../core/store/packed/live-sessions.ts";
-import type { StoredRecord } from "../core/store/stored-record.ts";
+import { Origin } from "../../../core/store/packed/live-sessions.ts";
+import type { StoredRecord } from "../../../core/store/stored-record.ts";
+import { isPlain } from "../keyspace/key-ids.ts";
+import { stringName } from "../keyspace/record-layout.ts";
 import { isKey } from "./eviction-classes.ts";
-import { isPlain } from "./redis/keyspace/key-ids.ts";
-import { stringName } from "./redis/keyspace/record-layout.ts";
 
 /** A store for Node sets this attribute, also in an imported session that it has taken over. */
 const storeMarkName = "sessioncast.prefix";

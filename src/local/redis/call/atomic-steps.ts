@@ -4,8 +4,8 @@
  * The commands of a transaction say which pages those are. A script may use any page of its keys.
  */
 import type { Held } from "../../../core/commands/key-commands.ts";
-import { PageMissing, Paths, pageGroupsOf } from "../collections/pages.ts";
 import type { Keyspace } from "../keyspace/keyspace.ts";
+import { PageMissing, Paths, pageGroupsOf } from "../keyspace/pages.ts";
 import { type CollectionKind, isCollection, nameOfItem } from "../keyspace/record-layout.ts";
 import type { Arguments } from "../resp/arguments.ts";
 import { type Call, type Command, isWrite, keysOf, markInUse, mayWait } from "./command.ts";
@@ -102,7 +102,8 @@ function requireKeys(call: Call): void {
 }
 
 function requireAll(call: Call, { held, kind }: Paged, need: KeyNeed): void {
-  const { keys, indexes } = call.keyspace;
+  const { indexes } = call;
+  const { keys } = call.keyspace;
   markInUse(call, pageGroupsOf(keys, held));
   // The search for a missing page reads the whole key, whereas most scripts use a few items.
   if (need === "pages" && keys.holdsAll()) return;

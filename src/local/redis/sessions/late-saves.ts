@@ -1,0 +1,85 @@
+/**
+ * Tells whether a write is a late save: one of a request that began before its session was deleted.
+ * logout-rules.ts says which rule a key has, and read-set.ts what the writing client has seen.
+ */
+import type { Value } from "../../../session/record.ts";
+import { stampWallMs } from "../../../session/stamp.ts";
+import type { Keyspace } from "../keyspace/keyspace.ts";
+import { type Change, isTombstone, type Slot } from "../keyspace/record-layout.ts";
+import { limits } from "../limits.ts";
+import type { DroppedWrites } from "./dropped-writes.ts";
+import type { KeyUses } from "./key-uses.ts";
+import { phpLockSuffix } from "./lock-keys.ts";
+import { isPartialSpringSave, type LogoutRules } from "./logout-rules.ts";
+import type { ReadSet } from "./read-set.ts";
+import { isIndexName } from "./session-signs.ts";
+
+/** The database that is written to, and the client that writes. Every `Call` has both. */
+export interface Writer {
+  readonly keyspace: Keyspace;
+  readonly client: { readonly readSet: ReadSet };
+}
+
+export class LateSaves {
+  readonly #rules: LogoutRules;
+  readonly #dropped: DroppedWrites;
+  readonly #uses: KeyUses;
+
+  constructor(rules: LogoutRules, dropped: DroppedWrites, uses: KeyUses) {
+    this.#rules = rules;
+    this.#dropped = dropped;
+    this.#uses = uses;
+  }
+
+  /**
+   * Whether the write of a string or hash has to be dropped, which it counts for the operator.
+   * `content` is the value of a string, or the fields of a new hash.
+   */
+  drops(writer: Writer, slot: Slot, content?: Value | readonly Change[]): boolean {
+    const { id, key, held, kind } = slot;
+    const { keys } = writer.keyspace;
+    const { readSet } = writer.client;
+    const rules = this.#rules;
+    if (readSet.isReplacing(key)) return false;
+    let logoutTime = isTombstone(held) ? held.record.life.stamp.time : undefined;
+    if (held === undefined) logoutTime = keys.droppedTombstoneTime(id);
+    let isLate = false;
+    // The page after the logout may have started a new session under the same id.
+    if (kind !== undefined && held !== undefined)
+      isLate = readSet.isOfEarlierLife(key, held.record);
+    else if (typeof content === "object" && isPartialSpringSave(content)) {
+      isLate = rules.dropsPartialSave(key, logoutTime !== undefined);
+    }
+    let sinceLogoutMs: number | undefined;
+    if (!isLate && logoutTime !== undefined && this.#isBeforeLogout(writer, key, logoutTime)) {
+      isLate = content === undefined || !rules.isOtherUse(key, content);
+      if (!readSet.isStale(key)) sinceLogoutMs = keys.nowMs() - stampWallMs(logoutTime);
+    }
+    if (isLate) this.#dropped.note(rules.matchOf(key), key, sinceLogoutMs);
+    else if (isTombstone(held)) {
+      const sinceMs = keys.nowMs() - stampWallMs(held.record.life.stamp.time);
+      const isRecent = sinceMs <= limits.redisSlowRequestMsMax;
+      this.#uses.revived(key, isRecent && readSet.lastUses.isUnsaved(key));
+    }
+    return isLate;
+  }
+
+  /**
+   * A set or list may be an index of sessions that has their prefix, and must get each new login. So
+   * a write to one is late only if its own client has read what the logout deleted.
+   */
+  dropsItems(writer: Writer, slot: Slot): boolean {
+    const { key } = slot;
+    return (
+      writer.client.readSet.hasRead(key) && !isIndexName(key, true) && this.drops(writer, slot)
+    );
+  }
+
+  /** A PHP request that has reconnected no longer shows what it has read, but a new login has its lock. */
+  #isBeforeLogout({ keyspace, client }: Writer, key: string, logoutTime: number): boolean {
+    const { readSet } = client;
+    if (readSet.isBeforeLogout(key, logoutTime)) return true;
+    if (readSet.hasMissed(key) || this.#rules.ruleOf(key) !== "connection") return false;
+    return isTombstone(keyspace.locate(key + phpLockSuffix, false).held);
+  }
+}

@@ -1,0 +1,218 @@
+/**
+ * A command asks here before it writes or deletes a key. The verdict says whether the write is
+ * dropped, and otherwise which marks the record gets. The client of a dropped write is told OK.
+ */
+import type { Ending } from "../../../core/commands/commands.ts";
+import type { Discard } from "../../../core/commands/key-commands.ts";
+import { returnedMark } from "../../../core/store/eviction/returning.ts";
+import type {
+  CollectionVerdict,
+  CollectionWrite,
+  Keyspace,
+  StringVerdict,
+  StringWrite,
+} from "../keyspace/keyspace.ts";
+import { linksOf } from "../keyspace/pages.ts";
+import {
+  type Change,
+  type Entry,
+  isTombstone,
+  keepAliveMark,
+  keyName,
+  lockMark,
+  type Slot,
+  stringName,
+} from "../keyspace/record-layout.ts";
+import { emptyText } from "../resp/stored-value.ts";
+import { accessNamesOf } from "./access-times.ts";
+import type { KeyUses } from "./key-uses.ts";
+import type { LateSaves, Writer } from "./late-saves.ts";
+import { isLockLike, isRenewedLock } from "./lock-keys.ts";
+import { isLockField, type LogoutRules } from "./logout-rules.ts";
+import { isCreatedSession, isLockKey, isNewSession, isProbableSession } from "./session-signs.ts";
+import { hasUserReturned, mayBeMarked } from "./succession.ts";
+
+/** What a command wants to write to a string. */
+export interface StringRequest extends StringWrite {
+  /** Whether it cannot be a save of an old session, as with NX. No logout rule applies then. */
+  readonly isNew?: boolean;
+  /** Whether it takes the lock of a request; see held-locks.ts. */
+  readonly hasKeepAlive?: boolean;
+}
+
+interface Author extends Writer {
+  /** Whether the command is one of a script. */
+  readonly isScripted: boolean;
+}
+
+const blank: StringVerdict = { marks: [], isBlank: true, isTakeover: false };
+
+export class WriteJudge {
+  readonly #rules: LogoutRules;
+  readonly #lateSaves: LateSaves;
+  readonly #uses: KeyUses;
+  /** Whether writes do not wait for peers. */
+  readonly #isLocal: boolean;
+
+  constructor(rules: LogoutRules, lateSaves: LateSaves, uses: KeyUses, isLocal: boolean) {
+    this.#rules = rules;
+    this.#lateSaves = lateSaves;
+    this.#uses = uses;
+    this.#isLocal = isLocal;
+  }
+
+  /** `begins` says whether the key does not exist yet. */
+  ofString(
+    author: Author,
+    slot: Slot,
+    begins: boolean,
+    write: StringRequest,
+  ): StringVerdict | "dropped" {
+    const { key, held } = slot;
+    const isBlank = this.#isBlank(author, slot, write);
+    if (isBlank && (!begins || isTombstone(held))) return "dropped";
+    if (!write.isNew && this.#lateSaves.drops(author, slot, write.value)) return "dropped";
+    if (isBlank) return blank;
+    const marks: Change[] = [];
+    if (this.#hasLockMark(author, slot, begins, write)) marks.push(lockMark);
+    if (write.hasKeepAlive) marks.push(keepAliveMark);
+    if (write.isNew && write.expiresAtMs === undefined) this.#uses.note(key, "counted");
+    const isHeir = begins
+      ? author.client.readSet.succession.begins(key, author.keyspace.keys)
+      : held?.record.has(returnedMark.name);
+    if (isHeir) marks.push(returnedMark);
+    const isTakeover = !begins && held?.record.has(lockMark.name) && this.#rules.isSessionLock(key);
+    return { marks, isBlank, isTakeover: isTakeover === true };
+  }
+
+  /** For `isNew`, see `StringRequest`. */
+  ofCollection(
+    author: Author,
+    write: CollectionWrite,
+    isNew: boolean,
+  ): CollectionVerdict | "dropped" {
+    const { slot, kind, changes, begins } = write;
+    const { key, held } = slot;
+    const { keys } = author.keyspace;
+    const maybeSession = kind === "hash";
+    if (!isNew && !isLocking(write)) {
+      const isLate = maybeSession
+        ? this.#lateSaves.drops(author, slot, begins ? changes : undefined)
+        : this.#lateSaves.dropsItems(author, slot);
+      if (isLate) return "dropped";
+    }
+    const marks: Change[] = [];
+    if (!begins) {
+      const accessNames = maybeSession && held ? accessNamesOf(held, changes, keys) : undefined;
+      return { marks, startsEmpty: false, accessNames };
+    }
+    if (this.#takesLock(author, slot, changes, isNew)) marks.push(lockMark);
+    if (maybeSession && author.client.readSet.succession.begins(key, keys))
+      marks.push(returnedMark);
+    // Fields that slow requests wrote on other nodes after a logout must not reappear.
+    const startsEmpty = maybeSession && isTombstone(held) && this.#rules.isReused(key);
+    return { marks, startsEmpty, accessNames: undefined };
+  }
+
+  /** Notes that the client knows the collection that it has written. Taking a lock in it shows nothing. */
+  wroteCollection(
+    { client }: Writer,
+    write: CollectionWrite,
+    isNew: boolean,
+    lifeTime: number,
+  ): void {
+    if (isLocking(write) || (isNew && !write.begins)) return;
+    client.readSet.wroteItems(write.slot.key, lifeTime);
+  }
+
+  dropsList(writer: Writer, slot: Slot): boolean {
+    return this.#lateSaves.dropsItems(writer, slot);
+  }
+
+  /** Returns the marks that a key takes along to a new name. */
+  ofRename({ keys }: Keyspace, source: Entry): readonly Change[] {
+    return mayBeMarked(source) && hasUserReturned(source, keys) ? [returnedMark] : [];
+  }
+
+  /** Says how an empty collection ends. A logout rule would take a tombstone for a logout. */
+  ofEmptied({ key, kind }: Slot): Discard {
+    const isRuled = kind === "hash" ? this.#rules.ruleOf(key) !== "off" : this.#rules.isReused(key);
+    return isRuled ? "expiry" : "tombstone";
+  }
+
+  /** Says how long the end of the record is remembered, and whether its reply waits for peers. */
+  ofDeletion(slot: Slot, isRenamed: boolean): Ending {
+    const rules = this.#rules;
+    // A guess must not displace real logouts.
+    const isMinor = !rules.isSession(slot.key);
+    const isConfirmed = !this.#isLocal || !rules.isProtected(slot.key);
+    const isLasting = this.#isSession(slot);
+    const mayYield = isRevivable(slot) && !isLasting && !rules.isSessionLock(slot.key);
+    return { isConfirmed, isMinor, isLasting, isRenamed, mayYield };
+  }
+
+  /**
+   * Notes that an existing key is about to be deleted. If it is a returning user's session, its
+   * successor inherits the protection from eviction; see succession.ts.
+   */
+  deleting({ keyspace, client }: Writer, ending: Entry, isRenamed: boolean): void {
+    if (isLockKey(ending.key, ending.held.record, this.#rules))
+      this.#uses.note(ending.key, "locked");
+    if (isRenamed || !this.#isSession(ending) || !hasUserReturned(ending, keyspace.keys)) return;
+    const key = client.readSet.succession.ends(ending.key, keyspace.keys);
+    const heir = key === undefined ? undefined : keyspace.locate(key, false);
+    if (heir !== undefined && keyspace.exists(heir) && mayBeMarked(heir))
+      keyspace.mark(heir.held, [returnedMark]);
+  }
+
+  /**
+   * PHP stores an empty session when it has found none, which may just be on its way from a peer.
+   * Such a blank removes nothing, and a tombstone stays. Not so under the rule `pool`: Gitea reads
+   * its empty session back, and cannot log in without it.
+   */
+  #isBlank({ client }: Writer, { key, held }: Slot, write: StringRequest): boolean {
+    if (write.value !== emptyText || write.isNew) return false;
+    if (!client.readSet.hasMissed(key) || client.readSet.isReplacing(key)) return false;
+    return !(isTombstone(held) && this.#rules.ruleOf(key) === "pool");
+  }
+
+  /** A lock has the mark, and so has a session that was created with NX, also after later saves. */
+  #hasLockMark(author: Author, slot: Slot, begins: boolean, write: StringRequest): boolean {
+    const { key, held } = slot;
+    const { value, expiresAtMs, isNew = false } = write;
+    if (!begins) {
+      if (isRenewedLock(slot, value)) return true;
+      return held !== undefined && isCreatedSession(key, held.record, this.#rules);
+    }
+    // A counter leaves the TTL as it is.
+    if (expiresAtMs === undefined) return false;
+    const string = { name: stringName, value };
+    if (this.#takesLock(author, slot, [string], isNew)) return true;
+    if (!isNew || expiresAtMs === 0) return false;
+    return isNewSession(key, string, expiresAtMs - author.keyspace.keys.nowMs(), this.#rules);
+  }
+
+  /** Libraries create a lock with NX or in a script. */
+  #takesLock(author: Author, slot: Slot, content: readonly Change[], isNew: boolean): boolean {
+    return (isNew || author.isScripted) && isLockLike(slot, content, this.#rules);
+  }
+
+  /** Whether the key is a session by its name, or probably one by its behaviour. */
+  #isSession({ key, held, kind }: Slot): boolean {
+    const rules = this.#rules;
+    if (rules.isSession(key)) return true;
+    if (kind === undefined || held === undefined) return false;
+    return isCreatedSession(key, held.record, rules) || isProbableSession(key, held.record, rules);
+  }
+}
+
+/** Whether the write only changes the lock that a library keeps in the fields of its session. */
+function isLocking({ slot, changes }: CollectionWrite): boolean {
+  return changes.length === 1 && isLockField(slot.key, changes[0]?.name ?? "");
+}
+
+/** Whether a plain write to the key has all that is needed to create it again. */
+function isRevivable({ kind, held }: Slot): boolean {
+  if (kind !== "hash" || held === undefined) return kind === "string";
+  return linksOf(held.record).length === 0 && !held.record.has(keyName);
+}
