@@ -1,5 +1,6 @@
 import { OperatorError } from "../base/operator-error.ts";
 import type { Client, ListOptions, SessionList } from "../client/connect.ts";
+import { asOperator } from "../client/store-switches.ts";
 import type { Stats } from "../daemon/stats/stats.ts";
 import type { Removal } from "../local/protocol/requests.ts";
 import { askStats } from "../monitor/ask-stats.ts";
@@ -13,7 +14,8 @@ export async function withClient<T>(
   timeoutMs?: number,
 ): Promise<T> {
   const { connect } = await import("../client/connect.ts");
-  const client = await connect({ socket, timeoutMs });
+  const options = { socket, timeoutMs, [asOperator]: true };
+  const client = await connect(options);
   try {
     return await work(client);
   } finally {

@@ -79,7 +79,14 @@ import {
 } from "./request-arguments.ts";
 import { decodeSession, type Session } from "./session.ts";
 import { parseStamp, stampText } from "./stamp-text.ts";
-import { failFast, namesApart, onlyUnprefixed, usedAgo, withKinds } from "./store-switches.ts";
+import {
+  asOperator,
+  failFast,
+  namesApart,
+  onlyUnprefixed,
+  usedAgo,
+  withKinds,
+} from "./store-switches.ts";
 import { Tokens } from "./tokens.ts";
 import { unpackReport, withLargest } from "./values.ts";
 import { type SessionEvent, type Watch, Watches } from "./watches.ts";
@@ -116,6 +123,7 @@ export class Client extends EventEmitter<{ connect: []; disconnect: [] }> {
       path: socket ? textOption("socket", socket) : undefined,
       timeoutMs,
       failsFast: Object(options)[failFast],
+      isOperator: Object(options)[asOperator],
       // The sidecar evicts in another order than the near cache. It tracks twice as many sessions,
       // so that it rarely forgets one that is still cached.
       trackCountMax: 2 * (this.#near?.countMax ?? 0),

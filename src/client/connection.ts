@@ -4,7 +4,7 @@ import { showValue } from "../base/shown-text.ts";
 import { expandPath, pathFault } from "../files/typed-path.ts";
 import { FrameSplitter } from "../local/protocol/framing.ts";
 import { limits as frameLimits } from "../local/protocol/limits.ts";
-import { lateTouchFeature, Verb } from "../local/protocol/messages.ts";
+import { lateTouchFeature, operatorFeature, Verb } from "../local/protocol/messages.ts";
 import { MsgpackReader } from "../local/protocol/msgpack-reader.ts";
 import { MsgpackWriter } from "../local/protocol/msgpack-writer.ts";
 import {
@@ -42,6 +42,8 @@ export interface ConnectionOptions {
   readonly timeoutMs: number;
   /** Whether requests fail at once after a timeout, until the sidecar answers again. */
   readonly failsFast?: boolean;
+  /** Whether an operator's command makes the requests. Each connection tells its sidecar so. */
+  readonly isOperator?: boolean;
   /** For how many of the sessions that were read the sidecar reports changes. 0 turns it off. */
   readonly trackCountMax?: number;
   /** The sidecar has answered the greeting. */
@@ -471,8 +473,14 @@ export class Connection {
       this.#fail(link, () => mismatch);
       return;
     }
-    const features = greeting?.features;
-    this.touchesLate = Array.isArray(features) && features.includes(lateTouchFeature);
+    const features: unknown[] = Array.isArray(greeting?.features) ? greeting.features : [];
+    this.touchesLate = features.includes(lateTouchFeature);
+    if (this.#options.isOperator && features.includes(operatorFeature)) {
+      // This precedes the requests that wait. Its reply is ignored, like that to tracking.
+      const writer = new MsgpackWriter();
+      encodePlain(writer, trackRequestId, Verb.operator);
+      link.socket.write(writer.written());
+    }
     link.stage = "ready";
     this.#restartUntilMs = 0;
     this.#stallError = undefined;

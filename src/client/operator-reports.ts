@@ -8,6 +8,7 @@ import {
   encodePlain,
   encodePreload,
   encodeWhy,
+  encodeWhyOwner,
 } from "../local/protocol/request-encoder.ts";
 import type { Removal } from "../local/protocol/requests.ts";
 import { decodeReport } from "./client.ts";
@@ -43,6 +44,12 @@ export async function askStories(
 /** What the peers have refused or dropped of their apps' commands. */
 export function askPeerWarnings(socket: string | undefined): Promise<Report> {
   const encode: Encode = (writer, requestId) => encodePlain(writer, requestId, Verb.peerWarnings);
+  return ask(socket, encode, decodeReport);
+}
+
+/** How the sessions of an owner have ended. */
+export function askOwnerStory(socket: string | undefined, owner: string): Promise<Report> {
+  const encode: Encode = (writer, requestId) => encodeWhyOwner(writer, requestId, owner);
   return ask(socket, encode, decodeReport);
 }
 

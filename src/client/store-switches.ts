@@ -1,7 +1,10 @@
-/** Options that only the stores pass. They are symbols, which also reach a client of another copy of the package. */
+/** Options that only the stores and commands pass. They are symbols, which also reach a client of another copy of the package. */
 
 /** With this client option, requests fail at once after a timeout, until the sidecar answers again. */
 export const failFast = Symbol.for("sessioncast.failFast");
+
+/** With this client option, `why` ascribes the client's writes to an operator, and not to an app. */
+export const asOperator = Symbol.for("sessioncast.asOperator");
 
 /** With this option, `list` adds `isKey` to each entry. */
 export const withKinds = Symbol.for("sessioncast.withKinds");

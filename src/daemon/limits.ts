@@ -52,6 +52,14 @@ export const limits = {
   flushRemarkMs: 86_400_000,
   /** How many boots a node remembers by name, to report which node wrote a session. */
   writersKnownMax: 1_024,
+  /** How often in a row a node that has started asks its eldest peer for those names. */
+  writersAskedTriesMax: 3,
+  /** How many endings of sessions with an owner a node remembers, at 40 bytes each. */
+  endedLoginsMax: 262_144,
+  /** A small process remembers one of those for this many bytes that its store may take. */
+  storeBytesPerLogin: 512,
+  /** How many of a user's endings `sessioncast why --owner` shows, the latest first. */
+  endingsToldMax: 50,
   /** How many sessions are scanned per turn to find the new id of a moved session. */
   movedScanMax: 2_000,
 

@@ -41,7 +41,7 @@ export class BatchClock {
 /** Exposes the replica's commands to the local servers, and wakes the driver after each write. */
 export function sessionService(
   driver: ServiceHost,
-  teller: Pick<StoryTeller, "observe" | "tell">,
+  teller: Pick<StoryTeller, "observe" | "tell" | "tellOfOwner">,
   about: Pick<
     SessionService,
     | "hello"
@@ -90,6 +90,7 @@ export function sessionService(
     destroy: (id, ending) => written(replica.sessions.destroy(id, clock.now(), ending)),
     rotate: (id, newId) => written(replica.sessions.rotate(id, newId, clock.now())),
     destroyAll: (owner, except) => written(replica.sessions.destroyAll(owner, except, clock.now())),
+    because: (cause, run) => replica.sessions.because(cause, clock.now(), run),
     observe: (observer) => teller.observe(observer),
     publish: (channel, text, done) => {
       if (isOfNodes(channel)) return done?.();
@@ -108,6 +109,7 @@ export function sessionService(
       return { bytes, sessionBytes: replica.store.bytes, bytesMax, evicted, expired };
     },
     why: (id, done) => void teller.tell(id).then((story) => done({ ...story })),
+    whyOwner: (owner, done) => void teller.tellOfOwner(owner).then((story) => done({ ...story })),
     list: (query) => replica.sessions.list(query, clock.now()),
     count: (isNative) => (isNative ? replica.store.live.nativeSize : replica.store.live.size),
     countUnprefixed: () => replica.store.live.unprefixedSize,

@@ -262,9 +262,9 @@ function eventHandler(
 ) {
   const { teller, disk, link, lastCopy } = parts;
   return (event: CoreEvent): void => {
+    teller.writers.onEvent(event);
     if (event.event === "ready") link?.judgeOldContent();
     if (event.event === "peer_up" || event.event === "peer_restarted") {
-      teller.met(event.peer);
       memory.met();
       disk?.noteHistory();
     }

@@ -1,4 +1,5 @@
 import type { ScanOutcome, ScanPage, ScanQuery } from "../core/backing/scans.ts";
+import type { Cause } from "../core/commands/causes.ts";
 import type {
   Ack,
   DestroyedAll,
@@ -102,6 +103,8 @@ export interface SessionService {
   rotate(id: string, newId: string): WriteOutcome;
   /** Ends all sessions of an owner but one. */
   destroyAll(owner: Value, except: string | undefined): DestroyedAll;
+  /** Runs commands, and remembers their cause for `why`. The outermost call counts. */
+  because<T>(cause: Cause, run: () => T): T;
   /**
    * Reports changes of sessions, by clients here and by peers, to this observer; undefined: to
    * nobody.
@@ -130,6 +133,8 @@ export interface SessionService {
   stats(): Record<string, unknown>;
   /** Calls back later with what all nodes know of the life of a session. */
   why(id: string, done: (story: Record<string, unknown>) => void): void;
+  /** Calls back later with what all nodes remember of how an owner's sessions have ended. */
+  whyOwner(owner: Value, done: (story: Record<string, unknown>) => void): void;
   /**
    * Reads the key file again. A returned text says why it cannot be used and what to do about it;
    * the keys then stay as they were.

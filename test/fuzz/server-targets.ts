@@ -29,6 +29,7 @@ import {
   encodeUnwatch,
   encodeWatch,
   encodeWhy,
+  encodeWhyOwner,
 } from "../../src/local/protocol/request-encoder.ts";
 import type { BadRequest, Request } from "../../src/local/protocol/requests.ts";
 import { ownerName } from "../../src/session/record.ts";
@@ -149,6 +150,7 @@ export const requests: readonly Write[] = [
     encodePatch(writer, 26, { id: "s-1", set: [], unset: [], ifStamp: stamp, atomic: true }),
   (writer) => encodeTake(writer, 27, "s-1"),
   (writer) => encodeDestroy(writer, 28, { id: "__proto__", ack: ackAll }),
+  (writer) => encodeWhyOwner(writer, 40, "ada"),
   (writer) => encodeDestroyAll(writer, 29, { owner: "ada", except: undefined, ack: ackAll }),
 ];
 
@@ -220,6 +222,9 @@ function rewrite(request: Request): Write {
       return (writer) => encodeLogRemoval(writer, requestId, request);
     case Verb.why:
       return (writer) => encodeWhy(writer, requestId, request.about);
+    case Verb.whyOwner:
+      return (writer) =>
+        encodeWhyOwner(writer, requestId, Buffer.from(request.owner, "latin1").toString());
     case Verb.exportState:
       return (writer) => encodeExport(writer, requestId, request.job);
     case Verb.importState: {

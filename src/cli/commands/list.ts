@@ -19,7 +19,7 @@ const limitDefault = 50;
 const options = {
   ...socketOption,
   ...jsonOption,
-  prefix: { ...stringOption("Only ids with this prefix"), default: "" },
+  prefix: stringOption("Only ids with this prefix, or with --owner the prefix of the app's store"),
   owner: stringOption("Only sessions of this user"),
   limit: { ...stringOption("Maximum number of sessions to show"), default: String(limitDefault) },
   ...fullOption,
@@ -37,8 +37,12 @@ export const listCommand: Command<typeof options> = {
       .example("$0 list --json", "print JSON; add --full for full ids"),
   handler: async (argv) => {
     const limit = readPositiveInteger("limit", argv.limit);
-    const { listing, total } = await withClient(argv.socket, async (client) => ({
-      listing: await listWithOwners(argv.socket, { prefix: argv.prefix, owner: argv.owner }, limit),
+    const { socket, owner, prefix } = argv;
+    const { listOfUser } = await import("../session-ids/owner-names.ts");
+    const { listing, total } = await withClient(socket, async (client) => ({
+      listing: await (owner === undefined
+        ? listWithOwners(socket, { prefix }, limit)
+        : listOfUser({ socket, owner, prefix }, limit)),
       total: await client.count(),
     }));
     if (argv.json) printJson({ ...listingJson(listing, argv.full), total });

@@ -38,7 +38,7 @@ interface Sources extends Candidates {
 }
 
 /** A sidecar asks its peers about at most this many ids at a time; see `censusesMax`. */
-const parallelAsksMax = 16;
+export const parallelAsksMax = 16;
 const idBytesMax = 255;
 const pageMax = 1_000;
 /** Scripts pass `get` and `destroy` many ids that are gone, so these read only so many pages for one. */

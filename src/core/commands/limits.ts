@@ -19,4 +19,6 @@ export const limits = {
   /** Sessions of one owner that are ended in one turn. */
   destroyAllPerTurnMax: 2_000,
   listScanMax: 20_000,
+  /** How many ranges of stamps a node remembers the cause of. "Log out everywhere" takes one. */
+  causeRangesMax: 16_384,
 } as const;

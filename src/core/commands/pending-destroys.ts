@@ -13,6 +13,7 @@ import { type Stamp, stampWallMs } from "../../session/stamp.ts";
 import type { Counters } from "../counters.ts";
 import type { Partitions } from "../reconcile/partitions.ts";
 import { mayChangeOwner } from "../store/change.ts";
+import type { Cause } from "./causes.ts";
 import type { Ending } from "./commands.ts";
 import { limits } from "./limits.ts";
 
@@ -58,6 +59,7 @@ interface IdDestroy {
   wallMs: number;
   /** The value of `version` after this destroy. */
   readonly version: number;
+  readonly cause: Cause;
 }
 
 /** A recalled destroy is older than every destroy of this run. */
@@ -67,6 +69,7 @@ const recalledVersion = -1;
 interface OwnerDestroy {
   readonly monotonicMs: number;
   readonly except: string | undefined;
+  readonly cause: Cause;
 }
 
 /**
@@ -130,7 +133,7 @@ export class PendingDestroys {
   }
 
   /** Remembers a destroy of an id. It replaces an earlier destroy of that id, and is "waiting". */
-  endSession(id: string, { isConfirmed, isMinor }: Ending, now: Now): void {
+  endSession(id: string, { isConfirmed, isMinor }: Ending, now: Now, cause: Cause): void {
     const key = hashText(this.#hashOf(id));
     // An id that is listed as a session stays in that list, since `#find` looks there first.
     const isOfSession = !isMinor || this.#ofSessions.has(key);
@@ -142,13 +145,13 @@ export class PendingDestroys {
     // destroy never ends a lock or cache entry that was created again.
     const skewMs = protocolLimits.clockDriftMsMax;
     const cutoffMs = isConfirmed ? now.wallMs - skewMs : now.wallMs + skewMs;
-    const destroy = idDestroy("waiting", cutoffMs, this.version, now);
+    const destroy = idDestroy("waiting", cutoffMs, this.version, now, cause);
     this.#remember(isOfSession ? this.#ofSessions : this.#ofOtherKeys, key, destroy);
   }
 
   /** Remembers a destroy of an owner. It has no margin for skew, since owners log in again at once. */
-  endOwner(owner: Value, except: string | undefined, { monotonicMs }: Now): void {
-    this.#remember(this.#ofOwners, owner, { monotonicMs, except });
+  endOwner(owner: Value, except: string | undefined, { monotonicMs }: Now, cause: Cause): void {
+    this.#remember(this.#ofOwners, owner, { monotonicMs, except, cause });
   }
 
   /** Cancels the pending destroy of an id, as when a local client has created the session again. */
@@ -194,22 +197,28 @@ export class PendingDestroys {
   addRecalled(destroys: readonly PendingDestroy[], now: Now): void {
     const newer = [...this.#ofSessions].reverse();
     for (const { idHash, endedMs } of destroys)
-      this.#ofSessions.set(hashText(idHash), idDestroy("recalled", endedMs, recalledVersion, now));
+      this.#ofSessions.set(
+        hashText(idHash),
+        idDestroy("recalled", endedMs, recalledVersion, now, "unknown"),
+      );
     for (const [key, destroy] of newer) this.#ofSessions.set(key, destroy);
     this.version += 1;
   }
 
   /**
-   * Whether a pending destroy ends this session, which has arrived with `delta`. Call it for each
-   * arrival, since it also notices a later life. A destroy stays pending after it has ended a session.
+   * If a pending destroy ends this session, which has arrived with `delta`, this returns its cause. Call
+   * it for each arrival, since it also notices a later life. A destroy stays pending after it has ended a session.
    */
-  ends(session: Arrived, delta: SessionDelta, now: Now, retentionMs: number): boolean {
+  ends(session: Arrived, delta: SessionDelta, now: Now, retentionMs: number): Cause | undefined {
     const { life } = session;
     // The session has ended already, or its create is yet to arrive and will be judged then.
-    if (life?.alive !== true) return false;
+    if (life?.alive !== true) return undefined;
     // A delta without a life changes a session whose life was judged when it arrived.
-    if (delta.life !== undefined && this.#endsById(session.id, life, now, retentionMs)) return true;
-    return this.#endsByOwner(session, life, delta, now);
+    if (delta.life !== undefined && this.#endsById(session.id, life, now, retentionMs))
+      return this.#ofId(session.id)?.cause;
+    if (!this.#endsByOwner(session, life, delta, now)) return undefined;
+    const owner = session.attributes.find(({ name }) => name === ownerName);
+    return this.#ofOwners.peek(owner?.value ?? "")?.cause;
   }
 
   #endsById(id: string, life: Life, now: Now, retentionMs: number): boolean {
@@ -303,9 +312,15 @@ export class PendingDestroys {
   }
 }
 
-function idDestroy(state: State, cutoffMs: number, version: number, now: Now): IdDestroy {
+function idDestroy(
+  state: State,
+  cutoffMs: number,
+  version: number,
+  now: Now,
+  cause: Cause,
+): IdDestroy {
   const monotonicMs = now.monotonicMs + (cutoffMs - now.wallMs);
-  return { state, monotonicMs, wallMs: cutoffMs, version };
+  return { state, monotonicMs, wallMs: cutoffMs, version, cause };
 }
 
 /**

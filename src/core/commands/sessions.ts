@@ -48,6 +48,7 @@ import {
 import type { OlderCopies } from "../store/expiry/older-copies.ts";
 import { latestOf, type Store } from "../store/store.ts";
 import type { StoredRecord } from "../store/stored-record.ts";
+import { type Cause, Causes } from "./causes.ts";
 import type {
   DestroyedAll,
   Ending,
@@ -124,6 +125,7 @@ export class Sessions {
   /** Counts all writes that are to be sent in this turn. */
   writes = 0;
   readonly pendingDestroys: PendingDestroys;
+  readonly causes = new Causes();
   readonly #options: SessionsOptions;
   readonly #store: Store;
   readonly #olderCopies: OlderCopies;
@@ -134,6 +136,7 @@ export class Sessions {
   readonly #discovery: Parts["discovery"];
   readonly #hooks: SessionHooks;
   #condition: Condition | undefined;
+  #cause: Cause = "app";
   /** The first record that the running transaction has written. */
   #firstOfTransaction: StoredRecord | undefined;
 
@@ -165,6 +168,25 @@ export class Sessions {
       this.#condition = outer;
       if (outer === undefined) this.#firstOfTransaction = undefined;
     }
+  }
+
+  /** Runs commands for another cause than an app's ordinary request. The outermost call counts. */
+  because<T>(cause: Cause, { wallMs }: Now, run: () => T): T {
+    if (this.#cause !== "app") return run();
+    const before = this.#clock.time;
+    this.#cause = cause;
+    try {
+      return run();
+    } finally {
+      this.#cause = "app";
+      const [first, last] = [Math.max(before + 1, stampTimeOf(wallMs)), this.#clock.time];
+      if (last >= first) this.causes.note(first, last, cause, before);
+    }
+  }
+
+  /** Call it when a step of the cluster time has shifted stamps. */
+  restamped(): void {
+    this.causes.restamped(this.#clock.time);
   }
 
   /** Returns the backdated stamps for a write, or undefined outside a conditional command. */
@@ -330,7 +352,7 @@ export class Sessions {
     const { wallMs } = now;
     const held = this.#store.find(id);
     const visible = held !== undefined && isVisible(held, wallMs);
-    if (!visible) this.pendingDestroys.endSession(id, ending, now);
+    if (!visible) this.pendingDestroys.endSession(id, ending, now, this.#cause);
     // The earlier destroy may still be in flight, so this client must wait for peers too.
     if (
       held?.place === "tombstones" &&
@@ -379,7 +401,8 @@ export class Sessions {
     // The delta may be the plain write to which a conditional deletion yields.
     if (isYielding(session.life)) this.#revive(id, now.wallMs);
     const retentionMs = this.#store.tombstoneRetentionMs;
-    if (!this.pendingDestroys.ends(session, delta, now, retentionMs)) return;
+    const cause = this.pendingDestroys.ends(session, delta, now, retentionMs);
+    if (cause === undefined) return;
     const present = this.stamp(now.wallMs);
     // A tombstone with the present time would also end a later life of this id.
     const backdatedMs = this.pendingDestroys.backdatedMs(id, held, now, retentionMs);
@@ -388,6 +411,7 @@ export class Sessions {
         ? present
         : lateDestroyStamp(session.life.stamp, backdatedMs, present);
     this.write(tombstone(id, stamp), now.wallMs, stamp);
+    if (cause !== "app") this.causes.note(stamp.time, stamp.time, cause);
     if (!isNote(id)) this.#counters.store.endedOnArrival += 1;
   }
 
@@ -430,6 +454,10 @@ export class Sessions {
    * `OwnerSearch`, and the result says if there may be any. One call ends a bounded number of sessions.
    */
   destroyAll(owner: Value, except: string | undefined, now: Now): DestroyedAll {
+    return this.because("logout_everywhere", now, () => this.#destroyAll(owner, except, now));
+  }
+
+  #destroyAll(owner: Value, except: string | undefined, now: Now): DestroyedAll {
     const { wallMs } = now;
     const ids: string[] = [];
     let more = false;
@@ -444,7 +472,7 @@ export class Sessions {
       this.write(tombstone(id, last), wallMs, last);
     }
     this.deletions += ids.length;
-    this.pendingDestroys.endOwner(owner, except, now);
+    this.pendingDestroys.endOwner(owner, except, now, this.#cause);
     return { count: ids.length, stamp: last, complete: !this.#store.isIncomplete, more };
   }
 

@@ -8,7 +8,15 @@ const bytesOf = (text: string) => Uint8Array.from(text, (letter) => letter.charC
 export const questionChannel = bytesOf("\0question");
 
 /** The first byte of a question says what it is about. */
-export const Topic = { subscribers: 1, preload: 3, warnings: 4, owner: 5 } as const;
+export const Topic = {
+  subscribers: 1,
+  preload: 3,
+  warnings: 4,
+  owner: 5,
+  writers: 6,
+  causes: 7,
+  endings: 8,
+} as const;
 export type Topic = (typeof Topic)[keyof typeof Topic];
 const answerKind = 2;
 /** The head has the kind, the question's number, and the asking node's boot id in hex. */

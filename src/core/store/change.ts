@@ -1,7 +1,7 @@
 import { isKeepMark } from "../../session/keep-mark.ts";
 import type { Merged } from "../../session/merge.ts";
-import { type Life, ownerName, type SessionDelta } from "../../session/record.ts";
-import { compareStamps } from "../../session/stamp.ts";
+import { type Attribute, type Life, ownerName, type SessionDelta } from "../../session/record.ts";
+import { compareStamps, type Stamp } from "../../session/stamp.ts";
 import type { StoredRecord } from "./stored-record.ts";
 
 /**
@@ -24,6 +24,14 @@ export type Change =
  * changed. `end` is the life of its tombstone.
  */
 export type Observer = (id: string, change: Change, state?: StoredRecord, end?: Life) => void;
+
+/** Hears how sessions leave their owners without ending. It must not modify the store. */
+export interface OwnerObserver {
+  /** The write `by` has removed the owner, or named another. Only the head of `record` may be read. */
+  disowned(record: StoredRecord, owner: Attribute, by: Stamp): void;
+  /** The record is about to be evicted, and no backing store has it. */
+  evicted(record: StoredRecord, wallMs: number): void;
+}
 
 /** Returns the change that clients see after a merge, or undefined if they see none. */
 export function changeOf({ life }: StoredRecord, merged: Merged, before: Life): Change | undefined {

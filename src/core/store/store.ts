@@ -17,7 +17,7 @@ import {
 import { type Correction, earliestTime, restamp } from "../../session/restamp.ts";
 import { compareStamps, stampTimeOf, stampWallMs } from "../../session/stamp.ts";
 import type { Counters } from "../counters.ts";
-import { changeOf, isUse, mayChangeOwner, type Observer } from "./change.ts";
+import { changeOf, isUse, mayChangeOwner, type Observer, type OwnerObserver } from "./change.ts";
 import { DigestTrie } from "./digest/digest-trie.ts";
 import { isDead, laterSlot, Stubs, unknownFingerprint } from "./digest/stubs.ts";
 import { type CapacityBounds, StoreCapacity, type StoreMemory } from "./eviction/capacity.ts";
@@ -103,6 +103,7 @@ export class Store {
   readonly #expiredTimes = lru<string, number>(limits.shortLivesMax);
   /** Without an observer, reporting changes costs nothing. */
   #observer: Observer | undefined;
+  #ownerObserver: OwnerObserver | undefined;
   #isLoading = false;
   #changedTime = Number.POSITIVE_INFINITY;
   #forgottenTime = 0;
@@ -151,6 +152,10 @@ export class Store {
       observer &&
       ((id, change, state, end) =>
         isNote(id) ? observer(id, "touched") : observer(id, change, state, end));
+  }
+
+  observeOwners(observer: OwnerObserver): void {
+    this.#ownerObserver = observer;
   }
 
   /** How long clients see a tombstone. It may be kept for longer; see `Tombstones`. */
@@ -413,6 +418,8 @@ export class Store {
       wasAlive &&
       mayHaveNewOwner &&
       (this.records.mergedOwner ?? (stays ? last : undefined))?.value !== lastOwner;
+    if (hasNewOwner && last !== undefined)
+      this.#ownerObserver?.disowned(record, last, this.records.mergedOwner?.stamp ?? record.floor);
     if (wasAlive && !alive) this.live.remove(record, lastOwner);
     else if (hasNewOwner) this.live.disown(record, lastOwner);
     if (alive || !hasLife(record)) this.records.packSession(record);
@@ -601,6 +608,7 @@ export class Store {
   #evicted(record: StoredRecord, from: Segment): void {
     this.inUse.evicted(record.id);
     this.eviction.evicting(record, from);
+    if (!this.isCache && record.life.alive) this.#ownerObserver?.evicted(record, this.#wallMs);
     this.#observer?.(record.id, "evicted");
     this.#hooks.evicted(record.id);
     this.#removeEarly(record);

@@ -39,9 +39,7 @@ export class ExpiredSessions {
   /** A session on disk or in the backing store may be found long after it has expired. */
   note(state: SessionState, foundMs: number, flush?: Stamp): void {
     const { id, life, expiry } = state;
-    const endedMs = flush
-      ? stampWallMs(flush.time)
-      : Math.min(visibleUntilMs(deadlinesOf(state)) || foundMs, foundMs);
+    const endedMs = flush ? stampWallMs(flush.time) : expiredMsOf(state, foundMs);
     if (this.#noted === 0) this.#table = new Float64Array(columns * this.#max);
     const { time, tag } = life.stamp;
     const usedMs = isFixed(expiry) ? stampWallMs(expiry.stamp.time) : Math.max(0, lastUseMs(state));
@@ -71,8 +69,12 @@ export class ExpiredSessions {
   }
 }
 
-/** Returns 52 bits of the id's hash, which a double holds exactly. */
-function keyOf(id: string): number {
+export function expiredMsOf(state: SessionState, foundMs: number): number {
+  return Math.min(visibleUntilMs(deadlinesOf(state)) || foundMs, foundMs);
+}
+
+/** Returns 52 bits of the hash of an id or an owner, which a double holds exactly. */
+export function keyOf(id: string): number {
   const { high, low } = hashId({ high: 0, low: 0 }, id);
   return (high >>> 0) * 2 ** 20 + (low >>> 12);
 }

@@ -1,6 +1,6 @@
 import { setTimeout as delay, setImmediate as nextTurn } from "node:timers/promises";
 import { backOffMs } from "../../base/back-off.ts";
-import { lru } from "../../base/lru.ts";
+import type { Cause } from "../../core/commands/causes.ts";
 import type { PeerName } from "../../core/outbox.ts";
 import type { Holding } from "../../core/reads/census.ts";
 import { limits as readsLimits } from "../../core/reads/limits.ts";
@@ -17,18 +17,14 @@ import { flushesId } from "../../local/redis/key-facts.ts";
 import type { Driver } from "../../net/driver.ts";
 import { limits as protocolLimits } from "../../protocol/limits.ts";
 import type { SessionState } from "../../session/record.ts";
-import { compareStamps, type Stamp, stampWallMs, tagOf } from "../../session/stamp.ts";
+import { compareStamps, type Stamp } from "../../session/stamp.ts";
 import { isRenamedEnd } from "../../session/tombstone.ts";
-import { mayBeOfWriter } from "../../session/write-stamps.ts";
 import { limits } from "../limits.ts";
-import { ExpiredSessions } from "./expired-sessions.ts";
+import { ExpiredSessions, expiredMsOf } from "./expired-sessions.ts";
 import { FlushedKeys } from "./flushed-keys.ts";
-
-/** When something happened, and on which node. The node may be unknown after this one restarts. */
-export interface Mark {
-  readonly atMs: number;
-  readonly by: string | undefined;
-}
+import { OwnerStories, type OwnerStory } from "./owner-story.ts";
+import { silentNodes } from "./peer-questions.ts";
+import { type Mark, Writers } from "./writers.ts";
 
 /** The history of one session, as far as the nodes know it. Times are milliseconds since 1970. */
 export interface SessionStory {
@@ -39,6 +35,8 @@ export interface SessionStory {
   /** When it expires if it is not used, or 0 for never. */
   readonly endsMs?: number;
   readonly ended?: Mark;
+  /** Who has destroyed it, unless that was a flush. */
+  readonly cause?: Cause;
   /** The new id, if the session was moved to one. */
   readonly movedTo?: string | undefined;
   /** A Redis client has moved it to another key, which its tombstone does not name. */
@@ -63,12 +61,12 @@ type Life = Omit<SessionStory, "nodes" | "node" | "sinceMs">;
  */
 export class StoryTeller {
   readonly expired = new ExpiredSessions();
+  readonly writers: Writers;
   readonly #flushed = new FlushedKeys();
+  readonly #owners: OwnerStories;
   readonly #driver: Driver;
   readonly #node: string;
   readonly #startedMs: number;
-  /** Maps the boot tag in a stamp to the name of its node. */
-  readonly #writers = lru<number, string>(limits.writersKnownMax);
   /** The announcer allows one observer, so this class forwards changes to a second one. */
   #observer: Observer | undefined;
 
@@ -80,14 +78,17 @@ export class StoryTeller {
     this.#driver = driver;
     this.#node = self.name;
     this.#startedMs = driver.now().wallMs;
-    this.met(self);
+    this.writers = new Writers(driver, self);
+    this.#owners = new OwnerStories(driver, this.writers, self.name);
     driver.replica.announcer.observe((id, change, state, end) => {
       if (id === flushesId) this.#flushed.changed(state);
       if ((change === "expired" || change === "expired_earlier") && state) {
         const flush = this.#flushed.flushOf(state);
-        this.expired.note(state, driver.now().wallMs, flush);
+        const { wallMs } = driver.now();
+        this.expired.note(state, wallMs, flush);
+        this.#owners.lapsed("expired", state, expiredMsOf(state, wallMs));
         if (flush !== undefined && survey.isSession(id)) this.#flushed.countSession(flush);
-      }
+      } else if (end && state) this.#owners.destroyed(state, end.stamp);
       survey.note(id, change, state);
       this.#observer?.(id, change, state, end);
     });
@@ -97,17 +98,17 @@ export class StoryTeller {
     this.#observer = observer;
   }
 
-  met({ name, boot }: Pick<PeerName, "name" | "boot">): void {
-    this.#writers.set(tagOf(boot), name);
-  }
-
   /** The last flush that has ended sessions, if it is recent. */
   get lastFlush(): (Mark & { readonly sessions: number }) | undefined {
     const { last } = this.#flushed;
-    const flush = last && { ...this.#markOf(last.stamp), sessions: last.sessions };
+    const flush = last && { ...this.writers.markOf(last.stamp), sessions: last.sessions };
     return flush && flush.atMs > this.#driver.now().wallMs - limits.flushRemarkMs
       ? flush
       : undefined;
+  }
+
+  tellOfOwner(owner: string): Promise<OwnerStory> {
+    return this.#owners.tell(owner);
   }
 
   async tell(id: string): Promise<SessionStory> {
@@ -119,9 +120,14 @@ export class StoryTeller {
     this.#flushed.changed(store.peek(flushesId));
     const life = this.#lifeOf(id) ?? { state: nodes.held.length > 0 ? "alive" : "unknown" };
     const { state, isFlushed } = life;
-    const movedTo = state === "destroyed" && !isFlushed ? await this.#successorOf(id) : undefined;
+    const end = state === "destroyed" && !isFlushed ? store.peek(id)?.life.stamp : undefined;
+    const [[cause], movedTo] = await Promise.all([
+      this.writers.causesOf(end ? [end] : []),
+      end && this.#successorOf(end),
+    ]);
     const sinceMs = Math.max(this.#startedMs, this.expired.sinceMs);
-    return { ...life, movedTo, ...(stored && { stored }), nodes, node: this.#node, sinceMs };
+    const known = { ...(cause && { cause }), movedTo, ...(stored && { stored }) };
+    return { ...life, ...known, nodes, node: this.#node, sinceMs };
   }
 
   /** Loads the session from the backing store, and records it if it has expired. */
@@ -144,7 +150,7 @@ export class StoryTeller {
   }
 
   async #askAll(id: string, here: Holding): Promise<SessionStory["nodes"]> {
-    const { peers, fetcher, discovery } = this.#driver.replica;
+    const { peers, fetcher } = this.#driver.replica;
     const question = fetcher.census.open(id);
     for (let tries = 0; question && fetcher.census.ask(question, peers.up()); tries++) {
       const pauseMs = backOffMs(readsLimits.fetchRetryMs, tries);
@@ -152,21 +158,14 @@ export class StoryTeller {
       await delay(pauseMs);
     }
     if (question !== undefined) fetcher.census.close(question);
-    const nodes: Record<Holding | "silent", string[]> = {
-      held: [],
-      evicted: [],
-      absent: [],
-      silent: [],
-    };
+    const nodes: Record<Holding, string[]> = { held: [], evicted: [], absent: [] };
     nodes[here].push(this.#node);
     for (const peer of peers.up()) {
-      nodes[question?.answers.get(peer) ?? "silent"].push(peer.name);
+      const holding = question?.answers.get(peer);
+      if (holding !== undefined) nodes[holding].push(peer.name);
     }
-    const unreachable = discovery.unreachable();
-    const named = new Set(unreachable.map(({ address }) => address));
-    const unnamed = discovery.unanswered().filter((address) => !named.has(address));
-    const silent = new Set([...nodes.silent, ...unreachable.map(({ name }) => name), ...unnamed]);
-    return { ...nodes, silent: [...silent] };
+    const silent = silentNodes(this.#driver, (peer) => question?.answers.has(peer) === true);
+    return { ...nodes, silent };
   }
 
   /** Describes the session from this node's record, which includes the peers' replies by now. */
@@ -177,28 +176,28 @@ export class StoryTeller {
       if (expired === undefined) return undefined;
       const { endedMs, usedMs, created, flushTag } = expired;
       if (flushTag !== undefined)
-        return this.#flushedLife(created, { atMs: endedMs, by: this.#writers.peek(flushTag) });
+        return this.#flushedLife(created, { atMs: endedMs, by: this.writers.nameOf(flushTag) });
       const ended = { atMs: endedMs, by: undefined };
       return {
         state: "expired",
-        created: this.#markOf(created),
+        created: this.writers.markOf(created),
         usedMs: usedMs || undefined,
         ended,
       };
     }
     const { life, newest, expiry, ownDeadlineMs = 0 } = record;
     if (!life.alive) {
-      const ended = this.#markOf(life.stamp);
+      const ended = this.writers.markOf(life.stamp);
       return { state: "destroyed", ended, ...(isRenamedEnd(life) && { isRenamed: true }) };
     }
     const flush = this.#flushed.flushOf(record);
-    if (flush !== undefined) return this.#flushedLife(life.stamp, this.#markOf(flush));
+    if (flush !== undefined) return this.#flushedLife(life.stamp, this.writers.markOf(flush));
     const isOver = !isVisible(record, this.#driver.now().wallMs);
-    const written = this.#markOfWrite(newest);
+    const written = this.writers.markOfWrite(newest);
     const usedMs = Math.max(lastUseMs(record), ownDeadlineMs - expiry.idleMs);
     return {
       state: isOver ? "expired" : "alive",
-      created: this.#markOf(life.stamp),
+      created: this.writers.markOf(life.stamp),
       written,
       usedMs: expiry.idleMs > 0 ? Math.max(usedMs, written.atMs) : undefined,
       ...(isOver && { ended: { atMs: visibleUntilMs(deadlinesOf(record)), by: undefined } }),
@@ -207,30 +206,17 @@ export class StoryTeller {
   }
 
   #flushedLife(created: Stamp, ended: Mark): Life {
-    return { state: "destroyed", isFlushed: true, created: this.#markOf(created), ended };
-  }
-
-  #markOf({ time, tag }: Stamp): Mark {
-    return { atMs: stampWallMs(time), by: this.#writers.peek(tag) };
-  }
-
-  /** Unlike a start or an end, a write may be backdated, and its tag may then fit several nodes. */
-  #markOfWrite(stamp: Stamp): Mark {
-    const mark = this.#markOf(stamp);
-    const fitting = [...this.#writers].filter(([tag]) => mayBeOfWriter(stamp, tag));
-    const [name, other] = new Set(fitting.map(([, each]) => each));
-    return mark.by === undefined && other === undefined ? { ...mark, by: name } : mark;
+    return { state: "destroyed", isFlushed: true, created: this.writers.markOf(created), ended };
   }
 
   /**
    * Finds the new id of a moved session. A move destroys the old id and creates the new one with
    * the same stamp, so this scans all sessions for that stamp, a batch per turn.
    */
-  async #successorOf(id: string): Promise<string | undefined> {
+  async #successorOf(stamp: Stamp): Promise<string | undefined> {
     const { store } = this.#driver.replica;
-    const stamp = store.peek(id)?.life.stamp;
     let after = "";
-    for (let left = 0; stamp !== undefined && left === 0; await nextTurn()) {
+    for (let left = 0; left === 0; await nextTurn()) {
       left = limits.movedScanMax;
       for (const other of store.live.ids("", after, undefined)) {
         const life = store.peek(other)?.life;

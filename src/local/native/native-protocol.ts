@@ -35,6 +35,7 @@ export class NativeProtocol implements Protocol, Caller {
   readonly input: RequestStream;
   waitingBytes = 0;
   awaitsLargeTurn = false;
+  isOperator = false;
   role: ClientRole = "unknown";
   readonly #context: NativeContext;
   readonly #isReserved: boolean;

@@ -1,7 +1,9 @@
 import { assert, unreachable } from "../../base/assert.ts";
 import { limits as backingLimits } from "../../core/backing/limits.ts";
+import type { Cause } from "../../core/commands/causes.ts";
 import type {
   Ack,
+  DestroyedAll,
   Excess,
   ListPage,
   ListQuery,
@@ -20,6 +22,7 @@ import {
   consistencyFeature,
   lateTouchFeature,
   nameOf,
+  operatorFeature,
   type RefusalReason,
   refusals,
   Verb,
@@ -60,6 +63,7 @@ import type { WaitHistogram, Waits } from "../waits.ts";
 import { increment, lock, take } from "./atomic-commands.ts";
 import type { Subscription } from "./change-feed.ts";
 import { limits } from "./limits.ts";
+import { listWithPeers } from "./owner-list.ts";
 import type { ServerCounters } from "./server-counters.ts";
 
 /** The client whose requests are handled. */
@@ -70,6 +74,8 @@ export interface Caller {
   waitingBytes: number;
   /** Whether a read waits for the turn of a large reply; see `LargeTransfers`. */
   awaitsLargeTurn: boolean;
+  /** Whether it has said that an operator's command makes its requests, and no app. */
+  isOperator: boolean;
 }
 
 export type NativeLimit = "sessionTooLarge" | "attributesTooMany" | "replyTooLarge";
@@ -261,8 +267,7 @@ export class RequestHandler {
         if (this.#mayWrite(request)) this.#runAtomic(request);
         break;
       case Verb.list:
-        if (service.knowsAll()) this.#list(request, caller);
-        else this.#listWhileJoining(request, caller);
+        this.#beginList(request, caller);
         break;
       case Verb.count:
       case Verb.countNative:
@@ -278,13 +283,10 @@ export class RequestHandler {
         this.#feed(request, caller.subscription);
         break;
       case Verb.why:
-        service.why(request.about, this.#reportLater(requestId, caller));
-        break;
+      case Verb.whyOwner:
       case Verb.peerWarnings:
-        service.peerWarnings(this.#reportLater(requestId, caller));
-        break;
       case Verb.preload:
-        service.preload(request.job, request.mayLoad, this.#reportLater(requestId, caller));
+        this.#reportOfPeers(request, caller);
         break;
       case Verb.logRemoval:
         service.logRemoval({ ...request, complete: request.complete && service.reachesAll() });
@@ -303,6 +305,10 @@ export class RequestHandler {
       case Verb.importState:
         if (this.#knowsAll(requestId)) this.#moveState(request);
         break;
+      case Verb.operator:
+        caller.isOperator = true;
+        encodeNilReply(writer, requestId);
+        break;
       case Verb.ping:
         encodeNilReply(writer, requestId);
         break;
@@ -314,7 +320,7 @@ export class RequestHandler {
   /** Tells the client who this is, and which version of the protocol both are to speak. */
   greet(requestId: number, protocol: number): void {
     const { version, node, cluster, state } = this.#service.hello();
-    const features = [consistencyFeature, lateTouchFeature];
+    const features = [consistencyFeature, lateTouchFeature, operatorFeature];
     const report = { protocol, version, node, cluster, state, pid: process.pid, features };
     encodeReportReply(this.#writer, requestId, report);
   }
@@ -341,10 +347,15 @@ export class RequestHandler {
     else encodeBooleanReply(writer, requestId, result);
   }
 
-  #reportLater(requestId: number, { connection }: Caller) {
+  #reportOfPeers(request: ServiceRequest, { connection }: Caller): void {
+    const service = this.#service;
+    const done = (report: Record<string, unknown>) =>
+      connection.reply(() => encodeReportReply(this.#writer, request.requestId, report));
     connection.defer();
-    return (report: Record<string, unknown>) =>
-      connection.reply(() => encodeReportReply(this.#writer, requestId, report));
+    if (request.verb === Verb.why) service.why(request.about, done);
+    else if (request.verb === Verb.whyOwner) service.whyOwner(request.owner, done);
+    else if (request.verb === Verb.preload) service.preload(request.job, request.mayLoad, done);
+    else service.peerWarnings(done);
   }
 
   #reloadKeys(requestId: number): void {
@@ -421,24 +432,21 @@ export class RequestHandler {
     this.#service.searchOwner(undefined, () => {}, ended);
   }
 
-  /** Lists only what peers have confirmed, since the disk may have sessions that have ended. */
-  #listWhileJoining(request: ListRequest, caller: Caller): void {
+  /** Apps do not wait for peers to list what this node has evicted, but an operator does. */
+  #beginList(request: ListRequest, caller: Caller): void {
     const { requestId, query } = request;
     const service = this.#service;
-    const answer = defer(caller, 0);
-    const confirmed = new Set<string>();
-    const visit = (id: string) => service.get(id) && confirmed.add(id);
-    service.searchOwner(query.owner, visit, (outcome) =>
-      answer(() => {
-        if (service.knowsAll()) this.#list(request, caller);
-        else if (outcome === "unknown") this.refuse(requestId, "stillJoining");
-        else {
-          const page = this.#listMemory(query);
-          const sessions = page.sessions.filter(({ id }) => confirmed.has(id));
-          encodeListReply(this.#writer, requestId, { ...page, sessions }, query);
-        }
-      }),
-    );
+    if (query.owner === undefined || service.backing !== undefined) {
+      this.#afterJoin(requestId, caller, () => this.#list(request, caller));
+    } else if (query.withOwners ? service.needsOwnerSearch() : !service.knowsAll()) {
+      const answer = defer(caller, 0);
+      listWithPeers(service, query, (page) =>
+        answer(() => {
+          if (page === undefined) this.refuse(requestId, "stillJoining");
+          else encodeListReply(this.#writer, requestId, page, query);
+        }),
+      );
+    } else this.#list(request, caller);
   }
 
   #beginDestroyAll(request: DestroyAllRequest, caller: Caller): void {
@@ -460,7 +468,7 @@ export class RequestHandler {
       // The peer may have named a session that has ended, or has another user by now.
       const held = service.get(id)?.attributes.find(({ name }) => name === ownerName);
       if (id === except || held?.value !== owner) return;
-      stamp = service.destroy(id).stamp;
+      stamp = service.because(causeOfAll(caller), () => service.destroy(id)).stamp;
       count += 1;
     };
     caller.connection.defer();
@@ -484,9 +492,9 @@ export class RequestHandler {
     before: AllDestroyed,
     isLocal = before === noneDestroyed,
   ): void {
-    const { requestId, owner, except, ack } = request;
+    const { requestId, ack } = request;
     const { connection } = caller;
-    const outcome = this.#service.destroyAll(owner, except);
+    const outcome = this.#destroySome(request, caller);
     const sum = {
       count: before.count + outcome.count,
       stamp: outcome.stamp ?? before.stamp,
@@ -506,12 +514,16 @@ export class RequestHandler {
     else connection.reply(finish);
   }
 
+  #destroySome({ owner, except }: DestroyAllRequest, caller: Caller): DestroyedAll {
+    return this.#service.because(causeOfAll(caller), () => this.#service.destroyAll(owner, except));
+  }
+
   /** Ends what is in memory at once, and then each session that the backing store has of the owner. */
   #destroyAllStored(request: DestroyAllRequest, backing: BackingService, caller: Caller): void {
-    const { owner, except } = request;
+    const { owner } = request;
     let { count, stamp } = noneDestroyed;
     const onLoaded = () => {
-      const outcome = this.#service.destroyAll(owner, except);
+      const outcome = this.#destroySome(request, caller);
       count += outcome.count;
       stamp = outcome.stamp ?? stamp;
     };
@@ -610,9 +622,9 @@ export class RequestHandler {
     if (!this.#mayWrite(request)) return false;
     const { requestId, ack } = request;
     const service = this.#service;
-    const outcome = mayDefer(request)
-      ? runWrite(service, request)
-      : service.undeferred(() => runWrite(service, request));
+    const outcome = caller.isOperator
+      ? service.because("operator", () => runInTime(service, request))
+      : runInTime(service, request);
     if (outcome.refusal !== undefined) this.#refuseWrite(request, outcome);
     else if (ack === undefined) encodeWriteReply(this.#writer, requestId, outcome);
     else {
@@ -656,6 +668,15 @@ function needOf(request: PlainRequest): Need {
 /** The stores ask for all peers with each save, but a touch with an `ack` is meant to reach them. */
 function mayDefer({ verb, ack }: WriteRequest): boolean {
   return ack === undefined || (verb === Verb.set && ack.peers === "all");
+}
+
+function runInTime(service: SessionService, request: WriteRequest): WriteOutcome {
+  if (mayDefer(request)) return runWrite(service, request);
+  return service.undeferred(() => runWrite(service, request));
+}
+
+function causeOfAll({ isOperator }: Caller): Cause {
+  return isOperator ? "operator" : "logout_everywhere";
 }
 
 function runWrite(service: SessionService, request: WriteRequest): WriteOutcome {

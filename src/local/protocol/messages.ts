@@ -42,6 +42,8 @@ export const Verb = {
   countNative: 31,
   countUnprefixed: 32,
   touchLate: 33,
+  operator: 34,
+  whyOwner: 35,
 } as const;
 
 export type Verb = (typeof Verb)[keyof typeof Verb];
@@ -64,6 +66,9 @@ export const consistencyFeature = "consistency";
 
 /** The same for the verb `touchLate`. */
 export const lateTouchFeature = "lateTouch";
+
+/** The same for the verb `operator`. */
+export const operatorFeature = "operator";
 
 /** The client library begins the ids of its locks with this. */
 export const lockIdPrefix = "lock:";

@@ -73,6 +73,9 @@ function decodeArguments(
     case Verb.why:
       if (count !== 1) break;
       return decodeWhy(reader, requestId);
+    case Verb.whyOwner:
+      if (count !== 1) break;
+      return decodeWhyOwner(reader, requestId);
     case Verb.exportState:
       if (count !== 1) break;
       return { requestId, verb, job: reader.number() };
@@ -98,6 +101,7 @@ function decodeArguments(
     case Verb.reloadKeys:
     case Verb.peerWarnings:
     case Verb.survey:
+    case Verb.operator:
       if (count !== 0) break;
       return { requestId, verb };
     default:
@@ -316,6 +320,13 @@ function decodeWhy(reader: MsgpackReader, requestId: number): Request | BadReque
   return isName(reader)
     ? { requestId, verb: Verb.why, about }
     : bad(requestId, "idInvalid", reader);
+}
+
+function decodeWhyOwner(reader: MsgpackReader, requestId: number): Request | BadRequest {
+  const owner = reader.textValue();
+  return isOwner(reader)
+    ? { requestId, verb: Verb.whyOwner, owner }
+    : bad(requestId, "ownerInvalid", reader);
 }
 
 function decodeFeed(

@@ -203,6 +203,12 @@ export function encodeWhy(writer: MsgpackWriter, requestId: number, id: string):
   writer.endFrame(body);
 }
 
+export function encodeWhyOwner(writer: MsgpackWriter, requestId: number, owner: string): void {
+  const body = begin(writer, requestId, Verb.whyOwner, 1);
+  writer.text(owner);
+  writer.endFrame(body);
+}
+
 /** Asks for the next piece of a file with all sessions; 0: the first. */
 export function encodeExport(writer: MsgpackWriter, requestId: number, job: number): void {
   const body = begin(writer, requestId, Verb.exportState, 1);

@@ -102,6 +102,11 @@ export interface WhyRequest extends Numbered {
   readonly about: string;
 }
 
+export interface WhyOwnerRequest extends Numbered {
+  readonly verb: typeof Verb.whyOwner;
+  readonly owner: Value;
+}
+
 /** Asks for the next piece of a file with all sessions. `job` 0: the first. */
 export interface ExportRequest extends Numbered {
   readonly verb: typeof Verb.exportState;
@@ -151,6 +156,7 @@ export type PlainVerb =
   | typeof Verb.ping
   | typeof Verb.reloadKeys
   | typeof Verb.peerWarnings
+  | typeof Verb.operator
   | typeof Verb.survey;
 
 export type WriteRequest =
@@ -168,6 +174,7 @@ export type ServiceRequest =
   | ListRequest
   | DestroyAllRequest
   | WhyRequest
+  | WhyOwnerRequest
   | ExportRequest
   | ImportRequest
   | PreloadRequest

@@ -387,7 +387,7 @@ const dataModel: readonly PlantedBug[] = [
   {
     name: "a logout counts only where the session has arrived",
     file: "core/commands/sessions.js",
-    find: "this.pendingDestroys.endSession(id, ending, now);",
+    find: "this.pendingDestroys.endSession(id, ending, now, this.#cause);",
     replace: "{}",
     why: "who logs out on another node than he logged in on, and soon, stays logged in",
   },

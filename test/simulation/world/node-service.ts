@@ -15,7 +15,7 @@ export function nodeService(node: SimNode, driver: NodeDriver): SessionService {
     wake: () => driver.wake(),
     wakeForWrites: () => driver.wake(true),
   };
-  const teller = { observe: notSimulated, tell: notSimulated };
+  const teller = { observe: notSimulated, tell: notSimulated, tellOfOwner: notSimulated };
   const about = {
     hello: notSimulated,
     stats: notSimulated,

@@ -9,7 +9,11 @@ export function serviceOf(host: ServiceHost): SessionService {
   const { replica, now } = host;
   return sessionService(
     host,
-    { observe: (observer) => replica.announcer.observe(observer), tell: assert.fail },
+    {
+      observe: (observer) => replica.announcer.observe(observer),
+      tell: assert.fail,
+      tellOfOwner: assert.fail,
+    },
     {
       hello: () => ({
         version: "0.1.0-test",
@@ -60,6 +64,7 @@ export function loneService(lone: LoneReplica): LoneService {
       return true;
     },
     lease: (_scopes, done) => done({ isValid: () => true, release: (then) => then(true, 0) }),
+    whyOwner: (_owner, done) => done({}),
     why: (_id, done) => void waiting.push(() => done({ state: "unknown" })),
   };
 }

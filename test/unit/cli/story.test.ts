@@ -35,7 +35,12 @@ test("a live session is shown with the nodes that hold it", () => {
 
 const ended = { atMs: hourAgo, by: "app-1" };
 const endings = [
-  [{ state: "destroyed", ended }, /^s-1 was destroyed 2026-\S+ \(1h ago\) on app-1: by a logout/],
+  [
+    { state: "destroyed", ended, cause: "app" },
+    /^s-1 was destroyed 2026-\S+ \(1h ago\) on app-1: by the app, at a logout/,
+  ],
+  [{ state: "destroyed", ended, cause: "operator_all" }, /on app-1: by an operator's .* --all$/],
+  [{ state: "destroyed", ended }, /on app-1: the cause is no longer known/],
   [{ state: "destroyed", ended, movedTo: "s-2" }, /^s-1 got a new id .* on app-1.*: s-2$/],
   [{ state: "expired", ended: { atMs: hourAgo } }, /^s-1 expired 2026-01-02T02:04:05Z \(1h ago\)$/],
   [

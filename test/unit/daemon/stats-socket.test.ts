@@ -42,7 +42,9 @@ const argumentsOf: Record<keyof typeof Verb, unknown[]> = {
   listWithKinds: ["", 1, ""],
   peerWarnings: [],
   survey: [],
+  operator: [],
   why: ["s-1"],
+  whyOwner: ["ada"],
   exportState: [0],
   importState: [0, false, Buffer.from("sealed")],
 };

@@ -1,4 +1,5 @@
 import { printable } from "../../../base/shown-text.ts";
+import type { ToldEnding } from "../../../daemon/stats/owner-story.ts";
 import { type Fields, numberOf, recordOf, textsOf } from "../../../monitor/report-fields.ts";
 import { formatDuration } from "../../output/format.ts";
 import { formatEnd } from "../../output/session-output.ts";
@@ -21,6 +22,16 @@ const storedWords: Readonly<Record<string, string>> = {
   held: "has it",
   absent: "does not have it",
   silent: "has not answered",
+};
+
+type Cause = NonNullable<ToldEnding["cause"]>;
+
+const causeWords: Readonly<Record<Cause, string>> = {
+  app: "by the app, at a logout or a new login",
+  logout_everywhere: `by the app's "log out everywhere"`,
+  operator: "by an operator's command",
+  operator_all: "by an operator's command, sessioncast logout --all",
+  unknown: "the cause is no longer known, or that node does not tell it",
 };
 
 export function formatStory(story: Fields, shown: ShownStory): string {
@@ -51,42 +62,51 @@ export function formatStory(story: Fields, shown: ShownStory): string {
   return [printable(headingOf(story, shown)), ...table].join("\n");
 }
 
-function headingOf(story: Fields, shown: ShownStory): string {
-  const { state, ended, movedTo, node, nodes, sinceMs } = story;
+function headingOf(story: Fields, { id: own, isFull, nowMs }: ShownStory): string {
+  const { state, movedTo, node, nodes, sinceMs } = story;
   const silent = textsOf(recordOf(nodes).silent).join(", ");
-  const { isFull, nowMs } = shown;
-  const id = shownId(shown.id, isFull);
-  const { atMs, by } = recordOf(ended);
+  const id = shownId(own, isFull);
+  if (state === "alive") return `${id} is active`;
+  if (state === "expired" || state === "destroyed") {
+    const successor = typeof movedTo === "string" ? `: ${shownId(movedTo, isFull)}` : "";
+    return endingText(story, id, nowMs) + successor;
+  }
+  if (story.stored === "silent") return `no node knows ${id}: it may be in the backing store`;
+  if (silent !== "") return `no reachable node knows ${id}: it may be on ${silent}`;
+  return (
+    `no node has heard of ${id} since ${formatTime(numberOf(sinceMs), nowMs)}: it ended ` +
+    `earlier or never existed. That is as far back as ${node} remembers`
+  );
+}
+
+/** Says how a session has ended. `session` is the subject of the sentence. */
+export function endingText(story: Fields, session: string, nowMs: number): string {
+  const { atMs, by } = recordOf(story.ended);
   const when = formatTime(numberOf(atMs), nowMs);
-  const where = by ?? "an unknown node";
-  switch (state) {
-    case "alive":
-      return `${id} is active`;
+  const whenAndWhere = `${when} on ${by ?? "an unknown node"}`;
+  // A sidecar of an earlier release reports no cause.
+  const cause = causeWords[story.cause as Cause] ?? causeWords.unknown;
+  switch (story.state) {
     case "expired":
-      return atMs === undefined ? `${id} has expired just now` : `${id} expired ${when}`;
-    case "destroyed": {
-      if (story.isFlushed === true)
-        return `${id} was flushed ${when} on ${where}: a Redis client sent FLUSHDB or FLUSHALL, as when an app clears its cache`;
-      const moved = `${id} got a new id ${when} on ${where}, as at a login`;
-      if (typeof movedTo === "string") return `${moved}: ${shownId(movedTo, isFull)}`;
-      if (story.isRenamed === true) return moved;
-      return (
-        `${id} was destroyed ${when} on ${where}: by a logout, a command, or a move to a ` +
-        "new id that has since ended too"
-      );
-    }
+      return atMs === undefined ? `${session} has expired just now` : `${session} expired ${when}`;
+    case "evicted":
+      return `${session} was evicted ${whenAndWhere}: memory was full, and no node that has replied holds it`;
+    case "disowned":
+      return `${session} lost its user ${whenAndWhere}: ${cause}`;
     default:
-      if (story.stored === "silent") return `no node knows ${id}: it may be in the backing store`;
-      if (silent !== "") return `no reachable node knows ${id}: it may be on ${silent}`;
-      return (
-        `no node has heard of ${id} since ${formatTime(numberOf(sinceMs), nowMs)}: it ended ` +
-        `earlier or never existed. That is as far back as ${node} remembers`
-      );
+      if (story.isFlushed === true)
+        return `${session} was flushed ${whenAndWhere}: a Redis client sent FLUSHDB or FLUSHALL, as when an app clears its cache`;
+      if (story.isRenamed === true || typeof story.movedTo === "string")
+        return `${session} got a new id ${whenAndWhere}, as at a login`;
+      return `${session} was destroyed ${whenAndWhere}: ${cause}`;
   }
 }
 
 /** Shows the time in the log's format, and how long ago it was. */
-function formatTime(atMs: number, nowMs: number): string {
-  const time = new Date(atMs).toISOString().replace(/\.\d+/, "");
-  return `${time} (${formatDuration(Math.max(0, nowMs - atMs))} ago)`;
+export function formatTime(atMs: number, nowMs: number): string {
+  return `${isoTime(atMs)} (${formatDuration(Math.max(0, nowMs - atMs))} ago)`;
+}
+
+export function isoTime(atMs: number): string {
+  return new Date(atMs).toISOString().replace(/\.\d+/, "");
 }

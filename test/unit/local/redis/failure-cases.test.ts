@@ -5,7 +5,7 @@
 import assert from "node:assert/strict";
 import type { Socket } from "node:net";
 import { type TestContext, test } from "node:test";
-import { setImmediate as turn } from "node:timers/promises";
+import { setImmediate, setImmediate as turn } from "node:timers/promises";
 import { formatStory } from "../../../../src/cli/commands/why/story.ts";
 import { ackOfAll } from "../../../../src/core/consistency/write-barrier.ts";
 import { StoryTeller } from "../../../../src/daemon/stats/session-story.ts";
@@ -182,12 +182,20 @@ test("slow-restart: while a starved node restarts, another refuses ids that it d
 test("reused-id: after a logout, why shows the session that PHP starts under the same id", async (t) => {
   const { cluster, sides } = virtualRedis(t);
   const { node } = sides[1];
-  const driver = { replica: node.replica, now: () => node.now } as Driver;
+  const driver = { replica: node.replica, now: () => node.now, wake() {} } as Driver;
   const self = { name: "app-2", boot: node.replica.boot };
   const teller = new StoryTeller(driver, self, { note: () => {}, isSession: () => true });
   const why = async () => {
     const told = teller.tell(session);
-    cluster.advance(10);
+    let isTold = false;
+    void told.then(() => {
+      isTold = true;
+    });
+    // The answer takes several rounds with the peers.
+    while (!isTold) {
+      cluster.advance(10);
+      await setImmediate();
+    }
     const story = await told;
     const text = formatStory({ ...story }, { id: session, isFull: true, nowMs: node.now.wallMs });
     return { text, createdMs: story.created?.atMs ?? 0 };

@@ -1,0 +1,92 @@
+/** `why --owner`: a user's live sessions, and how the recent ones have ended. */
+import { codeOf } from "../../../base/error-code.ts";
+import { printable } from "../../../base/shown-text.ts";
+import { SessioncastError } from "../../../client/errors.ts";
+import { askOwnerStory, askStories } from "../../../client/operator-reports.ts";
+import type { OwnerStory } from "../../../daemon/stats/owner-story.ts";
+import type { Fields } from "../../../monitor/report-fields.ts";
+import { count } from "../../output/format.ts";
+import { parallelAsksMax } from "../../session-ids/find-session.ts";
+import { listOfUser, ownerNamesOf, type User } from "../../session-ids/owner-names.ts";
+import { endingText, formatStory, formatTime, isoTime, storyJson } from "./story.ts";
+
+/** The story of each live session wakes every peer. */
+const sessionsMax = 16;
+
+export interface UserStory extends OwnerStory {
+  readonly sessions: readonly { readonly id: string; readonly story: Fields }[];
+  readonly moreSessions: boolean;
+}
+
+export async function askUserStory(user: User): Promise<UserStory> {
+  const [{ sessions, more }, told] = await Promise.all([
+    listOfUser(user, sessionsMax),
+    Promise.all(ownerNamesOf(user).map((name) => endingsOf(name, user))),
+  ]);
+  const ids = sessions.map(({ id }) => id);
+  const stories = await askStories(user.socket, ids, parallelAsksMax);
+  return {
+    sessions: ids.map((id, at) => ({ id, story: stories[at] ?? {} })),
+    moreSessions: more,
+    endings: told
+      .flatMap(({ endings }) => endings)
+      .sort((one, other) => other.ended.atMs - one.ended.atMs),
+    more: told.some((each) => each.more),
+    nodes: told[0]?.nodes ?? [],
+    silent: [...new Set(told.flatMap(({ silent }) => silent))],
+    older: told[0]?.older ?? [],
+  };
+}
+
+async function endingsOf(owner: string, { socket }: User): Promise<OwnerStory> {
+  const report: unknown = await askOwnerStory(socket, owner).catch((error) => {
+    if (codeOf(error) !== "SESSIONCAST_PROTOCOL") throw error;
+    const message =
+      "this sidecar runs an earlier release, which remembers no owners: ask on an upgraded node";
+    throw new SessioncastError("SESSIONCAST_PROTOCOL", message);
+  });
+  return report as OwnerStory;
+}
+
+export function userStoryJson({ sessions, more, ...rest }: UserStory, isFull: boolean): object {
+  const live = sessions.map(({ id, story }) => storyJson(story, id, isFull));
+  return { sessions: live, ...rest, moreEndings: more };
+}
+
+export function formatUserStory(
+  told: UserStory,
+  user: User,
+  isFull: boolean,
+  nowMs: number,
+): string {
+  const { sessions, endings } = told;
+  const ofSessions = `${told.moreSessions ? "more than " : ""}${count(sessions.length, "active session")}`;
+  const ofEndings = `${told.more ? "more than " : ""}${count(endings.length, "recent ending")}`;
+  const ended = endings.map((ending) => {
+    const session = `a session created ${isoTime(ending.createdMs)}`;
+    return printable(endingText({ ...ending }, session, nowMs));
+  });
+  const paragraphs = [
+    printable(`${user.owner} has ${ofSessions} and ${ofEndings}`),
+    ended.join("\n"),
+    ...sessions.map(({ id, story }) => formatStory(story, { id, isFull, nowMs })),
+    remarksOn(told, nowMs).map(printable).join("\n"),
+  ];
+  return paragraphs.filter((text) => text !== "").join("\n\n");
+}
+
+/** Says what the answer may lack. */
+function remarksOn(told: UserStory, nowMs: number): string[] {
+  const { sessions, endings, nodes, silent, older } = told;
+  const [longest] = nodes.toSorted((one, other) => one.sinceMs - other.sinceMs);
+  const remarks = [
+    longest &&
+      `The nodes remember the endings since ${formatTime(longest.sinceMs, nowMs)}, as far back as ${longest.node} does.`,
+    silent.length > 0 && `No reply from ${silent.join(", ")}, which may know more.`,
+    older.length > 0 && `An earlier release runs on ${older.join(", ")}, and remembers no owners.`,
+    "Sessions of Redis clients have no owner, so they are not shown. Ask for those by their cookies.",
+    sessions.length + endings.length === 0 &&
+      "A store for Node must set the option owner. If it has a prefix, pass --prefix.",
+  ];
+  return remarks.filter((remark) => typeof remark === "string");
+}

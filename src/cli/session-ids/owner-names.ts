@@ -1,0 +1,37 @@
+/** Decides which sessions a user's name means, so that `list` and `why` find all that `logout` ends. */
+import { betterAuthPrefix } from "../../local/redis/sessions/libraries.ts";
+import { type Listing, listWithOwners } from "../sidecar-client.ts";
+
+/** The arguments of the command. */
+export interface User {
+  readonly owner: string;
+  readonly prefix?: string | undefined;
+  readonly socket?: string | undefined;
+}
+
+const betterAuthIdLengthMax = 64;
+const ownerBytesMax = 255;
+
+/** Returns the owners under which a store may keep the user's sessions, the likeliest first. */
+export function ownerNamesOf({ owner, prefix }: User): string[] {
+  if (prefix !== undefined) return [prefix === "" ? owner : `${prefix}:${owner}`];
+  // Better Auth's store has a default prefix. Its user ids are random, so trying it hits no other user.
+  return owner.length > betterAuthIdLengthMax ? [owner] : [owner, `${betterAuthPrefix}:${owner}`];
+}
+
+/** Lists the sessions under each of those owners, and the ids with the prefix that have the very name. */
+export async function listOfUser(user: User, limit: number): Promise<Listing> {
+  const { owner, prefix, socket } = user;
+  // With the prefix, a name may be longer than any owner.
+  const names = ownerNamesOf(user).filter(
+    (name) => name === owner || Buffer.byteLength(name) <= ownerBytesMax,
+  );
+  const filters = [
+    ...names.map((name) => ({ owner: name })),
+    ...(prefix ? [{ owner, prefix }] : []),
+  ];
+  const listings = await Promise.all(filters.map((each) => listWithOwners(socket, each, limit)));
+  const sessions = listings.flatMap((listing) => listing.sessions);
+  const more = sessions.length > limit || listings.some((listing) => listing.more);
+  return { sessions: sessions.slice(0, limit), more };
+}

@@ -1,0 +1,49 @@
+/** Questions to peers whose texts and answers are JSON. */
+import { parseJson } from "../../base/parse-json.ts";
+import type { Peer } from "../../core/membership/peer.ts";
+import type { Topic } from "../../core/messages/questions.ts";
+import type { Driver } from "../../net/driver.ts";
+
+export type Asker = Pick<Driver, "replica" | "now" | "wake">;
+
+const encode = (value: unknown): Uint8Array => Buffer.from(JSON.stringify(value));
+const decode = (bytes: Uint8Array | undefined): unknown =>
+  parseJson(Buffer.from(bytes ?? []).toString());
+
+/** `answer` gets undefined for a question that is no JSON. */
+export function answerPeers(
+  { replica }: Asker,
+  topic: Topic,
+  answer: (question: unknown) => unknown,
+): void {
+  replica.messages.questions.answerWith(topic, (question) => encode(answer(decode(question))));
+}
+
+/**
+ * Resolves to the answers, and waits only for the peers that `isAwaited` chooses. The answer of a
+ * release that does not know the topic is undefined.
+ */
+export function askPeers(
+  driver: Asker,
+  topic: Topic,
+  question: unknown,
+  isAwaited?: (peer: Peer) => boolean,
+): Promise<Map<Peer, unknown>> {
+  return new Promise((resolve) => {
+    const { questions } = driver.replica.messages;
+    const done = (answers: readonly Uint8Array[], from: readonly Peer[]) =>
+      resolve(new Map(from.map((peer, at) => [peer, decode(answers[at])])));
+    questions.ask(topic, encode(question), driver.now().monotonicMs, done, isAwaited);
+    driver.wake();
+  });
+}
+
+/** Names the members that have not answered, including those that this node cannot reach. */
+export function silentNodes({ replica }: Asker, hasAnswered: (peer: Peer) => boolean): string[] {
+  const { peers, discovery } = replica;
+  const unreachable = discovery.unreachable();
+  const named = new Set(unreachable.map(({ address }) => address));
+  const unnamed = discovery.unanswered().filter((address) => !named.has(address));
+  const silent = [...[...peers.up()].filter((peer) => !hasAnswered(peer)), ...unreachable];
+  return [...new Set([...silent.map(({ name }) => name), ...unnamed])];
+}
