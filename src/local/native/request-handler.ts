@@ -320,7 +320,8 @@ export class RequestHandler {
   /** Tells the client who this is, and which version of the protocol both are to speak. */
   greet(requestId: number, protocol: number): void {
     const { version, node, cluster, state } = this.#service.hello();
-    const features = [consistencyFeature, lateTouchFeature, operatorFeature];
+    const features = [consistencyFeature, lateTouchFeature];
+    if (this.#verbs?.has(Verb.operator) !== false) features.push(operatorFeature);
     const report = { protocol, version, node, cluster, state, pid: process.pid, features };
     encodeReportReply(this.#writer, requestId, report);
   }

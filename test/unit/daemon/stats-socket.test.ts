@@ -1,6 +1,7 @@
 import assert from "node:assert/strict";
 import { existsSync, lstatSync, writeFileSync } from "node:fs";
 import { test } from "node:test";
+import { readStats } from "../../../src/cli/sidecar-client.ts";
 import { loadConfiguration } from "../../../src/configuration/configuration.ts";
 import { closeLocalSockets, openLocalSockets } from "../../../src/daemon/local-sockets.ts";
 import { createLog } from "../../../src/daemon/log/log.ts";
@@ -95,6 +96,12 @@ test("the stats socket refuses each verb that is not about stats, and counts it"
   assert.deepEqual(service.calls, []);
   assert.equal(service.isObserved, false);
   assert.deepEqual(await client.ask([3, Verb.ping]), [3, 0, null]);
+});
+
+test("a command's client is served on the stats socket, and is refused nothing", async (t) => {
+  const { path, server } = await serveFake(t, { verbs: statsVerbs });
+  assert.equal(typeof (await readStats(path, 60_000)).node, "string");
+  assert.equal(server.counters.refusals.verbForbidden, 0);
 });
 
 test("both sockets are opened as configured and closed together", async (t) => {
