@@ -3,7 +3,7 @@ import { spawnSync } from "node:child_process";
 import { resolve } from "node:path";
 import { freeTcpPort } from "../../support/processes/free-port.ts";
 import { build, sources } from "./app-builds.ts";
-import { startNginx } from "./app-nginx.ts";
+import { startPhpNginx } from "./app-nginx.ts";
 import type { AppSite, Server, Way } from "./app-site.ts";
 
 /** Debian has the version in the program's name. */
@@ -54,10 +54,5 @@ export async function startFpm(
     ${debianPool}\nclear_env = no\n`;
   const pools = site.write(server, "fpm.conf", pool);
   await site.start(server, fpmPort, [fpm(), "-F", "-O", "-R", "-c", ini, "-y", pools]);
-  const location = `fastcgi_pass 127.0.0.1:${fpmPort}; client_max_body_size 8m; fastcgi_read_timeout 1h;
-    fastcgi_param SCRIPT_FILENAME ${root}/index.php; fastcgi_param SCRIPT_NAME /index.php;
-    fastcgi_param CONTENT_TYPE $content_type; fastcgi_param CONTENT_LENGTH $content_length;
-    fastcgi_param REQUEST_URI $request_uri; fastcgi_param REMOTE_ADDR $remote_addr;
-    fastcgi_param REQUEST_METHOD $request_method; fastcgi_param QUERY_STRING $args;`;
-  return await startNginx(site, server, location);
+  return await startPhpNginx(site, server, root, fpmPort);
 }

@@ -46,12 +46,16 @@ export const pastedPhp: Stack = {
   async install(server) {
     await php.install(server);
     await server.run(`rm -r ${phpIni} /etc/systemd/system/${fpm}.service.d`);
-    const said = await server.run("sessioncast setup");
-    const block = said.split("\n\n").find((each) => each.includes("php-redis"));
-    // The server has no network, and has the extension already.
-    return server.run(`alias apt-get=true\n${block ?? assert.fail(said)}`);
+    return pasteBlock(server);
   },
 };
+
+export async function pasteBlock(server: BootedServer): Promise<string> {
+  const said = await server.run("sessioncast setup");
+  const block = said.split("\n\n").find((each) => each.includes("php-redis"));
+  // The server has no network, and has the extension already.
+  return server.run(`alias apt-get=true\n${block ?? assert.fail(said)}`);
+}
 
 /** Returns the first code block of a page that has this text. */
 export function blockOf(page: string, text: string): string {

@@ -31,8 +31,12 @@ export class NginxProcess {
     chmodSync(this.#directory, 0o777);
   }
 
-  /** The example as it is, but for its addresses: these servers, and a free port to listen on. */
-  static async start(example: string, servers: readonly string[]): Promise<NginxProcess> {
+  /** The example as it is, but for its addresses: these servers, and a free port to listen on. `edit` may change more. */
+  static async start(
+    example: string,
+    servers: readonly string[],
+    edit = (file: string) => file,
+  ): Promise<NginxProcess> {
     const port = await freeTcpPort();
     const nginx = new NginxProcess(port);
     let filled = readFileSync(example, "utf8").replace("listen 80;", `listen 127.0.0.1:${port};`);
@@ -41,7 +45,7 @@ export class NginxProcess {
     }
     filled = filled.replaceAll(/^ *server app-\d+:.*\n/gm, "");
     try {
-      await nginx.#start(filled);
+      await nginx.#start(edit(filled));
       return nginx;
     } catch (error) {
       await nginx.close();

@@ -150,6 +150,6 @@ test("the guide for PHP shows the block that setup prints for Debian's default p
   const { commands } = phpBlock(site, config, "/run/sessioncast/redis.sock");
   const block = commands.join(" &&\n").replaceAll(root, "").replaceAll(config, packaged.config);
   // The tests of booted servers run the block that setup prints.
-  const { shellBlocks } = procedure("config/manual/stacks/php.md", "Connect PHP", [1, 5]);
+  const { shellBlocks } = procedure("config/manual/stacks/php.md", "Connect PHP", [1, 0]);
   assert.deepEqual(shellBlocks, [`${block}\n`]);
 });

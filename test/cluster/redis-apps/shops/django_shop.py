@@ -34,6 +34,8 @@ def show(request, page):
         request.session[request.GET["key"]] = "saved"
     elif page == "get":
         return request.session.get(request.GET["key"], "missing")
+    elif page == "scheme":
+        return request.scheme
     elif page == "upload":
         return len(request.body)
     elif page == "cache":

@@ -44,6 +44,8 @@ def show(page):
         flask.session[query["key"]] = "saved"
     elif page == "get":
         return flask.session.get(query["key"], "missing")
+    elif page == "scheme":
+        return flask.request.scheme
     elif page == "upload":
         return str(len(flask.request.data))
     elif page == "throw":

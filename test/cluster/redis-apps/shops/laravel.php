@@ -33,6 +33,7 @@ $app->instance("config", new Config\Repository([
         "files" => __DIR__ . "/sessions", "lifetime" => (getenv("IDLE_SECONDS") ?: 7200) / 60,
         "expire_on_close" => false, "lottery" => [2, 100],
         "cookie" => "laravel-session", "path" => "/", "domain" => null,
+        "secure" => isset($env["SESSION_SECURE_COOKIE"]) ? (bool) $env["SESSION_SECURE_COOKIE"] : null,
     ],
     "database" => ["redis" => [
         "options" => ["prefix" => "laravel_database_"],
@@ -66,6 +67,7 @@ Route::any("/{page}", function (string $page) use ($request) {
     }
     return match ($page) {
         "get" => $request->session()->get($request->query("key"), "missing"),
+        "scheme" => $request->getScheme(),
         "upload" => strlen($request->getContent()),
         "throw" => throw new \Exception("a bug"),
         default => Login::id() ?? "nobody",

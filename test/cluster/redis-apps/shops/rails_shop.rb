@@ -37,7 +37,7 @@ end
 Shop.routes.append do
   devise_for :users, skip: :all
   root to: proc { [200, {}, ["welcome"]] }
-  %w[login logout put get upload throw me].each { |page| match page, to: "application##{page}", via: :all }
+  %w[login logout put get scheme upload throw me].each { |page| match page, to: "application##{page}", via: :all }
 end
 Shop.initialize!
 
@@ -64,6 +64,7 @@ class ApplicationController < ActionController::Base
   end
 
   def get = render(plain: session[params[:key]] || "missing")
+  def scheme = render(plain: request.scheme)
   def upload = render(plain: request.raw_post.size)
   def throw = raise("a bug")
   def me = render(plain: current_user&.name || "nobody")

@@ -21,6 +21,7 @@ if ($page === "/login") {
 }
 echo match ($page) {
     "/get" => $_SESSION[$_GET["key"]] ?? "missing",
+    "/scheme" => empty($_SERVER["HTTPS"]) ? "http" : "https",
     "/upload" => strlen(file_get_contents("php://input")),
     "/throw" => throw new Exception("a bug"),
     default => $_SESSION["user"] ?? "nobody",

@@ -1,6 +1,7 @@
 /**
  * The apps of this folder are one shop, written for each stack. `/` uses no session. `/login?user=`,
  * `/me`, `/put?key=`, `/get?key=`, `/upload` and `/throw` load it, and with `wait=1` stop at the gate.
+ * `/scheme` shows whether the framework takes the request for HTTP or HTTPS.
  * With the variable IDLE_SECONDS, a shop sets an idle timeout as its framework documents it.
  */
 import { strict as assert } from "node:assert";

@@ -49,6 +49,7 @@ public class App {
       }
       case "put" -> session.setAttribute(key, "saved");
       case "get" -> { return Objects.toString(session.getAttribute(key), "missing"); }
+      case "scheme" -> { return request.getScheme(); }
       case "upload" -> { return "" + request.getInputStream().readAllBytes().length; }
       case "throw" -> throw new RedisSystemException("the app's own Redis", new io.lettuce.core.RedisException("failed"));
     }

@@ -2,6 +2,7 @@ package shop;
 
 import org.springframework.boot.SpringApplication;
 import org.springframework.boot.autoconfigure.SpringBootApplication;
+import org.springframework.http.server.reactive.ServerHttpRequest;
 import org.springframework.web.bind.annotation.*;
 import org.springframework.web.server.WebSession;
 import reactor.core.publisher.*;
@@ -19,6 +20,11 @@ public class App {
   @RequestMapping("/")
   String plain() {
     return "welcome";
+  }
+
+  @RequestMapping("/scheme")
+  String scheme(ServerHttpRequest request) {
+    return request.getURI().getScheme();
   }
 
   @RequestMapping("/upload")

@@ -17,6 +17,9 @@
     case "/get":
       out.print(Objects.toString(session.getAttribute(key), "missing"));
       return;
+    case "/scheme":
+      out.print(request.getScheme());
+      return;
     case "/upload":
       out.print(request.getInputStream().readAllBytes().length);
       return;
