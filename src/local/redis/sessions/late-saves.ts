@@ -1,6 +1,12 @@
 /**
  * Tells whether a write is a late save: one of a request that began before its session was deleted.
- * logout-rules.ts says which rule a key has, and read-set.ts what the writing client has seen.
+ * logout-rules.ts says which rule a key has, and read-set.ts what the writing client has seen. A write
+ * is late in three cases:
+ *
+ * 1. The key exists, but its client has read an earlier session with that id.
+ * 2. The key is gone, and the write has only some fields of a Spring session.
+ * 3. The key was deleted, and its client has not seen that; see `ReadSet.isBeforeLogout`. This is the
+ *    usual case: a slow request reads its session, another one logs out, and the slow one saves.
  */
 import type { Value } from "../../../session/record.ts";
 import { stampWallMs } from "../../../session/stamp.ts";
@@ -53,7 +59,8 @@ export class LateSaves {
     let sinceLogoutMs: number | undefined;
     if (!isLate && logoutTime !== undefined && this.#isBeforeLogout(writer, key, logoutTime)) {
       isLate = content === undefined || !rules.isOtherUse(key, content);
-      if (!readSet.isStale(key)) sinceLogoutMs = keys.nowMs() - stampWallMs(logoutTime);
+      // The dropped write may have been a new login. Its delay helps to warn the operator of that.
+      if (!readSet.holdsOldSession(key)) sinceLogoutMs = keys.nowMs() - stampWallMs(logoutTime);
     }
     if (isLate) this.#dropped.note(rules.matchOf(key), key, sinceLogoutMs);
     else if (isTombstone(held)) {
@@ -75,7 +82,10 @@ export class LateSaves {
     );
   }
 
-  /** A PHP request that has reconnected no longer shows what it has read, but a new login has its lock. */
+  /**
+   * A PHP request that has reconnected has read nothing on its new connection, and may pass for a new
+   * login. But a new login holds the session's lock, so the write is late if that lock was released.
+   */
   #isBeforeLogout({ keyspace, client }: Writer, key: string, logoutTime: number): boolean {
     const { readSet } = client;
     if (readSet.isBeforeLogout(key, logoutTime)) return true;

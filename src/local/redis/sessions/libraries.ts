@@ -1,12 +1,16 @@
 /**
  * The table of session libraries. Logout rules, eviction, `import --check` and the commands that take
- * a cookie know a library only from its row.
+ * a cookie know a library only from its row. A row with `name` and `key` gives a library a default
+ * logout rule, which `new LogoutRules().ruleOf(key)` of logout-rules.ts then returns.
  *
  * The patterns are joined into a few expressions, so they must have no flags, their capturing
  * groups need names of their own, and one that starts with `^` is tried only at the start of a key.
  */
 
 /**
+ * Says which writes to a deleted session are dropped; see late-saves.ts. If a library reuses ids, only
+ * the writes of clients that have not seen the deletion are. Otherwise all are.
+ *
  * - `never`: the library chooses a new id if it finds no session.
  * - `spring`: the same, and a save of some fields does not recreate an expired session.
  * - `connection`: the library reuses the browser's id, and each request has its own connection.
@@ -20,7 +24,9 @@ export interface SessionLibrary {
   readonly name: string;
   /** A session's key is the prefix, followed by an id that matches the pattern `id`. */
   readonly key?: {
+    /** A string is the very start of the key. A pattern without `^` may match further on. */
     readonly prefix: string | RegExp;
+    /** The source of a regular expression, without anchors. It has to match all the rest of the key. */
     readonly id: string;
     readonly rule: LogoutRule;
   };

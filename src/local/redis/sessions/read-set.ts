@@ -24,7 +24,7 @@ export interface SharedReads {
 
 /**
  * Remembers what one client last read of the sessions whose ids are reused. That shows whether its
- * write was made before or after a logout; see logout-rules.ts.
+ * write was made before or after a logout, which late-saves.ts asks. libraries.ts explains each rule.
  */
 export class ReadSet {
   readonly succession = new Succession();
@@ -114,8 +114,11 @@ export class ReadSet {
     return this.#versionOf(key) !== undefined;
   }
 
-  /** Whether the client's last read found the key. The rule `request` keeps only its first. */
-  isStale(key: string): boolean {
+  /**
+   * Whether the client's last read found the key, so that it surely writes the old session. That is
+   * unknown under the rule `request`, which keeps only the first read.
+   */
+  holdsOldSession(key: string): boolean {
     return this.hasRead(key) && this.#shared.rules.ruleOf(key) === "connection";
   }
 
@@ -129,10 +132,13 @@ export class ReadSet {
     const { rules, misses, sinceTime } = this.#shared;
     const rule = rules.ruleOf(key);
     if (rule === "pool") return !misses.has(key) && time >= sinceTime;
+    // Under `never` and `spring`, a new login has a new id, so every write to a deleted key is late.
     if (rule !== "connection" && rule !== "request") return rule !== "off";
+    // A slow request has read the session, whereas a new login was told that the session is gone.
     const told = this.#own?.peek(key);
     if (told !== undefined) return told !== "missing";
-    // A new login must not be dropped because its request has lost a connection, or its sidecar.
+    // This client has read nothing, so its request may have reconnected. The write may be a new login if
+    // another client was told that the session is gone, or if the logout is older than this sidecar.
     return !misses.has(key) && time >= sinceTime;
   }
 
