@@ -1,5 +1,5 @@
 /** Reads from `INFO commandstats` which commands apps send that the sidecar lacks. */
-import { commandNamed } from "../local/redis/key-facts.ts";
+import { hasCommand } from "../local/redis/command-facts.ts";
 
 /**
  * Operators, replicas, monitors and client probes send these. If apps use a command too, only single
@@ -55,7 +55,5 @@ export function missingCommands(reports: readonly string[]): MissingCommand[] {
 function isMissing(name: string): boolean {
   if (nonAppCommands.some((pattern) => pattern.test(name))) return false;
   const [command = "", subcommand] = name.split("|");
-  const known = commandNamed(command);
-  if (known === undefined) return true;
-  return subcommand !== undefined && !known.subcommands?.includes(subcommand);
+  return !hasCommand(command, subcommand);
 }

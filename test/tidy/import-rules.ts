@@ -91,6 +91,7 @@ const allowedImports: Readonly<Record<string, Allowed>> = {
       "protocol",
       "redis-connector",
       "local/redis/key-facts.ts",
+      "local/redis/command-facts.ts",
     ],
     packages: ["ioredis"],
     builtins: "any",
@@ -139,7 +140,7 @@ const coreOrder = [
   "leases",
 ];
 
-/** The same for the Redis server. Its entry for the rest of the program comes last. */
+/** The same for the Redis server. Its entries for the rest of the program come last. */
 const redisOrder = [
   "limits.ts",
   "resp",
@@ -154,6 +155,7 @@ const redisOrder = [
   "server",
 ];
 const redisFolder = "src/local/redis/";
+const redisEntries = [`${redisFolder}key-facts.ts`, `${redisFolder}command-facts.ts`];
 
 function judgeOrder(folder: string, order: readonly string[], path: string, target: string) {
   const [from = "", to = ""] = [path, target].map(
@@ -172,7 +174,7 @@ function judgeCoreOrder(path: string, target: string): string | undefined {
 
 function judgeRedisImport(path: string, target: string): string | undefined {
   if (path.startsWith(redisFolder)) return judgeOrder(redisFolder, redisOrder, path, target);
-  if (path.startsWith("src/local/") || target === `${redisFolder}key-facts.ts`) return undefined;
+  if (path.startsWith("src/local/") || redisEntries.includes(target)) return undefined;
   const startsServer = path === "src/daemon/local-sockets.ts" && target.endsWith("redis-server.ts");
   return startsServer ? undefined : `imports ${target}; use local/redis/key-facts.ts`;
 }

@@ -1,5 +1,5 @@
 /** Decides which sessions a user's name means, so that `list` and `why` find all that `logout` ends. */
-import { betterAuthPrefix } from "../../local/redis/sessions/libraries.ts";
+import { betterAuthPrefix } from "../../local/redis/key-facts.ts";
 import { type Listing, listWithOwners } from "../sidecar-client.ts";
 
 /** The arguments of the command. */

@@ -1,13 +1,13 @@
 /**
  * What the rest of the program may know of Redis keys: what a key is, and what it costs. Outside
- * local/, only this file may be imported, and server/redis-server.ts by the daemon that starts it.
+ * local/, only this file and command-facts.ts may be imported, and server/redis-server.ts by the daemon
+ * that starts it. A program that imports one name from here loads all that this file imports.
  */
 import type { Kind } from "./keyspace/record-layout.ts";
 import { isKeyRing } from "./sessions/list-uses.ts";
 import { LogoutRules } from "./sessions/logout-rules.ts";
 import { hasSessionSizeLimit, isIndexName } from "./sessions/session-signs.ts";
 
-export { commandNamed } from "./commands/command-table.ts";
 export { flushTimeOf } from "./keyspace/flushes.ts";
 export { Glob } from "./keyspace/glob.ts";
 export { KeyCost } from "./keyspace/key-cost.ts";
