@@ -36,6 +36,8 @@ export interface OwnerStory {
   /** The nodes that have not answered, and those whose release remembers no owners. */
   readonly silent: readonly string[];
   readonly older: readonly string[];
+  /** If so, no node sees the expiry of a session that only the backing store holds. */
+  readonly hasBackingStore: boolean;
 }
 
 /** One node's answer. `live` has the creation times of the owner's sessions in its memory. */
@@ -122,6 +124,7 @@ export class OwnerStories {
       nodes: memories.map(({ node, sinceMs }) => ({ node, sinceMs })),
       silent: silentNodes(this.#driver, (peer) => answers.has(peer)),
       older,
+      hasBackingStore: this.#driver.replica.backing !== undefined,
     };
   }
 

@@ -9,6 +9,7 @@ import session from "express-session";
 import { SessioncastStore } from "../../../src/adapters/express.ts";
 import { CookieJar } from "../../support/frameworks/cookie-jar.ts";
 import { listen } from "../../support/frameworks/framework-sites.ts";
+import { backedSite, patiently } from "../../support/processes/backed-site.ts";
 import { runCommand } from "../../support/processes/command-line.ts";
 import { releaseBin, withoutCommit } from "../../support/processes/old-release.ts";
 import {
@@ -17,6 +18,8 @@ import {
   ProcessCluster,
   type SidecarProcess,
 } from "../../support/processes/sidecar-process.ts";
+import { startRedis } from "../../support/redis/engine-server.ts";
+import { withoutRedis } from "../../support/redis/redis-process.ts";
 import { releaseOf } from "../../support/releases.ts";
 
 const passport = createRequire(import.meta.url)("passport");
@@ -209,6 +212,19 @@ test("why tells the causes apart, and names the host after a rolling restart", a
   }
   for (const node of nodes) assert.deepEqual(await told(node), Array(4).fill("one unknown"));
   assert.match(await run(two, "why", "bob"), / on one: the cause is no longer known/);
+});
+
+test("why --owner finds what only a backing store holds", { skip: withoutRedis() }, async (t) => {
+  const site = await backedSite(t, (await startRedis(t)).url);
+  const first = await (await site.start()).client();
+  for (const id of ["phone", "laptop"]) await patiently(() => first.set(id, {}, { owner: "ada" }));
+  await site.stored();
+  await site.killAll();
+  const node = await site.start();
+  await run(node, "logout", "ada", "--except", "laptop");
+  assert.deepEqual(idsOf(await json(node, "why", "--owner", "ada")), ["laptop"]);
+  assert.deepEqual(await endingsOf(node, "ada"), [`destroyed ${node.node} operator`]);
+  assert.match(await run(node, "why", "--owner", "ada"), /only the backing store held them/);
 });
 
 const { commit } = releaseOf("0.10.0");

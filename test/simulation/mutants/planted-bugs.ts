@@ -1,5 +1,6 @@
 import { largeSessions } from "./large-session-bugs.ts";
 import { startingNodes } from "./starting-node-bugs.ts";
+import { causesOfEndings } from "./why-bugs.ts";
 
 /** A mutation of the compiled core, by text: the simulator has to notice it. */
 export interface PlantedBug {
@@ -2150,4 +2151,5 @@ export const plantedBugs: readonly PlantedBug[] = [
   ...logins,
   ...largeSessions,
   ...startingNodes,
+  ...causesOfEndings,
 ];

@@ -72,6 +72,8 @@ describe("wrong usage exits with 2 and one line that says why", together, () => 
     [["logs"], /journalctl/],
     [["rm", "a"], /Unknown argument: rm\./],
     [["del", "a"], /Unknown argument: del\./],
+    [["why"], /why needs either a session's id or cookie, or --owner/],
+    [["why", "s-1", "--owner", "ada"], /why needs either/],
     [["list", "--no-owner"], /list has no option --no-owner/],
     [["logout", "ada", "--except", "-v"], /--except needs a value/],
     [["3kQzSecret"], /Unknown argument: 3k…076a0b\./],

@@ -35,6 +35,7 @@ export async function askUserStory(user: User): Promise<UserStory> {
     nodes: told[0]?.nodes ?? [],
     silent: [...new Set(told.flatMap(({ silent }) => silent))],
     older: told[0]?.older ?? [],
+    hasBackingStore: told.some((each) => each.hasBackingStore),
   };
 }
 
@@ -84,6 +85,8 @@ function remarksOn(told: UserStory, nowMs: number): string[] {
       `The nodes remember the endings since ${formatTime(longest.sinceMs, nowMs)}, as far back as ${longest.node} does.`,
     silent.length > 0 && `No reply from ${silent.join(", ")}, which may know more.`,
     older.length > 0 && `An earlier release runs on ${older.join(", ")}, and remembers no owners.`,
+    told.hasBackingStore &&
+      "Sessions that expired while only the backing store held them are not shown.",
     "Sessions of Redis clients have no owner, so they are not shown. Ask for those by their cookies.",
     sessions.length + endings.length === 0 &&
       "A store for Node must set the option owner. If it has a prefix, pass --prefix.",

@@ -42,7 +42,8 @@ async function showSession(sought: Sought & Shown): Promise<void> {
   );
   if (json) printJson(storyJson(story, id, full));
   else if (!isHidden) print(formatStory(story, { id, isFull: full, nowMs: Date.now() }));
-  if (!json && advice !== undefined) printError(advice);
+  const ofUsers = story.state === "unknown" && !isHidden ? ". For a user, pass --owner" : "";
+  if (!json && advice !== undefined) printError(advice + ofUsers);
 }
 
 async function showUser(user: User & Shown): Promise<void> {
