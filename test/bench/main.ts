@@ -9,6 +9,7 @@ import { benchFlood } from "./faults/flood.ts";
 import { benchRestarts } from "./faults/restarts.ts";
 import { benchSlowNode } from "./faults/slow-node.ts";
 import { benchCollections } from "./local/collections.ts";
+import { benchCommands } from "./local/commands.ts";
 import { benchLocal } from "./local/local.ts";
 import { describeMachine } from "./measure.ts";
 import { benchLargeSessions } from "./replication/large-sessions.ts";
@@ -29,6 +30,7 @@ import { benchMonth } from "./storage/month.ts";
  * `--deploys 4,5` to run only those, and `--redis` to keep the sessions in a Redis.
  * `pages` takes `--checkout`, `--libraries php,express`, `--sizes 300,8192`, `--saves 1,10`,
  * `--pairs 5` and `--disks`.
+ * `commands` takes `--rows get,incr`, `--sessions` for the number of keys, `--pairs` and `--checkout`.
  * `optimisations` takes `--rows differences` and `--pairs`.
  * `large-sessions` takes `--nodes`, `--modes`, `--faults none,100mbit,lossy,no-fragments,loaded`, `--sizes`,
  * `--parallel 50`, `--pairs`, `--disks` and `--checkout`.
@@ -193,6 +195,17 @@ const benches: Record<string, () => Promise<readonly unknown[]>> = {
         hot: quick ? 1_000 : 100_000,
         pairs: Number(values.pairs ?? (quick ? 1 : 5)),
         sliceMs: quick ? 100 : 1_000,
+      },
+      print,
+    ),
+  commands: () =>
+    benchCommands(
+      {
+        rows: values.rows?.split(","),
+        pairs: Number(values.pairs ?? (quick ? 1 : 5)),
+        sliceMs: quick ? 100 : 500,
+        keys: Number(values.sessions ?? (quick ? 500 : 10_000)),
+        checkout: values.checkout,
       },
       print,
     ),
