@@ -247,7 +247,7 @@ export class Replica {
     this.#send(monotonicMs, now);
     this.#parts.receipts.sendOwed();
     this.barrier.tick(monotonicMs);
-    return Math.min(this.#parts.outgoing.dueMs, this.barrier.dueMs, this.#routineEndMs());
+    return Math.min(this.#sendDueMs(), this.barrier.dueMs, this.#routineEndMs());
   }
 
   /**
@@ -288,7 +288,8 @@ export class Replica {
     const isQuietBeat = monotonicMs >= heartbeats.dueMs && !outgoing.pending;
     const hasWaitedLong = heartbeats.isInStep && this.renewals.size > 0;
     const isBatchDue = heartbeats.takeRenewals(now, this.renewals.isBusy);
-    if (isBatchDue || this.renewals.isFull) this.renewals.flush(now.wallMs);
+    if (isBatchDue) this.renewals.beginBatch(now.wallMs);
+    if (isBatchDue || this.renewals.hasDue) this.renewals.sendSlice(now.wallMs);
     replication.tick(monotonicMs);
     backing.share(outgoing.pending, now);
     const takeBeat = isQuietBeat ? this.#takeBeat : undefined;
@@ -305,7 +306,11 @@ export class Replica {
   /** The monotonic time by which to call `tick` again; -Infinity: as soon as possible. */
   deadline(): number {
     if (this.hasLeft) return Number.POSITIVE_INFINITY;
-    return Math.min(this.#parts.outgoing.dueMs, this.barrier.dueMs, this.#upkeepDueMs());
+    return Math.min(this.#sendDueMs(), this.barrier.dueMs, this.#upkeepDueMs());
+  }
+
+  #sendDueMs(): number {
+    return this.renewals.hasDue ? Number.NEGATIVE_INFINITY : this.#parts.outgoing.dueMs;
   }
 
   /** The next deadline for work that `tickWrites` does not do. */

@@ -82,10 +82,12 @@ function keepsValues(
     return record.count === attributes.length + Number(staysOwned) && record.holds(attributes);
   }
   if (keeps !== "all" && record.count !== attributes.length) return false;
+  if (attributes.length === 0) return true;
   const others = accessNames
     ? attributes.filter(({ name }) => !accessNames.includes(name))
     : attributes;
-  if (others.length > 0 && !record.holds(others)) return false;
+  if (others.length === 0) return true;
+  if (!record.holds(others)) return false;
   // This write cannot be skipped if a deferred value would later overwrite the stored one.
   const deferred = parts.renewals.of(record)?.access;
   if (deferred?.some(({ name }) => others.some((other) => other.name === name))) return false;

@@ -44,7 +44,8 @@ export function isFarFromEnd(leftMs: number, ttlMs: number): boolean {
 /**
  * Batches renewals, the writes that only extend a session's lifetime, and sends them within a second,
  * with a heartbeat, which wakes the peers anyway. Until then they stay outside the store. So the
- * digests of all nodes stay equal, and the disk or backing store also gets them in one batch.
+ * digests of all nodes stay equal, and the disk or backing store also gets them in one batch. A session
+ * that is renewed several times meanwhile, as by the requests of one page, is merged and sent once.
  *
  * A peer does not know of a deferred renewal, and its clock may be behind, yet its next write must
  * win. So a renewal is stamped as early as possible: further in the past than clocks can differ, or
@@ -54,6 +55,8 @@ export class Renewals {
   readonly #parts: Parts;
   readonly #counters: Counters["stream"];
   #deferred = new Map<string, Deferred>();
+  /** How many of the oldest renewals belong to the batch that is being sent. */
+  #dueCount = 0;
   #isSuspended = false;
 
   constructor(parts: Parts, counters: Counters) {
@@ -78,6 +81,11 @@ export class Renewals {
 
   get isFull(): boolean {
     return this.#deferred.size >= limits.renewalBatchMax;
+  }
+
+  /** Whether `sendSlice` has work. */
+  get hasDue(): boolean {
+    return this.isFull || (this.#dueCount > 0 && !this.#parts.stream.hasLeftovers);
   }
 
   /** Runs commands without deferring, because a client waits for their replication. */
@@ -105,13 +113,14 @@ export class Renewals {
   /** Defers a later deadline. Returns false if it must be written now. */
   extend(record: StoredRecord, next: Expiry, wallMs: number): boolean {
     const { idleMs, idleDeadlineMs } = next;
-    const [endMs, nextEndMs] = [idleEndMs(record.expiry), idleEndMs(next)];
-    if (!this.isOpen || !isFarFromEnd(endMs - wallMs, nextEndMs - wallMs)) return false;
+    const nextEndMs = idleEndMs(next);
+    const leftMs = idleEndMs(record.expiry) - wallMs;
+    if (!this.isOpen || !isFarFromEnd(leftMs, nextEndMs - wallMs)) return false;
     const before = this.of(record);
     if (nextEndMs < idleEndMs(before?.expiry ?? record.expiry)) return false;
     const stamp = renewalStamp(record.expiry.stamp, record.life.stamp, this.#parts.tag, wallMs);
     if (stamp === undefined) return false;
-    this.#defer(record, { ...before, expiry: { stamp, idleMs, idleDeadlineMs } });
+    this.#defer(record, { stamp, idleMs, idleDeadlineMs }, before?.access);
     return true;
   }
 
@@ -131,7 +140,7 @@ export class Renewals {
     }
     const before = this.of(record);
     for (const each of before?.access ?? []) if (!names(access, each.name)) access.push(each);
-    this.#defer(record, { ...before, access });
+    this.#defer(record, before?.expiry, access);
     return true;
   }
 
@@ -147,16 +156,32 @@ export class Renewals {
   /** Defers the touch of `Sessions.visited`. Returns false if it must be written now. */
   noteReturn(record: StoredRecord, expiry: Expiry): boolean {
     if (!this.isOpen) return false;
-    this.#defer(record, { expiry });
+    this.#defer(record, expiry, undefined);
     return true;
+  }
+
+  /** Makes all that is deferred so far due. What a send backlog has left of the last batch waits no longer. */
+  beginBatch(wallMs: number): void {
+    if (this.#dueCount > 0) this.#sendOldest(this.#dueCount, wallMs);
+    this.#dueCount = this.#deferred.size;
+  }
+
+  /** Merges the oldest of the renewals that are due, and gives them to the stream. */
+  sendSlice(wallMs: number): void {
+    const count = this.isFull ? this.#deferred.size : this.#dueCount;
+    if (count > 0) this.#sendOldest(Math.min(count, limits.renewalSliceMax), wallMs);
   }
 
   /** Merges all that is deferred, and gives it to the stream. */
   flush(wallMs: number): void {
-    if (this.#deferred.size === 0) return;
-    const all = this.#deferred;
-    this.#deferred = new Map();
-    for (const [id, deferred] of all) {
+    if (this.#deferred.size > 0) this.#sendOldest(this.#deferred.size, wallMs);
+  }
+
+  #sendOldest(count: number, wallMs: number): void {
+    let left = count;
+    for (const [id, deferred] of this.#deferred) {
+      if (left-- === 0) break;
+      this.#deferred.delete(id);
       const { expiry, access } = deferred;
       const attributes = access ?? [];
       const delta = { id, life: undefined, floor: undefined, attributes, expiry };
@@ -164,9 +189,12 @@ export class Renewals {
       this.#counters.renewalsSent += 1;
       this.#parts.stream.send(delta);
     }
+    this.#dueCount = Math.max(0, this.#dueCount - count);
+    // In V8, a long-lived Map's discarded tables would keep their entries alive until a major GC.
+    if (this.#deferred.size === 0) this.#deferred = new Map();
   }
 
-  #defer({ id, life }: StoredRecord, { expiry, access }: Renewal): void {
+  #defer({ id, life }: StoredRecord, expiry: Renewal["expiry"], access: Renewal["access"]): void {
     this.#counters.renewalsDeferred += 1;
     this.#deferred.set(id, { begun: life.stamp, expiry, access });
   }

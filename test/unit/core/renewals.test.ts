@@ -59,6 +59,37 @@ for (const command of [
   });
 }
 
+test("many sessions that are each renewed again and again are sent once, in slices [slow]", async (t) => {
+  const { cluster, sides, one, two, counters, passBeat } = await withSessions(t);
+  const { replica } = sides[0].node;
+  const keys = Array.from({ length: 3 * limits.renewalSliceMax }, (_, at) => `key:${at}`);
+  await one("MSET", ...keys.flatMap((key) => [key, "value"]));
+  await one(
+    "EVAL",
+    "for _, key in ipairs(KEYS) do redis.call('expire', key, 1800) end",
+    keys.length,
+    ...keys,
+  );
+  cluster.advance(10_000);
+  passBeat();
+  const before = counters.stream.renewalsSent;
+  const sendSlice = replica.renewals.sendSlice.bind(replica.renewals);
+  const slices: number[] = [];
+  t.mock.method(replica.renewals, "sendSlice", (wallMs: number) => {
+    const sent = counters.stream.renewalsSent;
+    sendSlice(wallMs);
+    slices.push(counters.stream.renewalsSent - sent);
+  });
+  for (const seconds of [1_801, 1_802, 1_803])
+    await Promise.all(keys.map((key) => one("EXPIRE", key, seconds)));
+  const last = keys.at(-1);
+  const renewed = await endOf(one, last);
+  cluster.advance(1_100);
+  assert.equal(counters.stream.renewalsSent - before, keys.length);
+  assert.equal(Math.max(...slices), limits.renewalSliceMax);
+  assert.equal(await endOf(two, last), renewed);
+});
+
 test("an indexed Spring Session request that changes nothing sends nothing", async (t) => {
   const { cluster, one, two, costOf, passBeat } = await withSessions(t);
   await one("SADD", "expirations", "1");
