@@ -24,7 +24,7 @@ const readAndSave: Page = async (redis, user) => {
   await save(redis, user);
 };
 
-const unlockScript =
+export const unlockScript =
   'if redis.call("get",KEYS[1]) == ARGV[1] then return redis.call("del",KEYS[1]) else return 0 end';
 /** This runs the same command as Redisson's script does. */
 const renewScript =

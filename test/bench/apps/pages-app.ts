@@ -58,7 +58,7 @@ async function logIn({ library: name, bytes, sessions }: Logins): Promise<void> 
   await pipelined(users.length, 64, (index) => redis.del(users[index]?.id ?? ""));
   const kinds = Array.from({ length: 16 }, (_, seed) => make(contentOf(bytes, seed), redis, store));
   users = Array.from({ length: sessions }, (_, index) => ({
-    id: `sess:${randomBytes(16).toString("hex")}`,
+    id: `${kinds[0]?.prefix ?? "sess:"}${randomBytes(16).toString("hex")}`,
     library: kinds[index % kinds.length] as Library,
     views: 0,
   }));

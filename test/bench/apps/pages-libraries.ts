@@ -1,9 +1,11 @@
 import { promisify } from "node:util";
 import type { Redis } from "ioredis";
 import type { SessioncastStore } from "../../../src/adapters/express.ts";
+import { unlockScript } from "./everyday-pages.ts";
 import {
   type Content,
   encrypted,
+  javaInteger,
   javaLong,
   javaString,
   php,
@@ -14,6 +16,8 @@ import {
 
 /** The commands that a session library gives for the sessions with one content. */
 export interface Library {
+  /** What its keys have before the id. Default: `sess:`. */
+  readonly prefix?: string;
   login(id: string, visitor: Visitor): Promise<unknown>;
   /** Reads the session, and saves it if the page has made a `change`. */
   page(id: string, change: Visitor | undefined): Promise<unknown>;
@@ -25,19 +29,27 @@ type Maker = (content: Content, redis: Redis, store: SessioncastStore | undefine
 const ttlSeconds = 1_800;
 const cookie = { originalMaxAge: 1_000 * ttlSeconds, httpOnly: true, path: "/" };
 
+/** The connections of PHP's workers that serve no request now. */
+const idle: Redis[] = [];
+const serialisers = new WeakMap<Content, ReturnType<Serialiser>>();
+
 export const libraries: Readonly<Record<string, Maker>> = {
-  /** phpredis renews the time to live of a session that has not changed. */
-  php: (content, redis) => {
-    const serialise = php(content);
-    const save = (id: string, visitor: Visitor) => redis.setex(id, ttlSeconds, serialise(visitor));
-    return {
-      login: save,
-      page: async (id, change) => {
-        found(await redis.getBuffer(id));
-        return change === undefined ? redis.expire(id, ttlSeconds) : save(id, change);
-      },
-    };
-  },
+  php: phpredis,
+
+  /** With the settings of the guide, a request locks its session, and has a connection to itself. */
+  "php-locked": (content, redis) => ({
+    prefix: "PHPREDIS_SESSION:",
+    login: phpredis(content, redis).login,
+    page: async (id, change) => {
+      const own = idle.pop() ?? redis.duplicate({ enableAutoPipelining: false });
+      const lock = `${id}_LOCK`;
+      await own.exists(id);
+      while ((await own.set(lock, "mine", "EX", 30, "NX")) === null);
+      await phpredis(content, own).page(id, change);
+      await own.eval(unlockScript, 1, lock, "mine");
+      idle.push(own);
+    },
+  }),
 
   django: cacheOf(pickle),
   encrypted: cacheOf(encrypted),
@@ -51,8 +63,14 @@ export const libraries: Readonly<Record<string, Maker>> = {
       return redis.pexpireat(id, nowMs + 1_000 * ttlSeconds);
     };
     const viewsOf = ({ views }: Visitor) => ["sessionAttr:views", javaLong(views)];
+    const times = [
+      "creationTime",
+      javaLong(Date.now()),
+      "maxInactiveInterval",
+      javaInteger(ttlSeconds),
+    ];
     return {
-      login: (id, visitor) => save(id, [...viewsOf(visitor), ...fields]),
+      login: (id, visitor) => save(id, [...times, ...viewsOf(visitor), ...fields]),
       page: async (id, change) => {
         found((await redis.hgetallBuffer(id)).lastAccessedTime);
         return save(id, change === undefined ? [] : viewsOf(change));
@@ -78,6 +96,20 @@ export const libraries: Readonly<Record<string, Maker>> = {
     };
   },
 };
+
+/** phpredis renews the time to live of a session that has not changed. */
+function phpredis(content: Content, redis: Redis): Library {
+  const serialise = serialisers.get(content) ?? php(content);
+  serialisers.set(content, serialise);
+  const save = (id: string, visitor: Visitor) => redis.setex(id, ttlSeconds, serialise(visitor));
+  return {
+    login: save,
+    page: async (id, change) => {
+      found(await redis.getBuffer(id));
+      return change === undefined ? redis.expire(id, ttlSeconds) : save(id, change);
+    },
+  };
+}
 
 /** A library that keeps sessions in its framework's cache, and writes only those that have changed. */
 function cacheOf(serialiser: Serialiser): Maker {

@@ -78,6 +78,17 @@ export function javaLong(value: number): Buffer {
   return bytes;
 }
 
+const javaIntegerHead = Buffer.from(
+  "\xac\xed\0\x05sr\0\x11java.lang.Integer\x12\xe2\xa0\xa4\xf7\x81\x87\x38\x02\0\x01I\0\x05valuexr\0\x10java.lang.Number\x86\xac\x95\x1d\x0b\x94\xe0\x8b\x02\0\0xp",
+  "latin1",
+);
+
+export function javaInteger(value: number): Buffer {
+  const bytes = Buffer.concat([javaIntegerHead], javaIntegerHead.length + 4);
+  bytes.writeInt32BE(value, javaIntegerHead.length);
+  return bytes;
+}
+
 export function javaString(text: string): Buffer {
   const head = Buffer.of(0xac, 0xed, 0, 5, 0x74, text.length >> 8, text.length & 255);
   return Buffer.concat([head, Buffer.from(text)]);
