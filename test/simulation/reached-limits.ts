@@ -31,6 +31,7 @@ const ranges = {
   fetchesMax: [2, 16],
   // Many requests at once.
   renewalBatchMax: [1, 8],
+  renewalSliceMax: [1, 4],
   replicationStepsMax: [2, 16],
   confirmationsMax: [2, 16],
   leasesWantedMax: [2, 16],

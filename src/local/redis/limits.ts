@@ -81,6 +81,8 @@ export const limits = {
   scriptStepsMax: 50_000_000,
   /** A script begins no command after this much processor time, which is half of a lease. */
   scriptMsMax: 1_000,
+  /** Scripts that start within this time share one reading of the processor time. */
+  scriptTimerSharedMs: 5,
   /** All memory of Lua, in whole pages of 64 KiB; its module needs 16 MiB at least. */
   scriptMemoryBytesMax: 33_554_432,
   scriptReplyBytesMax: 8_388_608,

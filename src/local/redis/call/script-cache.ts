@@ -9,6 +9,8 @@ export interface Script {
   readonly isReadOnly: boolean;
   /** See `keyArgumentsOf`. */
   readonly keyArguments: readonly number[];
+  /** Whether every run begins with a conditional command, so that no trial could succeed. */
+  readonly needsLease: boolean;
 }
 
 /** The scripts that clients have sent to this node, by their SHA-1. */

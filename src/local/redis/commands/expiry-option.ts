@@ -32,13 +32,17 @@ export function readExpiry(
   const nowMs = keyspace.keys.nowMs();
   const fromMs = isTime ? 0 : nowMs;
   const small = args.integer(index) ?? 0;
-  if (!isTime && small > 0 && small < 2 ** 42) return nowMs + small * unitMs;
+  // Such a time is exact without the slower 64-bit integers.
+  if (small > 0 && small < 2 ** 42) return orPast(fromMs + small * unitMs, nowMs);
   const given = integerOf(args.raw(index));
   if (given === undefined) return void reply.refuse("notInteger");
   const ms = given * BigInt(unitMs);
   if ((given <= 0n && !mayBePast) || !isInt64(ms) || !isInt64(ms + BigInt(fromMs))) {
     return void reply.refuse("notTimeout", `ERR invalid expire time in '${command.name}' command`);
   }
-  const endMs = Math.min(Number(ms) + fromMs, Number.MAX_SAFE_INTEGER);
+  return orPast(Math.min(Number(ms) + fromMs, Number.MAX_SAFE_INTEGER), nowMs);
+}
+
+function orPast(endMs: number, nowMs: number): number {
   return endMs > nowMs ? endMs : pastMs;
 }

@@ -23,6 +23,8 @@ const conditions: ReadonlyMap<string, Condition> = new Map<string, Condition>([
   ["LT", (newMs, oldMs) => newMs < oldMs],
 ]);
 
+const noOptions: readonly string[] = [];
+
 /** Returns the error in Redis' words, if there is one. */
 function faultOfOptions(given: readonly string[]): string | undefined {
   const unknown = given.find((option) => !conditions.has(option.toUpperCase()));
@@ -44,7 +46,7 @@ export function expireAt(call: Call, found: Entry, endMs: number): void {
 function expire(unit: ExpiryUnit): Run {
   return (call) => {
     const { keyspace, reply } = call;
-    const options = argumentsFrom(call, 3);
+    const options = call.args.count > 3 ? argumentsFrom(call, 3) : noOptions;
     const fault = options.length > 0 ? faultOfOptions(options) : undefined;
     if (fault !== undefined) return reply.refuse("syntax", fault);
     const endMs = readExpiry(call, unit, 2, true);

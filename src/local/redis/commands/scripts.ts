@@ -15,8 +15,8 @@ import { LuaEngine, type ScriptInput, shaOf } from "../lua/lua-engine.ts";
 import { readModule, ScriptEnded } from "../lua/lua-vm.ts";
 import { errorReply, isError, type Reply, writeReply } from "../lua/replies.ts";
 import { type RunCommand, runScript } from "../lua/script-commands.ts";
-import { keyArgumentsOf } from "../lua/script-keys.ts";
-import type { Arguments } from "../resp/arguments.ts";
+import { firstCommandOf, keyArgumentsOf } from "../lua/script-keys.ts";
+import { Arguments } from "../resp/arguments.ts";
 import type { Refusal } from "../resp/refusals.ts";
 
 const flags: ReadonlySet<string> = new Set([
@@ -80,7 +80,10 @@ function load(call: Call, text: string, sha: string): Script | undefined {
   const fault = shebang === "" ? undefined : faultOfShebang(shebang);
   const source = translate(text.slice(shebang.length));
   const isReadOnly = shebang.includes("no-writes");
-  const script = { sha, source, isReadOnly, keyArguments: keyArgumentsOf(text) };
+  const first = firstCommandOf(text);
+  const needsLease =
+    first !== undefined && call.runner.find(Arguments.of([first]))?.lease === "always";
+  const script = { sha, source, isReadOnly, keyArguments: keyArgumentsOf(text), needsLease };
   const result = fault === undefined ? runLua(call, script) : errorReply(`ERR ${fault}`);
   if (result === undefined) return undefined;
   if (isError(result)) {
@@ -107,11 +110,12 @@ function evaluate(call: Call, isBySha: boolean, isReadOnly: boolean): void {
   }
   const script = call.scripts.get(sha) ?? (isBySha ? undefined : load(call, args.raw(1), sha));
   if (script !== undefined) {
+    const mayWrite = !isReadOnly && !script.isReadOnly;
     const keyArguments = script.keyArguments
       .filter((place) => place >= 0 && 3 + keyCount + place < args.count)
       .map((place) => args.raw(3 + keyCount + place));
     const run = (runCommand: RunCommand) => runLua(call, script, { keys, values, runCommand });
-    const result = runScript(call, isReadOnly || script.isReadOnly, run, keyArguments);
+    const result = runScript(call, !mayWrite, run, keyArguments, mayWrite && script.needsLease);
     if (result !== undefined) writeReply(reply, result);
   } else if (isBySha) reply.refuse("noScript");
 }

@@ -80,7 +80,7 @@ export class CommandRunner implements Runner {
     this.#releases = new LockReleases(parts.sessions.rules);
   }
 
-  /** Several commands come next. */
+  /** The commands that have arrived together come next. They share one reading of the clock. */
   beginBatch(): void {
     this.#parts.loader.checkFlushes();
     this.#parts.service.beginBatch();

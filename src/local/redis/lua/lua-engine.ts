@@ -1,4 +1,4 @@
-import { createHash } from "node:crypto";
+import { hash } from "node:crypto";
 import type { Script } from "../call/script-cache.ts";
 import { limits } from "../limits.ts";
 import { Arguments } from "../resp/arguments.ts";
@@ -9,6 +9,7 @@ import { translate } from "./lua-5-1.ts";
 import { LuaVm, ScriptEnded, type State } from "./lua-vm.ts";
 import { errorReply, isError, type Reply } from "./replies.ts";
 import type { RunCommand } from "./script-commands.ts";
+import { processorMs, ScriptTimer } from "./script-timer.ts";
 
 /** The steps that are charged for a call of the host, besides its strings. */
 const callSteps = 1_000;
@@ -23,23 +24,17 @@ export interface ScriptInput {
 }
 
 export function shaOf(text: string): string {
-  return createHash("sha1").update(text, "latin1").digest("hex");
-}
-
-/** Unlike wall time, CPU time does not end a script halfway because the host has stalled. */
-function processorMs(): number {
-  const { user, system } = process.cpuUsage();
-  return (user + system) / 1_000;
+  return hash("sha1", Buffer.from(text, "latin1"));
 }
 
 /** Runs scripts one at a time, and keeps no state between them. */
 export class LuaEngine {
   readonly #vm: LuaVm;
   readonly #state: State;
-  /** These three belong to the script that is running. */
+  /** These two belong to the script that is running. */
   #runCommand: RunCommand | undefined;
   #isResp3 = false;
-  #endMs = 0;
+  readonly #timer = new ScriptTimer();
 
   constructor(module: Buffer) {
     const vm = new LuaVm(module);
@@ -74,7 +69,7 @@ export class LuaEngine {
     const vm = this.#vm;
     this.#runCommand = input?.runCommand;
     this.#isResp3 = false;
-    this.#endMs = processorMs() + limits.scriptMsMax;
+    this.#timer.start();
     try {
       return vm.runFresh(() => {
         if (!this.#call(this.#pushArguments(script, input))) throw new ScriptEnded("scriptFailed");
@@ -127,7 +122,7 @@ export class LuaEngine {
   /** Runs the command whose words are on the stack. */
   #command(state: State): Reply {
     // Steps do not show what a command such as KEYS costs.
-    if (processorMs() > this.#endMs) throw new ScriptEnded("scriptTooSlow");
+    if (this.#timer.isOver) throw new ScriptEnded("scriptTooSlow");
     const args = this.#readCommand(state);
     return args instanceof Arguments ? (this.#runCommand?.(args, this.#isResp3) ?? null) : args;
   }

@@ -18,16 +18,20 @@ function faultOf(command: Command | undefined, isReadOnly: boolean): string | un
   return "ERR Write commands are not allowed from read-only scripts.";
 }
 
-/** `keyArguments` are the keys that the script will use without declaring them, as byte strings. */
+/**
+ * `keyArguments` are the keys that the script will use without declaring them, as byte strings.
+ * `needsLease` spares a script the trial that it is known to fail.
+ */
 export function runScript<Result>(
   call: Call,
   isReadOnly: boolean,
   script: (runCommand: RunCommand) => Result,
   keyArguments: readonly string[] = [],
+  needsLease = false,
 ): Result {
   const keys = new ScriptKeys(call);
   if (keyArguments.length > 0) keys.expect(call.keyspace.idsOf(keyArguments.map(keyOfBytes)));
-  return keys.run(() => script(commandsFor(call, isReadOnly, keys)));
+  return keys.run(() => script(commandsFor(call, isReadOnly, keys)), needsLease);
 }
 
 function commandsFor(call: Call, isReadOnly: boolean, keys: ScriptKeys): RunCommand {

@@ -28,9 +28,10 @@ export class ScriptKeys implements ScriptGuard {
   }
 
   /** Runs the script, which is a trial if it has not asked for a lease yet. */
-  run<Result>(run: () => Result): Result {
+  run<Result>(run: () => Result, needsLease: boolean): Result {
     const script = this.#script;
     if (script.mayClaim || script.restarts > 0) return run();
+    if (needsLease) throw new LeaseNeeded([...this.#unleased]);
     this.#trial = new Trial(script, this.#unleased);
     return this.#trial.run(run);
   }
@@ -76,4 +77,14 @@ export class ScriptKeys implements ScriptGuard {
 export function keyArgumentsOf(text: string): number[] {
   const calls = text.matchAll(/call\s*\(\s*["'](?!publish)\w+["']\s*,\s*ARGV\[(\d+)\]\s*[,)]/gi);
   return [...new Set(Array.from(calls, ([, place]) => Number(place) - 1))];
+}
+
+/** Returns the command with which every run of a script begins, if the text plainly shows one on a declared key. */
+export function firstCommandOf(text: string): string | undefined {
+  const at = text.indexOf("redis.call");
+  // Without these, nothing can skip the call, or put it into a comment or a string.
+  const mayBranch =
+    /\b(?:if|for|while|repeat|function|goto|do|and|or|redis|server)\b|--|["']|\[[[=]/;
+  if (at < 0 || mayBranch.test(text.slice(0, at))) return undefined;
+  return /^redis\.call\s*\(\s*["'](\w+)["']\s*,\s*KEYS\[\d+\]\s*[,)]/.exec(text.slice(at))?.[1];
 }

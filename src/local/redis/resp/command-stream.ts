@@ -54,7 +54,7 @@ export class CommandStream {
   /** The bytes of empty lines and empty commands since the last real one. */
   #skippedBytes = 0;
 
-  /** `onBatch` is called if several commands were parsed at once. */
+  /** `onBatch` is called before the first of the commands that were parsed at once. */
   constructor(onBatch: () => void = () => {}) {
     this.#onBatch = onBatch;
   }
@@ -125,6 +125,7 @@ export class CommandStream {
     // A client that does not pipeline always reuses one object, which stays in the CPU cache.
     if (this.#expected === 0) this.#poolIndex = 0;
     const first = this.#parseOne();
+    if (first !== undefined) this.#onBatch();
     if (first === undefined || this.unread === 0) return first;
     this.#ahead.push(first);
     while (this.#ahead.length < Math.min(countMax, socketLimits.localRequestsAheadMax)) {
@@ -132,7 +133,6 @@ export class CommandStream {
       if (command === undefined) break;
       this.#ahead.push(command);
     }
-    if (this.#ahead.length > 1) this.#onBatch();
     return first;
   }
 

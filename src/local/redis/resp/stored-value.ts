@@ -37,9 +37,10 @@ export function rawOf(value: Value): string {
 /** Returns the stored form of a byte string. */
 export function storedValue(raw: string): Value {
   const bytes = raw.length;
-  const tag = isUtf8(Buffer.from(raw, "latin1")) ? textTag(bytes) : bytesTag(bytes);
-  const header = Buffer.alloc(headerBytesOf(tag));
-  if (header.length > 1) header.writeUIntBE(bytes, 1, header.length - 1);
-  header[0] = tag;
-  return header.toString("latin1") + raw;
+  const isText = !/[\x80-\xff]/.test(raw) || isUtf8(Buffer.from(raw, "latin1"));
+  const tag = isText ? textTag(bytes) : bytesTag(bytes);
+  let header = String.fromCharCode(tag);
+  for (let shift = 8 * (headerBytesOf(tag) - 2); shift >= 0; shift -= 8)
+    header += String.fromCharCode((bytes >>> shift) & 0xff);
+  return header + raw;
 }

@@ -20,7 +20,7 @@ async function open(t: TestContext) {
   t.after(() => client.close());
   const run = (script: string, ...keys: string[]): Promise<RedisReply> =>
     client.ask("EVAL", script, String(keys.length), ...keys);
-  return { client, run, counters: server.counters.refusals };
+  return { client, run, server, counters: server.counters.refusals };
 }
 
 // This test comes first, since a process starts Lua once.
@@ -71,17 +71,26 @@ test("the writes of an aborted script stay", async (t) => {
   assert.equal(await client.ask("GET", "k"), "v");
 });
 
-test("a script starts no command after its time limit", async (t) => {
-  const { client, run } = await open(t);
-  // The time is read to compile the script, to start it, and before each command. Its trial
-  // ends at the first one.
-  const readings = [0, 0, 0, 0, 0, limits.scriptMsMax + 1];
-  t.mock.method(process, "cpuUsage", () => ({ user: 1_000 * (readings.shift() ?? 0), system: 0 }));
-  const reply = await run("redis.call('set', KEYS[1], 'a') redis.call('set', KEYS[1], 'b')", "k");
-  t.mock.restoreAll();
-  assert.equal(reply, `-${refusals.scriptTooSlow}`);
-  assert.equal(await client.ask("GET", "k"), "a");
-});
+for (const [name, isOnCpu, reply, value] of [
+  ["starts no command after its time limit", true, `-${refusals.scriptTooSlow}`, "a"],
+  ["goes on after a stall of its host", false, null, "b"],
+] as const) {
+  test(`a script ${name}`, async (t) => {
+    const { client, run, server } = await open(t);
+    // The script's first write takes all of its time.
+    const sets = server.parts.activity.callsOf("set");
+    const spentMs = () => (sets.count > 0 ? limits.scriptMsMax + 1 : 0);
+    const [now, { user, system }] = [performance.now.bind(performance), process.cpuUsage()];
+    t.mock.method(performance, "now", () => now() + spentMs());
+    t.mock.method(process, "cpuUsage", () => ({
+      user: user + (isOnCpu ? 1_000 * spentMs() : 0),
+      system,
+    }));
+    const given = await run("redis.call('set', KEYS[1], 'a') redis.call('set', KEYS[1], 'b')", "k");
+    assert.equal(given, reply);
+    assert.equal(await client.ask("GET", "k"), value);
+  });
+}
 
 test("deep nesting is a script error", async (t) => {
   const { run } = await open(t);
@@ -131,7 +140,13 @@ test("a full cache drops the least recently used script", () => {
   ] as const) {
     const cache = scriptCache();
     const add = (sha: string) =>
-      cache.set(sha, { sha, source: " ".repeat(bytes), isReadOnly: false, keyArguments: [] });
+      cache.set(sha, {
+        sha,
+        source: " ".repeat(bytes),
+        isReadOnly: false,
+        keyArguments: [],
+        needsLease: false,
+      });
     for (let index = 0; index < count; index++) add(String(index));
     cache.get("0");
     add("new");

@@ -1,6 +1,7 @@
 /** A script takes a lease only if its effect needs one. */
 import assert from "node:assert/strict";
 import { type TestContext, test } from "node:test";
+import { LuaEngine } from "../../../../src/local/redis/lua/lua-engine.ts";
 import { idOf } from "../../../support/generators/session-id.ts";
 import { type Ask, virtualRedis } from "../../../support/redis/virtual-redis.ts";
 import type { ClusterOptions } from "../../../support/virtual-cluster.ts";
@@ -32,6 +33,12 @@ for (const [script, reply, count] of [
   ["return redis.call('expire', KEYS[1], 0)", ":1", 1],
   ["return redis.call('expire', KEYS[1], 2000, 'GT')", ":1", 1],
   ["return redis.pcall('del', KEYS[1])", ":1", 1],
+  ["local n = redis.call('incr', KEYS[1] .. 'n') return n", ":1", 1],
+  ["if #KEYS > 2 then redis.call('incr', KEYS[1]) end return 7", ":7", 0],
+  ["return #KEYS == 2 and 7 or redis.call('incr', KEYS[1])", ":7", 0],
+  ["local s = [[redis.call('incr', KEYS[1])]] return 7", ":7", 0],
+  ["return 7 -- redis.call('incr', KEYS[1])", ":7", 0],
+  ["do return 7 end redis.call('incr', KEYS[1])", ":7", 0],
   ["return redis.call('publish', 'news', 'a')", ":0", 1],
 ] as const) {
   test(`${script} takes ${count} leases [slow]`, async (t) => {
@@ -40,6 +47,15 @@ for (const [script, reply, count] of [
     assert.equal(leases(), count);
   });
 }
+
+test("a script that begins with a conditional command runs once, without a trial", async (t) => {
+  const { two } = await withKeys(t);
+  const runs = t.mock.method(LuaEngine.prototype, "run").mock;
+  const sha = await two("SCRIPT", "LOAD", "local n = redis.call('INCR', KEYS[1]) return n");
+  runs.resetCalls();
+  assert.equal(await two("EVALSHA", String(sha), 1, "hits"), ":1");
+  assert.equal(runs.callCount(), 1);
+});
 
 test("a script reads the write that was answered just before it, without a lease", async (t) => {
   const { one, two, leases } = await withKeys(t);
