@@ -238,11 +238,13 @@ export class PendingDestroys {
     return false;
   }
 
-  #endsByOwner({ id, attributes }: Arrived, life: Life, delta: SessionDelta, now: Now): boolean {
+  #endsByOwner(session: Arrived, life: Life, delta: SessionDelta, now: Now): boolean {
     // Most of the time no owner has a pending destroy, and the search for the owner is skipped.
     if (this.#ofOwners.size === 0) return false;
     // The session's owner was judged when it arrived.
     if (!mayChangeOwner(delta)) return false;
+    // Only now, since a stored record copies all its attributes for this.
+    const { id, attributes } = session;
     const owner = attributes.find(({ name }) => name === ownerName);
     if (owner === undefined) return false;
     const destroy = this.#ofOwners.peek(owner.value ?? "");
