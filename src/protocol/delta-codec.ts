@@ -67,6 +67,15 @@ export interface RecordReader {
   open(bytes: Uint8Array, start: number): void;
   /** Reads the next attribute, which must be there. */
   next(): void;
+  /** Like `next`, but faster, for a stored record only. All stamps are wrong until `rewind`. */
+  skip(): void;
+  /**
+   * Skips from the first attribute to the one with this name, and returns whether there is one. With
+   * the record's `directory` it reads no others.
+   */
+  find(name: string, directory?: Int32Array): boolean;
+  /** Lists where the attributes lie, from the first one on. It stays valid if the record moves. */
+  directory(): Int32Array;
   /** The time of the current attribute if it is a keep mark, or else 0. */
   keepMs(): number;
   /** Goes back to the first attribute. */

@@ -179,6 +179,58 @@ export class DeltaReader implements RecordReader {
     const size = this.#size();
     this.valueBytes = size - 1;
     if (this.#isNewest() && this.keepMs() === 0) this.#noteNewest();
+    this.#passValue(size);
+  }
+
+  skip(): void {
+    const { bytes } = this;
+    this.nameAt = this.at;
+    let at = this.at + 1 + (bytes[this.at] as number);
+    const head = bytes[at++] as number;
+    if (head & StampBit.more) while ((bytes[at++] as number) >= 128);
+    this.at = head & StampBit.tagChanged ? at + 4 : at;
+    const size = this.#size();
+    this.valueBytes = size - 1;
+    this.#passValue(size);
+  }
+
+  /** It has the hashes of all names, then their offsets, and then those of out-of-line values. */
+  directory(): Int32Array {
+    const { bytes, count } = this;
+    const directory = new Int32Array((this.hasOutOfLineValues ? 3 : 2) * count);
+    for (let index = 0; index < count; index++) {
+      directory[count + index] = this.at - this.#firstAt;
+      if (this.hasOutOfLineValues)
+        directory[2 * count + index] = this.#outOfLineAt - this.#firstOutOfLineAt;
+      this.skip();
+      const end = this.nameAt + (bytes[this.nameAt] as number);
+      let hash = 0;
+      for (let at = this.nameAt + 1; at <= end; at++) hash = hashedWith(hash, bytes[at] as number);
+      directory[index] = hash;
+    }
+    this.rewind();
+    return directory;
+  }
+
+  find(name: string, directory?: Int32Array): boolean {
+    const { count } = this;
+    let hash = 0;
+    for (let at = 0; directory !== undefined && at < name.length; at++)
+      hash = hashedWith(hash, name.charCodeAt(at));
+    for (let index = 0; index < count; index++) {
+      if (directory !== undefined) {
+        if (directory[index] !== hash) continue;
+        this.at = this.#firstAt + (directory[count + index] as number);
+        if (this.hasOutOfLineValues)
+          this.#outOfLineAt = this.#firstOutOfLineAt + (directory[2 * count + index] as number);
+      }
+      this.skip();
+      if (this.isNamed(name)) return true;
+    }
+    return false;
+  }
+
+  #passValue(size: number): void {
     if (size > OutOfLine.bytesMin && this.#outOfLineAt > 0) {
       this.valueAt = this.#outOfLineAt;
       this.#outOfLineAt += size - 1;
@@ -218,6 +270,9 @@ export class DeltaReader implements RecordReader {
     const length = bytes[nameAt] as number;
     // A string has at least as many UTF-8 bytes as UTF-16 units.
     if (length < name.length) return false;
+    // The names of one record often begin alike. ASCII is the same in both encodings.
+    const last = name.charCodeAt(name.length - 1);
+    if (last < 128 && last !== bytes[nameAt + length]) return false;
     for (let index = 0; index < name.length; index++) {
       const unit = name.charCodeAt(index);
       if (unit >= 128) return this.name() === name;
@@ -392,6 +447,11 @@ export class DeltaReader implements RecordReader {
     this.at += 4;
     return u32At(this.bytes, this.at - 4);
   }
+}
+
+/** Only ASCII counts, so a name has the same hash as a string and as UTF-8. */
+function hashedWith(hash: number, unit: number): number {
+  return unit < 128 ? (Math.imul(hash, 131) + unit) | 0 : hash;
 }
 
 function isAscii(bytes: Uint8Array, start: number, end: number): boolean {

@@ -3,7 +3,6 @@ import { compareStamps, type Stamp } from "../../session/stamp.ts";
 import { settledTime } from "../../session/write-stamps.ts";
 import type { StoredRecord } from "../store/stored-record.ts";
 import { limits } from "./limits.ts";
-import { isKept } from "./session-size.ts";
 
 /**
  * Returns a floor that drops the oldest markers of removed attributes once too many have piled up,
@@ -18,11 +17,10 @@ export function shedRemovals(
   wallMs: number,
   mayBeBehind: () => boolean,
 ): Stamp | undefined {
-  if (changes.length === 0 || record.count <= limits.removalsPerSessionMax) return undefined;
-  const removals = record.inPlace().filter((attribute) => !isKept(attribute));
-  if (removals.length <= limits.removalsPerSessionMax) return undefined;
-  if (removals.length < limits.recentRemovalsMax && mayBeBehind()) return undefined;
-  const times = removals.map(({ stamp }) => stamp.time).sort((a, b) => a - b);
+  const count = record.totals.removals;
+  if (changes.length === 0 || count <= limits.removalsPerSessionMax) return undefined;
+  if (count < limits.recentRemovalsMax && mayBeBehind()) return undefined;
+  const times = new Float64Array(record.removalTimes()).sort();
   const wanted = times[times.length - limits.removalsPerSessionMax / 2] as number;
   const floor = { time: Math.min(wanted + 1, settledTime(wallMs)), tag };
   // A floor that drops few markers is not worth sending the record again.

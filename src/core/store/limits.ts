@@ -16,6 +16,11 @@ export const limits = {
   sweptPerTurnMax: 256,
   /** The writes of a turn are cached for sending until their records add up to this size. */
   cachedWriteBytesMax: 4_194_304,
+  /** A record with more attributes is wide. What scans find is cached for so many wide records. */
+  wideRecordAttributes: 32,
+  wideRecordsMax: 256,
+  /** After so many searches for a name in one version of a wide record, it gets a directory. */
+  searchesBeforeDirectory: 6,
   /** `Store.expiredTime` tracks this many records that expired this soon after a write. */
   shortLivesMax: 16_384,
   shortLifeMs: sessionLimits.redisTogetherMs,

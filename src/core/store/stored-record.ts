@@ -20,11 +20,21 @@ import {
 import { laterStamp, type Stamp, zeroStamp } from "../../session/stamp.ts";
 import { isConcurrentFloor, isOfLaterVisit } from "../../session/write-stamps.ts";
 import { hasReturned, returnedMark } from "./eviction/returning.ts";
+import { Tally } from "./tally.ts";
+
+const noTally = new Tally(zeroStamp, false);
+/** Up to so many names are searched for one by one, which costs less than decoding all. */
+const searchedMax = 8;
+
+/** An attribute without its stamp, which is most of what a scan has to decode. */
+export type Unstamped = Omit<Attribute, "stamp">;
 
 /** A table of packed records. */
 export interface RecordSource {
   /** Returns a reader that is valid until the next call, or undefined if the record is gone. */
   openRecord(record: StoredRecord): RecordReader | undefined;
+  /** Returns the directory of the record that `openRecord` has just opened, if it has one. */
+  directoryOf?(reader: RecordReader): Int32Array | undefined;
 }
 
 /**
@@ -68,18 +78,9 @@ export class StoredRecord implements SessionState, MergeTarget {
   /** The table with the packed attributes, or undefined if the record is detached and owns them. */
   #source: RecordSource | undefined = undefined;
   #own: Attribute[] | undefined = undefined;
-  /** Totals over the packed attributes. */
-  #count = 0;
-  #textBytes = 0;
-  #keepMarks = 0;
-  #keepMs = 0;
-  #newestTime = 0;
-  #newestTag = 0;
+  #tally = noTally;
   /** The newest stamp time before the last change. */
   #earlierTime = 0;
-  #hasLaterVisit = false;
-  /** A bitmap of attribute name lengths, which rules out most absent names without a scan. */
-  #nameLengths = 0;
   /** A prefix that no attribute name has, cached from the last failed search. */
   #absentPrefix: string | undefined = undefined;
 
@@ -101,53 +102,63 @@ export class StoredRecord implements SessionState, MergeTarget {
     this.#own = undefined;
     // A search between the merge and this call saw the old attributes.
     this.#absentPrefix = undefined;
+    this.#tally.memos = undefined;
   }
 
-  /** Copies the head and computes the totals of a record that the reader has just opened. */
-  read(source: RecordSource, reader: RecordReader): void {
+  /** Copies the head of a record that the reader has just opened, and tallies it unless that is `known`. */
+  read(source: RecordSource, reader: RecordReader, known?: Tally): void {
     reader.readHead(this);
-    this.beginTally();
-    for (let left = reader.count; left > 0; left--) {
-      reader.next();
-      const nameBytes = reader.bytes[reader.nameAt] as number;
-      this.tally(nameBytes, reader.valueBytes, reader.stamp, reader.keepMs());
+    if (known !== undefined) this.#tally = known;
+    else {
+      this.beginTally();
+      for (let left = reader.count; left > 0; left--) {
+        reader.next();
+        const nameBytes = reader.bytes[reader.nameAt] as number;
+        this.tally(nameBytes, reader.valueBytes, reader.stamp, reader.keepMs());
+      }
     }
-    this.attach(source);
+    this.#source = source;
   }
 
   /** Resets the totals. The head must be final, and `tally` must follow for each attribute. */
   beginTally(): void {
-    const { time, tag } = laterStamp(this.life.stamp, this.floor);
+    const { life, floor, expiry } = this;
     this.written = undefined;
     this.#absentPrefix = undefined;
-    this.#earlierTime = this.#newestTime;
-    this.#count = 0;
-    this.#textBytes = 0;
-    this.#keepMarks = 0;
-    this.#keepMs = 0;
-    this.#newestTime = time;
-    this.#newestTag = tag;
-    this.#hasLaterVisit = isOfLaterVisit(this.expiry.stamp, this.life.stamp);
+    const { newestTime, nameLengths } = this.#tally;
+    this.#earlierTime = newestTime;
+    this.#tally = new Tally(
+      laterStamp(life.stamp, floor),
+      isOfLaterVisit(expiry.stamp, life.stamp),
+    );
+    // Until the result of a merge is packed, searches still see the old attributes.
+    this.#tally.nameLengths = nameLengths;
   }
 
   tally(nameBytes: number, valueBytes: number, stamp: Stamp, keepMs: number): void {
-    const { time, tag } = stamp;
-    this.#count += 1;
-    this.#textBytes += valueBytes > 0 ? nameBytes + valueBytes : nameBytes;
-    this.#nameLengths |= 1 << nameBytes;
-    this.#hasLaterVisit ||= isOfLaterVisit(stamp, this.life.stamp);
-    if (keepMs > 0) {
-      this.#keepMarks += 1;
-      this.#keepMs = Math.max(this.#keepMs, keepMs);
-    } else if (time > this.#newestTime || (time === this.#newestTime && tag > this.#newestTag)) {
-      this.#newestTime = time;
-      this.#newestTag = tag;
-    }
+    this.#tally.add(nameBytes, valueBytes, stamp, keepMs, this.life.stamp);
+  }
+
+  /** The totals as of the last read or merge. */
+  get totals(): Readonly<Tally> {
+    return this.#tally;
+  }
+
+  /**
+   * Returns `derive(this)`, which must depend only on the record's id and attributes. For a wide record
+   * it is computed once per version. The result must be small, and must hold no views.
+   */
+  memoized<T>(derive: (record: StoredRecord) => T): T {
+    const tally = this.#tally;
+    if (this.#source === undefined || !tally.isWide) return derive(this);
+    tally.memos ??= new Map();
+    if (!tally.memos.has(derive)) tally.memos.set(derive, derive(this));
+    return tally.memos.get(derive) as T;
   }
 
   /** The duration of the longest keep mark, or 0. It is valid as soon as a merge is done. */
   get keepMs(): number {
-    return this.#keepMs || (this.#own === undefined ? 0 : longestKeepMs(this.#own));
+    return this.#tally.keepMs || (this.#own === undefined ? 0 : longestKeepMs(this.#own));
   }
 
   /** Copies the attributes out of the store, so that they survive the record's removal. */
@@ -183,13 +194,11 @@ export class StoredRecord implements SessionState, MergeTarget {
       );
     }
     const found: Attribute[] = [];
-    if (this.#absentPrefix !== undefined && prefix.startsWith(this.#absentPrefix)) return found;
     const reader = this.#source.openRecord(this);
     for (let left = reader?.count ?? 0; reader !== undefined && left > 0; left--) {
       reader.next();
-      if (reader.hasPrefix(prefix) && reader.stamp.time >= time) found.push(reader.attribute());
+      if (reader.stamp.time >= time && reader.hasPrefix(prefix)) found.push(reader.attribute());
     }
-    if (found.length === 0 && time === 0) this.#absentPrefix = prefix;
     return found;
   }
 
@@ -202,6 +211,41 @@ export class StoredRecord implements SessionState, MergeTarget {
       if (test(reader.attribute())) return true;
     }
     return false;
+  }
+
+  /** Counts the attributes that have a value and pass the test, up to `countMax`. See `some`. */
+  countValues(
+    test: (attribute: Unstamped) => boolean,
+    countMax = Number.POSITIVE_INFINITY,
+  ): number {
+    if (this.#source === undefined) {
+      const passed = this.attributes.filter((each) => valueBytesOf(each) >= 0 && test(each));
+      return Math.min(passed.length, countMax);
+    }
+    let count = 0;
+    const reader = this.#source.openRecord(this);
+    for (
+      let left = reader?.count ?? 0;
+      reader !== undefined && left > 0 && count < countMax;
+      left--
+    ) {
+      reader.skip();
+      if (reader.valueBytes >= 0 && test(reader.attribute())) count += 1;
+    }
+    return count;
+  }
+
+  /** The stamp times of the removed attributes. */
+  removalTimes(): number[] {
+    if (this.#source === undefined)
+      return this.attributes.flatMap((each) => (valueBytesOf(each) < 0 ? each.stamp.time : []));
+    const times: number[] = [];
+    const reader = this.#source.openRecord(this);
+    for (let left = reader?.count ?? 0; reader !== undefined && left > 0; left--) {
+      reader.next();
+      if (reader.valueBytes < 0) times.push(reader.stamp.time);
+    }
+    return times;
   }
 
   /** A copy of one attribute. */
@@ -218,12 +262,33 @@ export class StoredRecord implements SessionState, MergeTarget {
     return undefined;
   }
 
+  /** A view of one attribute, valid until the store changes. It is found faster than by `attribute`. */
+  peek(name: string): Unstamped | undefined {
+    if (this.#source === undefined) return findAttribute(this, name);
+    const reader = this.#source.openRecord(this);
+    return reader?.find(name, this.#source.directoryOf?.(reader)) ? reader.attribute() : undefined;
+  }
+
+  /** Like `peek`, for all attributes with this ASCII prefix. */
+  peekAll(prefix: string): Unstamped[] {
+    if (this.#source === undefined) return this.inPlace(prefix);
+    const found: Unstamped[] = [];
+    if (this.#absentPrefix !== undefined && prefix.startsWith(this.#absentPrefix)) return found;
+    const reader = this.#source.openRecord(this);
+    for (let left = reader?.count ?? 0; reader !== undefined && left > 0; left--) {
+      reader.skip();
+      if (reader.hasPrefix(prefix)) found.push(reader.attribute());
+    }
+    if (found.length === 0) this.#absentPrefix = prefix;
+    return found;
+  }
+
   /** Whether the record already has all these values, and removal marks for the undefined ones. */
   holds(values: readonly Pick<Attribute, "name" | "value">[]): boolean {
-    const all = this.inPlace();
-    const byName = values.length > 1 ? new Map(all.map((each) => [each.name, each])) : undefined;
+    const all = values.length > searchedMax ? this.peekAll("") : undefined;
+    const byName = all && new Map(all.map((each) => [each.name, each]));
     return values.every((wanted) => {
-      const held = byName?.get(wanted.name) ?? all.find(({ name }) => name === wanted.name);
+      const held = byName ? byName.get(wanted.name) : this.peek(wanted.name);
       // Comparing sizes first avoids copying the old value for most real changes.
       return held && valueBytesOf(held) === valueBytesOf(wanted) && held.value === wanted.value;
     });
@@ -231,26 +296,20 @@ export class StoredRecord implements SessionState, MergeTarget {
 
   /** Whether it has an attribute with this ASCII name, removed or not. */
   has(name: string): boolean {
-    if (this.#source === undefined) return findAttribute(this, name) !== undefined;
-    const reader = this.#mayHave(name) ? this.#source.openRecord(this) : undefined;
-    for (let left = reader?.count ?? 0; reader !== undefined && left > 0; left--) {
-      reader.next();
-      if (reader.isNamed(name)) return true;
-    }
-    return false;
+    return (this.#source === undefined || this.#mayHave(name)) && this.peek(name) !== undefined;
   }
 
   #mayHave(asciiName: string): boolean {
-    return (this.#nameLengths & (1 << asciiName.length)) !== 0;
+    return (this.#tally.nameLengths & (1 << asciiName.length)) !== 0;
   }
 
   /** See `deltaSince`. The values are zero-copy views, valid until the store changes. */
   since(since: Stamp, ofAll: boolean): SessionDelta {
     const delta = this.#changesSince(since, ofAll);
     const { id, life, floor, expiry } = delta;
-    if (this.#keepMarks === 0 || !(life || floor || expiry)) return delta;
+    if (this.#tally.keepMarks === 0 || !(life || floor || expiry)) return delta;
     // A keep mark's stamp does not show that it is new, so it is sent with each head change.
-    const isLongest = (each: Attribute) => keepMsOf(each) === this.#keepMs;
+    const isLongest = (each: Attribute) => keepMsOf(each) === this.#tally.keepMs;
     if (delta.attributes.some(isLongest)) return delta;
     const attributes = [...delta.attributes, ...this.inPlace(keepPrefix).filter(isLongest)];
     return { id, life, floor, attributes, expiry };
@@ -298,24 +357,24 @@ export class StoredRecord implements SessionState, MergeTarget {
 
   /** The number of attributes, with removed ones but without keep marks. */
   get count(): number {
-    if (this.#source !== undefined) return this.#count - this.#keepMarks;
+    if (this.#source !== undefined) return this.#tally.count - this.#tally.keepMarks;
     return this.attributes.filter((each) => !isKeepMark(each)).length;
   }
 
   /** The memory to charge for the record's current state; see `measureBytes`. */
   get charge(): number {
     if (this.#source === undefined) return measureBytes(this);
-    return chargeOf(this.id, this.#count, this.#textBytes);
+    return chargeOf(this.id, this.#tally.count, this.#tally.textBytes);
   }
 
   /** The size of the names and values in the packed record. */
   get textBytes(): number {
-    return this.#textBytes;
+    return this.#tally.textBytes;
   }
 
   /** Whether the packed record has more than any record but a session may have. */
   get isLarge(): boolean {
-    return this.#textBytes > limits.smallRecordBytesMax;
+    return this.#tally.textBytes > limits.smallRecordBytesMax;
   }
 
   get hasEnded(): boolean {
@@ -330,7 +389,7 @@ export class StoredRecord implements SessionState, MergeTarget {
   /** See returning.ts. */
   get hasReturned(): boolean {
     if (this.#source === undefined) return hasReturned(this);
-    return this.life.alive && (this.#hasLaterVisit || this.has(returnedMark.name));
+    return this.life.alive && (this.#tally.hasLaterVisit || this.has(returnedMark.name));
   }
 
   get fingerprint(): Hash64 {
@@ -343,7 +402,8 @@ export class StoredRecord implements SessionState, MergeTarget {
    * keep mark, which may arrive before the write whose stamp it has.
    */
   get newest(): Stamp {
-    if (this.#source !== undefined) return { time: this.#newestTime, tag: this.#newestTag };
+    if (this.#source !== undefined)
+      return { time: this.#tally.newestTime, tag: this.#tally.newestTag };
     let newest = laterStamp(this.life.stamp, this.floor);
     for (const each of this.attributes) {
       if (!isKeepMark(each)) newest = laterStamp(newest, each.stamp);
@@ -360,7 +420,7 @@ export class StoredRecord implements SessionState, MergeTarget {
 /** A stored record, or a delta with a whole record. */
 interface Sized {
   readonly id: string;
-  readonly attributes: readonly Omit<Attribute, "stamp">[];
+  readonly attributes: readonly Unstamped[];
 }
 
 /** The fixed bytes of a record besides its strings, including its row and its index entries. */
@@ -396,7 +456,7 @@ export function chargeOf(id: string, attributes: number, textBytes: number): num
   return withHoles(recordBytes + id.length + attributes * attributeOverheadBytes + textBytes);
 }
 
-function nameBytesOf(attribute: Omit<Attribute, "stamp">): number {
+function nameBytesOf(attribute: Unstamped): number {
   if (attribute.nameBytes !== undefined) return attribute.nameBytes;
   const text = attribute.name;
   let bytes = text.length;
@@ -413,6 +473,6 @@ function withHoles(bytes: number): number {
 }
 
 /** The size of an attribute as counted against `sessionBytesMax`. */
-export function attributeBytes(attribute: Omit<Attribute, "stamp">): number {
+export function attributeBytes(attribute: Unstamped): number {
   return attribute.name.length + Math.max(0, valueBytesOf(attribute)) + 16;
 }

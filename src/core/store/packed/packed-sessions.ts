@@ -8,6 +8,7 @@ import { LeafTable } from "./leaf-table.ts";
 import { isPackedId } from "./packed-id.ts";
 import { contentAt, RecordPages } from "./record-pages.ts";
 import { Field, RecordRows } from "./record-rows.ts";
+import { WideRecords } from "./wide-records.ts";
 
 /** In `Field.own`, flags a partial record: peers may have its create, or a later state. */
 const partialFlag = 1 << 31;
@@ -30,6 +31,7 @@ export class PackedSessions implements RecordSource {
   readonly #ownReader: RecordReader;
   /** The row that `#ownReader` has open. A command scans the same record several times. */
   #openRow = 0;
+  readonly #wide = new WideRecords();
   readonly #hashKey: HashKey;
   #partialCount = 0;
   #removals = 0;
@@ -84,7 +86,9 @@ export class PackedSessions implements RecordSource {
     const reader = this.#openOwn(row);
     const ownId = id ?? reader.id();
     const record = new StoredRecord(ownId, hash ?? hashId(this.#hashKey, ownId));
-    record.read(this, reader);
+    const tally = this.#wide.tallyOf(row);
+    record.read(this, reader, tally);
+    if (tally === undefined) this.#wide.set(row, record.totals);
     record.row = row;
     record.removalsBefore = this.#removals;
     record.place = "sessions";
@@ -99,6 +103,10 @@ export class PackedSessions implements RecordSource {
     const isSure = record.isHeld || record.removalsBefore === this.#removals;
     const row = isSure ? record.row : this.find(record.id, record.idHash);
     return row === 0 ? undefined : this.#openOwn(row);
+  }
+
+  directoryOf(reader: RecordReader): Int32Array | undefined {
+    return this.#wide.directoryOf(this.#openRow, reader);
   }
 
   /** See `StoredRecord.ownDeadlineMs`. */
@@ -121,6 +129,7 @@ export class PackedSessions implements RecordSource {
       rows.set(record.row, Field.entry, this.#pages.add(record.row, record.gaveUp, content));
     }
     record.attach(this);
+    this.#wide.set(record.row, record.totals);
     this.noteUse(record);
   }
 
@@ -146,6 +155,7 @@ export class PackedSessions implements RecordSource {
   remove(record: StoredRecord): void {
     const { row } = record;
     this.#openRow = 0;
+    this.#wide.set(row, undefined);
     this.setPart(row, false);
     this.rows.set(row, Field.own, 0);
     this.#table.unlink(row, record.idHash.high);
