@@ -52,6 +52,8 @@ export const limits = {
   redisIndexIdleMs: 600_000,
   /** At most this often, using an index marks its pages as used for eviction. */
   redisIndexMarkEveryMs: 2_000,
+  /** So many sets and sorted sets without pages stay unpacked after a read. */
+  redisUnpackedKeysMax: 16,
   /** A block of the order of a sorted set is split above so many members. */
   redisSortedBlockMax: 512,
   /** After so many empty pages, the index is asked whether a collection has items. */

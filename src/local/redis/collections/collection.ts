@@ -1,10 +1,8 @@
 import type { Held } from "../../../core/commands/key-commands.ts";
 import type { InUseMarks } from "../../../core/store/eviction/records-in-use.ts";
-import { attributeBytes, type StoredRecord } from "../../../core/store/stored-record.ts";
 import { limits as protocolLimits } from "../../../protocol/limits.ts";
-import { type Attribute, copyOf, type Value, valueBytesOf } from "../../../session/record.ts";
-import { compareStamps, type Stamp } from "../../../session/stamp.ts";
-import { settledTime } from "../../../session/write-stamps.ts";
+import type { Value } from "../../../session/record.ts";
+import { compareStamps } from "../../../session/stamp.ts";
 import type { KeyService } from "../../service.ts";
 import { reservedPrefix, treePrefix } from "../keyspace/key-ids.ts";
 import type { CollectionVerdict, CollectionWrite, Keyspace } from "../keyspace/keyspace.ts";
@@ -21,13 +19,9 @@ import {
   PageMissing,
 } from "../keyspace/pages.ts";
 import {
-  attributesOf,
   type Change,
   type CollectionKind,
-  databaseMark,
   type Item,
-  isItem,
-  itemOf,
   kindNames,
   nameOfItem,
   packItem,
@@ -41,8 +35,8 @@ import type { Indexes } from "./indexes.ts";
 import type { Index, Order, Snapshot } from "./item-lookup.ts";
 import type { Source } from "./loans.ts";
 import { PackedIndex } from "./packed-lookup.ts";
+import { bytesOf, Page } from "./page.ts";
 import { scanParts } from "./part-scan.ts";
-import { SortedItems } from "./sorted-items.ts";
 
 /** What a collection needs of the server. Every `Call` has these. */
 export interface CollectionParts {
@@ -60,127 +54,7 @@ export interface CollectionParts {
   };
 }
 
-/** After this many lookups in one record, unpacking all of it is faster. */
-const lookupsMax = 6;
 const trimGrowth = 1.1;
-const blankBytes = bytesOf("", "");
-
-/** An attribute whose value stays in the store, since a command may touch more than the heap holds. */
-class LazyAttribute implements Attribute {
-  readonly name: string;
-  readonly stamp: Stamp;
-  readonly valueBytes: number;
-  readonly #record: StoredRecord;
-
-  constructor(record: StoredRecord, attribute: Attribute) {
-    this.name = attribute.name;
-    this.stamp = attribute.stamp;
-    this.valueBytes = valueBytesOf(attribute);
-    this.#record = record;
-  }
-
-  get value(): Value | undefined {
-    return this.#record.attribute(this.name)?.value;
-  }
-}
-
-/** One record of a collection, with the command's uncommitted changes. */
-class Page {
-  readonly id: string;
-  readonly held: Held | undefined;
-  readonly changes = new Map<string, Value | undefined>();
-  /** Caches the attributes that were looked up. */
-  #stored: Map<string, Attribute | undefined> | undefined;
-  #load: { count: number; bytes: number } | undefined;
-  readonly #unpacked: Set<Page>;
-  readonly #isTop: boolean;
-
-  /** The pages of one command share `unpacked`, so that it never has a large key on the heap. */
-  constructor(id: string, held: Held | undefined, unpacked: Set<Page>, isTop = false) {
-    this.#isTop = isTop;
-    this.#unpacked = unpacked;
-    this.id = id;
-    this.held = held;
-  }
-
-  stored(name: string): Attribute | undefined {
-    this.#stored ??= new Map();
-    const stored = this.#stored;
-    const deferred = this.held?.access?.find((each) => each.name === name);
-    if (deferred !== undefined) return deferred;
-    if (this.#unpacked.has(this) || stored.has(name)) return stored.get(name);
-    if (stored.size === lookupsMax && this.#unpacked.size < limits.redisPagesKeptMax) {
-      this.#unpacked.add(this);
-      for (const each of this.held?.record.inPlace() ?? []) {
-        const attribute = this.#lazy(each) ?? copyOf(each);
-        stored.set(attribute.name, attribute);
-      }
-    } else {
-      if (stored.size === lookupsMax) stored.clear();
-      const attribute = this.held?.record.attribute(name);
-      stored.set(name, attribute && (this.#lazy(attribute) ?? attribute));
-    }
-    return stored.get(name);
-  }
-
-  dropCache(): void {
-    this.#stored = undefined;
-    this.#unpacked.delete(this);
-  }
-
-  /** Returns undefined if the value may be cached. A command has only one top record. */
-  #lazy(attribute: Attribute): Attribute | undefined {
-    if (this.#isTop || valueBytesOf(attribute) <= limits.redisCachedValueBytesMax) return undefined;
-    return this.held && new LazyAttribute(this.held.record, attribute);
-  }
-
-  /** The size of an attribute, or 0 if it is absent. It leaves a lazy value in the store. */
-  bytesOf(name: string): number {
-    if (this.changes.has(name)) return bytesOf(name, this.changes.get(name));
-    const stored = this.stored(name);
-    return stored === undefined || valueBytesOf(stored) < 0 ? 0 : attributeBytes(stored);
-  }
-
-  get(name: string): Value | undefined {
-    return this.changes.has(name) ? this.changes.get(name) : this.stored(name)?.value;
-  }
-
-  set(name: string, value: Value | undefined): void {
-    if (this.#load !== undefined) {
-      const before = this.bytesOf(name);
-      if (before === 0) this.#load.count += 1;
-      this.#load.bytes += bytesOf(name, value) - before;
-    }
-    this.changes.set(name, value);
-  }
-
-  /** Removal markers count until they can be dropped, so a busy collection spreads over pages. */
-  load(nowMs: number): { count: number; bytes: number } {
-    if (this.#load !== undefined) return this.#load;
-    const settled = settledTime(nowMs);
-    const load = { count: this.changes.size, bytes: 0 };
-    for (const [name, value] of this.changes) load.bytes += bytesOf(name, value);
-    const count = (attribute: Attribute | undefined, sign: 1 | -1) => {
-      if (attribute === undefined) return;
-      const valueBytes = valueBytesOf(attribute);
-      const isKept = valueBytes >= 0;
-      if (isKept || attribute.stamp.time > settled) load.count += sign;
-      // The bytes of a name are known without unpacking it, and are no fewer than its characters.
-      const nameBytes = attribute.nameBytes ?? attribute.name.length;
-      if (isKept) load.bytes += sign * (nameBytes + valueBytes + blankBytes);
-    };
-    for (const attribute of this.held?.record.inPlace() ?? []) count(attribute, 1);
-    for (const name of new Set([...this.changes.keys(), databaseMark.name])) {
-      count(this.stored(name), -1);
-    }
-    this.#load = load;
-    return load;
-  }
-}
-
-function bytesOf(name: string, value: Value | undefined): number {
-  return value === undefined ? 0 : attributeBytes({ name, value });
-}
 
 /**
  * A hash, set or sorted set, as one command works on it. Each field or member is an attribute, so
@@ -197,7 +71,7 @@ export class Collection {
   readonly #pages = new Map<string, Page>();
   readonly #unpacked = new Set<Page>();
   readonly #chain: string[];
-  readonly #trees: string[];
+  #trees: readonly string[];
   /** Whether the key had items when the command started. */
   readonly existed: boolean;
   /** Whether the command can wait for an index; see indexes.ts. */
@@ -205,6 +79,8 @@ export class Collection {
   /** The index from which its items were last taken. */
   source: Source | undefined;
   #hasAdded = false;
+  /** The last result of `#holders`, until that item is changed. */
+  #found: { readonly name: string; readonly holders: readonly Page[] } | undefined;
   /** The number of pages that the last `#trim` had to keep. */
   #changedPages = 0;
   #refusal: Oversize | undefined;
@@ -238,7 +114,7 @@ export class Collection {
 
   /** `count`, `all` and `sorted` do not include the command's own changes. */
   count(): number {
-    return this.#index(false)?.size ?? this.#attributesOfItems().length;
+    return this.#index(false)?.size ?? this.#parts.indexes.own.count(this.#top.held, this.#kind);
   }
 
   all(): Snapshot<Item> {
@@ -258,7 +134,7 @@ export class Collection {
 
   /** The result is valid in this turn only. */
   sorted(): Order {
-    return this.#index(true)?.order ?? new SortedItems(this.#ownItems());
+    return this.#index(true)?.order ?? this.#parts.indexes.own.order(this.#top.held);
   }
 
   /** Returns whether the item is new. A member of a set has no value. */
@@ -273,6 +149,7 @@ export class Collection {
       { name, value: packed },
       () => holder?.held,
     );
+    this.#found = undefined;
     for (const page of others) page.set(name, undefined);
     const grownBytes = bytes - (holder?.bytesOf(name) ?? 0);
     const stays = holder !== undefined && (grownBytes <= 0 || this.#fits(holder, grownBytes));
@@ -286,6 +163,7 @@ export class Collection {
   remove(item: string): boolean {
     const name = nameOfItem(this.#kind, item);
     const holders = this.#holders(name);
+    this.#found = undefined;
     for (const page of holders) page.set(name, undefined);
     return holders.length > 0;
   }
@@ -306,7 +184,7 @@ export class Collection {
     return {
       slot: this.#slot,
       kind: this.#kind,
-      changes: changesOf(this.#top),
+      changes: this.#top.changes(),
       begins: !this.existed,
       hasPages: this.#hasPages(),
     };
@@ -327,7 +205,7 @@ export class Collection {
     this.#unpacked.clear();
     for (const page of this.#pages.values()) {
       this.#pages.delete(page.id);
-      if (page.changes.size > 0) this.#write(page);
+      if (page.isChanged) this.#write(page);
     }
     return lifeTime;
   }
@@ -346,18 +224,13 @@ export class Collection {
     return index;
   }
 
-  #attributesOfItems(): Attribute[] {
-    const attributes = this.#top.held === undefined ? [] : attributesOf(this.#top.held);
-    return attributes.filter((attribute) => isItem(this.#kind, attribute));
-  }
-
-  #ownItems(): Item[] {
-    return this.#attributesOfItems().map((attribute) => itemOf(this.#kind, attribute));
+  #ownItems(): readonly Item[] {
+    return this.#parts.indexes.own.items(this.#top.held, this.#kind);
   }
 
   #write(page: Page): void {
     const { id, held } = page;
-    const attributes = changesOf(page);
+    const attributes = page.changes();
     if (held !== undefined) {
       this.#keys.edit(id, held, {
         begins: false,
@@ -383,21 +256,23 @@ export class Collection {
     if (this.#pages.size <= this.#changedPages * trimGrowth + limits.redisPagesKeptMax) return;
     for (const page of this.#pages.values()) {
       page.dropCache();
-      if (page.changes.size === 0) this.#pages.delete(page.id);
+      if (!page.isChanged) this.#pages.delete(page.id);
     }
     this.#changedPages = this.#pages.size;
   }
 
   /** Returns the pages with this item, latest first. Concurrent adds may have chosen two. */
-  #holders(name: string): Page[] {
+  #holders(name: string): readonly Page[] {
+    // A write asks for an item's value and then puts it. Only a change of that item moves it.
+    if (this.#found?.name === name) return this.#found.holders;
     this.#trim();
     const pages = [this.#top];
     for (const id of this.#chain) pages.push(this.#page(id));
     for (const tree of this.#trees) pages.push(...this.#path(tree, name));
-    const stampIn = (page: Page) => page.stored(name)?.stamp ?? { time: 0, tag: 0 };
-    return pages
-      .filter((page) => page.bytesOf(name) > 0)
-      .sort((a, b) => compareStamps(stampIn(b), stampIn(a)));
+    const holders = pages.filter((page) => page.bytesOf(name) > 0);
+    if (holders.length > 1) holders.sort((a, b) => compareStamps(b.stampOf(name), a.stampOf(name)));
+    this.#found = { name, holders };
+    return holders;
   }
 
   #path(tree: string, name: string): Page[] {
@@ -405,7 +280,7 @@ export class Collection {
     let page = this.#page(treePrefix + tree);
     const path = [page];
     for (const digit of digits) {
-      if (page.get(linkTo(digit)) === undefined) break;
+      if (page.bytesOf(linkTo(digit)) === 0) break;
       page = this.#page(childOf(page.id, digit));
       path.push(page);
     }
@@ -428,23 +303,22 @@ export class Collection {
 
   /** A large session stays one record, so that peers get each save as a whole. */
   #fits(page: Page, bytes: number): boolean {
-    const size = page.load(this.#keys.nowMs()).bytes + bytes;
+    const size = page.bytes + bytes;
     return this.#parts.keyLimits.oversizeOf(this.#slot.key, size) === undefined;
   }
 
   #pageFor(name: string, bytes: number): Page {
     const nowMs = this.#keys.nowMs();
     const top = this.#top;
-    if (top.load(nowMs).count < protocolLimits.attributesPerSessionMax && this.#fits(top, bytes))
+    if (top.hasFewerThan(protocolLimits.attributesPerSessionMax, nowMs) && this.#fits(top, bytes))
       return top;
     const tree = this.#trees[0] ?? this.#addTree();
     const path = this.#path(tree, name);
-    const withRoom = path.find((page) => {
-      const load = page.load(nowMs);
-      return (
-        load.count < limits.redisPageItemsMax && load.bytes + bytes <= limits.redisPageBytesMax
-      );
-    });
+    const withRoom = path.find(
+      (page) =>
+        page.bytes + bytes <= limits.redisPageBytesMax &&
+        page.hasFewerThan(limits.redisPageItemsMax, nowMs),
+    );
     const last = path.at(-1) as Page;
     if (withRoom !== undefined || path.length > depthMax) return withRoom ?? last;
     const digit = digitsOf(tree, name).charAt(path.length - 1);
@@ -458,13 +332,9 @@ export class Collection {
 
   #addTree(): string {
     const tree = newTree();
-    this.#trees.push(tree);
+    this.#trees = [...this.#trees, tree];
     this.#top.set(linkTo(tree), emptyText);
     this.#add(treePrefix + tree).set(ownerIdName, ownerIdValue(this.#slot.id));
     return tree;
   }
-}
-
-function changesOf({ changes }: Page): Change[] {
-  return Array.from(changes, ([name, value]) => ({ name, value }));
 }

@@ -4,7 +4,13 @@ import type { Attribute } from "../../../session/record.ts";
 import { compareStamps, type Stamp } from "../../../session/stamp.ts";
 import type { KeyService } from "../../service.ts";
 import { childrenOf } from "../keyspace/pages.ts";
-import { type CollectionKind, type Item, isItem, itemOf } from "../keyspace/record-layout.ts";
+import {
+  type CollectionKind,
+  type Item,
+  isItem,
+  itemNameOf,
+  itemOf,
+} from "../keyspace/record-layout.ts";
 import { limits } from "../limits.ts";
 import { emptyText } from "../resp/stored-value.ts";
 import { type Index, stampSumModulus } from "./item-lookup.ts";
@@ -14,7 +20,8 @@ import { SortedItems } from "./sorted-items.ts";
 type Version = Item & Stamp;
 
 interface IndexedPage {
-  versions: readonly Version[];
+  /** One entry for each attribute of the record. It is undefined unless that is an item. */
+  versions: readonly (Version | undefined)[];
   children: readonly string[];
   stampSum: number;
 }
@@ -136,6 +143,8 @@ export class IndexedItems implements Index {
   }
 
   #link(page: IndexedPage, children: readonly string[]): void {
+    const known = page.children;
+    if (children.length === known.length && children.every((id, at) => id === known[at])) return;
     this.isObsolete ||= page.children.some((id) => !children.includes(id));
     page.children = children.slice();
     for (const id of children) {
@@ -145,32 +154,44 @@ export class IndexedItems implements Index {
     }
   }
 
+  /**
+   * A merge keeps the order of a record's attributes, and appends new ones. So the old versions are
+   * compared in step with the attributes, and only the items that differ are unpacked.
+   */
   #fill(page: IndexedPage, attributes: readonly Attribute[]): void {
-    const after = new Map<string, Version>();
+    const before = page.versions;
+    const after: (Version | undefined)[] = new Array(attributes.length);
     let stampSum = 0;
-    for (const attribute of attributes) {
-      const { time, tag } = attribute.stamp;
+    for (let at = 0; at < attributes.length; at++) {
+      const attribute = attributes[at] as Attribute;
       if (isKeepMark(attribute)) continue;
-      stampSum = (stampSum + (time % stampSumModulus)) % stampSumModulus;
-      if (!isItem(this.kind, attribute)) continue;
-      const { name, value, score } = this.hasContent
-        ? itemOf(this.kind, attribute)
-        : { name: attribute.name, value: emptyText, score: 0 };
-      after.set(name, { name, value, score, time, tag });
+      stampSum = (stampSum + (attribute.stamp.time % stampSumModulus)) % stampSumModulus;
+      if (isItem(this.kind, attribute)) after[at] = this.#versionOf(attribute, before[at]);
     }
-    const kept: Version[] = [];
-    for (const old of page.versions) {
-      const version = after.get(old.name);
-      if (version === undefined || compareStamps(version, old) !== 0) this.#remove(old);
-      else {
-        after.delete(old.name);
-        kept.push(old);
-      }
+    for (let at = 0; at < before.length; at++) {
+      const old = before[at];
+      if (old !== undefined && old !== after[at]) this.#remove(old);
     }
-    for (const version of after.values()) this.#add(version);
-    page.versions = kept.concat([...after.values()]);
+    for (let at = 0; at < after.length; at++) {
+      const version = after[at];
+      if (version !== undefined && version !== before[at]) this.#add(version);
+    }
+    page.versions = after;
     this.stampSum = (this.stampSum + stampSumModulus + stampSum - page.stampSum) % stampSumModulus;
     page.stampSum = stampSum;
+  }
+
+  /** Returns `old` if that is the attribute's version. */
+  #versionOf(attribute: Attribute, old: Version | undefined): Version {
+    const { kind, hasContent } = this;
+    const { stamp } = attribute;
+    if (old !== undefined && compareStamps(stamp, old) === 0) {
+      if (old.name === (hasContent ? itemNameOf(kind, attribute) : attribute.name)) return old;
+    }
+    const { name, value, score } = hasContent
+      ? itemOf(kind, attribute)
+      : { name: attribute.name, value: emptyText, score: 0 };
+    return { name, value, score, time: stamp.time, tag: stamp.tag };
   }
 
   #add(version: Version): void {

@@ -8,6 +8,7 @@ import { limits } from "../limits.ts";
 import { IndexedItems } from "./indexed-items.ts";
 import type { Index } from "./item-lookup.ts";
 import { Loans } from "./loans.ts";
+import { OwnItems } from "./own-items.ts";
 import { PackedIndex } from "./packed-lookup.ts";
 
 /** A command needs an index that is being built. It has written nothing. */
@@ -64,6 +65,7 @@ interface Cached {
 export class Indexes {
   readonly bytesMax: number;
   readonly loans: Loans;
+  readonly own = new OwnItems();
   readonly #service: SessionService;
   readonly #counters: IndexCounters;
   /** The indexes by the id of their key, least recently used first. */
@@ -133,11 +135,13 @@ export class Indexes {
    */
   hasItems(keys: KeyService, top: Held, kind: CollectionKind): boolean {
     if (holdsItems(kind, top.record)) return true;
+    // An index that exists already costs less than a walk, as in the sliding window of a rate limiter.
+    const emptyMax = this.#cached.has(top.record.id) ? 2 : limits.redisEmptyPagesMax;
     let pages = 0;
     for (const page of walkPages(keys, top)) {
-      if (page === undefined || holdsItems(kind, page.record)) return true;
+      if (page === undefined || (page !== top && holdsItems(kind, page.record))) return true;
       // Records from a scan of the backing store have no index.
-      if (++pages !== limits.redisEmptyPagesMax || keys !== this.#service.keys) continue;
+      if (++pages !== emptyMax || keys !== this.#service.keys) continue;
       const { index } = this.#use(top, kind, { hasContent: false, mayWait: true });
       if (!index.hasUnread) return index.size > 0 || index.hasMissing;
     }

@@ -66,13 +66,17 @@ export function linkTo(treeOrDigit: string): string {
   return linkPrefix + treeOrDigit;
 }
 
+export function linksOf(record: StoredRecord): readonly string[] {
+  return record.memoized(readLinks);
+}
+
 /** The native socket can write any name. Malformed links could cause cycles or overlong ids. */
-export function linksOf(record: StoredRecord): string[] {
+function readLinks(record: StoredRecord): string[] {
   const { id } = record;
   const isPage = isPageId(id);
   const links: string[] = [];
   if (isPage && id.length >= pageIdLengthMax) return links;
-  for (const { name, value } of record.inPlace(linkPrefix)) {
+  for (const { name, value } of record.peekAll(linkPrefix)) {
     if (value === undefined) continue;
     const link = name.slice(linkPrefix.length);
     if ((isPage ? digitForm : treeForm).test(link)) links.push(link);

@@ -90,9 +90,13 @@ export const hashedPrefix = `${reservedPrefix}#`;
  * with different types. So that all agree, the precedence is fixed: list, string, set, sorted set, hash.
  */
 export function kindOf(record: StoredRecord): Kind {
+  return record.memoized(readKind);
+}
+
+function readKind(record: StoredRecord): Kind {
   let kind: Kind | undefined;
   let others = record.count;
-  for (const attribute of record.inPlace(reservedPrefix)) {
+  for (const attribute of record.peekAll(reservedPrefix)) {
     const { name } = attribute;
     if (name === keyName) others -= 1;
     if (valueBytesOf(attribute) < 0) continue;
@@ -115,7 +119,7 @@ export function isSet(record: StoredRecord): boolean {
 }
 
 export function isMarked(record: StoredRecord): boolean {
-  const mark = record.attribute(databaseMark.name);
+  const mark = record.peek(databaseMark.name);
   return mark !== undefined && mark.value === undefined;
 }
 
@@ -148,7 +152,7 @@ export function attributesOf({ record, access }: Held): Attribute[] {
 }
 
 export function valueIn(record: StoredRecord, name: string): Value | undefined {
-  return record.attribute(name)?.value;
+  return record.peek(name)?.value;
 }
 
 export function stringOf({ held, kind }: Entry): Value | undefined {
@@ -173,7 +177,7 @@ export function isItem(kind: Kind, attribute: Change): boolean {
 }
 
 export function holdsItems(kind: Kind, record: StoredRecord): boolean {
-  return record.some((attribute) => isItem(kind, attribute));
+  return record.countValues((attribute) => isItem(kind, attribute), 1) > 0;
 }
 
 /** Returns the value to store in an item's attribute. */
@@ -194,10 +198,15 @@ export function itemOf(kind: CollectionKind, attribute: Attribute): Item {
   return { name, value: emptyText, score: kind === "zset" ? scoreOf(value) : 0 };
 }
 
+/** The name of `itemOf`. It copies the value only if the name is stored there. */
+export function itemNameOf(kind: CollectionKind, attribute: Change): string {
+  const { name } = attribute;
+  if (name.startsWith(hashedPrefix)) return unpackItem(kind, name, attribute.value ?? emptyText)[0];
+  return kind === "hash" ? bytesOfKey(name) : name.slice(memberPrefix.length);
+}
+
 export function unpackItem(kind: CollectionKind, name: string, packed: Value): [string, Value] {
-  if (!name.startsWith(hashedPrefix)) {
-    return [kind === "hash" ? bytesOfKey(name) : name.slice(memberPrefix.length), packed];
-  }
+  if (!name.startsWith(hashedPrefix)) return [itemNameOf(kind, { name, value: packed }), packed];
   const raw = rawOf(packed);
   const start = raw.indexOf(":") + 1;
   const end = start + Number.parseInt(raw, 10);

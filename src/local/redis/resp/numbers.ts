@@ -17,9 +17,10 @@ export function integerOf(text: string): bigint | undefined {
 
 /** Returns undefined if the text is not a number or overflows. */
 export function floatOf(text: string): number | undefined {
-  if (/^[+-]?inf(?:inity)?$/i.test(text)) return text.startsWith("-") ? -Infinity : Infinity;
   if (text.length > floatBytesMax) return undefined;
   const isDecimal = /^[+-]?(?:\d+(?:\.\d*)?|\.\d+)(?:e[+-]?\d+)?$/i.test(text);
+  if (!isDecimal && /^[+-]?inf(?:inity)?$/i.test(text))
+    return text.startsWith("-") ? -Infinity : Infinity;
   const value = isDecimal || /^0x[\da-f]+$/i.test(text) ? Number(text) : Number.NaN;
   return Number.isFinite(value) ? value : undefined;
 }
