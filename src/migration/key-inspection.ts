@@ -30,8 +30,6 @@ export interface Place {
   readonly hasWorkers: boolean;
 }
 
-/** A check asks no sidecar, so it knows only the sessions that need no setting. */
-
 /** The scan command of each type, and the number of reply elements per item. */
 const scans = { hash: ["HSCAN", 2], set: ["SSCAN", 1], zset: ["ZSCAN", 2] } as const;
 
@@ -75,6 +73,7 @@ function isKind(type: string): type is Kind {
 
 /** Adds the key's items to `cost`, up to the first obstacle, which it returns. */
 async function measure(connection: Redis, key: Buffer, type: Kind, cost: ImportCost) {
+  // A check asks no sidecar, so it knows only the sessions that need no setting.
   const isSession = mayBeLargeByName(key.toString());
   if (type === "string") {
     return cost.add("", await connection.strlen(key)).isTooLarge(isSession) ? tooLarge : undefined;
