@@ -3,8 +3,8 @@ import { limits } from "../limits.ts";
 
 export interface Script {
   readonly sha: string;
-  /** The source in Lua 5.4; see `translate`. */
-  readonly source: string;
+  /** Lua's memory is reset for each run, and loading this takes less time than compiling. */
+  readonly bytecode: string;
   /** Its first line has the flag `no-writes`. */
   readonly isReadOnly: boolean;
   /** See `keyArgumentsOf`. */
@@ -20,6 +20,6 @@ export function scriptCache(): ScriptCache {
   return new LRUCache({
     max: limits.scriptsMax,
     maxSize: limits.scriptCacheBytesMax,
-    sizeCalculation: ({ source }) => Math.max(1, source.length),
+    sizeCalculation: ({ bytecode }) => Math.max(1, bytecode.length),
   });
 }

@@ -11,7 +11,7 @@ import type { Script } from "../call/script-cache.ts";
 import { limits } from "../limits.ts";
 import { knownScripts, release } from "../lua/known-scripts.ts";
 import { translate } from "../lua/lua-5-1.ts";
-import { LuaEngine, type ScriptInput, shaOf } from "../lua/lua-engine.ts";
+import { LuaEngine, shaOf } from "../lua/lua-engine.ts";
 import { readModule, ScriptEnded } from "../lua/lua-vm.ts";
 import { errorReply, isError, type Reply, writeReply } from "../lua/replies.ts";
 import { type RunCommand, runScript } from "../lua/script-commands.ts";
@@ -44,11 +44,11 @@ function prepareFor(args: Arguments): void {
   if (engine === undefined && !knownScripts.has(shaOf(args.raw(1)))) startEngine();
 }
 
-/** Runs or only compiles a script. If it returns undefined, it has refused the command. */
-function runLua(call: Call, script: Script, input?: ScriptInput): Reply | undefined {
+/** If this returns undefined, it has refused the command. */
+function withLua(call: Call, use: (lua: LuaEngine) => Reply): Reply | undefined {
   const started = startEngine();
   try {
-    if (started instanceof LuaEngine) return started.run(script, input);
+    if (started instanceof LuaEngine) return use(started);
     call.reply.refuse(...started);
   } catch (thrown) {
     if (!(thrown instanceof ScriptEnded)) throw thrown;
@@ -78,18 +78,18 @@ function load(call: Call, text: string, sha: string): Script | undefined {
   }
   const [shebang = ""] = /^#![^\n]*/.exec(text) ?? [];
   const fault = shebang === "" ? undefined : faultOfShebang(shebang);
-  const source = translate(text.slice(shebang.length));
-  const isReadOnly = shebang.includes("no-writes");
+  const compile = (lua: LuaEngine) => lua.compile(translate(text.slice(shebang.length)));
+  const bytecode = fault === undefined ? withLua(call, compile) : errorReply(`ERR ${fault}`);
+  if (bytecode === undefined) return undefined;
+  if (typeof bytecode !== "string") return void writeReply(call.reply, bytecode);
   const first = firstCommandOf(text);
-  const needsLease =
-    first !== undefined && call.runner.find(Arguments.of([first]))?.lease === "always";
-  const script = { sha, source, isReadOnly, keyArguments: keyArgumentsOf(text), needsLease };
-  const result = fault === undefined ? runLua(call, script) : errorReply(`ERR ${fault}`);
-  if (result === undefined) return undefined;
-  if (isError(result)) {
-    writeReply(call.reply, result);
-    return undefined;
-  }
+  const script = {
+    sha,
+    bytecode,
+    isReadOnly: shebang.includes("no-writes"),
+    keyArguments: keyArgumentsOf(text),
+    needsLease: first !== undefined && call.runner.find(Arguments.of([first]))?.lease === "always",
+  };
   call.scripts.set(script.sha, script);
   return script;
 }
@@ -114,7 +114,8 @@ function evaluate(call: Call, isBySha: boolean, isReadOnly: boolean): void {
     const keyArguments = script.keyArguments
       .filter((place) => place >= 0 && 3 + keyCount + place < args.count)
       .map((place) => args.raw(3 + keyCount + place));
-    const run = (runCommand: RunCommand) => runLua(call, script, { keys, values, runCommand });
+    const run = (runCommand: RunCommand) =>
+      withLua(call, (lua) => lua.run(script, { keys, values, runCommand }));
     const result = runScript(call, !mayWrite, run, keyArguments, mayWrite && script.needsLease);
     if (result !== undefined) writeReply(reply, result);
   } else if (isBySha) reply.refuse("noScript");

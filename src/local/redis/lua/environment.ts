@@ -124,10 +124,16 @@ local function caught(isDone, ...)
 end
 function globals.pcall(...) return caught(pcall(...)) end
 
-local function run(source, sha, seed, keys, values)
+local function bytecodeOf(source)
   local script, fault = compile(source, "@user_script")
   if not script then return { err = "ERR Error compiling script (new function): " .. fault } end
-  if not keys then return sha end
+  return string.dump(script)
+end
+
+local function run(code, sha, seed, keys, values)
+  if not sha then return bytecodeOf(code) end
+  -- This bytecode is from bytecodeOf, and no client can reach or change it.
+  local script = load(code, "@user_script", "b", visible)
   globals.KEYS, globals.ARGV = keys, values
   math.randomseed(seed)
   local isDone, result = xpcall(script, function(thrown)
@@ -145,8 +151,8 @@ return run
 `;
 
 /**
- * Takes the table of the host's functions, and returns `run(source, sha, seed, keys, values)`. That
- * returns the reply of a script. Without keys it only compiles the script, and returns `sha`.
+ * Takes the table of the host's functions, and returns `run(bytecode, sha, seed, keys, values)`. That
+ * returns the reply of a script. Given only a source, it returns the bytecode of that.
  */
 export const environment: string = [
   helpers,

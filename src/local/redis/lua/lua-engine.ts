@@ -61,29 +61,35 @@ export class LuaEngine {
     vm.keepImage();
   }
 
-  /**
-   * Returns the reply of a script, or throws `ScriptEnded`. Without input it only compiles the
-   * script, and returns its SHA-1 or an error.
-   */
-  run(script: Script, input?: ScriptInput): Reply {
-    const vm = this.#vm;
-    this.#runCommand = input?.runCommand;
-    this.#isResp3 = false;
+  /** Returns the bytecode of a source in Lua 5.4, or an error. It may throw `ScriptEnded`. */
+  compile(source: string): Reply {
+    return this.#callFresh(() => [source]);
+  }
+
+  /** Returns the reply of a script, or throws `ScriptEnded`. */
+  run({ bytecode, sha }: Script, input: ScriptInput): Reply {
+    const seed = BigInt(Math.floor(Math.random() * 2 ** 53));
+    this.#runCommand = input.runCommand;
     this.#timer.start();
     try {
-      return vm.runFresh(() => {
-        if (!this.#call(this.#pushArguments(script, input))) throw new ScriptEnded("scriptFailed");
-        return new ReplyMaker(vm, this.#state, this.#isResp3).pop();
-      });
+      return this.#callFresh(() => [bytecode, sha, seed, input.keys(), input.values()]);
     } finally {
       this.#runCommand = undefined;
     }
   }
 
+  /** Calls the function that the environment has returned, in a fresh copy of Lua's memory. */
+  #callFresh(argumentsOf: () => Reply[]): Reply {
+    const vm = this.#vm;
+    this.#isResp3 = false;
+    return vm.runFresh(() => {
+      if (!this.#call(this.#push(argumentsOf()))) throw new ScriptEnded("scriptFailed");
+      return new ReplyMaker(vm, this.#state, this.#isResp3).pop();
+    });
+  }
+
   /** Returns how many values it has pushed. */
-  #pushArguments({ source, sha }: Script, input?: ScriptInput): number {
-    const seed = BigInt(Math.floor(Math.random() * 2 ** 53));
-    const values: Reply[] = [source, sha, seed, ...(input ? [input.keys(), input.values()] : [])];
+  #push(values: readonly Reply[]): number {
     for (const value of values) pushReply(this.#vm, this.#state, value, false);
     return values.length;
   }

@@ -1,6 +1,5 @@
 // A script runs commands as a client does.
 
-import type { ClientState } from "../call/client-state.ts";
 import { type Call, type Command, hasEffect } from "../call/command.ts";
 import { keyOfBytes } from "../keyspace/key-ids.ts";
 import { Arguments } from "../resp/arguments.ts";
@@ -31,13 +30,22 @@ export function runScript<Result>(
 ): Result {
   const keys = new ScriptKeys(call);
   if (keyArguments.length > 0) keys.expect(call.keyspace.idsOf(keyArguments.map(keyOfBytes)));
-  return keys.run(() => script(commandsFor(call, isReadOnly, keys)), needsLease);
+  const { client } = call;
+  const { database, stepItems, takenLock, awaitsGrant } = client;
+  try {
+    return keys.run(() => script(commandsFor(call, isReadOnly, keys)), needsLease);
+  } finally {
+    // What a script changes of its client, such as the database, ends with the script.
+    client.database = database;
+    client.stepItems = stepItems;
+    client.takenLock = takenLock;
+    client.awaitsGrant = awaitsGrant;
+  }
 }
 
 function commandsFor(call: Call, isReadOnly: boolean, keys: ScriptKeys): RunCommand {
-  const { reply } = call;
-  // Changes to this view of the client, such as its database, end with the script.
-  const client: ClientState = Object.create(call.client);
+  const { client, reply } = call;
+  const wasResp3 = client.isResp3;
   return (words, isResp3 = false) => {
     const args = words instanceof Arguments ? words : Arguments.of(words);
     const fault = faultOf(call.runner.find(args), isReadOnly);
@@ -49,7 +57,7 @@ function commandsFor(call: Call, isReadOnly: boolean, keys: ScriptKeys): RunComm
       call.runner.runScripted(call, args, client, keys);
     } finally {
       reply.command = call.args;
-      reply.isResp3 = call.client.isResp3;
+      client.isResp3 = reply.isResp3 = wasResp3;
     }
     const result = parseReply(reply.written().toString("latin1", position));
     reply.truncate(position);

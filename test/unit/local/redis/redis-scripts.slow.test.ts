@@ -142,7 +142,7 @@ test("a full cache drops the least recently used script", () => {
     const add = (sha: string) =>
       cache.set(sha, {
         sha,
-        source: " ".repeat(bytes),
+        bytecode: " ".repeat(bytes),
         isReadOnly: false,
         keyArguments: [],
         needsLease: false,
