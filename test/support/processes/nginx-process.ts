@@ -59,7 +59,7 @@ export class NginxProcess {
     const unprivileged = process.getuid?.() === 0 ? { uid: nobody, gid: nobody } : {};
     const command = [program, "-p", this.#directory, "-c", configuration];
     this.#process = TestProcess.spawn(command, { env, ...unprivileged });
-    const answers = async () => (await fetch(this.origin, { method: "HEAD" })).status === 200;
+    const answers = async () => (await fetch(this.origin, { method: "HEAD" })).status < 500;
     await this.#process.until(answers, "nginx answers");
   }
 
