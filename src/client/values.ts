@@ -73,7 +73,7 @@ export function packAttributes(values: unknown): PackedAttributes {
 
 /**
  * Throws SESSIONCAST_INVALID for bytes that are no value; some other program stored them. Most
- * values are short texts, and those need no unpacker.
+ * values are texts, and those need no unpacker.
  */
 export function unpackValue(name: string, buffer: Buffer, start: number, end: number): unknown {
   const textStart = startOfText(buffer, start, end);
@@ -92,11 +92,17 @@ function notValue(name: string, cause?: unknown): SessioncastError {
   return invalid(`the attribute ${shown(name)} holds data that cannot be decoded`, cause);
 }
 
-/** Returns where the text begins if the value is a string of under 256 bytes, and otherwise 0. */
+/** Returns where the text begins if the value is a string, and otherwise 0. */
 function startOfText(buffer: Buffer, start: number, end: number): number {
   const tag = buffer[start] as number;
   if (tag >= 0xa0 && tag < 0xc0) return end - start === 1 + tag - 0xa0 ? start + 1 : 0;
-  return tag === 0xd9 && end - start === 2 + (buffer[start + 1] as number) ? start + 2 : 0;
+  if (tag < 0xd9 || tag > 0xdb) return 0;
+  // These three tags are followed by a length of 1, 2 or 4 bytes.
+  const textStart = start + 1 + (1 << (tag - 0xd9));
+  if (textStart > end) return 0;
+  let bytes = 0;
+  for (let at = start + 1; at < textStart; at++) bytes = bytes * 256 + (buffer[at] as number);
+  return textStart + bytes === end ? textStart : 0;
 }
 
 /** Returns undefined if the bytes are not a report. */

@@ -94,7 +94,7 @@ export class RequestStream {
     if (splitter.end - splitter.start > protocolLimits.smallRecordBytesMax) {
       this.largeRequests += 1;
       // An idle client must not keep the memory of its last frame.
-      splitter.buffer = noBytes;
+      splitter.release();
       this.#reader.reset(noBytes, 0, 0);
     }
     return request;

@@ -1,8 +1,11 @@
+import { borrow, giveBack } from "./buffer-pool.ts";
+
 /** A local frame is a length (four bytes, big-endian) and that many bytes of body. */
 export const frameHeaderBytes = 4;
 
 /** The first size of the memory for a body that arrives in pieces. It grows with what has come. */
 const assemblyBytesInitial = 65_536;
+const noBytes = Buffer.alloc(0);
 
 /**
  * Cuts a stream of chunks into frames. A frame that lies within one chunk is returned in place,
@@ -14,7 +17,7 @@ const assemblyBytesInitial = 65_536;
  */
 export class FrameSplitter {
   readonly #bodyBytesMax: number;
-  #chunk: Buffer = Buffer.alloc(0);
+  #chunk: Buffer = noBytes;
   /** The unread bytes lie from `#position` to here. */
   #chunkEnd = 0;
   #position = 0;
@@ -26,6 +29,8 @@ export class FrameSplitter {
   #headerBytesSeen = 0;
   #headerValue = 0;
   #oversize = false;
+  /** Whether `buffer` is an assembled frame, whose memory goes back to the pool. */
+  #isBorrowed = false;
   /** The frame that `next` found: `buffer` from `start` to `end`, valid until the next call. */
   buffer: Buffer = this.#chunk;
   start = 0;
@@ -74,6 +79,7 @@ export class FrameSplitter {
 
   /** Moves to the next whole frame; false: there is none yet, or the stream is `oversize`. */
   next(): boolean {
+    if (this.#isBorrowed) this.release();
     if (this.#oversize) return false;
     if (this.#assembly !== undefined) return this.#assemble(this.#assembly);
     if (!this.#readHeader()) return false;
@@ -84,8 +90,15 @@ export class FrameSplitter {
     }
     const initial = Math.min(this.#bodyBytes, assemblyBytesInitial);
     this.#assemblyBytes = 0;
-    this.#assembly = Buffer.allocUnsafe(initial);
+    this.#assembly = borrow(initial);
     return this.#assemble(this.#assembly);
+  }
+
+  /** Lets go of the last frame's memory, without waiting for the next call of `next`. */
+  release(): void {
+    if (this.#isBorrowed) giveBack(this.buffer);
+    this.#isBorrowed = false;
+    this.buffer = noBytes;
   }
 
   #readHeader(): boolean {
@@ -107,8 +120,9 @@ export class FrameSplitter {
     const filled = this.#assemblyBytes + taken;
     let target = assembly;
     if (filled > target.length) {
-      target = Buffer.allocUnsafe(Math.min(this.#bodyBytes, Math.max(filled, 2 * target.length)));
+      target = borrow(Math.min(this.#bodyBytes, Math.max(filled, 2 * target.length)));
       assembly.copy(target, 0, 0, this.#assemblyBytes);
+      giveBack(assembly);
       this.#assembly = target;
     }
     this.#chunk.copy(target, this.#assemblyBytes, this.#position, this.#position + taken);
@@ -116,6 +130,7 @@ export class FrameSplitter {
     this.#assemblyBytes = filled;
     if (filled < this.#bodyBytes) return false;
     this.#assembly = undefined;
+    this.#isBorrowed = true;
     return this.#found(target, 0, filled);
   }
 

@@ -5,7 +5,7 @@ export const limits = {
   /** How deep reports may nest, which stops one that refers to itself. */
   reportDepthMax: 16,
   localCursorBytesMax: 512,
-  /** Output of this size is worth a buffer of the pool, which keeps none larger, and so much in all. */
+  /** Output or a frame of this size is worth a buffer of the pool, which keeps none larger, and so much in all. */
   pooledBufferBytesMin: 4_096,
   pooledBufferBytesMax: 1_048_576,
   pooledBytesMax: 4_194_304,

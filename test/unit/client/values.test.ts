@@ -189,3 +189,14 @@ test("a report must be a map of plain values", () => {
     assert.equal(report(hex), undefined, hex);
   }
 });
+
+test("a text of each length class is decoded whole, and one with a wrong length is refused", () => {
+  for (const length of [0, 14, 15, 126, 127, 32_766, 32_767]) {
+    const text = `\ufeff${"é".repeat(length)}`;
+    const bytes = Buffer.from(packAttributes({ text }).attributes[0]?.bytes ?? []);
+    const padded = Buffer.concat([bytes, Buffer.of(0)]);
+    assert.equal(unpackValue("text", padded, 0, bytes.length), text);
+    for (const end of [1, bytes.length - 1, bytes.length + 1])
+      assert.throws(() => unpackValue("text", padded, 0, end), { code: "SESSIONCAST_INVALID" });
+  }
+});

@@ -105,19 +105,36 @@ test("a length above the limit is refused at its last byte, one at the limit is 
 });
 
 test("memory grows with received bytes, not with the declared length, and needs few copies", (t) => {
-  const allocations = t.mock.method(Buffer, "allocUnsafe");
   const concatenations = t.mock.method(Buffer, "concat");
   const splitter = new FrameSplitter(2_097_152);
   const frame = Buffer.alloc(4 + 2_097_152);
   frame.writeUInt32BE(2_097_152);
   splitter.feed(frame.subarray(0, 5));
   assert.equal(splitter.next(), false);
-  const sizes = () => allocations.mock.calls.map((call) => call.arguments[0]);
-  assert.deepEqual(sizes(), [65_536]);
+  const sizes = new Set([splitter.heldBytes]);
+  assert.deepEqual([...sizes], [65_536]);
   for (let at = 5; at < frame.length; at += 1_000) {
     splitter.feed(frame.subarray(at, Math.min(at + 1_000, frame.length)));
     if (splitter.next()) assert.equal(splitter.end - splitter.start, 2_097_152);
+    else sizes.add(splitter.heldBytes);
   }
-  assert.deepEqual(sizes(), [65_536, 131_072, 262_144, 524_288, 1_048_576, 2_097_152]);
+  assert.deepEqual([...sizes], [65_536, 131_072, 262_144, 524_288, 1_048_576, 2_097_152]);
   assert.equal(concatenations.mock.callCount(), 0);
+});
+
+test("large frames reuse memory, but never that of a frame which is still being read", () => {
+  const assemble = (splitter: FrameSplitter, letter: string) => {
+    const frame = frameOfBytes(Buffer.alloc(200_000, letter));
+    splitter.feed(frame.subarray(0, 70_000));
+    assert.equal(splitter.next(), false);
+    splitter.feed(frame.subarray(70_000));
+    assert.equal(splitter.next(), true);
+    return splitter.buffer;
+  };
+  const [one, other] = [new FrameSplitter(1_000_000), new FrameSplitter(1_000_000)];
+  const first = assemble(one, "a");
+  assemble(other, "b");
+  assert.equal(one.buffer.toString("latin1", one.start, one.end), "a".repeat(200_000));
+  assert.ok(assemble(one, "c") === first);
+  assert.equal(one.buffer.toString("latin1", one.start, one.end), "c".repeat(200_000));
 });
