@@ -43,9 +43,6 @@ export function sessioncastDriver(options: SessioncastDriverOptions = {}): Sessi
   if (reuseKeys !== undefined && typeof reuseKeys !== "boolean")
     throw wrongOption("reuseKeys", reuseKeys, "true or false");
   const items = new KeyValues(engine, engine.idleMs);
-  async function* keysUnder(base = ""): AsyncGenerator<string> {
-    for await (const { key } of items.entries()) if (key.startsWith(base)) yield key;
-  }
   // Astro copies the driver's properties, so it cannot be an instance of a class.
   return {
     name: "sessioncast",
@@ -61,13 +58,14 @@ export function sessioncastDriver(options: SessioncastDriverOptions = {}): Sessi
       if (!(await items.set(key, value, how))) warnOnce(droppedWarning);
     },
     removeItem: (key) => items.remove(key),
-    async getKeys(base) {
+    async getKeys(base = "") {
       const keys: string[] = [];
-      for await (const key of keysUnder(base)) keys.push(key);
+      for await (const page of items.keysUnder(String(base))) keys.push(...page);
       return keys;
     },
-    async clear(base) {
-      for await (const key of keysUnder(base)) await items.remove(key);
+    async clear(base = "") {
+      for await (const page of items.keysUnder(String(base)))
+        await Promise.all(page.map((key) => items.remove(key)));
     },
   };
 }

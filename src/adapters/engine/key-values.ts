@@ -22,6 +22,8 @@ export interface SetOptions {
 }
 
 const digestMark = "#";
+/** The attribute that every entry has. */
+const sign = "value";
 
 /**
  * A key-value store of strings, for frameworks that store each session as a whole. An entry is a
@@ -84,11 +86,19 @@ export class KeyValues {
     return client.increment(sessions.idOf(this.#idOf(key)), "value", lifetime);
   }
 
-  /** Yields all entries, or those of one user. */
-  async *entries(owner?: string): AsyncGenerator<Entry> {
-    for await (const session of this.#engine.sessions.each(owner, "value")) {
-      const entry = entryOf(session);
-      if (entry !== undefined) yield entry;
+  /** Yields the entries of one user, one page at a time. */
+  async *pagesOf(owner: string): AsyncGenerator<Entry[]> {
+    for await (const page of this.#engine.sessions.ownPages({ owner, sign })) yield entriesIn(page);
+  }
+
+  /** Yields the keys that begin with `base`, one page at a time. */
+  async *keysUnder(base: string): AsyncGenerator<string[]> {
+    const { sessions } = this.#engine;
+    // Other keys are not read, apart from those that are stored under their digest.
+    const isPlain = sessions.canHold(base) && !base.startsWith(digestMark);
+    for (const start of isPlain ? [digestMark, base] : [""]) {
+      for await (const page of sessions.ownPages({ start, sign }))
+        yield entriesIn(page).flatMap(({ key }) => (key.startsWith(base) ? key : []));
     }
   }
 
@@ -98,6 +108,10 @@ export class KeyValues {
     if (this.#engine.sessions.canHold(key) && !key.startsWith(digestMark)) return key;
     return digestMark + createHash("sha256").update(key, "utf16le").digest("base64url");
   }
+}
+
+function entriesIn(page: readonly Session[]): Entry[] {
+  return page.flatMap((session) => entryOf(session) ?? []);
 }
 
 function entryOf(session: Session): Entry | undefined {

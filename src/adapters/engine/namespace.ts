@@ -28,11 +28,23 @@ export const adoptedName = "sessioncast.adopted";
 export const ownCopy = { mutable: true } as const;
 /** How many sessions are read at once. Each may be large. */
 const pageMax = 100;
+/** An id of up to this length always fits, since UTF-8 needs at most three bytes for each unit. */
+const idLengthSure = limits.idBytesMax / 3;
 
 /** The ids of one page of a list. `keys` belong to clients of Redis, and `natives` do not. */
 interface Page {
   readonly natives: readonly string[];
   readonly keys: readonly string[];
+}
+
+/** Which of a store's sessions are wanted. */
+interface Selection {
+  /** Only those of this user. */
+  readonly owner?: string | undefined;
+  /** Only those whose id, without the store's prefix, begins with this. */
+  readonly start?: string;
+  /** Without a prefix, this attribute tells this kind of store's sessions from other records. */
+  readonly sign?: string;
 }
 
 /** Whether an app has passed nothing in place of an id. Zero is an id. */
@@ -50,7 +62,7 @@ export class Namespace {
     this.prefix = prefix;
   }
 
-  /** The value of the `markName` attribute. A store without a prefix needs none; see `each`. */
+  /** The value of the `markName` attribute. A store without a prefix needs none; see `ownPages`. */
   get mark(): string | undefined {
     return this.prefix === "" ? undefined : this.prefix;
   }
@@ -68,7 +80,7 @@ export class Namespace {
         !isMissing(id) &&
         text !== "" &&
         text.isWellFormed() &&
-        Buffer.byteLength(text) <= limits.idBytesMax
+        (text.length <= idLengthSure || Buffer.byteLength(text) <= limits.idBytesMax)
       );
     } catch {
       return false;
@@ -92,36 +104,36 @@ export class Namespace {
 
   async #countByReading(): Promise<number> {
     let count = 0;
-    for await (const sessions of this.#ownPages()) count += sessions.length;
+    for await (const sessions of this.ownPages()) count += sessions.length;
     return count;
   }
 
-  /**
-   * Yields all sessions, or those of one user, with the prefix removed from their ids. Without a
-   * prefix, `sign` is the attribute that tells this kind of store's sessions from other records.
-   */
-  async *each(owner?: string, sign?: string): AsyncGenerator<Session> {
-    for await (const sessions of this.#ownPages(owner, sign)) {
-      for (const session of sessions)
-        yield { ...session, id: session.id.slice(this.prefix.length) };
-    }
+  async *each(): AsyncGenerator<Session> {
+    for await (const sessions of this.ownPages()) yield* sessions;
   }
 
   async clear(options: AckOptions): Promise<void> {
-    for await (const sessions of this.#ownPages()) {
-      await Promise.all(sessions.map(({ id }) => this.#client.destroy(id, options)));
+    for await (const sessions of this.ownPages()) {
+      await Promise.all(sessions.map(({ id }) => this.#client.destroy(this.idOf(id), options)));
     }
   }
 
-  /** A record without a mark is of another program, or of a store without a prefix. */
-  async *#ownPages(owner?: string, sign = "cookie"): AsyncGenerator<Session[]> {
+  /** Yields the store's sessions one page at a time, with the prefix removed from their ids. */
+  async *ownPages({
+    owner,
+    start = "",
+    sign = "cookie",
+  }: Selection = {}): AsyncGenerator<Session[]> {
+    // A record without a mark is of another program, or of a store without a prefix.
     const isOwn = ({ attributes }: Session) =>
       markName in attributes
         ? attributes[markName] === this.prefix
         : this.prefix !== "" || sign in attributes;
-    for await (const { natives } of this.pages(this.prefix, owner && this.ownerOf(owner))) {
+    for await (const { natives } of this.pages(this.idOf(start), owner && this.ownerOf(owner))) {
       const sessions = await Promise.all(natives.map((id) => this.read(id)));
-      yield sessions.flatMap((session) => (session && isOwn(session) ? session : []));
+      yield sessions.flatMap((session) =>
+        session && isOwn(session) ? { ...session, id: session.id.slice(this.prefix.length) } : [],
+      );
     }
   }
 

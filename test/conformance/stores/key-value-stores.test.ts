@@ -42,6 +42,23 @@ test("unstorage: keys of any length are listed and cleared by their base, and no
   assert.notEqual(await client.get("a:of-another-app"), undefined);
 });
 
+test("unstorage: listing or clearing a base reads no other item, and clears in parallel", async (t) => {
+  const { storage, client } = await openStorage(t, { prefix: "p" });
+  for (const key of ["a:1", "a:2", "b:1"]) await storage.setItem(key, key);
+  const reads = t.mock.method(client, "get");
+  const destroy = client.destroy.bind(client);
+  let [running, runningMax] = [0, 0];
+  t.mock.method(client, "destroy", (id: string) => {
+    runningMax = Math.max(runningMax, ++running);
+    return destroy(id).finally(() => running--);
+  });
+  assert.deepEqual(await storage.getKeys("a"), ["a:1", "a:2"]);
+  await storage.getMount().driver.clear?.("a:", {});
+  const readIds = new Set(reads.mock.calls.map((call) => call.arguments[0]));
+  assert.deepEqual([[...readIds], runningMax], [["pa:1", "pa:2"], 2]);
+  assert.deepEqual(await storage.getKeys(), ["b:1"]);
+});
+
 test("unstorage: a key is used directly as the id, up to the id length limit", async (t) => {
   const { storage, client } = await openStorage(t, { prefix: "p" });
   const longest = "k".repeat(limits.sessionIdBytesMax - 1);
