@@ -166,7 +166,8 @@ function cookieOf(session: object): CookieData {
   return "cookie" in session && isObject(session.cookie) ? session.cookie : {};
 }
 
-function timeOf(expires: unknown): number | undefined {
+/** Returns a date or its text as milliseconds since 1970, and undefined for anything else. */
+export function timeOf(expires: unknown): number | undefined {
   if (!(expires instanceof Date) && typeof expires !== "string") return undefined;
   const timeMs = typeof expires === "string" ? Date.parse(expires) : expires.getTime();
   return Number.isNaN(timeMs) ? undefined : timeMs;

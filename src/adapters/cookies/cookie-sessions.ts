@@ -38,7 +38,7 @@ export class CookieSessions {
     return typeof loaded === "string" ? loaded : this.take(id, loaded);
   }
 
-  /** Makes the framework's session object, and its baseline, from what the sidecar holds. */
+  /** Makes the framework's session object, and its baseline, from what the sidecar holds. It modifies `stored`. */
   take(id: string, stored: Session): (LoadedSession & { session: StoredSession }) | "none" {
     if (isOver(stored)) return "none";
     const { attributes: values, expiresAt } = stored;
@@ -46,11 +46,8 @@ export class CookieSessions {
     const cookie = cookieFrom(values.cookie, expiresAt, Date.now(), skippedEndMs);
     const endMs = endOf(stored);
     if (endMs !== undefined) Object.assign(cookie, { expires: new Date(endMs).toISOString() });
-    const { session, attributes } = withAttributes(
-      { ...values, cookie },
-      this.#reserved,
-      attributeWithCookie,
-    );
+    values.cookie = cookie;
+    const { session, attributes } = withAttributes(values, this.#reserved, attributeWithCookie);
     if (endMs !== undefined) delete session[endName];
     const idleMs = storedLengthOf(session) ?? this.engine.idleMs;
     return { session, baseline: this.engine.baselineOf(id, stored, attributes, idleMs) };

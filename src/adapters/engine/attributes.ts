@@ -1,3 +1,4 @@
+import { assign } from "../../base/assign.ts";
 import { invalid } from "../../client/errors.ts";
 import { adoptedName, markName } from "./namespace.ts";
 import { ownerMarkPrefix } from "./owner-marks.ts";
@@ -52,8 +53,8 @@ export function attributesOf(
   make: AttributeMaker = attributeOf,
 ): Map<string, Attribute> {
   const attributes = new Map<string, Attribute>();
-  for (const [name, value] of Object.entries(session)) {
-    const attribute = capture(make, name, value);
+  for (const name of Object.keys(session)) {
+    const attribute = capture(make, name, (session as Record<string, unknown>)[name]);
     if (attribute === undefined) continue;
     if (name in own) throw invalid(`"${name}" is reserved by the session: use another key`);
     attributes.set(name, attribute);
@@ -110,9 +111,12 @@ export function attributeOf(_name: string, value: unknown): Attribute | undefine
 }
 
 export function valuesOf(attributes: Attributes): Record<string, unknown> {
-  return Object.fromEntries(
-    [...attributes].map(([name, attribute]) => [name, storedOf(attribute)]),
-  );
+  const values: Record<string, unknown> = {};
+  for (const [name, attribute] of attributes) {
+    if (name === "__proto__") assign(values, name, storedOf(attribute));
+    else values[name] = storedOf(attribute);
+  }
+  return values;
 }
 
 /**

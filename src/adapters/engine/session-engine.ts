@@ -273,7 +273,7 @@ export class SessionEngine {
     // An earlier save of this request may have sent the changes, and still wait for other nodes.
     baseline.saving = this.#track(id, saved);
     await saved;
-    await saving;
+    if (saving !== undefined) await saving;
   }
 
   /** Stores a whole session without loading it. Returns false if it was destroyed, and stays so. */
@@ -427,9 +427,12 @@ export class SessionEngine {
   /** Registers a write for `unconfirmed`. The result never rejects, as the caller gets errors. */
   #track(id: string, write: Promise<void>): Promise<unknown> | undefined {
     if (!this.awaitsPeers) return undefined;
-    const all = Promise.allSettled([this.#unconfirmed.get(id), write]).then(() => {
+    const before = this.#unconfirmed.get(id);
+    const forget = () => {
       if (this.#unconfirmed.get(id) === all) this.#unconfirmed.delete(id);
-    });
+    };
+    const writes: Promise<unknown> = before ? Promise.allSettled([before, write]) : write;
+    const all: Promise<void> = writes.then(forget, forget);
     this.#unconfirmed.set(id, all);
     return all;
   }

@@ -203,11 +203,13 @@ export class SessionWrites {
     // A session that is not mergeable has a deadline, and no idle timeout yet.
     const hasIdleMs = idleMs === snapshot.idleMs && snapshot.isMergeable;
     await this.#send(baseline, wanted, changes, async () => {
-      const patch = this.#client.patch(storedId, { ...changes, set, unset, ...this.#ack });
+      // A conflict means that the session has another user now, whose whole save wins.
+      const patch = this.#client
+        .patch(storedId, { set, unset, owner: changes.owner, ack: this.#ack.ack })
+        .catch(ignoreConflict);
       // A patch renews the idle timeout, but only a touch can change its length.
       const touch = hasIdleMs ? undefined : this.#client.touch(storedId, { idleMs, ...this.#ack });
-      // A conflict means that the session has another user now, whose whole save wins.
-      const [result] = await Promise.all([patch.catch(ignoreConflict), touch]);
+      const result = touch ? (await Promise.all([patch, touch]))[0] : await patch;
       return result === undefined || this.#noteWrite(id, result, idleMs);
     });
   }

@@ -88,9 +88,12 @@ export class Snapshot {
   }
 
   changesTo(attributes: Attributes, owner?: Owner): Changes {
-    const set = [...attributes].filter(([name, attribute]) => !this.holds(name, attribute));
-    const unset = [...this.#attributes.keys()].filter((name) => !attributes.has(name));
-    return { set: new Map(set), unset, owner: this.isOwnedBy(owner) ? undefined : owner };
+    const set = new Map<string, Attribute>();
+    const unset: string[] = [];
+    for (const [name, attribute] of attributes)
+      if (!this.holds(name, attribute)) set.set(name, attribute);
+    for (const name of this.#attributes.keys()) if (!attributes.has(name)) unset.push(name);
+    return { set, unset, owner: this.isOwnedBy(owner) ? undefined : owner };
   }
 
   /** Records changes as sent, so that a second save of this request does not repeat them. */

@@ -1,4 +1,9 @@
-import { attributeWithCookie, cookieEndOf } from "../cookies/cookie-session.ts";
+import {
+  attributeWithCookie,
+  cookieEndOf,
+  type StoredSession,
+  timeOf,
+} from "../cookies/cookie-session.ts";
 import { CookieSessions, isEmpty } from "../cookies/cookie-sessions.ts";
 import { Composite, reserving } from "../engine/attributes.ts";
 import type { Baseline } from "../engine/baseline.ts";
@@ -15,16 +20,20 @@ const { touch: renewCookie } = Session.prototype;
 /** One session of one request: its baseline, and what only the Express store needs to know. */
 export class OpenSession {
   readonly baseline: Baseline;
-  /** The expiry of the cookie that the session was loaded with, if it has one. */
-  readonly cookieEndMs: number | undefined;
   /** The latest save while it runs, "failed" after an error, and otherwise undefined. */
   lastSave: Promise<void> | "failed" | undefined;
   /** Whether the response may still resend the cookie, so that a save must check if the session has ended. */
   repeatsCookie = false;
+  readonly #expires: unknown;
 
-  constructor(baseline: Baseline, loaded?: object) {
+  constructor(baseline: Baseline, loaded?: StoredSession) {
     this.baseline = baseline;
-    this.cookieEndMs = loaded && cookieEndOf(loaded);
+    this.#expires = Object(loaded?.cookie).expires;
+  }
+
+  /** The expiry of the cookie that the session was loaded with, if it has one. Only polls need it. */
+  get cookieEndMs(): number | undefined {
+    return timeOf(this.#expires);
   }
 }
 
@@ -115,8 +124,7 @@ export function renewsCookie(session: object): boolean {
 }
 
 /** Whether the app keeps this request from renewing the cookie. */
-function isPoll({ cookieEndMs }: OpenSession, session: object): boolean {
-  return (
-    cookieEndMs !== undefined && !renewsCookie(session) && cookieEndOf(session) === cookieEndMs
-  );
+function isPoll(open: OpenSession, session: object): boolean {
+  if (renewsCookie(session)) return false;
+  return open.cookieEndMs !== undefined && cookieEndOf(session) === open.cookieEndMs;
 }
