@@ -8,6 +8,7 @@ import { benchDeploys } from "./faults/deploys.ts";
 import { benchFlood } from "./faults/flood.ts";
 import { benchRestarts } from "./faults/restarts.ts";
 import { benchSlowNode } from "./faults/slow-node.ts";
+import { benchCalls } from "./local/calls.ts";
 import { benchCollections } from "./local/collections.ts";
 import { benchCommands } from "./local/commands.ts";
 import { benchLocal } from "./local/local.ts";
@@ -34,6 +35,7 @@ import { benchMonth } from "./storage/month.ts";
  * `optimisations` takes `--rows differences` and `--pairs`.
  * `large-sessions` takes `--nodes`, `--modes`, `--faults none,100mbit,lossy,no-fragments,loaded`, `--sizes`,
  * `--parallel 50`, `--pairs`, `--disks` and `--checkout`.
+ * `calls` takes `--rows "get;Express, save"`, `--pairs` and `--sessions`.
  * `month` takes `--seconds` for the TTL, `--pairs` and `--checkout`.
  * `scale` takes `--nodes`, `--modes unicast,multicast`, `--faults requests,freeze` and `--checkout`.
  * `slow-node` takes `--faults deaf,distant`, `--nodes`, `--pairs` and `--checkout`, and
@@ -222,6 +224,17 @@ const benches: Record<string, () => Promise<readonly unknown[]>> = {
         differenceSessions: Number(values.sessions ?? (quick ? 10_000 : 100_000)),
         differences: quick ? 10 : 100,
         idleMs: quick ? 2_000 : 10_000,
+      },
+      print,
+    ),
+  calls: () =>
+    benchCalls(
+      {
+        rows: values.rows?.split(";"),
+        rounds: Number(values.pairs ?? (quick ? 1 : 3)),
+        sliceMs: quick ? 5 : 150,
+        groupMax: quick ? 200 : 10_000,
+        others: Number(values.sessions ?? (quick ? 1_000 : 200_000)),
       },
       print,
     ),
