@@ -18,7 +18,7 @@ export function formatTable(
 ): string {
   const whole = [columns.map(({ title }) => title), ...rows];
   const widthOf = (at: number, lines: readonly (readonly string[])[]) =>
-    Math.max(...lines.map((line) => line[at]?.length ?? 0));
+    lines.reduce((width, line) => Math.max(width, line[at]?.length ?? 0), 0);
   const others = columns
     .slice(1)
     .reduce((sum, _, at) => sum + gap.length + widthOf(at + 1, whole), 0);

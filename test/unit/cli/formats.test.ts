@@ -162,6 +162,11 @@ describe("tables", () => {
     assert.equal(table, "node      sent  state\na            1  up\nlongest  12345");
   });
 
+  test("a table may have more rows than a call has arguments", () => {
+    const rows = Array.from({ length: 200_000 }, () => ["a"]);
+    assert.equal(formatTable([{ title: "b" }], rows).length, 1 + 2 * rows.length);
+  });
+
   test("a missing cell is empty and a table may have no rows", () => {
     assert.equal(formatTable([{ title: "a" }, { title: "b" }], [["1"]]), "a  b\n1");
     assert.equal(formatTable([{ title: "a" }], []), "a");
