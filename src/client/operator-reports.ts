@@ -4,6 +4,7 @@ import type { MsgpackReader } from "../local/protocol/msgpack-reader.ts";
 import { decodeListReply, decodeNilReply } from "../local/protocol/reply-codec.ts";
 import {
   encodeList,
+  encodeLogoutAll,
   encodeLogRemoval,
   encodePlain,
   encodePreload,
@@ -62,6 +63,12 @@ export function askSurvey(socket: string | undefined, waitMs?: number): Promise<
 /** How far the nodes have come with measuring or loading the backing store. */
 export function askPreload(socket: string | undefined, job: number, mayLoad: boolean) {
   const encode: Encode = (writer, requestId) => encodePreload(writer, requestId, { job, mayLoad });
+  return ask(socket, encode, decodeReport);
+}
+
+/** Logs everybody out if `job` is 0. The report tells how far the job has come. */
+export function askLogoutAll(socket: string | undefined, job: number): Promise<Report> {
+  const encode: Encode = (writer, requestId) => encodeLogoutAll(writer, requestId, job);
   return ask(socket, encode, decodeReport);
 }
 

@@ -1,4 +1,8 @@
-import { decodeExportReply, type StatePiece } from "../local/protocol/reply-codec.ts";
+import {
+  decodeExportReply,
+  type ImportOutcomes,
+  type StatePiece,
+} from "../local/protocol/reply-codec.ts";
 import { encodeExport, encodeImport } from "../local/protocol/request-encoder.ts";
 import { decodeReport } from "./client.ts";
 import { Connection } from "./connection.ts";
@@ -7,6 +11,8 @@ import { limits } from "./limits.ts";
 /** What a sidecar says of a file that it merges. */
 export interface Imported {
   readonly records: number;
+  /** A sidecar before 0.11.0 does not tell them. */
+  readonly outcomes: ImportOutcomes | undefined;
   readonly withoutRoom: number;
   readonly damagedBytes: number;
   readonly isWhole: boolean;
@@ -56,6 +62,7 @@ export class StateStream {
       const { records, withoutRoom, damagedBytes, isWhole } = report;
       return {
         records: Number(records),
+        outcomes: "restored" in report ? (report as object as ImportOutcomes) : undefined,
         withoutRoom: Number(withoutRoom),
         damagedBytes: Number(damagedBytes),
         isWhole: isWhole === true,

@@ -50,6 +50,7 @@ export function sessionService(
     | "exportState"
     | "importState"
     | "preload"
+    | "logoutAll"
     | "peerWarnings"
     | "survey"
     | "logRemoval"

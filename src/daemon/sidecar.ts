@@ -16,6 +16,7 @@ import {
   EvictedKeys,
   isPageId,
   KeySurvey,
+  LogoutRules,
   originOf,
 } from "../local/redis/key-facts.ts";
 import type { InheritedSockets } from "../local/socket/inherited-sockets.ts";
@@ -39,6 +40,8 @@ import {
 } from "./local-sockets.ts";
 import { logCoreEvent } from "./log/core-log.ts";
 import type { Log } from "./log/log.ts";
+import { clusterLogouts } from "./logout-all/cluster-logout.ts";
+import { Participant } from "./logout-all/participant.ts";
 import { keepHeapHeadroom } from "./memory/heap-headroom.ts";
 import { boundMemory, memoryBudget, processMemory } from "./memory/memory-budget.ts";
 import { guardNetwork } from "./network-guard.ts";
@@ -109,6 +112,7 @@ export async function startSidecar(options: SidecarOptions): Promise<Sidecar> {
   const driver: Driver = new Driver(driverOptions(settled, log, hooks));
   const disk = makeSessionDisk(configuration, driver, keys, log);
   const sockets: LocalSockets = { apps: undefined, stats: undefined, redis: undefined };
+  const rules = new LogoutRules(local.redisLogoutRules);
   const survey = makeSurvey(driver, sockets, local.redisLogoutRules);
   const teller = new StoryTeller(driver, { name: node, boot }, survey);
   const lastCopy = disk && new LastCopy(disk, driver.replica);
@@ -129,6 +133,7 @@ export async function startSidecar(options: SidecarOptions): Promise<Sidecar> {
     link,
   };
   const reloadKeys = () => reloadNodeKeys(lasting, log, (next) => rekey(sources, memory, next));
+  const participant = new Participant({ driver, disk, rules });
   const service = sessionService(driver, teller, {
     hello: () => ({ ...about, state: driver.replica.state }),
     stats: () => collectStats(sources),
@@ -137,18 +142,13 @@ export async function startSidecar(options: SidecarOptions): Promise<Sidecar> {
     preload: new Preload(driver, node, sessions.tombstonesMax).ask,
     peerWarnings: watchApps(warnings, driver, node, sockets, survey, options),
     survey: () => surveyReport(survey, teller, driver, options),
+    logoutAll: clusterLogouts({ driver, node, participant, log }),
     logRemoval: (removal) => logRemoval(log, removal),
   });
   const hold = new StartHold(service.knowsAll);
-  const paths = await openLocalSockets(sockets, {
-    ...budget,
-    local,
-    service,
-    inherited,
-    hold,
-    opening: disk && hold.until(() => hasPeerToAsk(driver)),
-    log,
-  });
+  const opening = disk && hold.until(() => hasPeerToAsk(driver));
+  const serving = { local, service: participant.guard(service), inherited, hold, opening, log };
+  const paths = await openLocalSockets(sockets, { ...budget, ...serving });
   disk?.open();
   await link?.start(driver);
   await driver.open().catch(async (error) => {

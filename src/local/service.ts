@@ -23,7 +23,7 @@ import type { Observer } from "../core/store/change.ts";
 import type { InUseMarks } from "../core/store/eviction/records-in-use.ts";
 import type { Value } from "../session/record.ts";
 import type { Stamp } from "../session/stamp.ts";
-import type { KeyNames, StatePiece } from "./protocol/reply-codec.ts";
+import type { ImportOutcomes, KeyNames, StatePiece } from "./protocol/reply-codec.ts";
 import type { Removal } from "./protocol/requests.ts";
 
 /**
@@ -145,14 +145,21 @@ export interface SessionService {
    * had it, or 0 for the first. A text says why there is none.
    */
   exportState(job: number): StatePiece | string;
-  /** Merges the next piece of such a file. A text says why it is not taken. */
-  importState(job: number, evenOld: boolean, bytes: Buffer): StateReport | string;
+  /** Merges the next piece of such a file, and calls back at once or later. A text says why it is not taken. */
+  importState(
+    job: number,
+    evenOld: boolean,
+    bytes: Buffer,
+    done: (report: StateReport | string) => void,
+  ): void;
   /** Calls back, at once or later, with the peers' warnings about the commands of their apps. */
   peerWarnings(done: (report: Record<string, unknown>) => void): void;
   /** Returns what this node has learned of how apps keep their sessions; see key-survey.ts. */
   survey(): Record<string, unknown>;
   /** Writes a line about an operator's command to the log. */
   logRemoval(removal: Removal): void;
+  /** Logs everybody out if `job` is 0, and calls back with how far the job has come. */
+  logoutAll(job: number, done: (report: Record<string, unknown>) => void): void;
   /** Begins or goes on with loading the backing store onto all nodes, and calls back with their state. */
   preload(job: number, mayLoad: boolean, done: (report: Record<string, unknown>) => void): void;
 }
@@ -248,7 +255,7 @@ export interface Lease {
 }
 
 /** What has become of a file so far. */
-export interface StateReport {
+export interface StateReport extends Readonly<ImportOutcomes> {
   readonly job: number;
   readonly records: number;
   /** How many records were left out or evicted for lack of room. */

@@ -18,7 +18,12 @@ export interface EndKind {
   readonly isMinor?: boolean;
   /** Whether the content lives on under another id. */
   readonly isRenamed?: boolean;
+  /** Whether it was no session and its app has not deleted it, so that `set` may start it again. */
+  readonly isReusable?: boolean;
 }
+
+/** The removed attribute of a tombstone that `isReusable`. The floor of the next life drops it. */
+export const reusableMarkName = "sessioncast.reusable";
 
 export function tombstone(
   id: string,
@@ -28,7 +33,8 @@ export function tombstone(
 ): SessionDelta & { readonly life: Life } {
   const flags = (kind.isMinor ? Bit.minor : 0) | (kind.isRenamed ? Bit.renamed : 0);
   const life = { stamp, alive: false, absoluteDeadlineMs: flags + term * Bit.term };
-  return { id, life, floor: stamp, attributes: [], expiry: undefined };
+  const attributes = kind.isReusable ? [{ name: reusableMarkName, stamp, value: undefined }] : [];
+  return { id, life, floor: stamp, attributes, expiry: undefined };
 }
 
 /**

@@ -16,6 +16,7 @@ import {
   encodeIncrement,
   encodeList,
   encodeLock,
+  encodeLogoutAll,
   encodeLogRemoval,
   encodePatch,
   encodePlain,
@@ -138,6 +139,7 @@ export const requests: readonly Write[] = [
   (writer) => encodePlain(writer, 19, Verb.reloadKeys),
   (writer) => encodePlain(writer, 41, Verb.peerWarnings),
   (writer) => encodePlain(writer, 42, Verb.survey),
+  (writer) => encodeLogoutAll(writer, 46, 0),
   (writer) => encodeWhy(writer, 20, "s-1"),
   (writer) => encodeLogRemoval(writer, 40, { isOfOwner: true, count: 2, complete: false }),
   (writer) => encodePreload(writer, 20, { job: 7, mayLoad: true }),
@@ -218,6 +220,8 @@ function rewrite(request: Request): Write {
       return (writer) => encodeTrack(writer, requestId, request.countMax);
     case Verb.preload:
       return (writer) => encodePreload(writer, requestId, request);
+    case Verb.logoutAll:
+      return (writer) => encodeLogoutAll(writer, requestId, request.job);
     case Verb.logRemoval:
       return (writer) => encodeLogRemoval(writer, requestId, request);
     case Verb.why:

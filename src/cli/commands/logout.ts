@@ -1,16 +1,19 @@
 import { connectRedisPrefix, importMarkIds, importMarksDatabase } from "../../base/import-marks.ts";
 import { betterAuthPrefix } from "../../local/redis/key-facts.ts";
-import type { Command } from "../arguments/command.ts";
+import { type Command, UsageError } from "../arguments/command.ts";
 import { jsonOption, socketOption, stringOption } from "../arguments/shared-options.ts";
 import { count } from "../output/format.ts";
 import { print, printError, printJson } from "../output/output.ts";
 import { logRemoval, readStats, resolveId, withClient } from "../sidecar-client.ts";
+import { logOutAll } from "./logout-all.ts";
 
 const options = {
   ...socketOption,
   ...jsonOption,
   prefix: stringOption("The prefix that the app's store uses"),
   except: stringOption("Id of a session to keep"),
+  all: { type: "boolean", describe: "Log everybody out, and delete all tokens and caches" },
+  yes: { type: "boolean", describe: "With --all: do not ask first" },
 } as const;
 const betterAuthIdLengthMax = 64;
 const ownerAdvice = "The app's store must set the option owner. If it has a prefix, pass --prefix";
@@ -21,20 +24,25 @@ const importAdvice =
   "Imported sessions have no owner until a store for Node uses them, so this command may miss them. " +
   "End those in the app, as with store.destroyAll(user)";
 
-export const logoutCommand: Command<typeof options, { owner: string }> = {
-  command: "logout <owner>",
+export const logoutCommand: Command<typeof options, { owner?: string }> = {
+  command: "logout [owner]",
   options,
-  describe: "Delete all of a user's sessions on all nodes (exit code 1 if some may remain)",
+  describe: "Delete all sessions of one user, or of everybody (exit code 1 if some may remain)",
   builder: (yargs) =>
     yargs
       .positional("owner", {
         type: "string",
-        demandOption: true,
         describe: "The user, as the app sets it in the owner option",
       })
       .example("$0 logout ada", "log this user out everywhere")
-      .example("$0 logout ada --except cart-1", "keep this one session"),
-  handler: async ({ owner, except, json, socket, prefix }) => {
+      .example("$0 logout ada --except cart-1", "keep this one session")
+      .example("$0 logout --all", "log everybody out, as after a leak"),
+  handler: async ({ owner, except, json, socket, prefix, all, yes }) => {
+    if (all) {
+      if ((owner ?? except ?? prefix) === undefined) return await logOutAll({ socket, json, yes });
+      throw new UsageError("--all ends every session, so it takes no owner, --prefix or --except");
+    }
+    if (owner === undefined) throw new UsageError("name a user, or pass --all for everybody");
     const outcome = await withClient(socket, async (client) => {
       const stays = except === undefined ? undefined : await resolveId(client, except);
       const end = (name: string) => client.destroyAll({ owner: name, except: stays, ack: "all" });

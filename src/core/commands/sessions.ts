@@ -14,7 +14,13 @@ import {
 } from "../../session/record.ts";
 import { earliestTime } from "../../session/restamp.ts";
 import { compareStamps, type Stamp, stampTimeOf, stampWallMs } from "../../session/stamp.ts";
-import { isYielding, tombstone, yielding } from "../../session/tombstone.ts";
+import {
+  type EndKind,
+  isYielding,
+  reusableMarkName,
+  tombstone,
+  yielding,
+} from "../../session/tombstone.ts";
 import {
   isInFirstVisit,
   isOfLaterVisit,
@@ -267,7 +273,7 @@ export class Sessions {
     const { wallMs } = now;
     const held = this.#store.find(id);
     // Only `create` starts a session whose id was destroyed: a slow request cannot undo a logout.
-    if (held !== undefined && held.place === "tombstones") return nothingWritten;
+    if (held?.place === "tombstones" && !held.has(reusableMarkName)) return nothingWritten;
     if (held === undefined || !isVisible(held, wallMs)) {
       return this.#start(id, attributes, lifetime, wallMs);
     }
@@ -382,6 +388,26 @@ export class Sessions {
       end = yielding({ ...end, attributes }, floor, early.ofExpiry);
     }
     return { ...this.write(end, wallMs, stamp), applied: visible };
+  }
+
+  /**
+   * Makes each write from now on later than a cutoff for `destroyAsOf`, which may be a peer's. Returns
+   * false if that stamp time is too far ahead.
+   */
+  adoptCutoff(time: number, { wallMs }: Now): boolean {
+    if (!this.#clock.observe(time, wallMs)) return false;
+    this.causes.note(time, time, "operator_all");
+    return true;
+  }
+
+  /** Ends a record that began before the cutoff. The tombstone loses against any later life of its id. */
+  destroyAsOf(record: StoredRecord, cutoff: number, kind: EndKind, { wallMs }: Now): void {
+    const stamp = { time: cutoff, tag: this.#options.tag };
+    // Several nodes may end the record. With its writer's tag, a late floor could erase the backdated
+    // attributes of a conditional create that has followed another node's tombstone.
+    const end = { ...tombstone(record.id, stamp, kind), floor: { time: cutoff, tag: 0 } };
+    this.deletions += 1;
+    this.write(end, wallMs, stamp, record);
   }
 
   get mayBeBehind(): boolean {

@@ -21,6 +21,11 @@ export interface DiskFile {
 
 const wholeJournal: DiskFile = { kind: "journal" };
 
+/** Lets a caller look at the store around each merge. `merge` returns whether a record has changed. */
+type AroundMerge = (delta: SessionDelta, merge: () => boolean) => void;
+
+const justMerge: AroundMerge = (_delta, merge) => merge();
+
 interface Parts {
   readonly store: Store;
   readonly codec: DeltaCodec;
@@ -245,15 +250,18 @@ export class Restoration {
    * the block is dated in the future, its writer's clock was ahead. Returns the number of its deltas
    * without notes, or undefined if the block is invalid.
    */
-  bring(block: Uint8Array, writtenMs: number, now: Now): number | undefined {
+  bring(block: Uint8Array, writtenMs: number, now: Now, around = justMerge): number | undefined {
     const deltas = this.#parts.codec.open(block);
     const aheadMs = writtenMs - now.wallMs;
     for (const written of deltas ?? []) {
       const delta =
         aheadMs > protocolLimits.timeApartMs ? restampDelta(written, -aheadMs) : written;
       const atMs = Math.min(writtenMs, now.wallMs);
-      if (this.#merge(delta, atMs, now.wallMs, false))
-        this.#parts.sessions.arrived(delta, delta, now);
+      around(delta, () => {
+        const isChanged = this.#merge(delta, atMs, now.wallMs, false);
+        if (isChanged) this.#parts.sessions.arrived(delta, delta, now);
+        return isChanged;
+      });
     }
     return deltas?.filter(({ id }) => !isNote(id)).length;
   }

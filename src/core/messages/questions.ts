@@ -16,6 +16,7 @@ export const Topic = {
   writers: 6,
   causes: 7,
   endings: 8,
+  logoutAll: 9,
 } as const;
 export type Topic = (typeof Topic)[keyof typeof Topic];
 const answerKind = 2;

@@ -1,16 +1,19 @@
 import { hexWord } from "../../base/hex-word.ts";
 import { type Lru, lru } from "../../base/lru.ts";
+import type { Backing } from "../../core/backing/backing.ts";
 import { BlockScanner, type ScannedBlock } from "../../disk/block-scanner.ts";
 import { BlockOpener, BlockSealer, newSalt } from "../../disk/block-seal.ts";
 import { walkState } from "../../disk/state-walk.ts";
 import type { StatePiece } from "../../local/protocol/reply-codec.ts";
-import type { SessionService, StateReport } from "../../local/service.ts";
+import { flushesId } from "../../local/redis/key-facts.ts";
+import type { SessionService } from "../../local/service.ts";
 import type { Driver } from "../../net/driver.ts";
 import { isNote } from "../../session/record.ts";
 import { deltaCodec } from "../../wire/delta-codec.ts";
 import { clusterIdentity, Keyring } from "../../wire/keyring.ts";
 import { limits } from "../limits.ts";
 import type { NodeKeys } from "../node-keys.ts";
+import { ImportTally } from "./import-tally.ts";
 
 interface ExportJob {
   readonly sealer: BlockSealer;
@@ -22,6 +25,7 @@ interface ExportJob {
 
 interface ImportJob {
   readonly scanner: BlockScanner;
+  readonly tally: ImportTally;
   records: number;
   withoutRoom: number;
 }
@@ -74,30 +78,51 @@ export class StateJobs implements Pick<SessionService, "exportState" | "importSt
     return { ...about, records, bytes: takePiece(running) };
   };
 
-  readonly importState = (asked: number, evenOld: boolean, bytes: Buffer): StateReport | string => {
+  readonly importState: SessionService["importState"] = (asked, evenOld, bytes, done) => {
     const keys = this.#keys();
-    if (keys === undefined) return keyless;
+    if (keys === undefined) return done(keyless);
     const job = asked === 0 ? this.#begin(this.#imports, this.#newImport(keys)) : asked;
     const running = this.#imports.peek(job);
-    if (running === undefined) return unknownJob;
-    if ((this.#driver.replica.backing?.fullness ?? 0) >= 1) return backlogFull;
-    const { scanner } = running;
+    if (running === undefined) return done(unknownJob);
+    if ((this.#driver.replica.backing?.fullness ?? 0) >= 1) return done(backlogFull);
+    // A job takes one piece at a time.
+    this.#imports.delete(job);
+    void this.#mergePiece(running, evenOld, bytes).then((refusal) => {
+      if (refusal === undefined && bytes.length > 0) this.#imports.set(job, running);
+      const { records, withoutRoom, tally, scanner } = running;
+      const { damagedBytes } = scanner.faults;
+      const { isWhole } = scanner;
+      done(refusal ?? { job, records, ...tally.outcomes, withoutRoom, damagedBytes, isWhole });
+    });
+  };
+
+  /** Returns why the file is refused, if it is. */
+  async #mergePiece(job: ImportJob, evenOld: boolean, bytes: Buffer): Promise<string | undefined> {
+    const { scanner, tally } = job;
+    const { restoration, backing } = this.#driver.replica;
     scanner.feed(bytes.length === 0 ? undefined : bytes);
     for (let block = scanner.next(); block !== undefined; block = scanner.next()) {
       const refusal = evenOld ? undefined : this.#tooOld(block);
       if (refusal !== undefined) return refusal;
-      const { restoration } = this.#driver.replica;
-      const before = this.#withoutRoom();
-      running.records += restoration.bring(block.content, block.wallMs, this.#driver.now()) ?? 0;
-      running.withoutRoom += this.#withoutRoom() - before;
+      if (backing?.isReachable) await this.#loadStored(backing, block);
+      const [before, now] = [this.#withoutRoom(), this.#driver.now()];
+      job.records +=
+        restoration.bring(block.content, block.wallMs, now, (delta, merge) =>
+          tally.count(delta, now.wallMs, merge),
+        ) ?? 0;
+      job.withoutRoom += this.#withoutRoom() - before;
+      this.#driver.wake();
     }
+    return unreadReason(scanner);
+  }
+
+  /** Only the backing store may know that a session of this block is alive, or has ended. */
+  #loadStored(backing: Backing, { content }: ScannedBlock): Promise<unknown> {
+    const ids = new Set([flushesId, ...(deltaCodec.open(content) ?? []).map(({ id }) => id)]);
+    const loads = [...ids].map((id) => new Promise((resolve) => backing.load(id, false, resolve)));
     this.#driver.wake();
-    if (bytes.length === 0) this.#imports.delete(job);
-    const { damagedBytes } = scanner.faults;
-    const unread = unreadReason(scanner);
-    const { records, withoutRoom } = running;
-    return unread ?? { job, records, withoutRoom, damagedBytes, isWhole: scanner.isWhole };
-  };
+    return Promise.all(loads);
+  }
 
   /** Counts records that did not fit or were evicted. With a backing store, none are lost. */
   #withoutRoom(): number {
@@ -122,6 +147,7 @@ export class StateJobs implements Pick<SessionService, "exportState" | "importSt
     const cluster = clusterIdentity(this.#cluster, material.identity);
     return {
       scanner: new BlockScanner(new BlockOpener(new Keyring(material), cluster)),
+      tally: new ImportTally(this.#driver.replica.store),
       records: 0,
       withoutRoom: 0,
     };

@@ -288,22 +288,21 @@ export class RequestHandler {
       case Verb.preload:
         this.#reportOfPeers(request, caller);
         break;
+      case Verb.logoutAll:
+        this.#afterJoin(requestId, caller, () => this.#reportOfPeers(request, caller));
+        break;
       case Verb.logRemoval:
         service.logRemoval({ ...request, complete: request.complete && service.reachesAll() });
         encodeNilReply(writer, requestId);
         break;
       case Verb.stats:
-        encodeReportReply(writer, requestId, service.stats());
-        break;
       case Verb.survey:
-        encodeReportReply(writer, requestId, service.survey());
-        break;
       case Verb.reloadKeys:
-        this.#reloadKeys(requestId);
+        this.#reportOfNode(request);
         break;
       case Verb.exportState:
       case Verb.importState:
-        if (this.#knowsAll(requestId)) this.#moveState(request);
+        if (this.#knowsAll(requestId)) this.#moveState(request, caller);
         break;
       case Verb.operator:
         caller.isOperator = true;
@@ -356,7 +355,15 @@ export class RequestHandler {
     if (request.verb === Verb.why) service.why(request.about, done);
     else if (request.verb === Verb.whyOwner) service.whyOwner(request.owner, done);
     else if (request.verb === Verb.preload) service.preload(request.job, request.mayLoad, done);
+    else if (request.verb === Verb.logoutAll) service.logoutAll(request.job, done);
     else service.peerWarnings(done);
+  }
+
+  #reportOfNode({ requestId, verb }: ServiceRequest): void {
+    if (verb === Verb.stats) encodeReportReply(this.#writer, requestId, this.#service.stats());
+    else if (verb === Verb.survey)
+      encodeReportReply(this.#writer, requestId, this.#service.survey());
+    else this.#reloadKeys(requestId);
   }
 
   #reloadKeys(requestId: number): void {
@@ -365,7 +372,7 @@ export class RequestHandler {
     else encodeReportReply(this.#writer, requestId, { ...outcome });
   }
 
-  #moveState(request: ExportRequest | ImportRequest): void {
+  #moveState(request: ExportRequest | ImportRequest, caller: Caller): void {
     const { requestId, job } = request;
     if (request.verb === Verb.exportState) {
       const piece = this.#service.exportState(job);
@@ -374,9 +381,13 @@ export class RequestHandler {
       return;
     }
     const bytes = Buffer.from(request.bytes, "latin1");
-    const report = this.#service.importState(job, request.evenOld, bytes);
-    if (typeof report === "string") this.refuse(requestId, "stateRefused", report);
-    else encodeReportReply(this.#writer, requestId, { ...report });
+    const answer = defer(caller, bytes.length);
+    this.#service.importState(job, request.evenOld, bytes, (report) =>
+      answer(() => {
+        if (typeof report === "string") this.refuse(requestId, "stateRefused", report);
+        else encodeReportReply(this.#writer, requestId, { ...report });
+      }),
+    );
   }
 
   #get(request: GetRequest, caller: Caller): void {

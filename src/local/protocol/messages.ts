@@ -44,6 +44,7 @@ export const Verb = {
   touchLate: 33,
   operator: 34,
   whyOwner: 35,
+  logoutAll: 36,
 } as const;
 
 export type Verb = (typeof Verb)[keyof typeof Verb];

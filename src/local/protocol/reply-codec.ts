@@ -364,6 +364,19 @@ export interface StatePiece {
   readonly bytes: Uint8Array;
 }
 
+/** How many sessions of an imported file have had each outcome. Each counts once. */
+export interface ImportOutcomes {
+  /** It was missing, or the file had later changes. */
+  restored: number;
+  unchanged: number;
+  /** These three stay ended. */
+  destroyed: number;
+  flushed: number;
+  expired: number;
+  /** It was alive, and the file has its logout. */
+  endedByFile: number;
+}
+
 /** The keys that a node holds, by their fingerprints of eight hex digits. */
 export interface KeyNames {
   /** The key that seals. */

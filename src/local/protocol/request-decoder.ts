@@ -71,12 +71,11 @@ function decodeArguments(
       if (!isWrite(count, 2)) break;
       return decodeDestroyAll(reader, requestId, count > 2);
     case Verb.why:
-      if (count !== 1) break;
-      return decodeWhy(reader, requestId);
     case Verb.whyOwner:
       if (count !== 1) break;
-      return decodeWhyOwner(reader, requestId);
+      return (verb === Verb.why ? decodeWhy : decodeWhyOwner)(reader, requestId);
     case Verb.exportState:
+    case Verb.logoutAll:
       if (count !== 1) break;
       return { requestId, verb, job: reader.number() };
     case Verb.importState:

@@ -240,6 +240,12 @@ export function encodePreload(
   writer.endFrame(body);
 }
 
+export function encodeLogoutAll(writer: MsgpackWriter, requestId: number, job: number): void {
+  const body = begin(writer, requestId, Verb.logoutAll, 1);
+  writer.number(job);
+  writer.endFrame(body);
+}
+
 export function encodeLogRemoval(writer: MsgpackWriter, requestId: number, removal: Removal): void {
   const body = begin(writer, requestId, Verb.logRemoval, 3);
   writer.boolean(removal.isOfOwner);

@@ -129,6 +129,12 @@ export interface PreloadRequest extends Numbered {
   readonly mayLoad: boolean;
 }
 
+/** Logs everybody out if `job` is 0, and otherwise asks how far that job has come. */
+export interface LogoutAllRequest extends Numbered {
+  readonly verb: typeof Verb.logoutAll;
+  readonly job: number;
+}
+
 /** What an operator's command has deleted. It has no text, since it goes into the log. */
 export interface Removal {
   /** Whether it was meant for all sessions of an owner, and not for one id. */
@@ -178,6 +184,7 @@ export type ServiceRequest =
   | ExportRequest
   | ImportRequest
   | PreloadRequest
+  | LogoutAllRequest
   | LogRemovalRequest
   | FeedRequest
   | (Numbered & { readonly verb: PlainVerb });

@@ -48,3 +48,4 @@ export function isKeptByName(key: string, kind: Kind): boolean {
   if (kind !== "string" && isIndexName(key, kind !== "hash")) return true;
   return kind === "list" && isKeyRing(key, "");
 }
+export { type Role, roleOf } from "./sessions/record-roles.ts";

@@ -81,7 +81,11 @@ test("a sidecar that PM2 has stopped stays stopped after a reboot", { skip }, as
 });
 
 test("deleting the state folder of --persist logs everybody out", { skip }, async (t) => {
-  const { steps } = procedure("config/manual/operating.md", "Log everybody out", [0, 4]);
+  const { steps } = procedure(
+    "config/manual/migrating-from-redis.md",
+    "Empty the sidecars",
+    [0, 4],
+  );
   assert.match(`${steps[1]}`, /With `--persist`, delete the project's \[state folder\]/);
   const files = procedure("config/manual/reference/files.md", "A project's files", [0, 0]);
   const folder = codeIn(files.text, "<hash").replace(/<.*>/, "*");

@@ -4,7 +4,7 @@ import { spawnSync } from "node:child_process";
 import { test } from "node:test";
 import { listening, openShop, type Shop } from "../../support/frameworks/moving-shop.ts";
 import { withoutLongTests } from "../../support/long-tests.ts";
-import { codeIn, procedure, type Section, sectionsOf } from "../../support/procedures.ts";
+import { codeIn, procedure, type Section } from "../../support/procedures.ts";
 import { shellBlocks } from "../../support/processes/machine.ts";
 import type { SidecarProcess } from "../../support/processes/sidecar-process.ts";
 import type { TestProcess } from "../../support/processes/test-process.ts";
@@ -168,11 +168,12 @@ test(
       goBack: () => machine.run("shop", shop.blocks(backToConnect)[1] ?? ""),
     });
     await shop.logOut("dee");
-    procedure("config/manual/migrating-from-redis.md", "Empty the sidecars", [0, 0]);
-    const steps = sectionsOf("config/manual/operating.md").find(
-      ({ heading }) => heading === "Log everybody out",
+    const { text } = procedure(
+      "config/manual/migrating-from-redis.md",
+      "Empty the sidecars",
+      [0, 4],
     );
-    const empty = codeIn(steps?.text ?? "", "find /var/lib/sessioncast");
+    const empty = codeIn(text, "find /var/lib/sessioncast");
     await Promise.all(site.nodes.map((node) => node.kill()));
     await machine.run(
       "",

@@ -25,7 +25,8 @@ const restarts = procedure("config/manual/operating.md", "Restarts", [0, 0]);
 const stopping = procedure("config/manual/operating.md", "Stop a sidecar", [0, 0]);
 const adding = procedure("config/manual/operating.md", "Add a server", [0, 0]);
 const removing = procedure("config/manual/operating.md", "Remove a server", [0, 0]);
-const logOutAll = procedure("config/manual/operating.md", "Log everybody out", [0, 4]);
+const logOutAll = procedure("config/manual/operating.md", "Log everybody out", [1, 0]);
+const emptying = procedure("config/manual/migrating-from-redis.md", "Empty the sidecars", [0, 4]);
 const rotation = procedure("config/manual/network-and-keys.md", "Changing keys", [0, 3]);
 const unicast = procedure("config/manual/network-and-keys.md", "Without multicast", [1, 3]);
 
@@ -202,10 +203,10 @@ async function importSession({ first, balancer }: ManualSite): Promise<string> {
     process.exit();'`;
 }
 
-const emptyDisk = codeIn(logOutAll.steps[1] ?? "", "find");
+const emptyDisk = codeIn(emptying.steps[1] ?? "", "find");
 
 /** Takes the steps on the servers that are on. `emptyStore` is the third. */
-async function logEverybodyOut(site: ManualSite, emptyStore?: () => Promise<unknown>) {
+async function emptySidecars(site: ManualSite, emptyStore?: () => Promise<unknown>) {
   const servers = site.servers.filter(({ isOn }) => isOn);
   for (const server of servers) await server.run(`systemctl stop ${fpm}`);
   for (const server of servers) await server.run(stopSidecar);
@@ -216,10 +217,10 @@ async function logEverybodyOut(site: ManualSite, emptyStore?: () => Promise<unkn
 }
 
 /** The second server is down during the steps. A boot starts its sidecar, so its disk is emptied from outside. */
-async function logOutWithoutSecond(site: ManualSite, { includesIt }: { includesIt: boolean }) {
+async function emptyWithoutSecond(site: ManualSite, { includesIt }: { includesIt: boolean }) {
   const { second, servers } = site;
   await second.shutDown();
-  await logEverybodyOut(site);
+  await emptySidecars(site);
   if (includesIt) execFileSync("sh", ["-ec", emptyDisk.replaceAll(" /", ` ${second.root}/`)]);
   await recovered(await second.boot());
   for (const server of servers) await prints(server, "sessioncast peers", /up +the same/);
@@ -252,25 +253,26 @@ test("after a leak, neither the old key nor any session works", onRequest, async
   await t.test("Log everybody out, with disks and an imported session", async () => {
     const read = await importSession(site);
     assert.equal(await first.run(read), "ada");
-    assert.deepEqual(await afterSteps(() => logEverybodyOut(site)), ["out"]);
+    const logOut = () => first.run(`echo yes | ${logOutAll.shellBlocks[0]}`);
+    assert.deepEqual(await afterSteps(logOut), ["out"]);
     for (const server of servers) assert.equal(await server.run(read), "nobody");
   });
 
-  await t.test("Log everybody out, with a server that is down", async () => {
+  await t.test("Empty the sidecars, with a server that is down", async () => {
     const seen = (includesIt: boolean) =>
-      afterSteps(() => logOutWithoutSecond(site, { includesIt }));
+      afterSteps(() => emptyWithoutSecond(site, { includesIt }));
     assert.deepEqual(await seen(false), ["in"], "without its disk");
     assert.deepEqual(await seen(true), ["out"]);
   });
 
-  await t.test("Log everybody out, with a backing store", async () => {
+  await t.test("Empty the sidecars, with a backing store", async () => {
     await setEverywhere(servers, "BACKING_URL", "redis://app-4:6379");
     const cluster = await first.run(`sed -n s/^SESSIONCAST_CLUSTER=//p ${settingsFile}`);
-    const keys = codeIn(logOutAll.steps[2] ?? "", "sc:").replace("CLUSTER", cluster);
-    assert.deepEqual(await afterSteps(() => logEverybodyOut(site)), ["in"], "without step 3");
+    const keys = codeIn(emptying.steps[2] ?? "", "sc:").replace("CLUSTER", cluster);
+    assert.deepEqual(await afterSteps(() => emptySidecars(site)), ["in"], "without step 3");
     const emptyStore = () =>
       balancer.run(`redis-cli --scan --pattern '${keys}' | xargs redis-cli UNLINK`);
-    assert.deepEqual(await afterSteps(() => logEverybodyOut(site, emptyStore)), ["out"]);
+    assert.deepEqual(await afterSteps(() => emptySidecars(site, emptyStore)), ["out"]);
     assert.equal(await balancer.run("redis-cli EXISTS myapp:imported"), "1");
   });
 });

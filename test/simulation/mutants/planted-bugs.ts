@@ -1692,6 +1692,22 @@ const lateness: readonly PlantedBug[] = [
 
 const tombstones: readonly PlantedBug[] = [
   {
+    name: "logout --all: a tombstone has the present time",
+    file: "core/commands/sessions.js",
+    find: "const stamp = { time: cutoff, tag: this.#options.tag };",
+    replace: "const stamp = this.stamp(wallMs);",
+    why: "a node that comes late ends a login that was made after the call",
+    test: "unit/local/redis/record-roles",
+  },
+  {
+    name: "logout --all: a tombstone's floor has its writer's tag",
+    file: "core/commands/sessions.js",
+    find: "floor: { time: cutoff, tag: 0 }",
+    replace: "floor: stamp",
+    why: "a node that comes late empties a key that was created again with NX",
+    test: "unit/local/redis/record-roles",
+  },
+  {
     name: "ends: no write gets a keep mark",
     file: "core/store/expiry/older-copies.js",
     find: "[...delta.attributes, mark]",

@@ -25,6 +25,7 @@ export function nodeService(node: SimNode, driver: NodeDriver): SessionService {
     preload: notSimulated,
     peerWarnings: notSimulated,
     survey: notSimulated,
+    logoutAll: notSimulated,
     logRemoval: notSimulated,
   };
   return sessionService(host, teller, about, { beginBatch: () => {}, now: host.now });

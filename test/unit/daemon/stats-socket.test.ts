@@ -38,6 +38,7 @@ const argumentsOf: Record<keyof typeof Verb, unknown[]> = {
   track: [10],
   reloadKeys: [],
   preload: [1, true],
+  logoutAll: [0],
   logRemoval: [true, 1, true],
   listWithOwners: ["", 1, ""],
   listWithKinds: ["", 1, ""],
@@ -66,13 +67,20 @@ test("a socket without a verb filter serves every verb", async (t) => {
     recordsInAll: 3,
     bytes: Buffer.from("sealed"),
   });
-  service.importState = () => ({
-    job: 1,
-    records: 2,
-    withoutRoom: 0,
-    damagedBytes: 0,
-    isWhole: true,
-  });
+  service.importState = (_job, _evenOld, _bytes, done) =>
+    done({
+      job: 1,
+      records: 2,
+      withoutRoom: 0,
+      damagedBytes: 0,
+      isWhole: true,
+      restored: 0,
+      unchanged: 0,
+      destroyed: 0,
+      flushed: 0,
+      expired: 0,
+      endedByFile: 0,
+    });
   const client = await RawClient.greet(t, path);
   for (const name of verbs) {
     const reply = (await client.ask([2, Verb[name], ...argumentsOf[name]])) as unknown[];

@@ -4,6 +4,7 @@ import { codeOf } from "../../../base/error-code.ts";
 import { OperatorError } from "../../../base/operator-error.ts";
 import { formatSize } from "../../../base/size.ts";
 import { Directory } from "../../../disk/directory.ts";
+import type { ImportOutcomes } from "../../../local/protocol/reply-codec.ts";
 import { isUrl } from "../../../redis-connector/engine-url.ts";
 import { type Command, UsageError } from "../../arguments/command.ts";
 import { socketOption } from "../../arguments/shared-options.ts";
@@ -77,9 +78,10 @@ export const importCommand: Command<typeof options, { file: string }> = {
     };
     try {
       const imported = await stream.give(pieces(), evenOld, tell);
-      const { records, withoutRoom, damagedBytes, isWhole } = imported;
+      const { records, outcomes, withoutRoom, damagedBytes, isWhole } = imported;
       progress.end();
-      print(`merged ${count(records, "session")}, destroyed ones included`);
+      if (outcomes === undefined) print(`merged ${count(records, "session")}, ended ones included`);
+      else tellOutcomes(outcomes);
       if (withoutRoom > 0) {
         process.exitCode = 1;
         printError(
@@ -101,6 +103,31 @@ export const importCommand: Command<typeof options, { file: string }> = {
     }
   },
 };
+
+const reasons = [
+  ["destroyed", "logged out or deleted since the file was written, and no import undoes a logout"],
+  [
+    "flushed",
+    "deleted by FLUSHDB or FLUSHALL since the file was written, and no import undoes a flush",
+  ],
+  ["expired", "expired, since lifetimes go on running in a file"],
+  ["endedByFile", "alive until now, but the file has a later logout"],
+] as const;
+
+function tellOutcomes(outcomes: ImportOutcomes): void {
+  const { restored, unchanged, flushed } = outcomes;
+  const found = reasons.filter(([name]) => outcomes[name] > 0);
+  const ended = found.reduce((sum, [name]) => sum + outcomes[name], 0);
+  print(`restored ${count(restored, "session")}, ${unchanged} unchanged, ${ended} ended`);
+  for (const [name, reason] of found) print(`  ${outcomes[name]} ${reason}`);
+  // Every backup has some sessions that have ended since, but a flush is usually an accident.
+  if (flushed === 0 || restored > 0) return;
+  process.exitCode = 1;
+  printError(
+    "sessioncast: nothing was restored. To undo the flush, empty the sidecars as the manual " +
+      "describes, and import the file again. That also undoes the logouts since the file was written",
+  );
+}
 
 async function statOf(path: string): Promise<Stats> {
   try {

@@ -106,7 +106,7 @@ export function isKey(record: StoredRecord): boolean {
   );
 }
 
-function isNativeLock(record: StoredRecord): boolean {
+export function isNativeLock(record: StoredRecord): boolean {
   const { expiry, life, count } = record;
   return (
     expiry.idleMs === 0 && life.absoluteDeadlineMs > 0 && count === 1 && record.has(holderName)

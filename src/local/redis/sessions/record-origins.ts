@@ -5,7 +5,7 @@ import { stringName } from "../keyspace/record-layout.ts";
 import { isKey } from "./eviction-classes.ts";
 
 /** A store for Node sets this attribute, also in an imported session that it has taken over. */
-const storeMarkName = "sessioncast.prefix";
+export const storeMarkName = "sessioncast.prefix";
 
 /** Whether a record is a key of a Redis client, or a part of one. */
 export function isOfRedisClient(record: StoredRecord): boolean {

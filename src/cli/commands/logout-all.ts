@@ -1,0 +1,117 @@
+import { once } from "node:events";
+import { createInterface } from "node:readline";
+import { codeOf } from "../../base/error-code.ts";
+import { OperatorError } from "../../base/operator-error.ts";
+import { printable } from "../../base/shown-text.ts";
+import type { LogoutReport } from "../../daemon/logout-all/cluster-logout.ts";
+import { count } from "../output/format.ts";
+import { Progress, print, printError, printJson } from "../output/output.ts";
+import { readStats } from "../sidecar-client.ts";
+
+interface Given {
+  readonly socket: string | undefined;
+  readonly json: boolean | undefined;
+  readonly yes: boolean | undefined;
+}
+
+/** A script that has forgotten `--yes` must not hang on an open pipe. */
+const pipedAnswerMsMax = 10_000;
+
+export async function logOutAll({ socket, json, yes }: Given): Promise<void> {
+  printError(await describeLoss(socket));
+  if (!yes && !(await isConfirmed())) {
+    throw failure("nothing was ended", "Answer yes, or pass --yes");
+  }
+  const { job, isOver, ...report } = await follow(socket);
+  if (json) printJson(report);
+  else print(`ended ${amountOf(report)} on ${count(report.nodes, "node")}`);
+  if (report.complete) return;
+  process.exitCode = 1;
+  for (const advice of adviceOn(report)) {
+    printError(`sessioncast: some sessions may remain. ${printable(advice)}`);
+  }
+}
+
+async function describeLoss(socket: string | undefined): Promise<string> {
+  const { cluster, node, sessions, backing } = await readStats(socket);
+  const places = backing === undefined ? "on all nodes" : "on all nodes and in the backing store";
+  return (
+    `This logs out every user of every app in the cluster ${printable(cluster)}, ${places}.\n` +
+    `It also deletes all tokens, caches and other keys; ${printable(node)} holds ${sessions.count} sessions and keys.\n` +
+    "Held locks and the data-protection keys of ASP.NET Core stay."
+  );
+}
+
+async function isConfirmed(): Promise<boolean> {
+  process.stderr.write("Log everybody out? [y/N] ");
+  const { stdin } = process;
+  const lines = createInterface({ input: stdin, terminal: false });
+  const timer = stdin.isTTY ? undefined : setTimeout(() => lines.close(), pipedAnswerMsMax);
+  const [answer = ""] = await Promise.race([once(lines, "line"), once(lines, "close")]);
+  clearTimeout(timer);
+  stdin.destroy();
+  if (!stdin.isTTY) printError("");
+  return /^y(?:es)?$/i.test(answer.trim());
+}
+
+async function follow(socket: string | undefined): Promise<LogoutReport> {
+  const { askLogoutAll } = await import("../../client/operator-reports.ts");
+  const progress = new Progress();
+  try {
+    for (let job = 0; ; ) {
+      const report = (await askLogoutAll(socket, job).catch((error) => {
+        throw explained(error, job);
+      })) as Partial<LogoutReport> as LogoutReport;
+      if (report.job === undefined) throw interrupted("the sidecar has restarted");
+      if (report.isOver) return report;
+      job = report.job;
+      progress.show(`ended ${amountOf(report)}`);
+    }
+  } finally {
+    progress.end();
+  }
+}
+
+function explained(error: Error, job: number): Error {
+  if (job !== 0) return interrupted(error.message);
+  if (codeOf(error) === "SESSIONCAST_PROTOCOL") {
+    return failure(
+      "nothing was ended: the running sidecar is older than this command",
+      "Restart it with the installed release, or run the command on an upgraded server",
+    );
+  }
+  return interrupted(error.message);
+}
+
+function interrupted(cause: string): OperatorError {
+  return failure(
+    `some sessions may remain: ${cause}`,
+    "Repeat the command when the sidecar is ready, or run it on another server",
+  );
+}
+
+function amountOf({ sessions, otherKeys }: Pick<LogoutReport, "sessions" | "otherKeys">): string {
+  return `${count(sessions, "session")} and ${count(otherKeys, "other key")}`;
+}
+
+function* adviceOn(report: Omit<LogoutReport, "job" | "isOver">): Generator<string> {
+  const { unreachable, outdated, unfinished, isStoreMissed } = report;
+  if (unreachable.length > 0) {
+    yield `Unreachable: ${unreachable.join(", ")}. Repeat the command as soon as every node is back ` +
+      "and ready. A server that never returns needs no repeat";
+  }
+  if (outdated.length > 0) {
+    yield `On a release before 0.11.0: ${outdated.join(", ")}. Repeat the command when every node is upgraded`;
+  }
+  if (unfinished.length > 0) {
+    yield `Not finished: ${unfinished.join(", ")}. Repeat the command when every node is ready, and sessioncast doctor reports no problem with a disk`;
+  }
+  if (isStoreMissed) {
+    yield "The backing store could not be read or written completely. Repeat the command when " +
+      "sessioncast doctor reports no problem with it";
+  }
+}
+
+function failure(fact: string, remedy: string): OperatorError {
+  return new OperatorError("E_LOGOUT_ALL", fact, remedy);
+}

@@ -1,0 +1,87 @@
+/** Tells what a record is to its app, which decides how `logout --all` treats it. */
+import { looksRandom } from "../../../base/random-text.ts";
+import type { StoredRecord } from "../../../core/store/stored-record.ts";
+import { type Attribute, isFixed, ownerMarkPrefix, ownerName } from "../../../session/record.ts";
+import { stampWallMs } from "../../../session/stamp.ts";
+import { lockIdPrefix } from "../../protocol/messages.ts";
+import { flushesId, isPageId } from "../keyspace/key-ids.ts";
+import { listIn } from "../keyspace/list-value.ts";
+import { keyName, kindNames } from "../keyspace/record-layout.ts";
+import { limits } from "../limits.ts";
+import { rawOf } from "../resp/stored-value.ts";
+import { isKey, isNativeLock, keyOfRecord } from "./eviction-classes.ts";
+import { importNotePrefix } from "./key-patterns.ts";
+import { noWords } from "./libraries.ts";
+import { isKeyRing } from "./list-uses.ts";
+import type { LogoutRules } from "./logout-rules.ts";
+import { isOfRedisClient, storeMarkName } from "./record-origins.ts";
+import { isLockKey, mayNameSession } from "./session-signs.ts";
+
+/**
+ * - `kept`: a held lock, a record of sessioncast itself, or the data-protection keys of ASP.NET Core.
+ * - `session`: a session of a known library, of a logout rule, or of the Node client.
+ * - `probable`: another key of Redis with a name like that of a session.
+ * - `other`: anything else, such as a cache entry or a counter.
+ */
+export type Role = "kept" | "session" | "probable" | "other";
+
+const lockName = /(?<![bc])lock|mutex/i;
+const lockWord = /(?:^|[:_.-])(?:lock|mutex)s?(?:$|[:_.-])/i;
+const loginName = /sess|token|auth|login|ticket|(?<![a-z])sid(?![a-z])/i;
+/** Some random ids change their class of characters less often than `mayNameSession` demands. */
+const finalId = new RegExp(`(?<![\\w-])${noWords}[\\w-]{${limits.redisPlainIdCharsMin},}$`);
+/** The holder of a lock is a number, a word or a token, perhaps as JSON or PHP. */
+const holderText = /^[\w.:|+/=@ ";-]*$/;
+
+export function roleOf(record: StoredRecord, rules: LogoutRules): Role {
+  const { id } = record;
+  // The pages of a large key are collected once the key has ended.
+  if (id === flushesId || isPageId(id)) return "kept";
+  const key = keyOfRecord(record) ?? id;
+  // The notes of an import keep a later import from bringing the sessions back.
+  if (key.startsWith(importNotePrefix)) return "kept";
+  if (!isOfRedisClient(record)) return roleOfNative(record, rules);
+  if (isHeldLock(key, record, rules)) return "kept";
+  if (rules.isSession(key)) return "session";
+  if (record.has(kindNames.list) && isKeyRing(key, rawOf(listIn(record, 1)[0] ?? "")))
+    return "kept";
+  return hasSessionName(key, rules) ? "probable" : "other";
+}
+
+function roleOfNative(record: StoredRecord, rules: LogoutRules): Role {
+  const { id } = record;
+  // A token may have the form of a lock, if its one attribute happens to have that name.
+  if (isNativeLock(record) && (id.startsWith(lockIdPrefix) || !hasSessionName(id, rules)))
+    return "kept";
+  const isSession = record.some(isOfSession) || rules.isSession(id) || hasSessionName(id, rules);
+  return isSession ? "session" : "other";
+}
+
+/** Whether the attribute is an owner, or was written by a store for Node. */
+function isOfSession({ name }: Attribute): boolean {
+  if (name === ownerName || name === "cookie") return true;
+  return name === storeMarkName || name.startsWith(ownerMarkPrefix);
+}
+
+function hasSessionName(key: string, rules: LogoutRules): boolean {
+  if (rules.isOff(key)) return false;
+  if (mayNameSession(key)) return true;
+  const [id = ""] = finalId.exec(key) ?? [];
+  return looksRandom(id, limits.redisRandomIdMixesMin - 1) && !/cache/i.test(key);
+}
+
+/** Small sessions and tokens are created with NX or in a script too, and then have the mark of a lock. */
+function isHeldLock(key: string, record: StoredRecord, rules: LogoutRules): boolean {
+  if (!isKey(record) || !isLockKey(key, record, rules)) return false;
+  if (rules.isSessionLock(key)) return true;
+  // A random id may contain these letters by chance.
+  if (rules.isSession(key)) return lockWord.test(key);
+  if (lockName.test(key) || !hasSessionName(key, rules)) return true;
+  if (loginName.test(key)) return false;
+  const { expiry } = record;
+  const ttlMs = expiry.idleDeadlineMs - stampWallMs(expiry.stamp.time);
+  if (isFixed(expiry) && ttlMs < limits.redisSessionTtlMsMin) return true;
+  return !record.some(
+    ({ name, value }) => name !== keyName && !holderText.test(rawOf(value ?? "")),
+  );
+}
