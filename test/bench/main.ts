@@ -21,6 +21,7 @@ import { benchBacking } from "./storage/backing.ts";
 import { benchDisk } from "./storage/disk.ts";
 import { benchMemory } from "./storage/memory.ts";
 import { benchMonth } from "./storage/month.ts";
+import { benchOperator } from "./storage/operator.ts";
 
 /**
  * `npm run bench -- <one of benches> [--quick] [--json]`. Figures are medians with their spread;
@@ -36,6 +37,7 @@ import { benchMonth } from "./storage/month.ts";
  * `large-sessions` takes `--nodes`, `--modes`, `--faults none,100mbit,lossy,no-fragments,loaded`, `--sizes`,
  * `--parallel 50`, `--pairs`, `--disks` and `--checkout`.
  * `calls` takes `--rows "get;Express, save"`, `--pairs` and `--sessions`.
+ * `operator` takes `--sessions 20000,200000` and `--pairs`.
  * `month` takes `--seconds` for the TTL, `--pairs` and `--checkout`.
  * `scale` takes `--nodes`, `--modes unicast,multicast`, `--faults requests,freeze` and `--checkout`.
  * `slow-node` takes `--faults deaf,distant`, `--nodes`, `--pairs` and `--checkout`, and
@@ -274,6 +276,14 @@ const benches: Record<string, () => Promise<readonly unknown[]>> = {
         updates: quick ? 20_000 : 400_000,
         reads: quick ? 2_000 : 50_000,
         rewrites: quick ? 2 : 20,
+      },
+      print,
+    ),
+  operator: () =>
+    benchOperator(
+      {
+        sizes: (values.sessions ?? (quick ? "2000" : "20000,200000")).split(",").map(Number),
+        repeats: Number(values.pairs ?? (quick ? 1 : 3)),
       },
       print,
     ),

@@ -21,7 +21,7 @@ export function runCommand(
   );
   const env = { ...Object.fromEntries(inherited), ...settings };
   return new Promise((resolve) => {
-    const options = { env, timeout: 600_000 };
+    const options = { env, timeout: 600_000, maxBuffer: 2 ** 28 };
     const [file = "", ...argv] = [...prefix, process.execPath, program, ...words];
     const child = execFile(file, argv, options, (_, stdout, stderr) => {
       resolve({ code: child.exitCode, stdout, stderr });
