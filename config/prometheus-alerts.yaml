@@ -34,7 +34,9 @@ groups:
           summary: "The sidecar on {{ $labels.instance }} keeps restarting"
           description: "Read its log: journalctl --unit sessioncast"
       - alert: SessioncastProblem
-        expr: sessioncast_warning{severity="critical", code!~"[A-Z].*"} == 1
+        expr: >-
+          sessioncast_warning{severity="critical", code!~"[A-Z].*"} == 1
+          unless ignoring (severity) sessioncast_warning{severity="warning"}
         for: 1m
         labels:
           severity: critical
@@ -57,3 +59,17 @@ groups:
         annotations:
           summary: "Changes made on {{ $labels.instance }} reach other nodes late"
           description: "Raise gossip.rateBytesPerSecondMax if the network can take it."
+  # A warning has both severities while it affects users. The sidecar has already waited to see
+  # that the harm goes on, so this rule does not wait again.
+  - name: sessioncast-harm
+    interval: 10s
+    rules:
+      - alert: SessioncastUsersAffected
+        expr: >-
+          sessioncast_warning{severity="critical"} == 1
+          and ignoring (severity) sessioncast_warning{severity="warning"}
+        labels:
+          severity: critical
+        annotations:
+          summary: "sessioncast on {{ $labels.instance }} affects users now: {{ $labels.code }}"
+          description: "Run sessioncast doctor there: it shows the cause and the fix."

@@ -238,6 +238,8 @@ export function queuedMs(peer: Peer): number {
 /** The measurements of the link to a peer, for statistics and warnings. */
 export interface Link {
   readonly confirmMs: number | undefined;
+  /** Whether repair has given up on a part of the peer's stream that is still missing. */
+  readonly hasGap: boolean;
   readonly lags: boolean;
   readonly missedShare: number;
   readonly missingSequences: number;
@@ -246,7 +248,8 @@ export interface Link {
 
 export function linkTo(peer: Peer): Link {
   const { confirmMs } = latencyOf(peer).roundTrips;
-  const { incoming, feedback, skewMs } = streamOf(peer);
+  const { incoming, feedback, skewMs, sync } = streamOf(peer);
   const { lags, share: missedShare } = feedback;
-  return { confirmMs, lags, missedShare, missingSequences: incoming.missingCount, skewMs };
+  const missingSequences = incoming.missingCount;
+  return { confirmMs, hasGap: sync.hasGap, lags, missedShare, missingSequences, skewMs };
 }

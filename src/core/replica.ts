@@ -14,9 +14,11 @@ import type { Linger } from "./lifecycle/handover.ts";
 import { limits as lifecycleLimits } from "./lifecycle/limits.ts";
 import type { GossipMode } from "./membership/group.ts";
 import { limits } from "./membership/limits.ts";
+import type { Peer } from "./membership/peer.ts";
 import type { Via } from "./membership/reachability.ts";
 import type { Address, Outbox } from "./outbox.ts";
 import { isSteady } from "./peer-view.ts";
+import { hasSameSessions } from "./reconcile/sameness.ts";
 import { isRoutine } from "./routine.ts";
 import { receiveBuffersOf, receiverOf } from "./stream/peer-stream.ts";
 import { type Parts, type ReplicaOptions, wireParts } from "./wiring.ts";
@@ -358,6 +360,11 @@ export class Replica {
   /** Whether a write of this node waits to be sent. */
   get pending(): boolean {
     return this.#parts.outgoing.pending || this.renewals.size > 0;
+  }
+
+  /** Whether the peer has the same sessions as this node, apart from writes in flight. */
+  hasSameSessions(peer: Peer, nowMs: number): boolean {
+    return hasSameSessions(peer, this.#parts.outgoing.isBehind(nowMs), nowMs);
   }
 
   get dirtyRecords(): number {

@@ -13,6 +13,17 @@ export const limits = {
   /** A counter grows steadily if it grows for `growthMs` without a pause of `growthPauseMs`. */
   growthMs: 10_000,
   growthPauseMs: 6_000,
+  /**
+   * Harm goes on if it has had `harmIncidentsMin` incidents within `harmWindowMs`. An incident covers
+   * `harmIncidentMs`, so steady harm shows after 20 s, and the shipped alert fires within a minute.
+   */
+  harmIncidentMs: 10_000,
+  harmIncidentsMin: 3,
+  harmWindowMs: 60_000,
+  /** An eviction is judged after this time, in which each peer sends two heartbeats. */
+  evictionJudgedMs: 1_500,
+  /** A request that waits longer than this on a slow node is harm. It is one of `waitBoundsMs`. */
+  harmWaitMs: 1_000,
   /** For how long a shortage of CPU hides a warning that it may have caused. */
   symptomMsMax: 30_000,
   /** How long an overflow of the receive buffer is a warning. One alone fires no shipped alert. */

@@ -21,6 +21,7 @@ import type { Drain } from "../local/socket/recent-keys.ts";
 import type { SocketAccess } from "../local/socket/socket-access.ts";
 import { daemonSocketPath, systemDirectory, systemPath } from "../local/socket/socket-path.ts";
 import type { StartHold } from "../local/start-hold.ts";
+import { Harm } from "./health/harm.ts";
 import type { Warning, Warnings } from "./health/warnings.ts";
 import { limits } from "./limits.ts";
 import type { Log } from "./log/log.ts";
@@ -189,7 +190,12 @@ export function watchSockets(
   sockets: LocalSockets,
   inherited: InheritedSockets | undefined,
 ): void {
-  warnings.watch(() => (inherited === undefined ? [] : mismatchWarnings(inherited)));
+  const refusals = new Harm();
+  warnings.watch((nowMs) => {
+    if (inherited === undefined) return [];
+    const isHarmful = refusals.note(inherited.refusedCount, nowMs).goesOn(nowMs);
+    return mismatchWarnings(inherited).map((warning) => ({ ...warning, isHarmful }));
+  });
   warnings.watch(() => lostSocketWarnings(sockets));
   warnings.watch(() => clientWarnings(sockets));
 }

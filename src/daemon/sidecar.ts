@@ -223,7 +223,14 @@ function watchHealth(
 ): NodeJS.Timeout {
   watchSockets(warnings, sockets, inherited);
   warnings.watch(() => disk?.look() ?? []);
-  watchConditions(warnings, driver, settled.node, settled.configuration, settled);
+  watchConditions(
+    warnings,
+    driver,
+    settled.node,
+    settled.configuration,
+    settled,
+    sockets.apps?.waits,
+  );
   for (const condition of conditions) warnings.watch(condition);
   const look = () => {
     const { monotonicMs } = driver.now();

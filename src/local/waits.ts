@@ -33,6 +33,11 @@ export class WaitHistogram {
     return this.#counts.reduce((sum, count) => sum + count);
   }
 
+  /** How many have waited longer than this bound. */
+  countAbove(boundMs: number): number {
+    return this.count - (this.buckets[limits.waitBoundsMs.findIndex((ms) => ms >= boundMs)] ?? 0);
+  }
+
   /** For each bound, how many have waited that long at most. */
   get buckets(): number[] {
     let sum = 0;

@@ -4,7 +4,7 @@
  */
 import type { PeerStats, Stats } from "../daemon/stats/stats.ts";
 import type { Family, Sample } from "./open-metrics.ts";
-import { isUp, memberKey, presentPeers } from "./present-peers.ts";
+import { hasSameSessions, isUp, memberKey, presentPeers } from "./present-peers.ts";
 import { type Report, remarksIn } from "./problems.ts";
 import { recordOf } from "./report-fields.ts";
 
@@ -135,12 +135,17 @@ export const metrics: readonly Metric[] = [
     type: "gauge",
     topic: "health",
     labels: ["code", "severity"],
-    help: "1 for each active remark, warning or error that sessioncast doctor reports.",
+    help: "1 for each active remark, warning or error that sessioncast doctor reports. A warning that harms users now has a second, critical series.",
     see: "the [codes](warnings.md)",
     samples: ({ stats, problems }) => {
       const all = [...(stats ? remarksIn(stats) : []), ...problems];
       const codes = new Map(all.map(({ code, severity }) => [code, severity]));
-      return [...codes].map(([code, severity]) => ({ labels: { code, severity }, value: 1 }));
+      // A warning keeps its own series while it is critical, or an alert on that would start anew.
+      const lasting = (stats?.harmCodes ?? []).map((code) => [code, "warning"] as const);
+      return [...codes, ...lasting].map(([code, severity]) => ({
+        labels: { code, severity },
+        value: 1,
+      }));
     },
   }),
   metric({
@@ -243,8 +248,8 @@ export const metrics: readonly Metric[] = [
   ),
   ofPeers(
     "peer_sessions_equal",
-    "1 if the peer has the same sessions as this node. A brief 0 is normal under load. Always 1 if the peer uses a backing store.",
-    (peer, { digest }) => peer.digest === digest || peer.isBacked === true,
+    "1 if the peer has the same sessions as this node, apart from changes on their way. Always 1 if the peer uses a backing store.",
+    (peer, { digest }) => hasSameSessions(peer, digest) || peer.isBacked === true,
   ),
   metric({
     name: "member_unreachable",

@@ -14,6 +14,11 @@ export function isUp({ state }: PeerStats): boolean {
   return state === "up";
 }
 
+/** `digest` is that of the node. Equal digests prove it, but under load they are rarely equal. */
+export function hasSameSessions(peer: PeerStats, digest: unknown): boolean {
+  return peer.digest === digest || peer.hasSameSessions === true;
+}
+
 /** Identifies a node across `peers` and `unreachable`; a new pod may reuse a name or an address. */
 export function memberKey({ node, address }: Pick<PeerStats, "node" | "address">): string {
   return `${node} ${address}`;

@@ -40,8 +40,13 @@ export async function askReport(ask: () => Promise<Stats>): Promise<Report> {
 function problemsIn({
   warnings,
   warningCodes,
-}: Pick<Stats, "warnings" | "warningCodes">): Problem[] {
-  return warnings.map((text, at) => problemOf({ code: warningCodes[at] ?? "warning", text }));
+  harmCodes = [],
+}: Pick<Stats, "warnings" | "warningCodes" | "harmCodes">): Problem[] {
+  return warnings.map((text, at) => {
+    const problem = problemOf({ code: warningCodes[at] ?? "warning", text });
+    const isHarmful = harmCodes.some((code) => code === problem.code);
+    return isHarmful ? { ...problem, severity: "critical" } : problem;
+  });
 }
 
 /** Returns what a node reports although it needs no action. */

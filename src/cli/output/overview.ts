@@ -2,7 +2,7 @@ import { printable } from "../../base/shown-text.ts";
 import { formatSize } from "../../base/size.ts";
 import type { PeerStats, Stats } from "../../daemon/stats/stats.ts";
 import { describeBacking } from "../../monitor/backing-figures.ts";
-import { isUp, presentPeers } from "../../monitor/present-peers.ts";
+import { hasSameSessions, isUp, presentPeers } from "../../monitor/present-peers.ts";
 import { count, formatDuration } from "./format.ts";
 import { formatPeers } from "./peer-table.ts";
 import { formatPairs, wrap } from "./table.ts";
@@ -92,7 +92,7 @@ function figures(stats: Stats, peers: readonly PeerStats[]): (readonly [string, 
 /** Returns a text such as `2 up with the same sessions, 1 down`. */
 function describePeers({ digest }: Stats, peers: readonly PeerStats[]): string {
   const present = peers.filter(isUp);
-  const isEqual = present.every((peer) => peer.digest === digest || peer.isBacked === true);
+  const isEqual = present.every((peer) => hasSameSessions(peer, digest) || peer.isBacked === true);
   const sameness = isEqual ? "with the same sessions" : "not all with the same sessions now";
   const absent = new Set(peers.filter((peer) => !isUp(peer)).map(({ state }) => state));
   const counts = [...absent].map((state) => {

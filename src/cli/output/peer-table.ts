@@ -1,6 +1,6 @@
 import { printable } from "../../base/shown-text.ts";
 import type { PeerStats } from "../../daemon/stats/stats.ts";
-import { isUp } from "../../monitor/present-peers.ts";
+import { hasSameSessions, isUp } from "../../monitor/present-peers.ts";
 import { formatDuration } from "./format.ts";
 import { formatTable, wrap } from "./table.ts";
 
@@ -32,8 +32,9 @@ function confirmationTime(peer: PeerStats): string {
   return isUp(peer) && typeof confirmMs === "number" ? `${confirmMs.toFixed(1)} ms` : "-";
 }
 
-function sameness({ digest, isBacked }: PeerStats, own: unknown): string {
-  return isBacked === true ? "a cache" : digest === own ? "the same" : "others";
+function sameness(peer: PeerStats, digest: unknown): string {
+  if (peer.isBacked === true) return "a cache";
+  return hasSameSessions(peer, digest) ? "the same" : "others";
 }
 
 /** Describes each problem of a peer or of the path to it, with its remedy. */

@@ -69,6 +69,8 @@ export class AntiEntropy {
   /** Compares root digests. Returns whether the peer holds every write that this node has seen. */
   compare(peer: Peer, nowMs: number): boolean {
     const rounds = roundsOf(peer);
+    if (peer.digest.low !== rounds.digestLow) rounds.digestChangedMs = nowMs;
+    rounds.digestLow = peer.digest.low;
     const equal = this.#isEqual(peer);
     if (equal) {
       rounds.equalMs = nowMs;
@@ -76,6 +78,7 @@ export class AntiEntropy {
       rounds.mismatchSinceMs = Number.POSITIVE_INFINITY;
       rounds.roundPauseMs = limits.roundEveryMs;
       rounds.stalledPulls.clear();
+      rounds.stalledOffers.clear();
     } else if (rounds.mismatchSinceMs === Number.POSITIVE_INFINITY) rounds.mismatchSinceMs = nowMs;
     if (!equal) syncEventsOf(peer).differs(false);
     // After evictions, equal digests show only that both know the same records.
@@ -277,6 +280,7 @@ export class AntiEntropy {
     nowMs: number,
   ): void {
     this.offer(peer, offered);
+    roundsOf(peer).stalledOffers.note(offered, this.#parts.store, nowMs);
     roundsOf(peer).stalledPulls.note(wanted, this.#parts.store, nowMs);
     this.pull(peer, wanted, nowMs);
   }

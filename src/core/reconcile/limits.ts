@@ -45,6 +45,10 @@ export const limits = {
   stalledPullMs: 120_000,
   /** ...and was last pulled within this time. */
   stalledPullGapMs: 150_000,
+  /** A range that differs in this many rounds without changing is no write in flight. */
+  differsAgainTimes: 3,
+  /** For how long a peer counts as having the same sessions after the digests were equal. */
+  sameForMs: 3_000,
   /** The ranges tracked per peer, and the ranges sampled per frame. */
   stalledPullsMax: 256,
   stalledPullsPerFrame: 16,

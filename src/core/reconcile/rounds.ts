@@ -10,12 +10,17 @@ class Rounds {
   mismatchSinceMs = Number.POSITIVE_INFINITY;
   /** When the digests were last equal. */
   equalMs = Number.NEGATIVE_INFINITY;
+  /** Half of the peer's last digest, which is enough to see a change, and when that changed. */
+  digestLow = 0;
+  digestChangedMs = Number.NEGATIVE_INFINITY;
   /** When the next round may start, and the pause after that one. */
   nextRoundMs = 0;
   roundPauseMs: number = limits.roundEveryMs;
   /** When the peer last began a round over the whole trie. */
   begunByPeerMs = Number.NEGATIVE_INFINITY;
   readonly stalledPulls = new StalledPulls();
+  /** The same for the ranges that this node offers, since the peer may be the one that lacks them. */
+  readonly stalledOffers = new StalledPulls();
   /** The leaves listed to the peer record by record, and when that count began. */
   leavesTold = 0;
   leavesToldSinceMs = Number.NEGATIVE_INFINITY;
@@ -25,6 +30,15 @@ class Rounds {
 
   constructor(peer: Peer) {
     this.#peer = peer;
+  }
+
+  /**
+   * Whether rounds keep finding the same difference. They back off meanwhile, so a finding holds for
+   * their longest pause, or until the digests are equal.
+   */
+  findsAgain(nowMs: number): boolean {
+    const repeatedMs = Math.max(this.stalledPulls.repeatedMs, this.stalledOffers.repeatedMs);
+    return nowMs < repeatedMs + limits.roundEveryMsMax + limits.sameForMs;
   }
 
   /** Either side may lack what the other has, so they should compare soon. */

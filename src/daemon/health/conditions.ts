@@ -1,6 +1,7 @@
 import { networkInterfaces } from "node:os";
 import type { Configuration } from "../../configuration/configuration.ts";
 import type { EvictedKeys } from "../../local/redis/key-facts.ts";
+import type { Waits } from "../../local/waits.ts";
 import { parseAddress } from "../../net/address.ts";
 import type { Driver } from "../../net/driver.ts";
 import { limits } from "../../net/limits.ts";
@@ -20,7 +21,7 @@ import { membershipWarnings } from "./peer-liveness.ts";
 import { narrowWarnings, pathWarnings, unheardWarnings } from "./peer-reachability.ts";
 import { peerWarnings } from "./peer-warnings.ts";
 import { Restarts } from "./restarts.ts";
-import { fullnessWarnings, storeWarnings, tombstoneWarnings } from "./store-warnings.ts";
+import { EvictionHarm, fullnessWarnings, tombstoneWarnings } from "./store-warnings.ts";
 import { Strangers } from "./strangers.ts";
 import type { Condition, Warning, Warnings } from "./warnings.ts";
 
@@ -31,6 +32,7 @@ export function watchConditions(
   node: string,
   { gossip, sessions, backing }: Configuration,
   { link, evictedKeys }: { link: BackingLink | undefined; evictedKeys: EvictedKeys },
+  waits: Waits | undefined,
 ): void {
   const { replica } = driver;
   const conditions: Condition[] = [() => sizeWarnings(replica)];
@@ -44,7 +46,8 @@ export function watchConditions(
   conditions.push(() => joinWarnings(driver));
   conditions.push((nowMs) => discoveryWarnings(replica, gossip.nodesMin, nowMs));
   conditions.push(() => missedWarnings(replica, gossip.nodesExpected));
-  conditions.push(() => storeWarnings(replica, evictedKeys.patterns));
+  const evictions = new EvictionHarm();
+  conditions.push((nowMs) => evictions.look(replica, evictedKeys.patterns, nowMs));
   conditions.push(() => tombstoneWarnings(replica, driver.now().wallMs));
   if (link === undefined) conditions.push(() => fullnessWarnings(replica, sessions));
   const ofBacking = new BackingWarnings();
@@ -63,7 +66,7 @@ export function watchConditions(
     const there = { gossip, peers, address, interfaces: networkInterfaces };
     return missing.look(there, nowMs);
   });
-  const consistency = new ConsistencyWarnings();
+  const consistency = new ConsistencyWarnings(waits);
   conditions.push((nowMs) => consistency.look(replica, nowMs));
   const holdUps = new HoldUpWarnings();
   conditions.push(() => holdUps.look(replica, driver.now()));

@@ -1,7 +1,9 @@
 import type { Replica } from "../../core/replica.ts";
 import { progressOf } from "../../core/stream/peer-progress.ts";
+import type { WaitHistogram, Waits } from "../../local/waits.ts";
 import { limits } from "../limits.ts";
 import { Growth } from "./growth.ts";
+import { Harm } from "./harm.ts";
 import { latencyWarnings } from "./latency-warnings.ts";
 import type { Warning } from "./warnings.ts";
 
@@ -12,12 +14,20 @@ export class ConsistencyWarnings {
   readonly #unconfirmed = new Growth();
   readonly #remoteReads = new Growth();
   readonly #messages = new Growth();
+  readonly #slowRequests = new Harm();
+  readonly #waits: readonly WaitHistogram[];
   #failures = 0;
   #failedMs = Number.NEGATIVE_INFINITY;
 
+  constructor(waits?: Waits) {
+    this.#waits = waits ? [waits.reads, waits.saves, waits.leases] : [];
+  }
+
   look(node: Node, nowMs: number): Warning[] {
     const { consistency, leases, messages } = node.counters;
-    const warnings = latencyWarnings(node);
+    const late = this.#waits.reduce((sum, each) => sum + each.countAbove(limits.harmWaitMs), 0);
+    this.#slowRequests.note(late + consistency.remoteReadsFailed, nowMs);
+    const warnings = latencyWarnings(node, this.#slowRequests.goesOn(nowMs));
     if (this.#unconfirmed.lasts(consistency.unconfirmed, nowMs)) {
       warnings.push(unconfirmedWrites(node, nowMs));
     }

@@ -34,6 +34,8 @@ export class DroppedWriteWarnings {
       `does not undo a logout: ${list.join(", ")}${remedy}`;
     // This logs the first drop, and each time the count gains a digit.
     const about = shown.map(({ rule, keys, count }) => `${rule} ${keys} ${String(count).length}`);
-    return [{ code: "writes_dropped", text, about, isRemark }];
+    const logins = blocking.map((each) => each.logins);
+    const isHarmful = this.#recent.goesOn(logins, nowMs);
+    return [{ code: "writes_dropped", text, about, isRemark, isHarmful }];
   }
 }

@@ -6,15 +6,21 @@ import type { Warning } from "./warnings.ts";
 
 const remedy = "look at its CPU limit, its restarts and its network";
 
-/** Warns of nodes that writes no longer wait for, including this node. */
-export function latencyWarnings(node: Pick<Replica, "boot" | "peers" | "slowPeers">): Warning[] {
+/**
+ * Warns of nodes that writes no longer wait for, including this node. `isHarmful`: requests on this
+ * node keep failing, or waiting for long.
+ */
+export function latencyWarnings(
+  node: Pick<Replica, "boot" | "peers" | "slowPeers">,
+  isHarmful = false,
+): Warning[] {
   const { reports } = node.slowPeers;
   const warnings: Warning[] = [];
   const peers = [...node.peers.all()];
   if (reports.isAgreed("slow", node.boot)) {
     const reporters = namesOf(reports.reporters("slow").get(node.boot) ?? []).join(", ");
     const text = `this node is far slower than the others, so ${reporters} do not wait for it: ${remedy}`;
-    warnings.push({ code: "node_slow", text });
+    warnings.push({ code: "node_slow", text, isHarmful });
   }
   const slow = peers.filter(
     (peer) => (isSlow(peer) && !isCutOff(peer)) || reports.isAgreed("slow", peer.boot),

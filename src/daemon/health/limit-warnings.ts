@@ -53,7 +53,9 @@ export class LimitWarnings {
       `clients were disconnected (${count}), because the pending requests and unread replies of ` +
       "all clients exceeded the limit of their socket: let apps send or read less at once. " +
       "The log has each of them as client_dropped";
-    return [{ code: "commands_refused", text, about: [`buffers ${String(count).length}`] }];
+    const about = [`buffers ${String(count).length}`];
+    const isHarmful = this.#recentDrops.goesOn([this.#crowdedOut], nowMs);
+    return [{ code: "commands_refused", text, about, isHarmful }];
   }
 
   /** Returns one warning for each limit, which lists the newest kinds of requests first. */
@@ -69,7 +71,10 @@ export class LimitWarnings {
       const shown = some.slice(0, limits.refusedShownMax);
       const more = some.length > shown.length ? ` and ${some.length - shown.length} more` : "";
       const list = shown.map(describe).join(", ");
+      // Any visitor can cause a key that is too long, with a made-up cookie or URL.
+      const ofUsers = some.filter(({ reason }) => reason !== "keyInvalid");
       return {
+        isHarmful: this.#recent.goesOn(ofUsers, nowMs),
         code: "commands_refused",
         text: `${subject} were refused, since ${explanation}. They are ${list}${more}`,
         // The warning is logged again each time a count gains a digit.

@@ -31,7 +31,8 @@ export class RefusalWarnings {
     const recent = this.#recent.among(all, nowMs);
     return Object.entries(remedies).flatMap(([cause, remedy]) => {
       const some = recent.filter((refused) => refused.cause === cause);
-      return some.length === 0 ? [] : [warningOf(some, remedy)];
+      const isHarmful = this.#recent.goesOn(some, nowMs);
+      return some.length === 0 ? [] : [{ ...warningOf(some, remedy), isHarmful }];
     });
   }
 }

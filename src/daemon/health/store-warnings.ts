@@ -2,6 +2,7 @@ import type { Configuration } from "../../configuration/configuration.ts";
 import type { Replica } from "../../core/replica.ts";
 import type { EvictedPattern } from "../../local/redis/key-facts.ts";
 import { limits } from "../limits.ts";
+import { Harm } from "./harm.ts";
 import { describeLarge, largeSessionsIn } from "./large-sessions.ts";
 import type { Warning } from "./warnings.ts";
 
@@ -35,6 +36,37 @@ export function storeWarnings(
     `${counters.store.evicted} ${what} were evicted here, and are lost unless a peer still holds them; ` +
     describeEvicted(counters.store, bytes, reused, describeFilling(store));
   return [{ code: "sessions_evicted", text }];
+}
+
+type Node = Pick<Replica, "store" | "counters" | "peers">;
+
+/**
+ * Marks `sessions_evicted` as harmful while returning users lose their sessions. One such user is
+ * enough, since the loss is final. Locks do not count, as a crawler's rate limiters look like them.
+ */
+export class EvictionHarm {
+  readonly #harm = new Harm();
+  /** The evictions that are judged, and how many of them no peer made up for. */
+  #judged = 0;
+  #lost = 0;
+  #seen = { evicted: 0, atMs: Number.NEGATIVE_INFINITY };
+
+  look(node: Node, reused: readonly EvictedPattern[], nowMs: number): Warning[] {
+    // Evictions are judged a moment later, when heartbeats have shown whether the peers evict too.
+    if (nowMs >= this.#seen.atMs + limits.evictionJudgedMs) {
+      if (!hasRoomyPeer(node)) this.#lost += Math.max(0, this.#seen.evicted - this.#judged);
+      this.#judged = this.#seen.evicted;
+      const probable = reused.reduce((sum, pattern) => sum + pattern.probable, 0);
+      this.#seen = { evicted: node.counters.store.evictedUsers + probable, atMs: nowMs };
+    }
+    const isHarmful = this.#harm.note(this.#lost, nowMs).isRecent(nowMs);
+    return storeWarnings(node, reused).map((warning) => ({ ...warning, isHarmful }));
+  }
+}
+
+/** Whether a peer has evicted nothing, and so still holds what this node has evicted. */
+function hasRoomyPeer({ peers }: Node): boolean {
+  return [...peers.up()].some(({ phase, stubs }) => phase !== "joining" && stubs === 0);
 }
 
 /** Returns "" unless large sessions take much of the store. */

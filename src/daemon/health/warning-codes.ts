@@ -34,7 +34,7 @@ const critical = [
   "leases_failing",
 ] as const;
 
-/** These warnings mean a cost in speed, memory or safety. The worst comes first. */
+/** These warnings mean a cost in speed, memory or safety, unless they are `isHarmful`. The worst comes first. */
 const lesser = [
   "commands_refused",
   "writes_dropped",
@@ -94,10 +94,14 @@ export function severityOf(code: string): Severity {
   return criticalCodes.has(code) || /^[A-Z]/.test(code) ? "critical" : "warning";
 }
 
+interface Ranked {
+  readonly code: WarningCode;
+  readonly isHarmful?: boolean;
+}
+
 /** Sorts warnings by severity, the worst first. */
-export function compareWarnings(
-  left: { readonly code: WarningCode },
-  right: { readonly code: WarningCode },
-): number {
-  return warningCodes.indexOf(left.code) - warningCodes.indexOf(right.code);
+export function compareWarnings(left: Ranked, right: Ranked): number {
+  const rankOf = ({ code, isHarmful }: Ranked) =>
+    (isHarmful || criticalCodes.has(code) ? 0 : warningCodes.length) + warningCodes.indexOf(code);
+  return rankOf(left) - rankOf(right);
 }

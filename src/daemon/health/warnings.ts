@@ -13,6 +13,8 @@ export interface Warning {
   readonly about?: readonly string[];
   /** A remark needs no action. It is logged at `info`, fails no `doctor` and fires no alert. */
   readonly isRemark?: boolean;
+  /** A lesser warning that affects users now. It counts as critical meanwhile; see `Harm`. */
+  readonly isHarmful?: boolean;
 }
 
 /** A health check, which returns its active warnings. It is called every few seconds. */

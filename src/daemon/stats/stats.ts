@@ -66,6 +66,7 @@ export function collectStats(sources: StatsSources) {
     sessions: describeSessions(store),
     peers: [...replica.peers.all()].map((peer) => ({
       ...describePeer(peer, now),
+      ...optional({ hasSameSessions: replica.hasSameSessions(peer, now.monotonicMs) }),
       ...(replica.mode === "multicast" && describeReachability(peer, now.monotonicMs)),
     })),
     unreachable: replica.discovery
@@ -121,13 +122,21 @@ export function collectStats(sources: StatsSources) {
   };
 }
 
-/** Each list of codes is in the order of its texts. */
+/** Marks fields that the stats of the last release lack. */
+function optional<Fields>(fields: Fields): Partial<Fields> {
+  return fields;
+}
+
+/** `warningCodes` and `remarkCodes` are in the order of their texts. */
 function describeWarnings(present: readonly Warning[]) {
   const warnings = present.filter(({ isRemark }) => !isRemark);
+  const harmful = warnings.filter(({ isHarmful }) => isHarmful);
   const remarks = present.filter(({ isRemark }) => isRemark);
   return {
     warnings: warnings.map(({ text }) => text),
     warningCodes: warnings.map(({ code }) => code),
+    /** The codes of the lesser warnings that affect users now. */
+    ...optional({ harmCodes: [...new Set(harmful.map(({ code }) => code))] }),
     remarks: remarks.map(({ text }) => text),
     remarkCodes: remarks.map(({ code }) => code),
   };

@@ -21,6 +21,7 @@ export class InheritedSockets {
   readonly #unclaimed = new Map<string, Socket>();
   readonly #refusing: Server[] = [];
   readonly #count: number;
+  #refusedCount = 0;
   /** The configured addresses that were not inherited, so the sidecar opened them itself. */
   readonly missing: string[] = [];
 
@@ -47,6 +48,11 @@ export class InheritedSockets {
     return [...this.#unclaimed.keys()];
   }
 
+  /** How many connections to the unused sockets were closed. */
+  get refusedCount(): number {
+    return this.#refusedCount;
+  }
+
   /** Returns the socket at this path for `listenOn`, if there is one. */
   takePath(path: string): Socket | undefined {
     return this.#count === 0 ? undefined : this.#take([canonicalPath(path)])[0];
@@ -69,7 +75,10 @@ export class InheritedSockets {
   refuseUnused(): void {
     if (this.#refusing.length > 0) return;
     for (const socket of this.#unclaimed.values()) {
-      const server = createServer((client) => client.destroy()).on("error", () => {});
+      const server = createServer((client) => {
+        this.#refusedCount += 1;
+        client.destroy();
+      }).on("error", () => {});
       this.#refusing.push(server.listen(socket, limits.localAcceptQueueMax).unref());
     }
   }

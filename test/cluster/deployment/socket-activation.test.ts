@@ -13,6 +13,7 @@ import { writePrivate } from "../../support/processes/key-files.ts";
 import { binPath, ProcessCluster } from "../../support/processes/sidecar-process.ts";
 import { settingOf, settingsOf } from "../../support/processes/unit-file.ts";
 import { RedisClient } from "../../support/redis/redis-client.ts";
+import { eventually } from "../../support/until.ts";
 
 const password = "0123456789abcdef0123456789abcdef";
 
@@ -75,6 +76,11 @@ test("sockets that only the supervisor or only the settings name are reported", 
   const told = (await node.stats()).warnings.join("\n");
   assert(told.includes(`add ListenStream=${own} to`), told);
   assert(told.includes(`systemd holds ${unnamed}, which no setting names`), told);
+  assert.deepEqual((await node.stats()).harmCodes, [], "one refused client is no lasting harm");
+  await eventually(async () => {
+    await (await RedisClient.connect(unnamed)).ended();
+    return (await node.stats()).harmCodes?.includes("sockets_differ") === true;
+  }, "clients that keep being refused are harm");
   rmSync(node.socket);
   assert((await node.stats()).warningCodes.includes("socket_lost"));
 });

@@ -44,6 +44,7 @@ export interface Stats {
   };
   readonly warnings: readonly string[];
   readonly warningCodes: readonly string[];
+  readonly harmCodes?: readonly string[];
   readonly keys?: { readonly uses: string; readonly opens: readonly string[] };
   readonly naks: Record<string, number>;
   readonly buffers: Record<string, number>;

@@ -13,6 +13,7 @@ import { Waits } from "../../../src/local/waits.ts";
 import { askStats } from "../../../src/monitor/ask-stats.ts";
 import { metricsOf } from "../../../src/monitor/metrics.ts";
 import { type Family, formatMetrics } from "../../../src/monitor/open-metrics.ts";
+import { askReport } from "../../../src/monitor/problems.ts";
 import { freeUdpPort } from "../../support/processes/free-port.ts";
 import { promtool, withoutPromtool } from "../../support/processes/promtool.ts";
 import { peerWith, statsWith } from "../../support/sample-stats.ts";
@@ -165,6 +166,46 @@ test("a replaced pod raises no alarm, although it stays a peer that is down", { 
   const file = join(directory, "test.json");
   const rules = join(config, "prometheus-alerts.yaml");
   writeFileSync(file, JSON.stringify({ rule_files: [rules], tests: [replaced] }));
+  assert.equal(promtool(["test", "rules", file]), "");
+});
+
+test("a warning that affects users keeps its series, and gets a critical one", async () => {
+  const warningCodes = ["sessions_evicted", "no_key"] as const;
+  const stats = statsWith({
+    warnings: ["a", "b"],
+    warningCodes: [...warningCodes],
+    harmCodes: ["sessions_evicted"],
+  });
+  const text = formatMetrics(metricsOf(await askReport(async () => stats)), "prometheus");
+  assert.deepEqual(text.match(/(?<=^sessioncast_warning).*/gm)?.sort(), [
+    '{code="no_key",severity="warning"} 1',
+    '{code="sessions_evicted",severity="critical"} 1',
+    '{code="sessions_evicted",severity="warning"} 1',
+  ]);
+});
+
+test("harm alerts at once, only while it lasts, and delays no other alert", { skip }, (t) => {
+  const directory = mkdtempSync(join(tmpdir(), "sessioncast-rules-"));
+  t.after(() => rmSync(directory, { recursive: true }));
+  const series = {
+    'sessioncast_warning{code="commands_refused",severity="warning"}': "1+0x80",
+    'sessioncast_warning{code="commands_refused",severity="critical"}': "_x8 1+0x12 stale",
+  };
+  const [harm, lesser] = ["SessioncastUsersAffected", "SessioncastWarning"];
+  const firing = { "1m50s": [], "2m10s": [harm], "4m": [harm], "6m": [], "16m": [lesser] };
+  const harmed = {
+    interval: "15s",
+    input_series: Object.entries(series).map(([series, values]) => ({ series, values })),
+    promql_expr_test: Object.entries(firing).map(([time, names]) => ({
+      expr: 'count by (alertname) (ALERTS{alertstate="firing"})',
+      eval_time: time,
+      exp_samples: names.map((name) => ({ labels: `{alertname="${name}"}`, value: 1 })),
+    })),
+  };
+  const file = join(directory, "test.json");
+  const rules = join(config, "prometheus-alerts.yaml");
+  const all = { rule_files: [rules], evaluation_interval: "10s", tests: [harmed] };
+  writeFileSync(file, JSON.stringify(all));
   assert.equal(promtool(["test", "rules", file]), "");
 });
 
