@@ -393,6 +393,22 @@ const dataModel: readonly PlantedBug[] = [
     why: "who logs out on another node than he logged in on, and soon, stays logged in",
   },
   {
+    name: "busy nodes always count as the same",
+    file: "core/reconcile/sameness.js",
+    find: "!roundsOf(peer).findsAgain(nowMs)",
+    replace: "true",
+    why: "peers says that all is well while a session never arrives",
+    test: "unit/core/reconcile/sameness.slow",
+  },
+  {
+    name: "one burst counts as lasting harm",
+    file: "daemon/health/harm.js",
+    find: "nowMs >= lastMs + limits.harmIncidentMs",
+    replace: "true",
+    why: "the refusals at an app's start wake the operator",
+    test: "unit/daemon/health/harm.slow",
+  },
+  {
     name: "a pending logout ignores a stub",
     file: "core/wiring.js",
     find: "stubChecks.add(idHash);",
