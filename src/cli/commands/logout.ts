@@ -1,5 +1,4 @@
 import { connectRedisPrefix, importMarkIds, importMarksDatabase } from "../../base/import-marks.ts";
-import { betterAuthPrefix } from "../../local/redis/key-facts.ts";
 import { type Command, UsageError } from "../arguments/command.ts";
 import { jsonOption, socketOption, stringOption } from "../arguments/shared-options.ts";
 import { count } from "../output/format.ts";
@@ -15,7 +14,6 @@ const options = {
   all: { type: "boolean", describe: "Log everybody out, and delete all tokens and caches" },
   yes: { type: "boolean", describe: "With --all: do not ask first" },
 } as const;
-const betterAuthIdLengthMax = 64;
 const ownerAdvice = "The app's store must set the option owner. If it has a prefix, pass --prefix";
 const redisAdvice =
   "Sessions of Redis clients have no owner, so this command does not find them. End those in the " +
@@ -46,12 +44,12 @@ export const logoutCommand: Command<typeof options, { owner?: string }> = {
     const outcome = await withClient(socket, async (client) => {
       const stays = except === undefined ? undefined : await resolveId(client, except);
       const end = (name: string) => client.destroyAll({ owner: name, except: stays, ack: "all" });
-      const own = await end(prefix ? `${prefix}:${owner}` : owner);
-      // Better Auth's store has a default prefix. Its user ids are random, so trying it hits no other user.
-      const isDone = prefix !== undefined || own.count > 0 || owner.length > betterAuthIdLengthMax;
-      if (isDone) return own;
-      const ofBetterAuth = await end(`${betterAuthPrefix}:${owner}`);
-      return { ...ofBetterAuth, complete: own.complete && ofBetterAuth.complete };
+      const { ownerNamesOf } = await import("../session-ids/owner-names.ts");
+      const [likeliest = owner, other] = ownerNamesOf({ owner, prefix });
+      const own = await end(likeliest);
+      if (other === undefined || own.count > 0) return own;
+      const ofOther = await end(other);
+      return { ...ofOther, complete: own.complete && ofOther.complete };
     });
     const unowned = (await hasImport(socket, prefix))
       ? importAdvice

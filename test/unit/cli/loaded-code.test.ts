@@ -33,3 +33,9 @@ test("the command line loads the commands of Redis only where it needs them", ()
   for (const name of [basename(programFile("main")), ...others])
     assert.ok(!codeLoadedBy(name).includes(ofCommandTable), `${name} loads the command table`);
 });
+
+test("the command line loads the table of session libraries only for a command that needs it", () => {
+  const ofLibraries = "PHPREDIS_SESSION:";
+  assert.ok(codeLoadedBy(fileOf("find-session")).includes(ofLibraries));
+  assert.ok(!codeLoadedBy(basename(programFile("main"))).includes(ofLibraries));
+});
