@@ -88,8 +88,10 @@ export function distinctLogins(
     ...lost("expired"),
     ...lost("evicted"),
   ]) {
+    // `logout --all` dates its ends back, so a save may be later than the end.
     const isSame = ({ createdTime, end }: EndedLogin) =>
-      createdTime === login.createdTime && end.time > login.ownedTime;
+      createdTime === login.createdTime &&
+      (end.time > login.ownedTime || end.time === login.end.time);
     if (!distinct.some(isSame)) distinct.push(login);
   }
   return distinct.sort(latestFirst);

@@ -108,6 +108,10 @@ test("why --owner shows each way in which a Passport user was logged out, once",
   assert.deepEqual(await endingsOf(one, "bob", "--prefix", "shop"), []);
   assert.match(await run(one, "why", "--owner", "ada"), /^ada has 0 active .*pass --prefix/s);
 
+  await run(three, "logout", "--all", "--yes");
+  const ofBob = await endingsOf(three, "bob", "--prefix", "shop");
+  assert.match(ofBob.join(), /^destroyed \w+ operator_all$/);
+
   await one.kill("SIGKILL");
   assert.match(await run(two, "why", "--owner", "ada", "--prefix", "shop"), /^No reply from one,/m);
 });

@@ -32,6 +32,11 @@ test("a logout that nodes have seen in two ways counts once, and a second login 
   assert.deepEqual(distinctLogins(seen, new Set()), [second, removal]);
 });
 
+test("an end that is dated before the last save counts once too", () => {
+  const seen = [ended("destroyed", 12, 10), ended("destroyed", 14, 10)];
+  assert.equal(distinctLogins(seen, new Set()).length, 1);
+});
+
 test("an eviction or expiry counts only if nothing else is known of the session", () => {
   const evictions = [ended("evicted", 2, 10), ended("evicted", 2, 20)];
   const [expiry, logout] = [ended("expired", 2, 30), ended("destroyed", 2, 40)];
