@@ -17,8 +17,13 @@ const tomcatFields: readonly string[] = ["session:thisAccessedTime", "session:la
 /** Redisson gives a key this much more time than its session. */
 const tomcatGraceMs = 60_000;
 
-/** This matches a `Long` or an `Integer` in Java's serialization. The last bytes hold the number. */
-const javaNumber = /^\xac\xed.{6}java\.lang\.(?:Long.{52}(.{8})|Integer.{52}(.{4}))$/s;
+/** A `Long` and an `Integer` in Java's serialization. The last bytes hold the number. */
+const javaNumbers = [
+  { name: "java.lang.Long", length: 82, bytes: 8 },
+  { name: "java.lang.Integer", length: 81, bytes: 4 },
+] as const;
+const javaMagic = "\xac\xed";
+const javaNameAt = 8;
 /** Jackson writes the digits, and may put the type before them. */
 const jsonNumber = /^(?:\["java\.lang\.(?:Long|Integer)",)?(-?\d{1,16})\]?$/;
 
@@ -63,8 +68,13 @@ function isSpringRenewal({ record, access }: Held, fields: readonly Change[]): b
 /** Returns NaN if the value was written by another serializer. */
 function numberOf(value: Value | undefined): number {
   const raw = value === undefined ? "" : rawOf(value);
-  const [, long, integer] = javaNumber.exec(raw) ?? [];
-  if (long !== undefined) return Number(Buffer.from(long, "latin1").readBigInt64BE());
-  if (integer !== undefined) return Buffer.from(integer, "latin1").readInt32BE();
+  const java = javaNumbers.find(({ length }) => length === raw.length);
+  if (java !== undefined && raw.startsWith(javaMagic) && raw.startsWith(java.name, javaNameAt)) {
+    const first = raw.length - java.bytes;
+    // The first byte has the sign.
+    let number = (raw.charCodeAt(first) << 24) >> 24;
+    for (let at = first + 1; at < raw.length; at++) number = 256 * number + raw.charCodeAt(at);
+    return number;
+  }
   return Number(jsonNumber.exec(raw)?.[1]);
 }
