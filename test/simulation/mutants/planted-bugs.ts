@@ -381,7 +381,7 @@ const dataModel: readonly PlantedBug[] = [
   {
     name: "a set revives a destroyed session",
     file: "core/commands/sessions.js",
-    find: 'if (held !== undefined && held.place === "tombstones")',
+    find: 'if (held?.place === "tombstones" && !held.has(reusableMarkName))',
     replace: "if (false)",
     why: "a slow request undoes a logout",
   },
@@ -2077,7 +2077,7 @@ const absences: readonly PlantedBug[] = [
   {
     name: "old copies: clients see an aged tombstone",
     file: "core/commands/sessions.js",
-    find: 'held !== undefined && held.place === "tombstones"',
+    find: 'held?.place === "tombstones" && !held.has(reusableMarkName)',
     replace: "held?.hasEnded && !held.life.alive",
     why: "an id is refused for weeks",
     test: oldCopies,
