@@ -1,4 +1,5 @@
 /** Short lists; see list-value.ts. Nothing pops, since a queue must not lose or repeat a job. */
+import type { StoredRecord } from "../../../core/store/stored-record.ts";
 import type { Value } from "../../../session/record.ts";
 import {
   type Call,
@@ -10,7 +11,7 @@ import {
   updatesKey,
 } from "../call/command.ts";
 import { LeaseNeeded } from "../call/lease-needed.ts";
-import { fitsList, listIn } from "../keyspace/list-value.ts";
+import { fitsList, lengthOfList, listIn } from "../keyspace/list-value.ts";
 import type { Slot } from "../keyspace/record-layout.ts";
 import { integerOf } from "../resp/numbers.ts";
 import { rawOf } from "../resp/stored-value.ts";
@@ -25,13 +26,19 @@ interface List {
   readonly items: readonly Value[];
 }
 
-/** Returns undefined after a refusal. */
-function listOf(call: Call): List | undefined {
+/** Returns undefined after a refusal. A missing key has no record. */
+function findList(call: Call): { slot: Slot; record: StoredRecord | undefined } | undefined {
   const found = call.command.access === "read" ? findFor(call, keyOf(call), "list") : undefined;
   const slot = found ?? call.keyspace.locate(keyOf(call));
-  if (!call.keyspace.exists(slot)) return { slot, items: [] };
+  if (!call.keyspace.exists(slot)) return { slot, record: undefined };
   if (slot.kind !== "list") return void call.reply.refuse("wrongType");
-  return { slot, items: listIn(slot.held.record) };
+  return { slot, record: slot.held.record };
+}
+
+/** Like `findList`, with the first `count` items. Only a read may leave out the others. */
+function listOf(call: Call, count?: number): List | undefined {
+  const found = findList(call);
+  return found && { slot: found.slot, items: found.record ? listIn(found.record, count) : [] };
 }
 
 /** Returns undefined after a refusal. Clients send the largest 64-bit integer to mean "the end". */
@@ -45,8 +52,10 @@ function onRange(run: (call: Call, range: readonly Value[], list: List) => void)
   return (call) => {
     const first = integerAt(call, 2);
     const last = first === undefined ? undefined : integerAt(call, 3);
-    const list = last === undefined ? undefined : listOf(call);
-    if (last === undefined || list === undefined) return;
+    if (first === undefined || last === undefined) return;
+    const isHead = call.command.access === "read" && first >= 0 && last >= 0;
+    const list = listOf(call, isHead ? last + 1 : undefined);
+    if (list === undefined) return;
     run(call, list.items.slice(first, last === -1 ? undefined : last + 1), list);
   };
 }
@@ -103,15 +112,16 @@ const getRange = onRange(({ reply }, range) => {
 
 /** Redis looks at the key first, so a missing one hides a bad index. */
 const getItem: Run = (call) => {
-  const list = listOf(call);
+  const wanted = call.args.integer(2) ?? -1;
+  const list = listOf(call, wanted >= 0 ? wanted + 1 : undefined);
   if (list === undefined) return;
   const index = list.items.length === 0 ? 0 : integerAt(call, 2);
   if (index !== undefined) replyValue(call, list.items.at(index));
 };
 
 const getLength: Run = (call) => {
-  const list = listOf(call);
-  if (list !== undefined) call.reply.integer(list.items.length);
+  const found = findList(call);
+  if (found !== undefined) call.reply.integer(found.record ? lengthOfList(found.record) : 0);
 };
 
 export const listCommands: readonly Command[] = [

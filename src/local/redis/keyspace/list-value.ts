@@ -22,20 +22,29 @@ export function listValue(items: readonly Value[]): Value {
   return String.fromCharCode(arrayTag, items.length >> 8, items.length & 0xff) + items.join("");
 }
 
-/** Returns the first `count` items. A native client can store anything, so it stops at other bytes. */
+/** Returns the first `count` items. */
 export function listIn(record: StoredRecord, count: number = limits.redisListItemsMax): Value[] {
   const value = valueIn(record, stringName) ?? "";
-  const items: Value[] = [];
-  if (value.charCodeAt(0) !== arrayTag) return items;
-  for (let at = listHeaderBytes; at < value.length && items.length < count; ) {
+  const ends = endsIn(value, Math.min(count, limits.redisListItemsMax));
+  return ends.map((end, at) => value.slice(at === 0 ? listHeaderBytes : ends[at - 1], end));
+}
+
+export function lengthOfList(record: StoredRecord): number {
+  return endsIn(valueIn(record, stringName) ?? "", limits.redisListItemsMax).length;
+}
+
+/** Finds where each item ends. A native client can store anything, so it stops at other bytes. */
+function endsIn(value: Value, countMax: number): number[] {
+  const ends: number[] = [];
+  if (value.charCodeAt(0) !== arrayTag) return ends;
+  for (let at = listHeaderBytes; at < value.length && ends.length < countMax; ) {
     const tag = value.charCodeAt(at);
     const header = headerBytesOf(tag);
     let bytes = header === 1 ? tag & 0x1f : 0;
     for (let place = 1; place < header; place++) bytes = bytes * 256 + value.charCodeAt(at + place);
-    const end = at + header + bytes;
-    if (header === 0 || !(end <= value.length)) break;
-    items.push(value.slice(at, end));
-    at = end;
+    at += header + bytes;
+    if (header === 0 || !(at <= value.length)) break;
+    ends.push(at);
   }
-  return items;
+  return ends;
 }
