@@ -8,12 +8,12 @@ import {
   type CollectionKind,
   type Item,
   isItem,
-  itemNameOf,
+  isItemNamed,
   itemOf,
 } from "../keyspace/record-layout.ts";
 import { limits } from "../limits.ts";
 import { emptyText } from "../resp/stored-value.ts";
-import { type Index, stampSumModulus } from "./item-lookup.ts";
+import { addToStampSum, type Index } from "./item-lookup.ts";
 import { SortedItems } from "./sorted-items.ts";
 
 /** An item as one page has it. It never changes, so a copied list of them is a snapshot. */
@@ -165,7 +165,7 @@ export class IndexedItems implements Index {
     for (let at = 0; at < attributes.length; at++) {
       const attribute = attributes[at] as Attribute;
       if (isKeepMark(attribute)) continue;
-      stampSum = (stampSum + (attribute.stamp.time % stampSumModulus)) % stampSumModulus;
+      stampSum = addToStampSum(stampSum, attribute.stamp.time);
       if (isItem(this.kind, attribute)) after[at] = this.#versionOf(attribute, before[at]);
     }
     for (let at = 0; at < before.length; at++) {
@@ -177,7 +177,7 @@ export class IndexedItems implements Index {
       if (version !== undefined && version !== before[at]) this.#add(version);
     }
     page.versions = after;
-    this.stampSum = (this.stampSum + stampSumModulus + stampSum - page.stampSum) % stampSumModulus;
+    this.stampSum = addToStampSum(this.stampSum, stampSum - page.stampSum);
     page.stampSum = stampSum;
   }
 
@@ -186,7 +186,8 @@ export class IndexedItems implements Index {
     const { kind, hasContent } = this;
     const { stamp } = attribute;
     if (old !== undefined && compareStamps(stamp, old) === 0) {
-      if (old.name === (hasContent ? itemNameOf(kind, attribute) : attribute.name)) return old;
+      if (hasContent ? isItemNamed(kind, attribute, old.name) : attribute.name === old.name)
+        return old;
     }
     const { name, value, score } = hasContent
       ? itemOf(kind, attribute)

@@ -18,6 +18,11 @@ export interface Order {
 /** Sums of stamp times are taken modulo this. */
 export const stampSumModulus = 2 ** 32;
 
+/** Adds a stamp time or a difference of sums to a sum. A shift is far faster than `%` here. */
+export function addToStampSum(sum: number, time: number): number {
+  return (sum + (time >>> 0)) >>> 0;
+}
+
 /** The index of one paged collection. It is never stored or sent, but follows the records. */
 export interface Index {
   /** The id of the key's own record. */

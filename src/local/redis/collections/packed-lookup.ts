@@ -4,7 +4,7 @@ import type { KeyService } from "../../service.ts";
 import { childrenOf, pageGroupsOf } from "../keyspace/pages.ts";
 import { type CollectionKind, itemOf } from "../keyspace/record-layout.ts";
 import { limits } from "../limits.ts";
-import { type Index, stampSumModulus } from "./item-lookup.ts";
+import { addToStampSum, type Index } from "./item-lookup.ts";
 import { PackedItems, PackedLists, packedOverheadOf } from "./packed-items.ts";
 import { PartReader } from "./parts.ts";
 
@@ -214,8 +214,7 @@ export class PackedIndex implements Index {
     for (const item of items) contentBytes += item.name.length + valueBytesOf(item);
     this.size += items.length - before.size;
     this.#contentBytes += contentBytes - before.contentBytes;
-    this.stampSum =
-      (this.stampSum + stampSumModulus + stampSum - before.stampSum) % stampSumModulus;
+    this.stampSum = addToStampSum(this.stampSum, stampSum - before.stampSum);
     if (this.hasContent && this.isTooLarge) {
       this.hasContent = false;
       for (const each of this.#parts.values()) each.items = undefined;

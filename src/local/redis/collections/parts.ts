@@ -12,7 +12,7 @@ import type { KeyService } from "../../service.ts";
 import { treePrefix } from "../keyspace/key-ids.ts";
 import { chainOf, childOf, digitsOf, linksOf, pagesPrefixOf } from "../keyspace/pages.ts";
 import { type CollectionKind, isItem } from "../keyspace/record-layout.ts";
-import { stampSumModulus } from "./item-lookup.ts";
+import { addToStampSum, stampSumModulus } from "./item-lookup.ts";
 
 const partDigits = 3;
 const partsPerTree = 16 ** partDigits;
@@ -71,7 +71,7 @@ export class PartReader {
     this.#missing = undefined;
     for (const attribute of this.#attributesOf(tree, part)) {
       if (isKeepMark(attribute)) continue;
-      stampSum = (stampSum + (attribute.stamp.time % stampSumModulus)) % stampSumModulus;
+      stampSum = addToStampSum(stampSum, attribute.stamp.time);
       if (!isItem(this.#kind, attribute)) continue;
       latest.set(attribute.name, later(attribute, latest.get(attribute.name)));
     }

@@ -198,15 +198,19 @@ export function itemOf(kind: CollectionKind, attribute: Attribute): Item {
   return { name, value: emptyText, score: kind === "zset" ? scoreOf(value) : 0 };
 }
 
-/** The name of `itemOf`. It copies the value only if the name is stored there. */
-export function itemNameOf(kind: CollectionKind, attribute: Change): string {
+/** Whether `itemOf` would return this name. It copies the value only if the name is stored there. */
+export function isItemNamed(kind: CollectionKind, attribute: Change, item: string): boolean {
   const { name } = attribute;
-  if (name.startsWith(hashedPrefix)) return unpackItem(kind, name, attribute.value ?? emptyText)[0];
-  return kind === "hash" ? bytesOfKey(name) : name.slice(memberPrefix.length);
+  if (name.startsWith(hashedPrefix))
+    return unpackItem(kind, name, attribute.value ?? emptyText)[0] === item;
+  if (kind === "hash") return bytesOfKey(name) === item;
+  return name.length === memberPrefix.length + item.length && name.endsWith(item);
 }
 
 export function unpackItem(kind: CollectionKind, name: string, packed: Value): [string, Value] {
-  if (!name.startsWith(hashedPrefix)) return [itemNameOf(kind, { name, value: packed }), packed];
+  if (!name.startsWith(hashedPrefix)) {
+    return [kind === "hash" ? bytesOfKey(name) : name.slice(memberPrefix.length), packed];
+  }
   const raw = rawOf(packed);
   const start = raw.indexOf(":") + 1;
   const end = start + Number.parseInt(raw, 10);
