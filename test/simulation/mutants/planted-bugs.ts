@@ -911,6 +911,14 @@ const paths: readonly PlantedBug[] = [
     why: "without multicast nothing arrives by itself",
   },
   {
+    name: "wide records: a write keeps the cached totals and directory",
+    file: "core/store/packed/packed-sessions.js",
+    find: "this.#wide.set(record.row, record.totals);",
+    replace: "",
+    why: "a search reads the new attributes at the offsets of the old ones",
+    test: "property/wide-records",
+  },
+  {
     name: "new pages: an index names its key in place of the missing pages",
     file: "local/redis/collections/indexes.js",
     find: "new PageMissing(wanted, ids[0], index.id)",
