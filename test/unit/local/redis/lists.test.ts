@@ -103,7 +103,7 @@ test("pops, and pushes to the queues of known libraries, are refused and reporte
 
 test("a damaged list shows its items up to the damage", () => {
   const itemsIn = (value: string) =>
-    listIn({ attribute: (name: string) => (name === stringName ? { value } : undefined) } as never);
+    listIn({ peek: (name: string) => (name === stringName ? { value } : undefined) } as never);
   for (const rest of ["\x01", "\xa5b", "\xda\x00", "\xdb\xff\xff\xff\xffb"]) {
     assert.deepEqual(itemsIn(`\xdc\x00\x02\xa1a${rest}`), ["\xa1a"]);
   }
