@@ -124,8 +124,9 @@ function tellOutcomes(outcomes: ImportOutcomes): void {
   if (flushed === 0 || restored > 0) return;
   process.exitCode = 1;
   printError(
-    "sessioncast: nothing was restored. To undo the flush, empty the sidecars as the manual " +
-      "describes, and import the file again. That also undoes the logouts since the file was written",
+    "sessioncast: nothing was restored. To undo the flush, empty the sidecars (see " +
+      '"Empty the sidecars" in config/manual/migrating-from-redis.md), and import the file again. ' +
+      "That also undoes the logouts since the file was written",
   );
 }
 

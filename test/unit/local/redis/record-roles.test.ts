@@ -73,3 +73,16 @@ test("a late tombstone of another node spares a key that was created again", asy
     for (const side of sides) assert.equal(await side.connect()("GET", key), "new");
   }
 });
+
+/** The tags of virtual nodes are too close together for the test above to notice a floor with one. */
+test("all nodes end a record with the same floor", async (t) => {
+  const { sides, one } = virtualRedis(t);
+  await one("SET", "code", "old");
+  const { time: cutoff } = sides[0].node.replica.sessions.stamp(sides[0].node.now.wallMs);
+  const [first, second] = sides.map(({ node: { replica, now } }) => {
+    replica.sessions.destroyAsOf(replica.store.peek("code") ?? assert.fail(), cutoff, {}, now);
+    return replica.store.peek("code")?.floor;
+  });
+  assert.equal(first?.time, cutoff);
+  assert.deepEqual(first, second);
+});
