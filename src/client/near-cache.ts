@@ -55,8 +55,8 @@ export class NearCache {
     const maxCount = countOption("nearCache.maxCount", options.maxCount, anyCount);
     const maxBytes = sizeOption("nearCache.maxBytes", options.maxBytes);
     this.countMax = Math.min(maxCount, limits.trackedPerClientMax / 2);
+    // With the option `max`, the cache would wipe that many slots whenever it becomes empty.
     this.#entries = new LRUCache({
-      max: this.countMax,
       maxSize: maxBytes,
       sizeCalculation: ({ reply }) => reply.length + entryBytes,
     });
@@ -96,6 +96,7 @@ export class NearCache {
     const { stamp, expiresAt = Number.POSITIVE_INFINITY } = session;
     const entry: Entry = { reply, stamp, expiresAt, shared: undefined };
     this.#entries.set(id, entry);
+    if (this.#entries.size > this.countMax) this.#entries.pop();
     if (mutable) return session;
     entry.shared = deepFreeze(session) ? session : null;
     return entry.shared ?? this.#decode(id, reply);

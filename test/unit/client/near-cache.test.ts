@@ -196,3 +196,19 @@ test("a near cache without bounds is refused", () => {
     assert.rejects(connect({ socket: "/nowhere", nearCache: bad }), SessioncastError);
   }
 });
+
+test("emptying the cache costs by the copies that it has held, and not by maxCount", async (t) => {
+  const { client } = await served(t, { nearCache: { maxCount: 400_000, maxBytes: 9_999 } });
+  await client.create("only", {});
+  await client.get("only");
+  const { fill } = Array.prototype;
+  let slots = 0;
+  t.after(() => Object.assign(Array.prototype, { fill }));
+  Array.prototype.fill = function (this: unknown[], ...given: Parameters<typeof fill>) {
+    slots += this.length;
+    return fill.apply(this, given);
+  };
+  await client.destroy("only");
+  assert.equal(client.nearCacheStats?.count, 0);
+  assert.ok(slots < 100_000, `${slots} slots were wiped`);
+});
