@@ -14,7 +14,6 @@ const options = {
   all: { type: "boolean", describe: "Log everybody out, and delete all tokens and caches" },
   yes: { type: "boolean", describe: "With --all: do not ask first" },
 } as const;
-const ownerAdvice = "The app's store must set the option owner. If it has a prefix, pass --prefix";
 const redisAdvice =
   "Sessions of Redis clients have no owner, so this command does not find them. End those in the " +
   "app, or one by one with sessioncast destroy";
@@ -30,7 +29,7 @@ export const logoutCommand: Command<typeof options, { owner?: string }> = {
     yargs
       .positional("owner", {
         type: "string",
-        describe: "The user, as the app sets it in the owner option",
+        describe: "The user's id, as the app keeps it in the session",
       })
       .example("$0 logout ada", "log this user out everywhere")
       .example("$0 logout ada --except cart-1", "keep this one session")
@@ -41,10 +40,10 @@ export const logoutCommand: Command<typeof options, { owner?: string }> = {
       throw new UsageError("--all ends every session, so it takes no owner, --prefix or --except");
     }
     if (owner === undefined) throw new UsageError("name a user, or pass --all for everybody");
+    const { ownerAdvice, ownerNamesOf } = await import("../session-ids/owner-names.ts");
     const outcome = await withClient(socket, async (client) => {
       const stays = except === undefined ? undefined : await resolveId(client, except);
       const end = (name: string) => client.destroyAll({ owner: name, except: stays, ack: "all" });
-      const { ownerNamesOf } = await import("../session-ids/owner-names.ts");
       const [likeliest = owner, other] = ownerNamesOf({ owner, prefix });
       const own = await end(likeliest);
       if (other === undefined || own.count > 0) return own;

@@ -98,8 +98,9 @@ export async function findStory(
   const known = matches.filter(isKnown);
   const live = known.filter(isLive);
   const certain = known.filter(({ isCertain }) => isCertain);
-  const best =
-    certain.find(isLive) ?? certain[0] ?? meantOf(matches) ?? live[0] ?? known[0] ?? matches[0];
+  const found = certain.find(isLive) ?? certain[0] ?? meantOf(matches) ?? live[0] ?? known[0];
+  // The operator would not recognize an unknown id under a prefix that is only a guess.
+  const best = found ?? matches.find(({ prefix }) => prefix === "") ?? matches[0];
   if (best === undefined)
     throw new OperatorError("E_SESSION_ID", "this is too long for an id", formsFor(sought));
   if (known.length === 0)

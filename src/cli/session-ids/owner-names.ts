@@ -9,6 +9,11 @@ export interface User {
   readonly socket?: string | undefined;
 }
 
+/** What to check if a name leads to no session. A support ticket rarely has the user's id. */
+export const ownerAdvice =
+  "Give the user's id exactly as the app keeps it in the session; sessioncast list shows examples. " +
+  "If the store has a prefix, pass --prefix. If list shows no owners, set the store's option owner";
+
 const betterAuthIdLengthMax = 64;
 const ownerBytesMax = 255;
 

@@ -107,6 +107,10 @@ test("why --owner shows each way in which a Passport user was logged out, once",
   assert.match(text, /^Sessions of Redis clients have no owner/m);
   assert.deepEqual(await endingsOf(one, "bob", "--prefix", "shop"), []);
   assert.match(await run(one, "why", "--owner", "ada"), /^ada has 0 active .*pass --prefix/s);
+  const ofName = ["Ada Lovelace", "--prefix", "shop"];
+  assert.match(await run(one, "why", "--owner", ...ofName), /^Give the user's id exactly as/m);
+  const { stderr } = await runCommand(["logout", ...ofName, "--socket", one.socket]);
+  assert.match(stderr, /^Give the user's id exactly as/);
 
   await run(three, "logout", "--all", "--yes");
   const ofBob = await endingsOf(three, "bob", "--prefix", "shop");

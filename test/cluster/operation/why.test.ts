@@ -40,6 +40,20 @@ test("any node reports what happened to a session, and which nodes hold it", asy
   await told("third", /^third is active\ncreated .*on one\n/);
 });
 
+test("a user's name is not shown as a key under the prefix of a logout rule", async (t) => {
+  const cluster = await ProcessCluster.open();
+  t.after(() => cluster.close());
+  const one = await cluster
+    .add("one", {
+      SESSIONCAST_LOCAL_REDIS_SOCKET: join(cluster.directory, "redis.sock"),
+      SESSIONCAST_LOCAL_REDIS_LOGOUT_RULES: "never=shop:sess:*",
+    })
+    .start();
+  const { stdout, stderr } = await runCommand(["why", "ada", "--full", "--socket", one.socket]);
+  assert.match(stdout, /^no node has heard of ada since /);
+  assert.match(stderr, /^To look up a user, run sessioncast why --owner USER\nGive the id/);
+});
+
 test("a Spring session that a login has renamed is not taken for a logout", async (t) => {
   const cluster = await ProcessCluster.open();
   t.after(() => cluster.close());

@@ -7,7 +7,7 @@ import type { OwnerStory } from "../../../daemon/stats/owner-story.ts";
 import type { Fields } from "../../../monitor/report-fields.ts";
 import { count } from "../../output/format.ts";
 import { parallelAsksMax } from "../../session-ids/find-session.ts";
-import { listOfUser, ownerNamesOf, type User } from "../../session-ids/owner-names.ts";
+import { listOfUser, ownerAdvice, ownerNamesOf, type User } from "../../session-ids/owner-names.ts";
 import { endingText, formatStory, formatTime, isoTime, storyJson } from "./story.ts";
 
 /** The story of each live session wakes every peer. */
@@ -88,8 +88,7 @@ function remarksOn(told: UserStory, nowMs: number): string[] {
     told.hasBackingStore &&
       "Sessions that expired while only the backing store held them are not shown.",
     "Sessions of Redis clients have no owner, so they are not shown. Ask for those by their cookies.",
-    sessions.length + endings.length === 0 &&
-      "A store for Node must set the option owner. If it has a prefix, pass --prefix.",
+    sessions.length + endings.length === 0 && `${ownerAdvice}.`,
   ];
   return remarks.filter((remark) => typeof remark === "string");
 }

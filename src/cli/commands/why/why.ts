@@ -42,8 +42,10 @@ async function showSession(sought: Sought & Shown): Promise<void> {
   );
   if (json) printJson(storyJson(story, id, full));
   else if (!isHidden) print(formatStory(story, { id, isFull: full, nowMs: Date.now() }));
-  const ofUsers = story.state === "unknown" && !isHidden ? ". For a user, pass --owner" : "";
-  if (!json && advice !== undefined) printError(advice + ofUsers);
+  if (json || advice === undefined) return;
+  if (story.state === "unknown" && !isHidden)
+    printError("To look up a user, run sessioncast why --owner USER");
+  printError(advice);
 }
 
 async function showUser(user: User & Shown): Promise<void> {
