@@ -28,7 +28,7 @@ export function formatOverview(stats: Stats): string {
     ...(shown.length === 0 ? [] : ["", formatPeers(shown, table)]),
     ...(more === 0 ? [] : [`and ${more} more: sessioncast peers`]),
     "",
-    "All counters: sessioncast stats --all",
+    "All counters: sessioncast stats --all. More checks: sessioncast doctor",
   ].join("\n");
 }
 
@@ -47,10 +47,12 @@ export function formatHeading(
     readonly state: string;
     readonly warnings: readonly unknown[];
   },
-  noun = "warning",
+  noun: "warning" | "problem" = "warning",
 ): string {
   const faults = warnings.length;
-  const trouble = faults === 0 ? "no problems found" : `${count(faults, noun)}:`;
+  // A node without warnings can still have a problem that only doctor finds.
+  const none = noun === "warning" ? "no warnings" : "no problems found";
+  const trouble = faults === 0 ? none : `${count(faults, noun)}:`;
   const what = states[state] ?? `is ${state}`;
   return printable(`${node} of cluster ${cluster} ${what}; ${trouble}`);
 }

@@ -35,7 +35,7 @@ test("the overview shows health, contents and peers", () => {
   assert.equal(
     formatOverview(stats),
     [
-      "a of cluster shop is ready; no problems found",
+      "a of cluster shop is ready; no warnings",
       "",
       "sessions  3, in 64 MiB of 256 MiB",
       "memory    100 MiB",
@@ -47,7 +47,7 @@ test("the overview shows health, contents and peers", () => {
       "c     down   -         100 ms ago",
       "b     up     the same  100 ms ago",
       "",
-      "All counters: sessioncast stats --all",
+      "All counters: sessioncast stats --all. More checks: sessioncast doctor",
     ].join("\n"),
   );
 });
