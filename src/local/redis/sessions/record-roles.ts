@@ -30,6 +30,7 @@ const lockWord = /(?:^|[:_.-])(?:lock|mutex)s?(?:$|[:_.-])/i;
 const loginName = /sess|token|auth|login|ticket|(?<![a-z])sid(?![a-z])/i;
 /** Some random ids change their class of characters less often than `mayNameSession` demands. */
 const finalId = new RegExp(`(?<![\\w-])${noWords}[\\w-]{${limits.redisPlainIdCharsMin},}$`);
+const longWords = new RegExp(`[A-Za-z\\d]{${limits.redisRandomIdCharsMin},}`, "g");
 /** The holder of a lock is a number, a word or a token, perhaps as JSON or PHP. */
 const holderText = /^[\w.:|+/=@ ";-]*$/;
 
@@ -74,14 +75,23 @@ function hasSessionName(key: string, rules: LogoutRules): boolean {
 function isHeldLock(key: string, record: StoredRecord, rules: LogoutRules): boolean {
   if (!isKey(record) || !isLockKey(key, record, rules)) return false;
   if (rules.isSessionLock(key)) return true;
-  // A random id may contain these letters by chance.
-  if (rules.isSession(key)) return lockWord.test(key);
-  if (lockName.test(key) || !hasSessionName(key, rules)) return true;
-  if (loginName.test(key)) return false;
+  if (lockWord.test(key)) return true;
+  if (rules.isSession(key)) return false;
+  const name = withoutIds(key);
+  if (lockName.test(name)) return true;
   const { expiry } = record;
-  const ttlMs = expiry.idleDeadlineMs - stampWallMs(expiry.stamp.time);
+  const ttlMs = isFixed(expiry) ? expiry.idleDeadlineMs - stampWallMs(expiry.stamp.time) : 0;
+  const isLasting = ttlMs > limits.redisHeldLockTtlMsMax;
+  if (!hasSessionName(key, rules)) return !(isLasting && loginName.test(name));
+  if (isLasting || loginName.test(name)) return false;
   if (isFixed(expiry) && ttlMs < limits.redisSessionTtlMsMin) return true;
-  return !record.some(
-    ({ name, value }) => name !== keyName && !holderText.test(rawOf(value ?? "")),
-  );
+  return !record.some((each) => each.name !== keyName && !holderText.test(rawOf(each.value ?? "")));
+}
+
+/** A random id may contain any word by chance. Only a `Lock` at its end is taken for a part of the name. */
+function withoutIds(key: string): string {
+  return key.replace(longWords, (word) => {
+    if (!looksRandom(word, limits.redisRandomIdMixesMin)) return word;
+    return word.endsWith("Lock") ? "Lock" : "";
+  });
 }
