@@ -17,6 +17,11 @@ interface Given {
 /** A script that has forgotten `--yes` must not hang on an open pipe. */
 const pipedAnswerMsMax = 10_000;
 
+/** No node can tell whether a server was stopped long ago, so this is no failure. */
+const evictedAdvice =
+  "Every node has evicted sessions. If a server is stopped now, its disk may still have some of " +
+  "them: repeat the command when that server is back.";
+
 export async function logOutAll({ socket, json, yes }: Given): Promise<void> {
   printError(await describeLoss(socket));
   if (!yes && !(await isConfirmed())) {
@@ -25,6 +30,7 @@ export async function logOutAll({ socket, json, yes }: Given): Promise<void> {
   const { job, isOver, ...report } = await follow(socket);
   if (json) printJson(report);
   else print(`ended ${amountOf(report)} on ${count(report.nodes, "node")}`);
+  if (report.hasEvicted) printError(evictedAdvice);
   if (report.complete) return;
   process.exitCode = 1;
   for (const advice of adviceOn(report)) {

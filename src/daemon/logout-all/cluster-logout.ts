@@ -26,6 +26,8 @@ export interface LogoutReport extends Readonly<Ended>, Missed {
   readonly nodes: number;
   /** Whether the backing store may still have sessions. */
   readonly isStoreMissed: boolean;
+  /** Whether every node has evicted sessions. Those have no tombstones, and a stopped server may have them. */
+  readonly hasEvicted: boolean;
   readonly complete: boolean;
 }
 
@@ -85,6 +87,7 @@ class ClusterLogout {
       nodes: states.filter(({ memory }) => memory === "done").length,
       ...missed,
       isStoreMissed,
+      hasEvicted: this.#hasEvicted(),
       complete: isOver && !isStoreMissed && Object.values(missed).flat().length === 0,
     };
   }
@@ -144,6 +147,19 @@ class ClusterLogout {
     return state === "outdated" ? undefined : state;
   }
 
+  #hasEvicted(): boolean {
+    return [...this.#states.values()].every((state) => state !== "outdated" && state.hasEvicted);
+  }
+
+  /** The nodes that have lately been stopped. The peer table soon forgets them. */
+  #stopped(): string[] {
+    const left = [...this.#parts.driver.replica.peers.all()].filter(
+      ({ state, name }) => state === "left" && name !== "",
+    );
+    const takingPart = new Set(this.#names.values());
+    return left.map(({ name }) => name).filter((name) => !takingPart.has(name));
+  }
+
   #isUp(boot: BootId): boolean {
     const { replica } = this.#parts.driver;
     return boot === replica.boot || [...replica.peers.up()].some((peer) => peer.boot === boot);
@@ -164,6 +180,7 @@ class ClusterLogout {
       else if (this.#isUp(boot) && this.#states.has(boot)) unfinished.push(name);
       else unreachable.add(name);
     }
+    if (this.#hasEvicted()) for (const name of this.#stopped()) unreachable.add(name);
     return { unreachable: [...unreachable], outdated, unfinished };
   }
 }

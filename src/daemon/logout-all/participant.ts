@@ -21,6 +21,8 @@ export interface Order {
 export interface NodeState extends Ended, Record<Place, WalkState> {
   readonly steps: number;
   readonly hasStore: boolean;
+  /** Whether it has evicted records that no tombstone has ended. */
+  readonly hasEvicted: boolean;
 }
 
 const idle = { sessions: 0, otherKeys: 0, memory: "due", store: "due", steps: 0 } as const;
@@ -64,14 +66,15 @@ export class Participant {
   follow({ cutoff, walker, place = "memory" }: Order): NodeState {
     const { replica } = this.#parts.driver;
     const hasStore = replica.backing !== undefined;
+    const hasEvicted = !hasStore && replica.store.isIncomplete;
     const logout = this.#logoutFor(cutoff);
-    if (logout === undefined) return { ...idle, hasStore };
+    if (logout === undefined) return { ...idle, hasStore, hasEvicted };
     clearTimeout(this.#silence);
     this.#silence = setTimeout(() => void this.#finish(logout), limits.logoutAllSilenceMs).unref();
     // A joining node still gets records from its disk and its peers.
     const mayWalk = replica.state !== "joining" && (hasStore || place === "memory");
     if (walker === replica.boot && mayWalk) void logout.walk(place);
-    return { ...logout.ended, ...logout.walks, steps: logout.steps, hasStore };
+    return { ...logout.ended, ...logout.walks, steps: logout.steps, hasStore, hasEvicted };
   }
 
   /** A later cutoff covers an earlier one. Returns undefined while this node has another time. */

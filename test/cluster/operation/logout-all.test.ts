@@ -194,6 +194,33 @@ test("sessions that the only node has evicted do not return from its disk", asyn
   assert.equal(await countAlive(node, ids), 0);
 });
 
+test("a stopped server is named if only its disk may have sessions that the others have evicted", async (t) => {
+  const site = await DiskSite.open();
+  t.after(() => site.close());
+  const settings = { SESSIONCAST_SESSIONS_COUNT_MAX: "100" };
+  const running = await site.add("running", settings).start();
+  const stopped = await site.add("stopped", settings).start();
+  await site.cluster.converged();
+  await logIn(running, 20);
+  await stopped.kill();
+  const whole = await logOutAll(running);
+  assert.equal(whole.code, 0, "the tombstones end all that the stopped server has");
+  assert.doesNotMatch(whole.stderr, /evicted/);
+
+  await stopped.start();
+  await site.cluster.converged(0);
+  const ids = await logIn(running, 80);
+  await stopped.kill();
+  await logIn(running, 100);
+  const { code, stderr } = await logOutAll(running);
+  assert.equal(code, 1);
+  assert.match(stderr, /Unreachable: stopped\. Repeat the command/);
+  assert.match(stderr, /Every node has evicted sessions\. If a server is stopped now/);
+  await stopped.start();
+  await eventually(async () => (await logOutAll(running)).code === 0, "the repeat succeeds");
+  assert.equal(await countAlive(stopped, ids), 0);
+});
+
 test("while a member is away, it ends what it can and says when to repeat it", async (t) => {
   const { site, first, second } = await openPair(t, { hasDisks: true });
   const ids = await logIn(first, 20);
