@@ -9,6 +9,7 @@ import session from "express-session";
 import { SessioncastStore } from "../../../src/adapters/express.ts";
 import { CookieJar } from "../../support/frameworks/cookie-jar.ts";
 import { listen } from "../../support/frameworks/framework-sites.ts";
+import { codeIn, procedure } from "../../support/procedures.ts";
 import { backedSite, patiently } from "../../support/processes/backed-site.ts";
 import { runCommand } from "../../support/processes/command-line.ts";
 import { releaseBin, withoutCommit } from "../../support/processes/old-release.ts";
@@ -52,11 +53,15 @@ async function endingsOf(node: SidecarProcess, ...words: string[]): Promise<stri
 }
 
 /** A Passport app beside this sidecar. Returns its origin. */
-function serve(t: TestContext, { socket }: SidecarProcess): Promise<string> {
+function serve(
+  t: TestContext,
+  { socket }: SidecarProcess,
+  secret = "of the test",
+): Promise<string> {
   const owner = (values: { passport?: { user: string } }) => values.passport?.user;
   const store = new SessioncastStore({ socket, timeoutMs: 60_000, owner, prefix: "shop" });
   t.after(() => store.close());
-  const plain = session({ store, secret: "of the test", resave: false, saveUninitialized: false });
+  const plain = session({ store, secret, resave: false, saveUninitialized: false });
   const app = express().use(store.consistent(plain), passport.session());
   app.use(async (request, response) => {
     const [, action = "", user = ""] = request.path.split("/");
@@ -118,6 +123,21 @@ test("why --owner shows each way in which a Passport user was logged out, once",
 
   await one.kill("SIGKILL");
   assert.match(await run(two, "why", "--owner", "ada", "--prefix", "shop"), /^No reply from one,/m);
+});
+
+test("after a leak of the cookie secret, the manual's steps end the old sessions", async (t) => {
+  const { text } = procedure("config/manual/operating.md", "Log everybody out", [1, 0]);
+  const node = await (await open(t)).add("one").start();
+  const active = async () => idsOf(await json(node, "why", "--owner", "ada", "--prefix", "shop"));
+  const [leaked, renewed] = [await serve(t, node, "leaked"), await serve(t, node, "new")];
+  const ada = new CookieJar();
+  await ada.visit(`${leaked}/login/ada`);
+  assert.equal((await ada.visit(renewed)).body, null);
+  assert.equal((await active()).length, 1, "a new secret ends no session");
+  await run(node, ...codeIn(text, "logout --all").split(" ").slice(1), "--yes");
+  assert.deepEqual(await active(), []);
+  await ada.visit(`${renewed}/login/ada`);
+  assert.equal((await ada.visit(renewed)).body, "ada");
 });
 
 test("why --owner shows expiries, new ids, and evictions that no node has made up for", async (t) => {
