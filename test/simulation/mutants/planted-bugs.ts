@@ -916,7 +916,7 @@ const paths: readonly PlantedBug[] = [
     find: "this.#wide.set(record.row, record.totals);",
     replace: "",
     why: "a search reads the new attributes at the offsets of the old ones",
-    test: "property/wide-records",
+    test: "unit/local/redis/collection-costs",
   },
   {
     name: "new pages: an index names its key in place of the missing pages",
