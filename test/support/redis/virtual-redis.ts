@@ -10,6 +10,7 @@ import {
   type RedisServerOptions,
 } from "../../../src/local/redis/server/redis-server.ts";
 import { originOf } from "../../../src/local/redis/sessions/record-origins.ts";
+import type { StartHold } from "../../../src/local/start-hold.ts";
 import { FakeSocket } from "../client/fake-socket.ts";
 import { noiseBytes } from "../generators/noise.ts";
 import { limits } from "../limits.ts";
@@ -33,8 +34,9 @@ export function virtualRedis(
   cluster.advance(3_000 + limits.cautionMs);
   assert(cluster.ready);
 
-  function serve(node: VirtualNode) {
-    const service = virtualService(cluster, node);
+  function serve(node: VirtualNode, hold?: StartHold) {
+    const plain = virtualService(cluster, node);
+    const service = hold?.around(plain) ?? plain;
     const server = new RedisServer({ path: "", service, ...options });
     t.after(() => server.close());
     // Its timer is real, so on a slow machine it would scan the backing store in the middle of a test.

@@ -25,10 +25,13 @@ export class RecordLoader {
     this.#needsFlushes = service.backing !== undefined;
   }
 
-  /** While the backing store is down, the flushes that this node knows of must suffice. */
+  /**
+   * While the backing store is down, the flushes that this node knows of must suffice. Only an attempt
+   * to load them ends the need, since a command may wait until the backing store is up, as at the start.
+   */
   checkFlushes(): void {
     const { backing } = this.#service;
-    this.#needsFlushes = backing?.isReachable() === true && !backing.isValid(flushesId);
+    this.#needsFlushes ||= backing?.isReachable() === true && !backing.isValid(flushesId);
   }
 
   readonly hasDoubt = (id: string): boolean => this.#isDoubted(id, "read");

@@ -5,6 +5,7 @@ import type { Backing } from "../../../../src/core/backing/backing.ts";
 import type { Store } from "../../../../src/core/store/store.ts";
 import { walkState } from "../../../../src/disk/state-walk.ts";
 import type { SessionService } from "../../../../src/local/service.ts";
+import { StartHold } from "../../../../src/local/start-hold.ts";
 import { wholeDelta } from "../../../../src/session/record.ts";
 import { deltaCodec } from "../../../../src/wire/delta-codec.ts";
 import { idOf } from "../../../support/generators/session-id.ts";
@@ -444,6 +445,31 @@ test("SCAN, KEYS, DBSIZE and flushes cover what no node holds", async (t) => {
   const fresh = restart(0);
   await fresh("SELECT", 3);
   assert.deepEqual([await fresh("GET", "a"), await fresh("DBSIZE")], [null, ":0"]);
+});
+
+test("a read that arrives before a starting node reaches its backing store sees the flushes", async (t) => {
+  const { one, cluster, backing, serve } = backed(t);
+  await one("SET", login, "ada", "EX", 600);
+  await one("FLUSHDB");
+  cluster.advance(limits.backingTakeoverMs);
+  for (const node of cluster.nodes) node.kill();
+  backing.reaches = () => false;
+  const node = cluster.node(0);
+  node.start();
+  const read = serve(node, new StartHold(() => false)).connect()("GET", login);
+  backing.reaches = () => true;
+  assert.equal(await read, null);
+});
+
+test("a node that has missed a flush finds it in the backing store, also for a lone command", async (t) => {
+  const { one, two, cluster } = backed(t);
+  await one("SET", login, "ada", "EX", 600);
+  assert.equal(await two("GET", login), "ada");
+  cluster.linked = () => false;
+  cluster.advance(30_000);
+  await one("FLUSHDB");
+  cluster.advance(limits.backingValidMs + 5_000);
+  assert.equal(await two("GET", login), null);
 });
 
 test("the last node saves everything before it stops, even after an outage", async (t) => {
