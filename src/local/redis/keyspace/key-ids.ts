@@ -24,7 +24,7 @@ export const chainMark = "\0page";
 const ownIds = /^sessioncast\.(?:db(\d\d?)([:#])|tree:|page:|flushes$)/;
 const surrogateBase = 0xdc00;
 const loneSurrogate = /\p{Surrogate}/u;
-const nonAscii = /[^\p{ASCII}]/u;
+const nonAscii = /[\x80-\uffff]/;
 
 export function isPageId(id: string): boolean {
   return id.startsWith(pagePrefix) || id.startsWith(treePrefix);

@@ -237,9 +237,10 @@ export class Keyspace {
 
   /** `expiresAtMs` is in milliseconds since 1970, and 0 means never. */
   expire({ id, held }: Entry, expiresAtMs: number): void {
-    const edit = { begins: false, keeps: "all", attributes: [], expiresAtMs } as const;
     const chain = chainOf(this.keys, held);
-    this.keys.edit(id, held, { ...edit, mayRenew: chain.length === 0 });
+    const mayRenew = chain.length === 0;
+    const edit = { begins: false, keeps: "all", attributes: [], expiresAtMs, mayRenew } as const;
+    this.keys.edit(id, held, edit);
     for (const page of chain) this.keys.edit(page, this.keys.lookUp(page, true), edit);
   }
 

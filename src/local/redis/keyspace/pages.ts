@@ -15,7 +15,7 @@ import type { Value } from "../../../session/record.ts";
 import type { KeyService } from "../../service.ts";
 import { storedValue } from "../resp/stored-value.ts";
 import { chainMark, isPageId, pagePrefix, reservedPrefix, treePrefix } from "./key-ids.ts";
-import { isMarked, kindOf } from "./record-layout.ts";
+import { isMarked, isSet, kindOf } from "./record-layout.ts";
 
 /** This attribute of a page holds its key's id. RENAME updates it only in a tree's top page. */
 export const ownerIdName = `${reservedPrefix}of`;
@@ -101,7 +101,7 @@ function chainId(id: string, index: number): string {
 /** Returns the ids of a key's chain, including evicted pages. */
 export function chainOf(keys: KeyService, { record }: Held): string[] {
   const ids: string[] = [];
-  if (record.id.startsWith(reservedPrefix)) return ids;
+  if (!isSet(record) || record.id.startsWith(reservedPrefix)) return ids;
   const kind = kindOf(record);
   if ((kind !== "set" && kind !== "zset") || isMarked(record)) return ids;
   for (;;) {
