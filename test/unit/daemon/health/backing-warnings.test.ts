@@ -20,7 +20,9 @@ test("the warning about a single loss lasts until its shipped alert has fired", 
   } as unknown as BackingLink;
   const rules = readFileSync("config/prometheus-alerts.yaml", "utf8");
   for (const code of ["backing_too_old", "backing_rolled_back", "backing_unreadable"]) {
-    const rule = new RegExp(`severity="${severityOf(code)}".*\\n *for: (\\d+)m`);
+    const rule = new RegExp(
+      `expr:[>\\s-]+sessioncast_warning.severity="${severityOf(code)}".*\\n(?: *unless .*\\n)? *for: (\\d+)m`,
+    );
     const [, minutes] = rule.exec(rules) ?? assert.fail(code);
     const warnings = new BackingWarnings();
     const isShown = (atMinutes: number) =>
