@@ -159,7 +159,7 @@ test("a crash excuses the renewals of its last second", () => {
 
 test("a crash does not excuse an older renewal that was never sent", () => {
   const { cluster, writer, ask, crash, verdict } = renewingUser();
-  Object.assign(writer.life?.replica.renewals ?? {}, { flush: () => {} });
+  Object.assign(writer.life?.replica.renewals ?? {}, { beginBatch: () => {} });
   ask("renew");
   cluster.pass(1_001);
   crash();
