@@ -53,9 +53,11 @@ export class Messages {
   constructor(parts: Parts) {
     this.#parts = parts;
     this.#counters = parts.counters.messages;
-    // Questions wait at the write barrier too, or they would release earlier messages too soon.
-    const send = (text: Uint8Array, nowMs: number) =>
-      this.publish(questionChannel, text, nowMs, () => {});
+    const send = (text: Uint8Array, followsWrites: boolean, nowMs: number) => {
+      // A question that passed the write barrier would release earlier messages too soon.
+      const waits = followsWrites || this.#released < this.#end;
+      this.publish(questionChannel, text, nowMs, waits ? () => {} : undefined);
+    };
     this.questions = new Questions({ boot: parts.boot, peers: parts.peers, send });
   }
 

@@ -37,8 +37,8 @@ interface Open {
 type Answerer = (question: Uint8Array, asker: Peer) => Uint8Array;
 
 interface Parts extends Uses<"boot" | "peers"> {
-  /** Sends a message on `questionChannel`. */
-  send(text: Uint8Array, nowMs: number): void;
+  /** Sends a message on `questionChannel`. `followsWrites`: peers get this node's writes first. */
+  send(text: Uint8Array, followsWrites: boolean, nowMs: number): void;
 }
 
 /** Asks all peers for information that only they have, such as the number of their subscribers. */
@@ -74,7 +74,7 @@ export class Questions {
       this.#last = (this.#last + 1) >>> 0;
       const untilMs = nowMs + limits.questionMsMax;
       this.#open.set(this.#last, { awaited, answers: [], from: [], untilMs, done, mayAnswer });
-      this.#send(topic, this.#last, boot, question, nowMs);
+      this.#parts.send(textOf(topic, this.#last, boot, question), followsWrites(topic), nowMs);
     }
   }
 
@@ -84,8 +84,9 @@ export class Questions {
     const content = text.subarray(headBytes);
     const asker = String.fromCharCode(...text.subarray(bootAt, headBytes));
     if (text[0] !== answerKind) {
-      const answer = this.#answerers.get(text[0] ?? 0)?.(content, peer) ?? new Uint8Array(0);
-      this.#send(answerKind, number, peer.boot, answer, nowMs);
+      const topic = text[0] ?? 0;
+      const answer = this.#answerers.get(topic)?.(content, peer) ?? new Uint8Array(0);
+      this.#parts.send(textOf(answerKind, number, peer.boot, answer), followsWrites(topic), nowMs);
     } else if (asker === this.#parts.boot) {
       const open = this.#open.get(number);
       if (!open?.awaited.delete(peer)) return;
@@ -106,13 +107,18 @@ export class Questions {
       done(answers, from);
     }
   }
+}
 
-  #send(kind: number, number: number, asker: BootId, content: Uint8Array, nowMs: number): void {
-    const text = new Uint8Array(headBytes + content.length);
-    text[0] = kind;
-    new DataView(text.buffer).setUint32(1, number);
-    text.set(bytesOf(asker), bootAt);
-    text.set(content, headBytes);
-    this.#parts.send(text, nowMs);
-  }
+/** Every start asks for the writers. That must not count as a write, nor make a node wait for its peers. */
+function followsWrites(topic: number): boolean {
+  return topic !== Topic.writers;
+}
+
+function textOf(kind: number, number: number, asker: BootId, content: Uint8Array): Uint8Array {
+  const text = new Uint8Array(headBytes + content.length);
+  text[0] = kind;
+  new DataView(text.buffer).setUint32(1, number);
+  text.set(bytesOf(asker), bootAt);
+  text.set(content, headBytes);
+  return text;
 }
