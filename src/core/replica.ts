@@ -287,7 +287,8 @@ export class Replica {
     const { outgoing, heartbeats, rateControl, replication, backing, budget, soleWrites } =
       this.#parts;
     rateControl.tick(this.#receivers, monotonicMs);
-    const isQuietBeat = monotonicMs >= heartbeats.dueMs && !outgoing.pending;
+    const hasOnlyRenewals = !outgoing.pending;
+    const isQuietBeat = monotonicMs >= heartbeats.dueMs && hasOnlyRenewals;
     const hasWaitedLong = heartbeats.isInStep && this.renewals.size > 0;
     const isBatchDue = heartbeats.takeRenewals(now, this.renewals.isBusy);
     if (isBatchDue) this.renewals.beginBatch(now.wallMs);
@@ -301,7 +302,7 @@ export class Replica {
     if (isBatchDue && hasWaitedLong)
       this.store.journal.backdate(monotonicMs - limits.heartbeatStepMs);
     // The barrier reveals the loss of its writes, and renewals can wait for a regular heartbeat.
-    const isWatched = this.barrier.awaitsAll || isQuietBeat;
+    const isWatched = this.barrier.awaitsAll || hasOnlyRenewals;
     if (hasSent && !isWatched) heartbeats.dataSent(monotonicMs);
   }
 

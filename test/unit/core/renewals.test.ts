@@ -84,7 +84,11 @@ test("many sessions that are each renewed again and again are sent once, in slic
     await Promise.all(keys.map((key) => one("EXPIRE", key, seconds)));
   const last = keys.at(-1);
   const renewed = await endOf(one, last);
-  cluster.advance(1_100);
+  assert(cluster.advanceUntil(() => replica.renewals.size === 0, 1_100));
+  // The slices bring no heartbeat forward, which would end the next batch early.
+  await Promise.all(keys.slice(0, 100).map((key) => one("EXPIRE", key, 1_804)));
+  cluster.advance(100);
+  assert.equal(replica.renewals.size, 100);
   assert.equal(counters.stream.renewalsSent - before, keys.length);
   assert.equal(Math.max(...slices), limits.renewalSliceMax);
   assert.equal(await endOf(two, last), renewed);
