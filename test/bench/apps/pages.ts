@@ -54,8 +54,8 @@ const sessionsBytesMax = 32 * 1_024 * 1_024;
  * The pages of an app as its session library serves them, on hosts with an MTU of 1500: two sealed
  * sidecars, and Redis with a replica, in turns.
  *
- * CPU limits the result. The app and both sidecars share the cores, and work in turns while a batch
- * waits for its receipt. The time is spread over parsing, merging, making differences, sealing and
+ * CPU limits the result. The app's Redis client sends its next batch only when the last is answered, so
+ * the times of the app, the sidecar and its peer add up. The time is spread over parsing, merging, making differences, sealing and
  * system calls. A value that changes throughout is sent whole, and then datagrams are the limit:
  * Node seals and sends each by itself, where TCP hands the kernel many segments at once. Holding
  * writes back until the last ones are confirmed (Nagle's algorithm) gains nothing that can be

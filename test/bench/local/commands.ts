@@ -3,7 +3,8 @@
  * in turns. Both are reached through a Unix socket, and only the sidecar's writes wait for the copy.
  *
  * Commands that arrive one by one are limited by the system calls of the socket, which cost Node more
- * than Redis. In pipelines, and for writes, the limit is the sidecars' own work for each record.
+ * than Redis. In pipelines, and for writes, the limit is the sidecars' own work for each record, whose
+ * profile is flat. A command under a lease also shares a round of sealed datagrams with only about ten others.
  */
 import { execFile } from "node:child_process";
 import { join, resolve } from "node:path";
@@ -63,6 +64,7 @@ const [addMember, addScored] = [
   ["SADD", "members", any],
   ["ZADD", "scores", any, any],
 ];
+const takeForGood = ["SET", `taken:${any}`, "token", "NX", "EX", "1800"];
 const pipelined = ["-P", "16"];
 
 const rows: Readonly<Record<string, Row>> = {
@@ -88,7 +90,11 @@ const rows: Readonly<Record<string, Row>> = {
     fill: save,
   },
   setex: { title: "`SETEX` of 2 kB", command: save },
-  "set-nx": { title: "`SET NX`", command: ["SET", `lock:${any}`, "token", "NX", "PX", "50"] },
+  "set-nx": {
+    title: "`SET NX` of a free key",
+    command: ["SET", `lock:${any}`, "token", "NX", "PX", "50"],
+  },
+  "set-nx-denied": { title: "`SET NX` of a taken key", command: takeForGood, fill: takeForGood },
   del: { title: "`DEL` of an unknown key", command: ["DEL", `gone:${any}`] },
   hgetall: { title: "`HGETALL`", command: ["HGETALL", hash], fill: ["HSET", hash, ...fields] },
   hset: {
