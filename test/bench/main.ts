@@ -31,7 +31,7 @@ import { benchOperator } from "./storage/operator.ts";
  * `deploys` takes `--checkout DIRECTORY` to run the sidecar of another built checkout,
  * `--deploys 4,5` to run only those, and `--redis` to keep the sessions in a Redis.
  * `pages` takes `--checkout`, `--libraries php,express`, `--sizes 300,8192`, `--saves 1,10`,
- * `--pairs 5` and `--disks`.
+ * `--pairs 5`, `--disks` and `--seconds`. A run of under a second would leave out the batch of its renewals.
  * `commands` takes `--rows get,incr`, `--sessions` for the number of keys, `--pairs` and `--checkout`.
  * `optimisations` takes `--rows differences` and `--pairs`.
  * `large-sessions` takes `--nodes`, `--modes`, `--faults none,100mbit,lossy,no-fragments,loaded`, `--sizes`,
@@ -131,7 +131,7 @@ const benches: Record<string, () => Promise<readonly unknown[]>> = {
           values.sizes?.split(",").map(Number) ?? (quick ? [2_048] : [300, 2_048, 8_192, 65_536]),
         savesEvery: values.saves?.split(",").map(Number) ?? (quick ? [1] : [1, 10]),
         pairs: Number(values.pairs ?? (quick ? 1 : 5)),
-        sliceMs: quick ? 100 : 250,
+        sliceMs: 1_000 * Number(values.seconds ?? (quick ? 0.1 : 2)),
         warmUpPages: quick ? 0 : 40_000,
         sessionsMax: quick ? 200 : 5_000,
         checkout: values.checkout,
@@ -207,7 +207,7 @@ const benches: Record<string, () => Promise<readonly unknown[]>> = {
       {
         rows: values.rows?.split(","),
         pairs: Number(values.pairs ?? (quick ? 1 : 5)),
-        sliceMs: quick ? 100 : 500,
+        sliceMs: quick ? 100 : 1_000,
         keys: Number(values.sessions ?? (quick ? 500 : 10_000)),
         checkout: values.checkout,
       },

@@ -132,7 +132,7 @@ async function inTurns(
   const all: Figures[] = [];
   for (const [at, { name, site }] of subjects.entries()) {
     const own = runs[at] ?? [];
-    const lone = await site.run({ ...busy, inFlight: 1 });
+    const lone = await site.run({ ...busy, inFlight: 1, durationMs: sliceMs / 4 });
     const ratios = own.map((run, pair) => rateOf(run) / rateOf(runs[0]?.[pair] ?? run));
     const perPage = (cost: keyof Run) => median(own.map((run) => run[cost] / run.pages));
     const figures = {
