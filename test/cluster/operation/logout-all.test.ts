@@ -74,9 +74,11 @@ test("the manual's command ends sessions, tokens and caches, and spares locks an
   const ofThird = await site.connect(1);
   await ofThird.ask("SELECT", "3");
   await ofThird.ask("SET", php, "user|s:3:bob;");
+  const product = "product:3f2c9a1e-7b5d-4046-af91-8d2e6c0b7a54";
   await client.set(native, { user: "ada" }, { ack: "all" });
   await client.set("of-ada", {}, { owner: "ada", ack: "all" });
   await client.set("settings", { theme: "old" }, { ack: "all" });
+  await client.set(product, { price: 7 }, { ack: "all" });
   const token = await client.issue({}, 3_600_000);
   const lock = await client.lock("report", { ttlMs: 3_600_000 });
   assert.notEqual(await other.ask("GET", php), null, "a slow request has read its session");
@@ -85,7 +87,7 @@ test("the manual's command ends sessions, tokens and caches, and spares locks an
   const script = `sessioncast() { "${process.execPath}" "${program}" "$@"; }\n${shellBlocks[0]}`;
   const env = { ...process.env, SESSIONCAST_SOCKET: first.socket };
   const printed = execFileSync("sh", ["-ec", script], { env, input: "yes\n", stdio: "pipe" });
-  assert.equal(String(printed), "ended 9 sessions and 3 other keys on 2 nodes\n");
+  assert.equal(String(printed), "ended 9 sessions and 4 other keys on 2 nodes\n");
 
   for (const [, key = ""] of ended)
     assert.deepEqual(await site.settled("EXISTS", key), [":0", ":0"], key);
@@ -104,6 +106,7 @@ test("the manual's command ends sessions, tokens and caches, and spares locks an
   assert.equal(String(await redis.ask("GET", "cache:home")), "new");
   assert.equal((await client.set("settings", { theme: "new" }, { ack: "all" })).applied, true);
   assert.deepEqual((await (await first.client()).get("settings"))?.attributes, { theme: "new" });
+  assert.equal((await client.set(product, { price: 8 })).applied, true);
   await client.destroy("settings");
   assert.equal((await client.set("settings", {})).applied, false, "an app's own destroy holds");
 

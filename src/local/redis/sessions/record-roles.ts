@@ -28,6 +28,9 @@ export type Role = "kept" | "session" | "probable" | "other";
 const lockName = /(?<![bc])lock|mutex/i;
 const lockWord = /(?:^|[:_.-])(?:lock|mutex)s?(?:$|[:_.-])/i;
 const loginName = /sess|token|auth|login|ticket|(?<![a-z])sid(?![a-z])/i;
+const userName = /user|uid|account|member|customer|identity|principal|role|admin|mail|csrf|^sub$/i;
+/** A random id may contain `_` and `-`, so these end a prefix only before a UUID. */
+const prefixedId = /^(.+)(?::[^:]+|[_-][\da-f]{8}(?:-[\da-f]{4}){3}-[\da-f]{12})$/i;
 /** Some random ids change their class of characters less often than `mayNameSession` demands. */
 const finalId = new RegExp(`(?<![\\w-])${noWords}[\\w-]{${limits.redisPlainIdCharsMin},}$`);
 const longWords = new RegExp(`[A-Za-z\\d]{${limits.redisRandomIdCharsMin},}`, "g");
@@ -54,8 +57,15 @@ function roleOfNative(record: StoredRecord, rules: LogoutRules): Role {
   // A token may have the form of a lock, if its one attribute happens to have that name.
   if (isNativeLock(record) && (id.startsWith(lockIdPrefix) || !hasSessionName(id, rules)))
     return "kept";
-  const isSession = record.some(isOfSession) || rules.isSession(id) || hasSessionName(id, rules);
-  return isSession ? "session" : "other";
+  if (record.some(isOfSession) || rules.isSession(id)) return "session";
+  return hasSessionName(id, rules) && !isOfOtherUse(record) ? "session" : "other";
+}
+
+/** Whether a record with a random id is named for something else, as `product:<id>` is, and names no user. */
+function isOfOtherUse(record: StoredRecord): boolean {
+  const [, prefix] = prefixedId.exec(record.id) ?? [];
+  if (prefix === undefined || loginName.test(prefix)) return false;
+  return !record.some(({ name }) => loginName.test(name) || userName.test(name));
 }
 
 /** Whether the attribute is an owner, or was written by a store for Node. */

@@ -5,6 +5,7 @@ import { LogoutRules, type Role, roleOf } from "../../../../src/local/redis/key-
 import { virtualRedis } from "../../../support/redis/virtual-redis.ts";
 
 const id = "9f86d081884c7d659a2feaa0c55ad015";
+const uuid = "3f2c9a1e-7b5d-4046-af91-8d2e6c0b7a54";
 const django = ":1:django.contrib.sessions.cache";
 const rules = new LogoutRules(["never=shop:*", "off=etag:*"]);
 
@@ -61,6 +62,13 @@ test("a record of the Node client is a session by its owner, its store or its id
   assert.equal(roleOfNew(id, "user"), "session");
   assert.equal(roleOfNew("qmZxKwvRtyLpbnHd", "user"), "session");
   assert.equal(roleOfNew(`${id}2`, "holder", 60_000), "session");
+  assert.equal(roleOfNew(`sess:${id}`, "data"), "session");
+  assert.equal(roleOfNew(`visitor:${id}`, "userId"), "session");
+  assert.equal(roleOfNew(`app:${uuid}`, "accountId"), "session");
+  assert.equal(roleOfNew(uuid, "data"), "session");
+  assert.equal(roleOfNew(`product:${uuid}`, "name"), "other");
+  assert.equal(roleOfNew(`product-${uuid}`, "name"), "other");
+  assert.equal(roleOfNew(`site:page:${id}`, "html"), "other");
   assert.equal(roleOfNew("featureFlagsOfShop", "on"), "other");
   assert.equal(roleOfNew(`cache:${id}`, "page"), "other");
   assert.equal(roleOfNew(`lock:${id}`, "holder", 60_000), "kept");
