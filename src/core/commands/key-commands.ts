@@ -21,8 +21,9 @@ import { latestOf, type Store } from "../store/store.ts";
 import type { StoredRecord } from "../store/stored-record.ts";
 import type { ClusterTime } from "../time/cluster-time.ts";
 import { type Backdating, isErased } from "./conditional-writes.ts";
+import { touchOf } from "./next-expiry.ts";
 import { isKept } from "./session-size.ts";
-import { type Sessions, touchOf } from "./sessions.ts";
+import type { Sessions } from "./sessions.ts";
 import { shedRemovals } from "./shed-removals.ts";
 
 /** A record together with its pending renewal. It is valid until that record is written. */

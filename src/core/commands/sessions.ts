@@ -37,7 +37,6 @@ import {
   classify,
   type Effect,
   isDue,
-  isOtherIdleTime,
   type RecordEdit,
   type RenewalParts,
 } from "../renewals/classify.ts";
@@ -47,7 +46,6 @@ import {
   deadlinesOf,
   endsTooEarly,
   expiresAtMs,
-  idleDeadlineOf,
   isBefore,
   isVisible,
 } from "../store/expiry/lifetime.ts";
@@ -59,7 +57,6 @@ import type {
   DestroyedAll,
   Ending,
   Lifetime,
-  ListedSession,
   ListPage,
   ListQuery,
   NamedValue,
@@ -70,6 +67,8 @@ import type {
 } from "./commands.ts";
 import { Backdating, revivalOf } from "./conditional-writes.ts";
 import { limits } from "./limits.ts";
+import { listSessions } from "./list-sessions.ts";
+import { expiryAt, isNeededByPeers, nextExpiry, touchOf } from "./next-expiry.ts";
 import { isOfOtherOwner } from "./owner-marks.ts";
 import { type Arrived, type HeldBefore, PendingDestroys } from "./pending-destroys.ts";
 import { isKept, type Size, sessionBytesMaxOf, sizeAfter, sizeOf } from "./session-size.ts";
@@ -502,30 +501,8 @@ export class Sessions {
     return { count: ids.length, stamp: last, complete: !this.#store.isIncomplete, more };
   }
 
-  /**
-   * Lists sessions in the order of their ids, so that a cursor (the last id looked at) stays valid
-   * while sessions come and go. One call looks at a bounded number of records, so a page may be
-   * short, or empty, and still have a cursor.
-   */
   list(query: ListQuery, { wallMs }: Now): ListPage {
-    const { limit } = query;
-    const sessions: ListedSession[] = [];
-    let scanned = 0;
-    let last = "";
-    for (const id of this.#store.live.ids(query.prefix, query.cursor, query.owner)) {
-      if (sessions.length >= limit || scanned >= limits.listScanMax) {
-        return { sessions, cursor: last };
-      }
-      scanned += 1;
-      last = id;
-      const record = this.#store.peek(id);
-      if (record === undefined || !isVisible(record, wallMs)) continue;
-      const listed = { id, expiresAtMs: this.#expiresAtMs(record) };
-      sessions.push(
-        query.withOwners ? { ...listed, owner: record.attribute(ownerName)?.value } : listed,
-      );
-    }
-    return { sessions, cursor: "" };
+    return listSessions(this.#store, query, wallMs, (record) => this.#expiresAtMs(record));
   }
 
   /** The present size limit of one session. */
@@ -697,32 +674,8 @@ export class Sessions {
 
 const unchangedLifetime: Lifetime = { idleMs: undefined, absoluteMs: undefined };
 
-/** Returns the expiry after a use. Without an idle time from the client, a fixed deadline stays. */
-function nextExpiry(
-  { expiry }: StoredRecord,
-  idleMs: number | undefined,
-  stamp: Stamp,
-  wallMs: number,
-): Expiry | undefined {
-  if (idleMs === undefined && isFixed(expiry)) return undefined;
-  return expiryAt(stamp, idleMs ?? expiry.idleMs, wallMs);
-}
-
-/** An end is never moved back for a mere use: a peer may rely on its whole touch window. */
-function isNeededByPeers(record: StoredRecord, next: Expiry): boolean {
-  return isOtherIdleTime(record, next.idleMs) || endsTooEarly(record.expiry, next);
-}
-
-export function touchOf(id: string, expiry: Expiry | undefined): SessionDelta {
-  return { id, life: undefined, floor: undefined, attributes: [], expiry };
-}
-
 function refused(refusal: Refusal): WriteOutcome {
   return { applied: false, stamp: undefined, refusal };
-}
-
-function expiryAt(stamp: Stamp, idleMs: number, wallMs: number): Expiry {
-  return { stamp, idleMs, idleDeadlineMs: idleMs === 0 ? 0 : idleDeadlineOf(idleMs, wallMs) };
 }
 
 function stamped(values: readonly NamedValue[], stamp: Stamp): Attribute[] {

@@ -9,9 +9,10 @@ import type { Connection, LogFields, Protocol } from "../socket/connection.ts";
 import type { ClientRole } from "../socket/connections.ts";
 import { limits as socketLimits } from "../socket/limits.ts";
 import { type Drain, type KeyKinds, RecentKeys } from "../socket/recent-keys.ts";
+import type { Caller } from "./caller.ts";
 import type { ChangeFeed, Subscription } from "./change-feed.ts";
 import { limits } from "./limits.ts";
-import type { Caller, RequestHandler } from "./request-handler.ts";
+import type { RequestHandler } from "./request-handler.ts";
 import { RequestStream } from "./request-stream.ts";
 import type { ServerCounters } from "./server-counters.ts";
 

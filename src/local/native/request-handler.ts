@@ -1,20 +1,6 @@
 import { assert, unreachable } from "../../base/assert.ts";
-import { limits as backingLimits } from "../../core/backing/limits.ts";
-import type { Cause } from "../../core/commands/causes.ts";
-import type {
-  Ack,
-  DestroyedAll,
-  Excess,
-  ListPage,
-  ListQuery,
-  PackedView,
-  Refusal,
-  WriteOutcome,
-} from "../../core/commands/commands.ts";
-import type { Held } from "../../core/commands/key-commands.ts";
+import type { Excess, PackedView, Refusal, WriteOutcome } from "../../core/commands/commands.ts";
 import { type Doubt, doubts, type Need } from "../../core/reads/doubts.ts";
-import { Origin } from "../../core/store/packed/live-sessions.ts";
-import { ownerName } from "../../session/record.ts";
 import { LimitRefusals } from "../limit-refusals.ts";
 import { frameHeaderBytes } from "../protocol/framing.ts";
 import { limits as frameLimits } from "../protocol/limits.ts";
@@ -29,54 +15,35 @@ import {
 } from "../protocol/messages.ts";
 import type { MsgpackWriter } from "../protocol/msgpack-writer.ts";
 import {
-  type AllDestroyed,
   encodeBooleanReply,
   encodeCountReply,
-  encodeDestroyAllReply,
   encodeExportReply,
   encodeGetReply,
-  encodeListReply,
   encodeNilReply,
-  encodeRefusal,
   encodeReportReply,
   encodeWriteReply,
 } from "../protocol/reply-codec.ts";
 import type {
   Addressed,
   AtomicRequest,
-  DestroyAllRequest,
   ExportRequest,
   FeedRequest,
   GetRequest,
   ImportRequest,
-  ListRequest,
   ServiceRequest,
   WriteRequest,
 } from "../protocol/requests.ts";
-import { isOfRedisClient, originOf } from "../redis/sessions/record-origins.ts";
 import { refusalOf, resolveThenRun } from "../resolve-then-run.ts";
 import { runAtomically } from "../run-atomically.ts";
-import type { BackingService, Lease, ScanFailure, SessionService } from "../service.ts";
-import type { Connection } from "../socket/connection.ts";
-import { countStored, StoredLists, scanAll } from "../stored-queries.ts";
+import type { Lease, SessionService } from "../service.ts";
 import type { WaitHistogram, Waits } from "../waits.ts";
 import { increment, lock, take } from "./atomic-commands.ts";
+import { BulkRequests } from "./bulk-requests.ts";
+import { type Caller, defer } from "./caller.ts";
 import type { Subscription } from "./change-feed.ts";
 import { limits } from "./limits.ts";
-import { listWithPeers } from "./owner-list.ts";
+import { Replies } from "./replies.ts";
 import type { ServerCounters } from "./server-counters.ts";
-
-/** The client whose requests are handled. */
-export interface Caller {
-  readonly connection: Connection;
-  readonly subscription: Subscription;
-  /** The memory of its requests that wait for peers or for a lease. */
-  waitingBytes: number;
-  /** Whether a read waits for the turn of a large reply; see `LargeTransfers`. */
-  awaitsLargeTurn: boolean;
-  /** Whether it has said that an operator's command makes its requests, and no app. */
-  isOperator: boolean;
-}
 
 export type NativeLimit = "sessionTooLarge" | "attributesTooMany" | "replyTooLarge";
 
@@ -91,17 +58,15 @@ const reasonOf = {
   bad_id: "idInvalid",
 } as const satisfies Record<Refusal, RefusalReason>;
 
-const noneDestroyed: AllDestroyed = { count: 0, stamp: undefined, complete: true };
-
 /** Passes valid requests to the service, and writes the replies. */
 export class RequestHandler {
   readonly overLimits = new LimitRefusals<NativeLimit>();
   readonly #service: SessionService;
   readonly #writer: MsgpackWriter;
-  readonly #counters: ServerCounters;
+  readonly #replies: Replies;
+  readonly #bulk: BulkRequests;
   readonly #waits: Waits;
   readonly #verbs: ReadonlySet<Verb> | undefined;
-  readonly #storedLists = new StoredLists();
 
   /** `verbs`: the only ones that it handles; by default all. */
   constructor(
@@ -113,7 +78,8 @@ export class RequestHandler {
   ) {
     this.#service = service;
     this.#writer = writer;
-    this.#counters = counters;
+    this.#replies = new Replies(service, writer, counters, waits);
+    this.#bulk = new BulkRequests(service, writer, this.#replies);
     this.#waits = waits;
     this.#verbs = verbs;
   }
@@ -264,18 +230,18 @@ export class RequestHandler {
       case Verb.take:
       case Verb.lock:
       case Verb.extendLock:
-        if (this.#mayWrite(request)) this.#runAtomic(request);
+        if (this.#replies.mayWrite(request)) this.#runAtomic(request);
         break;
       case Verb.list:
-        this.#beginList(request, caller);
+        this.#bulk.list(request, caller);
         break;
       case Verb.count:
       case Verb.countNative:
       case Verb.countUnprefixed:
-        this.#afterJoin(requestId, caller, () => this.#count(request, caller));
+        this.#bulk.count(request, caller);
         break;
       case Verb.destroyAll:
-        this.#beginDestroyAll(request, caller);
+        this.#bulk.destroyAll(request, caller);
         break;
       case Verb.watch:
       case Verb.unwatch:
@@ -289,7 +255,7 @@ export class RequestHandler {
         this.#reportOfPeers(request, caller);
         break;
       case Verb.logoutAll:
-        this.#afterJoin(requestId, caller, () => this.#reportOfPeers(request, caller));
+        this.#replies.afterJoin(requestId, caller, () => this.#reportOfPeers(request, caller));
         break;
       case Verb.logRemoval:
         service.logRemoval({ ...request, complete: request.complete && service.reachesAll() });
@@ -302,7 +268,7 @@ export class RequestHandler {
         break;
       case Verb.exportState:
       case Verb.importState:
-        if (this.#knowsAll(requestId)) this.#moveState(request, caller);
+        if (this.#replies.knowsAll(requestId)) this.#moveState(request, caller);
         break;
       case Verb.operator:
         caller.isOperator = true;
@@ -325,10 +291,8 @@ export class RequestHandler {
     encodeReportReply(this.#writer, requestId, report);
   }
 
-  /** `detail`: a text in place of the reason's usual sentence. */
   refuse(requestId: number, reason: RefusalReason, detail?: string): void {
-    this.#counters.refusals[reason] += 1;
-    encodeRefusal(this.#writer, requestId, reason, detail);
+    this.#replies.refuse(requestId, reason, detail);
   }
 
   #runAtomic(request: AtomicRequest): void {
@@ -426,195 +390,6 @@ export class RequestHandler {
     this.refuse(request.requestId, reason, detail);
   }
 
-  /** A joining node does not know all sessions yet, and must not present a part as all. */
-  #knowsAll(requestId: number): boolean {
-    const knows = this.#service.knowsAll();
-    if (!knows) this.refuse(requestId, "stillJoining");
-    return knows;
-  }
-
-  /** Runs a request about all sessions now, or if the join ends while a read would still wait. */
-  #afterJoin(requestId: number, caller: Caller, run: () => void): void {
-    if (this.#service.knowsAll()) {
-      run();
-      return;
-    }
-    const answer = defer(caller, 0);
-    const ended = () => answer(() => this.#knowsAll(requestId) && run());
-    this.#service.searchOwner(undefined, () => {}, ended);
-  }
-
-  /** Apps do not wait for peers to list what this node has evicted, but an operator does. */
-  #beginList(request: ListRequest, caller: Caller): void {
-    const { requestId, query } = request;
-    const service = this.#service;
-    if (query.owner === undefined || service.backing !== undefined) {
-      this.#afterJoin(requestId, caller, () => this.#list(request, caller));
-    } else if (query.withOwners ? service.needsOwnerSearch() : !service.knowsAll()) {
-      const answer = defer(caller, 0);
-      listWithPeers(service, query, (page) =>
-        answer(() => {
-          if (page === undefined) this.refuse(requestId, "stillJoining");
-          else encodeListReply(this.#writer, requestId, page, query);
-        }),
-      );
-    } else this.#list(request, caller);
-  }
-
-  #beginDestroyAll(request: DestroyAllRequest, caller: Caller): void {
-    const service = this.#service;
-    const { backing } = service;
-    if (backing !== undefined) {
-      const run = () => this.#mayWrite(request) && this.#destroyAllStored(request, backing, caller);
-      this.#afterJoin(request.requestId, caller, run);
-    } else if (service.needsOwnerSearch()) this.#destroyAllWithPeers(request, caller);
-    else this.#destroyAll(request, caller, noneDestroyed);
-  }
-
-  /** Ends each session of the owner that peers name, and then those that only this node has. */
-  #destroyAllWithPeers(request: DestroyAllRequest, caller: Caller): void {
-    const { requestId, owner, except } = request;
-    const service = this.#service;
-    let { count, stamp } = noneDestroyed;
-    const visit = (id: string) => {
-      // The peer may have named a session that has ended, or has another user by now.
-      const held = service.get(id)?.attributes.find(({ name }) => name === ownerName);
-      if (id === except || held?.value !== owner) return;
-      stamp = service.because(causeOfAll(caller), () => service.destroy(id)).stamp;
-      count += 1;
-    };
-    caller.connection.defer();
-    caller.waitingBytes += limits.localWaitingBytes;
-    service.searchOwner(owner, visit, (outcome) => {
-      caller.waitingBytes -= limits.localWaitingBytes;
-      const complete = outcome === "all";
-      if (outcome !== "unknown") this.#destroyAll(request, caller, { count, stamp, complete });
-      else caller.connection.reply(() => this.refuse(requestId, "stillJoining"));
-    });
-  }
-
-  /**
-   * Ends the sessions of an owner in parts, so that no other client waits however many there are.
-   * It ends all of them, even if the client has gone. Unless `isLocal`, peers or the backing store
-   * have been asked for the sessions that memory lacks.
-   */
-  #destroyAll(
-    request: DestroyAllRequest,
-    caller: Caller,
-    before: AllDestroyed,
-    isLocal = before === noneDestroyed,
-  ): void {
-    const { requestId, ack } = request;
-    const { connection } = caller;
-    const outcome = this.#destroySome(request, caller);
-    const sum = {
-      count: before.count + outcome.count,
-      stamp: outcome.stamp ?? before.stamp,
-      complete: isLocal ? outcome.complete : before.complete,
-    };
-    const isFirst = before === noneDestroyed;
-    // The wait for peers may be what shows that one of them is out of reach.
-    const write = (_holders = 0, isEverywhere = true) => {
-      const complete = sum.complete && isEverywhere && this.#service.reachesAll();
-      encodeDestroyAllReply(this.#writer, requestId, { ...sum, complete });
-    };
-    const finish = () => (ack ? this.#replicate(requestId, ack, caller, write) : write());
-    if (outcome.more) {
-      if (isFirst) connection.defer();
-      setImmediate(() => this.#destroyAll(request, caller, sum, isLocal));
-    } else if (isFirst) finish();
-    else connection.reply(finish);
-  }
-
-  #destroySome({ owner, except }: DestroyAllRequest, caller: Caller): DestroyedAll {
-    return this.#service.because(causeOfAll(caller), () => this.#service.destroyAll(owner, except));
-  }
-
-  /** Ends what is in memory at once, and then each session that the backing store has of the owner. */
-  #destroyAllStored(request: DestroyAllRequest, backing: BackingService, caller: Caller): void {
-    const { owner } = request;
-    let { count, stamp } = noneDestroyed;
-    const onLoaded = () => {
-      const outcome = this.#destroySome(request, caller);
-      count += outcome.count;
-      stamp = outcome.stamp ?? stamp;
-    };
-    onLoaded();
-    caller.connection.defer();
-    caller.waitingBytes += backingLimits.backingBatchBytes;
-    let unreadable = 0;
-    scanAll(
-      backing,
-      { owner, onLoaded },
-      (page) => {
-        unreadable += page.unreadable;
-        return true;
-      },
-      (last) => {
-        caller.waitingBytes -= backingLimits.backingBatchBytes;
-        const complete = typeof last !== "string" && unreadable === 0;
-        this.#destroyAll(request, caller, { count, stamp, complete });
-      },
-    );
-  }
-
-  #list({ requestId, query }: ListRequest, caller: Caller): void {
-    const { backing } = this.#service;
-    const write = (page: ListPage) => encodeListReply(this.#writer, requestId, page, query);
-    if (backing === undefined) write(this.#listMemory(query));
-    else this.#storedLists.list(backing, query, this.#afterScan(requestId, caller, write));
-  }
-
-  #listMemory(query: ListQuery): ListPage {
-    const page = this.#service.list(query);
-    if (!query.withKinds) return page;
-    const sessions = page.sessions.map((listed) => {
-      const held = this.#service.keys.lookUp(listed.id, false);
-      return { ...listed, isKey: held !== undefined && isOfRedisClient(held.record) };
-    });
-    return { ...page, sessions };
-  }
-
-  #count({ requestId, verb }: ServiceRequest, caller: Caller): void {
-    const [isNative, isUnprefixed] = [verb === Verb.countNative, verb === Verb.countUnprefixed];
-    const { backing } = this.#service;
-    const write = (count: number) => encodeCountReply(this.#writer, requestId, count);
-    if (backing === undefined)
-      write(isUnprefixed ? this.#service.countUnprefixed() : this.#service.count(isNative));
-    else {
-      const done = this.#afterScan(requestId, caller, write);
-      const isCounted = ({ record }: Held) =>
-        isUnprefixed
-          ? originOf(record) === Origin.unprefixedStore
-          : !(isNative && isOfRedisClient(record));
-      countStored(
-        backing,
-        (records) => records.filter(isCounted).map(({ record }) => record.id),
-        done,
-      );
-    }
-  }
-
-  #afterScan<T extends object | number>(
-    requestId: number,
-    caller: Caller,
-    write: (found: T) => void,
-  ) {
-    const answer = defer(caller, backingLimits.backingBatchBytes);
-    return (found: T | ScanFailure): void =>
-      answer(() => {
-        if (typeof found !== "string") write(found);
-        else this.refuse(requestId, found === "unavailable" ? "backingUnavailable" : found);
-      });
-  }
-
-  #mayWrite({ requestId, verb }: ServiceRequest): boolean {
-    const isRemoval = verb === Verb.destroy || verb === Verb.destroyAll || verb === Verb.take;
-    const isRefused = this.#service.backing?.refuses(isRemoval) === true;
-    if (isRefused) this.refuse(requestId, "backlogFull");
-    return !isRefused;
-  }
-
   #feed(request: FeedRequest, subscription: Subscription): void {
     const { requestId } = request;
     if (request.verb === Verb.unwatch) {
@@ -631,7 +406,7 @@ export class RequestHandler {
 
   /** Returns whether the reply waits for peers. That wait is counted when it ends. */
   #write(request: WriteRequest, caller: Caller, startMs: number | undefined): boolean {
-    if (!this.#mayWrite(request)) return false;
+    if (!this.#replies.mayWrite(request)) return false;
     const { requestId, ack } = request;
     const service = this.#service;
     const outcome = caller.isOperator
@@ -645,29 +420,11 @@ export class RequestHandler {
       // Even a request that wrote nothing waits for all: what made it needless may be on its way.
       if (outcome.stamp === undefined && ack.peers !== "all") write(0);
       else {
-        this.#replicate(requestId, ack, caller, write, startMs);
+        this.#replies.replicate(requestId, ack, caller, write, startMs);
         return true;
       }
     }
     return false;
-  }
-
-  /** Writes a reply when the peers have the writes so far. */
-  #replicate(
-    requestId: number,
-    ack: Ack,
-    caller: Caller,
-    write: (holders: number, isEverywhere: boolean) => void,
-    startMs: number = performance.now(),
-  ): void {
-    const answer = defer(caller, 0);
-    const waits = this.#service.replicate(ack, (holders, isEverywhere) => {
-      this.#waits.saves.end(startMs);
-      answer(() => write(holders, isEverywhere));
-    });
-    if (waits) return;
-    this.#waits.saves.end(startMs);
-    answer(() => this.refuse(requestId, "acksTooMany"));
   }
 }
 
@@ -687,10 +444,6 @@ function runInTime(service: SessionService, request: WriteRequest): WriteOutcome
   return service.undeferred(() => runWrite(service, request));
 }
 
-function causeOfAll({ isOperator }: Caller): Cause {
-  return isOperator ? "operator" : "logout_everywhere";
-}
-
 function runWrite(service: SessionService, request: WriteRequest): WriteOutcome {
   const { id } = request;
   switch (request.verb) {
@@ -708,17 +461,6 @@ function runWrite(service: SessionService, request: WriteRequest): WriteOutcome 
     case Verb.rotate:
       return service.rotate(id, request.newId);
   }
-}
-
-/** Announces a later reply, charges the client for it, and returns the function that gives it. */
-function defer(caller: Caller, replyBytes: number): (write: () => void) => void {
-  const bytes = limits.localWaitingBytes + replyBytes;
-  caller.waitingBytes += bytes;
-  caller.connection.defer();
-  return (write) => {
-    caller.waitingBytes -= bytes;
-    caller.connection.reply(write);
-  };
 }
 
 function isPlain(request: Extract<ServiceRequest, Addressed>): request is PlainRequest {

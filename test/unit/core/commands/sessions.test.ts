@@ -1,7 +1,8 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import type { Lifetime, ListQuery } from "../../../../src/core/commands/commands.ts";
-import { Sessions, touchOf } from "../../../../src/core/commands/sessions.ts";
+import { touchOf } from "../../../../src/core/commands/next-expiry.ts";
+import { Sessions } from "../../../../src/core/commands/sessions.ts";
 import { Counters } from "../../../../src/core/counters.ts";
 import {
   deadlinesOf,

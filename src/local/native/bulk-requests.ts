@@ -1,0 +1,212 @@
+import { limits as backingLimits } from "../../core/backing/limits.ts";
+import type { Cause } from "../../core/commands/causes.ts";
+import type { DestroyedAll, ListPage, ListQuery } from "../../core/commands/commands.ts";
+import type { Held } from "../../core/commands/key-commands.ts";
+import { Origin } from "../../core/store/packed/live-sessions.ts";
+import { ownerName } from "../../session/record.ts";
+import { Verb } from "../protocol/messages.ts";
+import type { MsgpackWriter } from "../protocol/msgpack-writer.ts";
+import {
+  type AllDestroyed,
+  encodeCountReply,
+  encodeDestroyAllReply,
+  encodeListReply,
+} from "../protocol/reply-codec.ts";
+import type { DestroyAllRequest, ListRequest, ServiceRequest } from "../protocol/requests.ts";
+import { isOfRedisClient, originOf } from "../redis/sessions/record-origins.ts";
+import type { BackingService, ScanFailure, SessionService } from "../service.ts";
+import { countStored, StoredLists, scanAll } from "../stored-queries.ts";
+import { type Caller, defer } from "./caller.ts";
+import { limits } from "./limits.ts";
+import { listWithPeers } from "./owner-list.ts";
+import type { Replies } from "./replies.ts";
+
+const noneDestroyed: AllDestroyed = { count: 0, stamp: undefined, complete: true };
+
+/** Handles the requests that concern many sessions, and so may need peers or the backing store. */
+export class BulkRequests {
+  readonly #service: SessionService;
+  readonly #writer: MsgpackWriter;
+  readonly #replies: Replies;
+  readonly #storedLists = new StoredLists();
+
+  constructor(service: SessionService, writer: MsgpackWriter, replies: Replies) {
+    this.#service = service;
+    this.#writer = writer;
+    this.#replies = replies;
+  }
+
+  /** Apps do not wait for peers to list what this node has evicted, but an operator does. */
+  list(request: ListRequest, caller: Caller): void {
+    const { requestId, query } = request;
+    const service = this.#service;
+    if (query.owner === undefined || service.backing !== undefined) {
+      this.#replies.afterJoin(requestId, caller, () => this.#list(request, caller));
+    } else if (query.withOwners ? service.needsOwnerSearch() : !service.knowsAll()) {
+      const answer = defer(caller, 0);
+      listWithPeers(service, query, (page) =>
+        answer(() => {
+          if (page === undefined) this.#replies.refuse(requestId, "stillJoining");
+          else encodeListReply(this.#writer, requestId, page, query);
+        }),
+      );
+    } else this.#list(request, caller);
+  }
+
+  count(request: ServiceRequest, caller: Caller): void {
+    this.#replies.afterJoin(request.requestId, caller, () => this.#count(request, caller));
+  }
+
+  destroyAll(request: DestroyAllRequest, caller: Caller): void {
+    const service = this.#service;
+    const { backing } = service;
+    if (backing !== undefined) {
+      const run = () =>
+        this.#replies.mayWrite(request) && this.#destroyAllStored(request, backing, caller);
+      this.#replies.afterJoin(request.requestId, caller, run);
+    } else if (service.needsOwnerSearch()) this.#destroyAllWithPeers(request, caller);
+    else this.#destroyAll(request, caller, noneDestroyed);
+  }
+
+  /** Ends each session of the owner that peers name, and then those that only this node has. */
+  #destroyAllWithPeers(request: DestroyAllRequest, caller: Caller): void {
+    const { requestId, owner, except } = request;
+    const service = this.#service;
+    let { count, stamp } = noneDestroyed;
+    const visit = (id: string) => {
+      // The peer may have named a session that has ended, or has another user by now.
+      const held = service.get(id)?.attributes.find(({ name }) => name === ownerName);
+      if (id === except || held?.value !== owner) return;
+      stamp = service.because(causeOfAll(caller), () => service.destroy(id)).stamp;
+      count += 1;
+    };
+    caller.connection.defer();
+    caller.waitingBytes += limits.localWaitingBytes;
+    service.searchOwner(owner, visit, (outcome) => {
+      caller.waitingBytes -= limits.localWaitingBytes;
+      const complete = outcome === "all";
+      if (outcome !== "unknown") this.#destroyAll(request, caller, { count, stamp, complete });
+      else caller.connection.reply(() => this.#replies.refuse(requestId, "stillJoining"));
+    });
+  }
+
+  /**
+   * Ends the sessions of an owner in parts, so that no other client waits however many there are.
+   * It ends all of them, even if the client has gone. Unless `isLocal`, peers or the backing store
+   * have been asked for the sessions that memory lacks.
+   */
+  #destroyAll(
+    request: DestroyAllRequest,
+    caller: Caller,
+    before: AllDestroyed,
+    isLocal = before === noneDestroyed,
+  ): void {
+    const { requestId, ack } = request;
+    const { connection } = caller;
+    const outcome = this.#destroySome(request, caller);
+    const sum = {
+      count: before.count + outcome.count,
+      stamp: outcome.stamp ?? before.stamp,
+      complete: isLocal ? outcome.complete : before.complete,
+    };
+    const isFirst = before === noneDestroyed;
+    // The wait for peers may be what shows that one of them is out of reach.
+    const write = (_holders = 0, isEverywhere = true) => {
+      const complete = sum.complete && isEverywhere && this.#service.reachesAll();
+      encodeDestroyAllReply(this.#writer, requestId, { ...sum, complete });
+    };
+    const finish = () => (ack ? this.#replies.replicate(requestId, ack, caller, write) : write());
+    if (outcome.more) {
+      if (isFirst) connection.defer();
+      setImmediate(() => this.#destroyAll(request, caller, sum, isLocal));
+    } else if (isFirst) finish();
+    else connection.reply(finish);
+  }
+
+  #destroySome({ owner, except }: DestroyAllRequest, caller: Caller): DestroyedAll {
+    return this.#service.because(causeOfAll(caller), () => this.#service.destroyAll(owner, except));
+  }
+
+  /** Ends what is in memory at once, and then each session that the backing store has of the owner. */
+  #destroyAllStored(request: DestroyAllRequest, backing: BackingService, caller: Caller): void {
+    const { owner } = request;
+    let { count, stamp } = noneDestroyed;
+    const onLoaded = () => {
+      const outcome = this.#destroySome(request, caller);
+      count += outcome.count;
+      stamp = outcome.stamp ?? stamp;
+    };
+    onLoaded();
+    caller.connection.defer();
+    caller.waitingBytes += backingLimits.backingBatchBytes;
+    let unreadable = 0;
+    scanAll(
+      backing,
+      { owner, onLoaded },
+      (page) => {
+        unreadable += page.unreadable;
+        return true;
+      },
+      (last) => {
+        caller.waitingBytes -= backingLimits.backingBatchBytes;
+        const complete = typeof last !== "string" && unreadable === 0;
+        this.#destroyAll(request, caller, { count, stamp, complete });
+      },
+    );
+  }
+
+  #list({ requestId, query }: ListRequest, caller: Caller): void {
+    const { backing } = this.#service;
+    const write = (page: ListPage) => encodeListReply(this.#writer, requestId, page, query);
+    if (backing === undefined) write(this.#listMemory(query));
+    else this.#storedLists.list(backing, query, this.#afterScan(requestId, caller, write));
+  }
+
+  #listMemory(query: ListQuery): ListPage {
+    const page = this.#service.list(query);
+    if (!query.withKinds) return page;
+    const sessions = page.sessions.map((listed) => {
+      const held = this.#service.keys.lookUp(listed.id, false);
+      return { ...listed, isKey: held !== undefined && isOfRedisClient(held.record) };
+    });
+    return { ...page, sessions };
+  }
+
+  #count({ requestId, verb }: ServiceRequest, caller: Caller): void {
+    const [isNative, isUnprefixed] = [verb === Verb.countNative, verb === Verb.countUnprefixed];
+    const { backing } = this.#service;
+    const write = (count: number) => encodeCountReply(this.#writer, requestId, count);
+    if (backing === undefined)
+      write(isUnprefixed ? this.#service.countUnprefixed() : this.#service.count(isNative));
+    else {
+      const done = this.#afterScan(requestId, caller, write);
+      const isCounted = ({ record }: Held) =>
+        isUnprefixed
+          ? originOf(record) === Origin.unprefixedStore
+          : !(isNative && isOfRedisClient(record));
+      countStored(
+        backing,
+        (records) => records.filter(isCounted).map(({ record }) => record.id),
+        done,
+      );
+    }
+  }
+
+  #afterScan<T extends object | number>(
+    requestId: number,
+    caller: Caller,
+    write: (found: T) => void,
+  ) {
+    const answer = defer(caller, backingLimits.backingBatchBytes);
+    return (found: T | ScanFailure): void =>
+      answer(() => {
+        if (typeof found !== "string") write(found);
+        else
+          this.#replies.refuse(requestId, found === "unavailable" ? "backingUnavailable" : found);
+      });
+  }
+}
+
+function causeOfAll({ isOperator }: Caller): Cause {
+  return isOperator ? "operator" : "logout_everywhere";
+}
