@@ -168,9 +168,13 @@ export class Validity {
     this.#leftCounts[leaf] = ++this.#left;
   }
 
+  /**
+   * A miss that is in use stays known. Every Redis command depends on the record of flushes, which
+   * seldom exists, and cannot be read again while its shard is down.
+   */
   #validatedMs(id: string): number {
     const row = this.#rowOf(id);
-    return (row > 0 ? this.#ofRows[row] : this.#ofOthers.peek(id)) ?? 0;
+    return (row > 0 ? this.#ofRows[row] : this.#ofOthers.get(id)) ?? 0;
   }
 
   #rowOf(id: string): number {

@@ -4,6 +4,7 @@ import { type TestContext, test } from "node:test";
 import type { Backing } from "../../../../src/core/backing/backing.ts";
 import type { Store } from "../../../../src/core/store/store.ts";
 import { walkState } from "../../../../src/disk/state-walk.ts";
+import { flushesId } from "../../../../src/local/redis/keyspace/key-ids.ts";
 import type { SessionService } from "../../../../src/local/service.ts";
 import { StartHold } from "../../../../src/local/start-hold.ts";
 import { wholeDelta } from "../../../../src/session/record.ts";
@@ -825,6 +826,17 @@ test("a shard that is down fills the backlog with its own keys only, and never a
   }
   assert.equal(replies[0], ok);
   assert.match(String(replies.at(-1)), unavailable);
+});
+
+test("the keys of other shards are served while the shard with the flushes is down", async (t) => {
+  const { one, backing } = backed(t);
+  await one("SET", login, "ada", "EX", 600);
+  backing.fails = (id) => id === flushesId;
+  // These misses would displace the node's knowledge that nothing was ever flushed.
+  for (let first = 0; first <= limits.backingMissesMax; first += 512)
+    await one("MGET", ...Array.from({ length: 512 }, (_, at) => `absent:${first + at}`));
+  assert.equal(await one("GET", login), "ada");
+  assert.equal(await one("SET", "other", "bob"), ok);
 });
 
 test("a PHP session lock is granted while the backing store is down", async (t) => {
