@@ -68,7 +68,7 @@ const counters: readonly Row[] = [
   ["sessions_evicted", "store.evicted", "sessions", "Sessions and keys of all kinds that this node has evicted from its memory for lack of room."],
   ["sessions_evicted_one_visit", "store.evictedOneVisit", "sessions", "Evicted sessions that no second request had used, such as those of a crawler."],
   ["sessions_evicted_users", "store.evictedUsers", "sessions", "Evicted sessions of returning users. Without a backing store, such a user is logged out once every node has evicted the session."],
-  ["sessions_evicted_locks", "store.evictedLocks", "sessions", "Evicted locks. Any small key that was set with NX or by a script counts as a lock."],
+  ["sessions_evicted_locks", "store.evictedLocks", "sessions", "Evicted locks. A small key that was set with NX or by a script counts as a lock, unless it looks like a session."],
   ["sessions_evicted_keys", "store.evictedKeys", "sessions", "Evicted Redis keys that are not known as sessions or locks, such as cache entries."],
   ["tombstones_dropped", "store.tombstonesDropped", "sessions", "Logouts that this node has forgotten early for lack of room. An old copy of the session could undo such a logout."],
   ["backing_hits", "backing.hits", "storage", "Commands that this node answered from memory, without waiting for the backing store."],
