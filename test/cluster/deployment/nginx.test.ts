@@ -131,6 +131,32 @@ test("nginx keeps slow clients away from the app, and gives it the length of a c
   assert.equal((await text(download)).length, file.length);
 });
 
+test("a visitor cannot forge the headers that an app takes from its balancer", {
+  skip,
+}, async (t) => {
+  const app = createServer(({ headers }, response) => {
+    const trusted = Object.entries(headers).filter(([name]) => name.includes("forwarded"));
+    response.end(JSON.stringify(Object.fromEntries(trusted)));
+  });
+  t.after(() => app.close().closeAllConnections());
+  await once(app.listen(0, "127.0.0.1"), "listening");
+  const nginx = await NginxProcess.start(roundRobin, [
+    `127.0.0.1:${(app.address() as AddressInfo).port}`,
+  ]);
+  t.after(() => nginx.close());
+  const headers = {
+    forwarded: "for=192.0.2.1;host=other.test;proto=https",
+    "x-forwarded-for": "192.0.2.1",
+    "x-forwarded-host": "other.test",
+    "x-forwarded-port": "444",
+    "x-forwarded-proto": "https",
+  };
+  assert.deepEqual(await (await fetch(nginx.origin, { headers })).json(), {
+    "x-forwarded-for": "127.0.0.1",
+    "x-forwarded-proto": "http",
+  });
+});
+
 test("the examples on the page are the ones that are tested", () => {
   const lines = readFileSync(page, "utf8").match(/^proxy_.*/gm) ?? assert.fail();
   for (const line of lines) assert(readFileSync(roundRobin, "utf8").includes(line), line);

@@ -19,6 +19,8 @@ const socketLink = () =>
 
 const page = `<?php session_start();
   echo $_SESSION["visits"] = ($_SESSION["visits"] ?? 0) + 1, " ", $_SERVER["HTTPS"] ?? "off", " ", gethostname(), "\\n";`;
+const requestPage = `<?php echo "$_SERVER[REMOTE_ADDR] $_SERVER[REQUEST_SCHEME]://$_SERVER[SERVER_NAME]:$_SERVER[SERVER_PORT]";`;
+const secretFiles = [".env", "config.inc", "config.php.bak", "config.php~", "view.phtml"];
 
 test("the manual's steps give a PHP site behind HTTPS", onRequest, async (t) => {
   const [first, second, balancer] = await bootServers(t, 3);
@@ -33,7 +35,8 @@ test("the manual's steps give a PHP site behind HTTPS", onRequest, async (t) => 
   }
   for (const server of [first, second]) {
     server.write("/var/www/html/index.php", page);
-    server.write("/var/www/html/.env", "APP_KEY=secret");
+    server.write("/var/www/html/request.php", requestPage);
+    for (const name of secretFiles) server.write(`/var/www/html/${name}`, "APP_KEY=secret");
     await server.run(`systemctl start ${fpm}; alias apt-get=true\n${webServer.shellBlocks[0]}`);
     await server.run(
       `echo '${codeIn(inTheApp.text, "cookie_secure")}' | tee -a /etc/php/*/fpm/php.ini`,
@@ -41,6 +44,8 @@ test("the manual's steps give a PHP site behind HTTPS", onRequest, async (t) => 
     await pasteBlock(server);
     await server.run(`mkdir -p /etc/alternatives /var/log; ${socketLink()}`);
     await prints(server, "curl -s localhost:3000", /^1 off /);
+    // Debian's default site would show the source of the pages on port 80.
+    await prints(server, "curl -s -w '%{http_code}' localhost/index.php", /^000$/);
   }
   await balancer.run(`dpkg --install ./*.deb\n${balancing.shellBlocks[0]}`);
   const [certificate, key] = [codeIn(https.text, ".pem"), codeIn(https.text, ".key")];
@@ -68,7 +73,12 @@ test("the manual's steps give a PHP site behind HTTPS", onRequest, async (t) => 
     await balancer.run(`${redirect} https://localhost/docs`),
     "301 https://localhost/docs/",
   );
-  assert.equal(await balancer.run(`${redirect} https://localhost/.env`), "404");
+  for (const name of secretFiles)
+    assert.equal(await balancer.run(`${redirect} https://localhost/${name}`), "404", name);
+  assert.equal(
+    await balancer.run(`${curl} -4 -H 'X-Forwarded-For: 192.0.2.1' https://localhost/request.php`),
+    "127.0.0.1 https://localhost:443",
+  );
 
   await first.run("systemctl stop sessioncast.socket");
   const later = await balancer.run(`${curl} -b jar 'https://localhost/?[1-2]'`);
