@@ -207,7 +207,7 @@ export function checkBacking({ backing, gossip }: Configuration): EngineOptions 
 function readAuthorities(path: string): string {
   let text = "";
   try {
-    text = readFileSync(path, "latin1");
+    text = readFileSync(path, "utf8");
   } catch (error) {
     const { code } = error as NodeJS.ErrnoException;
     throw unusable(`backing.caFile ${path} cannot be read (${code})`, "Check its path and mode");

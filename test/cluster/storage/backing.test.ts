@@ -210,8 +210,11 @@ test("TLS works with a private CA and a password file", { skip }, async (t) => {
     eventually(async () => text.test((await node.stats()).warnings.join()), String(text));
   await says(await site.add().start(), /self.signed certificate/);
   await site.killAll();
+  // Some editors begin a file in UTF-8 with a byte order mark.
+  const authorities = join(site.cluster.directory, "authorities");
+  writePrivate(authorities, `\ufeff${readFileSync(certificate, "utf8")}`);
   const files = {
-    SESSIONCAST_BACKING_CA_FILE: certificate,
+    SESSIONCAST_BACKING_CA_FILE: authorities,
     SESSIONCAST_BACKING_PASSWORD_FILE: password,
   };
   const node = await site.add(files).start();
