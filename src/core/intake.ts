@@ -17,6 +17,7 @@ import type { TransferBlock } from "./reconcile/block-assembler.ts";
 import type { Taken } from "./reconcile/puller.ts";
 import { roundsOf } from "./reconcile/rounds.ts";
 import { readStubs } from "./reconcile/stub-block.ts";
+import { isUse } from "./store/change.ts";
 import { recordLevel } from "./store/digest/digest-trie.ts";
 import { compareHashes, isDead, type Stub } from "./store/digest/stubs.ts";
 import type { OlderCopies } from "./store/expiry/older-copies.ts";
@@ -27,6 +28,9 @@ import { streamOf, syncEventsOf } from "./stream/peer-stream.ts";
 
 /** `stub`: only a stub is kept; `skipped`: not even a stub fits. */
 type Outcome = "changed" | "known" | "late" | "skewed" | "stub" | "skipped";
+
+/** An older update that comes before its create may be forgotten while the create is under way. */
+const unbornAgeMsMax = protocolLimits.unbornRetentionMs - protocolLimits.underWayMs;
 
 type FetchOutcome = "complete" | "partial" | "rejected";
 
@@ -253,6 +257,7 @@ export class Intake {
       return "late";
     }
     if (delta.life?.alive === false || !this.#store.hasStub(delta.id)) {
+      if (this.#mayMissItsCreate(delta, isOvertaken, now.wallMs)) syncEventsOf(peer).lost();
       return this.#apply(peer, delta, now, found, true);
     }
     if (this.#isSkewed(peer, delta, now)) return "skewed";
@@ -296,11 +301,19 @@ export class Intake {
     if (life?.alive !== true) return false;
     const ageMs = wallMs - stampWallMs(life.stamp.time);
     if (ageMs > this.#store.tombstoneRetentionMs) return true;
-    const mayLackTtl =
-      isOvertaken &&
-      expiry?.idleDeadlineMs === 0 &&
-      ageMs > protocolLimits.unbornRetentionMs - protocolLimits.underWayMs;
+    const mayLackTtl = isOvertaken && expiry?.idleDeadlineMs === 0 && ageMs > unbornAgeMsMax;
     return mayLackTtl && !this.#store.has(id);
+  }
+
+  /**
+   * Whether an update of an unknown session is too old to be kept until a repair brings the create.
+   * The session would then look whole without this update. A cache has its own rule for late writes,
+   * and a touch that arrives in order may be old merely because it is backdated.
+   */
+  #mayMissItsCreate(delta: SessionDelta, isOvertaken: boolean, wallMs: number): boolean {
+    if (delta.life !== undefined || this.#store.isCache) return false;
+    if (wallMs - stampWallMs(latestTime(delta)) <= unbornAgeMsMax) return false;
+    return (isOvertaken || !isUse(delta)) && !this.#store.has(delta.id);
   }
 
   #isSkewed(peer: Peer, delta: SessionDelta, now: Now): boolean {

@@ -1071,6 +1071,14 @@ const stubs: readonly PlantedBug[] = [
     test: "unit/core/store/stubs",
   },
   {
+    name: "an old update that overtakes its create leaves no gap",
+    file: "core/intake.js",
+    find: "this.#mayMissItsCreate(delta, isOvertaken, now.wallMs)",
+    replace: "false",
+    why: "a node that wakes from a long stall reads a session as it was created",
+    test: "simulation/scenarios/consistency/late-repairs",
+  },
+  {
     name: "part of a record ends its stub",
     file: "core/intake.js",
     find: "delta.life?.alive === false || !this.#store.hasStub(delta.id)",
