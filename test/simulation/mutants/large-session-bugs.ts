@@ -60,6 +60,7 @@ export const largeSessions: readonly PlantedBug[] = [
     replace: "Math.min(0, ",
     why: "a joining node cannot serve a large session",
     test: scenarios,
+    named: "a joining node fetches a large session",
   },
   {
     name: "large sessions: a lease expires behind the session",

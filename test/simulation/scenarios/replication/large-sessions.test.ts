@@ -102,12 +102,12 @@ test("a joining node fetches a large session for longer than other fetches may t
   // A joining node would ask the writer before each read, and not fetch.
   nodes[0].leave();
   cluster.advance(limits.cautionMs);
-  cluster.faults.delayMs = 3;
+  cluster.faults.delayMs = 20;
   nodes[2].start();
   cluster.advance(300);
   const askedMs = cluster.nowMs;
   assert(read(nodes[2], "s") === largest);
-  assert(cluster.nowMs - askedMs > limits.fetchMsMax);
+  assert(cluster.nowMs - askedMs > limits.readRepairMsMax + limits.fetchMsMax);
 });
 
 test("a lease lasts while its write waits behind a large session", () => {
