@@ -20,6 +20,7 @@ import { readStubs } from "./reconcile/stub-block.ts";
 import { isUse } from "./store/change.ts";
 import { recordLevel } from "./store/digest/digest-trie.ts";
 import { compareHashes, isDead, type Stub } from "./store/digest/stubs.ts";
+import { latestEndMs } from "./store/expiry/lifetime.ts";
 import type { OlderCopies } from "./store/expiry/older-copies.ts";
 import type { Store } from "./store/store.ts";
 import type { StoredRecord } from "./store/stored-record.ts";
@@ -257,7 +258,7 @@ export class Intake {
       return "late";
     }
     if (delta.life?.alive === false || !this.#store.hasStub(delta.id)) {
-      if (this.#mayMissItsCreate(delta, isOvertaken, now.wallMs)) syncEventsOf(peer).lost();
+      if (this.#mayMissItsCreate(delta, now.wallMs)) syncEventsOf(peer).lost();
       return this.#apply(peer, delta, now, found, true);
     }
     if (this.#isSkewed(peer, delta, now)) return "skewed";
@@ -307,13 +308,14 @@ export class Intake {
 
   /**
    * Whether an update of an unknown session is too old to be kept until a repair brings the create.
-   * The session would then look whole without this update. A cache has its own rule for late writes,
-   * and a touch that arrives in order may be old merely because it is backdated.
+   * The session would then look whole without this update. A cache has its own rule for late writes.
    */
-  #mayMissItsCreate(delta: SessionDelta, isOvertaken: boolean, wallMs: number): boolean {
+  #mayMissItsCreate(delta: SessionDelta, wallMs: number): boolean {
     if (delta.life !== undefined || this.#store.isCache) return false;
     if (wallMs - stampWallMs(latestTime(delta)) <= unbornAgeMsMax) return false;
-    return (isOvertaken || !isUse(delta)) && !this.#store.has(delta.id);
+    if (this.#store.has(delta.id)) return false;
+    // A touch may be old merely because it is backdated, so only one that ends the session counts.
+    return !isUse(delta) || (latestEndMs(delta) || Number.POSITIVE_INFINITY) <= wallMs;
   }
 
   #isSkewed(peer: Peer, delta: SessionDelta, now: Now): boolean {

@@ -1073,7 +1073,7 @@ const stubs: readonly PlantedBug[] = [
   {
     name: "an old update that overtakes its create leaves no gap",
     file: "core/intake.js",
-    find: "this.#mayMissItsCreate(delta, isOvertaken, now.wallMs)",
+    find: "this.#mayMissItsCreate(delta, now.wallMs)",
     replace: "false",
     why: "a node that wakes from a long stall reads a session as it was created",
     test: "simulation/scenarios/consistency/late-repairs",
