@@ -28,7 +28,10 @@ export type Role = "kept" | "session" | "probable" | "other";
 const lockName = /(?<![bc])lock|mutex/i;
 const lockWord = /(?:^|[:_.-])(?:lock|mutex)s?(?:$|[:_.-])/i;
 const loginName = /sess|token|auth|login|ticket|(?<![a-z])sid(?![a-z])/i;
-const userName = /user|uid|account|member|customer|identity|principal|role|admin|mail|csrf|^sub$/i;
+const userName =
+  /user|uid|account|member|customer|identity|principal|role|admin|mail|csrf|passport|logged|jwt|claims|^sub$/i;
+/** An attribute with such a name may hold a whole session. */
+const opaqueName = /^(?:data|payload|state)$/i;
 /** A random id may contain `_` and `-`, so these end a prefix only before a UUID. */
 const prefixedId = /^(.+)(?::[^:]+|[_-][\da-f]{8}(?:-[\da-f]{4}){3}-[\da-f]{12})$/i;
 /** Some random ids change their class of characters less often than `mayNameSession` demands. */
@@ -64,8 +67,9 @@ function roleOfNative(record: StoredRecord, rules: LogoutRules): Role {
 /** Whether a record with a random id is named for something else, as `product:<id>` is, and names no user. */
 function isOfOtherUse(record: StoredRecord): boolean {
   const [, prefix] = prefixedId.exec(record.id) ?? [];
-  if (prefix === undefined || loginName.test(prefix)) return false;
-  return !record.some(({ name }) => loginName.test(name) || userName.test(name));
+  const namesLogin = (text: string) => loginName.test(text) || userName.test(text);
+  if (prefix === undefined || namesLogin(prefix)) return false;
+  return !record.some(({ name }) => namesLogin(name) || opaqueName.test(name));
 }
 
 /** Whether the attribute is an owner, or was written by a store for Node. */

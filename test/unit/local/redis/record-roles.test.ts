@@ -65,6 +65,9 @@ test("a record of the Node client is a session by its owner, its store or its id
   assert.equal(roleOfNew(`sess:${id}`, "data"), "session");
   assert.equal(roleOfNew(`visitor:${id}`, "userId"), "session");
   assert.equal(roleOfNew(`app:${uuid}`, "accountId"), "session");
+  assert.equal(roleOfNew(`app:${id}`, "passport"), "session");
+  assert.equal(roleOfNew(`user:${id}`, "name"), "session");
+  assert.equal(roleOfNew(`myapp:${id}`, "data"), "session");
   assert.equal(roleOfNew(uuid, "data"), "session");
   assert.equal(roleOfNew(`product:${uuid}`, "name"), "other");
   assert.equal(roleOfNew(`product-${uuid}`, "name"), "other");
