@@ -1079,6 +1079,15 @@ const stubs: readonly PlantedBug[] = [
     test: "simulation/scenarios/consistency/late-repairs",
   },
   {
+    name: "a keep-alive hides that a suspended host's lock has lapsed",
+    file: "local/redis/sessions/held-locks.js",
+    find: "lock.hasEverLapsed ||= mayHaveLapsed(lock);",
+    replace: "",
+    why: "a request that has lost its lock saves over the next holder's save",
+    test: "simulation/scenarios/consistency/session-locks",
+    named: "saves nothing over",
+  },
+  {
     name: "part of a record ends its stub",
     file: "core/intake.js",
     find: "delta.life?.alive === false || !this.#store.hasStub(delta.id)",

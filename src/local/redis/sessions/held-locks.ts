@@ -48,7 +48,7 @@ import { idOf } from "../keyspace/key-ids.ts";
 import { type Entry, keepAliveEndMark, keepAliveMark } from "../keyspace/record-layout.ts";
 import { limits } from "../limits.ts";
 import { hasLapsed, keepAliveAgeMs, mayHaveKeepAlive } from "./lock-keys.ts";
-import { advance, isGivenUp, isOfRequest, type TakenLock } from "./lock-state.ts";
+import { advance, isGivenUp, isOfRequest, mayHaveLapsed, type TakenLock } from "./lock-state.ts";
 import { leaveNote } from "./lost-locks.ts";
 import { isRunningHere, namesWorker } from "./php-workers.ts";
 import { releaseLock, storedLock } from "./stored-locks.ts";
@@ -84,7 +84,7 @@ export class HeldLocks {
     if (isOfRequest(lock)) return;
     advance(lock, "sessionUsed");
     const held = this.#renewable(lock);
-    if (held !== undefined) lock.keyspace.mark(held, [keepAliveMark], lock.terms.ttlMs);
+    if (held !== undefined) this.#keepAlive(lock, held);
   }
 
   /** Notes that a client with this token has asked in vain for the lock in this record. */
@@ -157,6 +157,7 @@ export class HeldLocks {
       advance(lock, "foundWorkerDead");
       return;
     }
+    lock.hasEverLapsed ||= mayHaveLapsed(lock);
     const before = lock.state;
     advance(lock, hasLapsed(held.record, keys) ? "foundLapsed" : "foundFresh");
     // A node that wakes from a stall may not know the next holder yet, so it waits for one round.
@@ -165,9 +166,14 @@ export class HeldLocks {
     const ageMs = keepAliveAgeMs(held.record, keys);
     if (ageMs !== undefined && ageMs < limits.redisLockYoungMs) return;
     const { keyspace, terms } = lock;
-    if (this.#getsKeepAlive(lock)) keyspace.mark(held, [keepAliveMark], terms.ttlMs);
+    if (this.#getsKeepAlive(lock)) this.#keepAlive(lock, held);
     // The lock is left to lapse, but its key stays, so that the holder can save if nobody takes it.
     else if (terms.ttlMs !== undefined) keyspace.mark(held, [], terms.ttlMs);
+  }
+
+  #keepAlive(lock: TakenLock, held: Held): void {
+    lock.keyspace.mark(held, [keepAliveMark], lock.terms.ttlMs);
+    lock.keptAliveMs = this.#service.keys.nowMs();
   }
 
   /** Returns the lock's record, unless this node must no longer write to it. */

@@ -50,6 +50,7 @@ export function lockRequestOf(
       isWorkerVisible: isRunningHere(token),
       state: isOfRequest ? "held" : "unconfirmed",
       yieldsAtMs: undefined,
+      keptAliveMs: keyspace.keys.nowMs(),
       hasEverLapsed: false,
       seenVersion: undefined,
     }),

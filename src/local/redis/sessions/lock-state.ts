@@ -1,5 +1,6 @@
 /** The states of a session lock that a client of this node has taken; held-locks.ts has the rules. */
 import type { Keyspace } from "../keyspace/keyspace.ts";
+import { limits } from "../limits.ts";
 import type { LockTerms } from "./lock-terms.ts";
 
 /**
@@ -51,7 +52,9 @@ export interface TakenLock {
   state: LockState;
   /** When the keep-alives stop because the holder's own process has asked for the lock. */
   yieldsAtMs: number | undefined;
-  /** Whether a round has found the lock lapsed, so that another request may have had it. */
+  /** When the lock was taken or got its last keep-alive, by the host's clock. */
+  keptAliveMs: number;
+  /** Whether a round has found that the lock may have lapsed, so that another request may have had it. */
   hasEverLapsed: boolean;
   /** The session as the holder has last read or saved it; see lost-locks.ts. */
   seenVersion: string | undefined;
@@ -68,6 +71,16 @@ export function advance(lock: TakenLock, event: LockEvent): void {
  */
 export function isOfRequest({ state }: TakenLock): boolean {
   return state !== "unconfirmed" && state !== "withdrawn";
+}
+
+/**
+ * Whether peers may have seen the lock lapse. They lack the last keep-alive if this node has stalled
+ * before it could send that, so the time counts from the keep-alive before. It goes by the host's clock,
+ * which shows a suspension before this node has its peers' time.
+ */
+export function mayHaveLapsed({ keyspace, keptAliveMs }: TakenLock): boolean {
+  const beforeMs = keptAliveMs - limits.redisLockRenewMs - limits.redisLockYoungMs;
+  return keyspace.keys.nowMs() > beforeMs + limits.redisLockKeepAliveTimeoutMs;
 }
 
 export function isReleaseSent({ state }: TakenLock): boolean {

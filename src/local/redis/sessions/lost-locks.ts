@@ -21,7 +21,7 @@ import { limits } from "../limits.ts";
 import { emptyText, rawOf, storedValue } from "../resp/stored-value.ts";
 import { patternOf } from "./key-patterns.ts";
 import { hasLapsed } from "./lock-keys.ts";
-import { isOfRequest, isReleaseSent, type TakenLock } from "./lock-state.ts";
+import { isOfRequest, isReleaseSent, mayHaveLapsed, type TakenLock } from "./lock-state.ts";
 import type { LogoutRules } from "./logout-rules.ts";
 import { lockOfPhpSession } from "./php-locks.ts";
 import type { ReadSet } from "./read-set.ts";
@@ -153,7 +153,8 @@ function isLost(lock: TakenLock): boolean {
   if (!isOfRequest(lock) || isReleaseSent(lock)) return false;
   const held = storedLock(lock);
   // After a stall, this node may have asked its peers for the session, and not know the next holder yet.
-  return held === undefined || lock.hasEverLapsed || hasLapsed(held.record, lock.keyspace.keys);
+  if (held === undefined || lock.hasEverLapsed || mayHaveLapsed(lock)) return true;
+  return hasLapsed(held.record, lock.keyspace.keys);
 }
 
 /** A renewal may write the same value with a new stamp, so only a value that is costly to hash goes by that. */

@@ -5,6 +5,7 @@
 import { strict as assert } from "node:assert";
 import { test } from "node:test";
 import { Prng } from "../../../../src/base/prng.ts";
+import { limits as redisLimits } from "../../../../src/local/redis/limits.ts";
 import { LockingSite, lockOf, sessionOf } from "../../../support/redis/locking-site.ts";
 import { MemoryBacking } from "../../../support/replica/memory-backing.ts";
 import { prngFor, scaled } from "../../world/chance.ts";
@@ -225,3 +226,37 @@ for (const [name, hasReleased, commands] of [
     });
   });
 }
+
+// The round of keep-alives at the host's waking passes over a young lock.
+for (const heldMs of [100, 700, 1_400])
+  test(`a request whose host is suspended after ${heldMs} ms saves nothing over the next holder's save [slow]`, async (t) => {
+    const site = new LockingSite(t, {});
+    await site.run(async () => {
+      const [suspended, later] = [site.worker(1, 1), site.worker(0, 1)];
+      assert(await suspended.begin());
+      await site.pass(heldMs);
+      const woken = site.freeze(1, 8_000, "wall");
+      await site.pass(6_500);
+      assert(await later.request());
+      await woken;
+      await site.pass(50);
+      assert.equal(await suspended.save(), false);
+      assert.equal(await site.worker(2, 1).ask("GET", session), `,${later.token}`);
+    });
+  });
+
+test("a request whose last keep-alive was not sent saves nothing over the next holder's save [slow]", async (t) => {
+  const site = new LockingSite(t, {});
+  await site.run(async () => {
+    const [stalled, later] = [site.worker(1, 1), site.worker(0, 1)];
+    assert(await stalled.begin());
+    const lockedMs = site.cluster.nowMs;
+    await site.until(() => site.host(1).renewedMs > lockedMs + redisLimits.redisLockYoungMs);
+    const woken = site.freeze(1, redisLimits.redisLockKeepAliveTimeoutMs - 200, "wall");
+    await site.pass(redisLimits.redisLockKeepAliveTimeoutMs - 450);
+    assert(await later.request());
+    await woken;
+    assert.equal(await stalled.save(), false);
+    assert.equal(await site.worker(2, 1).ask("GET", session), `,${later.token}`);
+  });
+});
