@@ -143,6 +143,8 @@ test("the command for a container runs an app, alone and without a disk", { skip
   const { machine, app, users } = await openShop(t);
   machine.write("shop/package.json", '{ "type": "module" }');
   machine.write("shop/app.js", app);
+  // A container has its own /run. Here, root's default socket would be that of the host.
+  machine.env.SESSIONCAST_SOCKET = `${machine.home}/sidecar.sock`;
   const command = JSON.parse(blockIn(run, "dockerfile").replace("CMD", ""));
   const container = machine.spawn("shop", command);
   const restart = () => container.stop("SIGTERM").then(() => machine.spawn("shop", command));
