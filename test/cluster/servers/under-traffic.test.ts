@@ -21,6 +21,7 @@ import {
   installByHand,
   installRelease,
   type ServerSite,
+  serving,
   User,
   withLogs,
   withServers,
@@ -149,6 +150,32 @@ function packagesWithLargeSession(): Record<string, Mishap> {
   };
 }
 
+/** Restarts the Express app with the package `sessioncast` of this folder. */
+async function deployStore(server: BootedServer, folder: string): Promise<void> {
+  await server.run(`ln -sfn ${folder} /srv/node_modules/sessioncast; systemctl restart shop`);
+  await serving(server);
+}
+
+const expressWithOldStore: Stack = {
+  ...express,
+  install: (server) => express.install(server).then(() => deployStore(server, "/opt/previous")),
+};
+
+/** The README's app does not finish its requests when it stops, so they may fail. */
+function deployOn(index: 0 | 1, folder: string): Mishap {
+  return ({ servers }, audience) => audience.sudden(() => deployStore(servers[index], folder));
+}
+
+/** The manual's order: the sidecars and then the apps, and the reverse for the rollback. */
+const packagesAndStores = {
+  "the upgrade of the sidecars": toThisPackage,
+  "the new store beside the old one": deployOn(0, "/opt/checkout"),
+  "the new store on both servers": deployOn(1, "/opt/checkout"),
+  "the old store beside the new one": deployOn(0, "/opt/previous"),
+  "the old store on both servers": deployOn(1, "/opt/previous"),
+  "the rollback of the sidecars": toPreviousPackage,
+};
+
 async function goThrough(t: TestContext, site: ServerSite, rows: Readonly<Record<string, Mishap>>) {
   const traffic = new Traffic();
   await traffic.start(site);
@@ -205,5 +232,12 @@ siteTest(
   growingPhp,
   fromPackage,
   packagesWithLargeSession(),
+  { hasOlderNginxFile: true },
+);
+siteTest(
+  "between packages",
+  expressWithOldStore,
+  (site) => installPreviousPackage(site, express.option),
+  packagesAndStores,
   { hasOlderNginxFile: true },
 );
