@@ -10,7 +10,7 @@ import { ProcessCluster } from "../../support/processes/sidecar-process.ts";
 import { median } from "../measure.ts";
 
 export interface Visits {
-  /** Addresses with their ports. */
+  /** The stores' addresses. All listen on the port of the manual. */
   readonly stores: readonly string[];
   readonly password: string;
   readonly visitors: number;
@@ -35,7 +35,8 @@ class Site extends AppSite {
   override snippet(server: Server, page: string, text: string): string {
     // A site on Redis has no such script, and all stores get the same requests.
     const plain = super.snippet(server, page, text).replace(/^auto_prepend_file.*/m, "");
-    const own = plain.replace(`127.0.0.1:${server.port}`, `${stores[server.index]}`);
+    const address = /(?<=redis\.host=)127\.0\.0\.1|127\.0\.0\.1(?=:6379)/;
+    const own = plain.replace(address, `${stores[server.index]}`);
     return this.hasLocks ? own : own.replace("locking_enabled = 1", "locking_enabled = 0");
   }
 }

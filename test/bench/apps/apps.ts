@@ -36,7 +36,7 @@ async function measure(delayMs: number, visitors: number): Promise<Record<string
     const hosts = { own: far, master: far };
     const server = await RedisProcess.start({ port, hosts, settings: ["--requirepass", password] });
     closers.push(() => server.close());
-    const stores = [`127.0.0.1:${port}`, `${far.address}:${port}`];
+    const stores = ["127.0.0.1", far.address];
     const visits: Visits = { stores, password, visitors };
     const [command = "", ...argv] = [...near.prefix, process.execPath, program];
     const env = { ...process.env, APPS_BUILT: built };
