@@ -94,7 +94,9 @@ for (const { mtu, datagramBytes } of paths) {
     await fill(near, "load", 400);
     await cluster.converged(401);
     const clients = await Promise.all([near, late].map((node) => node.client()));
-    const writers = clients.map((client, at) => new LoadWriter(client, `by-${at}`, 400, 200));
+    const writers = clients.map(
+      (client, at) => new LoadWriter(client, `by-${at}`, 400, { ballastBytes: 200 }),
+    );
     const written = (writes: number) =>
       eventually(() => writers.every((writer) => writer.writes >= writes), "much is written");
     await written(1_000);

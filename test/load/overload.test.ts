@@ -27,8 +27,8 @@ test("writes above the send rate are throttled and merged, and none is lost", as
   await cluster.converged(sessions);
   const before = await one.stats();
   const writers = [
-    new LoadWriter(client, "by-one", sessions, ballastBytes),
-    new LoadWriter(await two.client(), "by-two", sessions, ballastBytes),
+    new LoadWriter(client, "by-one", sessions, { ballastBytes }),
+    new LoadWriter(await two.client(), "by-two", sessions, { ballastBytes }),
   ];
   await eventually(async () => {
     const { pacing } = await one.stats();

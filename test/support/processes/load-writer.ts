@@ -1,4 +1,10 @@
 import type { Client } from "../../../src/client/connect.ts";
+import type { AckOptions } from "../../../src/client/options.ts";
+
+interface Load {
+  readonly ballastBytes?: number;
+  readonly ack?: AckOptions["ack"];
+}
 
 /**
  * A client that writes without pause until it is told to stop, and remembers what was acknowledged:
@@ -9,14 +15,16 @@ export class LoadWriter {
   readonly #attribute: string;
   readonly #sessions: number;
   readonly #ballast: string;
+  readonly #ack: AckOptions["ack"];
   readonly #acknowledged = new Map<string, number>();
   #stopped = false;
   #writes = 0;
   readonly #done: Promise<void>;
 
   /** Writers of one cluster need attributes of their own; sessions they may share. */
-  constructor(client: Client, attribute: string, sessions: number, ballastBytes = 0) {
-    this.#ballast = "x".repeat(ballastBytes);
+  constructor(client: Client, attribute: string, sessions: number, load: Load = {}) {
+    this.#ballast = "x".repeat(load.ballastBytes ?? 0);
+    this.#ack = load.ack;
     this.#client = client;
     this.#attribute = attribute;
     this.#sessions = sessions;
@@ -58,7 +66,7 @@ export class LoadWriter {
     const id = `load-${value % this.#sessions}`;
     const change: Record<string, number | string> = { [this.#attribute]: value };
     if (this.#ballast !== "") change[`${this.#attribute}-ballast`] = this.#ballast;
-    const { applied } = await this.#client.patch(id, { set: change });
+    const { applied } = await this.#client.patch(id, { set: change, ack: this.#ack });
     if (applied) this.#acknowledged.set(id, Math.max(value, this.#acknowledged.get(id) ?? 0));
   }
 }
