@@ -29,13 +29,13 @@ type StoreOptions = Parameters<Framework["openStore"]>[0];
 export async function openShop(
   t: TestContext,
   framework: Framework,
-  options: StoreOptions & { readonly site?: SiteOptions } = {},
+  { site: siteOptions, ...options }: StoreOptions & { readonly site?: SiteOptions } = {},
 ): Promise<Shop> {
   const service = scriptedService();
   const path = socketPathFor(t);
   let server: LocalServer = await startServer({ service, path });
   const store = framework.openStore({ socket: path, timeoutMs, ...options });
-  const site = await framework.serve(t, store, { maxAge, ...options.site });
+  const site = await framework.serve(t, store, { maxAge, ...siteOptions });
   t.after(async () => {
     await store.close();
     await server.close();
