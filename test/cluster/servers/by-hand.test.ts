@@ -25,7 +25,8 @@ async function inspect(t: TestContext, first: BootedServer, second: BootedServer
     const [, id] = /s%3A(\w+)/.exec(command) ?? [];
     assert.match(await outputOf(first, command.slice(2)), /no node has heard of/);
     await first.run(`sessioncast set ${id} user=ada --idle 1s`);
-    await prints(first, command.slice(2), / expired /);
+    // Until the node has dropped the expired session, it can also say when that was written.
+    await prints(first, command.slice(2), / expired .*\ncreated .*\nused /);
     const shapeOf = (text: string) =>
       text.replace(/\S+Z \(.*? ago\)/g, "TIME").replace(/…\w{6}/, "…HASH");
     assert.equal(shapeOf(await outputOf(first, command.slice(2))), shapeOf(shown.join("\n")));
