@@ -4,7 +4,7 @@ import { setTimeout as pause } from "node:timers/promises";
 import type { AckOptions } from "../../../src/client/options.ts";
 import { pathFaultWords } from "../../../src/daemon/health/peer-reachability.ts";
 import { withoutLongTests } from "../../support/long-tests.ts";
-import { LoadWriter } from "../../support/processes/load-writer.ts";
+import { type Load, LoadWriter } from "../../support/processes/load-writer.ts";
 import { NetworkLab, withoutLab, withoutThrottle } from "../../support/processes/network-lab.ts";
 import {
   eventually,
@@ -85,10 +85,7 @@ async function createSessions(
 }
 
 /** One writer on each of these nodes, all writing to the same sessions. */
-async function load(
-  nodes: readonly SidecarProcess[],
-  options: AckOptions = {},
-): Promise<LoadWriter[]> {
+async function load(nodes: readonly SidecarProcess[], options: Load = {}): Promise<LoadWriter[]> {
   const clients = await Promise.all(nodes.map((node) => node.client()));
   return clients.map((client, index) => new LoadWriter(client, `by-${index}`, sessions, options));
 }
@@ -128,6 +125,26 @@ for (const [percent, ack] of [
     assert((asked?.naks.sequencesAsked ?? 0) > 0, "there was something to repair");
   });
 }
+
+test("at 30 % datagram loss, few awaited writes are refused, and no other is lost", {
+  skip: skip || withoutLongTests,
+}, async (t) => {
+  const place = await site(t, 3);
+  await startAll(place);
+  await createSessions(place.nodes[0] as SidecarProcess);
+  await place.cluster.converged(sessions);
+  place.lab.lose(30);
+  const writers = await load(place.nodes, { ack: "all", mayBeRefused: true });
+  for (let writes = 500; writes <= 3_000; writes += 500) await untilWritten(writers, writes);
+  for (const writer of writers) await writer.stop();
+  // The reads that check the writes could be refused too.
+  place.lab.heal();
+  await demandWhole(place, writers);
+  for (const { refusals, writes } of writers) {
+    t.diagnostic(`${refusals} of ${writes} writes were refused`);
+    assert(refusals <= writes / 20, `${refusals} of ${writes} writes were refused`);
+  }
+});
 
 test("a partitioned cluster heals with the writes of both sides", { skip }, async (t) => {
   const place = await site(t, 4);

@@ -1,9 +1,12 @@
 import type { Client } from "../../../src/client/connect.ts";
+import { isUnavailable } from "../../../src/client/errors.ts";
 import type { AckOptions } from "../../../src/client/options.ts";
 
-interface Load {
+export interface Load {
   readonly ballastBytes?: number;
   readonly ack?: AckOptions["ack"];
+  /** An unavailable sidecar is counted in `refusals`, and does not end the writer. */
+  readonly mayBeRefused?: boolean;
 }
 
 /**
@@ -16,15 +19,18 @@ export class LoadWriter {
   readonly #sessions: number;
   readonly #ballast: string;
   readonly #ack: AckOptions["ack"];
+  readonly #mayBeRefused: boolean;
   readonly #acknowledged = new Map<string, number>();
   #stopped = false;
   #writes = 0;
+  #refusals = 0;
   readonly #done: Promise<void>;
 
   /** Writers of one cluster need attributes of their own; sessions they may share. */
   constructor(client: Client, attribute: string, sessions: number, load: Load = {}) {
     this.#ballast = "x".repeat(load.ballastBytes ?? 0);
     this.#ack = load.ack;
+    this.#mayBeRefused = load.mayBeRefused ?? false;
     this.#client = client;
     this.#attribute = attribute;
     this.#sessions = sessions;
@@ -33,6 +39,10 @@ export class LoadWriter {
 
   get writes(): number {
     return this.#writes;
+  }
+
+  get refusals(): number {
+    return this.#refusals;
   }
 
   async stop(): Promise<void> {
@@ -66,7 +76,12 @@ export class LoadWriter {
     const id = `load-${value % this.#sessions}`;
     const change: Record<string, number | string> = { [this.#attribute]: value };
     if (this.#ballast !== "") change[`${this.#attribute}-ballast`] = this.#ballast;
-    const { applied } = await this.#client.patch(id, { set: change, ack: this.#ack });
-    if (applied) this.#acknowledged.set(id, Math.max(value, this.#acknowledged.get(id) ?? 0));
+    try {
+      const { applied } = await this.#client.patch(id, { set: change, ack: this.#ack });
+      if (applied) this.#acknowledged.set(id, Math.max(value, this.#acknowledged.get(id) ?? 0));
+    } catch (error) {
+      if (!this.#mayBeRefused || !isUnavailable(error)) throw error;
+      this.#refusals += 1;
+    }
   }
 }
