@@ -85,6 +85,8 @@ export const libraries: Readonly<Record<string, Maker>> = {
       login: (id, visitor) =>
         set(id, {
           cookie: { ...cookie, expires: expires() },
+          // The store does more work for a session in which it finds a user.
+          userId: id.slice(-12),
           ...Object.fromEntries(content),
           ...visitor,
         }),
@@ -129,6 +131,7 @@ function cacheOf(serialiser: Serialiser): Maker {
 
 interface Session {
   readonly cookie: { expires: Date };
+  readonly userId: string;
 }
 
 interface ExpressStore {
