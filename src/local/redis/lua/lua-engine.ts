@@ -83,13 +83,17 @@ export class LuaEngine {
     const vm = this.#vm;
     this.#isResp3 = false;
     return vm.runFresh(() => {
-      if (!this.#call(this.#push(argumentsOf()))) throw new ScriptEnded("scriptFailed");
+      if (!this.#call(this.#push(argumentsOf))) throw new ScriptEnded("scriptFailed");
       return new ReplyMaker(vm, this.#state, this.#isResp3).pop();
     });
   }
 
-  /** Returns how many values it has pushed. */
-  #push(values: readonly Reply[]): number {
+  /**
+   * Returns how many values it has pushed. They are made here, since a caller's frame would keep
+   * them on the heap while the script runs.
+   */
+  #push(argumentsOf: () => Reply[]): number {
+    const values = argumentsOf();
     for (const value of values) pushReply(this.#vm, this.#state, value, false);
     return values.length;
   }
