@@ -135,8 +135,10 @@ export class Indexes {
    */
   hasItems(keys: KeyService, top: Held, kind: CollectionKind): boolean {
     if (holdsItems(kind, top.record)) return true;
-    // An index that exists already costs less than a walk, as in the sliding window of a rate limiter.
-    const emptyMax = this.#cached.has(top.record.id) ? 2 : limits.redisEmptyPagesMax;
+    // An index on the heap costs less than a walk, as in the sliding window of a rate limiter.
+    // A packed index costs more, and its use may move it to the heap in the middle of a long removal.
+    const isOnHeap = this.#cached.get(top.record.id)?.index instanceof IndexedItems;
+    const emptyMax = isOnHeap ? 2 : limits.redisEmptyPagesMax;
     let pages = 0;
     for (const page of walkPages(keys, top)) {
       if (page === undefined || (page !== top && holdsItems(kind, page.record))) return true;
