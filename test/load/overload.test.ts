@@ -26,11 +26,9 @@ test("writes above the send rate are throttled and merged, and none is lost", as
   }
   await cluster.converged(sessions);
   const before = await one.stats();
-  // Writes that wait for the peers cannot exceed the send rate.
-  const load = { ballastBytes, ack: "local" } as const;
   const writers = [
-    new LoadWriter(client, "by-one", sessions, load),
-    new LoadWriter(await two.client(), "by-two", sessions, load),
+    new LoadWriter(client, "by-one", sessions, { ballastBytes }),
+    new LoadWriter(await two.client(), "by-two", sessions, { ballastBytes }),
   ];
   await eventually(async () => {
     const { pacing } = await one.stats();

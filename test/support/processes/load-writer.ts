@@ -4,6 +4,7 @@ import type { AckOptions } from "../../../src/client/options.ts";
 
 export interface Load {
   readonly ballastBytes?: number;
+  /** The default is "local". Writes that wait for the peers leave no backlog that could be lost. */
   readonly ack?: AckOptions["ack"];
   /** An unavailable sidecar is counted in `refusals`, and does not end the writer. */
   readonly mayBeRefused?: boolean;
@@ -29,7 +30,7 @@ export class LoadWriter {
   /** Writers of one cluster need attributes of their own; sessions they may share. */
   constructor(client: Client, attribute: string, sessions: number, load: Load = {}) {
     this.#ballast = "x".repeat(load.ballastBytes ?? 0);
-    this.#ack = load.ack;
+    this.#ack = load.ack ?? "local";
     this.#mayBeRefused = load.mayBeRefused ?? false;
     this.#client = client;
     this.#attribute = attribute;
