@@ -62,7 +62,8 @@ export function checkReplica(replica: Replica, capacity: Capacity, check: HeldCh
   const dirtyMax = Math.max(limits.dirtyRecordsMin, 2 * (count + tombstones));
   check("records to be sent", dirtyRecords, dirtyMax);
   check("bytes of sessions", store.bytes, bytes);
-  check("sessions", store.recordCount - store.tombstoneCount, count);
+  const uncounted = store.trie.omitsAged ? store.records.tombstones.agedSize : 0;
+  check("sessions", store.recordCount + uncounted - store.tombstoneCount, count);
   check("stubs", store.stubs.size + store.stubs.dead, stubs);
   check("tombstones", store.tombstoneCount, tombstones);
 }
