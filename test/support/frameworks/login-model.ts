@@ -101,6 +101,8 @@ class Id {
   /** Undefined once the id is dead. */
   values: Values | undefined;
   lastUser: unknown;
+  /** Without `owner`, the first key of a `login()` that names no user stands for one. */
+  hasGuessedUser = false;
   /** What guests have stored since the last user left. Undefined if there may have been another. */
   ofGuests: Values | undefined = {};
   /** Set when a login replaces it. `guest` has its values if it never had a user. */
@@ -116,10 +118,14 @@ class Id {
 }
 
 /** A session as a request has loaded it. */
-type Loaded = Pick<Id, "lastUser" | "ofGuests"> & { values: Values };
+type Loaded = Pick<Id, "lastUser" | "hasGuessedUser" | "ofGuests"> & { values: Values };
 
 function load(id: Id | undefined): Loaded | undefined {
   return id?.values && { ...id, values: { ...id.values } };
+}
+
+function isOfGuest({ lastUser, hasGuessedUser }: Id | Loaded): boolean {
+  return lastUser === undefined && !hasGuessedUser;
 }
 
 class Model {
@@ -132,6 +138,7 @@ class Model {
   readonly #ownsLogin: boolean;
   readonly #knowsUsers: boolean;
   readonly #hasOwner: boolean;
+  readonly #guessesUsers: boolean;
   readonly #linksIds: boolean;
 
   constructor(framework: Framework, kind: StoreKind) {
@@ -140,6 +147,7 @@ class Model {
     this.#ownsLogin = webFrameworks.includes(framework);
     this.#knowsUsers = kind !== "its own store";
     this.#hasOwner = kind === "with owner";
+    this.#guessesUsers = kind === "without owner" && framework.name === "standard requests";
     this.#linksIds = kind !== "its own store";
   }
 
@@ -183,8 +191,12 @@ class Model {
       const isDropped = this.#ownsLogin && this.#usersOf(this.#inGraceOf(id)).length > 0;
       if (isDropped && !isUnrelated) return undefined;
       const kept = this.#keepsValues && (values || !this.#ownsLogin) ? loaded : undefined;
-      const next = this.#begin({ ...kept?.values, state: stamp }, kept?.lastUser);
+      // Each `state` is new, so a second guess always finds another user.
+      const isGuessed = this.#guessesUsers && !kept?.values.user;
+      const inherited = isGuessed && kept?.hasGuessedUser ? {} : kept?.values;
+      const next = this.#begin({ ...inherited, state: stamp }, kept?.lastUser);
       if (kept?.lastUser) next.ofGuests = undefined;
+      next.hasGuessedUser = isGuessed;
       return this.#renew(id, next, click, isUnrelated);
     } else if (logsIn.includes(action)) {
       const { user } = click;
@@ -229,7 +241,7 @@ class Model {
     const heirs = this.#knowsUsers ? this.#inGraceOf(id) : [];
     const owned = this.#usersOf(heirs);
     if (heirs.length === 0 || owned.some((values) => values.user !== user)) return {};
-    if (loaded !== undefined && loaded.lastUser === undefined) return loaded.values;
+    if (loaded !== undefined && isOfGuest(loaded)) return loaded.values;
     const guest = Object.entries(id?.replaced?.guest ?? {});
     return Object.fromEntries(guest.filter(([name, value]) => owned[0]?.[name] === value));
   }
@@ -261,7 +273,8 @@ class Model {
 
   #replace(id: Id | undefined, next: Id): Id {
     if (id?.values !== undefined) {
-      const guest = id.lastUser === undefined ? id.values : undefined;
+      next.hasGuessedUser ||= id.hasGuessedUser;
+      const guest = isOfGuest(id) ? id.values : undefined;
       if (this.#linksIds) id.replaced = { atMs: this.nowMs, by: [...id.twins], guest };
       id.values = undefined;
     }
