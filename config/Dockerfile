@@ -1,7 +1,7 @@
 # Build the sidecar's image with: docker build --file config/Dockerfile --tag sessioncast .
 # compose.yaml and kubernetes.yaml use it, and manual/containers.md explains it.
 
-FROM node:24-slim AS package
+FROM node:26-slim AS package
 WORKDIR /package
 COPY package.json package-lock.json ./
 RUN npm ci --ignore-scripts
@@ -16,7 +16,7 @@ FROM package AS shop
 ENV SHOP_HOST=0.0.0.0 NODE_ENV=production
 CMD ["node", "config/examples/shop/app.mjs"]
 
-FROM node:24-slim
+FROM node:26-slim
 # With a mount instead of this copy, Podman would reuse the layer of an earlier package.
 COPY --from=package /package/sessioncast-*.tgz /opt/
 # wasmoon runs the Lua scripts of Redis clients, and ioredis talks to a backing store.

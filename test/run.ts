@@ -4,9 +4,8 @@
  * Without a folder it runs the quick tests, and `all` names every layer. `--quick` takes only those
  * of the folders, and `--rest` leaves them out. `--shard` takes a part of the files.
  *
- * `node --test` does not fit: a folder as its argument works on Node 20 and fails on 22, and a
- * quoted glob does the opposite. Its time limit ends a hanging file on Node 20 and 22, but only the
- * current test on 24. So each process is a `run()` of its own, with our own watchdog.
+ * `node --test` does not fit: it takes no folder as an argument, and its time limit ends only the
+ * current test of a hanging file. So each process is a `run()` of its own, with our own watchdog.
  */
 import { mkdtempSync, rmSync } from "node:fs";
 import { availableParallelism, getPriority, tmpdir } from "node:os";

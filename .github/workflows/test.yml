@@ -14,20 +14,16 @@ concurrency:
 
 jobs:
   quick:
-    name: npm test on Node ${{ matrix.node }}
+    name: npm test
     runs-on: ubuntu-latest
     timeout-minutes: 15
-    strategy:
-      fail-fast: false
-      matrix:
-        node: [20, 22, 24, 26]
     steps:
       - uses: actions/checkout@v6
         with:
           persist-credentials: false
       - uses: actions/setup-node@v6
         with:
-          node-version: ${{ matrix.node }}
+          node-version-file: .nvmrc
           cache: npm
       - run: npm ci --engine-strict
       - run: npm test
@@ -42,7 +38,7 @@ jobs:
         part: [cluster-1, cluster-2, rest]
     # The script installs Debian's packages as root, and its tests make network namespaces.
     container:
-      image: node:24-bookworm
+      image: node:26-bookworm
       options: --init --privileged
       # Booted servers keep an overlay there, which cannot lie on the container's own.
       volumes: [/tmp]

@@ -257,9 +257,7 @@ async function kindBehind(endpoint: Redis): Promise<"single" | "hidden"> {
 
 /** Resolves like the promise, or with undefined after the timeout. */
 export function within<T>(timeoutMs: number, promise: Promise<T>): Promise<T | undefined> {
-  let timer: NodeJS.Timeout | undefined;
-  const timeout = new Promise<undefined>((resolve) => {
-    timer = setTimeout(resolve, timeoutMs, undefined);
-  });
+  const { promise: timeout, resolve } = Promise.withResolvers<undefined>();
+  const timer = setTimeout(resolve, timeoutMs, undefined);
   return Promise.race([promise, timeout]).finally(() => clearTimeout(timer));
 }

@@ -72,7 +72,7 @@ export class KeyChain {
   /** Decrypts the earlier keys that are stored in the fields of `meta`. */
   learn(fields: Readonly<Record<string, Buffer>>): void {
     const { keys } = this.opener;
-    for (let size = 0; size < keys.size; ) {
+    for (let size = 0; size < keys.size;) {
       size = keys.size;
       for (const [field, value] of Object.entries(fields)) {
         const [, older, newer] = fieldForm.exec(field)?.map((text) => Number(`0x${text}`)) ?? [];

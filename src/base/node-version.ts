@@ -1,5 +1,5 @@
-/** Returns undefined if the version will do. Apps run on any Node 20, and npm warns below 20.19. */
+/** Returns undefined if the version will do. Bun and Deno give the version of Node that they imitate. */
 export function whyNodeIsTooOld(version: string): string | undefined {
-  if (Number.parseInt(version, 10) >= 20) return undefined;
-  return `sessioncast needs Node 20.19 or later, and this is Node ${version} (E_NODE_VERSION)`;
+  if (Number.parseInt(version, 10) >= 26) return undefined;
+  return `sessioncast needs Node 26 or later, and this is Node ${version} (E_NODE_VERSION)`;
 }

@@ -16,7 +16,7 @@ const common: BuildOptions = {
   bundle: true,
   packages: "external",
   platform: "node",
-  target: "node20.19",
+  target: "node26",
   minifyWhitespace: true,
   lineLimit: 200,
 };

@@ -287,11 +287,8 @@ function failureByClone(): { failed: Promise<OperatorError>; onCloned: () => voi
   const fact =
     "another process sends under the boot id of this one: a machine was copied while it ran";
   const remedy = "Restart both copies, so that each gets its own boot id";
-  let onCloned = (): void => {};
-  const failed = new Promise<OperatorError>((resolve) => {
-    onCloned = () => resolve(new OperatorError("E_CLONED", fact, remedy));
-  });
-  return { failed, onCloned };
+  const { promise: failed, resolve } = Promise.withResolvers<OperatorError>();
+  return { failed, onCloned: () => resolve(new OperatorError("E_CLONED", fact, remedy)) };
 }
 
 function lingerOf({ local, gossip }: Configuration, { apps, redis }: LocalSockets): Linger {

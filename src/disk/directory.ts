@@ -37,7 +37,7 @@ export class Directory {
       // The next chunk is read while the caller works on this one.
       let spare: Buffer = Buffer.allocUnsafe(limits.diskReadBytes);
       let reading = readInto(Buffer.allocUnsafe(limits.diskReadBytes), start);
-      for (let at = start; ; ) {
+      for (let at = start; ;) {
         const { buffer, bytesRead } = await reading;
         if (bytesRead === 0) return;
         at += bytesRead;
@@ -92,7 +92,7 @@ export class Directory {
     const file = known ?? (await open(join(this.path, name), "ax", 0o600));
     this.#open.set(name, file);
     // `appendFile` would split the write, and wait for a busy event loop after each chunk.
-    for (let at = 0; at < bytes.length; ) at += (await file.write(bytes, at)).bytesWritten;
+    for (let at = 0; at < bytes.length;) at += (await file.write(bytes, at)).bytesWritten;
     if (sync) await syncFileData(file);
     // An unfinished snapshot is useless until it is renamed, so its name need not be durable.
     if (isNew && readFileName(name)?.kind !== "part") await syncDirectoryAsync(this.path);

@@ -31,7 +31,7 @@ export class Snapshot {
   ): { readonly bytes: Buffer; readonly sync: boolean } | undefined {
     if (this.#isOver) return undefined;
     const sealed: Buffer[] = [];
-    for (let leftBytes = isHurried ? limits.diskWriteBytes : 1; leftBytes > 0 && !this.#isOver; ) {
+    for (let leftBytes = isHurried ? limits.diskWriteBytes : 1; leftBytes > 0 && !this.#isOver;) {
       const { done, value } = this.#blocks.next();
       this.#isOver = done === true;
       const content = this.#isOver ? Buffer.alloc(0) : value;

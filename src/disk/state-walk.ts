@@ -14,7 +14,7 @@ export function* walkState(store: Store, range?: number): Generator<Uint8Array> 
   const packer = deltaCodec.packer();
   const leaves = leafCount / limits.diskRanges;
   const end = range === undefined ? leafCount : (range + 1) * leaves;
-  for (let leaf = store.nextLeaf((range ?? 0) * leaves, end); leaf < end; ) {
+  for (let leaf = store.nextLeaf((range ?? 0) * leaves, end); leaf < end;) {
     // Packed records may move or be freed during a `yield`, so a whole leaf is copied at once.
     const full: Uint8Array[] = [];
     for (const { state } of store.backing.backlog.spilledOf(leaf)) {

@@ -78,9 +78,9 @@ function limitConnections(server: Server): void {
 function limitPipelining(): (socket: Socket, response: ServerResponse) => boolean {
   const unanswered = new WeakMap<Socket, Set<ServerResponse>>();
   return (socket, response) => {
-    const open = unanswered.get(socket) ?? new Set();
+    const open = unanswered.getOrInsert(socket, new Set());
     if (open.size >= limits.exporterPipelinedMax) socket.destroy();
-    else unanswered.set(socket, open.add(response.once("close", () => open.delete(response))));
+    else open.add(response.once("close", () => open.delete(response)));
     return !socket.destroyed;
   };
 }

@@ -534,16 +534,7 @@ export type ConsistencyFrame = Receipt | Commit | LeaseFrame | Echo | Report;
 
 /** The frames for discovery, failure detection and path probing. */
 export type MembershipFrame =
-  | Heartbeat
-  | Leave
-  | Ping
-  | Ack
-  | Copies
-  | Suspect
-  | PingRequest
-  | Vouch
-  | AskMembers
-  | Members;
+  Heartbeat | Leave | Ping | Ack | Copies | Suspect | PingRequest | Vouch | AskMembers | Members;
 
 export type Frame =
   | MembershipFrame

@@ -147,7 +147,7 @@ const transfer: FuzzTarget = {
     const taken: string[] = [];
     let isBroken = false;
     const prng = new Prng(cut);
-    for (let at = 0; at < stream.length && !isBroken; ) {
+    for (let at = 0; at < stream.length && !isBroken;) {
       const piece = stream.subarray(at, at + 1 + prng.below(Math.max(1, cut * 8)));
       at += piece.length;
       assembler.feed(piece);

@@ -21,8 +21,8 @@ const differences: FuzzTarget = {
     "blocks with differences: refused, or rebuilt to attributes of bounded size that can be sent on",
   bytesMax: 1_024,
   executions: 20_000,
-  corpus: () =>
-    sampled(edits(2), 40).map((changes, index) => {
+  corpus: async () =>
+    (await sampled(edits(2), 40)).map((changes, index) => {
       const table = deltaCodec.differences.table();
       const attributes = [
         { name: "a", stamp, value: edited(value, changes) },

@@ -36,7 +36,9 @@ const executionsPerTurn = 64;
 export async function fuzz(target: FuzzTarget, campaign: Campaign): Promise<Outcome> {
   const prng = new Prng(campaign.seed);
   const mutator = new Mutator(prng, target.bytesMax);
-  const corpus = target.corpus().map((input) => Buffer.from(input).subarray(0, target.bytesMax));
+  const corpus = (await target.corpus()).map((input) =>
+    Buffer.from(input).subarray(0, target.bytesMax),
+  );
   const features = new Set<string>();
   const seeds = corpus.length;
   let executions = 0;

@@ -297,7 +297,7 @@ const says = (who: number, way: number, ...frames: Frame[]) => {
 const passed = (ms: number) => step(Step.time, 0, ms >> 8, ms & 255);
 const group = 4;
 
-function corpus(): Buffer[] {
+async function corpus(): Promise<Buffer[]> {
   const hello = peerHeartbeat({ name: "stranger", hello: true });
   const delta = (sequence: number): Frame => {
     const block = blockOf([created("s", new GuardedReplica().lone.peerTime)]);
@@ -331,7 +331,7 @@ function corpus(): Buffer[] {
       Buffer.concat([passed(9_999), says(0, 0, hello), step(Step.answer, 0, 0), again(4, 0)]),
     ]),
     step(Step.raw, 0, 0, Buffer.alloc(80, 0x53)),
-    ...sampled(frameLists(4).map(thatFit), 40)
+    ...(await sampled(frameLists(4).map(thatFit), 40))
       .filter((list) => list.length > 0)
       .map((list, index) =>
         Buffer.concat([says(index % 5, index % 8, ...list), again(4, index % 8), passed(700)]),

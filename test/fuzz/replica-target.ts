@@ -195,9 +195,9 @@ function ready(): LoneReplica {
 }
 
 /** All that a block can say of a session that is used here, written a moment ago. */
-function extremes(time: number): SessionDelta[] {
+async function extremes(time: number): Promise<SessionDelta[]> {
   const stamp = { time, tag: 2 };
-  return sampled(deltas(everything), 40).map(({ life, expiry, attributes, floor }) => ({
+  return (await sampled(deltas(everything), 40)).map(({ life, expiry, attributes, floor }) => ({
     id: "s-1",
     life: { absoluteDeadlineMs: 0, ...life, alive: true, stamp },
     floor: floor && stamp,
@@ -206,7 +206,7 @@ function extremes(time: number): SessionDelta[] {
   }));
 }
 
-function corpus(): Buffer[] {
+async function corpus(): Promise<Buffer[]> {
   const lone = ready();
   const block = blockOf([created("s-1", lone.peerTime), created("__proto__", lone.peerTime)]);
   const delta = (sequence: number) => said(0, { tag: Tag.delta, sequence, block });
@@ -237,7 +237,7 @@ function corpus(): Buffer[] {
       ),
     ]),
     Buffer.concat([...transferOf(lone), passed(400), command(3, 0), command(3, 1)]),
-    ...extremes(lone.peerTime).map((each) =>
+    ...(await extremes(lone.peerTime)).map((each) =>
       Buffer.concat([
         said(0, { tag: Tag.delta, sequence: 2, block: blockOf([each]) }),
         ...used,
@@ -248,7 +248,7 @@ function corpus(): Buffer[] {
     ...goldenDatagrams().map((datagram) =>
       Buffer.concat([...creates, step(Step.datagram, datagram)]),
     ),
-    ...sampled(frameLists(4).map(thatFit), 80)
+    ...(await sampled(frameLists(4).map(thatFit), 80))
       .filter((list) => list.length > 0)
       .map((list, index) => Buffer.concat([said(index % 3, ...list), ...used, passed(700)])),
   ];

@@ -20,7 +20,7 @@ export function joinSections(sections: readonly Section[]): Buffer {
 /** As far as the lengths can be believed. */
 export function splitSections(bytes: Uint8Array): Section[] {
   const sections: Section[] = [];
-  for (let at = 0; at + 3 <= bytes.length; ) {
+  for (let at = 0; at + 3 <= bytes.length;) {
     const [kind = 0, high = 0, low = 0] = bytes.subarray(at, at + 3);
     const end = Math.min(bytes.length, at + 3 + high * 256 + low);
     sections.push({ kind, body: bytes.subarray(at + 3, end) });

@@ -50,7 +50,7 @@ export function written(...writes: readonly Write[]): Buffer {
 export function plainFrames(stream: Uint8Array, bodyBytesMax: number): (Buffer | undefined)[] {
   const bytes = Buffer.from(stream);
   const bodies: (Buffer | undefined)[] = [];
-  for (let at = 0; at + 4 <= bytes.length; ) {
+  for (let at = 0; at + 4 <= bytes.length;) {
     const length = bytes.readUInt32BE(at);
     if (length > bodyBytesMax) return [...bodies, undefined];
     if (at + 4 + length > bytes.length) break;
@@ -64,7 +64,7 @@ export function plainFrames(stream: Uint8Array, bodyBytesMax: number): (Buffer |
 export function* piecesOf(input: Buffer): Generator<Buffer> {
   const [cut = 0] = input;
   const prng = new Prng(cut);
-  for (let at = 1; at < input.length; ) {
+  for (let at = 1; at < input.length;) {
     const end = cut === 0 ? input.length : at + 1 + prng.below(cut);
     yield input.subarray(at, end);
     at = end;

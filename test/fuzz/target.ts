@@ -13,7 +13,7 @@ export interface FuzzTarget {
   /** So many inputs are tried by `npm test`: about a second's worth at most. */
   readonly executions: number;
   /** Valid inputs, made by the real encoders, from which others are bred. */
-  corpus(): Uint8Array[];
+  corpus(): Uint8Array[] | Promise<Uint8Array[]>;
   /** For inputs with an inner order, beside changes that know nothing of it. */
   breed?(input: Uint8Array, other: Uint8Array, prng: Prng, anyhow: Breed): Buffer;
   /**

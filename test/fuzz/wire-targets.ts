@@ -26,7 +26,7 @@ export const codec = new DatagramCodec("0190abcdef010123456789ab", cluster);
 const clearBytes = limits.headerBytes + limits.preambleBytes;
 
 /** What an arbitrary makes of one seed, always the same. */
-export function sampled<T>(arbitrary: fc.Arbitrary<T>, count: number): T[] {
+export function sampled<T>(arbitrary: fc.Arbitrary<T>, count: number): Promise<T[]> {
   return fc.sample(arbitrary, { seed: 1, numRuns: count });
 }
 
@@ -91,9 +91,9 @@ const datagram: FuzzTarget = {
   about: "whole datagrams: what is read of one can be sent on, or it is refused with a reason",
   bytesMax: limits.datagramBytesMax + 64,
   executions: 5_000,
-  corpus: () => [
+  corpus: async () => [
     ...goldenDatagrams(),
-    ...sampled(frameLists(4).map(thatFit), 60)
+    ...(await sampled(frameLists(4).map(thatFit), 60))
       .filter((list) => list.length > 0)
       .map((list) => codec.encode(list, 1)),
   ],
@@ -171,9 +171,9 @@ const frames: FuzzTarget = {
   about: "the frames of a datagram: none is larger than its bytes, and all can be written again",
   bytesMax: limits.datagramBytesMax,
   executions: 10_000,
-  corpus: () => [
+  corpus: async () => [
     ...goldenDatagrams().map((bytes) => bytes.subarray(clearBytes)),
-    ...sampled(frameLists(4), 100).map(encodedFrames),
+    ...(await sampled(frameLists(4), 100)).map(encodedFrames),
   ],
   breed: (input, other, prng, anyhow) => breedFrames(anyhow)(input, other, prng),
   run(input) {
@@ -228,9 +228,11 @@ const block: FuzzTarget = {
     "blocks of deltas: no more is read than there are bytes, and it can be merged and packed again",
   bytesMax: 4_096,
   executions: 6_000,
-  corpus: () => [
+  corpus: async () => [
     ...fromHex(readVectors().blocks),
-    ...sampled(fc.array(deltas(everything), { minLength: 1, maxLength: 4 }), 100).map(encodedBlock),
+    ...(await sampled(fc.array(deltas(everything), { minLength: 1, maxLength: 4 }), 100)).map(
+      encodedBlock,
+    ),
   ],
   run(input) {
     const read = deltaCodec.decode(input);

@@ -104,9 +104,9 @@ function asValues(attributes: readonly { name: string; bytes: Uint8Array }[]) {
   }));
 }
 
-test("write requests round-trip", () => {
+test("write requests round-trip", async () => {
   const verbs = fc.constantFrom(Verb.create, Verb.set);
-  fc.assert(
+  await fc.assert(
     fc.property(requestIds, verbs, names, packed, times, times, acks, (...drawn) => {
       const [requestId, verb, id, attributes, idleMs, absoluteMs, ack] = drawn;
       const lifetime = { idleMs, absoluteMs };
@@ -119,11 +119,11 @@ test("write requests round-trip", () => {
   );
 });
 
-test("all other requests round-trip", () => {
+test("all other requests round-trip", async () => {
   const both = (write: (writer: MsgpackWriter) => void, expected: unknown) => {
     assert.deepEqual(decodeRequest(readerOf(write)), expected);
   };
-  fc.assert(
+  await fc.assert(
     fc.property(requestIds, names, packed, times, acks, writes, (...drawn) => {
       const [requestId, id, attributes, idleMs, ack, atLeast] = drawn;
       const newId = "new";
@@ -193,11 +193,11 @@ test("all other requests round-trip", () => {
   );
 });
 
-test("versions round-trip, and the highest common one is chosen", () => {
+test("versions round-trip, and the highest common one is chosen", async () => {
   const versions = fc
     .tuple(fc.integer({ min: 1, max: 9 }), fc.nat({ max: 4 }))
     .map(([lowest, more]) => ({ lowest, highest: lowest + more }));
-  fc.assert(
+  await fc.assert(
     fc.property(requestIds, versions, versions, (requestId, own, offered) => {
       const reader = readerOf((writer) => encodeHello(writer, requestId, offered));
       const expected = { requestId, verb: Verb.hello, versions: offered };
@@ -213,13 +213,13 @@ test("versions round-trip, and the highest common one is chosen", () => {
   );
 });
 
-test("lists, options, watches and the remaining messages round-trip", () => {
+test("lists, options, watches and the remaining messages round-trip", async () => {
   const both = (write: (writer: MsgpackWriter) => void, expected: unknown) => {
     assert.deepEqual(decodeRequest(readerOf(write)), expected);
   };
   const pageLimits = fc.integer({ min: 1, max: 1_000 });
   const owners = fc.option(names, { nil: undefined });
-  fc.assert(
+  await fc.assert(
     fc.property(requestIds, names, owners, pageLimits, acks, writes, (...drawn) => {
       const [requestId, id, owner, limit, ack, ifStamp] = drawn;
       const value = owner === undefined ? undefined : Buffer.from(owner).toString("latin1");
@@ -265,12 +265,12 @@ test("lists, options, watches and the remaining messages round-trip", () => {
   );
 });
 
-test("atomic requests round-trip", () => {
+test("atomic requests round-trip", async () => {
   const both = (write: (writer: MsgpackWriter) => void, expected: unknown) => {
     assert.deepEqual(decodeRequest(readerOf(write)), expected);
   };
   const ttls = fc.integer({ min: 1, max: limits.durationMsMax });
-  fc.assert(
+  await fc.assert(
     fc.property(requestIds, names, names, fc.maxSafeInteger(), times, ttls, writes, (...drawn) => {
       const [requestId, id, name, by, idleMs, ttlMs, ifStamp] = drawn;
       const step = { id, name, by, lifetime: { idleMs, absoluteMs: ttlMs } };
@@ -294,11 +294,11 @@ test("atomic requests round-trip", () => {
   );
 });
 
-test("events round-trip", () => {
+test("events round-trip", async () => {
   const kinds = fc.constantFrom(...Object.values(EventKind));
   const events = fc.array(fc.record({ kind: kinds, id: names }, { noNullPrototype: true }));
   const invalid = fc.option(fc.array(names), { nil: undefined });
-  fc.assert(
+  await fc.assert(
     fc.property(requestIds, events, invalid, (requestId, told, ids) => {
       const event = (write: (writer: MsgpackWriter) => void) => {
         const reader = readerOf(write);
@@ -315,10 +315,10 @@ test("events round-trip", () => {
   );
 });
 
-test("a session round-trips through a reply, without its removed attributes", () => {
+test("a session round-trips through a reply, without its removed attributes", async () => {
   const removals = fc.array(names, { maxLength: 3 });
   const owners = fc.option(names, { nil: undefined });
-  fc.assert(
+  await fc.assert(
     fc.property(requestIds, stamps, fc.maxSafeNat(), packed, removals, owners, (...drawn) => {
       const [requestId, stamp, expiresAtMs, attributes, removed, owner] = drawn;
       const shown = asValues(attributes).map((attribute) => ({ ...attribute, stamp }));
@@ -344,12 +344,12 @@ test("a session round-trips through a reply, without its removed attributes", ()
   );
 });
 
-test("all other replies round-trip", () => {
+test("all other replies round-trip", async () => {
   const sessions = fc.array(
     fc.record({ id: names, expiresAtMs: fc.maxSafeNat() }, { noNullPrototype: true }),
   );
   const reasons = fc.constantFrom(...(Object.keys(refusals) as RefusalReason[]));
-  fc.assert(
+  await fc.assert(
     fc.property(requestIds, stamps, fc.boolean(), sessions, reasons, acks, (...drawn) => {
       const [requestId, stamp, applied, listed, reason, ack] = drawn;
       const done = (write: (writer: MsgpackWriter) => void) => {
@@ -406,7 +406,7 @@ const nearlyMessages = fc
   });
 const foreignBytes = fc.oneof(fc.uint8Array({ maxLength: 200 }), nearlyMessages);
 
-test("no input makes a decoder throw, and trailing bytes are rejected", () => {
+test("no input makes a decoder throw, and trailing bytes are rejected", async () => {
   const decoders: ((reader: MsgpackReader) => unknown)[] = [
     decodeRequest,
     decodeReplyHead,
@@ -416,7 +416,7 @@ test("no input makes a decoder throw, and trailing bytes are rejected", () => {
     decodeCountReply,
     decodeReportReply,
   ];
-  fc.assert(
+  await fc.assert(
     fc.property(foreignBytes, (bytes) => {
       const buffer = Buffer.from(bytes);
       for (const decode of decoders) {
@@ -432,9 +432,9 @@ test("no input makes a decoder throw, and trailing bytes are rejected", () => {
   );
 });
 
-test("frames survive any splitting of the stream", () => {
+test("frames survive any splitting of the stream", async () => {
   const frames = fc.array(fc.uint8Array({ maxLength: 300 }), { maxLength: 10 });
-  fc.assert(
+  await fc.assert(
     fc.property(frames, fc.array(fc.integer({ min: 1, max: 50 })), (bodies, sizes) => {
       const stream = Buffer.concat(
         bodies.flatMap((body) => {
@@ -464,9 +464,9 @@ test("frames survive any splitting of the stream", () => {
   );
 });
 
-test("a duration over ten years is refused, since its deadline would be inexact", () => {
+test("a duration over ten years is refused, since its deadline would be inexact", async () => {
   const tooLong = fc.integer({ min: limits.durationMsMax + 1, max: Number.MAX_SAFE_INTEGER });
-  fc.assert(
+  await fc.assert(
     fc.property(requestIds, names, tooLong, (requestId, id, idleMs) => {
       const writer = new MsgpackWriter();
       encodeTouch(writer, requestId, { id, idleMs, ack: undefined });

@@ -28,7 +28,7 @@ test("the server survives any client input and keeps serving other clients", asy
   const { path, server } = await serveFake(t);
   const neighbour = await RawClient.greet(t, path);
   await fc.assert(
-    fc.asyncProperty(fc.boolean(), fc.array(chunk, { maxLength: 8 }), async (greets, chunks) => {
+    fc.property(fc.boolean(), fc.array(chunk, { maxLength: 8 }), async (greets, chunks) => {
       const client = await RawClient.connect(t, path);
       if (greets) client.send(helloFrame);
       for (const bytes of chunks) client.send(bytes);

@@ -33,7 +33,7 @@ function thatFit(list: readonly Frame[]): Frame[] {
 
 const lists = frameLists(4).map(thatFit);
 
-test("law 11: a datagram's boot, clock and frames round-trip", () => {
+test("law 11: a datagram's boot, clock and frames round-trip", async () => {
   const law = fc.property(lists, clocks, bootIds, (list, clock, sender) => {
     fc.pre(list.length > 0);
     const bytes = new DatagramCodec(sender, identity).encode(list, clock);
@@ -44,19 +44,19 @@ test("law 11: a datagram's boot, clock and frames round-trip", () => {
     assert.deepEqual([datagram.boot, datagram.clock], [sender, clock]);
     assert.deepEqual(datagram.frames.map(plain), list.map(plain));
   });
-  fc.assert(law, tries(500));
+  await fc.assert(law, tries(500));
 });
 
-test("law 12: arbitrary bytes are refused with a reason, and never throw", () => {
+test("law 12: arbitrary bytes are refused with a reason, and never throw", async () => {
   const codec = new DatagramCodec(boot, identity);
   const law = fc.property(fc.uint8Array({ maxLength: 1_500, size: "max" }), (bytes) => {
     const opened = codec.decode(Buffer.from(bytes), 0);
     assert.equal(opened.ok, false);
   });
-  fc.assert(law, tries(500));
+  await fc.assert(law, tries(500));
 });
 
-test("law 12: arbitrary bytes after a valid header never throw", () => {
+test("law 12: arbitrary bytes after a valid header never throw", async () => {
   const codec = new DatagramCodec(boot, identity);
   const valid = codec.encode([{ tag: Tag.leave }], 1).subarray(0, limits.headerBytes);
   const law = fc.property(fc.uint8Array({ maxLength: 1_300 }), (bytes) => {
@@ -64,20 +64,20 @@ test("law 12: arbitrary bytes after a valid header never throw", () => {
     const reasons = ["too_short", "bad_frame"];
     assert(opened.ok ? opened.datagram.frames.length > 0 : reasons.includes(opened.reject));
   });
-  fc.assert(law, tries(1_000));
+  await fc.assert(law, tries(1_000));
 });
 
-test("law 12: damaged datagrams never throw", () => {
+test("law 12: damaged datagrams never throw", async () => {
   const codec = new DatagramCodec(boot, identity);
   const law = fc.property(lists, clocks, damages, (list, clock, sequence) => {
     fc.pre(list.length > 0);
     const opened = codec.decode(damaged(codec.encode(list, clock), sequence), 0);
     if (opened.ok) assert(opened.datagram.frames.length > 0);
   });
-  fc.assert(law, tries(1_000));
+  await fc.assert(law, tries(1_000));
 });
 
-test("law 11: a truncated datagram is never read as complete", () => {
+test("law 11: a truncated datagram is never read as complete", async () => {
   const codec = new DatagramCodec(boot, identity);
   const law = fc.property(lists, fc.nat(), (list, cut) => {
     fc.pre(list.length > 0);
@@ -85,7 +85,7 @@ test("law 11: a truncated datagram is never read as complete", () => {
     const opened = codec.decode(bytes.subarray(0, cut % bytes.length), 0);
     if (opened.ok) assert(opened.datagram.frames.length < list.length);
   });
-  fc.assert(law, tries(300));
+  await fc.assert(law, tries(300));
 });
 
 const valid = new DatagramCodec(boot, identity).encode([{ tag: Tag.ping, nonce: 1 }], 4096);
@@ -126,7 +126,7 @@ test("each datagram of a boot has the next counter", () => {
   }
 });
 
-test("a node recognizes exactly its own datagrams as echoes", () => {
+test("a node recognizes exactly its own datagrams as echoes", async () => {
   const law = fc.property(bootIds, bootIds, lists, lists, (own, other, sent, foreign) => {
     fc.pre(sent.length > 0 && foreign.length > 0);
     const codec = new DatagramCodec(own, identity);
@@ -142,10 +142,10 @@ test("a node recognizes exactly its own datagrams as echoes", () => {
     const isSame = bytes.subarray(-4).equals(elsewhere.subarray(-4));
     assert.equal(told(elsewhere), own !== other ? "of another boot" : isSame ? "again" : "other");
   });
-  fc.assert(law, tries(300));
+  await fc.assert(law, tries(300));
 });
 
-test("a buffer that the kernel still holds is not overwritten by the next datagram", () => {
+test("a buffer that the kernel still holds is not overwritten by the next datagram", async () => {
   const law = fc.property(lists, lists, clocks, (first, second, clock) => {
     fc.pre(first.length > 0 && second.length > 0);
     const codec = new DatagramCodec(boot, identity);
@@ -156,7 +156,7 @@ test("a buffer that the kernel still holds is not overwritten by the next datagr
     assert(codec.encodeInPlace(second, clock).equals(expected.encode(second, clock)));
     assert(held.equals(before));
   });
-  fc.assert(law, tries(100));
+  await fc.assert(law, tries(100));
 });
 
 test("clusters of different names do not hear each other", () => {

@@ -16,14 +16,14 @@ function encoded(list: readonly SessionDelta[]): Uint8Array {
   return packer.take();
 }
 
-test("law 11: deltas round-trip through a block", () => {
+test("law 11: deltas round-trip through a block", async () => {
   const law = fc.property(lists, (list) => {
     assert.deepEqual(deltaCodec.decode(encoded(list)), list);
   });
-  fc.assert(law, tries(1_000));
+  await fc.assert(law, tries(1_000));
 });
 
-test("law 11: deltas whose fields share one stamp round-trip too", () => {
+test("law 11: deltas whose fields share one stamp round-trip too", async () => {
   const law = fc.property(lists, everything.stamp, (list, stamp) => {
     const same = list.map((each) => ({
       ...each,
@@ -34,10 +34,10 @@ test("law 11: deltas whose fields share one stamp round-trip too", () => {
     }));
     assert.deepEqual(deltaCodec.decode(encoded(same)), same);
   });
-  fc.assert(law, tries(300));
+  await fc.assert(law, tries(300));
 });
 
-test("a packer keeps its limit, and a refused delta leaves the block as it was", () => {
+test("a packer keeps its limit, and a refused delta leaves the block as it was", async () => {
   const law = fc.property(
     fc.array(delta, { minLength: 1, maxLength: 12 }),
     fc.integer({ min: 0, max: 1_500 }),
@@ -65,10 +65,10 @@ test("a packer keeps its limit, and a refused delta leaves the block as it was",
       assert.deepEqual(deltaCodec.decode(block), kept);
     },
   );
-  fc.assert(law, tries(400));
+  await fc.assert(law, tries(400));
 });
 
-test("a refused delta does not change how the next one is packed", () => {
+test("a refused delta does not change how the next one is packed", async () => {
   const law = fc.property(delta, delta, delta, (first, refused, next) => {
     const packer = deltaCodec.packer();
     packer.add(first, 0);
@@ -76,10 +76,10 @@ test("a refused delta does not change how the next one is packed", () => {
     packer.add(next, Number.POSITIVE_INFINITY);
     assert.deepEqual(packer.take(), encoded([first, next]));
   });
-  fc.assert(law, tries(300));
+  await fc.assert(law, tries(300));
 });
 
-test("law 11: a prefix of a block is never read as the whole block", () => {
+test("law 11: a prefix of a block is never read as the whole block", async () => {
   const law = fc.property(lists, fc.nat(), (list, cut) => {
     const block = encoded(list);
     const read = deltaCodec.decode(block.subarray(0, cut % block.length));
@@ -87,18 +87,18 @@ test("law 11: a prefix of a block is never read as the whole block", () => {
     assert(read.length < list.length);
     assert.deepEqual(read, list.slice(0, read.length));
   });
-  fc.assert(law, tries(500));
+  await fc.assert(law, tries(500));
 });
 
-test("law 12: arbitrary bytes are refused or read, and never throw", () => {
+test("law 12: arbitrary bytes are refused or read, and never throw", async () => {
   const law = fc.property(fc.uint8Array({ maxLength: 300 }), (bytes) => {
     const read = deltaCodec.decode(bytes);
     assert(read === undefined || read.length > 0);
   });
-  fc.assert(law, tries(2_000));
+  await fc.assert(law, tries(2_000));
 });
 
-test("law 12: damaged blocks never throw, and any decoded deltas can be packed again", () => {
+test("law 12: damaged blocks never throw, and any decoded deltas can be packed again", async () => {
   const law = fc.property(lists, damages, (list, sequence) => {
     const read = deltaCodec.decode(damaged(encoded(list), sequence));
     if (read === undefined) return;
@@ -111,7 +111,7 @@ test("law 12: damaged blocks never throw, and any decoded deltas can be packed a
     }
     assert.deepEqual(deltaCodec.decode(encoded(read)), read);
   });
-  fc.assert(law, tries(2_000));
+  await fc.assert(law, tries(2_000));
 });
 
 test("law 12: an id or a name that is not UTF-8 makes a block invalid", () => {

@@ -29,12 +29,12 @@ const texts = fc
   .tuple(fc.nat(), fc.oneof(fc.nat(40), fc.nat(20_000)), fc.constantFrom(1, 2, 16, 256))
   .map(([seed, bytes, letters]) => noise(seed, bytes, letters));
 
-test("an edit script turns any base into its target", () => {
+test("an edit script turns any base into its target", async () => {
   const pairs = fc.oneof(
     fc.tuple(texts, texts),
     fc.tuple(texts, edits(12)).map(([base, changes]) => [base, edited(base, changes)] as const),
   );
-  fc.assert(
+  await fc.assert(
     fc.property(pairs, fc.nat(5_000), ([base, target], bytesMax) => {
       for (const most of [Number.POSITIVE_INFINITY, bytesMax]) {
         const script = scriptOf(base, target, most);
@@ -49,8 +49,8 @@ test("an edit script turns any base into its target", () => {
   );
 });
 
-test("an edit script's size follows the edits, not the value", () => {
-  fc.assert(
+test("an edit script's size follows the edits, not the value", async () => {
+  await fc.assert(
     fc.property(
       fc.nat(),
       fc.integer({ min: 200, max: 70_000 }),
@@ -74,10 +74,10 @@ test("a list of similar entries that move by one has a short script", () => {
   assert.notEqual(scriptOf(list(1), list(0), 2 * entry(0).length), false);
 });
 
-test("the attributes of a difference round-trip in order", () => {
+test("the attributes of a difference round-trip in order", async () => {
   const base = [{ name: "kept", stamp: { time: 1, tag: 1 }, value: noise(1, 20_000) }];
   const name = { names: ["kept", "é"], version: { high: -1, low: 5 } };
-  fc.assert(
+  await fc.assert(
     fc.property(
       attributeLists(everything),
       everything.stamp,
@@ -117,14 +117,14 @@ const steps = fields({
 });
 
 /** The oracle is the merge of all writes with their whole values. */
-test("differences give each node the same state as full values would", () => {
+test("differences give each node the same state as full values would", async () => {
   const seen = { differencesReceived: 0, baseMisses: 0 };
   const run = fc.tuple(
     fc.nat(),
     fc.constantFrom(0, 0.1),
     fc.array(steps, { minLength: 10, maxLength: 40 }),
   );
-  fc.assert(
+  await fc.assert(
     fc.property(run, ([seed, loss, all]) => {
       const { cluster, nodes, replicate } = commandCluster({ seed });
       Object.assign(cluster.faults, { loss, duplicate: loss, jitterMs: 2 });

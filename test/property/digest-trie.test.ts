@@ -44,7 +44,7 @@ function childOf(trie: DigestTrie, level: number, prefix: number, child: number)
   return { high: halves[child * 2], low: halves[child * 2 + 1] };
 }
 
-test("law 9: every node is the XOR of the fingerprints below it, as computed from scratch", () => {
+test("law 9: every node is the XOR of the fingerprints below it, as computed from scratch", async () => {
   const law = fc.property(toggles, (sequence) => {
     const trie = trieOf(sequence);
     assert.deepEqual(trie.root, sumOf(sequence, 0, 0));
@@ -56,10 +56,10 @@ test("law 9: every node is the XOR of the fingerprints below it, as computed fro
       }
     }
   });
-  fc.assert(law, tries(300));
+  await fc.assert(law, tries(300));
 });
 
-test("law 9: the children of any node XOR to the node", () => {
+test("law 9: the children of any node XOR to the node", async () => {
   const law = fc.property(toggles, fc.nat(leafCount - 1), (sequence, leaf) => {
     const trie = trieOf(sequence);
     for (let level = 0; level < leafLevel; level++) {
@@ -75,10 +75,10 @@ test("law 9: the children of any node XOR to the node", () => {
       assert.deepEqual(sum, node);
     }
   });
-  fc.assert(law, tries(300));
+  await fc.assert(law, tries(300));
 });
 
-test("toggling everything again, in another order, leaves an empty trie", () => {
+test("toggling everything again, in another order, leaves an empty trie", async () => {
   const law = fc.property(toggles, (sequence) => {
     const trie = trieOf([...sequence, ...sequence.toReversed()]);
     assert.deepEqual(trie.root, { high: 0, low: 0 });
@@ -86,7 +86,7 @@ test("toggling everything again, in another order, leaves an empty trie", () => 
       assert.deepEqual(childOf(trie, leafLevel - 1, leaf >>> 4, leaf & 15), { high: 0, low: 0 });
     }
   });
-  fc.assert(law, tries(300));
+  await fc.assert(law, tries(300));
 });
 
 test("the ranges of one level divide all leaves among them", () => {

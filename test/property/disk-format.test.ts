@@ -23,9 +23,9 @@ const ranges: DeltaRanges = {
   attributesMax: 3,
 };
 
-test("a state keeps its digest when written and read back", () => {
+test("a state keeps its digest when written and read back", async () => {
   const written = fc.array(deltas(ranges), { minLength: 1, maxLength: 120, size: "max" });
-  fc.assert(
+  await fc.assert(
     fc.property(written, fc.integer({ min: 1, max: 9_000 }), (changes, pieceBytes) => {
       const store = storeWith();
       for (const delta of changes) {
@@ -49,7 +49,7 @@ test("a state keeps its digest when written and read back", () => {
   );
 });
 
-test("truncated, changed or inserted bytes leave the other blocks readable", () => {
+test("truncated, changed or inserted bytes leave the other blocks readable", async () => {
   const damage = fc.record({
     lengths: fc.array(fc.nat(2_000), { minLength: 1, maxLength: 8 }),
     // A flipped length is the worst, as it hides what follows.
@@ -60,7 +60,7 @@ test("truncated, changed or inserted bytes leave the other blocks readable", () 
     cutAt: fc.option(fc.nat(), { nil: undefined }),
     noise: fc.nat(3),
   });
-  fc.assert(
+  await fc.assert(
     fc.property(damage, ({ lengths, flips, cutAt, noise }) => {
       const sealer = sealerOf(2);
       const contents = lengths.map((length, index) => Buffer.alloc(length, index + 1));

@@ -22,14 +22,14 @@ function decoded(bytes: Uint8Array): Frame[] | undefined {
   return readFrames(new ByteReader(bytes))?.map(plain);
 }
 
-test("law 11: frames round-trip", () => {
+test("law 11: frames round-trip", async () => {
   const law = fc.property(lists, (list) => {
     assert.deepEqual(decoded(encoded(list)), list.map(plain));
   });
-  fc.assert(law, tries(1_000));
+  await fc.assert(law, tries(1_000));
 });
 
-test("law 11: the frames read from a prefix are never all the frames", () => {
+test("law 11: the frames read from a prefix are never all the frames", async () => {
   const law = fc.property(lists, fc.nat(), (list, cut) => {
     const bytes = encoded(list);
     const read = decoded(bytes.subarray(0, cut % bytes.length));
@@ -37,24 +37,24 @@ test("law 11: the frames read from a prefix are never all the frames", () => {
     assert(read.length < list.length);
     assert.deepEqual(read, list.slice(0, read.length).map(plain));
   });
-  fc.assert(law, runs);
+  await fc.assert(law, runs);
 });
 
-test("law 12: arbitrary bytes are refused or read, and never throw", () => {
+test("law 12: arbitrary bytes are refused or read, and never throw", async () => {
   const law = fc.property(fc.uint8Array({ maxLength: 1_400 }), (bytes) => {
     const read = decoded(bytes);
     assert(read === undefined || read.length > 0);
   });
-  fc.assert(law, tries(2_000));
+  await fc.assert(law, tries(2_000));
 });
 
-test("law 12: damaged frames never throw, and any decoded frames can be encoded again", () => {
+test("law 12: damaged frames never throw, and any decoded frames can be encoded again", async () => {
   const law = fc.property(lists, damages, (list, sequence) => {
     const read = decoded(damaged(encoded(list), sequence));
     if (read === undefined) return;
     assert.deepEqual(decoded(encoded(read)), read);
   });
-  fc.assert(law, tries(2_000));
+  await fc.assert(law, tries(2_000));
 });
 
 const bytes = (length: number) => new Uint8Array(length).fill(255);

@@ -23,7 +23,7 @@ const steps = fc.array(
 );
 const runs = tries(500);
 
-test("law 7: stamps increase with any wall clock and any peer stamps", () => {
+test("law 7: stamps increase with any wall clock and any peer stamps", async () => {
   const law = fc.property(steps, (sequence) => {
     const clock = new HybridClock(driftMaxMs);
     let latest = 0;
@@ -39,20 +39,20 @@ test("law 7: stamps increase with any wall clock and any peer stamps", () => {
       assert.equal(clock.time, latest);
     }
   });
-  fc.assert(law, runs);
+  await fc.assert(law, runs);
 });
 
-test("law 7: a stamp is never earlier than the wall clock of its moment", () => {
+test("law 7: a stamp is never earlier than the wall clock of its moment", async () => {
   const law = fc.property(steps, walls, (sequence, wallMs) => {
     const clock = new HybridClock(driftMaxMs);
     for (const step of sequence) if (step.observed === undefined) clock.issue(step.wallMs);
     const issued = clock.issue(wallMs);
     assert(wallMs < stampEpochMs || issued >= stampTimeOf(wallMs));
   });
-  fc.assert(law, runs);
+  await fc.assert(law, runs);
 });
 
-test("law 8: observing never takes a clock further ahead than the limit", () => {
+test("law 8: observing never takes a clock further ahead than the limit", async () => {
   const law = fc.property(fc.array(fc.tuple(times, walls), { maxLength: 40 }), (sequence) => {
     const clock = new HybridClock(driftMaxMs);
     let latestWallMs = 0;
@@ -63,10 +63,10 @@ test("law 8: observing never takes a clock further ahead than the limit", () => 
       assert(clock.time === 0 || aheadMs <= driftMaxMs);
     }
   });
-  fc.assert(law, runs);
+  await fc.assert(law, runs);
 });
 
-test("law 8: only future stamps are refused, and a refusal leaves the clock unchanged", () => {
+test("law 8: only future stamps are refused, and a refusal leaves the clock unchanged", async () => {
   const law = fc.property(steps, times, walls, (sequence, time, wallMs) => {
     const clock = new HybridClock(driftMaxMs);
     for (const step of sequence) clock.observe(step.observed ?? 1, step.wallMs);
@@ -76,7 +76,7 @@ test("law 8: only future stamps are refused, and a refusal leaves the clock unch
     assert.equal(clock.observe(time, wallMs), !tooFar);
     assert.equal(clock.time, tooFar ? before : Math.max(before, time));
   });
-  fc.assert(law, runs);
+  await fc.assert(law, runs);
 });
 
 test("4096 stamps fit one millisecond, and the next one borrows from the future", () => {
@@ -87,10 +87,10 @@ test("4096 stamps fit one millisecond, and the next one borrows from the future"
   assert.equal(stampWallMs(clock.issue(nowMs)), nowMs + 1);
 });
 
-test("the physical part of a stamp is the wall clock time", () => {
+test("the physical part of a stamp is the wall clock time", async () => {
   const law = fc.property(fc.integer({ min: stampEpochMs, max: 2 * nowMs }), (wallMs) => {
     assert.equal(stampWallMs(stampTimeOf(wallMs)), wallMs);
     assert.equal(stampWallMs(stampTimeOf(wallMs) + stampsPerMs - 1), wallMs);
   });
-  fc.assert(law, runs);
+  await fc.assert(law, runs);
 });

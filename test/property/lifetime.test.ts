@@ -36,17 +36,17 @@ const delta = deltas(ranges).map((each) => ({
 }));
 const states = fc.array(delta, { maxLength: 6 }).map((history) => joinOf(history).state);
 
-test("law 10: a live record is kept for as long as anybody may still see it", () => {
+test("law 10: a live record is kept for as long as anybody may still see it", async () => {
   const law = fc.property(states, times, (state, wallMs) => {
     if (!isVisible(state, wallMs)) return;
     const forgetAt = forgetAtMs(state, retentionMs);
     assert.equal(forgetAt, visibleUntilMs(deadlinesOf(state)));
     assert.equal(isPast(forgetAt, wallMs), false);
   });
-  fc.assert(law, runs);
+  await fc.assert(law, runs);
 });
 
-test("law 10: a tombstone is kept for its retention, and while its session could live", () => {
+test("law 10: a tombstone is kept for its retention, and while its session could live", async () => {
   const law = fc.property(states, (state) => {
     fc.pre(!state.life.alive && state.life.stamp.time > 0);
     const destroyedMs = stampWallMs(state.life.stamp.time);
@@ -57,10 +57,10 @@ test("law 10: a tombstone is kept for its retention, and while its session could
     const isLong = renewedMs > destroyedMs + retentionMs + limits.expirySlotMs;
     assert.equal(forgetAtMs(logout, retentionMs), isLong ? renewedMs : destroyedMs + retentionMs);
   });
-  fc.assert(law, runs);
+  await fc.assert(law, runs);
 });
 
-test("law 10: an update without its create is kept for a while after its newest part", () => {
+test("law 10: an update without its create is kept for a while after its newest part", async () => {
   const law = fc.property(states, (state) => {
     fc.pre(state.life.stamp.time === 0);
     const stamps = [state.floor, state.expiry.stamp, ...state.attributes.map(({ stamp }) => stamp)];
@@ -68,10 +68,10 @@ test("law 10: an update without its create is kept for a while after its newest 
     const forgetAt = forgetAtMs(state, retentionMs);
     assert.equal(forgetAt, stampWallMs(newest) + limits.unbornRetentionMs);
   });
-  fc.assert(law, runs);
+  await fc.assert(law, runs);
 });
 
-test("a session ends at the earlier of its two deadlines, and a dead one is never visible", () => {
+test("a session ends at the earlier of its two deadlines, and a dead one is never visible", async () => {
   const law = fc.property(states, times, (state, wallMs) => {
     const { idleMs, idleDeadlineMs } = state.expiry;
     const granted = idleDeadlineMs > 0 ? idleDeadlineMs + touchWindowMs(idleMs) : 0;
@@ -80,10 +80,10 @@ test("a session ends at the earlier of its two deadlines, and a dead one is neve
     assert.equal(isVisible(state, wallMs), visible);
     assert.equal(visibleUntilMs(deadlinesOf(state)), ends.length === 0 ? 0 : Math.min(...ends));
   });
-  fc.assert(law, runs);
+  await fc.assert(law, runs);
 });
 
-test("the expiry reported to clients is never later than the real one", () => {
+test("the expiry reported to clients is never later than the real one", async () => {
   const law = fc.property(states, fc.nat(1_000), (state, share) => {
     const { idleMs, idleDeadlineMs } = state.expiry;
     // A use that is not replicated moves the deadline by a window at most.
@@ -94,10 +94,10 @@ test("the expiry reported to clients is never later than the real one", () => {
     assert.equal(told === 0, end === 0);
     assert(told <= end);
   });
-  fc.assert(law, runs);
+  await fc.assert(law, runs);
 });
 
-test("the touch window is a twentieth of the idle time, at least 5 s, at most a quarter", () => {
+test("the touch window is a twentieth of the idle time, at least 5 s, at most a quarter", async () => {
   const law = fc.property(fc.nat(10_000_000_000), (idleMs) => {
     const window = touchWindowMs(idleMs);
     assert(Number.isInteger(window));
@@ -105,21 +105,21 @@ test("the touch window is a twentieth of the idle time, at least 5 s, at most a 
     const wanted = Math.max(limits.touchWindowMsMin, idleMs / limits.touchWindowIdleDivisor);
     assert(window === Math.floor(wanted) || window === Math.floor(idleMs / 4));
   });
-  fc.assert(law, runs);
+  await fc.assert(law, runs);
   assert.deepEqual(
     [0, 1_000, 20_000, 100_000, 1_800_000].map(touchWindowMs),
     [0, 250, 5_000, 5_000, 90_000],
   );
 });
 
-test("a deadline counts as past from the first slot that begins at or after it", () => {
+test("a deadline counts as past from the first slot that begins at or after it", async () => {
   const law = fc.property(times, fc.nat(5_000), (atMs, laterMs) => {
     assert.equal(isPast(atMs, atMs - 1), false);
     assert.equal(isPast(atMs, atMs + limits.expirySlotMs), true);
     if (isPast(atMs, atMs + laterMs)) assert(isPast(atMs, atMs + laterMs + 1));
     assert.equal(isPast(0, atMs), false);
   });
-  fc.assert(law, runs);
+  await fc.assert(law, runs);
 });
 
 const wheelSteps = fc.array(
@@ -131,7 +131,7 @@ const wheelSteps = fc.array(
   { maxLength: 40 },
 );
 
-test("the timer wheel yields each record once, in the slot of its earliest deadline", () => {
+test("the timer wheel yields each record once, in the slot of its earliest deadline", async () => {
   const law = fc.property(wheelSteps, (steps) => {
     const { wheel, rows } = wheelOf(5);
     const earliest = new Map<number, number>();
@@ -157,7 +157,7 @@ test("the timer wheel yields each record once, in the slot of its earliest deadl
       earliest.set(row, Math.min(atMs, earliest.get(row) ?? atMs));
     }
   });
-  fc.assert(law, tries(400));
+  await fc.assert(law, tries(400));
 });
 
 const partSteps = fc.array(
@@ -169,7 +169,7 @@ const partSteps = fc.array(
   { maxLength: 60 },
 );
 
-test("the timer wheel's batches yield each pending record once, and no removed one", () => {
+test("the timer wheel's batches yield each pending record once, and no removed one", async () => {
   const law = fc.property(partSteps, (steps) => {
     const { wheel, rows } = wheelOf(10);
     const waiting = new Map<number, number>();
@@ -201,7 +201,7 @@ test("the timer wheel's batches yield each pending record once, and no removed o
     take(all);
     assert.equal(waiting.size, 0);
   });
-  fc.assert(law, tries(1_000));
+  await fc.assert(law, tries(1_000));
 });
 
 test("the timer wheel loses nothing if it wraps around before a slot is drained", () => {
@@ -215,7 +215,7 @@ test("the timer wheel loses nothing if it wraps around before a slot is drained"
   assert.deepEqual(taken.sort(), rows);
 });
 
-test("the timer wheel loses nothing when the wall clock is set back and forth", () => {
+test("the timer wheel loses nothing when the wall clock is set back and forth", async () => {
   const jumps = fc.array(fc.integer({ min: -10_000_000, max: 10_000_000 }), { maxLength: 10 });
   const law = fc.property(jumps, (sequence) => {
     const { wheel, rows } = wheelOf(sequence.length);
@@ -229,7 +229,7 @@ test("the timer wheel loses nothing when the wall clock is set back and forth", 
     for (const row of wheel.due(startMs + 10 ** 9, all)) assert(waiting.delete(row));
     assert.equal(waiting.size, 0);
   });
-  fc.assert(law, tries(300));
+  await fc.assert(law, tries(300));
 });
 
 test("after the wall clock is set back, deadlines fire on time and not an hour later", () => {

@@ -19,7 +19,7 @@ function orderedBy(textOf: (row: number) => string) {
   return { ordered: new OrderedRows(bytesOf), bytesOf };
 }
 
-test("after any inserts and removals, rows iterate in order from any position", () => {
+test("after any inserts and removals, rows iterate in order from any position", async () => {
   const law = fc.property(form, numbers, fc.nat(3_001), (textOf, toggled, start) => {
     const { ordered, bytesOf } = orderedBy(textOf);
     const model = new Set<number>();
@@ -39,7 +39,7 @@ test("after any inserts and removals, rows iterate in order from any position", 
       expected.filter((row) => compare(row, start) >= 0),
     );
   });
-  fc.assert(law, tries(100));
+  await fc.assert(law, tries(100));
 });
 
 test("a hundred thousand rows come out sorted, and none is left in the end", () => {

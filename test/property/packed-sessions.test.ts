@@ -33,7 +33,7 @@ function contentOf(record: StoredRecord) {
   return { id, idHash, fingerprint, gaveUp, ownDeadlineMs, sums, sought, state: canonical(record) };
 }
 
-test("any session from a peer round-trips through packing", () => {
+test("any session from a peer round-trips through packing", async () => {
   const sequences = fc.array(deltas(everything), { minLength: 1, maxLength: 4 });
   const distances = fc.option(fc.integer({ min: 1, max: 1_000_000_000 }), { nil: undefined });
   const law = fc.property(
@@ -65,10 +65,10 @@ test("any session from a peer round-trips through packing", () => {
       );
     },
   );
-  fc.assert(law, tries(1_000));
+  await fc.assert(law, tries(1_000));
 });
 
-test("the in-place reader agrees with an unpacked copy", () => {
+test("the in-place reader agrees with an unpacked copy", async () => {
   const sequences = fc.array(deltas(everything), { minLength: 1, maxLength: 4 });
   const law = fc.property(everything.id, sequences, (id, sequence) => {
     const packed = new PackedSessions(deltaCodec, hashKey);
@@ -98,10 +98,10 @@ test("the in-place reader agrees with an unpacked copy", () => {
     const owner = attributes.find(({ name }) => name === ownerName)?.value;
     assert.equal(packed.ownerOf(record.row), owner);
   });
-  fc.assert(law, tries(1_000));
+  await fc.assert(law, tries(1_000));
 });
 
-test("after any inserts, changes and removals, sessions are found by id, hash and leaf", () => {
+test("after any inserts, changes and removals, sessions are found by id, hash and leaf", async () => {
   const steps = fc.array(
     fc.record({
       number: fc.nat(400),
@@ -134,10 +134,10 @@ test("after any inserts, changes and removals, sessions are found by id, hash an
       assert(packed.ofLeaf(record.leaf).includes(row));
     }
   });
-  fc.assert(law, tries(40));
+  await fc.assert(law, tries(40));
 });
 
-test("a block copied from the store equals one packed from its deltas", () => {
+test("a block copied from the store equals one packed from its deltas", async () => {
   const sequences = fc.array(
     fc.tuple(everything.id, fc.array(deltas(everything), { minLength: 1, maxLength: 3 })),
     { minLength: 1, maxLength: 5 },
@@ -159,5 +159,5 @@ test("a block copied from the store equals one packed from its deltas", () => {
     assert.equal(copied.count, count);
     assert.deepEqual(copied.take(), added.take());
   });
-  fc.assert(law, tries(1_000));
+  await fc.assert(law, tries(1_000));
 });

@@ -41,7 +41,7 @@ function contentOf(record: StoredRecord | undefined) {
   return { id, idHash, fingerprint, gaveUp, newest: { ...newest }, state: canonical(record) };
 }
 
-test("any tombstone from a peer round-trips through packing", () => {
+test("any tombstone from a peer round-trips through packing", async () => {
   const sequences = fc.array(deltas(everything), { minLength: 1, maxLength: 4 });
   const law = fc.property(everything.id, sequences, fc.boolean(), (id, sequence, gaveUp) => {
     const packed = noTombstones();
@@ -52,7 +52,7 @@ test("any tombstone from a peer round-trips through packing", () => {
     assert.equal(packed.find(id, record.idHash)?.place, "tombstones");
     assert.equal(packed.find(`${id}-`, record.idHash), undefined);
   });
-  fc.assert(law, tries(1_000));
+  await fc.assert(law, tries(1_000));
 });
 
 /** A stamp time and an id. */
@@ -91,7 +91,7 @@ function assertSame(packed: PackedTombstones, held: ReadonlyMap<string, StoredRe
     assert(packed.has(id, idHash) && packed.holds(idHash));
 }
 
-test("after any inserts and removals, tombstones are found by id, hash, leaf and expiry", () => {
+test("after any inserts and removals, tombstones are found by id, hash, leaf and expiry", async () => {
   const law = fc.property(toggles, fc.integer({ min: 1, max: 1_000 }), (sequence, endTime) => {
     const packed = noTombstones();
     const held = new Map<string, StoredRecord>();
@@ -120,7 +120,7 @@ test("after any inserts and removals, tombstones are found by id, hash, leaf and
     for (const record of packed.all()) packed.remove(record);
     assert.deepEqual([packed.size, packed.bytes, packed.pageBytes], [0, 0, 0]);
   });
-  fc.assert(law, tries(40));
+  await fc.assert(law, tries(40));
 });
 
 const startTime = stampTimeOf(1_800_000_000_000);

@@ -20,8 +20,8 @@ const steps = fc.array(fc.oneof(stepOf("add", 300), stepOf("pass", 2_000), stepO
   maxLength: 20,
 });
 
-test("each request is matched once in any reply order, and unanswered ones time out by age", () => {
-  fc.assert(
+test("each request is matched once in any reply order, and unanswered ones time out by age", async () => {
+  await fc.assert(
     fc.property(steps, (all) => {
       let emptied = 0;
       let emptiedInTruth = 0;

@@ -33,7 +33,10 @@ function inBlock(delta: SessionDelta): SessionDelta {
   return deltaCodec.open(packer.take())?.[0] ?? assert.fail("a packed delta can be read");
 }
 
-function assertSameAsMerge(delta: fc.Arbitrary<SessionDelta>, numRuns: number): void {
+async function assertSameAsMerge(
+  delta: fc.Arbitrary<SessionDelta>,
+  numRuns: number,
+): Promise<void> {
   const merger = deltaCodec.merger();
   const reader = deltaCodec.reader();
   const packer = deltaCodec.packer();
@@ -90,18 +93,18 @@ function assertSameAsMerge(delta: fc.Arbitrary<SessionDelta>, numRuns: number): 
       assert.deepEqual(isApart ? packer.take() : memory.subarray(at, end), packed);
     }
   });
-  fc.assert(law, tries(numRuns));
+  await fc.assert(law, tries(numRuns));
 }
 
-test("an in-place merge gives the bytes of the merged state, with tied stamps and names", () => {
-  assertSameAsMerge(deltas(crowded), 1_500);
+test("an in-place merge gives the bytes of the merged state, with tied stamps and names", async () => {
+  await assertSameAsMerge(deltas(crowded), 1_500);
 });
 
-test("an in-place merge is correct for any stamps, names and values from a peer", () => {
-  assertSameAsMerge(deltas(everything), 300);
+test("an in-place merge is correct for any stamps, names and values from a peer", async () => {
+  await assertSameAsMerge(deltas(everything), 300);
 });
 
-test("an in-place merge is correct for many attributes that grow and shrink", () => {
+test("an in-place merge is correct for many attributes that grow and shrink", async () => {
   const stamp: DeltaRanges["stamp"] = fc.record({
     time: fc.oneof(fc.integer({ min: 1, max: 40 }), fc.integer({ min: 1, max: 2 ** 40 })),
     tag: fc.constantFrom(1, 2, 0xffff_ffff),
@@ -126,10 +129,10 @@ test("an in-place merge is correct for many attributes that grow and shrink", ()
   const delta = fc
     .tuple(deltas(crowded), attributes)
     .map(([head, attributes]) => ({ ...head, attributes }));
-  assertSameAsMerge(delta, 500);
+  await assertSameAsMerge(delta, 500);
 });
 
-test("a large value stays where it is, however the small ones around it change", () => {
+test("a large value stays where it is, however the small ones around it change", async () => {
   const state = { ...emptyState(id), idHash, tally() {} };
   const memory = deltaCodec.memory(70_000);
   const [merger, reader] = [deltaCodec.merger(), deltaCodec.reader()];

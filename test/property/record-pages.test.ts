@@ -65,7 +65,7 @@ const steps = fc.array(
   { maxLength: 300, size: "max" },
 );
 
-test("after any inserts, resizes and removals, each entry is at its recorded position", () => {
+test("after any inserts, resizes and removals, each entry is at its recorded position", async () => {
   const law = fc.property(steps, (sequence) => {
     const owners = new Owners();
     for (const [index, { owner, size, flag }] of sequence.entries()) {
@@ -77,7 +77,7 @@ test("after any inserts, resizes and removals, each entry is at its recorded pos
     for (const owner of [...owners.held.keys()]) owners.remove(owner);
     assert.deepEqual([owners.pages.held, owners.pages.bytes], [0, 0]);
   });
-  fc.assert(law, tries(60));
+  await fc.assert(law, tries(60));
 });
 
 test("after heavy churn of sizes from 100 to 100 000, page overhead is at most a quarter", () => {

@@ -7,7 +7,7 @@ import { fc, tries } from "../support/generators/seeded-fast-check.ts";
 /** So many rows are taken, and then a stretch of all is given back. */
 const waves = fc.array(fc.tuple(fc.nat(15_000), fc.nat(15_000), fc.nat(20_000)), { maxLength: 6 });
 
-test("rows are blank and distinct, keep their numbers, and leave no memory behind", () => {
+test("rows are blank and distinct, keep their numbers, and leave no memory behind", async () => {
   const law = fc.property(waves, (sequence) => {
     const rows = new RecordRows();
     const held: number[] = [];
@@ -25,5 +25,5 @@ test("rows are blank and distinct, keep their numbers, and leave no memory behin
     for (const row of held) rows.free(row);
     assert(rows.bytes <= 2 * 4_096 * rowBytes, "the first chunk and a spare one stay");
   });
-  fc.assert(law, tries(40));
+  await fc.assert(law, tries(40));
 });

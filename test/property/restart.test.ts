@@ -134,8 +134,8 @@ class History {
   }
 }
 
-test("what fitted before a stop or a kill fits after it, and no event comes twice", () => {
-  fc.assert(
+test("what fitted before a stop or a kill fits after it, and no event comes twice", async () => {
+  await fc.assert(
     fc.property(steps, (all) => {
       const { peaks } = new History({ tombstonesMax: 100_000 }).run(all);
       const bytesMax = Math.ceil(peaks.bytesMax / 0.88);

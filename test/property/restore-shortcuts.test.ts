@@ -48,7 +48,7 @@ function describe(store: Store) {
   };
 }
 
-test("copying a snapshot gives the store that merging it gives, now and after later changes", () => {
+test("copying a snapshot gives the store that merging it gives, now and after later changes", async () => {
   let copies = 0;
   const history = fc.array(deltas(ranges), { maxLength: 12 });
   const law = fc.property(history, history, fc.constantFrom(0, 100_000), (before, after, ageMs) => {
@@ -70,11 +70,11 @@ test("copying a snapshot gives the store that merging it gives, now and after la
     }
     assert.deepEqual(describe(copied), describe(merged));
   });
-  fc.assert(law, tries(150));
+  await fc.assert(law, tries(150));
   assert(copies > 0);
 });
 
-test("joined deltas have the effect of all of them", () => {
+test("joined deltas have the effect of all of them", async () => {
   const id = fc.constantFrom("one", "two");
   const law = fc.property(fc.array(deltas({ ...crowded, id }), { maxLength: 20 }), (all) => {
     const stateOf = (some: typeof all, id: string) => {
@@ -89,5 +89,5 @@ test("joined deltas have the effect of all of them", () => {
     assert.equal(joined.length, new Set(all.map((delta) => delta.id)).size);
     for (const { id } of joined) assert.deepEqual(stateOf(joined, id), stateOf(all, id));
   });
-  fc.assert(law, tries(2_000));
+  await fc.assert(law, tries(2_000));
 });

@@ -28,22 +28,22 @@ function assertSame(left: Joined, right: Joined): void {
   assert.deepEqual(snapshot(left), snapshot(right));
 }
 
-test("law 1: merge is commutative", () => {
+test("law 1: merge is commutative", async () => {
   const law = fc.property(histories, histories, (left, right) => {
     assertSame(joinOf([...left, wholeOf(right)]), joinOf([...right, wholeOf(left)]));
   });
-  fc.assert(law, runs);
+  await fc.assert(law, runs);
 });
 
-test("law 1: merge is associative", () => {
+test("law 1: merge is associative", async () => {
   const law = fc.property(histories, histories, histories, (first, second, third) => {
     const lastTwo = structuredClone(wholeDelta(joinOf([...second, wholeOf(third)]).state));
     assertSame(joinOf([...first, wholeOf(second), wholeOf(third)]), joinOf([...first, lastTwo]));
   });
-  fc.assert(law, runs);
+  await fc.assert(law, runs);
 });
 
-test("law 1: merge is idempotent, and says that nothing changed", () => {
+test("law 1: merge is idempotent, and says that nothing changed", async () => {
   const law = fc.property(histories, (history) => {
     const joined = joinOf(history);
     const before = snapshot(joined);
@@ -51,48 +51,48 @@ test("law 1: merge is idempotent, and says that nothing changed", () => {
     for (const each of history) assert.equal(mergeInto(joined, each), false);
     assert.deepEqual(snapshot(joined), before);
   });
-  fc.assert(law, runs);
+  await fc.assert(law, runs);
 });
 
-test("merge reports a change exactly when the state changed", () => {
+test("merge reports a change exactly when the state changed", async () => {
   const law = fc.property(histories, delta, (history, last) => {
     const joined = joinOf(history);
     const before = canonical(joined.state);
     const changed = mergeInto(joined, last);
     assert.equal(changed, canonical(joined.state) !== before);
   });
-  fc.assert(law, runs);
+  await fc.assert(law, runs);
 });
 
-test("law 2: equal stamps with different contents merge alike in both orders", () => {
+test("law 2: equal stamps with different contents merge alike in both orders", async () => {
   const stamp = fc.constant({ time: 3, tag: 1 });
   const tied = deltas({ ...crowded, stamp });
   const law = fc.property(tied, tied, tied, (first, second, third) => {
     assertSame(joinOf([first, second, third]), joinOf([third, second, first]));
     assertSame(joinOf([first, second, third]), joinOf([second, third, first]));
   });
-  fc.assert(law, runs);
+  await fc.assert(law, runs);
 });
 
-test("law 3: the incrementally updated fingerprint equals one computed from scratch", () => {
+test("law 3: the incrementally updated fingerprint equals one computed from scratch", async () => {
   const law = fc.property(histories, (history) => {
     const { kept, fromScratch } = snapshot(joinOf(history));
     assert.deepEqual(kept, fromScratch);
   });
-  fc.assert(law, runs);
+  await fc.assert(law, runs);
 });
 
-test("law 4: order, repetition and loss do not matter once the whole state was resent", () => {
+test("law 4: order, repetition and loss do not matter once the whole state was resent", async () => {
   const deliveries = fc.array(fc.nat(), { maxLength: 20 });
   const law = fc.property(histories, deliveries, (history, picks) => {
     const delivered = picks.flatMap((pick) => history[pick % Math.max(1, history.length)] ?? []);
     assertSame(joinOf([...delivered, wholeOf(history)]), joinOf(history));
     assertSame(joinOf([wholeOf(history), ...delivered]), joinOf(history));
   });
-  fc.assert(law, runs);
+  await fc.assert(law, runs);
 });
 
-test("law 4: any order of the same deltas gives the same record", () => {
+test("law 4: any order of the same deltas gives the same record", async () => {
   const shuffled = fc
     .array(delta, { maxLength: 8 })
     .chain((history) =>
@@ -101,10 +101,10 @@ test("law 4: any order of the same deltas gives the same record", () => {
   const law = fc.property(shuffled, ([history, reordered]) => {
     assertSame(joinOf(history), joinOf(reordered));
   });
-  fc.assert(law, runs);
+  await fc.assert(law, runs);
 });
 
-test("law 5: no update brings a destroyed session back, however late its stamp", () => {
+test("law 5: no update brings a destroyed session back, however late its stamp", async () => {
   const destroyed = { time: 4, tag: 2 };
   const destroy: SessionDelta = {
     id: "session",
@@ -130,19 +130,19 @@ test("law 5: no update brings a destroyed session back, however late its stamp",
       assert(compareStamps(attribute.stamp, destroyed) >= 0, "what was before it is gone");
     }
   });
-  fc.assert(law, runs);
+  await fc.assert(law, runs);
 });
 
-test("law 6: the deltas of all writers add up to the whole record", () => {
+test("law 6: the deltas of all writers add up to the whole record", async () => {
   const law = fc.property(histories, (history) => {
     const { state } = joinOf(history);
     const parts = [3, 1, 2].map((tag) => structuredClone(deltaSince(state, { time: 0, tag })));
     assertSame(joinOf(parts), joinOf(history));
   });
-  fc.assert(law, runs);
+  await fc.assert(law, runs);
 });
 
-test("law 6: a writer sends exactly its own writes since a given time", () => {
+test("law 6: a writer sends exactly its own writes since a given time", async () => {
   const law = fc.property(histories, crowded.stamp, (history, since) => {
     const { state } = joinOf(history);
     const sent = deltaSince(state, since);
@@ -155,5 +155,5 @@ test("law 6: a writer sends exactly its own writes since a given time", () => {
     const own = held.filter(({ time, tag }) => tag === since.tag && time >= since.time);
     assert.deepEqual(stamps, own);
   });
-  fc.assert(law, runs);
+  await fc.assert(law, runs);
 });

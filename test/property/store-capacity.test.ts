@@ -164,7 +164,7 @@ const bounds = fc.record({
   tombstonesMax: fc.integer({ min: 1, max: 3 }),
 });
 
-test("eviction matches a model built from lru-cache and a Map", () => {
+test("eviction matches a model built from lru-cache and a Map", async () => {
   const law = fc.property(bounds, steps, (limits, sequence) => {
     const oracle = new Oracle(limits);
     const subject = new Subject(limits);
@@ -191,7 +191,7 @@ test("eviction matches a model built from lru-cache and a Map", () => {
       assert.deepEqual(subject.idsIn("tombstones"), [...oracle.tombstones.keys()].sort());
     }
   });
-  fc.assert(law, tries(1_000));
+  await fc.assert(law, tries(1_000));
 });
 
 const memory = fc.record({ memoryMax: fc.integer({ min: 1_400, max: 20_000 }) });
@@ -200,7 +200,7 @@ const stepsWithMemory = fc.array(fc.oneof({ weight: 8, arbitrary: puts }, memory
   size: "max",
 });
 
-test("sessions and tombstones together stay within the available memory", () => {
+test("sessions and tombstones together stay within the available memory", async () => {
   const roomy = { bytesMax: 9_000, countMax: 10, tombstonesMax: 10 };
   const law = fc.property(stepsWithMemory, (sequence) => {
     const subject = new Subject(roomy);
@@ -218,7 +218,7 @@ test("sessions and tombstones together stay within the available memory", () => 
       assert.equal(isFull, places.tombstones === 10 || dead + tombstoneBytesMax > deadMax);
     }
   });
-  fc.assert(law, tries(1_000));
+  await fc.assert(law, tries(1_000));
 });
 
 test("when there are no more pages, the least recently used sessions make room", () => {

@@ -58,7 +58,7 @@ function visibleAt(store: Store, wallMs: number): string[] {
   return visible.map(({ id }) => id).sort();
 }
 
-test("law 10: within its bounds the store is a map of merged and swept sessions", () => {
+test("law 10: within its bounds the store is a map of merged and swept sessions", async () => {
   const law = fc.property(steps, (sequence) => {
     const store = storeWith({ tombstoneRetentionMs: retentionMs });
     const model = new StoreModel(retentionMs);
@@ -79,10 +79,10 @@ test("law 10: within its bounds the store is a map of merged and swept sessions"
     assert.deepEqual(visibleAt(store, wallMs), model.visibleAt(wallMs));
     assertSound(store);
   });
-  fc.assert(law, tries(400));
+  await fc.assert(law, tries(400));
 });
 
-test("law 10: long after all deadlines, the store and the digest are empty", () => {
+test("law 10: long after all deadlines, the store and the digest are empty", async () => {
   const law = fc.property(fc.array(delta, { maxLength: 30 }), (sequence) => {
     const store = storeWith({ tombstoneRetentionMs: retentionMs });
     for (const each of sequence) store.apply(copyOf(each), startMs);
@@ -93,10 +93,10 @@ test("law 10: long after all deadlines, the store and the digest are empty", () 
     assert(endless, "only sessions without a deadline are left");
     assertSound(store);
   });
-  fc.assert(law, tries(300));
+  await fc.assert(law, tries(300));
 });
 
-test("any input keeps count, bytes and tombstones within bounds, and the digest correct", () => {
+test("any input keeps count, bytes and tombstones within bounds, and the digest correct", async () => {
   const bounds = fc.record({
     countMax: fc.integer({ min: 1, max: 8 }),
     bytesMax: fc.integer({ min: 2_000, max: 6_000 }),
@@ -131,10 +131,10 @@ test("any input keeps count, bytes and tombstones within bounds, and the digest 
       assertSound(store);
     }
   });
-  fc.assert(law, tries(300));
+  await fc.assert(law, tries(300));
 });
 
-test("the least recently used session is evicted first, and a read counts as a use", () => {
+test("the least recently used session is evicted first, and a read counts as a use", async () => {
   const indexes = fc.array(fc.nat(7), { maxLength: 40 });
   const law = fc.property(indexes, (reads) => {
     const store = storeWith({ countMax: 8 });
@@ -155,10 +155,10 @@ test("the least recently used session is evicted first, and a read counts as a u
     }
     assertSound(store);
   });
-  fc.assert(law, tries(300));
+  await fc.assert(law, tries(300));
 });
 
-test("no number of live sessions evicts a tombstone", () => {
+test("no number of live sessions evicts a tombstone", async () => {
   const law = fc.property(fc.integer({ min: 1, max: 5 }), (dead) => {
     const store = storeWith({ countMax: 3, bytesMax: 3_000, tombstonesMax: 5 });
     for (let number = 0; number < dead; number++) {
@@ -174,7 +174,7 @@ test("no number of live sessions evicts a tombstone", () => {
     }
     assertSound(store);
   });
-  fc.assert(law, tries(300));
+  await fc.assert(law, tries(300));
 });
 
 test("a session larger than the whole store is not kept, and leaves nothing behind", () => {

@@ -49,7 +49,7 @@ function checkSame(found: Stubs, trie: DigestTrie, expected: ReadonlyMap<string,
   assert.equal(rows.filter((stub) => stub !== undefined).length, expected.size);
 }
 
-test("a stub is found by its leaf, counts in the digest, and expires in its slot", () => {
+test("a stub is found by its leaf, counts in the digest, and expires in its slot", async () => {
   const law = fc.property(steps, (sequence) => {
     const trie = new DigestTrie();
     const found = new Stubs(trie, 1_000, new Counters().store);
@@ -74,7 +74,7 @@ test("a stub is found by its leaf, counts in the digest, and expires in its slot
     checkSame(found, trie, expected);
     assert.equal(found.isIncomplete, false);
   });
-  fc.assert(law, tries(500));
+  await fc.assert(law, tries(500));
 });
 
 test("a transferred stub that does not fit marks the set incomplete until it would have expired", () => {
@@ -96,7 +96,7 @@ test("a transferred stub that does not fit marks the set incomplete until it wou
   assert.equal(found.isIncomplete, false);
 });
 
-test("above the limit the oldest stub is dropped, and the set is incomplete until it would have expired", () => {
+test("above the limit the oldest stub is dropped, and the set is incomplete until it would have expired", async () => {
   const law = fc.property(fc.integer({ min: 1, max: 20 }), fc.nat(30), (max, beyond) => {
     const counters = new Counters().store;
     const found = new Stubs(new DigestTrie(), max, counters);
@@ -119,5 +119,5 @@ test("above the limit the oldest stub is dropped, and the set is incomplete unti
     found.sweep(100 + beyond);
     assert.equal(found.isIncomplete, false);
   });
-  fc.assert(law, tries(200));
+  await fc.assert(law, tries(200));
 });

@@ -28,7 +28,7 @@ const steps = fc.array(
   { maxLength: 20, size: "max" },
 );
 
-test("searches, totals and memos follow each change of a wide record", () => {
+test("searches, totals and memos follow each change of a wide record", async () => {
   const law = fc.property(steps, (all) => {
     const { replica, now } = withReadyPeer();
     const { store } = replica;
@@ -72,5 +72,5 @@ test("searches, totals and memos follow each change of a wide record", () => {
       }
     }
   });
-  fc.assert(law, tries(100));
+  await fc.assert(law, tries(100));
 });

@@ -4,7 +4,7 @@ import { inspect } from "node:util";
 import { isAcceptedSkip } from "./expected-skips.ts";
 import { type Job, layerOf } from "./plan.ts";
 
-/** The fields of an event of `node:test` that are the same in Node 20, 22 and 24. */
+/** The fields of an event of `node:test` that the report uses. */
 export interface TestEvent {
   readonly type: string;
   readonly data: {
@@ -23,8 +23,6 @@ export interface TestEvent {
   };
 }
 
-/** Node 20 gives this reason for a test that a pattern leaves out. Later versions omit the test. */
-const leftOutByPattern = "test name does not match pattern";
 /** Each process ends with these totals, which the summary replaces. */
 const total = /^(?:tests|suites|pass|fail|cancelled|skipped|todo|duration_ms) [\d.]+$/;
 
@@ -37,7 +35,7 @@ function increment(counts: Map<string, number>, key: string, by = 1): void {
 function skipReasonOf({ skip, todo }: TestEvent["data"]): string | undefined {
   const mark = [skip, todo].find((each) => each !== undefined && each !== false);
   if (mark === undefined) return undefined;
-  // A skip without a reason is `true` or the empty string, depending on the version of Node.
+  // A skip without a reason is `true` or the empty string.
   return mark === true || mark === "" ? "no reason is given" : `${mark}`;
 }
 
@@ -102,7 +100,6 @@ export class Report {
       return fail(inspect(details?.error?.cause ?? details?.error));
     }
     const reason = skipReasonOf(data);
-    if (reason === leftOutByPattern) return undefined;
     if (reason !== undefined) {
       if (!isAcceptedSkip(reason, this.#skipPolicy)) return fail(`unexpected skip: ${reason}`);
       increment(this.#skipsByReason, reason);

@@ -9,12 +9,7 @@ import type { SessionDelta } from "../../src/session/record.ts";
  * Field names are those of the specification, so that it serves readers of any language.
  */
 export type Json =
-  | null
-  | boolean
-  | number
-  | string
-  | readonly Json[]
-  | { readonly [key: string]: Json };
+  null | boolean | number | string | readonly Json[] | { readonly [key: string]: Json };
 
 export interface DatagramVector {
   readonly name: string;

@@ -5,8 +5,8 @@ const holds = new WeakMap<Outlet, SocketHold>();
 
 /**
  * Keeps what a response writes in its socket until the returned function is called. The app sees
- * what it would with a slow client. `response.cork()` does not do this: `end` undoes it, and from
- * Node 22 on it can lose the `drain` event (nodejs/node#60432).
+ * what it would with a slow client. `response.cork()` does not do this: `end` undoes it, and it
+ * can lose the `drain` event (nodejs/node#60432).
  *
  * `isComplete` says whether the app has ended the response.
  */
@@ -86,7 +86,7 @@ class SocketHold {
     // Express closes the connection if a handler throws after its answer, which must still arrive.
     socket.destroy = (...given) =>
       given[0] ? this.destroy(...given) : this.#closeAfterHold(this.#destroyer());
-    // Node 20 never closes a socket that is uncorked after its end.
+    // The end waits too, so that what is held goes out first.
     socket.end = (...given) => this.#closeAfterHold(() => end.apply(socket, given));
   }
 

@@ -12,7 +12,7 @@ export interface NodeRuntime {
   readonly arch: string;
   /** The options with which this Node was compiled. */
   readonly build: Readonly<Record<string, unknown>>;
-  /** Official builds of Node 25 and later load this library, which small images of Linux lack. */
+  /** Official builds of Node load this library, which small images of Linux lack. */
   readonly needsLibatomic: boolean;
   /** Whether this is Debian's own Node, on which a .deb depends because it cannot include it. */
   readonly isOfSystem?: boolean;

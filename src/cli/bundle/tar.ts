@@ -31,7 +31,7 @@ export async function gzippedTarOf(
   writeEntries(entries, join(cwd, prefix));
   const names = prefix === "." ? readdirSync(cwd).map((name) => `./${name}`) : [prefix];
   // Otherwise a server's root would unpack files that belong to some other user.
-  const ownedByRoot = { uid: 0, gid: 0 };
-  const onWriteEntry = ({ stat = {} }: { stat?: object }) => Object.assign(stat, ownedByRoot);
+  const ownedByRoot = { uid: 0, gid: 0, uname: "root", gname: "root" };
+  const onWriteEntry = (entry: object) => Object.assign(entry, ownedByRoot);
   return buffer(create({ cwd, gzip: { level }, strict: true, onWriteEntry }, names));
 }

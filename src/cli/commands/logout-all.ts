@@ -64,7 +64,7 @@ async function follow(socket: string | undefined): Promise<LogoutReport> {
   const { askLogoutAll } = await import("../../client/operator-reports.ts");
   const progress = new Progress();
   try {
-    for (let job = 0; ; ) {
+    for (let job = 0; ;) {
       const report = (await askLogoutAll(socket, job).catch((error) => {
         throw explained(error, job);
       })) as Partial<LogoutReport> as LogoutReport;

@@ -44,12 +44,7 @@ export interface PackedView {
 
 /** `changed`: another write came first. */
 export type Refusal =
-  | "exists"
-  | "changed"
-  | "other_owner"
-  | "too_large"
-  | "too_many_attributes"
-  | "bad_id";
+  "exists" | "changed" | "other_owner" | "too_large" | "too_many_attributes" | "bad_id";
 
 export interface Excess {
   readonly size: number;

@@ -253,9 +253,7 @@ export class Coordinator {
     for (const entry of heads) {
       if (nowMs >= entry.grantDueMs + slackMs) {
         entry.grantDueMs = this.#nextGrantMs(entry.holder, entry.grants++, nowMs);
-        const leases = due.get(entry.holder) ?? [];
-        leases.push(entry);
-        due.set(entry.holder, leases);
+        due.getOrInsert(entry.holder, []).push(entry);
       }
       this.dueMs = Math.min(this.dueMs, entry.grantDueMs + slackMs);
     }

@@ -146,7 +146,7 @@ export class IncomingTransfer {
 
   /** The next chunk has arrived, and later ones may be waiting for it. */
   #advance(next: Uint8Array): Progress {
-    for (let piece: Uint8Array | undefined = next; piece !== undefined; ) {
+    for (let piece: Uint8Array | undefined = next; piece !== undefined;) {
       this.#assembler.feed(piece);
       this.#waiting.delete(this.#next);
       this.#next += 1;

@@ -10,13 +10,7 @@ import type { StoredRecord } from "./stored-record.ts";
  * it back, but it had expired before the node stopped; see `Announcer`.
  */
 export type Change =
-  | "created"
-  | "changed"
-  | "touched"
-  | "destroyed"
-  | "expired"
-  | "expired_earlier"
-  | "evicted";
+  "created" | "changed" | "touched" | "destroyed" | "expired" | "expired_earlier" | "evicted";
 
 /**
  * Called for each change, in the same turn. It must not modify the store. `state` is the session as

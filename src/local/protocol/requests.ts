@@ -166,11 +166,7 @@ export type PlainVerb =
   | typeof Verb.survey;
 
 export type WriteRequest =
-  | StoreRequest
-  | PatchRequest
-  | TouchRequest
-  | DestroyRequest
-  | RotateRequest;
+  StoreRequest | PatchRequest | TouchRequest | DestroyRequest | RotateRequest;
 
 /** The requests that the service can get once the client has been greeted. */
 export type ServiceRequest =

@@ -76,7 +76,7 @@ async function visit({ savesEvery, inFlight, durationMs }: Visits): Promise<Serv
   const latenciesMs: number[] = [];
   const beganMs = performance.now();
   const visitor = async () => {
-    for (let atMs = beganMs; atMs < beganMs + durationMs; ) {
+    for (let atMs = beganMs; atMs < beganMs + durationMs;) {
       const index = served++;
       const user = users[index % users.length] as User;
       // Each round through the users, others of them save.

@@ -110,7 +110,7 @@ async function warmUp(
 ): Promise<void> {
   for (const { site } of subjects) {
     await site.logIn({ library, bytes: 2_048, sessions: 2 * inFlight });
-    for (let pages = 0; pages < warmUpPages; ) {
+    for (let pages = 0; pages < warmUpPages;) {
       pages += (await site.run({ savesEvery: 2, inFlight, durationMs: sliceMs })).pages;
     }
   }

@@ -67,7 +67,7 @@ async function measure(clients: readonly Redis[], forMs: number) {
   const times: Times = { read: [], save: [], lock: [] };
   const open: Promise<unknown>[] = [];
   let failed = 0;
-  for (const endMs = performance.now() + forMs; performance.now() < endMs; ) {
+  for (const endMs = performance.now() + forMs; performance.now() < endMs;) {
     await sleep((-Math.log(1 - prng.fraction()) * 1_000) / requestsPerSecond);
     const kind = prng.pick(kinds) ?? "read";
     const redis = prng.pick(clients) as Redis;

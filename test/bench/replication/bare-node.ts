@@ -30,7 +30,7 @@ const incoming = createSocket({ type: "udp4", reuseAddr: true, recvBufferSize: 4
 
 incoming.on("message", (datagram, source) => {
   if (source.port === outgoing.address().port) return;
-  for (let at = 0; at < datagram.length; ) {
+  for (let at = 0; at < datagram.length;) {
     at = take(datagram, at);
     for (const watcher of watchers) watcher.write(oneByte);
   }

@@ -173,11 +173,11 @@ test("a Node that cannot be bundled is refused with a remedy, and no archive is 
   const refusals = [
     [{ build: { node_shared: true, node_shared_zlib: true } }, /libnode, zlib\. .*--node /],
     [{ build: { icu_gyp_path: "tools/icu/icu-system.gyp" } }, /: icu\. .*--node /],
-    [{ version: "18.19.0" }, /this is Node 18\.19\.0.*--node /],
+    [{ version: "24.16.0" }, /this is Node 24\.16\.0.*--node /],
     [{}, /licence is not in .*--node-license /],
   ] as const;
   for (const [differences, stderr] of refusals) {
-    const answer = JSON.stringify({ path: fake, version: "22.12.0", build: {}, ...differences });
+    const answer = JSON.stringify({ path: fake, version: "26.0.0", build: {}, ...differences });
     writeFileSync(fake, `#!/bin/sh\necho '${answer}'\n`, { mode: 0o755 });
     await assert.rejects(bundle("--out", out, "--node", fake), { code: 1, stderr });
   }

@@ -17,7 +17,7 @@ const testing = procedure("config/manual/node-recipes.md", "Testing an app", [0,
 const scripts = procedure("config/manual/reference/redis-commands.md", "Scripts", [1, 0]);
 
 const managers = [
-  { name: "npm", version: "11.19.1", command: "npm" },
+  { name: "npm", version: "11.21.3", command: "npm" },
   { name: "npm", version: "12.2.3", command: "npm" },
   { name: "pnpm", version: "10.34.11", command: "pnpm" },
   { name: "pnpm", version: "12.31.0", command: "pnpm" },
@@ -56,7 +56,7 @@ class Project {
     this.command = command;
     const folder = `${machine.home}/${tools}`;
     this.#env = {
-      PATH: `${folder}/node_modules/.bin:${folder}/bin:${machine.env.PATH}`,
+      PATH: `${folder}/node_modules/.bin:${machine.env.PATH}`,
       ...(command === "pnpm" && { XDG_DATA_HOME: folder }),
       ...env,
     };
@@ -220,9 +220,6 @@ test("the package works with each package manager", { skip: withoutLongTests }, 
   for (const { name, version, command } of managers) {
     const tools = `${command}-${version}`;
     await machine.run(tools, `npm install --prefix . --no-audit --no-fund ${name}@${version}`);
-    // npm 12 does not run on Node 20.
-    if (tools.startsWith("npm-12"))
-      await machine.run(tools, `"${checkout}/.ci/node" 24 node && ln -s node/bin .`);
     await t.test(`${command} ${version} installs a tarball`, async () => {
       const project = new Project(machine, `${tools}-tarball`, command, tools);
       await installTarball(project, tools.startsWith("pnpm-12"));

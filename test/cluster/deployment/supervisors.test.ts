@@ -44,7 +44,7 @@ test("a script waits for its sidecar, and fails if the sidecar exits", { skip },
 });
 
 test("in PM2's cluster mode, a reload and a reboot log nobody out", { skip }, async (t) => {
-  const { machine, users } = await openShop(t, "pm2@7.0.4");
+  const { machine, users } = await openShop(t, "pm2@7.1.4");
   const startApp = codeIn(pm2.text, "-i max").replace("max", "2");
   const [startSidecar = ""] = pm2.shellBlocks;
   await machine.run("shop", startApp);
@@ -65,7 +65,7 @@ test("in PM2's cluster mode, a reload and a reboot log nobody out", { skip }, as
 });
 
 test("a sidecar that PM2 has stopped stays stopped after a reboot", { skip }, async (t) => {
-  const { machine } = await openShop(t, "pm2@7.0.4");
+  const { machine } = await openShop(t, "pm2@7.1.4");
   await machine.run("", `${pm2.shellBlocks[0]}`.replace("/srv/shop", "~/shop"));
   assert.match(await machine.ask("shop", "wait", "--timeout", "2m"), /^0 /);
   assert.match(await machine.ask("shop", "set", "s", "user=ada"), /^0 /);

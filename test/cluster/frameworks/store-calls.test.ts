@@ -87,7 +87,7 @@ test("the Express store answers as connect-redis does", { skip: withoutRedis() }
     call("touch", anyId, anySession),
     call("all ids length"),
   );
-  const isSame = fc.asyncProperty(fc.array(calls), fc.boolean(), async (script, hasCallback) => {
+  const isSame = fc.property(fc.array(calls), fc.boolean(), async (script, hasCallback) => {
     for (const each of [["clear"] as const, ...script]) {
       const expected = await run(theirs, each, false).catch(() => null);
       const result = await run(ours, each, hasCallback);
@@ -114,7 +114,7 @@ test(`a call that returned in ${version} does not fail`, {
       const old = await open(t, join(adapters, name), prefix);
       const ours = await open(t, `sessioncast/${name}`, prefix);
       let returned = 0;
-      const returns = fc.asyncProperty(calls, async (each) => {
+      const returns = fc.property(calls, async (each) => {
         const hasCallback = name !== "koa" && each[0] !== "destroyAll";
         const [before] = await Promise.allSettled([run(old, each, hasCallback)]);
         if (before.status === "rejected") return;

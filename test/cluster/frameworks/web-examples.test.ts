@@ -213,7 +213,7 @@ test("the shop logs in and out with Passport, and logs other devices out", async
   });
   t.after(() => app.kill("SIGKILL"));
   const lines = createInterface({ input: app.stdout })[Symbol.asyncIterator]();
-  const origin: string = (await lines.next()).value;
+  const origin = (await lines.next()).value ?? assert.fail("the shop has printed no address");
   const [phone, laptop] = [new CookieJar(), new CookieJar()];
   const send = (jar: CookieJar, path: string, form = {}) =>
     jar.visitText(origin + path, { method: "POST", body: new URLSearchParams(form) });

@@ -225,7 +225,7 @@ test("two sidecars reply and notify as one Redis does", { skip: withoutRedis() }
   }
   const drawn = new Set(["FLUSHALL", "PUBLISH", "DBSIZE", ...notDrawn.split(/\s+/)]);
   const sequences = fc.shuffledSubarray(keys, { minLength: 3, maxLength: 3 }).chain(stepsOn);
-  const property = fc.asyncProperty(sequences, async (steps) => {
+  const property = fc.property(fc.noShrink(sequences), async (steps) => {
     for (const client of [model, ...ours]) await client.ask("FLUSHALL");
     for (const [at, step] of [...steps, [["DBSIZE"]]].entries()) {
       const [own, other] = (at % 2 === 0 ? ours : ours.toReversed()) as [RedisClient, RedisClient];
@@ -242,7 +242,7 @@ test("two sidecars reply and notify as one Redis does", { skip: withoutRedis() }
       if (!isAtomic) assert.deepEqual(there, expected, `events of ${what} on the other node`);
     }
   });
-  await fc.assert(property, { numRuns: 40, endOnFailure: true });
+  await fc.assert(property, { numRuns: 40 });
   const all = itemsOf(await ours[0]?.ask("COMMAND")).map((entry) => String(itemsOf(entry)[0]));
   assert.deepEqual(
     all.filter((name) => !drawn.has(name.toUpperCase())),
@@ -296,7 +296,7 @@ for (const [rounds, skip] of [
     }
     const sequences = fc.array(stepsOn(keys), { minLength: 5, maxLength: 5 });
     const chosen = fc.tuple(...keys.map(() => fc.constantFrom(...endings)));
-    const plans = fc.sample(fc.tuple(sequences, sequences, chosen), rounds);
+    const plans = await fc.sample(fc.tuple(sequences, sequences, chosen), { numRuns: rounds });
     await judgeRounds(t, rounds, async (round) => {
       const [before, meanwhile, ends] = plans[round % rounds] ?? assert.fail();
       const at = round % 3;

@@ -56,7 +56,7 @@ for (const framework of [...frameworks, ...unwrappedFastifies]) {
 function timeWithRenewals(t: TestContext, store: SessioncastStore, pass: (ms: number) => void) {
   const timers = t.mock.method(globalThis, "setTimeout");
   return async (ms: number) => {
-    for (const endMs = Date.now() + ms; Date.now() < endMs; ) {
+    for (const endMs = Date.now() + ms; Date.now() < endMs;) {
       const timer = timers.mock.calls.findLast((call) => call.arguments[0]?.name === "renew");
       const [renew, afterMs = ms] = timer?.arguments ?? [];
       clearTimeout(timer?.result);

@@ -313,7 +313,7 @@ test("a graceful shutdown does not cut a body that has waited for a logout", asy
   t.mock.method(performance, "now", () => nowMs);
   const body = Buffer.alloc(32e6);
   app.get("/export", (request, response) => {
-    waiting.server = Reflect.get(request.socket, "server");
+    waiting.server = request.socket.server as Server;
     request.session.destroy(() => {});
     response.end(body);
   });

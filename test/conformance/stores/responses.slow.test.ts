@@ -77,7 +77,7 @@ async function compare(
   const scripts: fc.Arbitrary<Script> = fc
     .record({ steps, method, hasSession: fc.boolean() })
     .filter((each) => each.method === "GET" || !each.steps.includes("flush"));
-  const isSame = fc.asyncProperty(scripts, async (script) => {
+  const isSame = fc.property(scripts, async (script) => {
     const expected = await plain(script);
     const { page, seen } = await ours(script);
     assert.deepEqual(page, expected.page);

@@ -92,7 +92,7 @@ export class SoakHost {
   async send(commands: readonly string[][]): Promise<RedisReply[]> {
     const [reader, replies] = [new ReplyReader(), [] as RedisReply[]];
     if (commands.length > 0) this.#socket.emit("data", Buffer.concat(commands.map(encodeCommand)));
-    for (const endMs = this.#cluster.nowMs + 20_000; replies.length < commands.length; ) {
+    for (const endMs = this.#cluster.nowMs + 20_000; replies.length < commands.length;) {
       assert(this.#cluster.nowMs < endMs, `no reply to ${commands[replies.length]}`);
       await turn();
       this.#cluster.advance(0.5);

@@ -91,7 +91,7 @@ export class Deploys {
   }
 
   #roll(surge: number): void {
-    for (const old = this.#ready; old.length > 0; ) {
+    for (const old = this.#ready; old.length > 0;) {
       const replaced = old.splice(0, surge);
       this.#add(replaced.length);
       for (const pod of replaced) this.#terminate(pod);

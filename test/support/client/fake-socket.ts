@@ -44,7 +44,7 @@ export class FakeSocket extends EventEmitter {
 
   /** The other side reads so many bytes. */
   read(bytes: number): void {
-    for (let left = bytes; left > 0; ) {
+    for (let left = bytes; left > 0;) {
       const [first] = this.#waiting;
       if (first === undefined) break;
       const part = first.bytes.subarray(0, left);

@@ -8,7 +8,7 @@ rm -rf "$apps" && mkdir -p "$apps"/{node/vendor,php} && cd "$apps"
 
 # The arguments are a name and a folder. The standard input has the Dockerfile after its first line.
 image() {
-  { echo FROM node:24-slim && cat; } >"$2/Dockerfile"
+  { echo FROM node:26-slim && cat; } >"$2/Dockerfile"
   "$engine" build --tag "sessioncast-test:$1" "$2"
 }
 debian='RUN mkdir -p /usr/share/man/man1 && apt-get update -qq && apt-get install -qq --no-install-recommends'

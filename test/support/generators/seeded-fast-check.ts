@@ -3,7 +3,7 @@
  * another seed. It has no SESSIONCAST_ prefix, because a sidecar refuses unknown variables with it.
  */
 import assert from "node:assert/strict";
-import fc from "fast-check";
+import * as fc from "fast-check";
 
 const seed = Number(process.env.PROPERTY_SEED || 1);
 assert(Number.isSafeInteger(seed), "PROPERTY_SEED must be a whole number");

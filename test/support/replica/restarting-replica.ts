@@ -30,7 +30,7 @@ export class RestartingReplica {
 
   /** Writes the journal, and then takes at most so many steps of snapshots. That takes no time. */
   write(stepsMax = Number.POSITIVE_INFINITY): void {
-    for (let left = stepsMax; left > 0; ) {
+    for (let left = stepsMax; left > 0;) {
       const work = this.log.next(this.lone.now);
       if (work === undefined) return;
       this.log.done(this.lone.now, 0, this.disk.perform(work));

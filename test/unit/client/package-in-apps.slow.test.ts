@@ -72,19 +72,19 @@ test("a bundled Express app runs without installed packages", async (context) =>
 });
 
 describe("an unsupported environment gets the reason and a remedy", () => {
-  const node18 = `data:text/javascript,Object.defineProperty(process, "versions", {
-    value: { ...process.versions, node: "18.20.8" },
+  const node24 = `data:text/javascript,Object.defineProperty(process, "versions", {
+    value: { ...process.versions, node: "24.16.0" },
   })`;
-  const fact = "sessioncast needs Node 20.19 or later, and this is Node 18.20.8 (E_NODE_VERSION)";
+  const fact = "sessioncast needs Node 26 or later, and this is Node 24.16.0 (E_NODE_VERSION)";
 
   test("the command on an old Node", () => {
-    const { status, stderr } = runNode("--import", node18, "bin/sessioncast.js", "stats");
+    const { status, stderr } = runNode("--import", node24, "bin/sessioncast.js", "stats");
     deepEqual({ status, stderr }, { status: 1, stderr: `${fact}\n` });
   });
 
   test("an app on an old Node", () => {
     for (const entry of entryPoints) {
-      const { status, stderr } = runNode("--import", node18, "-e", `require("${entry}")`);
+      const { status, stderr } = runNode("--import", node24, "-e", `require("${entry}")`);
       equal(status, 1);
       equal(stderr.split("\n").filter((line) => line.includes(fact)).length, 1, stderr);
       doesNotMatch(stderr, /^ +at /m);
@@ -92,7 +92,7 @@ describe("an unsupported environment gets the reason and a remedy", () => {
   });
 
   for (const [where, disguise, remedy] of [
-    ["Deno", 'process.versions.deno = "2.9.6"', "Node"],
+    ["Deno", 'process.versions.deno = "2.9.10"', "Node"],
     ["Windows", 'Object.defineProperty(process, "platform", { value: "win32" })', "WSL"],
   ]) {
     test(`the commands that start a sidecar, on ${where}`, () => {

@@ -33,7 +33,7 @@ async function serveSome(t: TestContext, answer: Answer) {
     const splitter = new FrameSplitter(limits.localFrameBytesMax);
     sockets.add(socket);
     socket.on("error", () => {});
-    socket.on("data", (chunk) => {
+    socket.on("data", (chunk: Buffer) => {
       splitter.feed(chunk);
       while (splitter.next()) {
         const { buffer, start, end } = splitter;

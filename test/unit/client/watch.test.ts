@@ -96,7 +96,7 @@ test("a watcher that does not read is told that it missed events", async (t) => 
   for (let count = 0; count < limits.eventsPerTurnMax + 5; count++) service.tell("s", "changed");
   raw.socket.resume();
   const kinds: unknown[] = [];
-  for (let replies = 0; replies < 50; ) {
+  for (let replies = 0; replies < 50;) {
     const [, status, content] = (await raw.reply()) as [number, number, unknown[][]];
     if (status === 0) replies += 1;
     else kinds.push(...content.map(([kind]) => kind));

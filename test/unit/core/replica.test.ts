@@ -328,7 +328,7 @@ test("a leaving node compares with every peer that lacks records, even after a r
 /** Rounds for so many seconds with a peer whose state is not taken in; when they began. */
 function fruitlessRounds(lone: LoneReplica, seconds: number): number[] {
   const roundsMs: number[] = [];
-  for (const endMs = lone.nowMs + seconds * 1_000; lone.nowMs < endMs; ) {
+  for (const endMs = lone.nowMs + seconds * 1_000; lone.nowMs < endMs;) {
     lone.receive(peerHeartbeat({ digest: { high: 1, low: 1 }, count: 1 }));
     lone.pass(1_000);
     // The peer offers what it has; its transfer brings a record that this node does not take in.

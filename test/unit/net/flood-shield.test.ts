@@ -30,7 +30,7 @@ class Scene {
   }
 
   pass(ms: number): void {
-    for (const endMs = this.nowMs + ms; this.nowMs < endMs; ) {
+    for (const endMs = this.nowMs + ms; this.nowMs < endMs;) {
       this.nowMs += Math.min(10, endMs - this.nowMs);
       this.tick();
     }

@@ -61,7 +61,7 @@ test("replays of dead boots do not evict a peer that is heard regularly", () => 
     assert.equal(scene.openOf(peer), "ok");
     scene.exhaust();
     // As many as can be tried until the peer would count as down.
-    for (const endMs = scene.nowMs + limits.downAfterMs; scene.nowMs < endMs; ) {
+    for (const endMs = scene.nowMs + limits.downAfterMs; scene.nowMs < endMs;) {
       scene.nowMs += 1;
       for (let each = 0; each < limits.bootTrialsPerMs; each++) {
         assert.equal(scene.openOfUnknown(), "ok");

@@ -18,7 +18,7 @@ export function renewJoinFile(): "current" | "no_join_file" | "no_key_file" {
   const service = readService();
   const path = keyPathOf(service, settingsOf(service.environment).configuration);
   // systemd misses a change that comes while this runs, so the file is read until it stays the same.
-  for (let copied: Buffer | undefined; ; ) {
+  for (let copied: Buffer | undefined; ;) {
     const bytes = readIfPresent(path);
     if (bytes === undefined) return "no_key_file";
     if (copied?.equals(bytes)) return "current";

@@ -264,7 +264,7 @@ export class Stubs {
 
   /** Drops a whole expiry slot at once, so that nodes with the same limit keep equal digests. */
   #dropEarliestDead(): void {
-    for (const dead = this.#dead; this.#dead === dead; ) {
+    for (const dead = this.#dead; this.#dead === dead;) {
       const slot = this.#deadEnds.earliest;
       this.#deadDroppedUpTo = Math.max(this.#deadDroppedUpTo, slot);
       this.#removeUpTo(slot, true);

@@ -64,7 +64,7 @@ export class ExpiryWheel {
     this.#latest = currentSlot(wallMs);
     const found: number[] = [];
     for (const first of this.#dueSlots.values()) {
-      for (let row = first; row > 0; ) {
+      for (let row = first; row > 0;) {
         if (found.length === countMax) return found;
         const after = this.#rows.get(row, Field.slotAfter);
         this.remove(row);

@@ -111,7 +111,7 @@ export class LeafTable {
     const grown = new Uint32Array(length);
     this.#shards[shard] = grown;
     for (const head of heads) {
-      for (let item = head; item > 0; ) {
+      for (let item = head; item > 0;) {
         const next = this.#chain.next(item);
         this.#push(grown, item, this.#chain.high(item));
         item = next;

@@ -253,7 +253,7 @@ export function contentAt(reference: number): number {
 
 /** Yields a page's entries in order. The caller may remove the current one. */
 export function* entriesOf(page: Page, from = 0, end = page.end): Generator<number> {
-  for (let start = from; start < end; ) {
+  for (let start = from; start < end;) {
     const marks = sizeAndMarks(page, start);
     if ((marks & removedMark) === 0) yield referenceTo(page, start);
     start += sizeOf(page, marks);

@@ -25,8 +25,7 @@ export class Loans {
 
   /** Returns the function that ends the loan. */
   add(source: Source, disconnect: () => void): () => void {
-    const readers = this.#readers.get(source) ?? new Set();
-    this.#readers.set(source, readers.add(disconnect));
+    const readers = this.#readers.getOrInsert(source, new Set()).add(disconnect);
     this.trim();
     return () => {
       readers.delete(disconnect);

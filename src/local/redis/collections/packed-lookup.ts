@@ -182,7 +182,7 @@ export class PackedIndex implements Index {
 
   /** Takes parts out of `wanted` and reads them, until that has cost as much as `pagesMax` pages. */
   #readAll(open: () => PartReader, wanted: Set<number>, pagesMax: number): void {
-    for (let left = pagesMax; left > 0 && wanted.size > 0; ) {
+    for (let left = pagesMax; left > 0 && wanted.size > 0;) {
       const parts = open();
       const sliceMax = Math.min(left, limits.redisSliceIds);
       let bytes = 0;

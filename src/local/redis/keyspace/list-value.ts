@@ -37,7 +37,7 @@ export function lengthOfList(record: StoredRecord): number {
 function endsIn(value: Value, countMax: number): number[] {
   const ends: number[] = [];
   if (value.charCodeAt(0) !== arrayTag) return ends;
-  for (let at = listHeaderBytes; at < value.length && ends.length < countMax; ) {
+  for (let at = listHeaderBytes; at < value.length && ends.length < countMax;) {
     const tag = value.charCodeAt(at);
     const header = headerBytesOf(tag);
     let bytes = header === 1 ? tag & 0x1f : 0;

@@ -133,7 +133,7 @@ function meter(body: Buffer, step: Buffer, bulkSteps: Buffer): Buffer {
 export function editModule(module: Buffer, replaced: Readonly<Record<string, Body>>): Buffer {
   const header = module.subarray(0, 8);
   const sections = new Map<number, Buffer>();
-  for (const all = new Reader(module.subarray(header.length)); !all.isAtEnd; ) {
+  for (const all = new Reader(module.subarray(header.length)); !all.isAtEnd;) {
     sections.set(all.byte(), all.sized());
   }
   const bytesOf = (id: number): Buffer => sections.get(id) as Buffer;

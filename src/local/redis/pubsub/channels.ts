@@ -104,9 +104,9 @@ function countIn(value: unknown): number {
 
 /** This and `remove` return the bytes that have come or gone. */
 function add(all: Subscriptions, name: string, subscriber: Subscriber): number {
-  const some = all.get(name) ?? new Set();
+  const some = all.getOrInsert(name, new Set());
   if (some.has(subscriber)) return 0;
-  all.set(name, some.add(subscriber));
+  some.add(subscriber);
   return name.length + limits.redisNameBytes;
 }
 

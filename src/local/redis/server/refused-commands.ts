@@ -31,13 +31,7 @@ export type RedisLimit = OfLimit | "sessionTooLarge" | "commandTooLong";
 
 /** Why a command that may work with Redis was refused here. Each cause has its own remedy. */
 export type Cause =
-  | "unsupported"
-  | "caching"
-  | "options"
-  | "evicted"
-  | "lua"
-  | "script"
-  | "password";
+  "unsupported" | "caching" | "options" | "evicted" | "lua" | "script" | "password";
 
 /** Redis gives these errors, too. */
 type Ordinary =

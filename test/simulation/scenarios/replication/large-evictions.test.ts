@@ -22,7 +22,7 @@ for (const seed of seeds) {
     });
     const anyNode = () => cluster.node(prng.below(nodes.length));
     const users = new Map<string, string>();
-    for (let bytes = 0; ; ) {
+    for (let bytes = 0; ;) {
       const [id, value] = [`user-${users.size}`, "u".repeat(1 + prng.below(200_000))];
       // This is more than the overhead of a record.
       bytes += 1.1 * value.length + 1_000;

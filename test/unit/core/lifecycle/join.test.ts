@@ -253,7 +253,7 @@ test("a slow join does not give up while it makes progress [slow]", () => {
   joining.peer("1", { count: 10_000_000 });
   let answeredMs = 0;
   // A few ranges every half a second is more than 30 s for all.
-  for (const { lone } = joining; lone.nowMs < 200_000 && joining.reason === undefined; ) {
+  for (const { lone } = joining; lone.nowMs < 200_000 && joining.reason === undefined;) {
     joining.pass(10, () => "silence");
     if (lone.nowMs - answeredMs < 500) continue;
     answeredMs = lone.nowMs;

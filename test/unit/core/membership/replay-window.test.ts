@@ -59,7 +59,7 @@ test("a datagram older than the window is forgotten, but not accepted as new", (
   }
 });
 
-test("within its range the window behaves like a set of all counters", () => {
+test("within its range the window behaves like a set of all counters", async () => {
   const counters = fc.array(fc.oneof(fc.nat(200), fc.nat(3 * replayWindow)), { maxLength: 300 });
   const law = fc.property(counters, (list) => {
     const window = new ReplayWindow();
@@ -72,7 +72,7 @@ test("within its range the window behaves like a set of all counters", () => {
       top = Math.max(top, counter);
     }
   });
-  fc.assert(law, { numRuns: 500 });
+  await fc.assert(law, { numRuns: 500 });
 });
 
 test("a delayed datagram is detected as stale by its sender's clock", () => {

@@ -20,7 +20,7 @@ function site(nodes: number, everyMs: number) {
     cluster.node(index).wake();
   };
   const pass = (ms: number) => {
-    for (const endMs = cluster.nowMs + ms; cluster.nowMs < endMs; ) {
+    for (const endMs = cluster.nowMs + ms; cluster.nowMs < endMs;) {
       for (let index = 0; index < nodes && everyMs > 0; index++)
         save(index, `s-${saves % 101}`, `${saves++}`);
       cluster.advance(everyMs || ms);

@@ -109,7 +109,7 @@ for (const bound of ["countMax", "bytesMax"] as const) {
   });
 }
 
-test("users and locks stay while they fit in nine tenths, in any order of arrival [slow]", () => {
+test("users and locks stay while they fit in nine tenths, in any order of arrival [slow]", async () => {
   const kinds = fc.constantFrom("user", "kept", "lock", "visit", "0", "1", "15");
   const bursts = fc.array(fc.tuple(kinds, fc.integer({ min: 1, max: 120 }), fc.boolean()));
   const law = fc.property(fc.constantFrom("countMax", "bytesMax"), bursts, (bound, steps) => {
@@ -125,7 +125,7 @@ test("users and locks stay while they fit in nine tenths, in any order of arriva
     );
     assert.deepEqual(all, [100, 59, 20]);
   });
-  fc.assert(law, { numRuns: 60 });
+  await fc.assert(law, { numRuns: 60 });
 });
 
 test("a large key of a backing store may take more than a tenth, since users are safe there", () => {

@@ -22,7 +22,7 @@ test("a counter counts as growing only while it increases without a long pause",
   let count = 0;
   const pass = (ms: number, everyMs: number) => {
     let lasted = false;
-    for (const endMs = nowMs + ms; nowMs < endMs; ) {
+    for (const endMs = nowMs + ms; nowMs < endMs;) {
       nowMs += limits.warningsEveryMs;
       if (nowMs % everyMs === 0) count += 1;
       lasted = growth.lasts(count, nowMs);

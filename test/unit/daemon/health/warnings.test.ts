@@ -19,7 +19,7 @@ class Scene {
 
   /** Looks as often as a sidecar does, and returns what the log was told, without the time. */
   pass(ms: number): string[] {
-    for (const endMs = this.nowMs + ms; this.nowMs < endMs; ) {
+    for (const endMs = this.nowMs + ms; this.nowMs < endMs;) {
       this.nowMs += Math.min(limits.warningsEveryMs, endMs - this.nowMs);
       assert.deepEqual(this.#warnings.look(this.nowMs), this.present);
     }

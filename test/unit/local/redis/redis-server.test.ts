@@ -89,7 +89,7 @@ test("each of many clients gets its own replies, even if it reads late", async (
   }
   const replies = new ReplyReader();
   late.on("data", (chunk: Buffer) => replies.feed(chunk));
-  for (let left = lateReplies; left > 0; ) {
+  for (let left = lateReplies; left > 0;) {
     const reply = replies.next();
     if (reply === undefined) await once(late, "data");
     else {
