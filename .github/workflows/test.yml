@@ -52,11 +52,18 @@ jobs:
           persist-credentials: false
       - name: Let git read the checkout, which another user owns
         run: git config --system --add safe.directory "$GITHUB_WORKSPACE"
-      - name: Install the other languages that tests use
-        run: apt-get update -qq && apt-get install -y -qq default-jdk-headless maven python3-venv
+      - name: Install Maven
+        run: apt-get update -qq && apt-get install -y -qq maven
+      - uses: actions/setup-java@v5
+        with:
+          distribution: temurin
+          java-version: 25
+      - uses: actions/setup-python@v6
+        with:
+          python-version-file: .python-version
       - uses: actions/setup-go@v6
         with:
-          go-version: stable
+          go-version: "1.27"
           cache: false
       - run: .ci/run ${{ matrix.part }}
 
@@ -71,4 +78,8 @@ jobs:
       - uses: actions/setup-node@v6
         with:
           node-version-file: .nvmrc
+      - uses: actions/setup-java@v5
+        with:
+          distribution: temurin
+          java-version: 25
       - run: .ci/long containers

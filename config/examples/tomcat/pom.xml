@@ -5,9 +5,9 @@
   <artifactId>logout-valve</artifactId>
   <version>1</version>
   <properties>
-    <redisson.version>3.50.0</redisson.version>
-    <maven.compiler.source>11</maven.compiler.source>
-    <maven.compiler.target>11</maven.compiler.target>
+    <redisson.version>3.52.0</redisson.version>
+    <!-- The valve is loaded by your Tomcat, which may run on any Java from 11. -->
+    <maven.compiler.release>11</maven.compiler.release>
     <project.build.sourceEncoding>UTF-8</project.build.sourceEncoding>
   </properties>
   <dependencies>
@@ -24,7 +24,7 @@
     <dependency>
       <groupId>org.apache.tomcat.embed</groupId>
       <artifactId>tomcat-embed-core</artifactId>
-      <version>10.1.46</version>
+      <version>10.1.63</version>
       <scope>provided</scope>
     </dependency>
   </dependencies>
@@ -32,14 +32,14 @@
     <plugins>
       <plugin>
         <artifactId>maven-jar-plugin</artifactId>
-        <version>3.4.2</version>
+        <version>3.5.1</version>
         <configuration>
           <outputDirectory>lib</outputDirectory>
         </configuration>
       </plugin>
       <plugin>
         <artifactId>maven-dependency-plugin</artifactId>
-        <version>3.8.1</version>
+        <version>3.11.0</version>
         <executions>
           <execution>
             <phase>package</phase>

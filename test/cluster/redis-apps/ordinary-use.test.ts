@@ -44,7 +44,7 @@ const stacks: readonly Stack[] = [
   { ...shops.springWithRedis, failure: 503, refusesOldId: true, caches: true },
   { ...shops.webFlux, failure: 503, refusesOldId: true },
   { ...shops.tomcat(), failure: 500, neighbour: "/other", lateExpirySeconds: 60 },
-  { ...shops.tomcat("4.8.0"), failure: 500, neighbour: "/other", lateExpirySeconds: 60 },
+  { ...shops.tomcat("4.9.0"), failure: 500, neighbour: "/other", lateExpirySeconds: 60 },
 ];
 
 type Check = (name: string, run: (t: TestContext) => Promise<unknown>) => Promise<unknown>;

@@ -7,7 +7,7 @@ import { build, built } from "./app-builds.ts";
 import type { AppSite, Server } from "./app-site.ts";
 import { buildJars, deployApp, installTomcat, javaOptions } from "./tomcat-app.ts";
 
-const version = "9.0.111";
+const version = "9.0.125";
 const variant = "-9";
 const home = join(built, "tomcat-9-home");
 

@@ -48,8 +48,11 @@ cp -r "$checkout/config/examples/spring-boot" spring
 sed -i '/@GetMapping/i @GetMapping("/logout") String logout(HttpSession session) { session.invalidate(); return "bye"; }' \
   spring/src/main/java/shop/App.java
 mvn -q -B -f spring package
+# Debian's Java is too old for the example, so the image gets the one that has built it.
+jlink_path=$(dirname "$(realpath "$(command -v javac)")")/jlink
+"$jlink_path" --add-modules java.se,jdk.unsupported,jdk.net,jdk.management --output spring/java
 image spring spring <<END
-$debian default-jre-headless
+COPY java /opt/java
 COPY target/app.jar /
-CMD ["java", "-XX:TieredStopAtLevel=1", "-jar", "/app.jar"]
+CMD ["/opt/java/bin/java", "-XX:TieredStopAtLevel=1", "-jar", "/app.jar"]
 END

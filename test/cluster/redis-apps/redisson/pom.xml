@@ -3,7 +3,7 @@
   <parent>
     <groupId>org.springframework.boot</groupId>
     <artifactId>spring-boot-starter-parent</artifactId>
-    <version>3.5.6</version>
+    <version>3.5.16</version>
     <relativePath/>
   </parent>
   <artifactId>redisson</artifactId>
@@ -15,12 +15,12 @@
     <dependency>
       <groupId>org.redisson</groupId>
       <artifactId>redisson-tomcat-10</artifactId>
-      <version>3.50.0</version>
+      <version>3.52.0</version>
     </dependency>
     <dependency>
       <groupId>org.redisson</groupId>
       <artifactId>redisson</artifactId>
-      <version>3.50.0</version>
+      <version>3.52.0</version>
     </dependency>
   </dependencies>
 </project>
