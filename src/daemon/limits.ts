@@ -91,6 +91,11 @@ export const limits = {
   // How the memory of the process is divided.
   /** Memory for code, stacks, and the buffers that have their own bounds. */
   memoryOutsideHeapBytes: 117_440_512,
+  /**
+   * The size of the pools from which Node cuts small buffers. One that is kept, as by an idle
+   * connection, keeps its whole pool, so Node's 64 KiB would outgrow `memoryOutsideHeapBytes`.
+   */
+  bufferPoolBytes: 8_192,
   /** The most heap that a sidecar needs, regardless of the number of sessions. */
   heapBytesMax: 536_870_912,
   /** The heap that a sidecar needs apart from tracking the near caches of clients. */

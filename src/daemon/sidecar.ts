@@ -95,6 +95,7 @@ export interface SidecarOptions {
  * sidecar that finds it in use stops before it has contacted the cluster.
  */
 export async function startSidecar(options: SidecarOptions): Promise<Sidecar> {
+  Buffer.poolSize = limits.bufferPoolBytes;
   const { configuration, log, inherited } = options;
   const node = resolveNodeName(configuration.node, hostname());
   const { gossip, cluster, local, sessions, backing } = configuration;
