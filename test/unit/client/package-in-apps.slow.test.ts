@@ -83,7 +83,7 @@ describe("an unsupported environment gets the reason and a remedy", () => {
   });
 
   test("an app on an old Node", () => {
-    for (const entry of entryPoints) {
+    for (const entry of [...entryPoints, "sessioncast/testing"]) {
       const { status, stderr } = runNode("--import", node24, "-e", `require("${entry}")`);
       equal(status, 1);
       equal(stderr.split("\n").filter((line) => line.includes(fact)).length, 1, stderr);
