@@ -3,7 +3,8 @@
   <parent>
     <groupId>org.springframework.boot</groupId>
     <artifactId>spring-boot-starter-parent</artifactId>
-    <version>4.2.1</version>
+    <!-- The whole apps cover Spring Session 4. -->
+    <version>3.5.16</version>
     <relativePath/>
   </parent>
   <artifactId>sessions</artifactId>
