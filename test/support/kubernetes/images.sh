@@ -51,6 +51,8 @@ release() {
     mkdir -p "$work/$1"
     git -C "$checkout" archive "$2" . ':!test' | tar -x -C "$work/$1"
     ln -sfn "$checkout/node_modules" "$work/$1/node_modules"
+    # The types of an old release need not fit today's compiler and packages.
+    sed -i 's/"compilerOptions": {/& "noCheck": true,/' "$work/$1/tsconfig.json"
     (cd "$work/$1" && npm run build)
   fi
   sidecar "$1" "$work/$1"

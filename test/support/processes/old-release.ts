@@ -69,9 +69,9 @@ function build(commit: string, directory: string): void {
   editJson(join(directory, "package.json"), (manifest: { version: string }) => {
     manifest.version += `+${commit}`;
   });
-  // Checking the types takes a third of the build's time, and does not change its output.
+  // The types of an old release need not fit today's compiler and packages, and no test needs them.
   editJson(join(directory, "tsconfig.json"), (config: { compilerOptions: object }) => {
-    Object.assign(config.compilerOptions, { noCheck: true });
+    Object.assign(config.compilerOptions, { noCheck: true, declaration: false });
   });
   symlinkSync("../../../node_modules", join(directory, "node_modules"));
   execFileSync("npm", ["run", "build"], { cwd: directory });
