@@ -30,12 +30,10 @@ export const files: Readonly<Record<string, string>> = {
       await session.login({ visits: (session.data.visits ?? 0) + 1 });
       res.json(session.data.visits);
     }`,
-  "svelte.config.js": `
-    import adapter from "@sveltejs/adapter-node";
-    export default { kit: { adapter: adapter() } };`,
   "vite.config.js": `
+    import adapter from "@sveltejs/adapter-node";
     import { sveltekit } from "@sveltejs/kit/vite";
-    export default { plugins: [sveltekit()] };`,
+    export default { plugins: [sveltekit({ adapter: adapter() })] };`,
   "vitest.config.js":
     'export default { test: { include: ["*.vitest.test.js"], testTimeout: 60000 } };',
   "src/app.html":
