@@ -98,7 +98,9 @@ export const spring: Stack = {
     writeFileSync(app, readFileSync(app, "utf8").replaceAll("GetMapping", "RequestMapping"));
     return build(["nginx", "-v"], ["mvn", "-q", "-B", "-f", project, "package"]);
   },
-  install(server) {
+  async install(server) {
+    // Debian's Java is too old for the example, so the server gets the one that has built it.
+    await server.run("ln -sf /opt/java/bin/java /usr/local/bin/");
     server.write("/srv/shop/app.jar", readFileSync(join(project, "target/app.jar")));
     const unit = blockOf("config/manual/stacks/spring-boot.md", "LoadCredential=REDIS_PASSWORD");
     const variables = "SERVER_ADDRESS=0.0.0.0 JAVA_TOOL_OPTIONS=-XX:TieredStopAtLevel=1";

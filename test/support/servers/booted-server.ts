@@ -71,7 +71,15 @@ export class Rack {
   /** Boots app-1, app-2 and so on. The checkout is at /opt/checkout, and `shared` beside it. */
   async add(shared: Readonly<Record<string, string>> = {}): Promise<BootedServer> {
     const node = dirname(dirname(process.execPath));
-    const all = { checkout: resolve("."), node, ...shared };
+    const java = spawnSync("sh", ["-c", 'realpath "$(command -v java)"'], {
+      encoding: "utf8",
+    }).stdout;
+    const all = {
+      checkout: resolve("."),
+      node,
+      ...(java && { java: dirname(dirname(java)) }),
+      ...shared,
+    };
     return await new BootedServer(this, ++this.#servers, all).boot();
   }
 
