@@ -38,13 +38,23 @@ export function buildNode(name: string): string | undefined {
 }
 
 /** The folder `name` has a pom.xml and the class shop.App in App.java. */
-export function buildJava(name: string): string | undefined {
+export function buildJava(name: string, ...javacOptions: readonly string[]): string | undefined {
   const [from, to] = [join(sources, name), join(built, name)];
   const fetch = ["dependency:copy-dependencies", `-DoutputDirectory=${to}/lib`];
   if (inherited) return undefined;
   return build(
     ["mvn", "-q", "-B", "-f", `${from}/pom.xml`, ...fetch],
-    ["javac", "-parameters", "-proc:none", "-cp", `${to}/lib/*`, "-d", to, `${from}/App.java`],
+    [
+      "javac",
+      ...javacOptions,
+      "-parameters",
+      "-proc:none",
+      "-cp",
+      `${to}/lib/*`,
+      "-d",
+      to,
+      `${from}/App.java`,
+    ],
   );
 }
 

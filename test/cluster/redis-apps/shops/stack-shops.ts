@@ -216,9 +216,13 @@ export const webFlux = spring(
   byProperties,
 );
 
-export const springBoot2 = spring("Spring Boot 2.6", "shops/spring-boot-2", [], (guide) =>
-  byProperties(guide).replaceAll("spring.data.redis.", "spring.redis."),
-);
+export const springBoot2: Shop = {
+  ...spring("Spring Boot 2.6", "shops/spring-boot-2", [], (guide) =>
+    byProperties(guide).replaceAll("spring.data.redis.", "spring.redis."),
+  ),
+  // Spring 5 cannot read the class files of today's Java.
+  prepare: () => buildJava("shops/spring-boot-2", "--release", "17"),
+};
 
 /** It also serves a copy of the shop under /other, for which nobody has followed the guide. */
 export const tomcat = (redisson?: string): Shop => ({
