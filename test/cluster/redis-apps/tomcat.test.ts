@@ -113,5 +113,10 @@ appTest("Tomcat has the limits that its guide names", tomcat.way, tomcat.prepare
   const thief = signOnAtSecond(leaving);
   assert.equal(await thief.read("/user.jsp"), "ada\n");
   assert.equal(await leaving.read("/logout.jsp"), "bye\n");
-  assert.equal(await thief.read("/user.jsp"), "ada\n", "single sign-on outlasts a logout");
+  assert.equal(await thief.read("/user.jsp"), "null\n", "a logout ends the single sign-on");
+
+  const late = signOnAtSecond(first);
+  await site.stopApp(site.servers[0] ?? assert.fail());
+  assert.equal(await new Visitor(ports.slice(1), jar).read("/logout.jsp"), "bye\n");
+  assert.equal(await late.read("/user.jsp"), "ada\n", "unless the Tomcat of the login is down");
 });
