@@ -36,9 +36,12 @@ sidecar() {
 path='"PATH=/usr/local/bin:/usr/bin:/bin"'
 programs=(/usr/bin/env /bin/sleep)
 install -D "$work/node/bin/node" base/usr/local/bin/node
-for file in "${programs[@]}" $(ldd "${programs[@]}" base/usr/local/bin/node | grep -oP '/\S+(?= \()' | sort -u); do
+libraries=$(ldd "${programs[@]}" base/usr/local/bin/node)
+for file in "${programs[@]}" $(grep -oP '^\s+\K/\S+' <<<"$libraries" | sort -u); do
   install -D "$file" "base$file"
 done
+# The image has no ld.so.cache, so its loader would miss a library in a folder that only this host names.
+grep -oP '=> \K/\S+' <<<"$libraries" | sort -u | xargs install -D -t base/usr/lib
 install -d -m 1777 base/tmp
 install -D -m 644 <(echo node:x:1000:1000::/home/node:) base/etc/passwd
 echo 'hosts: files dns' >base/etc/nsswitch.conf
