@@ -5,6 +5,7 @@ import type { KnownMember } from "../../../src/core/membership/roster.ts";
 import type { Address, CoreEvent, Outbox } from "../../../src/core/outbox.ts";
 import { Replica } from "../../../src/core/replica.ts";
 import type { EvictionClass } from "../../../src/core/store/eviction/eviction-class.ts";
+import { bootIdOf } from "../../../src/daemon/boot-id.ts";
 import type { SessionService } from "../../../src/local/service.ts";
 import { Gate, type Receiver } from "../../../src/net/gate.ts";
 import { type BootId, type Datagram, type Frame, Tag } from "../../../src/protocol/frames.ts";
@@ -621,10 +622,10 @@ export class SimNode implements Outbox {
   /** Start time, then chance; the last bytes also tell the node, so that tags never collide. */
   #bootId(): string {
     const { wallMs } = this.clock.at(this.#world.nowMs);
-    const time = Math.max(0, Math.floor(wallMs)).toString(16).padStart(12, "0");
     const chance = this.#world.boots.uint32().toString(16).padStart(8, "0");
     const own = (this.index * 256 + this.#starts * 2).toString(16).padStart(4, "0");
-    return time + chance.slice(4) + chance.slice(0, 4) + own;
+    const random = Buffer.from(chance.slice(4) + chance.slice(0, 4) + own, "hex");
+    return bootIdOf(Math.max(0, Math.floor(wallMs)), random);
   }
 }
 

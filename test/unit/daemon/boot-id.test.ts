@@ -1,6 +1,8 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { newBootId } from "../../../src/daemon/boot-id.ts";
+import { bootIdOf, newBootId } from "../../../src/daemon/boot-id.ts";
+import { stampTimeOf, tagOf } from "../../../src/session/stamp.ts";
+import { conditionalStamp } from "../../../src/session/write-stamps.ts";
 
 const startedMs = Date.UTC(2026, 0, 2, 3, 4, 5, 678);
 
@@ -22,4 +24,15 @@ test("boot ids of the same millisecond differ in each of six bytes", () => {
 test("a later boot has a greater id, even if the time has fewer digits", () => {
   const ids = [0, 1, 255, 256, startedMs, startedMs + 1].map(newBootId);
   assert.deepEqual([...ids].sort(), ids);
+});
+
+test("after a write with the highest tag, 300 conditional writes leave the next time to a plain one", () => {
+  const tag = tagOf(bootIdOf(startedMs, Buffer.alloc(6, 0xff)));
+  const time = stampTimeOf(startedMs);
+  const wallMs = startedMs + 199;
+  let stamp = { time, tag };
+  for (let count = 1; count <= 300; count++) {
+    stamp = conditionalStamp(stamp, { time: stampTimeOf(wallMs) + count, tag }, wallMs);
+    assert.equal(stamp.time, time, `conditional write ${count}`);
+  }
 });
