@@ -24,6 +24,9 @@ export const notePrefix = "sessioncast.replaced:";
 /** The stores mark each save with an attribute of this prefix, which stands for the session's user. */
 export const ownerMarkPrefix = "sessioncast.savedBy:";
 
+/** The text in the mark of a store that only guesses the user. Any other mark holds `true`. */
+export const guessedMarkText = "guess";
+
 export function isNote(id: string): boolean {
   return id.startsWith(notePrefix);
 }

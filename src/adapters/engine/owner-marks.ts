@@ -8,6 +8,9 @@ import { limits } from "../limits.ts";
 
 export const ownerMarkPrefix = "sessioncast.savedBy:";
 
+/** The value of a mark if the user is a guess, so that `sessioncast logout` admits what it may miss. */
+export const guessedMarkText = "guess";
+
 /** Each save needs its user's mark several times, and a hash costs more than the rest of a small save. */
 const marks = lru<string, string>(limits.sessionsRemembered);
 

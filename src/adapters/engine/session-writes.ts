@@ -8,7 +8,7 @@ import type { Consistency } from "./consistency.ts";
 import { endName } from "./fixed-end.ts";
 import { ignoreConflict, ignoreOutage } from "./ignored-errors.ts";
 import type { Namespace } from "./namespace.ts";
-import { isMixed, ownerMarkOf, ownerMarksIn } from "./owner-marks.ts";
+import { guessedMarkText, isMixed, ownerMarkOf, ownerMarksIn } from "./owner-marks.ts";
 import type { Owners } from "./owners.ts";
 import { RecentTouches } from "./recent-touches.ts";
 import type { SessionSource } from "./session-source.ts";
@@ -80,7 +80,7 @@ export class SessionWrites {
   /** Stores all attributes of a session. Returns false if it was destroyed, and stays so. */
   async replace(id: string, wanted: Wanted, ack = this.#ack): Promise<boolean> {
     const { attributes, idleMs, owner } = wanted;
-    const values = markedValuesOf(attributes, wanted);
+    const values = this.#markedValuesOf(attributes, wanted);
     const options = { idleMs, owner: owner ?? undefined, ...ack };
     const result = await this.#client.set(this.#sessions.idOf(id), values, options);
     return this.#noteWrite(id, result, idleMs);
@@ -195,7 +195,7 @@ export class SessionWrites {
       return;
     }
     const storedId = this.#sessions.idOf(id);
-    const set = markedValuesOf(changes.set, wanted);
+    const set = this.#markedValuesOf(changes.set, wanted);
     const unset = [
       ...changes.unset,
       ...snapshot.ownerMarks.filter((name) => owner !== undefined && !(name in set)),
@@ -242,7 +242,7 @@ export class SessionWrites {
   async #create(id: string, wanted: Wanted): Promise<boolean> {
     const { attributes, idleMs, owner } = wanted;
     const options = { idleMs, owner: owner ?? undefined, ...this.#ack };
-    const values = markedValuesOf(attributes, wanted);
+    const values = this.#markedValuesOf(attributes, wanted);
     const result = await this.#client
       .create(this.#sessions.idOf(id), values, options)
       .catch(ignoreConflict);
@@ -258,7 +258,7 @@ export class SessionWrites {
    * refuses it if a user has logged in since.
    */
   #disown(id: string, wanted: Wanted): Promise<unknown> {
-    const changes = { owner: null, set: markedValuesOf(new Map(), wanted), ...this.#ack };
+    const changes = { owner: null, set: this.#markedValuesOf(new Map(), wanted), ...this.#ack };
     return this.#client.patch(this.#sessions.idOf(id), changes).catch(ignoreConflict);
   }
 
@@ -268,16 +268,14 @@ export class SessionWrites {
     if (applied) this.touches.sent(id, idleMs);
     return applied;
   }
-}
 
-/** Returns the values to send, with the mark of the session's user. */
-function markedValuesOf(
-  attributes: Attributes,
-  { owner, isUnmarked }: Wanted,
-): Record<string, unknown> {
-  const values = valuesOf(attributes);
-  if (owner !== undefined && !isUnmarked) values[ownerMarkOf(owner)] = true;
-  return values;
+  /** Returns the values to send, with the mark of the session's user. */
+  #markedValuesOf(attributes: Attributes, { owner, isUnmarked }: Wanted): Record<string, unknown> {
+    const values = valuesOf(attributes);
+    if (owner !== undefined && !isUnmarked)
+      values[ownerMarkOf(owner)] = this.#parts.owners.areGuessed ? guessedMarkText : true;
+    return values;
+  }
 }
 
 /** Whether the app has changed a value. A request that only renews a session must not overwrite it. */

@@ -4,6 +4,7 @@ import { execFileSync } from "node:child_process";
 import { createHash } from "node:crypto";
 import { join } from "node:path";
 import { type TestContext, test } from "node:test";
+import { SessioncastStore } from "../../../src/adapters/express.ts";
 import { runCommand } from "../../support/processes/command-line.ts";
 import { problemsOf } from "../../support/processes/host-warnings.ts";
 import { eventually, ProcessCluster } from "../../support/processes/sidecar-process.ts";
@@ -138,6 +139,27 @@ test("without a rule, why tells of an end, and destroy spares a key that is set 
     .join(".");
   const isExpired = async () => /expired/.test((await run("why", `Admin-Token=${jwt}`)).stdout);
   await eventually(isExpired, "why tells of the expiry");
+});
+
+test("a guessed owner does not hide that logout may miss sessions", async (t) => {
+  const { one, run } = await site(t);
+  const client = await one.client();
+  const logIn = (id: string, options = {}) =>
+    new SessioncastStore({ client, ...options }).set(id, { cookie: {}, user: "bob" });
+  // A store of 0.10.0 has left this session without an owner.
+  await client.create("idle-since-the-upgrade", { user: "ada" });
+  await logIn("guessed");
+  const missed = await run("logout", "ada", "--json");
+  assert.deepEqual([missed.code, JSON.parse(missed.stdout).ownersUnknown], [1, true]);
+  assert.match(missed.stderr, /may still be logged in.*option owner/);
+  const found = await run("logout", "bob");
+  assert.deepEqual([found.code, found.stdout], [0, "destroyed 1 session\n"]);
+  assert.match(found.stderr, /may miss/);
+
+  await logIn("named", { owner: (session: { user: string }) => session.user });
+  const named = await run("logout", "cy");
+  assert.deepEqual([named.code, named.stdout], [0, "destroyed 0 sessions\n"]);
+  assert.doesNotMatch(named.stderr, /guesses/);
 });
 
 test("logout fails where it cannot know the owners", async (t) => {
