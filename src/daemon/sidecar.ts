@@ -254,7 +254,8 @@ function surveyReport(
   { entries }: SidecarOptions,
 ): Record<string, unknown> {
   const { store, backing } = driver.replica;
-  const lacksOwners = !store.live.hasSeenOwner && (store.live.size > 0 || backing !== undefined);
+  const lacksOwners =
+    !store.live.hasSeenNamedOwner && (store.live.size > 0 || backing !== undefined);
   const findings = survey.findings(driver.now().monotonicMs);
   return { ...findings, lacksOwners, settings: valuesOf(entries), ...(flush && { flush }) };
 }

@@ -21,8 +21,8 @@ const importAdvice =
   "Imported sessions have no owner until a store for Node uses them, so this command may miss them. " +
   "End those in the app, as with store.destroyAll(user)";
 const guessAdvice =
-  "A store without the option owner guesses the user, so this command may miss sessions. " +
-  "sessioncast list shows their owners, and sessioncast destroy ends one by its id";
+  "This node has seen no app that names its users. Without the option owner, a store for Node " +
+  "guesses the user, so this command may miss sessions";
 
 export const logoutCommand: Command<typeof options, { owner?: string }> = {
   command: "logout [owner]",
@@ -70,7 +70,7 @@ export const logoutCommand: Command<typeof options, { owner?: string }> = {
       process.exitCode = 1;
       printError(`sessioncast: the user may still be logged in. ${unowned}`);
     } else if (unowned !== undefined) printError(unowned);
-    const mayBeWrongId = outcome.count === 0 && (unowned === undefined || unowned === guessAdvice);
+    const mayBeWrongId = outcome.count === 0 && (unowned?.startsWith(guessAdvice) ?? true);
     if (mayBeWrongId && outcome.complete && !json) printError(ownerAdvice);
     if (outcome.complete) return;
     process.exitCode = 1;
@@ -96,9 +96,7 @@ async function adviceOnUnowned(socket: string | undefined): Promise<string | und
   const { askSurvey } = await import("../../client/operator-reports.ts");
   const survey = await askSurvey(socket);
   if (survey.hasRedisSessions === true) return redisAdvice;
-  if (survey.lacksOwners === false) return survey.hasOnlyGuessedOwners ? guessAdvice : undefined;
+  if (survey.lacksOwners === false) return undefined;
   const servesRedis = (await readStats(socket)).local.redis !== undefined;
-  const advice =
-    "This node has seen no session with an owner: a store for Node needs the option owner";
-  return servesRedis ? `${advice}. ${redisAdvice}` : advice;
+  return servesRedis ? `${guessAdvice}. ${redisAdvice}` : guessAdvice;
 }

@@ -149,6 +149,7 @@ test("a guessed owner does not hide that logout may miss sessions", async (t) =>
   // A store of 0.10.0 has left this session without an owner.
   await client.create("idle-since-the-upgrade", { user: "ada" });
   await logIn("guessed");
+  await Promise.all(Array.from({ length: 1_000 }, (_, at) => client.create(`guest-${at}`, {})));
   const missed = await run("logout", "ada", "--json");
   assert.deepEqual([missed.code, JSON.parse(missed.stdout).ownersUnknown], [1, true]);
   assert.match(missed.stderr, /may still be logged in.*option owner/);

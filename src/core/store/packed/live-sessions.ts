@@ -1,5 +1,11 @@
 import { assert } from "../../../base/assert.ts";
-import { isNote, ownerName, type Value } from "../../../session/record.ts";
+import {
+  guessedMarkText,
+  isNote,
+  ownerMarkPrefix,
+  ownerName,
+  type Value,
+} from "../../../session/record.ts";
 import type { StoredRecord } from "../stored-record.ts";
 import { OrderedRows } from "./ordered-rows.ts";
 import { compareBytes } from "./packed-id.ts";
@@ -16,8 +22,8 @@ export type OriginOf = (record: StoredRecord) => Origin;
  * form changes. Notes are left out, so that nothing lists or counts them.
  */
 export class LiveSessions {
-  /** Whether any session has had an owner, which shows that an app sets them. */
-  hasSeenOwner = false;
+  /** Whether any session has had an owner that is no store's guess, which shows that an app sets them. */
+  hasSeenNamedOwner = false;
   readonly #sessions: PackedSessions;
   readonly #ids: OrderedRows;
   /** The sessions that have an owner, grouped by owner; see `ownedText`. */
@@ -91,7 +97,7 @@ export class LiveSessions {
   own(record: StoredRecord): void {
     const owner = ownerOf(record);
     if (owner === undefined || isNote(record.id)) return;
-    this.hasSeenOwner = true;
+    this.hasSeenNamedOwner ||= !isOwnerGuessed(record);
     this.#owned.add(record.row, this.#ownedText(owner, record.id));
   }
 
@@ -139,4 +145,8 @@ function ownedText(owner: Value | undefined, id: Uint8Array): Uint8Array {
 
 export function ownerOf(record: StoredRecord): Value | undefined {
   return record.life.alive ? record.attribute(ownerName)?.value : undefined;
+}
+
+function isOwnerGuessed(record: StoredRecord): boolean {
+  return record.inPlace(ownerMarkPrefix).some(({ value }) => value?.endsWith(guessedMarkText));
 }

@@ -9,11 +9,9 @@ import { lru } from "../../../base/lru.ts";
 import { Ring } from "../../../base/ring.ts";
 import type { Change } from "../../../core/store/change.ts";
 import type { StoredRecord } from "../../../core/store/stored-record.ts";
-import { guessedMarkText, ownerMarkPrefix, ownerName } from "../../../session/record.ts";
 import { limits } from "../../limits.ts";
 import { isPlain, parseId } from "../keyspace/key-ids.ts";
 import { isNative, kindOf } from "../keyspace/record-layout.ts";
-import { rawOf } from "../resp/stored-value.ts";
 import { isKey } from "./eviction-classes.ts";
 import { randomIdAt } from "./key-patterns.ts";
 import type { KeyUses } from "./key-uses.ts";
@@ -33,8 +31,6 @@ export interface KeyFindings {
   readonly forms: readonly FoundForm[];
   /** Guesses do not count, because this decides the exit code of `logout`. */
   readonly hasRedisSessions: boolean;
-  /** Whether stores have guessed the users of sessions, and no app has named an owner. */
-  readonly hasOnlyGuessedOwners: boolean;
 }
 
 export interface SurveySources {
@@ -58,8 +54,6 @@ export class KeySurvey {
   readonly #forms = new SessionForms();
   /** When a Redis session of a known library or a configured rule was last seen. */
   #knownSeenMs = Number.NEGATIVE_INFINITY;
-  /** The surest kind of owner that was seen since the start. */
-  #owners: "none" | "guessed" | "named" = "none";
 
   constructor(sources: SurveySources, logoutRules: readonly string[]) {
     this.#sources = sources;
@@ -99,7 +93,6 @@ export class KeySurvey {
       sessionPrefixes: [...this.#sessionPrefixes].flatMap(([prefix, has]) => (has ? prefix : [])),
       forms: this.#forms.found(sinceMs),
       hasRedisSessions: this.#knownSeenMs >= sinceMs,
-      hasOnlyGuessedOwners: this.#owners === "guessed",
     };
   }
 
@@ -113,8 +106,6 @@ export class KeySurvey {
     const key = keyOf(id);
     if (key === undefined) return;
     const record = this.#sources.peek(id);
-    if (this.#owners !== "named" && record?.attribute(ownerName)?.value !== undefined)
-      this.#owners = isOwnerGuessed(record) ? "guessed" : "named";
     const isLiveKey = record?.life.alive === true && (key !== id || isKey(record));
     const isKnown = this.rules.belongsToSessions(key);
     if (isKnown && isLiveKey && this.#knownSeenMs < nowMs && !isNative(record))
@@ -149,12 +140,6 @@ export class KeySurvey {
     if (key.includes(springKeys.expiresInfix)) return false;
     return !this.rules.belongsToSessions(key) || (at > 0 && this.rules.isSession(key));
   }
-}
-
-function isOwnerGuessed(record: StoredRecord): boolean {
-  return record
-    .inPlace(ownerMarkPrefix)
-    .some(({ value }) => rawOf(value ?? "") === guessedMarkText);
 }
 
 function keyOf(id: string): string | undefined {
