@@ -241,17 +241,21 @@ export class StoreWatch {
     );
     const held = this.#held(id);
     const model = held?.model ?? new ModelSession();
+    const wasPart = !model.cells.has(lifeKey);
     const changed = model.joinCells(cells);
+    // A create that has ended is not taken in, whether or not a late write has left a part of it here.
+    const isNew = held === undefined || (wasPart && model.alive);
     const over = isOver(model.forgetAtMs(this.#options.tombstoneRetentionMs), wallMs);
     const hasStub = this.#store.hasStub(id);
     const before = hasStub ? this.#store.stubs.find(this.#hash(id)) : undefined;
     const applied = apply();
     const name = () => `${label} with ${id}`;
     if (applied === undefined) {
-      hold(held === undefined && (over || !changed), "taken-in-unless-over", name);
+      hold(isNew && (over || !changed) && !this.#store.has(id), "taken-in-unless-over", name);
+      this.#shadows.delete(id);
       return applied;
     }
-    hold(held !== undefined || !over, "not-taken-in-when-over", name);
+    hold(!isNew || !over, "not-taken-in-when-over", name);
     hold(applied.changed === changed, "changed-as-told", name);
     const difference = model.difference(applied.record);
     hold(difference === undefined, "store-is-the-join", () => `${name()}: ${difference}`);
