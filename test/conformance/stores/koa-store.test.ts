@@ -113,3 +113,28 @@ test("a middleware that copies the session hands nothing to the next user", asyn
   for (const login of ["/ada/admin", "/bob"]) await jar.visit(origin + login);
   assert.deepEqual((await jar.visit(`${origin}/`)).body, { user: "bob", needsCode: true });
 });
+
+test("a logout and a login in one request leave a user logged in whom the store cannot find", async (t) => {
+  const { path } = await serveFake(t);
+  const store = new SessioncastStore({ socket: path, timeoutMs: 60_000 });
+  t.after(() => store.close());
+  const app = new Koa({ keys: ["secret"] });
+  app.use(koaSession({ store }, app));
+  app.use(async (ctx) => {
+    const session = Object(ctx.session);
+    if (ctx.path === "/switch") {
+      delete session.account;
+      await session.manuallyCommit();
+      await session.regenerate();
+    }
+    if (ctx.query.account) {
+      await session.regenerate();
+      session.account = ctx.query.account;
+    }
+    ctx.body = { account: session.account };
+  });
+  const [origin, jar] = [await listen(t, app.callback()), new CookieJar()];
+  await jar.visit(`${origin}/login?account=ada`);
+  await jar.visit(`${origin}/switch?account=bob`);
+  assert.deepEqual((await jar.visit(`${origin}/show`)).body, { account: "bob" });
+});

@@ -1939,7 +1939,8 @@ const logins: readonly PlantedBug[] = [
     find: "this.engine.rotations.join(retired, successor);",
     replace: "",
     why: "nobody is logged in after a switch of accounts",
-    test: model,
+    test: "conformance/stores/koa-store",
+    named: "a logout and a login in one request",
   },
   {
     name: "a login that saves first ends an overlapping one",
