@@ -53,11 +53,14 @@ export const logoutCommand: Command<typeof options, { owner?: string }> = {
       const ofOther = await end(other);
       return { ...ofOther, complete: own.complete && ofOther.complete };
     });
+    const { askSurvey } = await import("../../client/operator-reports.ts");
+    const survey = await askSurvey(socket);
     const unowned = (await hasImport(socket, prefix))
       ? importAdvice
-      : await adviceOnUnowned(socket);
-    // A user who had sessions with an owner belongs to an app that sets owners.
-    const ownersUnknown = unowned !== undefined && outcome.count === 0;
+      : await adviceOnUnowned(socket, survey);
+    // Ended sessions show that the user's app sets owners, unless their owners were only guesses.
+    const ownersUnknown =
+      unowned !== undefined && (outcome.count === 0 || survey.lacksOwners === true);
     await logRemoval(socket, {
       ...outcome,
       complete: outcome.complete && !ownersUnknown,
@@ -92,9 +95,10 @@ function hasImport(socket: string | undefined, prefix = connectRedisPrefix): Pro
 }
 
 /** Says what to do if an app keeps sessions whose users the sidecar does not know. */
-async function adviceOnUnowned(socket: string | undefined): Promise<string | undefined> {
-  const { askSurvey } = await import("../../client/operator-reports.ts");
-  const survey = await askSurvey(socket);
+async function adviceOnUnowned(
+  socket: string | undefined,
+  survey: Readonly<Record<string, unknown>>,
+): Promise<string | undefined> {
   if (survey.hasRedisSessions === true) return redisAdvice;
   if (survey.lacksOwners === false) return undefined;
   const servesRedis = (await readStats(socket)).local.redis !== undefined;

@@ -154,13 +154,21 @@ test("a guessed owner does not hide that logout may miss sessions", async (t) =>
   assert.deepEqual([missed.code, JSON.parse(missed.stdout).ownersUnknown], [1, true]);
   assert.match(missed.stderr, /may still be logged in.*option owner/);
   const found = await run("logout", "bob");
-  assert.deepEqual([found.code, found.stdout], [0, "destroyed 1 session\n"]);
-  assert.match(found.stderr, /may miss/);
+  assert.deepEqual([found.code, found.stdout], [1, "destroyed 1 session\n"]);
+  assert.match(found.stderr, /may still be logged in.*may miss/);
 
   await logIn("named", { owner: (session: { user: string }) => session.user });
   const named = await run("logout", "cy");
   assert.deepEqual([named.code, named.stdout], [0, "destroyed 0 sessions\n"]);
   assert.doesNotMatch(named.stderr, /guesses/);
+});
+
+test("an owner that the app sets over a store's guess is a named one", async (t) => {
+  const { one, run } = await site(t);
+  const client = await one.client();
+  await new SessioncastStore({ client }).set("guessed", { cookie: {}, user: "bob" });
+  await client.patch("guessed", { owner: "tenant/bob" });
+  assert.equal((await run("logout", "cy")).code, 0);
 });
 
 test("logout fails where it cannot know the owners", async (t) => {

@@ -9,11 +9,12 @@ import {
 import { attributesOf, valuesOf, withAttributes } from "../../../src/adapters/engine/attributes.ts";
 import { Consistency } from "../../../src/adapters/engine/consistency.ts";
 import { notePrefix } from "../../../src/adapters/engine/namespace.ts";
-import { ownerMarkPrefix } from "../../../src/adapters/engine/owner-marks.ts";
+import { guessedMarkText, ownerMarkPrefix } from "../../../src/adapters/engine/owner-marks.ts";
 import { Snapshot } from "../../../src/adapters/engine/snapshot.ts";
 import { limits } from "../../../src/protocol/limits.ts";
 import {
   ownerMarkPrefix as checkedPrefix,
+  guessedMarkText as checkedText,
   notePrefix as hiddenPrefix,
 } from "../../../src/session/record.ts";
 
@@ -243,4 +244,5 @@ test("the sidecar hides the notes under the prefix that the stores use", () => {
 
 test("the sidecar checks the owner marks that the stores send", () => {
   assert.equal(ownerMarkPrefix, checkedPrefix);
+  assert.equal(guessedMarkText, checkedText);
 });

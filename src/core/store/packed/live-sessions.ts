@@ -147,6 +147,8 @@ export function ownerOf(record: StoredRecord): Value | undefined {
   return record.life.alive ? record.attribute(ownerName)?.value : undefined;
 }
 
+/** A mark that is older than the owner says nothing of it: the app has named that owner since. */
 function isOwnerGuessed(record: StoredRecord): boolean {
-  return record.inPlace(ownerMarkPrefix).some(({ value }) => value?.endsWith(guessedMarkText));
+  const marks = record.inPlace(ownerMarkPrefix, record.attribute(ownerName)?.stamp.time);
+  return marks.some(({ value }) => value?.endsWith(guessedMarkText));
 }
