@@ -10,6 +10,8 @@ import { countOption } from "../../client/option-values.ts";
 import { ackAll, ackLocal } from "../engine/acks.ts";
 import { ignoreConflict } from "../engine/ignored-errors.ts";
 import { adoptedName, markName, type Namespace, stringName } from "../engine/namespace.ts";
+import { guessedMarkText, ownerMarkOf } from "../engine/owner-marks.ts";
+import type { Owners } from "../engine/owners.ts";
 import type { StoreOptions } from "../engine/store-options.ts";
 import { limits } from "../limits.ts";
 
@@ -30,8 +32,6 @@ type Held =
   | { readonly state: "unclaimed_string"; readonly stored: Session };
 
 type ReadOwnId = () => Promise<Session | undefined>;
-
-type OwnerOf = (session: Session) => string | undefined;
 
 /** The sessions that `decoded` has made from a string. */
 const fromStrings = new WeakSet<Session>();
@@ -77,7 +77,7 @@ export function isImported(session: Session): boolean {
 export class ImportedSessions {
   readonly #client: Client;
   readonly #sessions: Namespace;
-  readonly #ownerOf: OwnerOf;
+  readonly #owners: Owners;
   readonly #keyPrefix: string;
   readonly #database: number;
   /** Whether the options alone show that each imported key is the store's own id. */
@@ -87,10 +87,10 @@ export class ImportedSessions {
   /** The last answer of `#readImport`, which may have been that there is no import. */
   #lastAnswer: { readonly found: Import | undefined } | undefined;
   /** The import for which `assignOwners` has run or is running. */
-  #owners: { readonly version: string; readonly assigned: Promise<void> } | undefined;
+  #assignment: { readonly version: string; readonly assigned: Promise<void> } | undefined;
 
-  constructor(client: Client, sessions: Namespace, options: StoreOptions, ownerOf: OwnerOf) {
-    this.#ownerOf = ownerOf;
+  constructor(client: Client, sessions: Namespace, options: StoreOptions, owners: Owners) {
+    this.#owners = owners;
     this.#client = client;
     this.#sessions = sessions;
     this.#keyPrefix = String(options.prefix ?? connectRedisPrefix);
@@ -160,8 +160,15 @@ export class ImportedSessions {
   }
 
   #adoptionOf(session: Session): { set: Record<string, unknown>; owner: string | undefined } {
-    const set = { [markName]: this.#sessions.prefix, [adoptedName]: true };
-    return { set, owner: this.#ownerOf(session) };
+    const owner = this.#ownerOf(session);
+    const guess = owner && this.#owners.areGuessed && { [ownerMarkOf(owner)]: guessedMarkText };
+    return { set: { [markName]: this.#sessions.prefix, [adoptedName]: true, ...guess }, owner };
+  }
+
+  #ownerOf({ attributes }: Session): string | undefined {
+    // The `owner` option may call Fastify's `session.get`.
+    const values = { ...attributes, get: (name: string) => attributes[name] };
+    return (this.#owners.isNamedIn(values) && this.#owners.of(values)) || undefined;
   }
 
   /**
@@ -213,12 +220,12 @@ export class ImportedSessions {
     if (found === undefined) return;
     // The session that is to stay needs the id by which `destroyAll` spares it.
     if (spared) await this.load(spared, () => this.#sessions.read(this.#sessions.idOf(spared)));
-    if (this.#owners?.version !== found.version) {
+    if (this.#assignment?.version !== found.version) {
       const assigned = this.#assignOwners(found.prefix);
-      this.#owners = { version: found.version, assigned };
-      assigned.catch(() => (this.#owners = undefined));
+      this.#assignment = { version: found.version, assigned };
+      assigned.catch(() => (this.#assignment = undefined));
     }
-    await this.#owners.assigned;
+    await this.#assignment.assigned;
   }
 
   async #assignOwners(prefix: string): Promise<void> {

@@ -8,14 +8,8 @@ import { decoded, ImportedSessions, isImported } from "./imported-sessions.ts";
 
 /** Lets a store also find what `import` has copied from a connect-redis with these options. */
 export function withImports(options: StoreOptions): SourceWrapper {
-  return (own, { client, sessions, owners }) => {
-    const ownerOf = ({ attributes }: Session) => {
-      // The `owner` option may call Fastify's `session.get`.
-      const values = { ...attributes, get: (name: string) => attributes[name] };
-      return (owners.isNamedIn(values) && owners.of(values)) || undefined;
-    };
-    return new SourceWithImports(own, new ImportedSessions(client, sessions, options, ownerOf));
-  };
+  return (own, { client, sessions, owners }) =>
+    new SourceWithImports(own, new ImportedSessions(client, sessions, options, owners));
 }
 
 /** Joins a store's own sessions with the imported ones. `ImportedSessions` explains the races. */

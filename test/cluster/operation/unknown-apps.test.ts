@@ -5,6 +5,7 @@ import { createHash } from "node:crypto";
 import { join } from "node:path";
 import { type TestContext, test } from "node:test";
 import { SessioncastStore } from "../../../src/adapters/express.ts";
+import { importMarkOf, importMarksDatabase } from "../../../src/base/import-marks.ts";
 import { runCommand } from "../../support/processes/command-line.ts";
 import { problemsOf } from "../../support/processes/host-warnings.ts";
 import { eventually, ProcessCluster } from "../../support/processes/sidecar-process.ts";
@@ -169,6 +170,26 @@ test("an owner that the app sets over a store's guess is a named one", async (t)
   await new SessioncastStore({ client }).set("guessed", { cookie: {}, user: "bob" });
   await client.patch("guessed", { owner: "tenant/bob" });
   assert.equal((await run("logout", "cy")).code, 0);
+});
+
+test("the owner of an imported session is a guess too, unless the app names it", async (t) => {
+  const cases = [
+    [{}, "get", 1],
+    [{ prefix: "sess:" }, "get", 1],
+    [{}, "destroyAll", 1],
+    [{ owner: (session: { user: string }) => session.user }, "get", 0],
+  ] as const;
+  for (const [options, call, code] of cases) {
+    const { one, redis, run } = await site(t);
+    await redis.ask("SETEX", "sess:abc", "1800", JSON.stringify({ cookie: {}, user: "bob" }));
+    await redis.ask("SELECT", String(importMarksDatabase));
+    await redis.ask("SET", importMarkOf(0, "sess:abc"), "1");
+    const store = new SessioncastStore({ client: await one.client(), ...options });
+    if (call === "get") assert.equal((await store.get("abc"))?.user, "bob");
+    else await store.destroyAll("ada");
+    const found = await run("logout", "bob", ...("prefix" in options ? ["--prefix", "sess:"] : []));
+    assert.deepEqual([found.code, found.stdout], [code, "destroyed 1 session\n"], call);
+  }
 });
 
 test("logout fails where it cannot know the owners", async (t) => {

@@ -97,7 +97,9 @@ export class LiveSessions {
   own(record: StoredRecord): void {
     const owner = ownerOf(record);
     if (owner === undefined || isNote(record.id)) return;
-    this.hasSeenNamedOwner ||= !isOwnerGuessed(record);
+    // An imported key can hold no mark until a store takes it over, so its owner may be a guess.
+    this.hasSeenNamedOwner ||=
+      !isOwnerGuessed(record) && this.#originOf(record) !== Origin.redisClient;
     this.#owned.add(record.row, this.#ownedText(owner, record.id));
   }
 
