@@ -71,6 +71,8 @@ export const limits = {
   storeBytesPerLogin: 512,
   /** How many of a user's endings `sessioncast why --owner` shows, the latest first. */
   endingsToldMax: 50,
+  /** How many of a user's live sessions a node names to the peer that asks for those endings. */
+  liveLoginsToldMax: 256,
   /** How many sessions are scanned per turn to find the new id of a moved session. */
   movedScanMax: 2_000,
 

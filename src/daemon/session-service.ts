@@ -72,8 +72,8 @@ export function sessionService(
     },
     knowsAll: () => replica.state !== "joining",
     needsOwnerSearch: () => replica.ownerSearch.isNeeded,
-    searchOwner: (owner, visit, done) => {
-      replica.ownerSearch.start(owner, clock.now().monotonicMs, visit, done);
+    searchOwner: (query, visit, done) => {
+      replica.ownerSearch.start(query, clock.now().monotonicMs, visit, done);
       driver.wake();
     },
     reachesAll: () => !replica.partitions.isAnyPartitioned,

@@ -18,7 +18,7 @@ import type { Mark } from "../core/consistency/write-barrier.ts";
 import type { LeaseScope } from "../core/leases/lease-scope.ts";
 import type { MessageListener } from "../core/messages/incoming-messages.ts";
 import type { Doubt, Need, Resolved } from "../core/reads/doubts.ts";
-import type { OwnerOutcome } from "../core/reads/owner-search.ts";
+import type { OwnerOutcome, OwnerQuery } from "../core/reads/owner-search.ts";
 import type { Observer } from "../core/store/change.ts";
 import type { InUseMarks } from "../core/store/eviction/records-in-use.ts";
 import type { Value } from "../session/record.ts";
@@ -42,7 +42,7 @@ export interface SessionService {
   needsOwnerSearch(): boolean;
   /** Visits the sessions that peers know of this owner, and calls back at once or later; see `OwnerSearch`. */
   searchOwner(
-    owner: Value | undefined,
+    query: OwnerQuery,
     visit: (id: string) => void,
     done: (outcome: OwnerOutcome) => void,
   ): void;

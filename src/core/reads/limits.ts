@@ -34,7 +34,11 @@ export const limits = {
   expiriesAwaitMembersMs: 120_000,
   /** How many calls by owner may wait for peers at once, and how many ids each fetches at a time. */
   ownerSearchesMax: 1_024,
-  ownerPageIds: 256,
+  ownerPageIds: 64,
+  /** The pause between two pages, which leaves half of `fetchAsksPerSecondMax` to other clients. */
+  ownerPagePauseMs: 32,
+  /** For how long a page that has failed is asked for again. */
+  ownerRepeatMs: 500,
   /** How many operators may ask all peers for a session at once. */
   censusesMax: 16,
   /** For this long after a long pause, reads fail rather than do without peers that are heard. */

@@ -26,22 +26,38 @@ import type { Receipts } from "./receipts.ts";
 /**
  * - "all": every session of the owner has been visited, or this node holds all sessions by now.
  * - "some": sessions may be missing, since no node that has answered holds everything.
+ * - "failed": sessions may be missing, since a peer has not answered or sent them in time.
  * - "unknown": this node is not ready, and no ready peer has answered.
  */
-export type OwnerOutcome = "all" | "some" | "unknown";
+export type OwnerOutcome = "all" | "some" | "failed" | "unknown";
 
-interface Search {
+export interface OwnerQuery {
+  /** Without an owner, the search only waits for the join as long as a read would. */
   readonly owner: Value | undefined;
+  /** Only later ids are visited. */
+  readonly after?: string;
+  /** Ends the search after a page, if the caller needs no later ids. */
+  readonly hasEnough?: () => boolean;
+}
+
+interface Search extends OwnerQuery {
   readonly visit: (id: string) => void;
   readonly done: (outcome: OwnerOutcome) => void;
+  /** The peers that have been up during the search. One that goes down leaves the result in doubt. */
+  readonly asked: Set<Peer>;
   /** The ids up to this one have been visited. */
   after: string;
-  isWhole: boolean;
+  /** The outcome of the pages so far. */
+  outcome: PageOutcome;
+  /** When the present page has first failed, or Infinity. */
+  failedMs: number;
   tries: number;
   /** When to ask for the next page, or Infinity while a page is under way. */
   dueMs: number;
   giveUpMs: number;
 }
+
+type PageOutcome = Exclude<OwnerOutcome, "unknown">;
 
 interface Parts extends Uses<"peers" | "phase" | "counters"> {
   readonly store: Store;
@@ -59,7 +75,8 @@ interface Parts extends Uses<"peers" | "phase" | "counters"> {
 /**
  * Finds the sessions of an owner for a node that does not hold them all, because it is joining or has
  * evicted some. A stub has no owner, so the peers are asked for the ids, a page at a time. Each id is
- * then fetched as for a read, and visited before another fetch can evict it.
+ * then fetched as for a read, and visited before another fetch can evict it. A page that fails is asked
+ * for again, so a session may be visited twice.
  *
  * Peers only name sessions. If they ended them, a question that arrives late would end the login that
  * follows a "log out everywhere".
@@ -79,25 +96,26 @@ export class OwnerSearch {
     return join.phase === "joining" || !reads.hasMinimum || (store.isIncomplete && !store.isCache);
   }
 
-  /**
-   * Calls `visit` for each session that may be the owner's, when memory may answer for it, and then
-   * `done`. Without an owner, it only waits for the join as long as a read would.
-   */
-  start(
-    owner: Value | undefined,
-    nowMs: number,
-    visit: Search["visit"],
-    done: Search["done"],
-  ): void {
+  /** Calls `visit` for each session that may be the owner's, when memory may answer for it, and then `done`. */
+  start(query: OwnerQuery, nowMs: number, visit: Search["visit"], done: Search["done"]): void {
     const { reads, counters } = this.#parts;
     if (!reads.hasMinimum) done("unknown");
     else if (this.#searches.size >= limits.ownerSearchesMax) {
       counters.reconcile.fetchesRefused += 1;
-      done(this.#isJoining ? "unknown" : "some");
+      done(this.#isJoining ? "unknown" : "failed");
     } else {
-      const giveUpMs = nowMs + protocolLimits.fetchMsMax;
-      const progress = { after: "", isWhole: true, tries: 0, dueMs: nowMs, giveUpMs };
-      const search = { owner, visit, done, ...progress };
+      const search: Search = {
+        ...query,
+        visit,
+        done,
+        asked: new Set(),
+        after: query.after ?? "",
+        outcome: "all",
+        failedMs: Number.POSITIVE_INFINITY,
+        tries: 0,
+        dueMs: nowMs,
+        giveUpMs: nowMs + protocolLimits.fetchMsMax,
+      };
       this.#searches.add(search);
       this.#step(search, nowMs);
     }
@@ -151,8 +169,11 @@ export class OwnerSearch {
   #ask(search: Search, owner: Value, nowMs: number): void {
     const { peers, questions, receipts } = this.#parts;
     search.dueMs = Number.POSITIVE_INFINITY;
-    // An inquiry shows a dead peer long before the question, or the client's request, would time out.
-    for (const peer of peers.up()) receipts.question(peer, nowMs);
+    for (const peer of peers.up()) {
+      search.asked.add(peer);
+      // An inquiry shows a dead peer long before the question, or the client's request, would time out.
+      receipts.question(peer, nowMs);
+    }
     questions.ask(
       Topic.owner,
       encodeOwnerQuestion({ owner, after: search.after }),
@@ -179,11 +200,13 @@ export class OwnerSearch {
       this.#retry(search, this.#parts.nowMs());
       return;
     }
-    search.isWhole &&= trusted.some(({ holdsAll }) => holdsAll);
+    const isWhole = trusted.some(({ holdsAll }) => holdsAll);
+    const isUnanswered = !this.#isJoining && from.length < search.asked.size;
+    const outcome = isWhole ? "all" : isUnanswered ? "failed" : "some";
     // Peers may have ended a session that has come from the disk, which only a fetch shows.
     const own = this.#isJoining ? this.#idsOf(owner, search.after) : [];
     const ids = [...new Set([...own, ...pages.flatMap((page) => page.ids)])];
-    this.#fetch(search, ids.sort(this.#compare).slice(0, limits.ownerPageIds));
+    this.#fetch(search, ids.sort(this.#compare).slice(0, limits.ownerPageIds), outcome);
   }
 
   /** The order of the store's index. */
@@ -193,18 +216,11 @@ export class OwnerSearch {
     return compareBytes(bytes, 0, bytes.length, codec.utf8(other));
   };
 
-  #fetch(search: Search, ids: readonly string[]): void {
+  #fetch(search: Search, ids: readonly string[], ofAnswers: PageOutcome): void {
     const { reads, nowMs } = this.#parts;
     let open = ids.length;
     let hasFailed = false;
-    const conclude = () => {
-      search.isWhole &&= !hasFailed;
-      search.after = ids.at(-1) ?? "";
-      search.giveUpMs = nowMs() + protocolLimits.fetchMsMax;
-      if (hasFailed && this.#isJoining) this.#end(search, "unknown");
-      else if (ids.length === limits.ownerPageIds) search.dueMs = nowMs();
-      else this.#end(search, search.isWhole ? "all" : "some");
-    };
+    const conclude = () => this.#concludePage(search, ids, hasFailed ? "failed" : ofAnswers);
     if (open === 0) conclude();
     for (const id of ids) {
       reads.resolve([id], "linked", nowMs(), (failure) => {
@@ -214,6 +230,28 @@ export class OwnerSearch {
         if (open === 0) conclude();
       });
     }
+  }
+
+  #concludePage(search: Search, ids: readonly string[], outcome: PageOutcome): void {
+    const nowMs = this.#parts.nowMs();
+    if (outcome === "failed" && this.#isJoining) this.#end(search, "unknown");
+    else if (outcome === "failed" && this.#mayRepeat(search, nowMs)) {
+      search.failedMs = Math.min(search.failedMs, nowMs);
+      search.dueMs = nowMs + limits.fetchRetryMsMax;
+    } else {
+      if (outcome !== "all" && search.outcome !== "failed") search.outcome = outcome;
+      search.after = ids.at(-1) ?? "";
+      search.failedMs = Number.POSITIVE_INFINITY;
+      search.giveUpMs = nowMs + protocolLimits.fetchMsMax;
+      search.dueMs = nowMs + limits.ownerPagePauseMs;
+      if (ids.length < limits.ownerPageIds || search.hasEnough?.())
+        this.#end(search, search.outcome);
+    }
+  }
+
+  /** After one page has been given up, the others get a single try, so a dead peer delays only once. */
+  #mayRepeat({ outcome, failedMs }: Search, nowMs: number): boolean {
+    return outcome !== "failed" && nowMs < failedMs + limits.ownerRepeatMs;
   }
 
   #end(search: Search, outcome: OwnerOutcome): void {

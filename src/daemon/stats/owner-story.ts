@@ -1,6 +1,5 @@
 import type { Cause } from "../../core/commands/causes.ts";
 import { Topic } from "../../core/messages/questions.ts";
-import { limits as readsLimits } from "../../core/reads/limits.ts";
 import type { StoredRecord } from "../../core/store/stored-record.ts";
 import { type Attribute, ownerName } from "../../session/record.ts";
 import { type Stamp, stampTimeOf, stampWallMs, tagOf } from "../../session/stamp.ts";
@@ -138,7 +137,7 @@ export class OwnerStories {
     const { store } = this.#driver.replica;
     const live: number[] = [];
     for (const id of store.live.ids("", "", owner)) {
-      if (live.push(store.peek(id)?.life.stamp.time ?? 0) >= readsLimits.ownerPageIds) break;
+      if (live.push(store.peek(id)?.life.stamp.time ?? 0) >= limits.liveLoginsToldMax) break;
     }
     const logins = this.#logins.of(owner, limits.endingsToldMax + 1);
     return { logins, live, sinceMs: Math.max(this.#startedMs, this.#logins.sinceMs) };

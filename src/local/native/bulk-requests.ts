@@ -46,7 +46,7 @@ export class BulkRequests {
       const answer = defer(caller, 0);
       listWithPeers(service, query, (page) =>
         answer(() => {
-          if (page === undefined) this.#replies.refuse(requestId, "stillJoining");
+          if (typeof page === "string") this.#replies.refuse(requestId, page);
           else encodeListReply(this.#writer, requestId, page, query);
         }),
       );
@@ -82,7 +82,7 @@ export class BulkRequests {
     };
     caller.connection.defer();
     caller.waitingBytes += limits.localWaitingBytes;
-    service.searchOwner(owner, visit, (outcome) => {
+    service.searchOwner({ owner }, visit, (outcome) => {
       caller.waitingBytes -= limits.localWaitingBytes;
       const complete = outcome === "all";
       if (outcome !== "unknown") this.#destroyAll(request, caller, { count, stamp, complete });

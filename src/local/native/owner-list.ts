@@ -3,23 +3,25 @@ import type { SessionService } from "../service.ts";
 
 /**
  * Lists an owner's sessions on a node that lacks some, because it is joining or has evicted them. It
- * searches as `destroyAll` does, so it finds what that would end. `done` gets undefined if no ready
- * peer has answered a node that is joining.
+ * searches as `destroyAll` does, so it finds what that would end. `done` gets the reason for a
+ * refusal if peers have not answered, since a part of the list would look like all of it.
  */
 export function listWithPeers(
   service: SessionService,
   query: ListQuery,
-  done: (page: ListPage | undefined) => void,
+  done: (page: ListPage | "stillJoining" | "peersSilent") => void,
 ): void {
   const found = new Map<string, ListedSession>();
   // A session is taken at once, since the next fetch may evict it.
   const visit = (id: string) => {
-    if (!id.startsWith(query.prefix) || compareIds(id, query.cursor) <= 0) return;
+    if (!id.startsWith(query.prefix)) return;
     const [first] = service.list({ ...query, prefix: id, cursor: "", limit: 1 }).sessions;
     if (first?.id === id) found.set(id, first);
   };
-  service.searchOwner(query.owner, visit, (outcome) => {
-    if (outcome === "unknown" && !service.knowsAll()) return done(undefined);
+  const hasEnough = () => found.size > query.limit;
+  service.searchOwner({ owner: query.owner, after: query.cursor, hasEnough }, visit, (outcome) => {
+    if (outcome === "unknown" && !service.knowsAll()) return done("stillJoining");
+    if (outcome === "failed") return done("peersSilent");
     // A joining node shows only what peers have confirmed, since its disk may have ended sessions.
     const own = service.knowsAll() ? service.list(query) : { sessions: [], cursor: "" };
     for (const session of own.sessions) found.set(session.id, session);

@@ -56,7 +56,7 @@ export class Replies {
     }
     const answer = defer(caller, 0);
     const ended = () => answer(() => this.knowsAll(requestId) && run());
-    this.#service.searchOwner(undefined, () => {}, ended);
+    this.#service.searchOwner({ owner: undefined }, () => {}, ended);
   }
 
   /** Writes a reply when the peers have the writes so far. */

@@ -79,8 +79,8 @@ export function scriptedService(
     hello: () => ({ ...real.hello(), state: service.state }),
     knowsAll: () => service.state !== "joining",
     needsOwnerSearch: () => !service.knowsAll() || real.needsOwnerSearch(),
-    searchOwner: (owner, visit, done) =>
-      service.knowsAll() ? real.searchOwner(owner, visit, done) : done("unknown"),
+    searchOwner: (query, visit, done) =>
+      service.knowsAll() ? real.searchOwner(query, visit, done) : done("unknown"),
     why: (_id, done) => void setImmediate(done, { state: "unknown" }),
     check: (id, need) => (service.unknown.has(id) ? "joining" : real.check(id, need)),
     resolve: (ids, _need, done) => fetch(service.unknown, ids, done),

@@ -2,6 +2,7 @@
 import assert from "node:assert/strict";
 import { type TestContext, test } from "node:test";
 import { connect } from "../../../../src/client/connect.ts";
+import { askPage } from "../../../../src/client/operator-reports.ts";
 import { Topic } from "../../../../src/core/messages/questions.ts";
 import type { ReplicaOptions } from "../../../../src/core/replica.ts";
 import { walkState } from "../../../../src/disk/state-walk.ts";
@@ -19,8 +20,7 @@ function site(t: TestContext, each: readonly Partial<ReplicaOptions>[]) {
   const cluster = new VirtualCluster({ seed: 2, nodes: each.length, each });
   cluster.startAll();
   cluster.advance(3_000 + limits.cautionMs);
-  async function clientOf(node: VirtualNode) {
-    const path = socketPathFor(t);
+  async function clientOf(node: VirtualNode, path = socketPathFor(t)) {
     const server = await startServer({ path, service: virtualService(cluster, node) });
     const client = await connect({ socket: path, timeoutMs: 60_000 });
     t.after(() => client.close().then(() => server.close()));
@@ -37,7 +37,10 @@ function site(t: TestContext, each: readonly Partial<ReplicaOptions>[]) {
   }
   async function logIn(node: VirtualNode, owner: string, ids: readonly string[]) {
     const client = await clientOf(node);
-    await run(Promise.all(ids.map((id) => client.create(id, {}, { owner, ...all }))));
+    for (let at = 0; at < ids.length; at += 1_000) {
+      const some = ids.slice(at, at + 1_000);
+      await run(Promise.all(some.map((id) => client.create(id, {}, { owner, ...all }))));
+    }
   }
   const liveOn = ({ replica, now }: VirtualNode, ids: readonly string[]) =>
     ids.filter((id) => replica.sessions.get(id, now) !== undefined);
@@ -55,7 +58,14 @@ async function fullSite(t: TestContext, ids: readonly string[], peers = 1) {
   await made.logIn(roomy, "ada", ids.slice(2));
   await made.logIn(roomy, "bob", idsOf("bob", 200));
   assert.deepEqual(made.liveOn(full, ids), []);
-  return { ...made, full, roomy, client: await made.clientOf(full) };
+  const path = socketPathFor(t);
+  const client = await made.clientOf(full, path);
+  /** Asks as `sessioncast list --owner ada` does. */
+  async function listed(limit: number, cursor?: string) {
+    const { sessions } = await made.run(askPage(path, { owner: "ada", limit, cursor }));
+    return sessions.map(({ id }) => id);
+  }
+  return { ...made, full, roomy, client, listed };
 }
 
 test("a full node ends the sessions that it has evicted, however many, but the one to keep", async (t) => {
@@ -69,6 +79,52 @@ test("a full node ends the sessions that it has evicted, however many, but the o
   assert.equal(liveOn(roomy, idsOf("bob", 200)).length, 200);
 });
 
+/** Stalls a node for longer than a fetch waits, as soon as the full node fetches. */
+function stallAtFetch(cluster: VirtualCluster, full: VirtualNode, holder: VirtualNode, ms: number) {
+  const { counters } = full.replica;
+  const before = counters.reconcile.fetches;
+  const look = () => {
+    if (counters.reconcile.fetches > before) holder.pause(ms, "both");
+    else cluster.at(cluster.nowMs + 0.1, look);
+  };
+  look();
+}
+
+test("a full node lists and ends all sessions although their holder stalls", async (t) => {
+  const ids = idsOf("ada", 300).sort();
+  const { cluster, client, run, full, roomy, listed, liveOn } = await fullSite(t, ids);
+  stallAtFetch(cluster, full, roomy, limits.fetchMsMax + 100);
+  assert.deepEqual(await listed(1_000), ids);
+  cluster.advance(limits.cautionMs);
+  stallAtFetch(cluster, full, roomy, limits.fetchMsMax + 100);
+  await run(client.destroyAll({ owner: "ada", ...all }));
+  assert.deepEqual(liveOn(roomy, ids), []);
+});
+
+test("a full node refuses a list whose holder dies, and does not show a part as all", async (t) => {
+  for (const isAtFetch of [false, true]) {
+    const { cluster, full, roomy, listed } = await fullSite(t, idsOf("ada", 300));
+    if (isAtFetch) stallAtFetch(cluster, full, roomy, 3_600_000);
+    else roomy.kill();
+    await assert.rejects(listed(1_000), unavailable);
+  }
+});
+
+test("a short list fetches only a page, from its cursor on", async (t) => {
+  const ids = idsOf("ada", 600).sort();
+  const { full, listed } = await fullSite(t, ids);
+  assert.deepEqual(await listed(3, ids[299]), ids.slice(300, 303));
+  assert.ok(full.replica.counters.reconcile.fetches <= limits.ownerPageIds);
+});
+
+test("a user with very many sessions leaves fetches for the other users [slow]", async (t) => {
+  const ids = idsOf("ada", 2 * limits.fetchAsksPerSecondMax);
+  const { client, run, full, roomy, liveOn } = await fullSite(t, ids);
+  const { complete } = await run(client.destroyAll({ owner: "ada", ...all }));
+  const { fetchesThrottled } = full.replica.counters.reconcile;
+  assert.deepEqual([complete, liveOn(roomy, ids).length, fetchesThrottled], [true, 0, 0]);
+});
+
 test("a full node does not wait for a dead peer for as long as a client would", async (t) => {
   const ids = idsOf("ada", 5);
   const { cluster, full, roomy, liveOn } = await fullSite(t, ids, 2);
@@ -77,7 +133,7 @@ test("a full node does not wait for a dead peer for as long as a client would", 
   const [visited, outcomes]: [string[], string[]] = [[], []];
   const { ownerSearch } = full.replica;
   ownerSearch.start(
-    owner,
+    { owner },
     full.now.monotonicMs,
     (id) => visited.push(id),
     (is) => outcomes.push(is),
