@@ -222,7 +222,7 @@ export const schema = {
     default: membershipLimits.discoveryMsDefault,
     sameOnAllNodes: "no",
     meaning:
-      "How long a [starting node](lifecycle.md#startup) waits at most for other nodes that may have sessions but do not answer. The node then serves without their sessions, and warns with `discovery_timeout`. A higher value delays the start when those nodes are really gone.",
+      "How long a [starting node](lifecycle.md#startup) waits at most for other nodes that may have sessions but do not answer. The node then serves without their sessions, and warns with `discovery_timeout`. A higher value delays the start when those nodes are really gone. A sidecar with [its user's disk](files.md#the-users-files) has a shorter default.",
   }),
   "gossip.group": text({
     default: "239.255.83.67",
@@ -398,7 +398,7 @@ export const schema = {
     default: true,
     sameOnAllNodes: "no",
     meaning:
-      "Whether a `sessioncast start` that is given neither a key nor `local.socket` keeps its sessions in [its user's state folder](files.md#the-users-files). With `false`, they end when that sidecar stops.",
+      "Whether a `sessioncast start` that is given no key, no `local.socket` and no `gossip.insecurePlaintext` keeps its sessions in [its user's state folder](files.md#the-users-files). With `false`, they end when that sidecar stops.",
   }),
   "sessions.flushMs": duration({
     default: 1_000,
