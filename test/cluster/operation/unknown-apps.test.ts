@@ -173,22 +173,26 @@ test("an owner that the app sets over a store's guess is a named one", async (t)
 });
 
 test("the owner of an imported session is a guess too, unless the app names it", async (t) => {
+  const owner = (session: { user: string }) => session.user;
   const cases = [
-    [{}, "get", 1],
-    [{ prefix: "sess:" }, "get", 1],
-    [{}, "destroyAll", 1],
-    [{ owner: (session: { user: string }) => session.user }, "get", 0],
+    [{}, ["get"], 1],
+    [{}, ["destroyAll"], 1],
+    [{ prefix: "sess:" }, ["destroyAll", "get"], 1],
+    [{ owner }, ["get"], 0],
+    [{ owner, prefix: "sess:" }, ["destroyAll", "get"], 0],
   ] as const;
-  for (const [options, call, code] of cases) {
+  for (const [options, calls, code] of cases) {
     const { one, redis, run } = await site(t);
     await redis.ask("SETEX", "sess:abc", "1800", JSON.stringify({ cookie: {}, user: "bob" }));
     await redis.ask("SELECT", String(importMarksDatabase));
     await redis.ask("SET", importMarkOf(0, "sess:abc"), "1");
     const store = new SessioncastStore({ client: await one.client(), ...options });
-    if (call === "get") assert.equal((await store.get("abc"))?.user, "bob");
-    else await store.destroyAll("ada");
+    for (const call of calls) {
+      if (call === "get") assert.equal((await store.get("abc"))?.user, "bob");
+      else await store.destroyAll("ada");
+    }
     const found = await run("logout", "bob", ...("prefix" in options ? ["--prefix", "sess:"] : []));
-    assert.deepEqual([found.code, found.stdout], [code, "destroyed 1 session\n"], call);
+    assert.deepEqual([found.code, found.stdout], [code, "destroyed 1 session\n"], calls.join());
   }
 });
 

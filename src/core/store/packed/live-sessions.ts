@@ -77,7 +77,11 @@ export class LiveSessions {
 
   /** A write may turn a key into a native session, or the reverse. */
   changed(record: StoredRecord): void {
-    this.#setOrigin(record.row, isNote(record.id) ? Origin.other : this.#originOf(record));
+    const origin = isNote(record.id) ? Origin.other : this.#originOf(record);
+    const wasKey = this.#origins[record.row] === Origin.redisClient;
+    this.#setOrigin(record.row, origin);
+    if (wasKey && origin !== Origin.redisClient && ownerOf(record) !== undefined)
+      this.#noteOwner(record);
   }
 
   #setOrigin(row: number, origin: Origin): void {
@@ -97,10 +101,14 @@ export class LiveSessions {
   own(record: StoredRecord): void {
     const owner = ownerOf(record);
     if (owner === undefined || isNote(record.id)) return;
-    // An imported key can hold no mark until a store takes it over, so its owner may be a guess.
+    this.#noteOwner(record);
+    this.#owned.add(record.row, this.#ownedText(owner, record.id));
+  }
+
+  /** An imported key can hold no mark until a store takes it over, so its owner may be a guess. */
+  #noteOwner(record: StoredRecord): void {
     this.hasSeenNamedOwner ||=
       !isOwnerGuessed(record) && this.#originOf(record) !== Origin.redisClient;
-    this.#owned.add(record.row, this.#ownedText(owner, record.id));
   }
 
   disown(record: StoredRecord, owner: Value | undefined): void {
