@@ -8,10 +8,11 @@ import {
   stringOption,
 } from "../arguments/shared-options.ts";
 import { count } from "../output/format.ts";
-import { print, printJson } from "../output/output.ts";
+import { print, printError, printJson } from "../output/output.ts";
 import { formatEnd } from "../output/session-output.ts";
 import { idField, shownId } from "../output/short-id.ts";
 import { formatTable } from "../output/table.ts";
+import type { UserListing } from "../session-ids/owner-names.ts";
 import { type Listing, listWithOwners, withClient } from "../sidecar-client.ts";
 
 const limitDefault = 50;
@@ -38,22 +39,25 @@ export const listCommand: Command<typeof options> = {
   handler: async (argv) => {
     const limit = readPositiveInteger("limit", argv.limit);
     const { socket, owner, prefix } = argv;
-    const { listOfUser } = await import("../session-ids/owner-names.ts");
-    const { listing, total } = await withClient(socket, async (client) => ({
-      listing: await (owner === undefined
+    const { listOfUser, localOnlyAdvice } = await import("../session-ids/owner-names.ts");
+    const { listing, total } = await withClient(socket, async (client) => {
+      const listing: UserListing = await (owner === undefined
         ? listWithOwners(socket, { prefix }, limit)
-        : listOfUser({ socket, owner, prefix }, limit)),
-      total: await client.count(),
-    }));
+        : listOfUser({ socket, owner, prefix }, limit));
+      return { listing, total: await client.count() };
+    });
     if (argv.json) printJson({ ...listingJson(listing, argv.full), total });
     else printListing({ ...listing, total, isFull: argv.full });
+    if (!listing.localOnly) return;
+    process.exitCode = 1;
+    printError(localOnlyAdvice);
   },
 };
 
-function listingJson({ sessions, more }: Listing, isFull: boolean): object {
+function listingJson({ sessions, ...rest }: UserListing, isFull: boolean): object {
   return {
-    sessions: sessions.map(({ id, ...rest }) => ({ ...idField(id, isFull), ...rest })),
-    more,
+    sessions: sessions.map(({ id, ...fields }) => ({ ...idField(id, isFull), ...fields })),
+    ...rest,
   };
 }
 

@@ -1,6 +1,7 @@
 /** Decides which sessions a user's name means, so that `list` and `why` find all that `logout` ends. */
+import { codeOf } from "../../base/error-code.ts";
 import { betterAuthPrefix } from "../../local/redis/key-facts.ts";
-import { type Listing, listWithOwners } from "../sidecar-client.ts";
+import { type Listing, listSessions, listWithOwners, withClient } from "../sidecar-client.ts";
 
 /** The arguments of the command. */
 export interface User {
@@ -8,6 +9,15 @@ export interface User {
   readonly prefix?: string | undefined;
   readonly socket?: string | undefined;
 }
+
+export interface UserListing extends Listing {
+  /** Whether a full node's peers have not answered, so that its evicted sessions are missing. */
+  readonly localOnly?: true;
+}
+
+export const localOnlyAdvice =
+  "These are only the sessions in this node's memory. It has evicted sessions, and its peers have not " +
+  "answered. Try again in some seconds; sessioncast peers shows which are in reach";
 
 /** What to check if a name leads to no session. A support ticket rarely has the user's id. */
 export const ownerAdvice =
@@ -25,7 +35,7 @@ export function ownerNamesOf({ owner, prefix }: User): string[] {
 }
 
 /** Lists the sessions under each of those owners, and the ids with the prefix that have the very name. */
-export async function listOfUser(user: User, limit: number): Promise<Listing> {
+export async function listOfUser(user: User, limit: number): Promise<UserListing> {
   const { owner, prefix, socket } = user;
   // With the prefix, a name may be longer than any owner.
   const names = ownerNamesOf(user).filter(
@@ -35,8 +45,27 @@ export async function listOfUser(user: User, limit: number): Promise<Listing> {
     ...names.map((name) => ({ owner: name })),
     ...(prefix ? [{ owner, prefix }] : []),
   ];
-  const listings = await Promise.all(filters.map((each) => listWithOwners(socket, each, limit)));
+  const listings = await Promise.all(filters.map((each) => listOfOwner(socket, each, limit)));
   const sessions = listings.flatMap((listing) => listing.sessions);
   const more = sessions.length > limit || listings.some((listing) => listing.more);
-  return { sessions: sessions.slice(0, limit), more };
+  const localOnly = listings.some((listing) => listing.localOnly);
+  return { sessions: sessions.slice(0, limit), more, ...(localOnly && { localOnly }) };
+}
+
+async function listOfOwner(
+  socket: string | undefined,
+  filter: { readonly owner: string; readonly prefix?: string },
+  limit: number,
+): Promise<UserListing> {
+  try {
+    return await listWithOwners(socket, filter, limit);
+  } catch (error) {
+    if (codeOf(error) !== "SESSIONCAST_UNAVAILABLE") throw error;
+    // An app's list does not ask peers for evicted sessions. For any other cause, it fails too.
+    const { sessions, more } = await withClient(socket, (client) =>
+      listSessions(client, filter, limit),
+    );
+    const owned = sessions.map((session) => ({ ...session, owner: filter.owner }));
+    return { sessions: owned, more, localOnly: true };
+  }
 }

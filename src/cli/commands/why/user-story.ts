@@ -7,7 +7,13 @@ import type { OwnerStory } from "../../../daemon/stats/owner-story.ts";
 import type { Fields } from "../../../monitor/report-fields.ts";
 import { count } from "../../output/format.ts";
 import { parallelAsksMax } from "../../session-ids/find-session.ts";
-import { listOfUser, ownerAdvice, ownerNamesOf, type User } from "../../session-ids/owner-names.ts";
+import {
+  listOfUser,
+  localOnlyAdvice,
+  ownerAdvice,
+  ownerNamesOf,
+  type User,
+} from "../../session-ids/owner-names.ts";
 import { endingText, formatStory, formatTime, isoTime, storyJson } from "./story.ts";
 
 /** The story of each live session wakes every peer. */
@@ -16,10 +22,11 @@ const sessionsMax = 16;
 export interface UserStory extends OwnerStory {
   readonly sessions: readonly { readonly id: string; readonly story: Fields }[];
   readonly moreSessions: boolean;
+  readonly localOnly?: true | undefined;
 }
 
 export async function askUserStory(user: User): Promise<UserStory> {
-  const [{ sessions, more }, told] = await Promise.all([
+  const [{ sessions, more, localOnly }, told] = await Promise.all([
     listOfUser(user, sessionsMax),
     Promise.all(ownerNamesOf(user).map((name) => endingsOf(name, user))),
   ]);
@@ -28,6 +35,7 @@ export async function askUserStory(user: User): Promise<UserStory> {
   return {
     sessions: ids.map((id, at) => ({ id, story: stories[at] ?? {} })),
     moreSessions: more,
+    localOnly,
     endings: told
       .flatMap(({ endings }) => endings)
       .sort((one, other) => other.ended.atMs - one.ended.atMs),
@@ -83,6 +91,7 @@ function remarksOn(told: UserStory, nowMs: number): string[] {
   const remarks = [
     longest &&
       `The nodes remember the endings since ${formatTime(longest.sinceMs, nowMs)}, as far back as ${longest.node} does.`,
+    told.localOnly && `${localOnlyAdvice}.`,
     silent.length > 0 && `No reply from ${silent.join(", ")}, which may know more.`,
     older.length > 0 && `An earlier release runs on ${older.join(", ")}, and remembers no owners.`,
     told.hasBackingStore &&
