@@ -76,4 +76,12 @@ export const startingNodes: readonly PlantedBug[] = [
     why: "a call that has missed sessions is reported as complete",
     test: byOwner,
   },
+  {
+    name: "calls by owner: a failed fetch is skipped",
+    file: "core/reads/owner-search.js",
+    find: 'hasFailed ? "failed" : ofAnswers',
+    replace: "ofAnswers",
+    why: "on a busy host, a list lacks sessions and a logout leaves some",
+    test: byOwner,
+  },
 ];
