@@ -1,5 +1,5 @@
 /** Decides which sessions a user's name means, so that `list` and `why` find all that `logout` ends. */
-import { codeOf } from "../../base/error-code.ts";
+import { refusals } from "../../local/protocol/messages.ts";
 import { betterAuthPrefix } from "../../local/redis/key-facts.ts";
 import { type Listing, listSessions, listWithOwners, withClient } from "../sidecar-client.ts";
 
@@ -60,8 +60,10 @@ async function listOfOwner(
   try {
     return await listWithOwners(socket, filter, limit);
   } catch (error) {
-    if (codeOf(error) !== "SESSIONCAST_UNAVAILABLE") throw error;
-    // An app's list does not ask peers for evicted sessions. For any other cause, it fails too.
+    // Other refusals have the same code, so only the text tells this one.
+    const [, peersSilent] = refusals.peersSilent;
+    if (!(error instanceof Error) || error.message !== peersSilent) throw error;
+    // An app's list does not ask peers for evicted sessions.
     const { sessions, more } = await withClient(socket, (client) =>
       listSessions(client, filter, limit),
     );

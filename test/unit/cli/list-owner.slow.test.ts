@@ -25,4 +25,21 @@ test("without its peers, a full node shows the sessions that it holds, and says 
   const { stdout } = await run("why");
   assert.match(stdout, /^ada has 1 active session /);
   assert.match(stdout, /only the sessions in this node's memory/);
+
+  const evicted = await runCommand(["why", "--owner", "bob", "--socket", path]);
+  assert.match(evicted.stdout, /^bob has 0 active sessions /);
+  assert.doesNotMatch(evicted.stdout, /Give the user's id exactly/);
+});
+
+test("a node that is not ready is not taken for a full one", async (t) => {
+  const { service, path } = await serveFake(t);
+  service.state = "joining";
+  service.searchOwner = (_query, _visit, done) => {
+    done("unknown");
+    service.state = "ready";
+  };
+  const words = ["list", "--owner", "ada", "--prefix", "", "--socket", path];
+  const { code, stdout, stderr } = await runCommand(words);
+  assert.deepEqual([code, stdout], [1, ""]);
+  assert.match(stderr, /it is not ready/);
 });

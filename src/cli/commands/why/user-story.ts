@@ -97,7 +97,7 @@ function remarksOn(told: UserStory, nowMs: number): string[] {
     told.hasBackingStore &&
       "Sessions that expired while only the backing store held them are not shown.",
     "Sessions of Redis clients have no owner, so they are not shown. Ask for those by their cookies.",
-    sessions.length + endings.length === 0 && `${ownerAdvice}.`,
+    sessions.length + endings.length === 0 && !told.localOnly && `${ownerAdvice}.`,
   ];
   return remarks.filter((remark) => typeof remark === "string");
 }
