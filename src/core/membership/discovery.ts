@@ -133,6 +133,14 @@ export class Discovery {
     return [...new Map([...met, ...rumoured].map((member) => [member.name, member])).values()];
   }
 
+  /**
+   * The members that a call to all nodes misses. One that peers reach counts as unreachable only
+   * after a while, so that a new node raises no warning, but a call misses it from the start.
+   */
+  missed(): Member[] {
+    return [...this.unreachable(), ...this.unmet().map(({ member }) => member)];
+  }
+
   /** Whether peers list a member that is not up here. */
   get hasStrangers(): boolean {
     return this.#rumours.size > 0;

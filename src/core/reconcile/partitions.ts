@@ -68,13 +68,13 @@ export class Partitions {
     return lastMs > this.#forgottenMs && this.#ofAnyMember.covers(firstMs, lastMs);
   }
 
-  /** Whether a member is unreachable, suspected, or not yet in sync after that. */
+  /** Whether a member is unmet, unreachable, suspected, or not yet in sync after that. */
   get isAnyPartitioned(): boolean {
     const { peers, discovery } = this.#parts;
     const isPartitioned = (peer: Peer) =>
       discovery.isMember(peer) &&
       (peer.suspicion.suspected || partitionOf(peer).current?.isOpen === true);
-    return [...peers.up()].some(isPartitioned) || discovery.unreachable().length > 0;
+    return [...peers.up()].some(isPartitioned) || discovery.missed().length > 0;
   }
 
   /**

@@ -167,7 +167,7 @@ class ClusterLogout {
 
   #findMissed(): Missed {
     const { discovery, peers } = this.#parts.driver.replica;
-    const members = discovery.unreachable();
+    const members = discovery.missed();
     const named = new Set([...members.map(({ address }) => address), ...discovery.seeds.own]);
     // A listed address that has not answered may be a server that was cut off before this one started.
     const unnamed = discovery.unanswered().filter((address) => !named.has(address));

@@ -77,6 +77,14 @@ export const startingNodes: readonly PlantedBug[] = [
     test: byOwner,
   },
   {
+    name: "calls by owner: a member that only peers have met does not count",
+    file: "core/membership/discovery.js",
+    find: "[...this.unreachable(), ...this.unmet().map(({ member }) => member)]",
+    replace: "this.unreachable()",
+    why: "a starting node calls a logout complete that a cut-off node has missed",
+    test: byOwner,
+  },
+  {
     name: "calls by owner: a failed fetch is skipped",
     file: "core/reads/owner-search.js",
     find: 'hasFailed ? "failed" : ofAnswers',

@@ -5,8 +5,12 @@ import { connect } from "../../../../src/client/connect.ts";
 import { askPage } from "../../../../src/client/operator-reports.ts";
 import { Topic } from "../../../../src/core/messages/questions.ts";
 import type { ReplicaOptions } from "../../../../src/core/replica.ts";
+import { clusterLogouts } from "../../../../src/daemon/logout-all/cluster-logout.ts";
+import { Participant } from "../../../../src/daemon/logout-all/participant.ts";
 import { walkState } from "../../../../src/disk/state-walk.ts";
 import { startServer } from "../../../../src/local/native/server.ts";
+import { LogoutRules } from "../../../../src/local/redis/key-facts.ts";
+import type { Driver } from "../../../../src/net/driver.ts";
 import { socketPathFor } from "../../../support/client/local-server.ts";
 import { limits } from "../../../support/limits.ts";
 import { virtualService } from "../../../support/replica/virtual-service.ts";
@@ -215,4 +219,51 @@ test("without a successor, calls by owner fail as reads do, or wait for the end 
   cluster.advance(limits.fetchMsMax - 1);
   const [count, { sessions: listed }, { sessions: owned }] = await run(calls);
   assert.deepEqual([count, listed.length, owned.length], [2, 2, 2]);
+});
+
+/** The first node has just restarted. It reaches the second, which alone reaches the third. */
+async function unmetSite(t: TestContext) {
+  const made = site(t, [{}, {}, {}]);
+  const { cluster } = made;
+  const [started, unmet] = [cluster.node(0), cluster.node(2)];
+  await made.logIn(unmet, "ada", ["laptop"]);
+  started.kill();
+  cluster.linked = (from, to) => from === 1 || to === 1;
+  started.start();
+  assert.ok(cluster.advanceUntil(() => started.replica.discovery.hasStrangers, 1_000));
+  return { ...made, started, unmet };
+}
+
+test("a call is not complete while peers list a member that the node has not met", async (t) => {
+  const { cluster, clientOf, run, started, unmet } = await unmetSite(t);
+  const client = await clientOf(started);
+  const call = () => run(client.destroyAll({ owner: "ada", ...all }));
+  const { count, complete } = await call();
+  assert.deepEqual([count, complete], [1, false]);
+  cluster.linked = () => true;
+  assert.ok(cluster.advanceUntil(() => started.knows(unmet) && cluster.converged, 10_000));
+  assert.equal((await call()).complete, true);
+});
+
+/** Lets a virtual node take part in `logout --all`. Virtual time passes only when it has work. */
+function logoutPartsOf(cluster: VirtualCluster, node: VirtualNode) {
+  const wake = () => {
+    node.wake();
+    setImmediate(() => cluster.advance(10));
+  };
+  const host = { replica: node.replica, now: () => node.now, wake, wakeForWrites: wake };
+  const driver = host as unknown as Driver;
+  const participant = new Participant({ driver, disk: undefined, rules: new LogoutRules([]) });
+  const log = { debug() {}, info() {}, warn() {}, error() {} };
+  return { driver, participant, log, node: `node-${node.index}` };
+}
+
+test("logout --all names a member that peers list and that the node has not met", async (t) => {
+  const { cluster, started } = await unmetSite(t);
+  assert.ok(cluster.advanceUntil(() => started.replica.state === "ready", 10_000));
+  logoutPartsOf(cluster, cluster.node(1));
+  const logOutAll = clusterLogouts(logoutPartsOf(cluster, started));
+  let report: Record<string, unknown> = { job: 0 };
+  while (!report.isOver) report = await new Promise((done) => logOutAll(Number(report.job), done));
+  assert.deepEqual([report.nodes, report.unreachable, report.complete], [2, ["node-2"], false]);
 });
