@@ -138,7 +138,12 @@ export class Discovery {
    * after a while, so that a new node raises no warning, but a call misses it from the start.
    */
   missed(): Member[] {
-    return [...this.unreachable(), ...this.unmet().map(({ member }) => member)];
+    const up = [...this.#parts.peers.up()];
+    // For a moment, peers still list the crashed boot of a member that is back.
+    const isBack = (member: Member) =>
+      up.some((peer) => peer.boot > member.boot && isInPlaceOf(peer, member));
+    const unmet = this.unmet().flatMap(({ member }) => (isBack(member) ? [] : [member]));
+    return [...this.unreachable(), ...unmet];
   }
 
   /** Whether peers list a member that is not up here. */
@@ -236,9 +241,10 @@ export class Discovery {
     return state === "up" && !this.#parts.failureDetector.isolated;
   }
 
-  #isStranger({ boot, name, address, isReachable }: Member): boolean {
+  #isStranger(member: Member): boolean {
+    const { boot, name, isReachable } = member;
     if (boot === this.#parts.boot || name === this.#parts.name) return false;
-    const replaces = (other: Peer) => other.name === name || other.address === address;
+    const replaces = (other: Peer) => isInPlaceOf(other, member);
     if (!isReachable && [...this.#parts.peers.up()].some(replaces)) return false;
     const peer = this.#parts.peers.get(boot);
     if (peer === undefined) return true;
@@ -250,6 +256,10 @@ export class Discovery {
     const rumoured = this.unmet().map(({ member }) => member.address);
     this.#parts.greeter.setSeeds(this.seeds.listed.keys(), nowMs, rumoured);
   }
+}
+
+function isInPlaceOf(peer: Peer, { name, address }: Member): boolean {
+  return peer.name === name || peer.address === address;
 }
 
 /** A dead member is listed for up to an hour, which must not cost an idle cluster much. */

@@ -79,7 +79,7 @@ export const startingNodes: readonly PlantedBug[] = [
   {
     name: "calls by owner: a member that only peers have met does not count",
     file: "core/membership/discovery.js",
-    find: "[...this.unreachable(), ...this.unmet().map(({ member }) => member)]",
+    find: "[...this.unreachable(), ...unmet]",
     replace: "this.unreachable()",
     why: "a starting node calls a logout complete that a cut-off node has missed",
     test: byOwner,

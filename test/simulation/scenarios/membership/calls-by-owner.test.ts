@@ -245,6 +245,19 @@ test("a call is not complete while peers list a member that the node has not met
   assert.equal((await call()).complete, true);
 });
 
+test("a call is complete once a member that peers listed after its crash is back", async (t) => {
+  const { cluster, clientOf, run } = site(t, [{}, {}, {}]);
+  const [caller, crashed] = [cluster.node(0), cluster.node(2)];
+  for (const node of [caller, crashed]) node.kill();
+  caller.start();
+  assert.ok(cluster.advanceUntil(() => caller.replica.discovery.hasStrangers, 1_000));
+  crashed.start();
+  assert.ok(cluster.advanceUntil(() => cluster.ready && cluster.converged, 10_000));
+  const client = await clientOf(caller);
+  const { complete } = await run(client.destroyAll({ owner: "ada", ...all }));
+  assert.deepEqual([complete, caller.replica.discovery.hasStrangers], [true, true]);
+});
+
 /** Lets a virtual node take part in `logout --all`. Virtual time passes only when it has work. */
 function logoutPartsOf(cluster: VirtualCluster, node: VirtualNode) {
   const wake = () => {
