@@ -16,6 +16,7 @@ export const releases: readonly Release[] = [
   { version: "0.8.0", commit: "f14f85bb" },
   { version: "0.9.0", commit: "3241d98d" },
   { version: "0.10.0", commit: "0f76e6c9" },
+  { version: "0.11.0", commit: "bc16a3e4" },
 ];
 
 /** Returns the release of this version and all later ones. */

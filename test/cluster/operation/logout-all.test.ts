@@ -15,7 +15,7 @@ import { startRedis } from "../../support/redis/engine-server.ts";
 import { withoutRedis } from "../../support/redis/redis-process.ts";
 import { RedisSite, type SealedOptions } from "../../support/redis/redis-site.ts";
 import { sortedItems } from "../../support/redis/virtual-redis.ts";
-import { previousRelease } from "../../support/releases.ts";
+import { releaseOf } from "../../support/releases.ts";
 
 const newId = () => randomBytes(16).toString("hex");
 const logOutAll = ({ socket }: SidecarProcess, ...more: string[]) =>
@@ -275,12 +275,12 @@ test("without its backing store, it fails and says so", { skip: withoutRedis() }
   assert.match(stderr, /The backing store could not be read or written/);
 });
 
-const skip = withoutCommit(previousRelease.commit);
+const { commit } = releaseOf("0.10.0");
 
-test("the last release takes the logouts, is named, and keeps them after a rollback", {
-  skip,
+test("0.10.0 takes the logouts, is named, and keeps them after a rollback", {
+  skip: withoutCommit(commit),
 }, async (t) => {
-  const old = releaseBin(previousRelease.commit);
+  const old = releaseBin(commit);
   const { site, first, second } = await openPair(t, { hasDisks: true, bins: [old] });
   const ids = await logIn(first, 20);
   await (await site.connect(0)).ask("SET", "cache:home", "old");
