@@ -20,17 +20,17 @@ export const limits = {
   mixedWaitMsMax: 512,
   /** The most ids that one request follows from a replaced id. */
   relatedIdsMax: 32,
-  /** A request skips its touch if that gains at most 1/20 of the idle timeout, and at most this time. */
-  touchWindowShare: 20,
-  touchWindowMsMax: 10_000,
-  /** A skipped touch is sent later, unless it gains no more than a sidecar adds to the idle timeout. */
+  /**
+   * A request skips a renewal that gains at most 1/20 of the idle timeout, and no more than a sidecar
+   * adds to that timeout.
+   */
+  touchNeedlessShare: 20,
   touchNeedlessMsMax: 750,
-  lateTouchEveryMs: 1_000,
   /** The longest delay of a timer. An earlier renewal would keep Koa from renewing its cookie. */
   keepAliveMsMax: 2 ** 31 - 1,
   /** A session with a deadline in place of an idle timeout is suspended this long before the deadline. */
   suspendBeforeDeadlineMs: 500,
-  /** How many sessions a store remembers its last touch, outage or predecessor for. */
+  /** How many sessions a store remembers its last outage or predecessor for. */
   sessionsRemembered: 20_000,
   /** A random id has at least this many characters, and changes of character class. */
   randomIdCharsMin: 16,

@@ -1,6 +1,6 @@
 import { EventEmitter } from "node:events";
 import { decodeInvalidations } from "../local/protocol/event-codec.ts";
-import { ErrorCode, Verb } from "../local/protocol/messages.ts";
+import { Verb } from "../local/protocol/messages.ts";
 import type { MsgpackReader } from "../local/protocol/msgpack-reader.ts";
 import type { MsgpackWriter } from "../local/protocol/msgpack-writer.ts";
 import {
@@ -26,14 +26,13 @@ import {
   encodeStore,
   encodeTake,
   encodeTouch,
-  encodeTouchLate,
   type PackedAttribute,
   type WriteExtras,
 } from "../local/protocol/request-encoder.ts";
 import type { LockRequest, PlainVerb } from "../local/protocol/requests.ts";
 import { requestAtomically } from "./atomic-request.ts";
 import { Connection, type Encode } from "./connection.ts";
-import { malformedReply, SessioncastError } from "./errors.ts";
+import { malformedReply } from "./errors.ts";
 import { limits } from "./limits.ts";
 import { acquireLock, type Lock, runLocked } from "./locks.ts";
 import { NearCache, type NearCacheStats } from "./near-cache.ts";
@@ -79,14 +78,7 @@ import {
 } from "./request-arguments.ts";
 import { decodeSession, type Session } from "./session.ts";
 import { parseStamp, stampText } from "./stamp-text.ts";
-import {
-  asOperator,
-  failFast,
-  namesApart,
-  onlyUnprefixed,
-  usedAgo,
-  withKinds,
-} from "./store-switches.ts";
+import { asOperator, failFast, namesApart, onlyUnprefixed, withKinds } from "./store-switches.ts";
 import { Tokens } from "./tokens.ts";
 import { unpackReport, withLargest } from "./values.ts";
 import { type SessionEvent, type Watch, Watches } from "./watches.ts";
@@ -202,8 +194,6 @@ export class Client extends EventEmitter<{ connect: []; disconnect: [] }> {
 
   /** Resets the session's idle timeout, and changes it if `idleMs` is given. */
   async touch(id: string, options: TouchOptions = {}): Promise<WriteResult> {
-    const agoMs: number | undefined = Object(options)[usedAgo];
-    if (agoMs !== undefined) return this.#touchLate(id, agoMs);
     const touch = touchRequest(id, options, this.#timeoutMs);
     // A plain touch keeps the cached copy. That then expires too early, which only costs a read.
     const changed = touch.idleMs === undefined ? [] : [id];
@@ -396,14 +386,6 @@ export class Client extends EventEmitter<{ connect: []; disconnect: [] }> {
   #ask<T>(verb: PlainVerb, decode: (reader: MsgpackReader) => T): Promise<T> {
     const encode: Encode = (writer, requestId) => encodePlain(writer, requestId, verb);
     return this.#connection.request(encode, decode);
-  }
-
-  #touchLate(id: string, agoMs: number): Promise<WriteResult> {
-    requireId(id);
-    const touch = { id, agoMs: durationOption("agoMs", agoMs) };
-    if (this.#connection.touchesLate) return this.#write([], encodeTouchLate, touch);
-    const message = "this sidecar takes no late touch: upgrade the sidecar to 0.11.0 or later";
-    throw new SessioncastError(ErrorCode.protocol, message);
   }
 
   #store(

@@ -9,12 +9,6 @@ export const asOperator = Symbol.for("sessioncast.asOperator");
 /** With this option, `list` adds `isKey` to each entry. */
 export const withKinds = Symbol.for("sessioncast.withKinds");
 
-/**
- * This option of `touch` is a number of milliseconds. The idle timeout then counts from a use that was
- * so long ago, unless a later use is known. A sidecar of 0.10.0 cannot do that, so the touch rejects.
- */
-export const usedAgo = Symbol.for("sessioncast.usedAgo");
-
 /** With this argument, `count` covers the stores without a prefix. A sidecar of 0.10.0 refuses that. */
 export const onlyUnprefixed = Symbol.for("sessioncast.onlyUnprefixed");
 

@@ -64,15 +64,9 @@ export function idleMsOf(
 /**
  * Returns a valid cookie object for a stored session. Frameworks rely on one, but a session stored
  * by another program may lack it or have unusable fields. A touch does not update the stored
- * cookie, so its expiry is moved up to the session's `expiresAt`, or to `skippedEndMs`, the expiry
- * that a touch skipped by this process would have set.
+ * cookie, so its expiry is moved up to the session's `expiresAt`.
  */
-export function cookieFrom(
-  stored: unknown,
-  expiresAt: number | undefined,
-  nowMs: number,
-  skippedEndMs = 0,
-): object {
+export function cookieFrom(stored: unknown, expiresAt: number | undefined, nowMs: number): object {
   if (!isObject(stored)) {
     return { originalMaxAge: null, expires: null, httpOnly: true, path: "/" };
   }
@@ -82,7 +76,7 @@ export function cookieFrom(
   if (storedMs === undefined && cookie.expires) delete cookie.expires;
   if (storedMs !== undefined && typeof cookie.originalMaxAge === "number") {
     const isTouched = expiresAt !== undefined && expiresAt > storedMs + touchedMs;
-    const endMs = Math.max(isTouched ? expiresAt : storedMs, skippedEndMs, nowMs + graceMs);
+    const endMs = Math.max(isTouched ? expiresAt : storedMs, nowMs + graceMs);
     if (endMs > storedMs) cookie.expires = new Date(endMs).toISOString();
   }
   return cookie;

@@ -42,8 +42,7 @@ export class CookieSessions {
   take(id: string, stored: Session): (LoadedSession & { session: StoredSession }) | "none" {
     if (isOver(stored)) return "none";
     const { attributes: values, expiresAt } = stored;
-    const skippedEndMs = this.engine.touches.skippedEndOf(id, stored);
-    const cookie = cookieFrom(values.cookie, expiresAt, Date.now(), skippedEndMs);
+    const cookie = cookieFrom(values.cookie, expiresAt, Date.now());
     const endMs = endOf(stored);
     if (endMs !== undefined) Object.assign(cookie, { expires: new Date(endMs).toISOString() });
     values.cookie = cookie;

@@ -13,7 +13,7 @@ import type { Baseline } from "../engine/baseline.ts";
 import { endName, endOf } from "../engine/fixed-end.ts";
 import { markName } from "../engine/namespace.ts";
 import { isOtherUsualOwner, type OwnerId } from "../engine/owner-id.ts";
-import { touchWindowMs } from "../engine/recent-touches.ts";
+import { isNeedlessRenewal } from "../engine/renewal.ts";
 import type { SessionEngine } from "../engine/session-engine.ts";
 import { type SharedOptions, sharedEngine } from "../engine/shared-engine.ts";
 import type { Owner } from "../engine/snapshot.ts";
@@ -222,10 +222,7 @@ export class RequestSession {
   /** Sets the lifetime for the next save. A tiny change of expiry is ignored to avoid a write. */
   live(lifetime: Lifetime): void {
     const [{ endMs, idleMs, choice }, before] = [lifetime, this.#lifetime];
-    const isNear =
-      endMs !== undefined &&
-      before.endMs !== undefined &&
-      Math.abs(endMs - before.endMs) <= touchWindowMs(endMs - Date.now());
+    const isNear = endMs !== undefined && isNeedlessRenewal(before.endMs, endMs);
     const isSame = idleMs === before.idleMs && choice === before.choice;
     if (isSame && (isNear || endMs === before.endMs)) return;
     this.#lifetime = lifetime;

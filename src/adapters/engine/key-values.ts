@@ -44,10 +44,11 @@ export class KeyValues {
     const engine = this.#engine;
     const id = this.#idOf(key);
     const loaded = await engine.load(id, undefined);
-    const entry = typeof loaded === "object" ? entryOf(loaded) : undefined;
+    if (typeof loaded === "string") return null;
+    const entry = entryOf(loaded);
     if (entry === undefined) return null;
     if (entry.endMs === undefined)
-      await engine.touch(engine.emptyBaseline(id, "stored"), this.#idleMs);
+      await engine.touch(engine.baselineOf(id, loaded, new Map(), this.#idleMs), this.#idleMs);
     return entry.value;
   }
 

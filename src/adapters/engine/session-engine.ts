@@ -22,7 +22,7 @@ import { isOwnerId, type OwnerId, ownerTexts } from "./owner-id.ts";
 import { ownerMarksIn, readRepaired } from "./owner-marks.ts";
 import { Owners } from "./owners.ts";
 import { RecentOutages } from "./recent-outages.ts";
-import type { RecentTouches } from "./recent-touches.ts";
+import { isNeedlessRenewal } from "./renewal.ts";
 import { OwnSessions, type SessionSource } from "./session-source.ts";
 import { SessionWrites, type Wanted } from "./session-writes.ts";
 import { sharedClient } from "./shared-client.ts";
@@ -74,7 +74,6 @@ export class SessionEngine {
   readonly owners: Owners;
   readonly rotations: Rotations;
   readonly source: SessionSource;
-  readonly touches: RecentTouches;
   outages = new RecentOutages();
   readonly #settings: StoreSettings;
   readonly #events: EventEmitter;
@@ -104,7 +103,6 @@ export class SessionEngine {
     const own = new OwnSessions(this, () => events.emit("behind"));
     this.source = wrapSource?.(own, this) ?? own;
     this.#writes = new SessionWrites(this);
-    this.touches = this.#writes.touches;
     this.#settings = settings;
     this.#events = events;
     this.#onConnect = () => {
@@ -137,7 +135,6 @@ export class SessionEngine {
   async close(): Promise<void> {
     this.client.off("connect", this.#onConnect);
     this.client.off("disconnect", this.#onDisconnect);
-    await this.touches.flush();
     if (this.#settings.client === undefined) await this.client.close();
   }
 
@@ -347,14 +344,11 @@ export class SessionEngine {
     return writes.length === 0 ? undefined : Promise.all(writes);
   }
 
-  /**
-   * Renews a session's idle timeout. The touch is skipped, and undefined returned, if it would move
-   * the expiry by less than `touchWindowMs`; see `RecentTouches`.
-   */
+  /** Renews a session's idle timeout. Returns undefined if nothing needs to be sent. */
   touch(baseline: Baseline, idleMs: number): Promise<void> | undefined {
-    const { id } = baseline;
-    if (baseline.isUnsaved || (idleMs > 0 && this.touches.skip(id, idleMs))) return undefined;
-    if (!this.sessions.canHold(id)) return undefined;
+    const { id, snapshot } = baseline;
+    if (idleMs > 0 && isNeedlessRenewal(snapshot.expiresAt, Date.now() + idleMs)) return undefined;
+    if (baseline.isUnsaved || !this.sessions.canHold(id)) return undefined;
     const write = (): Promise<unknown> =>
       idleMs <= 0
         ? this.#writes.destroy(id)

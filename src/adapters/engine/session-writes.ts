@@ -1,5 +1,4 @@
 import type { Client, WriteResult } from "../../client/connect.ts";
-import { usedAgo } from "../../client/store-switches.ts";
 import type { Inheritance } from "../login/inheritance.ts";
 import type { Rotations } from "../login/rotations.ts";
 import { type Ack, ackAll, ackLocal } from "./acks.ts";
@@ -10,9 +9,9 @@ import { ignoreConflict, ignoreOutage } from "./ignored-errors.ts";
 import type { Namespace } from "./namespace.ts";
 import { guessedMarkText, isMixed, ownerMarkOf, ownerMarksIn } from "./owner-marks.ts";
 import type { Owners } from "./owners.ts";
-import { RecentTouches } from "./recent-touches.ts";
+import { isNeedlessRenewal } from "./renewal.ts";
 import type { SessionSource } from "./session-source.ts";
-import type { Changes, Owner } from "./snapshot.ts";
+import type { Changes, Owner, Snapshot } from "./snapshot.ts";
 import type { TrackedBaseline } from "./tracked-baseline.ts";
 
 /** How a request wants its session to be stored. */
@@ -50,10 +49,6 @@ interface Parts {
  * their outcome in the baseline. `SessionEngine` decides when a write runs, and handles its outages.
  */
 export class SessionWrites {
-  readonly touches = new RecentTouches((id, agoMs) => {
-    const late = { [usedAgo]: agoMs, ...ackLocal };
-    return this.#client.touch(this.#sessions.idOf(id), late);
-  });
   readonly #parts: Parts;
   readonly #client: Client;
   readonly #sessions: Namespace;
@@ -83,19 +78,19 @@ export class SessionWrites {
     const values = this.#markedValuesOf(attributes, wanted);
     const options = { idleMs, owner: owner ?? undefined, ...ack };
     const result = await this.#client.set(this.#sessions.idOf(id), values, options);
-    return this.#noteWrite(id, result, idleMs);
+    return this.#noteWrite(id, result);
   }
 
   async touch(baseline: TrackedBaseline, idleMs: number): Promise<void> {
-    const { id } = baseline;
-    if (this.touches.skip(id, idleMs)) return;
-    this.touches.sent(id, idleMs);
+    const [{ id, snapshot }, endMs] = [baseline, Date.now() + idleMs];
+    if (isNeedlessRenewal(snapshot.expiresAt, endMs)) return;
+    snapshot.expiresAt = endMs;
     try {
       const touch = this.#client.touch(this.#sessions.idOf(id), { idleMs });
       baseline.touching = touch.then(({ applied }) => baseline.noteExists(applied));
       await baseline.touching;
     } catch (error) {
-      this.touches.forget(id);
+      snapshot.expiresAt = undefined;
       throw error;
     } finally {
       baseline.touching = undefined;
@@ -111,7 +106,6 @@ export class SessionWrites {
   /** Returns whether the session was live. */
   async destroy(id: string): Promise<boolean> {
     if (!this.#sessions.canHold(id)) return false;
-    this.touches.forget(id);
     return this.#parts.source.destroy(id);
   }
 
@@ -202,15 +196,16 @@ export class SessionWrites {
     ];
     // A session that is not mergeable has a deadline, and no idle timeout yet.
     const hasIdleMs = idleMs === snapshot.idleMs && snapshot.isMergeable;
+    const ack = isLaterEnd(snapshot, changes) ? ackLocal : this.#ack;
     await this.#send(baseline, wanted, changes, async () => {
       // A conflict means that the session has another user now, whose whole save wins.
       const patch = this.#client
-        .patch(storedId, { set, unset, owner: changes.owner, ack: this.#ack.ack })
+        .patch(storedId, { set, unset, owner: changes.owner, ...ack })
         .catch(ignoreConflict);
       // A patch renews the idle timeout, but only a touch can change its length.
-      const touch = hasIdleMs ? undefined : this.#client.touch(storedId, { idleMs, ...this.#ack });
+      const touch = hasIdleMs ? undefined : this.#client.touch(storedId, { idleMs, ...ack });
       const result = touch ? (await Promise.all([patch, touch]))[0] : await patch;
-      return result === undefined || this.#noteWrite(id, result, idleMs);
+      return result === undefined || this.#noteWrite(id, result);
     });
   }
 
@@ -225,10 +220,12 @@ export class SessionWrites {
     write: () => Promise<boolean>,
   ): Promise<void> {
     const { snapshot } = baseline;
-    const before = { idleMs: snapshot.idleMs, ownerMarks: snapshot.ownerMarks };
+    const { ownerMarks, expiresAt } = snapshot;
+    const before = { idleMs: snapshot.idleMs, ownerMarks, expiresAt };
     if (owner !== undefined) snapshot.ownerMarks = isUnmarked ? [] : [ownerMarkOf(owner)];
     snapshot.sent(changes);
     snapshot.idleMs = idleMs;
+    snapshot.expiresAt = Date.now() + idleMs;
     try {
       baseline.noteExists(await write());
     } catch (error) {
@@ -246,7 +243,7 @@ export class SessionWrites {
     const result = await this.#client
       .create(this.#sessions.idOf(id), values, options)
       .catch(ignoreConflict);
-    if (result !== undefined) return this.#noteWrite(id, result, idleMs);
+    if (result !== undefined) return this.#noteWrite(id, result);
     // If it was destroyed in between, the id is free.
     if (!(await this.replace(id, wanted))) return this.#create(id, wanted);
     if (owner === null) await this.#disown(id, wanted);
@@ -262,10 +259,9 @@ export class SessionWrites {
     return this.#client.patch(this.#sessions.idOf(id), changes).catch(ignoreConflict);
   }
 
-  /** Remembers a write for the companion cookie and for skipping touches. Returns whether it was applied. */
-  #noteWrite(id: string, { applied, stamp }: WriteResult, idleMs: number): boolean {
+  /** Remembers a write for the companion cookie. Returns whether it was applied. */
+  #noteWrite(id: string, { applied, stamp }: WriteResult): boolean {
     this.#parts.consistency?.noteWrite(this.#sessions.idOf(id), stamp);
-    if (applied) this.touches.sent(id, idleMs);
     return applied;
   }
 
@@ -281,4 +277,10 @@ export class SessionWrites {
 /** Whether the app has changed a value. A request that only renews a session must not overwrite it. */
 function hasValues({ set, unset }: Changes): boolean {
   return [...set.keys(), ...unset].some((name) => !/^(?:cookie$|sessioncast\.)/.test(name));
+}
+
+/** Whether a save only postpones the session's fixed end. That is a renewal, which waits for no peer. */
+function isLaterEnd(snapshot: Snapshot, { set, unset, owner }: Changes): boolean {
+  if (set.size !== 1 || unset.length > 0 || owner !== undefined) return false;
+  return Number(set.get(endName)) > Number(snapshot.attributes.get(endName));
 }

@@ -39,8 +39,8 @@ export class Snapshot {
    */
   isMergeable: boolean;
   readonly loadedAtMs = Date.now();
-  /** When the session was going to expire as it was loaded. */
-  readonly expiresAt: number | undefined;
+  /** When the session expires, by its load or by this request's last write. */
+  expiresAt: number | undefined;
   readonly #attributes: Map<string, Attribute>;
 
   /** Takes ownership of `known.attributes`, and modifies that map. */

@@ -9,8 +9,8 @@ import { Composite, reserving } from "../engine/attributes.ts";
 import type { Baseline } from "../engine/baseline.ts";
 import { endName } from "../engine/fixed-end.ts";
 import { markName } from "../engine/namespace.ts";
-import { touchWindowMs } from "../engine/recent-touches.ts";
 import type { SessionEngine } from "../engine/session-engine.ts";
+import { limits } from "../limits.ts";
 import { Session } from "./express-base.ts";
 
 /** Reserves only `__proto__`, which not even a plain object can hold. */
@@ -110,7 +110,7 @@ export class ExpressSessions extends CookieSessions {
     const endNowMs = (loaded.session && cookieEndOf(loaded.session)) ?? cookieEndMs;
     const isOnlyOwnUse =
       ![baseline, loaded.baseline].some((each) => each.snapshot.has(endName)) &&
-      endNowMs <= loadedAtMs + idleMs + touchWindowMs(idleMs);
+      endNowMs <= loadedAtMs + idleMs + limits.touchNeedlessMsMax;
     const attributes = this.attributesOf(session);
     attributes.set(endName, isOnlyOwnUse ? cookieEndMs : endNowMs);
     const owner = engine.owners.toSave(baseline.snapshot, session);

@@ -37,7 +37,7 @@ const optimisations: Readonly<Record<string, Optimisation>> = {
     ...site,
     library: "express",
     savesEvery: 10,
-    edits: [["dist/src/adapters/engine/recent-touches.js", "touch === undefined", "true"]],
+    edits: [["dist/src/adapters/engine/renewal.js", "endMs === undefined", "true"]],
   },
 };
 

@@ -9,7 +9,6 @@ import { connect } from "../../../src/client/connect.ts";
 import { CookieJar } from "../../support/frameworks/cookie-jar.ts";
 import { Gate, listen } from "../../support/frameworks/framework-sites.ts";
 import { virtualSidecars } from "../../support/replica/virtual-service.ts";
-import { eventually } from "../../support/until.ts";
 
 async function openStore(t: TestContext) {
   const { sockets, pass } = await virtualSidecars(t);
@@ -122,13 +121,11 @@ for (const maxAge of [20_000, 200_000]) {
     };
     assert.equal(await userAfter(900, origins[0]), "ada");
     assert.equal(await userAfter(3_000, origins[0]), "ada");
-    // With the longer timeout, that request has skipped its touch. The store makes up for it.
-    const endMs = Date.now() + maxAge;
-    pass(11_000);
+    // The app may stop at any time, so the sidecar knows of a request when its response is there.
     const client = await connect({ socket: sockets[0], timeoutMs: 60_000 });
     t.after(() => client.close());
-    const endOnNode = async () => (await client.list()).sessions[0]?.expiresAt ?? 0;
-    await eventually(async () => Math.abs((await endOnNode()) - endMs) < 100, "the request counts");
+    const endMs = Date.now() + maxAge;
+    assert(Math.abs(((await client.list()).sessions[0]?.expiresAt ?? 0) - endMs) < 100);
     assert.equal(await userAfter(endMs - 100 - Date.now(), origins[1]), "ada");
     assert.equal(await userAfter(maxAge + 1_000, origins[0]), null);
   });

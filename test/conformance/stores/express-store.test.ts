@@ -542,7 +542,7 @@ test("a store ignores the sessions of a store with an overlapping prefix", async
 test("an unmarked session gets its prefix mark with its next change, without an extra write", async (t) => {
   const { path, service } = await serveFake(t);
   const { store, get, set } = storeOf(t, { socket: path, prefix: "shop" });
-  await store.client.create("shopold", { cookie: {}, name: "old" });
+  await store.client.create("shopold", { cookie: {}, name: "old" }, { idleMs: "1d" });
   for (const name of ["ada", "ada"])
     await set("old", Object.assign((await get("old")) ?? {}, { name }));
   assert.equal((await store.client.get("shopold"))?.attributes["sessioncast.prefix"], "shop");
@@ -680,22 +680,6 @@ test("with a near cache a session is mutable as usual, and is read once", async 
   for (const seen of [1, 2, 3]) {
     assert.equal(JSON.parse((await site.visit("/see")).body).length, seen);
   }
-});
-
-test("get shows the expiry from the last use, even if its touch was skipped", async (t) => {
-  const { path, service } = await serveFake(t);
-  const { store, get, set } = storeOf(t, { socket: path });
-  t.mock.timers.enable({ apis: ["Date"], now: service.nowMs });
-  const cookieOfNow = () => ({
-    originalMaxAge: maxAge,
-    expires: new Date(Date.now() + maxAge).toISOString(),
-  });
-  await set("s-1", { cookie: cookieOfNow() });
-  service.nowMs += 100;
-  t.mock.timers.tick(100);
-  await new Promise((resolve) => store.touch("s-1", { cookie: cookieOfNow() }, resolve));
-  assert(!service.calls.includes("touch"));
-  assert.deepEqual(await get("s-1"), { cookie: cookieOfNow() });
 });
 
 test("a request with a non-string sessionID saves nothing, as in express-session", async (t) => {

@@ -298,15 +298,15 @@ for (const framework of frameworks) {
       return shop.service.calls.join();
     };
     assert.equal(await cost(), "get,get");
-    // The window is a twentieth of the idle time, and ten seconds at most.
-    pass(9_000);
+    // A skipped renewal gains at most 750 ms.
+    pass(750);
     assert.equal(await cost(), "get,get");
-    pass(2_000);
+    pass(1);
     assert.equal(await cost(), "get,touch");
     assert.equal(await cost(), "get,get");
-    pass(maxAge - 11_000);
+    pass(maxAge - 1);
     assert.deepEqual(await shop.show(), { user: "ada" });
-    pass(maxAge - 11_000);
+    pass(maxAge - 1);
     assert.deepEqual(await shop.show(), { user: "ada" });
     pass(lifeMs(maxAge));
     assert.deepEqual(await shop.show(), {});

@@ -209,6 +209,19 @@ test("React Router: a session ends with the cookie of its last commit, however i
   assert.equal((await getSession(cookie)).id, "");
 });
 
+test("React Router: a commit without changes moves the end, and waits for no peer", async (t) => {
+  const { getSession, commitSession, pass, service } = await openRouter(t);
+  const session = await getSession();
+  session.set("user", "ada");
+  const cookie = await commitSession(session, { maxAge: 3_600 });
+  const waits = t.mock.method(service, "replicate");
+  pass(2_000);
+  await commitSession(await getSession(cookie), { maxAge: 3_600 });
+  assert.equal(waits.mock.callCount(), 0);
+  pass(3_599_000);
+  assert.equal((await getSession(cookie)).get("user"), "ada");
+});
+
 test("React Router: neither a copy nor a new id brings back a session that has ended", async (t) => {
   const { getSession, commitSession, destroySession, regenerateSession } = await openRouter(t);
   const first = await getSession();
