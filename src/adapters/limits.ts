@@ -32,9 +32,6 @@ export const limits = {
   suspendBeforeDeadlineMs: 500,
   /** How many sessions a store remembers its last outage or predecessor for. */
   sessionsRemembered: 20_000,
-  /** A random id has at least this many characters, and changes of character class. */
-  randomIdCharsMin: 16,
-  randomIdMixesMin: 3,
   /** A browser has several cookies of one name after their domain or path has changed. */
   cookiesMax: 4,
 } as const;

@@ -1,16 +1,16 @@
 import type { Client } from "../client/connect.ts";
-import { warnOnce, wrongOption } from "../client/option-values.ts";
+import { type Duration, warnOnce, wrongOption } from "../client/option-values.ts";
 import { KeyValues, ttlMsOf } from "./engine/key-values.ts";
-import { isSessionKey } from "./engine/session-keys.ts";
 import { type SharedOptions, sharedEngine } from "./engine/shared-engine.ts";
-import type { StoreOptions } from "./engine/store-options.ts";
 
-export interface SessioncastDriverOptions extends SharedOptions, Pick<StoreOptions, "idleMs"> {
-  /** Seconds from an item's last write until it expires. Without it, `idleMs` applies. */
+export interface SessioncastDriverOptions extends SharedOptions {
+  /** Seconds from an item's last write until it expires. */
   readonly ttl?: number | undefined;
+  /** The idle timeout of an item without a `ttl`. By default such an item does not expire. */
+  readonly idleMs?: Duration | undefined;
   /**
-   * Whether a removed key can be written again. By default each key can, unless it looks like the id
-   * of a session, so that a slow request cannot undo a logout.
+   * With false, a removed key cannot be written again, so that a slow request cannot undo a logout.
+   * That suits only a storage whose keys are all random session ids.
    */
   readonly reuseKeys?: boolean | undefined;
 }
@@ -31,17 +31,17 @@ export interface SessioncastDriver {
 const place = "the driver for unstorage";
 const droppedWarning =
   `${place} has dropped a write to a removed key, so that a slow request cannot undo a logout: ` +
-  "if these keys are not ids of sessions, set reuseKeys to true";
+  "if these keys are not ids of sessions, remove reuseKeys: false";
 
 /** Returns an unstorage driver, which Astro and Nuxt can use for their sessions. */
 export function sessioncastDriver(options: SessioncastDriverOptions = {}): SessioncastDriver {
+  const { prefix, idleMs, ttl, reuseKeys = true } = options ?? {};
+  const defaults = { prefix: prefix ?? "unstorage:", idleMs: idleMs ?? 0 };
   // Nitro also passes the name under which it has loaded the driver.
-  const withPrefix = { ...options, driver: undefined, prefix: options?.prefix ?? "unstorage:" };
-  const engine = sharedEngine(place, withPrefix, ["idleMs", "ttl", "reuseKeys"]);
-  const { ttl, reuseKeys } = options ?? {};
+  const settings = { ...options, ...defaults, driver: undefined };
+  const engine = sharedEngine(place, settings, ["idleMs", "ttl", "reuseKeys"]);
   ttlMsOf(ttl);
-  if (reuseKeys !== undefined && typeof reuseKeys !== "boolean")
-    throw wrongOption("reuseKeys", reuseKeys, "true or false");
+  if (typeof reuseKeys !== "boolean") throw wrongOption("reuseKeys", reuseKeys, "true or false");
   const items = new KeyValues(engine, engine.idleMs);
   // Astro copies the driver's properties, so it cannot be an instance of a class.
   return {
@@ -51,10 +51,7 @@ export function sessioncastDriver(options: SessioncastDriverOptions = {}): Sessi
     hasItem: async (key) => (await items.get(key)) !== null,
     getItem: (key) => items.get(key),
     async setItem(key, value, given) {
-      const how = {
-        ttl: given?.ttl ?? ttl,
-        isRemovalFinal: !(reuseKeys ?? !isSessionKey(String(key))),
-      };
+      const how = { ttl: given?.ttl ?? ttl, isRemovalFinal: !reuseKeys };
       if (!(await items.set(key, value, how))) warnOnce(droppedWarning);
     },
     removeItem: (key) => items.remove(key),

@@ -31,11 +31,6 @@ const { "app/account/page.js": _, ...ofFrameworks } = examplesOf("web-frameworks
 const examples = {
   ...ofFrameworks,
   ...Object.fromEntries(recipeNames.map((name) => [name, recipes[name]])),
-  "storage.js": `import sessioncastDriver from "sessioncast/unstorage";
-    import { createStorage } from "unstorage";
-    export const sessions = createStorage({ driver: sessioncastDriver() });
-    const driver = sessioncastDriver({ prefix: "cache:", reuseKeys: true, ttl: 60 });
-    export const cache = createStorage({ driver });`,
 };
 const standIns = {
   "node_modules/next/headers.js": "exports.cookies = async () => globalThis.nextCookies;",
@@ -175,22 +170,16 @@ test("the configurations of Astro and Nuxt name a driver that keeps items for a 
     ["nuxt", driver, options],
   ]) {
     const open: (config: object) => Driver = (await import(name)).default;
-    await createStorage({ driver: { ...open(config) } }).setItem(key, { user: "ada" });
+    const storage = createStorage({ driver: { ...open(config) } });
+    await storage.setItem(key, { user: "ada" });
     const stored = await (await sidecar.client()).get(`unstorage:${key}`);
     assert.equal(stored?.attributes.value, '{"user":"ada"}');
     assert.equal(Math.round(((stored?.expiresAt ?? 0) - Date.now()) / 86_400_000), 7);
+    // Only Astro's keys are all ids of sessions, whose removal must be final.
+    await storage.removeItem(key);
+    await storage.setItem(key, "again");
+    assert.equal(await storage.getItem(key), key === "astro" ? null : "again");
   }
-});
-
-test("unstorage writes a removed session id again only in the cache", async () => {
-  const { sessions, cache } = await load("storage.js");
-  const id = "7c9e6679-7425-40de-944b-e07fc1f90ae7";
-  for (const storage of [sessions, cache]) {
-    await storage.setItem(id, "first");
-    await storage.removeItem(id);
-    await storage.setItem(id, "second");
-  }
-  assert.deepEqual([await sessions.getItem(id), await cache.getItem(id)], [null, "second"]);
 });
 
 test("Better Auth logs in and out", async () => {

@@ -89,45 +89,36 @@ test("unstorage: a dropped write and wrong options are reported", async (t) => {
   await storage.setItem("key", 1);
   await storage.removeItem("key");
   await storage.setItem("key", 2);
-  assert.match(String(warn.mock.calls[0]?.arguments[0]), /set reuseKeys to true/);
+  assert.match(String(warn.mock.calls[0]?.arguments[0]), /remove reuseKeys: false/);
   sessioncastDriver({ client, driver: "sessioncast/unstorage", base: "shop" } as object);
   assert.match(String(warn.mock.calls[1]?.arguments[0]), /no option "base": use prefix/);
   assert.throws(() => sessioncastDriver({ client, ttl: -1 }), /ttl is -1/);
   assert.throws(() => sessioncastDriver({ client, reuseKeys: "no" as never }), /true or false/);
 });
 
-test("unstorage: a removed key can be written again, unless it is the id of a session", async (t) => {
-  const { storage } = await openStorage(t);
+test("unstorage: a removed key can be written again, unless reuseKeys is false", async (t) => {
+  const { storage, client } = await openStorage(t);
+  const driver = sessioncastDriver({ client, prefix: "sessions:", reuseKeys: false });
+  const sessions = createStorage({ driver });
   t.mock.method(process, "emitWarning", () => {});
-  const [uuid, random] = ["abcdefab-3c1d-4e7a-9b52-0f6d8c2e41a7", "Xq3mT9vL0aZk7RbW_c2e"];
-  const sessions = [
-    uuid,
-    random,
-    `session:${uuid}`,
-    `shop:sess_${random}`,
-    "session:Wxyz_kqmbrt7RpeHadsun",
-    `sessions:${random}`,
-  ];
-  for (const prefix of ["authSession", "sessionId", "session_id", "session:data"])
-    sessions.push(`${prefix}:${uuid}`);
-  const others = [
-    "user:42",
-    "newsletter-subscribers",
-    `user:${uuid}`,
-    `cart-${uuid}`,
-    `user-sessions:${uuid}`,
-    `userSessions:${uuid}`,
-    `possession:${uuid}`,
-    `session:user:${uuid}`,
-    "session:ada",
-    `session:${uuid}:cart`,
-  ];
-  for (const key of [...sessions, ...others]) {
-    await storage.setItem(key, "first");
-    await storage.removeItem(key);
-    await storage.setItem(key, "second");
-    assert.equal(await storage.getItem(key), others.includes(key) ? "second" : null, key);
+  const uuid = "abcdefab-3c1d-4e7a-9b52-0f6d8c2e41a7";
+  for (const key of ["user:42", uuid, `session:${uuid}`, `parked:session:${uuid}`]) {
+    for (const each of [storage, sessions]) {
+      await each.setItem(key, "first");
+      await each.removeItem(key);
+      await each.setItem(key, "second");
+    }
+    assert.deepEqual([await storage.getItem(key), await sessions.getItem(key)], ["second", null]);
   }
+});
+
+test("unstorage: an item without a ttl does not expire, nor one that had an idle timeout", async (t) => {
+  const { storage, client, pass } = await openStorage(t);
+  await createStorage({ driver: sessioncastDriver({ client, idleMs: "1d" }) }).setItem("old", 1);
+  await storage.getItem("old");
+  await storage.setItem("new", 2);
+  pass(400 * 86_400_000);
+  assert.deepEqual([await storage.getItem("old"), await storage.getItem("new")], [1, 2]);
 });
 
 test("unstorage: a driver without a prefix leaves the records of others alone", async (t) => {

@@ -12,13 +12,13 @@ import { act, type Site } from "./framework-sites.ts";
 import type { Adapters } from "./release-adapters.ts";
 import { servePages } from "./web-sites.ts";
 
-/** Uses the storage as Astro does: it draws a new id for a missing session, and at a login. */
+/** Uses the storage as Astro and its guide do: a missing session and a login get a new id. */
 export function serveUnstorage(
   t: TestContext,
   options: SharedOptions,
   older?: Adapters,
 ): Promise<Site> {
-  const driver = (older?.unstorage.default ?? sessioncastDriver)(options);
+  const driver = (older?.unstorage.default ?? sessioncastDriver)({ ...options, reuseKeys: false });
   t.after(() => driver.getInstance().close());
   const storage = createStorage({ driver: { ...driver } });
   return servePages(t, async (path, request, headers, gate) => {
