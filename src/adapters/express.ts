@@ -61,7 +61,7 @@ export class SessioncastStore extends Store {
   constructor(options: ConnectRedisOptions = {}) {
     super();
     const own = fromConnectRedis(options);
-    this.#engine = new SessionEngine(own, this, { wrapSource: withImports(own) });
+    this.#engine = new SessionEngine(own, this, withImports(own));
     this.#touches = !options.disableTouch;
     this.#sessions = new ExpressSessions(this.#engine);
     const [engine, sessions, opened] = [this.#engine, this.#sessions, this.#opened];

@@ -1,5 +1,4 @@
 import { EventEmitter } from "node:events";
-import { decodeInvalidations } from "../local/protocol/event-codec.ts";
 import { Verb } from "../local/protocol/messages.ts";
 import type { MsgpackReader } from "../local/protocol/msgpack-reader.ts";
 import type { MsgpackWriter } from "../local/protocol/msgpack-writer.ts";
@@ -31,11 +30,12 @@ import {
 } from "../local/protocol/request-encoder.ts";
 import type { LockRequest, PlainVerb } from "../local/protocol/requests.ts";
 import { requestAtomically } from "./atomic-request.ts";
+import { type Channel, type ConnectionEvent, openChannel, shareChannel } from "./channel.ts";
 import { Connection, type Encode } from "./connection.ts";
 import { malformedReply } from "./errors.ts";
 import { limits } from "./limits.ts";
 import { acquireLock, type Lock, runLocked } from "./locks.ts";
-import { NearCache, type NearCacheStats } from "./near-cache.ts";
+import type { NearCache, NearCacheStats } from "./near-cache.ts";
 import {
   checkNames,
   clientOptionNames,
@@ -64,7 +64,6 @@ import type {
   WatchOptions,
   WriteResult,
 } from "./options.ts";
-import { trackRequestId } from "./pending-requests.ts";
 import {
   ackRequest,
   destroyAllRequest,
@@ -78,10 +77,10 @@ import {
 } from "./request-arguments.ts";
 import { decodeSession, type Session } from "./session.ts";
 import { parseStamp, stampText } from "./stamp-text.ts";
-import { asOperator, failFast, namesApart, onlyUnprefixed, withKinds } from "./store-switches.ts";
+import { namesApart, onlyUnprefixed, sharesConnection, withKinds } from "./store-switches.ts";
 import { Tokens } from "./tokens.ts";
 import { unpackReport, withLargest } from "./values.ts";
-import { type SessionEvent, type Watch, Watches } from "./watches.ts";
+import type { SessionEvent, Watch } from "./watches.ts";
 
 type EncodeWrite<R> = (writer: MsgpackWriter, requestId: number, request: R) => void;
 
@@ -96,39 +95,23 @@ const getNames = ["atLeast", "mutable"];
  * first attempt fails. The client reconnects automatically.
  */
 export class Client extends EventEmitter<{ connect: []; disconnect: [] }> {
-  readonly #connection: Connection;
+  readonly #channel: Channel;
+  #connection: Connection;
   readonly #timeoutMs: number;
   readonly #near: NearCache | undefined;
-  readonly #watches = new Watches();
   readonly #tokens: Tokens;
   #closing: Promise<void> | undefined;
 
   constructor(options: ClientOptions = {}) {
     super();
-    const { socket, nearCache, tokenPrefix = "token:" } = options;
+    const { tokenPrefix = "token:" } = options;
     const givenMs = options.timeoutMs ?? limits.clientTimeoutMsDefault;
-    const timeoutMs = durationOption("timeoutMs", givenMs, { min: 1, max: limits.timerMsMax });
-    this.#timeoutMs = timeoutMs;
-    this.#near = nearCache && new NearCache(nearCache);
+    this.#timeoutMs = durationOption("timeoutMs", givenMs, { min: 1, max: limits.timerMsMax });
     this.#tokens = new Tokens(this, textOption("tokenPrefix", tokenPrefix));
-    this.#connection = new Connection({
-      path: socket ? textOption("socket", socket) : undefined,
-      timeoutMs,
-      failsFast: Object(options)[failFast],
-      isOperator: Object(options)[asOperator],
-      // The sidecar evicts in another order than the near cache. It tracks twice as many sessions,
-      // so that it rarely forgets one that is still cached.
-      trackCountMax: 2 * (this.#near?.countMax ?? 0),
-      connected: () => {
-        this.#watches.restart(this.#connection);
-        this.#tell("connect");
-      },
-      disconnected: () => {
-        this.#near?.clear();
-        this.#tell("disconnect");
-      },
-      event: (requestId, reader) => this.#onEvent(requestId, reader),
-    });
+    const open = sharesConnection in options ? shareChannel : openChannel;
+    this.#channel = open(options, this.#timeoutMs, this.#tell);
+    this.#connection = this.#channel.connection;
+    this.#near = this.#channel.near;
   }
 
   /** The near cache's statistics, or undefined if the client has no near cache. */
@@ -313,7 +296,10 @@ export class Client extends EventEmitter<{ connect: []; disconnect: [] }> {
    * reconnect the watch resumes, and first reports `missed`.
    */
   async watch(options: WatchOptions, listener: (event: SessionEvent) => void): Promise<Watch> {
-    return this.#watches.add(this.#connection, watchedPrefix(options, listener), listener);
+    const prefix = watchedPrefix(options, listener);
+    const watch = await this.#channel.watches.add(this.#connection, this, prefix, listener);
+    if (this.#closing !== undefined) await watch.close();
+    return watch;
   }
 
   /**
@@ -372,12 +358,16 @@ export class Client extends EventEmitter<{ connect: []; disconnect: [] }> {
   }
 
   /**
-   * Closes the connection, and rejects pending requests with SESSIONCAST_CLOSED. Resolves after
-   * `disconnect` has been emitted. It is safe to call more than once.
+   * Ends the watches, closes the connection unless other stores share it, and then rejects pending
+   * requests with SESSIONCAST_CLOSED. Resolves after `disconnect` has been emitted. It is safe to call
+   * more than once.
    */
   close(): Promise<void> {
     this.#closing ??= new Promise((resolve) => {
-      this.#connection.close();
+      this.#channel.release();
+      // Other clients may go on using the connection.
+      this.#channel.watches.closeAll(this.#connection, this);
+      this.#connection = Connection.closed();
       process.nextTick(resolve);
     });
     return this.#closing;
@@ -460,19 +450,9 @@ export class Client extends EventEmitter<{ connect: []; disconnect: [] }> {
   }
 
   /** Emits after the socket's read has finished, so that a listener's exception reaches the app. */
-  #tell(event: "connect" | "disconnect"): void {
+  readonly #tell = (event: ConnectionEvent): void => {
     process.nextTick(() => this.emit(event));
-  }
-
-  #onEvent(requestId: number, reader: MsgpackReader): void {
-    if (requestId !== trackRequestId) {
-      this.#watches.onEvents(requestId, reader);
-      return;
-    }
-    const ids = decodeInvalidations(reader);
-    if (ids === undefined) this.#near?.clear();
-    else for (const id of ids) this.#near?.drop(id);
-  }
+  };
 }
 
 /** Returns a client that connects on first use, for apps that may start before their sidecar. */

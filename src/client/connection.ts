@@ -137,6 +137,13 @@ export class Connection {
     );
   }
 
+  /** Returns a connection that rejects every request. */
+  static closed(): Connection {
+    const connection = new Connection({ path: "/", timeoutMs: 1 });
+    connection.close();
+    return connection;
+  }
+
   /** Whether the last answer is so old that the near cache may have missed changes. */
   get silent(): boolean {
     return performance.now() - this.#heardMs > limits.nearCacheSilenceMsMax;
@@ -144,6 +151,11 @@ export class Connection {
 
   get isReady(): boolean {
     return this.#link?.stage === "ready";
+  }
+
+  /** Whether no caller waits for an answer or for the connection. */
+  get isIdle(): boolean {
+    return this.#pending.size + this.#waiters.length + this.#postponed.length === 0;
   }
 
   /**

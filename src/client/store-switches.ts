@@ -3,6 +3,9 @@
 /** With this client option, requests fail at once after a timeout, until the sidecar answers again. */
 export const failFast = Symbol.for("sessioncast.failFast");
 
+/** Clients with this option use one connection, if their other options allow that. */
+export const sharesConnection = Symbol.for("sessioncast.sharesConnection");
+
 /** With this client option, `why` ascribes the client's writes to an operator, and not to an app. */
 export const asOperator = Symbol.for("sessioncast.asOperator");
 

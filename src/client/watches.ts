@@ -31,6 +31,8 @@ const typeOf: Readonly<Record<number, SessionEvent["type"]>> = {
 };
 
 interface Watcher {
+  /** The client that has started the watch. */
+  readonly client: object;
   readonly prefix: string;
   readonly listener: (event: SessionEvent) => void;
   /** The id under which its events arrive on the present connection. */
@@ -38,7 +40,7 @@ interface Watcher {
   closed: boolean;
 }
 
-/** The watches of a client, set up again on each new connection. */
+/** The watches of all clients of one connection, set up again after each reconnect. */
 export class Watches {
   readonly #watchers = new Set<Watcher>();
   readonly #byRequest = new Map<number, Watcher>();
@@ -47,14 +49,20 @@ export class Watches {
 
   async add(
     connection: Connection,
+    client: object,
     prefix: string,
     listener: (event: SessionEvent) => void,
   ): Promise<Watch> {
-    const watcher: Watcher = { prefix, listener, requestId: 0, closed: false };
+    const watcher: Watcher = { client, prefix, listener, requestId: 0, closed: false };
     await this.#start(connection, watcher);
     this.#watchers.add(watcher);
     connection.hold();
     return { close: () => this.#close(connection, watcher) };
+  }
+
+  closeAll(connection: Connection, client: object): void {
+    for (const watcher of this.#watchers)
+      if (watcher.client === client) void this.#close(connection, watcher);
   }
 
   /** Sets up all watches on a new connection, and tells each that it may have missed events. */

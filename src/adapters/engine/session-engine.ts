@@ -1,6 +1,7 @@
 import type { EventEmitter } from "node:events";
 import { isDeepStrictEqual } from "node:util";
 import { traceOf } from "../../base/error-trace.ts";
+import type { ConnectionEvent } from "../../client/channel.ts";
 import {
   Client,
   type DestroyAllResult,
@@ -14,6 +15,7 @@ import { type MissedId, type ReplacedId, Rotations } from "../login/rotations.ts
 import { type Ack, ackAll, ackLocal } from "./acks.ts";
 import type { Attribute } from "./attributes.ts";
 import type { Baseline, State } from "./baseline.ts";
+import { listenWeakly } from "./client-events.ts";
 import { type CompanionCookie, Consistency, type Visit } from "./consistency.ts";
 import { endName, isOver } from "./fixed-end.ts";
 import { ignoreOutage } from "./ignored-errors.ts";
@@ -25,7 +27,6 @@ import { RecentOutages } from "./recent-outages.ts";
 import { isNeedlessRenewal } from "./renewal.ts";
 import { OwnSessions, type SessionSource } from "./session-source.ts";
 import { SessionWrites, type Wanted } from "./session-writes.ts";
-import { sharedClient } from "./shared-client.ts";
 import { Snapshot } from "./snapshot.ts";
 import { readStoreOptions, type StoreOptions, type StoreSettings } from "./store-options.ts";
 import { TrackedBaseline } from "./tracked-baseline.ts";
@@ -39,15 +40,6 @@ export type SourceWrapper = (
   own: SessionSource,
   parts: Pick<SessionEngine, "client" | "sessions" | "owners">,
 ) => SessionSource;
-
-interface EngineOptions {
-  /**
-   * Whether the engine uses the one client of its process. It then needs no `close`, so hot reloading
-   * may just drop it: it leaves no listeners on the client, and does not emit `connect` and `disconnect`.
-   */
-  readonly sharesClient?: boolean;
-  readonly wrapSource?: SourceWrapper | undefined;
-}
 
 /** A session after `move`: its last content under the old id, and its baseline under the new one. */
 interface Moved {
@@ -81,19 +73,12 @@ export class SessionEngine {
   readonly #turns = new Turns();
   /** The saves and logouts that wait for other nodes, by session. */
   readonly #unconfirmed = new Map<string, Promise<unknown>>();
-  readonly #onConnect: () => void;
-  readonly #onDisconnect: () => void;
+  readonly #stopListening: () => void;
 
-  constructor(
-    options: StoreOptions,
-    events: EventEmitter,
-    { sharesClient, wrapSource }: EngineOptions = {},
-  ) {
+  constructor(options: StoreOptions, events: EventEmitter, wrapSource?: SourceWrapper) {
     const settings = readStoreOptions(options);
     this.consistency = settings.consistency === "session" ? new Consistency(options) : undefined;
-    const { client, clientOptions } = settings;
-    this.client =
-      client ?? (sharesClient ? sharedClient(clientOptions) : new Client(clientOptions));
+    this.client = settings.client ?? new Client(settings.clientOptions);
     this.ack = settings.consistency === "all" ? ackAll : ackLocal;
     this.sessions = new Namespace(this.client, settings.prefix);
     this.owners = new Owners(settings.owner, this.sessions);
@@ -105,14 +90,7 @@ export class SessionEngine {
     this.#writes = new SessionWrites(this);
     this.#settings = settings;
     this.#events = events;
-    this.#onConnect = () => {
-      this.outages = new RecentOutages();
-      this.#emitOutsideRequest("connect");
-    };
-    this.#onDisconnect = () => this.#emitOutsideRequest("disconnect");
-    if (sharesClient) return;
-    this.client.on("connect", this.#onConnect);
-    this.client.on("disconnect", this.#onDisconnect);
+    this.#stopListening = listenWeakly(this.client, this.#onConnection);
   }
 
   /** Whether saves and logouts wait for other nodes. */
@@ -121,7 +99,8 @@ export class SessionEngine {
   }
 
   /** No error handler can take what a listener throws here, and a sidecar's restart must not end the app. */
-  #emitOutsideRequest(event: "connect" | "disconnect"): void {
+  readonly #onConnection = (event: ConnectionEvent): void => {
+    if (event === "connect") this.outages = new RecentOutages();
     try {
       this.#events.emit(event);
     } catch (error) {
@@ -129,12 +108,11 @@ export class SessionEngine {
         `a listener for the store's "${event}" event must catch its errors: ${traceOf(error)}`,
       );
     }
-  }
+  };
 
   /** Detaches from the client, and closes it unless the app supplied it. */
   async close(): Promise<void> {
-    this.client.off("connect", this.#onConnect);
-    this.client.off("disconnect", this.#onDisconnect);
+    this.#stopListening();
     if (this.#settings.client === undefined) await this.client.close();
   }
 

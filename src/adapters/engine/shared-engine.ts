@@ -3,7 +3,7 @@ import { checkNames, clientOptionNames, wrongOption } from "../../client/option-
 import { SessionEngine } from "./session-engine.ts";
 import { type StoreOptions, storeOptionNames } from "./store-options.ts";
 
-/** The options of all stores that share the connection of their process. */
+/** The options that every store takes. */
 export interface SharedOptions
   extends Pick<
     StoreOptions,
@@ -30,5 +30,5 @@ export function sharedEngine(
   const ofEngine = Object.entries(options).filter(
     ([name]) => names.includes(name) && storeOptionNames.includes(name),
   );
-  return new SessionEngine(Object.fromEntries(ofEngine), events, { sharesClient: true });
+  return new SessionEngine(Object.fromEntries(ofEngine), events);
 }

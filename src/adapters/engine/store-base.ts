@@ -8,8 +8,7 @@ import type { StoreOptions } from "./store-options.ts";
  * What the stores share, apart from that for Express, which must extend express-session's class.
  *
  * A store emits:
- * - `disconnect` and `connect` when the connection to the sidecar is lost and restored, unless all
- *   stores of the process share that connection;
+ * - `disconnect` and `connect` when the connection to the sidecar is lost and restored;
  * - `unavailable` when a request continues without its session;
  * - `dropped` when a request continues although its changes could not be saved;
  * - `behind` when, with `consistency: "session"`, an earlier write did not arrive in time.
@@ -46,10 +45,10 @@ export abstract class StoreBase extends EventEmitter {
   }
 }
 
-/** A store with a connection of its own, as for Fastify and Koa. */
+/** A store that takes all options, as for Fastify and Koa. */
 export abstract class ClosableStore extends StoreBase {
   constructor(options: StoreOptions, wrapSource?: SourceWrapper) {
-    super((events) => new SessionEngine(options, events, { wrapSource }));
+    super((events) => new SessionEngine(options, events, wrapSource));
   }
 
   /** Detaches the store from its client, and closes the client if the store created it. */

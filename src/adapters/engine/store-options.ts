@@ -8,7 +8,7 @@ import {
   warnOnce,
   wrongOption,
 } from "../../client/option-values.ts";
-import { failFast } from "../../client/store-switches.ts";
+import { failFast, sharesConnection } from "../../client/store-switches.ts";
 import { durationMsMax } from "../cookies/cookie-session.ts";
 import { limits } from "../limits.ts";
 import type { ConsistencyOptions } from "./consistency.ts";
@@ -105,7 +105,7 @@ export function readStoreOptions(options: StoreOptions): StoreSettings {
   }
   return {
     client,
-    clientOptions: withPatience(Object.fromEntries(clientOptions)),
+    clientOptions: withPatience(Object.fromEntries([...clientOptions, [sharesConnection, true]])),
     prefix: String(prefix ?? ""),
     // 0 means no limit, which is sent as the longest duration that the sidecar accepts.
     idleMs: durationOption("idleMs", idleMs ?? idleMsDefault) || durationMsMax,

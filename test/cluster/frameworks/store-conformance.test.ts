@@ -241,7 +241,7 @@ test("Better Auth: a counter ends a fixed time after its first call", async (t) 
   assert.equal((await client.get("better-auth:tries"))?.expiresAt, expiresAt);
 });
 
-test("hot reloading of all modules keeps one connection, and adds no listeners", async (t) => {
+test("hot reloading of all modules keeps one connection", async (t) => {
   const require = createRequire(import.meta.url);
   const options = { socket: nodes[0].socket, timeoutMs };
   const reload = () => {
@@ -251,6 +251,7 @@ test("hot reloading of all modules keeps one connection, and adds no listeners",
     const { SessioncastStorage: RouterStorage } = require("sessioncast/react-router");
     const clients: Client[] = [
       new (require("sessioncast/web").SessioncastStore)({ ...options, owner: () => "ada" }).client,
+      new (require("sessioncast/express").SessioncastStore)(options).client,
       new (require("sessioncast/hono").SessioncastStore)(options).client,
       new RouterStorage({ ...options, cookie: createCookie("s") }).client,
       require("sessioncast/unstorage").default(options).getInstance(),
@@ -263,13 +264,7 @@ test("hot reloading of all modules keeps one connection, and adds no listeners",
   const clients = [reload(), reload(), reload()].flat();
   await Promise.all(clients.map((client) => client.ping()));
   assert.equal(await opened(), openedBefore + 1);
-  const [first] = clients;
-  assert(first);
-  assert.deepEqual(first.eventNames(), []);
-  // The client is of the first copy of the modules, and the class of the last.
-  await assert.rejects(first.get(""), require("sessioncast").SessioncastError);
-  await first.close();
-  const [next] = reload();
-  t.after(() => next?.close());
-  await next?.ping();
+  t.after(() => Promise.all(clients.map((client) => client.close())));
+  // The connection is of the first copy of the modules, and the class of the last.
+  await assert.rejects(clients.at(-1)?.get("") as never, require("sessioncast").SessioncastError);
 });

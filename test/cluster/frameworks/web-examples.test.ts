@@ -15,8 +15,8 @@ import { Hono } from "hono";
 import Koa from "koa";
 import { createStaticHandler } from "react-router";
 import { createStorage, type Driver } from "unstorage";
-import { sharedClient } from "../../../src/adapters/engine/shared-client.ts";
 import { SessioncastStore } from "../../../src/adapters/web.ts";
+import { createClient } from "../../../src/client/connect.ts";
 import { CookieJar } from "../../support/frameworks/cookie-jar.ts";
 import { listen } from "../../support/frameworks/framework-sites.ts";
 import { examplesOf } from "../../support/manual-examples.ts";
@@ -60,7 +60,6 @@ before(async () => {
 });
 
 after(async () => {
-  await sharedClient({}).close();
   await cluster.close();
   rmSync(directory, { recursive: true, force: true });
 });
@@ -244,7 +243,7 @@ test("devices are listed without their ids, logged out, and limited", async () =
 
 test("each framework answers 503 without a sidecar", async (t) => {
   const { onHono, as503 } = await load("outages.js");
-  const absent = sharedClient({ socket: join(directory, "none") });
+  const absent = createClient({ socket: join(directory, "none") });
   t.after(() => absent.close());
   const ask = () => absent.get("id").then(() => new Response());
   const [hono, quick] = [onHono(new Hono().get("/", ask)), fastify().get("/", ask)];

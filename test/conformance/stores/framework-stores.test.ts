@@ -204,11 +204,9 @@ for (const framework of [...frameworks, ...webFrameworks]) {
   test(`${name}: without a sidecar a request fails with its code, and recovers`, async (t) => {
     const { site, store, jar, show, visit, ...shop } = await openShop(t, framework);
     const events: string[] = [];
-    // Stores that share their connection leave these events to the client.
-    const source: Pick<typeof store, "on"> = frameworks.includes(framework) ? store : store.client;
-    for (const event of ["connect", "disconnect"]) source.on(event, () => events.push(event));
+    for (const event of ["connect", "disconnect"]) store.on(event, () => events.push(event));
     await visit("/login/ada");
-    const gone = new Promise<void>((resolve) => source.on("disconnect", () => resolve()));
+    const gone = new Promise<void>((resolve) => store.on("disconnect", () => resolve()));
     await shop.sidecarLeaves();
     await gone;
     const { status, body, cookies } = await jar.visit(`${site.origin}/show`);
