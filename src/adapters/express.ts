@@ -36,9 +36,8 @@ type Generate = (request: SessionRequest) => void;
 const sessionLike = reserving(Session.prototype, "id", "req");
 
 /**
- * A store for express-session that keeps sessions in the local sidecar. A request saves only the
- * top-level keys that it changed. Each `session()` middleware needs its own store, but stores can
- * share a client. Without a callback, a method returns a promise. `StoreBase` lists its events.
+ * A store for express-session that keeps sessions in the local sidecar. Each `session()` middleware
+ * needs its own store. Without a callback, a method returns a promise. `StoreBase` lists its events.
  */
 export class SessioncastStore extends Store {
   readonly #engine: SessionEngine;
@@ -100,7 +99,7 @@ export class SessioncastStore extends Store {
   }
 
   /**
-   * Saves the keys that changed since the session was loaded, unless it has been destroyed since.
+   * Saves a session that has changed since it was loaded, unless it has been destroyed since.
    * An object that did not come from this store creates a session, replacing any with the same id.
    */
   set(id: string, session: object, callback?: Callback): Answer {
@@ -151,7 +150,7 @@ export class SessioncastStore extends Store {
     return answer(callback, (done) => super.load<S>(id, done));
   }
 
-  /** Ends a user's sessions on all nodes, apart from the id `except`. Only with `owner` is it `complete`. */
+  /** Ends a user's sessions on all nodes, apart from the id `except`. It needs `owner`. */
   destroyAll(
     owner: OwnerId,
     { except }: { readonly except?: string | undefined } = {},

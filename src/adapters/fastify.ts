@@ -102,8 +102,8 @@ const sessionLike = reserving(
 );
 
 /**
- * A store for `@fastify/session` that keeps sessions in the local sidecar. A request saves only the
- * top-level keys that it changed. With `rolling`, a request without changes only renews the TTL.
+ * A store for `@fastify/session` that keeps sessions in the local sidecar. With
+ * `rolling`, a request without changes only renews the TTL.
  * Without a callback, a method returns a promise. `StoreBase` lists its events.
  */
 export class SessioncastStore extends ClosableStore {
@@ -139,7 +139,7 @@ export class SessioncastStore extends ClosableStore {
   }
 
   /**
-   * Saves the keys that changed since the session was loaded, unless it has been destroyed since.
+   * Saves a session that has changed since it was loaded, unless it has been destroyed since.
    * An object that did not come from this store creates a session, replacing any with the same id.
    */
   set(id: string, session: object, callback?: Callback): Answer {

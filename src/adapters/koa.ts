@@ -58,8 +58,7 @@ const sessionLike = reserving(
 );
 
 /**
- * A store for koa-session that keeps sessions in the local sidecar. A request saves only the
- * top-level keys that it changed. With `rolling`, a request without changes only renews the TTL.
+ * A store for koa-session that keeps sessions in the local sidecar. With `rolling`, a request without changes only renews the TTL.
  * `StoreBase` lists its events.
  */
 export class SessioncastStore extends ClosableStore {
@@ -99,7 +98,7 @@ export class SessioncastStore extends ClosableStore {
   }
 
   /**
-   * Saves the keys that changed since the session was loaded, unless it has been destroyed since.
+   * Saves a session that has changed since it was loaded, unless it has been destroyed since.
    * An object that did not come from this store creates a session, replacing any with the same id.
    */
   async set(
@@ -170,7 +169,7 @@ export class SessioncastStore extends ClosableStore {
     values: object,
   ): void {
     // Without `owner`, a session keeps its values at a change of the user, as in Koa's own stores.
-    if (this.engine.owners.areGuessed || ctx === undefined || state.inheritance !== undefined)
+    if (!this.engine.owners.areNamed || ctx === undefined || state.inheritance !== undefined)
       return;
     const owner = this.engine.owners.of(values);
     if (Object.hasOwn(ctx, "session") || !("session" in ctx)) return;

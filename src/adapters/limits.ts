@@ -1,9 +1,9 @@
 export const limits = {
-  /** The longest id that the client accepts. A test checks that it equals the client's limit. */
+  /** The sidecar's limits for an id or an attribute's name, and for a session. A test compares them. */
   idBytesMax: 255,
-  /** The same for an owner, and for the attributes of one session. */
-  ownerBytesMax: 255,
   attributesPerSessionMax: 256,
+  /** A session with more keys leaves room for its shared attribute, a fixed end and an owner mark. */
+  spareAttributes: 3,
   /** The default of a store's `timeoutMs`. */
   storeTimeoutMsDefault: 5_000,
   /** After this time a held stream sends when a save is confirmed, even if a later one is not. */
@@ -18,6 +18,8 @@ export const limits = {
   secondClickWaitMsMax: 128,
   /** The longest backoff while a read waits for a login to overwrite a save that has crossed it. */
   mixedWaitMsMax: 512,
+  /** How often a change of the user is saved again while saves of the previous user cross it. */
+  userChangeRepeatsMax: 3,
   /** The most ids that one request follows from a replaced id. */
   relatedIdsMax: 32,
   /**

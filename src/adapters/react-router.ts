@@ -1,7 +1,7 @@
 import { isDeepStrictEqual } from "node:util";
 import { assign } from "../base/assign.ts";
 import { invalid } from "../client/errors.ts";
-import { wrongOption } from "../client/option-values.ts";
+import { checkNames, wrongOption } from "../client/option-values.ts";
 import {
   type AnyData,
   engineOf,
@@ -122,10 +122,17 @@ export class SessioncastStorage<Data = AnyData, Flash = Data> extends StoreBase 
     return this.#cookie.serialize("", { ...options, maxAge: undefined, expires: new Date(0) });
   };
 
-  /** Gives the session a new id against session fixation. Call it at login, then commit. */
-  readonly regenerateSession = async (session: Session<Data, Flash>): Promise<void> => {
+  /**
+   * Gives the session a new id against session fixation. Call it at login, then commit. Pass
+   * `keepValues` for a further step of the same login, as the web store's `rotate` does.
+   */
+  readonly regenerateSession = async (
+    session: Session<Data, Flash>,
+    options: { readonly keepValues?: boolean | undefined } = {},
+  ): Promise<void> => {
+    checkNames("regenerateSession()", options, ["keepValues"]);
     const opened = await this.#openedOf(session);
-    await opened.regenerate();
+    await opened.regenerate(options.keepValues === true);
     follow(session as Session, opened);
   };
 

@@ -43,14 +43,18 @@ export interface WebSession<Data extends object = Record<string, unknown>> {
   readonly id: string | undefined;
   /** The session's values. Call `save()` after changing them, unless Hono's middleware does so. */
   readonly data: Partial<Data>;
-  /** Stores the top-level keys of `data` that this request has changed. An empty new session is not stored. */
+  /** Stores `data` if this request has changed it. An empty new session is not stored. */
   save(): Promise<void>;
   /**
-   * Gives the session a new id to prevent session fixation, adds these values and saves. If the
-   * session belonged to another user, that user's data is discarded.
-   * A further step, such as `login({ mfa: true })`, keeps the options of the first.
+   * Gives the session a new id to prevent session fixation, adds these values and saves. A guest's
+   * values stay. Those of an earlier login stay only if `owner` shows that the user is the same.
    */
   login(values: Partial<Data>, options?: LoginOptions): Promise<void>;
+  /**
+   * Like `login`, for a further step of the same login, such as a second factor. The session keeps its
+   * values and the options of its login, unless `owner` shows that the user has changed.
+   */
+  rotate(values?: Partial<Data>, options?: LoginOptions): Promise<void>;
   /** Ends the session, empties `data` and removes the cookie. */
   logout(): Promise<void>;
 }
@@ -64,7 +68,7 @@ export class SessioncastStore<Data extends object = Record<string, unknown>> ext
   /** The session of each response, so that a middleware and a handler share it. */
   readonly #opened = new WeakMap<object, { request: unknown; session: Opening }>();
 
-  constructor(options: SessioncastStoreOptions<NoInfer<Data>> = {}) {
+  constructor(options: SessioncastStoreOptions<NoInfer<Data>>) {
     super(engineOf("new SessioncastStore()", options));
     this.#sessions = new RequestSessions(this.engine, options);
     this.#cookie = new SessionCookie(options.cookie, this.#sessions.idleMsMax);
@@ -142,20 +146,28 @@ class CookieSession implements WebSession {
     }
   }
 
-  async login(values: object, options: LoginOptions = {}): Promise<void> {
+  login(values: object, options: LoginOptions = {}): Promise<void> {
+    return this.#renew("login()", values, options);
+  }
+
+  rotate(values: object = {}, options: LoginOptions = {}): Promise<void> {
+    return this.#renew("rotate()", values, options);
+  }
+
+  async #renew(call: "login()" | "rotate()", values: object, options: LoginOptions): Promise<void> {
     if (typeof values !== "object" || values === null) {
       // The value is not shown: it may be the name of a user.
-      throw invalid("login() takes an object of values, such as { user: id }");
+      throw invalid(`${call} takes an object of values, such as { user: id }`);
     }
-    const session = this.#session;
-    const choice = { ...this.#earlierChoice(values), ...choiceOf(options) };
+    const [session, isFurtherStep] = [this.#session, call === "rotate()"];
+    const choice = { ...this.#earlierChoice(values, isFurtherStep), ...choiceOf(call, options) };
     session.check(values);
     this.#checkWritable();
-    await session.regenerate();
+    await session.regenerate(isFurtherStep);
     session.live(this.#cookie.lifetimeFor(choice));
     // The old id is gone, even if the save fails.
     this.#sendId();
-    session.login(values);
+    session.add(values);
     await session.save();
     this.#sendId();
     this.#cookie.noteLogin();
@@ -163,27 +175,21 @@ class CookieSession implements WebSession {
 
   async logout(): Promise<void> {
     await this.#session.destroy();
-    for (const name of Object.keys(this.data)) delete this.data[name];
+    this.#session.empty();
     this.#cookie.remove(this.#exchange);
   }
 
   /**
-   * Returns the options of an earlier login that still hold. A further step, such as a second
-   * factor, keeps them. A login that names the user again keeps only a shorter lifetime, and another
-   * user starts afresh. Where no user is found, replacing a value counts as naming the user again.
+   * Returns the options of an earlier login that still hold. A further step keeps them. With `owner`, so
+   * does a login that names no user, and one that names the same user keeps only a shorter lifetime.
    */
-  #earlierChoice(values: object): LifetimeChoice {
+  #earlierChoice(values: object, isFurtherStep: boolean): LifetimeChoice {
     const { data, lastOwner, lifetime } = this.#session;
-    const { choice } = lifetime;
-    if (choice === undefined) return {};
-    const { owners } = this.#sessions.engine;
+    const [{ choice }, { owners }] = [lifetime, this.#sessions.engine];
+    if (choice === undefined || (!owners.areNamed && !isFurtherStep)) return {};
     const owner = owners.of({ ...data, ...values });
-    if (owner && lastOwner === undefined) return choice;
-    if ((owner && owner !== lastOwner) || this.#session.isOtherLogin(values)) return {};
-    const isAgain =
-      owner === null && owners.areGuessed
-        ? Object.keys(values).some((name) => Object.hasOwn(data, name))
-        : owners.isNamedIn(values);
+    if (owner && owner !== lastOwner) return lastOwner === undefined ? choice : {};
+    const isAgain = !isFurtherStep && owners.isNamedIn(values);
     return isAgain && this.#cookie.isLonger(choice) ? {} : choice;
   }
 

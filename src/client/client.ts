@@ -1,5 +1,5 @@
 import { EventEmitter } from "node:events";
-import { Verb } from "../local/protocol/messages.ts";
+import { ErrorCode, Verb } from "../local/protocol/messages.ts";
 import type { MsgpackReader } from "../local/protocol/msgpack-reader.ts";
 import type { MsgpackWriter } from "../local/protocol/msgpack-writer.ts";
 import {
@@ -32,7 +32,7 @@ import type { LockRequest, PlainVerb } from "../local/protocol/requests.ts";
 import { requestAtomically } from "./atomic-request.ts";
 import { type Channel, type ConnectionEvent, openChannel, shareChannel } from "./channel.ts";
 import { Connection, type Encode } from "./connection.ts";
-import { malformedReply } from "./errors.ts";
+import { malformedReply, SessioncastError } from "./errors.ts";
 import { limits } from "./limits.ts";
 import { acquireLock, type Lock, runLocked } from "./locks.ts";
 import type { NearCache, NearCacheStats } from "./near-cache.ts";
@@ -383,6 +383,8 @@ export class Client extends EventEmitter<{ connect: []; disconnect: [] }> {
     session: { readonly id: string; readonly attributes: object; readonly options: CreateOptions },
   ): Promise<WriteResult> {
     const store = storeRequest(verb, session, this.#timeoutMs);
+    if (store.update !== undefined && !this.#connection.hasUpdate)
+      throw new SessioncastError(ErrorCode.protocol, "this sidecar lacks the option update");
     return this.#write([store.id], encodeStore, store, store.attributes);
   }
 

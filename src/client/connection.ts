@@ -4,7 +4,7 @@ import { showValue } from "../base/shown-text.ts";
 import { expandPath, pathFault } from "../files/typed-path.ts";
 import { FrameSplitter } from "../local/protocol/framing.ts";
 import { limits as frameLimits } from "../local/protocol/limits.ts";
-import { operatorFeature, Verb } from "../local/protocol/messages.ts";
+import { operatorFeature, updateFeature, Verb } from "../local/protocol/messages.ts";
 import { MsgpackReader } from "../local/protocol/msgpack-reader.ts";
 import { MsgpackWriter } from "../local/protocol/msgpack-writer.ts";
 import {
@@ -110,6 +110,8 @@ export class Connection {
   readonly #postponed: (() => void)[] = [];
   /** Until then, a socket that accepts but does not greet is assumed to be held for a restart. */
   #restartUntilMs = 0;
+  /** Whether the sidecar has the option `update`. Before the first greeting it is assumed. */
+  hasUpdate = true;
   #link: Link | undefined;
   /** Set while requests fail at once; see `failsFast`. */
   #stallError: (() => SessioncastError) | undefined;
@@ -484,6 +486,7 @@ export class Connection {
       return;
     }
     const features: unknown[] = Array.isArray(greeting?.features) ? greeting.features : [];
+    this.hasUpdate = features.includes(updateFeature);
     if (this.#options.isOperator && features.includes(operatorFeature)) {
       // This precedes the requests that wait. Its reply is ignored, like that to tracking.
       const writer = new MsgpackWriter();

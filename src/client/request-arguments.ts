@@ -25,6 +25,7 @@ import type {
   WatchOptions,
 } from "./options.ts";
 import { parseStamp } from "./stamp-text.ts";
+import { asUpdate } from "./store-switches.ts";
 import { packAttributes, requireName } from "./values.ts";
 
 /** Validates the arguments of the client's methods, and converts them to requests. */
@@ -53,6 +54,7 @@ export function storeRequest(
     attributes: packAttributes(attributes).attributes,
     lifetime: lifetimeOf(options),
     owner: options.owner,
+    update: Object(options)[asUpdate],
     atomic,
     ack: atomic ? undefined : ackOf(options, clientTimeoutMs),
   };

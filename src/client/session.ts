@@ -23,11 +23,11 @@ export function decodeSession(
   prefixApart?: string,
 ): Session | undefined {
   const attributes: Record<string, unknown> = {};
-  const apart: string[] = [];
+  const apart = prefixApart === undefined ? undefined : new Map<string, unknown>();
   const reply = decodeGetReply(reader, (name, buffer, start, end) => {
-    if (prefixApart !== undefined && name.startsWith(prefixApart)) return void apart.push(name);
     const value = unpackValue(name, buffer, start, end);
-    if (name === "__proto__") assign(attributes, name, value);
+    if (prefixApart !== undefined && name.startsWith(prefixApart)) apart?.set(name, value);
+    else if (name === "__proto__") assign(attributes, name, value);
     else attributes[name] = value;
   });
   if (reply === undefined) return undefined;

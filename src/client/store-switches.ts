@@ -12,11 +12,17 @@ export const asOperator = Symbol.for("sessioncast.asOperator");
 /** With this option, `list` adds `isKey` to each entry. */
 export const withKinds = Symbol.for("sessioncast.withKinds");
 
+/**
+ * This option of `set` is an `Update` of the local protocol: the call replaces only a live session, with
+ * its owner. A sidecar of 0.11.0 cannot do that, so the call rejects with SESSIONCAST_PROTOCOL.
+ */
+export const asUpdate = Symbol.for("sessioncast.asUpdate");
+
 /** With this argument, `count` covers the stores without a prefix. A sidecar of 0.10.0 refuses that. */
 export const onlyUnprefixed = Symbol.for("sessioncast.onlyUnprefixed");
 
 /**
- * This option of `get` is a prefix. The names of attributes that begin with it are listed under the same
+ * This option of `get` is a prefix. The attributes whose names begin with it are in a Map under the same
  * symbol in the session, and not in `attributes`. A name that differs for each user would otherwise make
  * V8 give each session's object a shape of its own. A near cache ignores the option.
  */

@@ -84,6 +84,8 @@ export function sessionService(
       written(replica.sessions.create(id, attributes, lifetime, clock.now())),
     set: (id, attributes, lifetime) =>
       written(replica.sessions.set(id, attributes, lifetime, clock.now())),
+    update: (id, attributes, lifetime, update) =>
+      written(replica.sessions.update(id, attributes, lifetime, update, clock.now())),
     patch: (id, set, unset, ifStamp) =>
       written(replica.sessions.patch(id, set, unset, clock.now(), ifStamp)),
     touch: (id, idleMs) => written(replica.sessions.touch(id, idleMs, clock.now())),

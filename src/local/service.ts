@@ -10,6 +10,7 @@ import type {
   NamedValue,
   PackedView,
   SessionView,
+  Update,
   WriteOutcome,
 } from "../core/commands/commands.ts";
 import type { Discard, Edit, Held } from "../core/commands/key-commands.ts";
@@ -81,6 +82,13 @@ export interface SessionService {
    * destroyed session stays destroyed (`applied: false`), so a slow request cannot undo a logout.
    */
   set(id: string, attributes: readonly NamedValue[], lifetime: Lifetime): WriteOutcome;
+  /** Replaces the attributes and the owner of a live session; `applied: false`: there is none. */
+  update(
+    id: string,
+    attributes: readonly NamedValue[],
+    lifetime: Lifetime,
+    update: Update,
+  ): WriteOutcome;
   /**
    * Changes some attributes of a live session; `applied: false`: there is none. Refused with
    * `changed` if `ifStamp` is given and is not the stamp that `get` shows.

@@ -24,7 +24,7 @@ export const notePrefix = "sessioncast.replaced:";
 /** The stores mark each save with an attribute of this prefix, which stands for the session's user. */
 export const ownerMarkPrefix = "sessioncast.savedBy:";
 
-/** The text in the mark of a store that only guesses the user. Any other mark holds `true`. */
+/** Stored sessions have this text in their mark if a store has guessed the user. Any other mark holds `true`. */
 export const guessedMarkText = "guess";
 
 export function isNote(id: string): boolean {

@@ -150,6 +150,10 @@ export const requests: readonly Write[] = [
   (writer) => encodeLock(writer, 25, { verb: Verb.extendLock, id: "s-3", holder: "me", ttlMs: 0 }),
   (writer) =>
     encodePatch(writer, 26, { id: "s-1", set: [], unset: [], ifStamp: stamp, atomic: true }),
+  (writer) => {
+    const update = { ifMark: "sessioncast.savedBy:" };
+    encodeStore(writer, 47, { verb: Verb.set, id: "s-1", attributes: [], lifetime, update });
+  },
   (writer) => encodeTake(writer, 27, "s-1"),
   (writer) => encodeDestroy(writer, 28, { id: "__proto__", ack: ackAll }),
   (writer) => encodeWhyOwner(writer, 40, "ada"),

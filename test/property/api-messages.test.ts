@@ -239,6 +239,16 @@ test("lists, options, watches and the remaining messages round-trip", async () =
         ifStamp,
         ack,
       });
+      const lifetime = { idleMs: limit, absoluteMs: undefined };
+      const update = {
+        verb: Verb.set,
+        id,
+        attributes: [],
+        lifetime,
+        ack,
+        update: { ifMark: owner },
+      };
+      both((writer) => encodeStore(writer, requestId, update), { requestId, ...update });
       const all = { owner: id, except: owner };
       both((writer) => encodeDestroyAll(writer, requestId, all), {
         requestId,

@@ -68,7 +68,8 @@ export class CookieSessions {
     const owner = engine.owners.toSave(snapshot, session);
     // An object that no framework has made has an id of the app's choice, which may be in use.
     const replacesAll = state === "absent" && !("regenerate" in session);
-    await engine.save(baseline, { attributes, idleMs, owner, isWhole, replacesAll, repeatsCookie });
+    const wanted = { attributes, idleMs, owner, isWhole, replacesAll, repeatsCookie };
+    await engine.save(baseline, { ...wanted, holdsCookie: true });
   }
 
   protected attributesOf(session: object): Map<string, Attribute> {

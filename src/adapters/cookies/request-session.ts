@@ -2,6 +2,7 @@ import { randomBytes } from "node:crypto";
 import type { EventEmitter } from "node:events";
 import { assign } from "../../base/assign.ts";
 import type { Session } from "../../client/connect.ts";
+import { invalid } from "../../client/errors.ts";
 import {
   type Attribute,
   attributesOf,
@@ -12,7 +13,7 @@ import {
 import type { Baseline } from "../engine/baseline.ts";
 import { endName, endOf } from "../engine/fixed-end.ts";
 import { markName } from "../engine/namespace.ts";
-import { isOtherUsualOwner, type OwnerId } from "../engine/owner-id.ts";
+import type { OwnerId } from "../engine/owner-id.ts";
 import { isNeedlessRenewal } from "../engine/renewal.ts";
 import type { SessionEngine } from "../engine/session-engine.ts";
 import { type SharedOptions, sharedEngine } from "../engine/shared-engine.ts";
@@ -22,11 +23,11 @@ import { limits } from "../limits.ts";
 import { afterFirstLogin, digestsOf, guestValuesFor } from "../login/double-click.ts";
 import {
   formerOwnerName,
+  formerOwnerOf,
   guestValuesName,
   Inheritance,
   lastOwnerOf,
 } from "../login/inheritance.ts";
-import { judgeLogin, type Login, loginKeyName } from "../login/login-key.ts";
 import { digestOf } from "../login/rotations.ts";
 import { asDuration, durationMsMax } from "./cookie-session.ts";
 
@@ -39,10 +40,9 @@ type OwnerOf<Values> = { of(data: Values): OwnerId | null | undefined }["of"];
 export interface RequestSessionOptions<Values = AnyData>
   extends SharedOptions,
     Pick<StoreOptions, "idleMs" | "onUnavailable" | "merge" | "loginGraceMs"> {
-  /**
-   * Returns the id of a session's user, or nothing for a guest. Without it, the store looks at
-   * `passport.user`, `userId` and `user`, and `destroyAll` cannot promise to find all sessions.
-   */
+  /** Keeps this app's sessions apart from those of other apps, whose cookies it would accept. */
+  readonly prefix: string;
+  /** Returns the id of a session's user, or nothing for a guest. Without it, the store knows no user. */
   readonly owner?: OwnerOf<string extends keyof Values ? AnyData : Partial<Values>> | undefined;
 }
 
@@ -66,10 +66,15 @@ type Data = Record<string, unknown>;
 const idBytes = 24;
 const idleName = "sessioncast.idle";
 const choiceName = "sessioncast.lifetime";
+/** Without `owner`, only this attribute shows that a session has never had a login. See `tagOf`. */
+const guestName = "sessioncast.guest";
+/** No store writes this attribute, but stored sessions have it. */
+const loginKeyName = "sessioncast.loginKey";
 const ownNames = [
   endName,
   idleName,
   choiceName,
+  guestName,
   loginKeyName,
   formerOwnerName,
   guestValuesName,
@@ -80,6 +85,12 @@ const reserved = reserving(null, "__proto__", ...ownNames);
 
 /** `place` names the store in messages. */
 export function engineOf(place: string, options: RequestSessionOptions<never>) {
+  if ((options?.prefix ?? undefined) === undefined) {
+    throw invalid(
+      `${place} needs a prefix, or it would accept the cookies of other apps: add prefix: "shop:", ` +
+        'with the name of your app. If the app already has sessions, keep them with prefix: ""',
+    );
+  }
   const names = ["idleMs", "onUnavailable", "owner", "merge", "loginGraceMs", "cookie"];
   return (events: EventEmitter) => sharedEngine(place, options as StoreOptions, names, events);
 }
@@ -116,16 +127,18 @@ export class RequestSessions {
       const { session: data, attributes } = withAttributes(loaded.attributes, reserved);
       const lifetime = lifetimeOf(loaded, id);
       const idleMs = this.idleMsOf(lifetime);
-      const loginKey = loginKeyOf(loaded);
-      if (loginKey !== undefined) attributes.set(loginKeyName, loginKey);
+      const { owners } = engine;
+      const guestTag = owners.areNamed ? undefined : loaded.attributes[guestName];
+      if (guestTag !== undefined && guestTag === tagOf(id)) attributes.set(guestName, guestTag);
       const baseline = engine.baselineOf(
         id,
         loaded,
         withLifetime(attributes, lifetime, id),
         idleMs,
       );
-      const owner = engine.owners.of(data);
-      const lastOwner = lastOwnerOf(loaded, owner);
+      const owner = owners.areNamed ? owners.of(data) : undefined;
+      // A store without `owner` only passes on the former user that another store has noted.
+      const lastOwner = owners.areNamed ? lastOwnerOf(loaded, owner) : formerOwnerOf(loaded);
       await engine.touch(baseline, Math.max(1, idleMs));
       return new RequestSession(this, {
         named,
@@ -134,7 +147,6 @@ export class RequestSessions {
         lifetime,
         owner,
         lastOwner,
-        loginKey,
       });
     }
     return new RequestSession(this, found);
@@ -156,7 +168,6 @@ interface Opened {
   readonly lifetime?: Lifetime;
   readonly owner?: Owner | undefined;
   readonly lastOwner?: string | undefined;
-  readonly loginKey?: string | undefined;
 }
 
 /** A login that has found its session gone, because a logout or another login came first. */
@@ -164,6 +175,8 @@ interface LateLogin {
   readonly id: string;
   /** The values that the request had loaded, if they were a guest's. */
   readonly loaded: Data | undefined;
+  /** Whether the app has called it a further step of the session's login. */
+  readonly isFurtherStep: boolean;
 }
 
 /** The session of one request. */
@@ -172,10 +185,9 @@ export class RequestSession {
   readonly #sessions: RequestSessions;
   #inheritance: Inheritance;
   #late: LateLogin | undefined;
-  #loginKey: string | undefined;
-  /** Whether this request has asked for a new id. */
-  #isLogin = false;
-  /** Whether `login` has dropped another user's values, and no save has followed yet. */
+  /** Whether the session has never had a login. Only a store without `owner` goes by that. */
+  #isGuest: boolean;
+  /** Whether a login has dropped the values of an earlier one, and no save has followed yet. */
   #isHandedOver = false;
   #named: readonly string[];
   #baseline: Baseline | undefined;
@@ -183,12 +195,12 @@ export class RequestSession {
   #idleMs: number;
 
   constructor(sessions: RequestSessions, opened: Opened) {
-    const { named, baseline, data = {}, lifetime = {}, owner, lastOwner, loginKey } = opened;
+    const { named, baseline, data = {}, lifetime = {}, owner, lastOwner } = opened;
     this.data = data;
     this.#sessions = sessions;
     this.#inheritance = new Inheritance(baseline, lastOwner, owner);
     if (baseline?.wasStored) this.#inheritance.watch(data);
-    this.#loginKey = loginKey;
+    this.#isGuest = !baseline?.wasStored || baseline.snapshot.has(guestName);
     this.#named = named;
     this.#baseline = baseline;
     this.#lifetime = lifetime;
@@ -229,33 +241,10 @@ export class RequestSession {
     this.#idleMs = this.#sessions.idleMsOf(lifetime);
   }
 
-  /** Whether a login with these values is another user's, as far as a store without `owner` can tell. */
-  isOtherLogin(values: object): boolean {
-    return this.#judge(values)?.isOtherUser === true;
-  }
-
   /** Adds the values of a login. Call it after `regenerate`. */
-  login(values: object): void {
-    const { isOtherUser, loginKey } = this.#judge(values) ?? { loginKey: this.#loginKey };
-    this.#loginKey = loginKey;
+  add(values: object): void {
     // Unlike an assignment, this leaves the prototype alone if the values come from parsed JSON.
     Object.defineProperties(this.data, Object.getOwnPropertyDescriptors({ ...values }));
-    if (!isOtherUser) return;
-    this.#inheritance.strip(this.data);
-    this.#isHandedOver = true;
-  }
-
-  /** Returns undefined if the `owner` option tells the users apart. */
-  #judge(values: object): Login | undefined {
-    const { owners } = this.#sessions.engine;
-    if (!owners.areGuessed) return undefined;
-    const [loginKey, given] = [this.#loginKey, { ...values }];
-    if (!owners.isNamedIn({ ...this.data, ...given }))
-      return judgeLogin(loginKey, this.data, given);
-    return {
-      isOtherUser: isOtherUsualOwner(this.#baseline?.snapshot.values ?? {}, given),
-      loginKey,
-    };
   }
 
   /** Throws if these values could not be stored. */
@@ -280,17 +269,14 @@ export class RequestSession {
     const baseline = this.#baseline;
     const owner = engine.owners.toSave(baseline.snapshot, this.data);
     const user = engine.owners.of(this.data);
-    // A guessed user may be any value that changes, so only a login drops values for it.
-    const mayHandOver = this.#isLogin || !engine.owners.areGuessed;
-    const isWhole =
-      (mayHandOver && this.#inheritance.handOver(this.data, user)) || this.#isHandedOver;
+    const isWhole = this.#inheritance.handOver(this.data, user) || this.#isHandedOver;
     const attributes = withLifetime(
       attributesOf(this.data, reserved),
       baseline.isUnsaved ? {} : this.#lifetime,
       baseline.id,
     );
-    if (this.#loginKey !== undefined && !baseline.isUnsaved)
-      attributes.set(loginKeyName, this.#loginKey);
+    if (this.#isGuest && !engine.owners.areNamed && !baseline.isUnsaved)
+      attributes.set(guestName, tagOf(baseline.id));
     const { set, unset } = baseline.snapshot.changesTo(attributes);
     const [idleMs, inheritance] = [this.#idleMs, (owner ?? user) ? undefined : this.#inheritance];
     await engine.save(baseline, { attributes, idleMs, owner, inheritance, isWhole });
@@ -299,50 +285,56 @@ export class RequestSession {
   }
 
   /**
-   * Moves the session to a new id. If a logout or another login has come first, only the values that
-   * this request has assigned stay, so that an old cookie cannot carry its user into a new session.
+   * Moves the session to a new id, for a login or a further step of one. Without `owner`, a second login
+   * may be anybody's, so it keeps only the values that this request has assigned. So does a call that a
+   * logout or another login has overtaken, so that an old cookie cannot carry its user into a new session.
    */
-  async regenerate(): Promise<void> {
+  async regenerate(isFurtherStep: boolean): Promise<void> {
     const { engine } = this.#sessions;
-    this.#isLogin = true;
+    const { owners } = engine;
     const [sent = "", newId] = [this.#named[0], randomId()];
     const old = this.#baseline ?? engine.emptyBaseline(sent, "absent");
-    const userOf = (stored: Session) =>
-      engine.owners.of(withAttributes(stored.attributes, reserved).session);
+    const wasGuest = owners.areNamed ? this.lastOwner === undefined : this.#isGuest;
     const isGuest = (stored: Session) =>
-      userOf(stored) === null &&
-      lastOwnerOf(stored, null) === undefined &&
-      loginKeyOf(stored) === undefined;
+      owners.areNamed &&
+      lastOwnerOf(stored, owners.of(withAttributes(stored.attributes, reserved).session)) ===
+        undefined;
     const digests = (stored: Session) => (isGuest(stored) ? digestsOf(stored) : []);
     const moved = old.wasStored && (await engine.move(old, newId, digests));
+    this.#isGuest = false;
     if (moved) {
       this.#named = this.#named.filter((id) => id !== old.id);
       const { stored, baseline } = moved;
       this.#baseline = baseline;
-      // A guess is compared with a guess: the stored owner may be outdated, or follow another rule.
-      const guess = engine.owners.areGuessed ? userOf(stored) : undefined;
-      this.#inheritance.lastOwner = lastOwnerOf(stored, guess) ?? this.lastOwner;
-      this.#loginKey = loginKeyOf(stored) ?? this.#loginKey;
-      if (!isGuest(stored)) return;
-      // A login is saved whole, so it must hold what the guest's parallel requests have saved.
-      const { session: values, attributes } = withAttributes(stored.attributes, reserved);
-      const { set, unset } = old.snapshot.changesTo(attributes);
-      for (const name of [...set.keys(), ...unset]) {
-        if (name in reserved || !this.#inheritance.isAsLoaded(this.data, name)) continue;
-        if (set.has(name)) assign(this.data, name, values[name]);
-        else delete this.data[name];
+      if (owners.areNamed) {
+        this.#inheritance.lastOwner = lastOwnerOf(stored, undefined) ?? this.lastOwner;
+        if (engine.merges && isGuest(stored)) this.#mergeParallelSaves(old, stored);
+      } else if (!wasGuest && !isFurtherStep) {
+        this.#inheritance.strip(this.data);
+        this.#isHandedOver = true;
       }
       return;
     }
-    const wasGuest = old.wasStored && (this.lastOwner ?? this.#loginKey) === undefined;
     const late = this.#late;
     await this.#end((id) => engine.destroy(id));
     const loaded = this.#inheritance.strip(this.data);
     this.#inheritance = new Inheritance();
     if (old.id === "") return;
-    this.#late = late ?? { id: old.id, loaded: wasGuest ? loaded : undefined };
+    const first = { id: old.id, loaded: old.wasStored && wasGuest ? loaded : undefined };
+    this.#late = { ...(late ?? first), isFurtherStep };
     this.#named = [this.#late.id];
     this.#baseline = engine.successorOf(old, newId);
+  }
+
+  /** A change of the user is saved whole, so it must hold what the guest's parallel requests have saved. */
+  #mergeParallelSaves({ snapshot }: Baseline, stored: Session): void {
+    const { session: values, attributes } = withAttributes(stored.attributes, reserved);
+    const { set, unset } = snapshot.changesTo(attributes);
+    for (const name of [...set.keys(), ...unset]) {
+      if (name in reserved || !this.#inheritance.isAsLoaded(this.data, name)) continue;
+      if (set.has(name)) assign(this.data, name, values[name]);
+      else delete this.data[name];
+    }
   }
 
   /** Ends the session. A later save starts a new one. */
@@ -351,41 +343,42 @@ export class RequestSession {
     this.#inheritance = new Inheritance();
   }
 
+  /** Removes all values after `destroy`, so that the new session is a guest's. */
+  empty(): void {
+    for (const name of Object.keys(this.data)) delete this.data[name];
+    this.#isGuest = true;
+  }
+
   async #end(end: (id: string) => Promise<unknown>): Promise<void> {
     await Promise.all([...new Set([...this.#named, this.id ?? []].flat())].map(end));
     this.#named = [];
     this.#baseline = undefined;
     this.#late = undefined;
-    this.#loginKey = undefined;
     this.live({});
   }
 
   /**
-   * Returns whether a late login may store its session yet. A late login without a user must not,
-   * if its cookie would replace that of a login with a user.
+   * Returns whether a late login may store its session yet. It must not if it lacks a user, and its
+   * cookie would replace that of a login with a user. Without `owner`, only a further step surely does.
    */
-  async #admit({ id, loaded }: LateLogin): Promise<boolean> {
+  async #admit({ id, loaded, isFurtherStep }: LateLogin): Promise<boolean> {
     const { engine } = this.#sessions;
     const isWaiting = loaded === undefined && Boolean(engine.owners.of(this.data));
     const graceOf = () => engine.graceOf(id);
     const grace = await (isWaiting ? afterFirstLogin(graceOf) : graceOf());
     if (typeof grace === "string") return true;
     const owner = engine.owners.of(this.data);
-    if (!owner) {
-      const isEmpty = Object.keys(this.data).length === 0;
+    const isEmpty = Object.keys(this.data).length === 0;
+    if (!owner && engine.owners.areNamed)
       return !isEmpty && grace.heirs.every((heir) => heir.owner === undefined);
-    }
+    if (!owner && (isEmpty || isFurtherStep)) return false;
     this.#late = undefined;
-    for (const [name, value] of Object.entries(guestValuesFor(owner, grace, loaded))) {
+    const guestValues = owner ? guestValuesFor(owner, grace, loaded) : (loaded ?? {});
+    for (const [name, value] of Object.entries(guestValues)) {
       if (!Object.hasOwn(this.data, name) && !(name in reserved)) assign(this.data, name, value);
     }
     return true;
   }
-}
-
-function loginKeyOf({ attributes }: Session): string | undefined {
-  const loginKey = attributes[loginKeyName];
-  return typeof loginKey === "string" ? loginKey : undefined;
 }
 
 function lifetimeOf(stored: Session, id: string): Lifetime {
@@ -398,7 +391,7 @@ function lifetimeOf(stored: Session, id: string): Lifetime {
   };
 }
 
-/** Ties a lifetime choice to one id, so that it does not count in a session to which it was copied. */
+/** Ties an attribute to one id, so that it does not count in a session to which it was copied. */
 function tagOf(id: string): string {
   return digestOf(id).slice(0, 8);
 }

@@ -45,11 +45,14 @@ const idleWarning =
   "idleMs to login() to set one, or idleMs: 0 to confirm that there is none";
 
 /** Validates the options of a login, and leaves out those that are not given. */
-export function choiceOf(options: {
-  readonly maxAge?: number | null | undefined;
-  readonly idleMs?: Duration | undefined;
-}): LifetimeChoice {
-  checkNames("login()", options, ["maxAge", "idleMs"]);
+export function choiceOf(
+  call: string,
+  options: {
+    readonly maxAge?: number | null | undefined;
+    readonly idleMs?: Duration | undefined;
+  },
+): LifetimeChoice {
+  checkNames(call, options, ["maxAge", "idleMs"]);
   const { maxAge, idleMs } = options;
   return {
     ...(maxAge !== undefined && {

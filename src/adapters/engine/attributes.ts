@@ -1,6 +1,7 @@
 import { assign } from "../../base/assign.ts";
 import { invalid } from "../../client/errors.ts";
 import { adoptedName, markName } from "./namespace.ts";
+import { withoutOverflow } from "./overflow.ts";
 import { ownerMarkPrefix } from "./owner-marks.ts";
 
 /**
@@ -76,10 +77,11 @@ function capture(make: AttributeMaker, name: string, value: unknown): Attribute 
  * reserves are left out, but stay stored. BigInts become strings, since frameworks fail on them.
  */
 export function withAttributes(
-  stored: Readonly<Record<string, unknown>>,
+  storedAttributes: Readonly<Record<string, unknown>>,
   own: object,
   make: AttributeMaker = attributeOf,
 ): { readonly session: Record<string, unknown>; readonly attributes: Map<string, Attribute> } {
+  const stored = withoutOverflow(storedAttributes);
   const session: Record<string, unknown> = {};
   const attributes = new Map<string, Attribute>();
   for (const name of Object.keys(stored)) {

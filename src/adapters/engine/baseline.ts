@@ -25,8 +25,8 @@ export interface Regeneration {
 }
 
 /**
- * What one request knows of its session: a snapshot of the stored content, and a state. A save sends
- * only what differs from the snapshot. Concurrent requests each have their own baseline.
+ * What one request knows of its session: a snapshot of the stored content, and a state. A save writes
+ * only if the session differs from the snapshot. Concurrent requests each have their own baseline.
  *
  * Only the engine makes and changes a baseline; see `TrackedBaseline`.
  */

@@ -62,7 +62,7 @@ export class KeyValues {
     if (id !== key) attributes.set("key", key);
     if (ttlMs !== undefined) attributes.set(endName, Date.now() + ttlMs);
     const owner = options.owner && engine.sessions.ownerOf(options.owner);
-    const wanted = { attributes, idleMs: ttlMs ?? this.#idleMs, owner, isUnmarked: true };
+    const wanted = { attributes, idleMs: ttlMs ?? this.#idleMs, owner };
     if (await engine.replace(id, wanted)) return true;
     if (options.isRemovalFinal) return false;
     await engine.save(engine.emptyBaseline(id, "absent"), wanted);

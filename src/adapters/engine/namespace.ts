@@ -28,8 +28,8 @@ export const adoptedName = "sessioncast.adopted";
 export const ownCopy = { mutable: true } as const;
 /** How many sessions are read at once. Each may be large. */
 const pageMax = 100;
-/** An id of up to this length always fits, since UTF-8 needs at most three bytes for each unit. */
-const idLengthSure = limits.idBytesMax / 3;
+/** A name of up to this length always fits, since UTF-8 needs at most three bytes for each unit. */
+const nameLengthSure = limits.idBytesMax / 3;
 
 /** The ids of one page of a list. `keys` belong to clients of Redis, and `natives` do not. */
 interface Page {
@@ -50,6 +50,12 @@ interface Selection {
 /** Whether an app has passed nothing in place of an id. Zero is an id. */
 export function isMissing(id: unknown): boolean {
   return !id && id !== 0 && id !== 0n;
+}
+
+/** Whether the sidecar accepts this text as an id, or as the name of an attribute. */
+export function fitsName(text: string): boolean {
+  if (text === "" || !text.isWellFormed()) return false;
+  return text.length <= nameLengthSure || Buffer.byteLength(text) <= limits.idBytesMax;
 }
 
 /** Applies a store's prefix to session ids and owners, and finds the sessions of that store. */
@@ -75,13 +81,7 @@ export class Namespace {
   canHold(id: unknown): id is string {
     if (Array.isArray(id)) warnOnce("a store takes an array as one id: call it once for each id");
     try {
-      const text = this.prefix + id;
-      return (
-        !isMissing(id) &&
-        text !== "" &&
-        text.isWellFormed() &&
-        (text.length <= idLengthSure || Buffer.byteLength(text) <= limits.idBytesMax)
-      );
+      return !isMissing(id) && fitsName(this.prefix + id);
     } catch {
       return false;
     }

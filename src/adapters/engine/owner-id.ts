@@ -29,43 +29,6 @@ export function ownerIn(session: object, owner: (session: object) => unknown): s
   throw wrongOption("the result of owner()", id, `the id of a user, or nothing: ${remedy}`);
 }
 
-/**
- * Looks for the user where apps usually keep it, for a store without `owner`. Returns the id as
- * text, or null. It never throws: a value that it cannot read names nobody.
- */
-export function usualOwnerIn(session: object): string | null {
-  try {
-    const { passport, userId, user } = session as Record<string, unknown>;
-    return idIn(Object(passport).user) ?? idIn(userId) ?? idIn(user);
-  } catch {
-    return null;
-  }
-}
-
-/**
- * Whether a login puts another user into one of the usual places. A look at the session after the
- * login would miss that if the last user is still in a place that comes first.
- */
-export function isOtherUsualOwner(loaded: object, login: object): boolean {
-  const replaced = Object.entries(loaded).filter(([name]) => Object.hasOwn(login, name));
-  const [before, after] = [usualOwnerIn(Object.fromEntries(replaced)), usualOwnerIn(login)];
-  return before !== null && after !== null && after !== before && after !== usualOwnerIn(loaded);
-}
-
-/** Returns the id that a value is or has. Only what JSON keeps counts, as the next request gets that. */
-export function idIn(value: unknown): string | null {
-  const stored = storedFormOf(value);
-  if (typeof stored !== "object" || stored === null) return textOf(stored);
-  const fieldOf = (name: string) =>
-    Object.hasOwn(stored, name) ? textOf(storedFormOf(Reflect.get(stored, name))) : null;
-  return fieldOf("id") ?? fieldOf("_id");
-}
-
-function textOf(value: unknown): string | null {
-  if (typeof value === "string") return value === "" ? null : value.toWellFormed();
-  return Number.isFinite(value) ? String(value) : null;
-}
-
 /** Returns the texts under which an id may be stored: as JSON has it, or as the app's `String(id)`. */
 export function ownerTexts(id: OwnerId): string[] {
   if (isMissing(id)) return [];

@@ -8,7 +8,7 @@ import { limits } from "../limits.ts";
 
 export const ownerMarkPrefix = "sessioncast.savedBy:";
 
-/** The value of a mark if the user is a guess, so that `sessioncast logout` admits what it may miss. */
+/** Stored sessions have this text in their mark if a store has guessed their user. Other marks hold `true`. */
 export const guessedMarkText = "guess";
 
 /** Each save needs its user's mark several times, and a hash costs more than the rest of a small save. */
@@ -27,16 +27,21 @@ export function ownerMarkOf(owner: string | null): string {
 /** The options of `get` for a request's session. They ask for a copy that the app may modify. */
 export const forRequest = { mutable: true, [namesApart]: ownerMarkPrefix } as const;
 
-export function ownerMarksIn(session: Session): string[] {
-  const apart: string[] | undefined = Reflect.get(session, namesApart);
-  return (
-    apart ?? Object.keys(session.attributes).filter((name) => name.startsWith(ownerMarkPrefix))
-  );
+/** Returns the values of a session's marks by name. */
+export function ownerMarksIn(session: Session): ReadonlyMap<string, unknown> {
+  const apart: Map<string, unknown> | undefined = Reflect.get(session, namesApart);
+  const isMark = ([name]: [string, unknown]) => name.startsWith(ownerMarkPrefix);
+  return apart ?? new Map(Object.entries(session.attributes).filter(isMark));
 }
 
-/** Whether two nodes have accepted saves of different users at once, so that their values are mixed. */
+export function hasGuessedOwner(session: Session): boolean {
+  const { owner } = session;
+  return owner !== undefined && ownerMarksIn(session).get(ownerMarkOf(owner)) === guessedMarkText;
+}
+
+/** Whether two nodes have accepted merged saves of different users at once, so that their values are mixed. */
 export function isMixed(session: Session): boolean {
-  return ownerMarksIn(session).length > 1;
+  return ownerMarksIn(session).size > 1;
 }
 
 /** The stamps of sessions that have stayed mixed, as after a partition. Nobody waits for them again. */

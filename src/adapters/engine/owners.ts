@@ -1,35 +1,28 @@
 import { warnOnce } from "../../client/option-values.ts";
-import { limits } from "../limits.ts";
 import { valuesOf } from "./attributes.ts";
 import type { Namespace } from "./namespace.ts";
-import { ownerIn, usualOwnerIn } from "./owner-id.ts";
+import { ownerIn } from "./owner-id.ts";
 import { ownerMarkOf } from "./owner-marks.ts";
 import type { Owner, ReadonlySnapshot } from "./snapshot.ts";
 import type { StoreOptions } from "./store-options.ts";
 
-/**
- * Decides who the user of a session is: by the app's `owner` option, or else by a guess from the
- * usual places. A wrong guess must cost no more than a plain store would, so a guess never makes a
- * save fail, and a session in which it finds nobody is saved as if there were no users.
- */
+/** Decides who the user of a session is. Without the app's `owner` option, no session has a user. */
 export class Owners {
-  /** Whether the app has set no `owner` option. */
-  readonly areGuessed: boolean;
+  /** Whether the app has set the `owner` option. */
+  readonly areNamed: boolean;
   readonly #option: StoreOptions["owner"];
   readonly #sessions: Namespace;
 
   constructor(option: StoreOptions["owner"], sessions: Namespace) {
-    this.areGuessed = option === undefined;
+    this.areNamed = Boolean(option);
     this.#option = option;
     this.#sessions = sessions;
   }
 
   /** Returns the user of a session with the store's prefix, or null if it names nobody. */
   of(session: object): Owner {
-    const id = this.#option === undefined ? usualOwnerIn(session) : ownerIn(session, this.#option);
-    if (id === null) return null;
-    const owner = this.#sessions.ownerOf(id);
-    return this.areGuessed && Buffer.byteLength(owner) > limits.ownerBytesMax ? null : owner;
+    const id = this.#option ? ownerIn(session, this.#option) : null;
+    return id === null ? null : this.#sessions.ownerOf(id);
   }
 
   /** False also if the `owner` option throws, as `data.user.id` does for partial values. */
@@ -41,13 +34,11 @@ export class Owners {
     }
   }
 
-  /** Returns the owner to save a session with, or undefined to leave the stored owner as it is. */
+  /** Returns the owner to save a session with, or undefined without the `owner` option. */
   toSave(snapshot: ReadonlySnapshot, session: object): Owner | undefined {
-    const [owner, stored] = [this.of(session), snapshot.owner];
-    if (!this.areGuessed) return this.#isLost(snapshot, session, owner) ? stored : owner;
-    if (stored === null) return owner ?? undefined;
-    // If this request has kept the user, another program has named the owner, and knows better.
-    return stored && owner !== stored && owner === this.of(snapshot.values) ? undefined : owner;
+    if (!this.areNamed) return undefined;
+    const owner = this.of(session);
+    return this.#isLost(snapshot, session, owner) ? snapshot.owner : owner;
   }
 
   /**
@@ -83,10 +74,5 @@ export class Owners {
     } catch {
       return true;
     }
-  }
-
-  /** Whether the guess has found nobody in this session so far. */
-  isUnclaimed(snapshot: ReadonlySnapshot): boolean {
-    return this.areGuessed && snapshot.ownerMarks.length === 0 && this.of(snapshot.values) === null;
   }
 }

@@ -8,8 +8,8 @@ import {
   isUnavailable,
   type Session,
 } from "../../client/connect.ts";
+import { invalid } from "../../client/errors.ts";
 import { warnOnce } from "../../client/option-values.ts";
-import { limits } from "../limits.ts";
 import { formerOwnerName, guestValuesName } from "../login/inheritance.ts";
 import { type MissedId, type ReplacedId, Rotations } from "../login/rotations.ts";
 import { type Ack, ackAll, ackLocal } from "./acks.ts";
@@ -20,14 +20,15 @@ import { type CompanionCookie, Consistency, type Visit } from "./consistency.ts"
 import { endName, isOver } from "./fixed-end.ts";
 import { ignoreOutage } from "./ignored-errors.ts";
 import { isMissing, markName, Namespace, notePrefix } from "./namespace.ts";
+import { overflowName } from "./overflow.ts";
 import { isOwnerId, type OwnerId, ownerTexts } from "./owner-id.ts";
-import { ownerMarksIn, readRepaired } from "./owner-marks.ts";
+import { hasGuessedOwner, ownerMarksIn, readRepaired } from "./owner-marks.ts";
 import { Owners } from "./owners.ts";
 import { RecentOutages } from "./recent-outages.ts";
 import { isNeedlessRenewal } from "./renewal.ts";
 import { OwnSessions, type SessionSource } from "./session-source.ts";
 import { SessionWrites, type Wanted } from "./session-writes.ts";
-import { Snapshot } from "./snapshot.ts";
+import { Snapshot, unknownOwner } from "./snapshot.ts";
 import { readStoreOptions, type StoreOptions, type StoreSettings } from "./store-options.ts";
 import { TrackedBaseline } from "./tracked-baseline.ts";
 import { Turns } from "./turns.ts";
@@ -47,9 +48,9 @@ interface Moved {
   readonly baseline: Baseline;
 }
 
-const ownerMissingWarning =
-  "destroyAll() may miss sessions, because the store has no owner option: set it to a function that " +
-  "returns the user of a session, such as (session) => session.userId";
+const ownerMissing =
+  "destroyAll() cannot find a user's sessions, because the store has no owner option: set it to a " +
+  "function that returns the user of a session, such as owner: (session) => session.userId";
 
 /**
  * Loads, saves and destroys sessions for the stores of all frameworks, and owns their baselines. It
@@ -170,8 +171,9 @@ export class SessionEngine {
     }
     const snapshot = new Snapshot({
       attributes,
-      owner,
-      ownerMarks: ownerMarksIn(loaded),
+      owner: hasGuessedOwner(loaded) ? unknownOwner : owner,
+      ownerMarks: [...ownerMarksIn(loaded).keys()],
+      hasOverflow: overflowName in stored,
       idleMs,
       expiresAt: loaded.expiresAt,
       isMergeable: this.source.isMergeable(loaded),
@@ -224,13 +226,13 @@ export class SessionEngine {
   }
 
   /**
-   * Stores the attributes that this request has changed. A session that was destroyed meanwhile
+   * Stores a session if this request has changed it. A session that was destroyed meanwhile
    * stays destroyed. Saves of one session run in order, even if the caller does not await them.
    */
-  async save(of: Baseline, given: Wanted): Promise<void> {
+  async save(of: Baseline, wanted: Wanted): Promise<void> {
     const baseline = TrackedBaseline.of(of);
     const { id, state } = baseline;
-    const { attributes } = given;
+    const { attributes } = wanted;
     baseline.wasSaved = true;
     if (isMissing(id)) return warnOnce("a store's set() saves nothing without an id: pass one");
     if (baseline.isUnsaved) {
@@ -238,8 +240,7 @@ export class SessionEngine {
       return;
     }
     if (this.sessions.mark !== undefined) attributes.set(markName, this.sessions.mark);
-    given.inheritance?.record(id, attributes);
-    const wanted = this.#withRoom(given);
+    wanted.inheritance?.record(id, attributes);
     const { saving } = baseline;
     // A creation takes several requests, and so does the save of a session that is not mergeable.
     const isExclusive = state === "absent" || !baseline.snapshot.isMergeable;
@@ -366,34 +367,25 @@ export class SessionEngine {
 
   /** Call this once the request has filled a regenerated session; see `Rotations.conclude`. */
   conclude(baseline: Baseline, values: object): Promise<void> | undefined {
-    // A save reports an `owner` that throws. Here the error page itself may be ending.
-    const ended = this.rotations.conclude(baseline, values, () => this.owners.isNamedIn(values));
+    const ended = this.rotations.conclude(baseline, values, this.owners);
     if (ended !== undefined) void this.#track(baseline.id, ended);
     return ended;
   }
 
   /** Destroys all sessions of a user, apart from the one whose id is `except`. */
   async destroyAll(owner: OwnerId, except: string | undefined): Promise<DestroyAllResult> {
-    const { areGuessed } = this.owners;
-    if (areGuessed) warnOnce(ownerMissingWarning);
+    if (!this.owners.areNamed) throw invalid(ownerMissing);
     const spared = this.sessions.canHold(except) ? except : undefined;
     const { count, stamp, complete } = await this.source.destroyAll(ownerTexts(owner), spared);
     const isUser = count > 0 || isOwnerId(owner);
     if (!isUser) warnOnce("destroyAll() was given no id of a user: pass what owner() returns");
-    return { count, stamp, complete: complete && isUser && !areGuessed };
+    return { count, stamp, complete: complete && isUser };
   }
 
   /** Returns the companion cookie that the response must set, if any. */
   companionCookie(visit: Visit, id: string | undefined): CompanionCookie | undefined {
     const storedId = id === undefined ? undefined : this.sessions.idOf(id);
     return this.consistency?.cookieFor(visit, storedId, Date.now());
-  }
-
-  /** A guessed owner and its mark take two attributes. They give way if the app needs the room. */
-  #withRoom(wanted: Wanted): Wanted {
-    const isFull = wanted.attributes.size > limits.attributesPerSessionMax - 2;
-    if (!isFull || !this.owners.areGuessed || wanted.owner === undefined) return wanted;
-    return { ...wanted, owner: null, isUnmarked: true };
   }
 
   /** Registers a write for `unconfirmed`. The result never rejects, as the caller gets errors. */

@@ -1,4 +1,6 @@
+import { codeOf } from "../../base/error-code.ts";
 import type { Client, WriteResult } from "../../client/connect.ts";
+import { limits } from "../limits.ts";
 import type { Inheritance } from "../login/inheritance.ts";
 import type { Rotations } from "../login/rotations.ts";
 import { type Ack, ackAll, ackLocal } from "./acks.ts";
@@ -7,12 +9,14 @@ import type { Consistency } from "./consistency.ts";
 import { endName } from "./fixed-end.ts";
 import { ignoreConflict, ignoreOutage } from "./ignored-errors.ts";
 import type { Namespace } from "./namespace.ts";
-import { guessedMarkText, isMixed, ownerMarkOf, ownerMarksIn } from "./owner-marks.ts";
+import { fitsAttributes, overflowName, withOverflow } from "./overflow.ts";
+import { isMixed, ownerMarkOf, ownerMarksIn } from "./owner-marks.ts";
 import type { Owners } from "./owners.ts";
 import { isNeedlessRenewal } from "./renewal.ts";
 import type { SessionSource } from "./session-source.ts";
 import type { Changes, Owner, Snapshot } from "./snapshot.ts";
 import type { TrackedBaseline } from "./tracked-baseline.ts";
+import { update } from "./update.ts";
 
 /** How a request wants its session to be stored. */
 export interface Wanted {
@@ -23,12 +27,12 @@ export interface Wanted {
   readonly owner: Owner | undefined;
   /** Given while the session has no user, to record whose values it holds. */
   readonly inheritance?: Inheritance | undefined;
-  /** Whether the attributes also replace what parallel requests have saved. */
+  /** Whether the attributes replace whatever is stored, even if none has changed, or the store merges. */
   readonly isWhole?: boolean | undefined;
   /** Whether a new session also replaces every other that the source has under its id. */
   readonly replacesAll?: boolean;
-  /** Whether the owner gets no mark, so that the saves of two users are not kept apart. */
-  readonly isUnmarked?: boolean;
+  /** Whether the attribute `cookie` is the framework's, and so no value of the app. */
+  readonly holdsCookie?: true;
   /** Whether the response would resend the cookie. Then even a save without changes checks that the session exists. */
   readonly repeatsCookie?: boolean | undefined;
 }
@@ -72,12 +76,10 @@ export class SessionWrites {
     return this.#parts.source.save({ baseline, replacesAll: wanted.replacesAll === true, write });
   }
 
-  /** Stores all attributes of a session. Returns false if it was destroyed, and stays so. */
-  async replace(id: string, wanted: Wanted, ack = this.#ack): Promise<boolean> {
-    const { attributes, idleMs, owner } = wanted;
-    const values = this.#markedValuesOf(attributes, wanted);
-    const options = { idleMs, owner: owner ?? undefined, ...ack };
-    const result = await this.#client.set(this.#sessions.idOf(id), values, options);
+  /** Stores an entry of a key-value store. Returns false if it was destroyed, and stays so. */
+  async replace(id: string, { attributes, idleMs, owner }: Wanted): Promise<boolean> {
+    const options = { idleMs, owner: owner ?? undefined, ...this.#ack };
+    const result = await this.#client.set(this.#sessions.idOf(id), valuesOf(attributes), options);
     return this.#noteWrite(id, result);
   }
 
@@ -115,71 +117,90 @@ export class SessionWrites {
     const { attributes, idleMs, owner } = wanted;
     baseline.note("creating");
     const changes = { set: attributes, unset: [], owner };
-    await this.#send(baseline, wanted, changes, () => this.#create(id, wanted)).catch((error) => {
-      baseline.note("creationFailed");
-      throw error;
-    });
+    await this.#send(baseline, wanted, changes, () => this.#create(baseline, wanted)).catch(
+      (error) => {
+        baseline.note("creationFailed");
+        throw error;
+      },
+    );
     if (regenerated === undefined) return;
     await this.#parts.rotations.succeed(regenerated.from, id, idleMs, regenerated.isReturningUser);
   }
 
-  /** Merges the changes into a stored session if that is safe, and otherwise overwrites the session. */
-  #saveStored(baseline: TrackedBaseline, wanted: Wanted): Promise<void> {
+  /** A save with changes replaces the session, unless the app has asked for merging. */
+  #saveStored(baseline: TrackedBaseline, given: Wanted): Promise<void> {
     const [{ snapshot }, { owners, merges }] = [baseline, this.#parts];
     // `keepAlive` has suspended the session by storing a fixed end, which this save removes.
     if (baseline.state === "suspended") snapshot.add(endName);
     baseline.note("resumed");
-    const changes = snapshot.changesTo(wanted.attributes, wanted.owner);
-    if (wanted.isWhole) return this.#overwrite(baseline, wanted, changes, true);
-    const isNewOwner = !wanted.isUnmarked && owners.isChanged(snapshot, wanted.owner);
-    const canMerge = merges && snapshot.isMergeable;
-    if (isNewOwner && canMerge && owners.isUnclaimed(snapshot))
-      return this.#claim(baseline, wanted, changes);
-    return isNewOwner || (!canMerge && hasValues(changes))
-      ? this.#overwrite(baseline, wanted, changes, isNewOwner)
-      : this.#saveChanges(baseline, wanted, changes);
+    const changes = snapshot.changesTo(given.attributes, given.owner);
+    if (owners.areNamed && (given.isWhole || owners.isChanged(snapshot, given.owner)))
+      return this.#saveForNewUser(baseline, given, changes);
+    if (!given.isWhole && !hasValues(changes, given)) return this.#patch(baseline, given, changes);
+    // A store without `owner` keeps an owner that another program has named, and removes a guess.
+    const owner = owners.areNamed ? given.owner : snapshot.owner || null;
+    const wanted = { ...given, owner };
+    const all = { ...changes, owner: snapshot.isOwnedBy(owner) ? undefined : owner };
+    const canMerge = merges && !given.isWhole && snapshot.isMergeable && !snapshot.hasOverflow;
+    return canMerge && fitsAttributes([...given.attributes.keys(), ...changes.unset])
+      ? this.#patch(baseline, wanted, all)
+      : this.#saveWhole(baseline, wanted, all);
+  }
+
+  /** With `owner`, the sidecar refuses this save if the session has another user by now. */
+  #saveWhole(baseline: TrackedBaseline, wanted: Wanted, changes: Changes): Promise<void> {
+    const ownMark = this.#markOf(wanted);
+    const ifMark = ownMark && (baseline.snapshot.ownerMarks[0] ?? ownMark);
+    const write = () => this.#update(baseline, wanted, this.#ack, ifMark);
+    return this.#send(baseline, wanted, changes, write);
   }
 
   /**
-   * Merges the first user into a session, so that what the guest's parallel requests save stays. If
-   * another login has come first, the sidecar refuses or mixes the two, and this one replaces all.
+   * A node accepts the previous user's saves until it has this save. Once all nodes have it, a save
+   * that has crossed it shows by its mark, and is overwritten.
    */
-  async #claim(baseline: TrackedBaseline, wanted: Wanted, changes: Changes): Promise<void> {
-    await this.#saveChanges(baseline, wanted, changes);
-    if (baseline.isNew) return;
-    const stored = await this.#client.get(this.#sessions.idOf(baseline.id));
-    const { ownerMarks } = baseline.snapshot;
-    if (stored && ownerMarksIn(stored).some((mark) => !ownerMarks.includes(mark)))
-      await this.#overwrite(baseline, wanted, changes, true);
-  }
-
-  #overwrite(
-    baseline: TrackedBaseline,
-    wanted: Wanted,
-    changes: Changes,
-    isNewOwner: boolean,
-  ): Promise<void> {
-    const [{ id }, storedId] = [baseline, this.#sessions.idOf(baseline.id)];
+  #saveForNewUser(baseline: TrackedBaseline, wanted: Wanted, changes: Changes): Promise<void> {
+    const [{ id, snapshot }, ownMark] = [baseline, this.#markOf(wanted)];
+    const [loadedMark] = snapshot.ownerMarks;
+    const isCrossed = async () => {
+      const stored = await this.#client.get(this.#sessions.idOf(id)).catch(ignoreOutage);
+      // A later save of this request may have changed the user again.
+      if (stored === undefined || snapshot.ownerMarks[0] !== ownMark) return false;
+      const [mark = ownMark] = ownerMarksIn(stored).keys();
+      return isMixed(stored) || (mark !== ownMark && mark === (loadedMark ?? mark));
+    };
     return this.#send(baseline, wanted, changes, async () => {
-      const [{ applied: wasLive }, isLive] = await Promise.all([
-        this.#client.touch(storedId),
-        this.replace(id, wanted, isNewOwner ? ackAll : this.#ack),
-      ]);
-      baseline.snapshot.isMergeable = true;
-      // Unlike a patch, a whole save would start an expired session again.
-      if (isLive && !wasLive) await this.destroy(id);
-      if (!isLive || !wasLive) return false;
-      if (changes.owner === null) await this.#disown(id, wanted);
-      if (!isNewOwner || baseline.isNew) return true;
-      // A node accepts the previous user's saves until it has this save. Now all nodes have it, so a
-      // save that has slipped in shows as a second mark, and is overwritten.
-      const stored = await this.#client.get(storedId).catch(ignoreOutage);
-      if (stored === undefined || !isMixed(stored)) return true;
-      return this.replace(id, { ...wanted, attributes: baseline.snapshot.attributes });
+      let isLive = await this.#update(baseline, wanted, ackAll);
+      for (let left = baseline.isNew ? 0 : limits.userChangeRepeatsMax; left > 0; left--) {
+        if (!isLive || !(await isCrossed())) break;
+        isLive = await this.#update(
+          baseline,
+          { ...wanted, attributes: snapshot.attributes },
+          ackAll,
+        );
+      }
+      return isLive;
     });
   }
 
-  async #saveChanges(baseline: TrackedBaseline, wanted: Wanted, changes: Changes): Promise<void> {
+  /** Replaces a live session, and returns whether there is one. */
+  async #update(
+    baseline: TrackedBaseline,
+    wanted: Wanted,
+    ack: Ack,
+    ifMark?: string,
+  ): Promise<boolean> {
+    const [{ id, snapshot }, { idleMs, owner }] = [baseline, wanted];
+    const values = this.#wholeValuesOf(baseline, wanted);
+    const options = { idleMs, owner: owner ?? undefined, ...ack };
+    const result = await update(this.#client, this.#sessions.idOf(id), values, options, ifMark);
+    if (result === undefined) return true;
+    snapshot.isMergeable = true;
+    return this.#noteWrite(id, result);
+  }
+
+  /** Sends only the changed attributes, or a touch if there are none. */
+  async #patch(baseline: TrackedBaseline, wanted: Wanted, changes: Changes): Promise<void> {
     const [{ id, snapshot }, { idleMs, owner }] = [baseline, wanted];
     if (changes.set.size === 0 && changes.unset.length === 0 && changes.owner === undefined) {
       await Promise.all([
@@ -197,7 +218,7 @@ export class SessionWrites {
     // A session that is not mergeable has a deadline, and no idle timeout yet.
     const hasIdleMs = idleMs === snapshot.idleMs && snapshot.isMergeable;
     const ack = isLaterEnd(snapshot, changes) ? ackLocal : this.#ack;
-    await this.#send(baseline, wanted, changes, async () => {
+    const patched = this.#send(baseline, wanted, changes, async () => {
       // A conflict means that the session has another user now, whose whole save wins.
       const patch = this.#client
         .patch(storedId, { set, unset, owner: changes.owner, ...ack })
@@ -207,6 +228,12 @@ export class SessionWrites {
       const result = touch ? (await Promise.all([patch, touch]))[0] : await patch;
       return result === undefined || this.#noteWrite(id, result);
     });
+    // With what parallel requests have added, the session may have too many attributes.
+    await patched.catch((error: unknown) => {
+      if (codeOf(error) !== "SESSIONCAST_TOO_LARGE") throw error;
+      const whole = { ...wanted, owner: owner === undefined ? snapshot.owner || null : owner };
+      return this.#saveWhole(baseline, whole, changes);
+    });
   }
 
   /**
@@ -215,14 +242,14 @@ export class SessionWrites {
    */
   async #send(
     baseline: TrackedBaseline,
-    { idleMs, owner, isUnmarked }: Wanted,
+    wanted: Wanted,
     changes: Changes,
     write: () => Promise<boolean>,
   ): Promise<void> {
-    const { snapshot } = baseline;
+    const [{ snapshot }, { idleMs, owner }, mark] = [baseline, wanted, this.#markOf(wanted)];
     const { ownerMarks, expiresAt } = snapshot;
     const before = { idleMs: snapshot.idleMs, ownerMarks, expiresAt };
-    if (owner !== undefined) snapshot.ownerMarks = isUnmarked ? [] : [ownerMarkOf(owner)];
+    if (owner !== undefined) snapshot.ownerMarks = mark === undefined ? [] : [mark];
     snapshot.sent(changes);
     snapshot.idleMs = idleMs;
     snapshot.expiresAt = Date.now() + idleMs;
@@ -236,27 +263,15 @@ export class SessionWrites {
   }
 
   /** Creates a session. An id that the app chose may already exist, and is then overwritten. */
-  async #create(id: string, wanted: Wanted): Promise<boolean> {
-    const { attributes, idleMs, owner } = wanted;
+  async #create(baseline: TrackedBaseline, wanted: Wanted): Promise<boolean> {
+    const [{ id }, { idleMs, owner }] = [baseline, wanted];
     const options = { idleMs, owner: owner ?? undefined, ...this.#ack };
-    const values = this.#markedValuesOf(attributes, wanted);
     const result = await this.#client
-      .create(this.#sessions.idOf(id), values, options)
+      .create(this.#sessions.idOf(id), this.#wholeValuesOf(baseline, wanted), options)
       .catch(ignoreConflict);
     if (result !== undefined) return this.#noteWrite(id, result);
     // If it was destroyed in between, the id is free.
-    if (!(await this.replace(id, wanted))) return this.#create(id, wanted);
-    if (owner === null) await this.#disown(id, wanted);
-    return true;
-  }
-
-  /**
-   * Removes the stored owner, which a `set` keeps. The patch has a guest's mark, so the sidecar
-   * refuses it if a user has logged in since.
-   */
-  #disown(id: string, wanted: Wanted): Promise<unknown> {
-    const changes = { owner: null, set: this.#markedValuesOf(new Map(), wanted), ...this.#ack };
-    return this.#client.patch(this.#sessions.idOf(id), changes).catch(ignoreConflict);
+    return (await this.#update(baseline, wanted, this.#ack)) || this.#create(baseline, wanted);
   }
 
   /** Remembers a write for the companion cookie. Returns whether it was applied. */
@@ -265,18 +280,31 @@ export class SessionWrites {
     return applied;
   }
 
-  /** Returns the values to send, with the mark of the session's user. */
-  #markedValuesOf(attributes: Attributes, { owner, isUnmarked }: Wanted): Record<string, unknown> {
-    const values = valuesOf(attributes);
-    if (owner !== undefined && !isUnmarked)
-      values[ownerMarkOf(owner)] = this.#parts.owners.areGuessed ? guessedMarkText : true;
+  /** Returns the attributes to send for a whole session, and notes whether some keys share one. */
+  #wholeValuesOf({ snapshot }: TrackedBaseline, wanted: Wanted): object {
+    const values = withOverflow(this.#markedValuesOf(wanted.attributes, wanted));
+    snapshot.hasOverflow ||= overflowName in values;
     return values;
+  }
+
+  #markedValuesOf(attributes: Attributes, wanted: Wanted): Record<string, unknown> {
+    const [values, mark] = [valuesOf(attributes), this.#markOf(wanted)];
+    if (mark !== undefined) values[mark] = true;
+    return values;
+  }
+
+  /** Only a store with `owner` marks its saves with the session's user. */
+  #markOf({ owner }: Wanted): string | undefined {
+    return this.#parts.owners.areNamed ? ownerMarkOf(owner ?? null) : undefined;
   }
 }
 
 /** Whether the app has changed a value. A request that only renews a session must not overwrite it. */
-function hasValues({ set, unset }: Changes): boolean {
-  return [...set.keys(), ...unset].some((name) => !/^(?:cookie$|sessioncast\.)/.test(name));
+function hasValues({ set, unset }: Changes, { holdsCookie }: Wanted): boolean {
+  const names = [...set.keys(), ...unset];
+  const isOwn = (name: string) =>
+    name.startsWith("sessioncast.") || (holdsCookie && name === "cookie");
+  return !names.every(isOwn) || !fitsAttributes(names);
 }
 
 /** Whether a save only postpones the session's fixed end. That is a renewal, which waits for no peer. */

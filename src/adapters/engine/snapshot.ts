@@ -17,6 +17,7 @@ interface Known {
   readonly idleMs?: number | undefined;
   readonly expiresAt?: number | undefined;
   readonly isMergeable?: boolean;
+  readonly hasOverflow?: boolean;
 }
 
 /** A snapshot as everything but the engine sees it. */
@@ -24,8 +25,8 @@ export type ReadonlySnapshot = Readonly<Omit<Snapshot, "sent" | "failed" | "add"
 
 /** Marks an attribute whose stored value is unknown. It equals no value, as JSON is never empty. */
 const unknownValue = new Json("");
-/** Marks the stored owner as unknown. No real owner is an empty string. */
-const unknownOwner = "";
+/** Marks the stored owner as unknown, or as a guess. No real owner is an empty string. */
+export const unknownOwner = "";
 
 /** What one request knows to be stored of its session: what it has loaded, and then saved. */
 export class Snapshot {
@@ -38,6 +39,8 @@ export class Snapshot {
    * merged into such a value, and it has no idle timeout. A whole save makes the session mergeable.
    */
   isMergeable: boolean;
+  /** Whether some keys are stored in one shared attribute; see overflow.ts. */
+  hasOverflow: boolean;
   readonly loadedAtMs = Date.now();
   /** When the session expires, by its load or by this request's last write. */
   expiresAt: number | undefined;
@@ -49,6 +52,7 @@ export class Snapshot {
     this.ownerMarks = known.ownerMarks ?? [];
     this.idleMs = known.idleMs;
     this.isMergeable = known.isMergeable ?? true;
+    this.hasOverflow = known.hasOverflow ?? false;
     this.expiresAt = known.expiresAt;
     this.#attributes = known.attributes ?? new Map();
   }
@@ -65,8 +69,8 @@ export class Snapshot {
 
   /** Returns a snapshot of the same content, which later saves of this one do not change. */
   copy(): Snapshot {
-    const { attributes, owner, ownerMarks, idleMs } = this;
-    return new Snapshot({ attributes, owner, ownerMarks, idleMs });
+    const { attributes, owner, ownerMarks, idleMs, hasOverflow } = this;
+    return new Snapshot({ attributes, owner, ownerMarks, idleMs, hasOverflow });
   }
 
   has(name: string): boolean {

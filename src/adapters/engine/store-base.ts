@@ -36,7 +36,7 @@ export abstract class StoreBase extends EventEmitter {
     return this.#engine.sessions.prefix;
   }
 
-  /** Ends a user's sessions on all nodes, apart from the id `except`. Only with `owner` is it `complete`. */
+  /** Ends a user's sessions on all nodes, apart from the id `except`. It needs `owner`. */
   destroyAll(
     owner: OwnerId,
     { except }: { readonly except?: string | undefined } = {},

@@ -31,13 +31,10 @@ export interface StoreOptions extends ClientOptions, ConsistencyOptions {
    * not saved, and the browser keeps its cookie. Destroying a session fails with either setting.
    */
   readonly onUnavailable?: "error" | "no-session" | undefined;
-  /**
-   * Returns the id of a session's user, or nothing for a guest. Without it, the store looks at
-   * `passport.user`, `userId` and `user`, and `destroyAll` cannot promise to find all sessions.
-   */
+  /** Returns the id of a session's user, or nothing for a guest. Without it, the store knows no user. */
   // biome-ignore lint/suspicious/noExplicitAny: what a session looks like only the app knows
   readonly owner?: ((session: any) => OwnerId | null | undefined) | undefined;
-  /** With false, a save replaces the whole session as in a plain store, instead of the changed keys. */
+  /** With true, a save writes only the top-level keys that have changed, and not the whole session. */
   readonly merge?: boolean | undefined;
   /**
    * For this long after a login, a request with the previous id cannot set a cookie, so that it does
@@ -86,7 +83,7 @@ export const storeOptionNames = [...clientOptionNames, ...Object.keys(ofStore)];
 
 export function readStoreOptions(options: StoreOptions): StoreSettings {
   checkNames(place, options, storeOptionNames);
-  const { client, owner, prefix, idleMs, onUnavailable, consistency, merge = true } = options;
+  const { client, owner, prefix, idleMs, onUnavailable, consistency, merge = false } = options;
   const graceMs = options.loginGraceMs ?? limits.loginGraceMsDefault;
   // This accepts a client from another copy of this package, but not one of another database.
   if (client && typeof client.patch !== "function") {

@@ -94,7 +94,7 @@ export class ExpressSessions extends CookieSessions {
     const { attributes } = snapshot;
     if (isChanged) attributes.set("cookie", cookie);
     attributes.delete(endName);
-    return engine.save(baseline, { attributes, idleMs, owner, repeatsCookie });
+    return engine.save(baseline, { attributes, idleMs, owner, repeatsCookie, holdsCookie: true });
   }
 
   /**
@@ -114,7 +114,8 @@ export class ExpressSessions extends CookieSessions {
     const attributes = this.attributesOf(session);
     attributes.set(endName, isOnlyOwnUse ? cookieEndMs : endNowMs);
     const owner = engine.owners.toSave(baseline.snapshot, session);
-    await engine.save(baseline, { attributes, idleMs, owner, repeatsCookie: open.repeatsCookie });
+    const { repeatsCookie } = open;
+    await engine.save(baseline, { attributes, idleMs, owner, repeatsCookie, holdsCookie: true });
   }
 }
 

@@ -10,7 +10,6 @@ import { countOption } from "../../client/option-values.ts";
 import { ackAll, ackLocal } from "../engine/acks.ts";
 import { ignoreConflict } from "../engine/ignored-errors.ts";
 import { adoptedName, markName, type Namespace, stringName } from "../engine/namespace.ts";
-import { guessedMarkText, ownerMarkOf } from "../engine/owner-marks.ts";
 import type { Owners } from "../engine/owners.ts";
 import type { StoreOptions } from "../engine/store-options.ts";
 import { limits } from "../limits.ts";
@@ -159,10 +158,9 @@ export class ImportedSessions {
     return readDecoded(read);
   }
 
-  #adoptionOf(session: Session): { set: Record<string, unknown>; owner: string | undefined } {
-    const owner = this.#ownerOf(session);
-    const guess = owner && this.#owners.areGuessed && { [ownerMarkOf(owner)]: guessedMarkText };
-    return { set: { [markName]: this.#sessions.prefix, [adoptedName]: true, ...guess }, owner };
+  #adoptionOf(session: Session): { set: Record<string, unknown>; owner: string | null } {
+    const set = { [markName]: this.#sessions.prefix, [adoptedName]: true };
+    return { set, owner: this.#ownerOf(session) ?? null };
   }
 
   #ownerOf({ attributes }: Session): string | undefined {

@@ -3,6 +3,7 @@ import { assign } from "../../base/assign.ts";
 import type { Session } from "../../client/connect.ts";
 import { type Attribute, attributeOf, Composite } from "../engine/attributes.ts";
 import type { Baseline } from "../engine/baseline.ts";
+import { hasGuessedOwner } from "../engine/owner-marks.ts";
 import { type Owner, type ReadonlySnapshot, Snapshot } from "../engine/snapshot.ts";
 import { digestOf } from "./rotations.ts";
 
@@ -136,8 +137,13 @@ export function valueDigestOf(name: string, attribute: Attribute, scope = ""): s
 
 /** `ownerNow` is what the `owner` option returns for the session's values. */
 export function lastOwnerOf(stored: Session, ownerNow: Owner | undefined): string | undefined {
-  const former = stored.attributes[formerOwnerName];
-  return ownerNow ?? stored.owner ?? (typeof former === "string" ? userIn(former) : undefined);
+  const named = hasGuessedOwner(stored) ? undefined : stored.owner;
+  return ownerNow ?? named ?? formerOwnerOf(stored);
+}
+
+export function formerOwnerOf({ attributes }: Session): string | undefined {
+  const former = attributes[formerOwnerName];
+  return typeof former === "string" ? userIn(former) : undefined;
 }
 
 function userIn(former: string): string {

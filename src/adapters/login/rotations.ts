@@ -6,6 +6,7 @@ import { type Ack, ackLocal } from "../engine/acks.ts";
 import type { Baseline, Regeneration } from "../engine/baseline.ts";
 import { ignoreOutage } from "../engine/ignored-errors.ts";
 import { type Namespace, notePrefix } from "../engine/namespace.ts";
+import type { Owners } from "../engine/owners.ts";
 import { limits } from "../limits.ts";
 
 /** The state of a replaced id during its grace period. */
@@ -120,21 +121,22 @@ export class Rotations {
 
   /**
    * Passport, and apps that follow express-session's manual, log out by regenerating the session.
-   * Call this once the request has filled the new session. If that has no user, this was a logout,
-   * and the other sessions of the same login are destroyed.
+   * Call this once the request has filled the new session. After a logout, the other sessions of the
+   * same login are destroyed.
    *
-   * A login that saves first looks the same if the store cannot see its user, and counts as a
-   * logout too. Sparing the sessions of such requests would let them outlive a real logout.
+   * An empty new session shows a logout. Logins save the old session first too, so only `owner` can
+   * tell a logout that does so and then leaves a value, such as a farewell message.
    */
   conclude(
     { id, regenerated }: Baseline,
     values: object,
-    hasUser: () => boolean,
+    owners: Owners,
   ): Promise<void> | undefined {
     if (regenerated === undefined || regenerated.isConcluded) return undefined;
     regenerated.isConcluded = true;
-    const isLogout = !hasUser() && (regenerated.isAfterSave || isBlank(values));
-    return isLogout ? this.end(regenerated.from, id) : undefined;
+    const mayBeLogout = (owners.areNamed && regenerated.isAfterSave) || isBlank(values);
+    // A save reports an `owner` that throws. Here the error page itself may be ending.
+    return mayBeLogout && !owners.isNamedIn(values) ? this.end(regenerated.from, id) : undefined;
   }
 
   /** Links a stored session to the one it replaces, and passes on its protection from eviction. */

@@ -12,6 +12,7 @@ import { print, printError, printJson } from "../output/output.ts";
 import { formatEnd } from "../output/session-output.ts";
 import { idField, shownId } from "../output/short-id.ts";
 import { formatTable } from "../output/table.ts";
+import { ownerAdvice } from "../session-ids/owner-advice.ts";
 import type { UserListing } from "../session-ids/owner-names.ts";
 import { type Listing, listWithOwners, withClient } from "../sidecar-client.ts";
 
@@ -48,6 +49,8 @@ export const listCommand: Command<typeof options> = {
     });
     if (argv.json) printJson({ ...listingJson(listing, argv.full), total });
     else printListing({ ...listing, total, isFull: argv.full });
+    const isUnknown = owner !== undefined && listing.sessions.length === 0 && !listing.localOnly;
+    if (isUnknown && !argv.json) printError(ownerAdvice);
     if (!listing.localOnly) return;
     process.exitCode = 1;
     printError(localOnlyAdvice);

@@ -3,6 +3,7 @@ import { type Command, UsageError } from "../arguments/command.ts";
 import { jsonOption, socketOption, stringOption } from "../arguments/shared-options.ts";
 import { count } from "../output/format.ts";
 import { print, printError, printJson } from "../output/output.ts";
+import { ownerAdvice, ownerOptionAdvice } from "../session-ids/owner-advice.ts";
 import { logRemoval, readStats, resolveId, withClient } from "../sidecar-client.ts";
 import { logOutAll } from "./logout-all.ts";
 
@@ -20,9 +21,7 @@ const redisAdvice =
 const importAdvice =
   "Imported sessions have no owner until a store for Node uses them, so this command may miss them. " +
   "End those in the app, as with store.destroyAll(user)";
-const guessAdvice =
-  "This node has seen no app that names its users. Without the option owner, a store for Node " +
-  "guesses the user, so this command may miss sessions";
+const noOwnerAdvice = `This node has seen no app that names its users. ${ownerOptionAdvice}`;
 
 export const logoutCommand: Command<typeof options, { owner?: string }> = {
   command: "logout [owner]",
@@ -43,7 +42,7 @@ export const logoutCommand: Command<typeof options, { owner?: string }> = {
       throw new UsageError("--all ends every session, so it takes no owner, --prefix or --except");
     }
     if (owner === undefined) throw new UsageError("name a user, or pass --all for everybody");
-    const { ownerAdvice, ownerNamesOf } = await import("../session-ids/owner-names.ts");
+    const { ownerNamesOf } = await import("../session-ids/owner-names.ts");
     const outcome = await withClient(socket, async (client) => {
       const stays = except === undefined ? undefined : await resolveId(client, except);
       const end = (name: string) => client.destroyAll({ owner: name, except: stays, ack: "all" });
@@ -58,7 +57,7 @@ export const logoutCommand: Command<typeof options, { owner?: string }> = {
     const unowned = (await hasImport(socket, prefix))
       ? importAdvice
       : await adviceOnUnowned(socket, survey);
-    // Ended sessions show that the user's app sets owners, unless their owners were only guesses.
+    // Ended sessions show that the user's app sets owners, unless their owners were only guesses of 0.11.0.
     const ownersUnknown =
       unowned !== undefined && (outcome.count === 0 || survey.lacksOwners === true);
     await logRemoval(socket, {
@@ -73,7 +72,7 @@ export const logoutCommand: Command<typeof options, { owner?: string }> = {
       process.exitCode = 1;
       printError(`sessioncast: the user may still be logged in. ${unowned}`);
     } else if (unowned !== undefined) printError(unowned);
-    const mayBeWrongId = outcome.count === 0 && (unowned?.startsWith(guessAdvice) ?? true);
+    const mayBeWrongId = outcome.count === 0 && (unowned?.startsWith(noOwnerAdvice) ?? true);
     if (mayBeWrongId && outcome.complete && !json) printError(ownerAdvice);
     if (outcome.complete) return;
     process.exitCode = 1;
@@ -102,5 +101,5 @@ async function adviceOnUnowned(
   if (survey.hasRedisSessions === true) return redisAdvice;
   if (survey.lacksOwners === false) return undefined;
   const servesRedis = (await readStats(socket)).local.redis !== undefined;
-  return servesRedis ? `${guessAdvice}. ${redisAdvice}` : guessAdvice;
+  return servesRedis ? `${noOwnerAdvice}. ${redisAdvice}` : noOwnerAdvice;
 }

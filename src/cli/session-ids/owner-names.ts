@@ -19,11 +19,6 @@ export const localOnlyAdvice =
   "These are only the sessions in this node's memory. It has evicted sessions, and its peers have not " +
   "answered. Try again in some seconds; sessioncast peers shows which are in reach";
 
-/** What to check if a name leads to no session. A support ticket rarely has the user's id. */
-export const ownerAdvice =
-  "Give the user's id exactly as the app keeps it in the session; sessioncast list shows examples. " +
-  "If the store has a prefix, pass --prefix. If list shows no owners, set the store's option owner";
-
 const betterAuthIdLengthMax = 64;
 const ownerBytesMax = 255;
 

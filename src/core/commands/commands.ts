@@ -8,6 +8,12 @@ export interface NamedValue {
   readonly value: Value;
 }
 
+/** The condition of a write that replaces a live session. */
+export interface Update {
+  /** The owner mark that the writer has read; see owner-marks.ts. Undefined admits any mark. */
+  readonly ifMark: string | undefined;
+}
+
 /** In milliseconds. 0 means no limit; undefined means the default (create) or no change (set). */
 export interface Lifetime {
   readonly idleMs: number | undefined;

@@ -63,6 +63,7 @@ import type {
   PackedView,
   Refusal,
   SessionView,
+  Update,
   WriteOutcome,
 } from "./commands.ts";
 import { Backdating, revivalOf } from "./conditional-writes.ts";
@@ -279,10 +280,28 @@ export class Sessions {
     const edit = { keeps: "owner", attributes, mayRenew: true, isSliding: true } as const;
     const next = nextExpiry(held, lifetime.idleMs, held.life.stamp, wallMs);
     const effect = this.#classify(held, edit, next, now);
-    if (effect === "saved") return this.#replace(held, attributes, lifetime, wallMs);
+    if (effect === "saved")
+      return this.#replace(held, withOwnerOf(held, attributes), lifetime, wallMs);
     const { newest } = held;
     if (effect === "touched") this.#touch(held, lifetime.idleMs, this.stamp(wallMs), now);
     return { applied: true, stamp: newest, refusal: undefined };
+  }
+
+  /** Replaces the attributes and the owner of a live session, and never starts one. */
+  update(
+    id: string,
+    attributes: readonly NamedValue[],
+    lifetime: Lifetime,
+    { ifMark }: Update,
+    { wallMs }: Now,
+  ): WriteOutcome {
+    const record = this.#visible(id, wallMs);
+    if (record === undefined) return nothingWritten;
+    if (ifMark !== undefined && isOfOtherOwner(record, attributes, [ifMark]))
+      return refused("other_owner");
+    // A login's save follows its new id at once, and must keep the id's protection from eviction.
+    const values = record.has(returnedMark.name) ? [returnedMark, ...attributes] : attributes;
+    return this.#replace(record, values, lifetime, wallMs);
   }
 
   /**
@@ -318,7 +337,7 @@ export class Sessions {
     if (floor === undefined && after.removals > limits.recentRemovalsMax) {
       // The markers are too recent for a floor. A replace drops them, but beats concurrent writes.
       const kept = overlay(record.attributes, attributes).filter(isKept);
-      return this.#replace(record, kept.map(asNamedValue), unchangedLifetime, wallMs);
+      return this.#replace(record, kept, unchangedLifetime, wallMs);
     }
     if (attributes.length === 0) return this.#touch(record, undefined, present, now);
     const expiry = this.#used(record, nextExpiry(record, undefined, present, wallMs), wallMs);
@@ -576,17 +595,12 @@ export class Sessions {
 
   #replace(
     record: StoredRecord,
-    values: readonly NamedValue[],
+    values: RecordEdit["attributes"],
     lifetime: Lifetime,
     wallMs: number,
   ): WriteOutcome {
     const stamp = this.stamp(wallMs);
     const attributes = stamped(values, stamp);
-    const owner = record.attribute(ownerName)?.value;
-    // The owner changes only if a request names one.
-    if (owner !== undefined && !names(attributes, ownerName)) {
-      attributes.push({ name: ownerName, stamp, value: owner });
-    }
     const refusal = this.#refusalOf(record.id, sizeOf(attributes), record);
     if (refusal !== undefined) return refusal;
     const expiry = this.#used(record, nextExpiry(record, lifetime.idleMs, stamp, wallMs), wallMs);
@@ -674,16 +688,20 @@ export class Sessions {
 
 const unchangedLifetime: Lifetime = { idleMs: undefined, absoluteMs: undefined };
 
+/** A `set` changes the owner only if it names one. */
+function withOwnerOf(record: StoredRecord, values: readonly NamedValue[]): readonly NamedValue[] {
+  const value = record.attribute(ownerName)?.value;
+  return value === undefined || names(values, ownerName)
+    ? values
+    : [...values, { name: ownerName, value }];
+}
+
 function refused(refusal: Refusal): WriteOutcome {
   return { applied: false, stamp: undefined, refusal };
 }
 
-function stamped(values: readonly NamedValue[], stamp: Stamp): Attribute[] {
+function stamped(values: RecordEdit["attributes"], stamp: Stamp): Attribute[] {
   return values.map(({ name, value }) => ({ name, stamp, value }));
-}
-
-function asNamedValue(attribute: Attribute): NamedValue {
-  return { name: attribute.name, value: attribute.value ?? "" };
 }
 
 /** The attributes once `changes` are merged over `held`. */

@@ -11,6 +11,7 @@ import {
   operatorFeature,
   type RefusalReason,
   refusals,
+  updateFeature,
   Verb,
 } from "../protocol/messages.ts";
 import type { MsgpackWriter } from "../protocol/msgpack-writer.ts";
@@ -285,7 +286,7 @@ export class RequestHandler {
   /** Tells the client who this is, and which version of the protocol both are to speak. */
   greet(requestId: number, protocol: number): void {
     const { version, node, cluster, state } = this.#service.hello();
-    const features = [consistencyFeature, lateTouchFeature];
+    const features = [consistencyFeature, lateTouchFeature, updateFeature];
     if (this.#verbs?.has(Verb.operator) !== false) features.push(operatorFeature);
     const report = { protocol, version, node, cluster, state, pid: process.pid, features };
     encodeReportReply(this.#writer, requestId, report);
@@ -431,7 +432,7 @@ export class RequestHandler {
 function needOf(request: PlainRequest): Need {
   if (request.verb === Verb.get) return request.atLeast ?? "read";
   if (request.verb === Verb.create) return "create";
-  return request.verb === Verb.set ? "save" : "read";
+  return request.verb === Verb.set && request.update === undefined ? "save" : "read";
 }
 
 /** The stores ask for all peers with each save, but a touch with an `ack` is meant to reach them. */
@@ -450,6 +451,8 @@ function runWrite(service: SessionService, request: WriteRequest): WriteOutcome 
     case Verb.create:
       return service.create(id, request.attributes, request.lifetime);
     case Verb.set:
+      if (request.update)
+        return service.update(id, request.attributes, request.lifetime, request.update);
       return service.set(id, request.attributes, request.lifetime);
     case Verb.patch:
       return service.patch(id, request.set, request.unset, request.ifStamp);

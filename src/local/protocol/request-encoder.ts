@@ -1,4 +1,4 @@
-import type { Ack, Lifetime, ListQuery } from "../../core/commands/commands.ts";
+import type { Ack, Lifetime, ListQuery, Update } from "../../core/commands/commands.ts";
 import type { Stamp } from "../../session/stamp.ts";
 import { Option, Verb } from "./messages.ts";
 import type { MsgpackWriter } from "./msgpack-writer.ts";
@@ -24,6 +24,7 @@ export interface WriteExtras {
   readonly atomic?: true | undefined;
   readonly ifStamp?: Stamp | undefined;
   readonly owner?: string | null | undefined;
+  readonly update?: Update | undefined;
 }
 
 export function encodeHello(
@@ -290,7 +291,7 @@ function beginWrite(
 function endWrite(writer: MsgpackWriter, body: number, extras: WriteExtras): void {
   const count = optionCount(extras);
   if (count > 0) {
-    const { ack, atomic, ifStamp, owner } = extras;
+    const { ack, atomic, ifStamp, owner, update } = extras;
     writer.mapHeader(count);
     if (ack?.peers === "all") {
       writer.number(Option.ackAll);
@@ -306,12 +307,18 @@ function endWrite(writer: MsgpackWriter, body: number, extras: WriteExtras): voi
       writer.number(Option.atomic);
       writer.boolean(true);
     }
+    if (update !== undefined) {
+      writer.number(Option.update);
+      if (update.ifMark === undefined) writer.nil();
+      else writer.text(update.ifMark);
+    }
   }
   writer.endFrame(body);
 }
 
-function optionCount({ ack, atomic, ifStamp, owner }: WriteExtras): number {
-  const conditions = Number(atomic === true) + Number(ifStamp !== undefined);
+function optionCount({ ack, atomic, ifStamp, owner, update }: WriteExtras): number {
+  const conditions =
+    Number(atomic === true) + Number(ifStamp !== undefined) + Number(update !== undefined);
   return conditions + Number(ack !== undefined) + Number(owner !== undefined);
 }
 

@@ -1,4 +1,4 @@
-import type { Ack, Lifetime, ListQuery, NamedValue } from "../../core/commands/commands.ts";
+import type { Ack, Lifetime, ListQuery, NamedValue, Update } from "../../core/commands/commands.ts";
 import type { Value } from "../../session/record.ts";
 import type { Stamp } from "../../session/stamp.ts";
 import type { RefusalReason, Verb } from "./messages.ts";
@@ -45,6 +45,8 @@ export interface StoreRequest extends Write {
   readonly verb: typeof Verb.create | typeof Verb.set;
   readonly attributes: readonly NamedValue[];
   readonly lifetime: Lifetime;
+  /** Only of set. */
+  readonly update?: Update;
 }
 
 export interface PatchRequest extends Write {

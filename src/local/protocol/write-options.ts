@@ -1,10 +1,10 @@
-import type { Ack } from "../../core/commands/commands.ts";
+import type { Ack, Update } from "../../core/commands/commands.ts";
 import { limits } from "../../protocol/limits.ts";
 import { ownerName, type Value } from "../../session/record.ts";
 import type { Stamp } from "../../session/stamp.ts";
 import { Option, type RefusalReason, Verb } from "./messages.ts";
 import type { MsgpackReader } from "./msgpack-reader.ts";
-import { bad, isOwner, isStamp, isWithin } from "./request-rules.ts";
+import { bad, isName, isOwner, isStamp, isWithin } from "./request-rules.ts";
 import type { BadRequest, DestroyAllRequest, WriteRequest } from "./requests.ts";
 
 /** The options at the end of a write; see `Option`. */
@@ -14,6 +14,7 @@ interface WriteOptions {
   /** Null: the session has no owner from now on. */
   owner?: Value | null;
   atomic?: true;
+  update?: Update;
 }
 
 /** Whether a write that takes this many arguments has them, possibly with options behind them. */
@@ -30,9 +31,10 @@ export function withOptions(
   if (write.verb === 0 || !hasOptions) return write;
   const options = decodeOptions(reader);
   if (typeof options === "string") return bad(write.requestId, options, reader);
-  const { ack, ifStamp, owner, atomic } = options;
+  const { ack, ifStamp, owner, atomic, update } = options;
   const isAllowed =
     (ifStamp === undefined || write.verb === Verb.patch) &&
+    (update === undefined || write.verb === Verb.set) &&
     (owner === undefined || write.verb === Verb.patch || isStart(write)) &&
     (!atomic || (ack === undefined && (write.verb === Verb.patch || write.verb === Verb.create)));
   if (!isAllowed) return bad(write.requestId, "optionInvalid");
@@ -40,6 +42,7 @@ export function withOptions(
   // Nobody else has the request yet, and a copy would cost more than the rest of its decoding.
   Object.assign(owned, { ack });
   if (ifStamp !== undefined) Object.assign(owned, { ifStamp });
+  if (update !== undefined) Object.assign(owned, { update });
   return atomic ? { ...owned, atomic } : owned;
 }
 
@@ -77,7 +80,7 @@ function decodeOptions(reader: MsgpackReader): WriteOptions | RefusalReason {
   let seen = 0;
   for (let index = 0; index < count && !reader.failed; index++) {
     const option = reader.number();
-    if (!isWithin(option, Option.atomic) || seen & (1 << option)) {
+    if (!isWithin(option, Option.update) || seen & (1 << option)) {
       return "optionInvalid";
     }
     seen |= 1 << option;
@@ -94,6 +97,10 @@ function decodeOption(reader: MsgpackReader, option: number): WriteOptions | Ref
     if (reader.nil()) return { owner: null };
     const owner = reader.textValue();
     return isOwner(reader) ? { owner } : "ownerInvalid";
+  }
+  if (option === Option.update) {
+    const ifMark = reader.nil() ? undefined : reader.text();
+    return ifMark === undefined || isName(reader) ? { update: { ifMark } } : "nameInvalid";
   }
   if (option === Option.atomic) return reader.boolean() ? { atomic: true } : {};
   if (option === Option.ackAll) {

@@ -85,7 +85,6 @@ export const libraries: Readonly<Record<string, Maker>> = {
       login: (id, visitor) =>
         set(id, {
           cookie: { ...cookie, expires: expires() },
-          // The store does more work for a session in which it finds a user.
           userId: id.slice(-12),
           ...Object.fromEntries(content),
           ...visitor,

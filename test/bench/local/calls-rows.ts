@@ -53,7 +53,7 @@ function webRequest(
   act: (session: Awaited<ReturnType<WebStore["open"]>>, turn: number) => unknown,
 ): SessionRow {
   return async (client, values) => {
-    const store = new WebStore({ client, owner: (data) => data.userId });
+    const store = new WebStore({ prefix: "", client, owner: (data) => data.userId });
     const jar = new Map<string, string>();
     const open = () =>
       store.open({ get: (name) => jar.get(name), set: (name, value) => jar.set(name, value) });
@@ -113,7 +113,7 @@ export const sessionRows: Readonly<Record<string, SessionRow>> = {
   }),
   "web, login": webRequest((session, turn) => session.login({ turn })),
   "React Router, save": async (client, values) => {
-    const storage = new SessioncastStorage({ client, cookie: createCookie("sid") });
+    const storage = new SessioncastStorage({ prefix: "", client, cookie: createCookie("sid") });
     const first = await storage.getSession();
     for (const [name, value] of Object.entries(values)) first.set(name, value);
     const header = await storage.commitSession(first);

@@ -23,7 +23,7 @@ import { previousRelease } from "../../support/releases.ts";
 
 interface Subject {
   readonly name: string;
-  /** Whether the interface lets the store tell what a request has changed. */
+  /** Whether the store takes the options `merge` and `owner`. */
   readonly merges: boolean;
   serve(t: TestContext, options: SharedOptions, older?: Adapters): Promise<Site>;
 }
@@ -78,7 +78,7 @@ async function holdRequest(site: Site, jar: CookieJar): Promise<() => Promise<un
 /** `open` serves the subject's site twice, each time on another node. */
 function testTwoSites(
   { name, merges }: Subject,
-  open: (t: TestContext) => Promise<[Site, Site]>,
+  open: (t: TestContext, options?: object) => Promise<[Site, Site]>,
 ): void {
   test(`${name}: each request sees the last one on the other node, also after a new login`, async (t) => {
     const [one, two] = await open(t);
@@ -95,17 +95,32 @@ function testTwoSites(
     }
   });
 
-  const outcome = merges ? "both count" : "leave the later session on both";
-  test(`${name}: parallel changes on two nodes ${outcome}`, async (t) => {
-    const [one, two] = await open(t);
-    const jar = new CookieJar();
-    await visit(one, "/login/ada", jar);
-    const finish = await holdRequest(one, jar.copy());
-    await visit(two, "/put/fast/2", jar);
-    await finish();
-    const expected = { user: "ada", slow: "1", ...(merges && { fast: "2" }) };
-    for (const site of [two, one]) assert.deepEqual(await visit(site, "/show", jar), expected);
-  });
+  for (const merge of merges ? [false, true] : [false]) {
+    const outcome = merge ? "both count with merge" : "leave the later session on both";
+    test(`${name}: parallel changes on two nodes ${outcome}`, async (t) => {
+      const [one, two] = await open(t, merge ? { merge } : {});
+      const jar = new CookieJar();
+      await visit(one, "/login/ada", jar);
+      const finish = await holdRequest(two, jar.copy());
+      await visit(one, "/put/fast/2", jar);
+      await finish();
+      const expected = { user: "ada", slow: "1", ...(merge && { fast: "2" }) };
+      for (const site of [two, one]) assert.deepEqual(await visit(site, "/show", jar), expected);
+    });
+  }
+
+  if (merges)
+    test(`${name}: with owner, a slow request does not undo the removal of the user`, async (t) => {
+      const sites = await open(t, { owner: ({ user }: { user?: string }) => user });
+      for (const [one, two] of [sites, sites.toReversed()] as [Site, Site][]) {
+        const jar = new CookieJar();
+        await visit(one, "/login/removed", jar);
+        const finish = await holdRequest(one, jar.copy());
+        await visit(two, "/remove/user", jar);
+        await finish();
+        assert.deepEqual(await visit(one, "/show", jar), {});
+      }
+    });
 
   test(`${name}: a slow request undoes neither a logout nor the login after it`, async (t) => {
     const [one, two] = await open(t);
@@ -126,7 +141,9 @@ function testTwoSites(
 }
 
 for (const subject of subjects) {
-  testTwoSites(subject, (t) => Promise.all(onBoth((options) => subject.serve(t, options))));
+  testTwoSites(subject, (t, more) =>
+    Promise.all(onBoth((options) => subject.serve(t, { ...options, ...more }))),
+  );
 }
 
 const { version, commit } = previousRelease;
@@ -149,13 +166,50 @@ describe(`an app of ${version} on a new sidecar, and a new app on one of ${versi
   after(() => mixed.close());
 
   for (const subject of subjects) {
-    testTwoSites(subject, (t) =>
+    testTwoSites(subject, (t, more) =>
       Promise.all([
-        subject.serve(t, { socket: newer.socket, timeoutMs }, adapters),
-        subject.serve(t, { socket: older.socket, timeoutMs }),
+        subject.serve(t, { socket: newer.socket, timeoutMs, ...more }, adapters),
+        subject.serve(t, { socket: older.socket, timeoutMs, ...more }),
       ]),
     );
   }
+
+  for (const { name, serve } of subjects.filter(({ merges }) => merges)) {
+    test(`${name}: a new store removes an old one's guess on either sidecar, and nobody is logged out`, async (t) => {
+      const [client, jar] = [await newer.client(), new CookieJar()];
+      const user = name.replaceAll(/\W/g, "");
+      const guessed = async () => (await client.list({ owner: user })).sessions.length;
+      const old = await serve(t, { socket: newer.socket, timeoutMs }, adapters);
+      await visit(old, `/login/${user}`, jar);
+      for (const { socket } of [newer, older]) {
+        const site = await serve(t, { socket, timeoutMs });
+        await visit(old, "/put/cart/book", jar);
+        assert.equal(await guessed(), 1);
+        await visit(site, "/put/cart/lamp", jar);
+        assert.equal(await guessed(), 0);
+        assert.deepEqual(await visit(old, "/show", jar), { user, cart: "lamp" });
+      }
+    });
+  }
+
+  test("the next user inherits nothing of a guest whom an old store has logged in", async (t) => {
+    for (const { serve } of subjects.filter(({ name }) => /standard|Router/.test(name))) {
+      const options = { socket: newer.socket, timeoutMs };
+      const [site, old, jar] = [
+        await serve(t, options),
+        await serve(t, options, adapters),
+        new CookieJar(),
+      ];
+      await visit(site, "/put/cart/book", jar);
+      await visit(old, "/login/ada/admin", jar);
+      assert.deepEqual(await visit(site, "/show", jar), {
+        cart: "book",
+        role: "admin",
+        user: "ada",
+      });
+      assert.deepEqual(await visit(site, "/login/bob", jar), { user: "bob" });
+    }
+  });
 });
 
 test("while a sidecar is away its requests fail, and nobody is logged out", async (t) => {
@@ -250,12 +304,16 @@ test("hot reloading of all modules keeps one connection", async (t) => {
     }
     const { SessioncastStorage: RouterStorage } = require("sessioncast/react-router");
     const clients: Client[] = [
-      new (require("sessioncast/web").SessioncastStore)({ ...options, owner: () => "ada" }).client,
-      new (require("sessioncast/express").SessioncastStore)(options).client,
-      new (require("sessioncast/hono").SessioncastStore)(options).client,
-      new RouterStorage({ ...options, cookie: createCookie("s") }).client,
+      new (require("sessioncast/web").SessioncastStore)({
+        ...options,
+        prefix: "",
+        owner: () => "ada",
+      }).client,
+      new (require("sessioncast/express").SessioncastStore)({ ...options, prefix: "" }).client,
+      new (require("sessioncast/hono").SessioncastStore)({ ...options, prefix: "" }).client,
+      new RouterStorage({ ...options, prefix: "", cookie: createCookie("s") }).client,
       require("sessioncast/unstorage").default(options).getInstance(),
-      require("sessioncast/better-auth").sessioncastStorage(options).client,
+      require("sessioncast/better-auth").sessioncastStorage({ ...options, prefix: "" }).client,
     ];
     return clients;
   };

@@ -61,8 +61,8 @@ async function visit(node: Node, path: string, jar: CookieJar): Promise<unknown>
 for (const framework of frameworks) {
   const { name } = framework;
 
-  test(`${name}: concurrent changes on two nodes are both kept`, async (t) => {
-    const { cluster, nodes } = await openNodes(t, framework, [{}, {}]);
+  test(`${name}: with merge, concurrent changes on two nodes are both kept`, async (t) => {
+    const { cluster, nodes } = await openNodes(t, framework, [{}, {}], { merge: true });
     const [one, two] = nodes;
     assert(one && two);
     const jar = new CookieJar();

@@ -33,7 +33,7 @@ test("stores and clients that outlive a test use the sidecar of the next one", a
   await early.watch({ prefix: "s" }, (event) => event.type === "created" && created.push(event.id));
   for (let round = 1; round <= 3; round++) {
     const sidecar = await startTestSidecar(t);
-    const store = new SessioncastStore({ timeoutMs });
+    const store = new SessioncastStore({ prefix: "", timeoutMs });
     t.after(() => store.client.close());
     await (await store.open(new Map())).login({ user: "ada" });
     assert.equal(await early.get("s"), undefined);

@@ -4,6 +4,7 @@ import { execFileSync } from "node:child_process";
 import { createHash } from "node:crypto";
 import { join } from "node:path";
 import { type TestContext, test } from "node:test";
+import { ownerMarkOf } from "../../../src/adapters/engine/owner-marks.ts";
 import { SessioncastStore } from "../../../src/adapters/express.ts";
 import { importMarkOf, importMarksDatabase } from "../../../src/base/import-marks.ts";
 import { runCommand } from "../../support/processes/command-line.ts";
@@ -142,42 +143,43 @@ test("without a rule, why tells of an end, and destroy spares a key that is set 
   await eventually(isExpired, "why tells of the expiry");
 });
 
+/** What a store of 0.11.0 without `owner` has left. */
+const guessedSession = { cookie: {}, user: "bob", [ownerMarkOf("bob")]: "guess" };
+
 test("a guessed owner does not hide that logout may miss sessions", async (t) => {
   const { one, run } = await site(t);
   const client = await one.client();
-  const logIn = (id: string, options = {}) =>
-    new SessioncastStore({ client, ...options }).set(id, { cookie: {}, user: "bob" });
-  // A store of 0.10.0 has left this session without an owner.
-  await client.create("idle-since-the-upgrade", { user: "ada" });
-  await logIn("guessed");
+  const logIn = (id: string, user: string, options = {}) =>
+    new SessioncastStore({ client, ...options }).set(id, { cookie: {}, user });
+  await logIn("without-owner", "ada");
+  await client.create("guessed", guessedSession, { owner: "bob" });
   await Promise.all(Array.from({ length: 1_000 }, (_, at) => client.create(`guest-${at}`, {})));
   const missed = await run("logout", "ada", "--json");
   assert.deepEqual([missed.code, JSON.parse(missed.stdout).ownersUnknown], [1, true]);
   assert.match(missed.stderr, /may still be logged in.*option owner/);
   const found = await run("logout", "bob");
   assert.deepEqual([found.code, found.stdout], [1, "destroyed 1 session\n"]);
-  assert.match(found.stderr, /may still be logged in.*may miss/);
+  assert.match(found.stderr, /may still be logged in.*option owner/);
 
-  await logIn("named", { owner: (session: { user: string }) => session.user });
+  await logIn("named", "bob", { owner: (session: { user: string }) => session.user });
   const named = await run("logout", "cy");
   assert.deepEqual([named.code, named.stdout], [0, "destroyed 0 sessions\n"]);
-  assert.doesNotMatch(named.stderr, /guesses/);
+  assert.doesNotMatch(named.stderr, /may still be logged in/);
 });
 
 test("an owner that the app sets over a store's guess is a named one", async (t) => {
   const { one, run } = await site(t);
   const client = await one.client();
-  await new SessioncastStore({ client }).set("guessed", { cookie: {}, user: "bob" });
+  await client.create("guessed", guessedSession, { owner: "bob" });
   await client.patch("guessed", { owner: "tenant/bob" });
   assert.equal((await run("logout", "cy")).code, 0);
 });
 
-test("the owner of an imported session is a guess too, unless the app names it", async (t) => {
+test("an imported session gets an owner only if the app names it", async (t) => {
   const owner = (session: { user: string }) => session.user;
   const cases = [
     [{}, ["get"], 1],
-    [{}, ["destroyAll"], 1],
-    [{ prefix: "sess:" }, ["destroyAll", "get"], 1],
+    [{ prefix: "sess:" }, ["get"], 1],
     [{ owner }, ["get"], 0],
     [{ owner, prefix: "sess:" }, ["destroyAll", "get"], 0],
   ] as const;
@@ -192,7 +194,11 @@ test("the owner of an imported session is a guess too, unless the app names it",
       else await store.destroyAll("ada");
     }
     const found = await run("logout", "bob", ...("prefix" in options ? ["--prefix", "sess:"] : []));
-    assert.deepEqual([found.code, found.stdout], [code, "destroyed 1 session\n"], calls.join());
+    assert.deepEqual(
+      [found.code, found.stdout],
+      [code, code === 0 ? "destroyed 1 session\n" : "destroyed 0 sessions\n"],
+      calls.join(),
+    );
   }
 });
 
@@ -204,6 +210,10 @@ test("logout fails where it cannot know the owners", async (t) => {
   const unowned = await run("logout", "ada");
   assert.equal(unowned.code, 1);
   assert.match(unowned.stderr, /may still be logged in.*option owner/);
+  for (const command of ["logout", "list --owner", "why --owner"]) {
+    const { stdout, stderr } = await run(...command.split(" "), "ada");
+    assert.match(stdout + stderr, /such as owner: \(session\) => session\.userId/, command);
+  }
 
   await client.create("owned", {}, { owner: "ada" });
   await redis.ask("SETEX", `cache:${hex(1)}`, "1800", "page");

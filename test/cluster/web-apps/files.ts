@@ -24,7 +24,7 @@ export const files: Readonly<Record<string, string>> = {
     export default () => <Suspense><Shop /></Suspense>;`,
   "pages/api/visits.js": `
     import { SessioncastStore } from "sessioncast/web";
-    const store = new SessioncastStore();
+    const store = new SessioncastStore({ prefix: "" });
     export default async function handler(req, res) {
       const session = await store.open(req, res);
       await session.login({ visits: (session.data.visits ?? 0) + 1 });
@@ -70,7 +70,7 @@ export const files: Readonly<Record<string, string>> = {
       import { createServer } from "node:http";
       import { SessioncastStore } from "sessioncast/web";
       async function visit(event) {
-        const session = await new SessioncastStore().open(event);
+        const session = await new SessioncastStore({ prefix: "" }).open(event);
         await session.login({ visits: (session.data.visits ?? 0) + 1 });
         return session.data.visits;
       }

@@ -261,7 +261,7 @@ test("without a callback, the methods of Fastify's store return promises", async
 });
 
 test("Fastify's 503 does not show the socket", async (t) => {
-  const store = new FastifyStore({ socket: socketPathFor(t), timeoutMs: 50 });
+  const store = new FastifyStore({ socket: socketPathFor(t), timeoutMs: 50, owner: () => "ada" });
   t.after(() => store.close());
   const app = fastify()
     .get("/session", () => promisify(store.get).call(store, "a"))

@@ -220,7 +220,7 @@ test("with the wrapper, a page whose save failed does not reach the browser", as
   const { visit, errors } = await serveApp(t, true);
   const site = await visit();
   const refusal = { applied: false, stamp: undefined, refusal: "too_large" } as const;
-  t.mock.method(site.service, "patch", () => refusal);
+  t.mock.method(site.service, "update", () => refusal);
   assert.match(await ask(t, site, "/redirect").received, /^HTTP\/1.1 503/);
   for (const page of ["/bare", "/flushed", "/piped"])
     assert.equal(await ask(t, site, page).received, "", page);
@@ -231,7 +231,7 @@ test("without the wrapper, a page whose save failed is cut off", async (t) => {
   const { visit, errors } = await serveApp(t, false);
   const site = await visit();
   const refusal = { applied: false, stamp: undefined, refusal: "too_large" } as const;
-  t.mock.method(site.service, "patch", () => refusal);
+  t.mock.method(site.service, "update", () => refusal);
   for (const page of ["/redirect", "/bare", "/flushed", "/piped"])
     assert.equal(await ask(t, site, page).received, "", page);
   assert.deepEqual(errors, Array(4).fill("SESSIONCAST_TOO_LARGE"));

@@ -27,14 +27,15 @@ interface AppOptions {
   readonly options?: Partial<SessionOptions>;
   readonly earlier?: RequestHandler;
   readonly socket?: string;
+  readonly merge?: boolean;
 }
 
 async function open(
   t: TestContext,
-  { Store = SessioncastStore, options, earlier, socket }: AppOptions = {},
+  { Store = SessioncastStore, options, earlier, socket, merge }: AppOptions = {},
 ) {
   const { path, service } = await serveFake(t);
-  const store = new Store({ socket: socket ?? path, timeoutMs });
+  const store = new Store({ socket: socket ?? path, timeoutMs, merge });
   t.after(() => store.close());
   const sessions = store.consistent(session({ ...settings, ...options, store }));
   const app: Express = express().set("env", "test");
@@ -207,8 +208,8 @@ test("a stream serializes its session a bounded number of times, and saves its l
   assert.equal(await visit("/user"), 999);
 });
 
-test("a stream that falls silent after a burst still saves its change [slow]", async (t) => {
-  const { app, visit, origin, jar } = await open(t);
+test("with merge, a stream that falls silent after a burst still saves its change [slow]", async (t) => {
+  const { app, visit, origin, jar } = await open(t, { merge: true });
   app.get("/events", (request, response) => {
     for (let row = 0; row <= limits.streamChecksPerSecondMax; row++) response.write("event");
     valuesOf(request).user = "bob";

@@ -4,7 +4,6 @@ import type { AddressInfo } from "node:net";
 import { type TestContext, test } from "node:test";
 import express, { type Express, type Request, type Response } from "express";
 import session, { type CookieOptions, type SessionOptions } from "express-session";
-import { ownerMarkOf } from "../../../src/adapters/engine/owner-marks.ts";
 import {
   SessioncastStore,
   type SessioncastStoreOptions,
@@ -292,7 +291,7 @@ test("an id that the app generates again holds a new session, not the old one", 
   site.forgetCookie();
   await site.visit("/login");
   const stored = await site.store.client.get("of-the-app");
-  const names = ["cookie", ownerMarkOf("ada"), "user", "visits"];
+  const names = ["cookie", "user", "visits"];
   assert.deepEqual(Object.keys(stored?.attributes ?? {}).sort(), names);
   assert.equal(stored?.attributes.visits, 0);
 });
@@ -325,8 +324,8 @@ test("several session() middlewares stay separate while sharing one client", asy
   assert.deepEqual(sessions.map(({ id }) => id.split(":")[0]).sort(), ["admin", "shop"]);
 });
 
-test("another program's attribute with a reserved session name is kept", async (t) => {
-  const site = await serveSite(t);
+test("another program's attribute with a reserved session name survives a merge", async (t) => {
+  const site = await serveSite(t, { store: { merge: true } });
   const { client } = site.store;
   await client.create("s-1", { save: "a file", visits: 1, cookie: {} });
   const loaded = await ask<session.Session & Visitor>((done) => site.store.load("s-1", done));
@@ -347,9 +346,9 @@ test("set accepts the names of session methods, like express-session's own store
   assert.deepEqual(await get("s-2"), { cookie: {}, save: "a file" });
 });
 
-test("set patches if the session object came from get, and replaces otherwise", async (t) => {
+test("with merge, set patches if the session object came from get, and replaces otherwise", async (t) => {
   const { path, service } = await serveFake(t);
-  const { get, set } = storeOf(t, { socket: path });
+  const { get, set } = storeOf(t, { socket: path, merge: true });
   await set("s-1", { cookie: {}, user: "ada" });
   const found = (await get("s-1")) ?? {};
   await set("s-1", { cookie: {}, cart: "book" });
@@ -360,7 +359,7 @@ test("set patches if the session object came from get, and replaces otherwise", 
     ...markReads,
     "get",
     "create",
-    "set",
+    "update",
     ...markReads,
     "patch",
     "get",
@@ -542,11 +541,11 @@ test("a store ignores the sessions of a store with an overlapping prefix", async
 test("an unmarked session gets its prefix mark with its next change, without an extra write", async (t) => {
   const { path, service } = await serveFake(t);
   const { store, get, set } = storeOf(t, { socket: path, prefix: "shop" });
-  await store.client.create("shopold", { cookie: {}, name: "old" }, { idleMs: "1d" });
+  await store.client.create("shopold", { cookie: {}, name: "old" });
   for (const name of ["ada", "ada"])
     await set("old", Object.assign((await get("old")) ?? {}, { name }));
   assert.equal((await store.client.get("shopold"))?.attributes["sessioncast.prefix"], "shop");
-  assert.deepEqual(service.calls.slice(1, -1), ["get", "patch", "get"]);
+  assert.deepEqual(service.calls.slice(1, -1), ["get", "update", "get"]);
 });
 
 test("undecodable sessions are still counted and cleared", async (t) => {

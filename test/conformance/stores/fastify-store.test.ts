@@ -56,7 +56,7 @@ test("reload, options, regenerate with keys, and several saves of one request", 
   assert.deepEqual(changed.json(), { user: "ada", visits: 2 });
   const written = service.calls.filter((name) => name !== "get" && name !== "touch");
   // The note of the old id is created first, and names the new session once that has its standing.
-  assert.deepEqual(written, ["patch", "patch", "create", "destroy", "create", "patch", "patch"]);
+  assert.deepEqual(written, ["update", "update", "create", "destroy", "create", "patch", "patch"]);
   assert.equal(service.count(), 1);
 });
 

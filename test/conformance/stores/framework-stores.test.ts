@@ -50,14 +50,20 @@ for (const framework of [...frameworks, ...webFrameworks]) {
     assert.deepEqual(await visit("/show", thief), {});
   });
 
-  test(`${name}: parallel changes to different attributes are both kept`, async (t) => {
+  test(`${name}: of two parallel changes the later stays, as in the plain store`, async (t) => {
     const shop = await openShop(t, framework);
+    await changeTwice(shop);
+    assert.deepEqual(await shop.show(), { user: "ada", slow: "1" });
+  });
+
+  test(`${name}: with merge, parallel changes to different attributes are both kept`, async (t) => {
+    const shop = await openShop(t, framework, { merge: true });
     await changeTwice(shop);
     assert.deepEqual(await shop.show(), { user: "ada", slow: "1", fast: "2" });
   });
 
-  test(`${name}: an attribute removed by a parallel request stays removed`, async (t) => {
-    const { site, jar, show, visit } = await openShop(t, framework);
+  test(`${name}: with merge, an attribute removed by a parallel request stays removed`, async (t) => {
+    const { site, jar, show, visit } = await openShop(t, framework, { merge: true });
     await visit("/login/ada");
     await visit("/put/coupon/half");
     const arrived = site.gate.arrival();
@@ -167,7 +173,7 @@ for (const framework of [...frameworks, ...webFrameworks]) {
   });
 
   test(`${name}: data stored by any program loads without harming a session [slow]`, async (t) => {
-    const { store, show, visit, service } = await openShop(t, framework);
+    const { store, show, visit, service } = await openShop(t, framework, { merge: true });
     await visit("/login/ada");
     const all = { prefix: "", owner: undefined, limit: 9, cursor: "" };
     const id = service.list(all).sessions[0]?.id ?? "";
@@ -185,8 +191,8 @@ for (const framework of [...frameworks, ...webFrameworks]) {
     assert.equal(((await show()) as Record<string, unknown>).user, "bob");
   });
 
-  test(`${name}: an attribute called __proto__ changes no session, and stays`, async (t) => {
-    const { store, show, visit, service } = await openShop(t, framework);
+  test(`${name}: an attribute called __proto__ changes no session, and survives a merge`, async (t) => {
+    const { store, show, visit, service } = await openShop(t, framework, { merge: true });
     await visit("/login/ada");
     const all = { prefix: "", owner: undefined, limit: 9, cursor: "" };
     const [stored] = service.list(all).sessions;

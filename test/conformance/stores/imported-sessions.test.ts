@@ -16,8 +16,8 @@ async function open(t: TestContext, options: object = {}): Promise<SessioncastSt
   return store;
 }
 
-for (const options of [{}, { owner }]) {
-  test(`a slow save undoes no logout that keeps an imported id, ${options.owner ? "with" : "without"} owners`, async (t) => {
+for (const options of [{ merge: true }, { owner }]) {
+  test(`a slow save undoes no logout that keeps an imported id, with ${Object.keys(options)}`, async (t) => {
     const store = await open(t, { prefix: "sess:", importedDatabase: 0, ...options });
     await store.client.create("sess:a", imported);
     const [slow, logout] = [await store.get("a"), await store.get("a")];

@@ -35,9 +35,9 @@ test("a session with a browser-session cookie uses the store's idle time", async
   assert.equal(await store.get("k"), undefined);
 });
 
-test("another program's attribute with a name that koa-session cannot hold is kept", async (t) => {
+test("another program's attribute with a name that koa-session cannot hold survives a merge", async (t) => {
   const { path } = await serveFake(t);
-  const store = new SessioncastStore({ socket: path, timeoutMs: 60_000 });
+  const store = new SessioncastStore({ socket: path, timeoutMs: 60_000, merge: true });
   t.after(() => store.close());
   await store.client.create("k", { _trace: 1, length: 2, name: "ada", cart: "book" });
   const ctx = {};

@@ -34,7 +34,7 @@ const ownStores: Readonly<Record<string, object>> = {
 };
 
 /** These use `owner` through the same code as another store, so one run is enough. */
-const variants = ["@fastify/session 11.1", "Hono", "React Router"];
+const variants = ["@fastify/session 11.1", "Hono"];
 
 async function check(t: TestContext, stores: FrameworkStore[], apps: Omit<TwoApps, "sites">) {
   const { framework, kind } = apps;

@@ -17,8 +17,8 @@ import { webFrameworks } from "../../support/frameworks/web-sites.ts";
 
 const owner = ({ user }: { user?: string }) => user;
 
-async function withCart(t: TestContext, framework: Framework) {
-  const shop = await openShop(t, framework, { owner, site: { rolling: true } });
+async function withCart(t: TestContext, framework: Framework, merge = false) {
+  const shop = await openShop(t, framework, { owner, merge, site: { rolling: true } });
   const { site, jar } = shop;
   await shop.visit("/put/cart/book");
   /** Returns the cookies that the response sets or clears. */
@@ -151,15 +151,21 @@ for (const framework of [...frameworks, ...webFrameworks].filter((each) => !each
     assert.deepEqual(await show(), { user: "bob" });
   });
 
-  test(`${framework.name}: a guest's slow request passes on nothing of a user who came and went meanwhile`, async (t) => {
-    const { visit, show, hold } = await withCart(t, framework);
-    for (const path of ["/login/ada", "/remove/user", "/put/address/of-ada"]) await visit(path);
-    const finish = await hold("/hold/seen/1");
-    for (const path of ["/put/user/ada", "/remove/user"]) await visit(path);
-    await finish();
-    await visit("/login/bob");
-    assert.deepEqual(await show(), { user: "bob" });
-  });
+  for (const merge of [false, true]) {
+    test(`${framework.name}, merge ${merge}: a guest's slow request passes on nothing of a user who came and went meanwhile`, async (t) => {
+      const { visit, show, hold } = await withCart(t, framework, merge);
+      for (const path of ["/login/ada", "/remove/user", "/put/address/typed"]) await visit(path);
+      const finish = await hold("/hold/seen/1");
+      for (const path of ["/put/user/ada", "/put/card/of-ada", "/remove/user"]) await visit(path);
+      await finish();
+      await visit("/login/bob");
+      // A whole save puts the session back to what the guest had before the user came.
+      assert.deepEqual(await show(), {
+        user: "bob",
+        ...(!merge && { address: "typed", seen: "1" }),
+      });
+    });
+  }
 }
 
 /** Saves, regenerates and sets one key: a login with `user`, and a logout with `notice`. */
@@ -195,10 +201,16 @@ for (const framework of frameworks.filter(({ name }) => !name.includes("fastify"
       return { visit, jar, other };
     };
 
-    test(`${name}: a logout that leaves a value ends a login in progress that has saved first`, async (t) => {
+    test(`${name}: a regeneration that leaves a value ends a login in progress only with owner`, async (t) => {
       for (const login of ["/renew/user/before", "/renew/user/after", "/renew/pending/after"]) {
         const { visit } = await overlap(t, login, "/renew/notice");
-        assert.deepEqual(await visit("/show"), {}, login);
+        const spared = { [String(login.split("/")[2])]: "ada" };
+        const { cart, ...values } = Object(await visit("/show"));
+        assert.deepEqual(
+          [values, options.owner && cart],
+          [options.owner ? {} : spared, undefined],
+          login,
+        );
       }
     });
 
@@ -206,7 +218,8 @@ for (const framework of frameworks.filter(({ name }) => !name.includes("fastify"
       for (const key of ["user", "pending"]) {
         const { visit, jar, other } = await overlap(t, `/renew/${key}/after`, `/renew/${key}`);
         assert.deepEqual(await visit("/show", other), { [key]: "ada" });
-        if (options.owner && key === "user") assert.equal(Object(await visit("/show")).user, "ada");
+        if (!options.owner || key === "user")
+          assert.equal(Object(await visit("/show"))[key], "ada");
         await visit("/logout", other.copy());
         assert.deepEqual([await visit("/show", jar), await visit("/show", other)], [{}, {}], key);
       }

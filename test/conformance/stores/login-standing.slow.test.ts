@@ -20,12 +20,16 @@ for (const framework of [...frameworks, ...webFrameworks]) {
     pass(2_000);
     await jar.visit(`${origin}/login/ada/now`);
     await new CookieJar().visit(`${origin}/login/bot`);
+    await jar.visit(`${origin}/put/cart/lamp`);
+    const [id = ""] = cluster.nodes[0]?.replica.store.live.ids("", "", "ada") ?? [];
+    // A node that joins, or restarts from its disk, has only the record to go by.
+    assert(cluster.nodes[1]?.replica.store.peek(id)?.hasReturned);
     for (let at = 0; at < 2 * room; at++) await store.client.create(`crawled-${at}`, { at });
     pass(10);
     for (const { replica } of cluster.nodes) {
       const held = (user: string) => [...replica.store.live.ids("", "", user)].length;
       assert.deepEqual([held("ada"), held("bot")], [1, 0]);
     }
-    assert.deepEqual((await jar.visit(`${origin}/show`)).body, { cart: "book", user: "ada" });
+    assert.deepEqual((await jar.visit(`${origin}/show`)).body, { cart: "lamp", user: "ada" });
   });
 }

@@ -1,6 +1,7 @@
 /** A login may keep the id. The saves of the previous user must never end up in the next one's session. */
 import assert from "node:assert/strict";
 import { type TestContext, test } from "node:test";
+import { ownerMarkOf } from "../../../src/adapters/engine/owner-marks.ts";
 import type { StoreOptions } from "../../../src/adapters/engine/store-options.ts";
 import { CookieJar } from "../../support/frameworks/cookie-jar.ts";
 import {
@@ -31,15 +32,11 @@ const routes: Routes = async (path, session, gate) => {
     await gate.pass();
     session.data().hasCode = true;
   }
-  if (action === "login") session.data().user = value;
-  if (action === "admin") Object.assign(session.data(), { user: value, isAdmin: true });
-  if (action === "fill")
-    for (let key = 0; key < Number(value); key++) session.data()[`key${key}`] = key;
   if (action === "forget") delete session.data().user;
   return shown(session.data());
 };
 
-async function open(t: TestContext, framework: Framework, options: StoreOptions = { owner }) {
+async function openSites(t: TestContext, framework: Framework, options: StoreOptions) {
   const { sockets, cluster, pass } = await virtualSidecars(t);
   const stores = sockets.map((socket) =>
     framework.openStore({ socket, timeoutMs: 60_000, ...options }),
@@ -75,11 +72,21 @@ async function open(t: TestContext, framework: Framework, options: StoreOptions 
   return { a, b, visit, begin, show, cluster, pass, stores, jar };
 }
 
-for (const framework of [...frameworks, ...webFrameworks]) {
-  const { name } = framework;
+const all = [...frameworks, ...webFrameworks];
+/** The other frameworks merge through the same code as one of these. */
+const merging = all.filter(({ name }) => /^(?:express|koa|standard|@fastify.session$)/.test(name));
+
+for (const [framework, merge] of [
+  ...all.map((each) => [each, false] as const),
+  ...merging.map((each) => [each, true] as const),
+]) {
+  const name = merge ? `${framework.name} with merge` : framework.name;
+  const open = (t: TestContext, options: StoreOptions = {}) =>
+    openSites(t, framework, { owner, merge, ...options });
+  const ofBoth = merge && { two: 1 };
   for (const first of ["/password/ada", "/put/guest"]) {
     test(`${name}: a second factor after ${first} does not pass to the next user, in either order`, async (t) => {
-      const { a, b, visit, begin, show } = await open(t, framework);
+      const { a, b, visit, begin, show } = await open(t);
       const kept = first === "/put/guest" ? { guest: 1 } : {};
       await visit(a, first);
       for (const other of [a, b]) {
@@ -99,66 +106,8 @@ for (const framework of [...frameworks, ...webFrameworks]) {
     });
   }
 
-  test(`${name}: without owner, a second factor does not pass to the next user`, async (t) => {
-    const { a, b, visit, begin, show } = await open(t, framework, {});
-    for (const between of [[], ["/forget"]]) {
-      await visit(a, "/password/ada");
-      const endCode = await begin(a, "/code");
-      for (const path of [...between, "/password/bob"]) await visit(b, path);
-      await endCode();
-      assert.deepEqual(await show(), [bobWithoutCode, bobWithoutCode]);
-    }
-  });
-
-  test(`${name}: without owner, a guest's saves are merged with the first login`, async (t) => {
-    const { a, b, visit, begin, show } = await open(t, framework, {});
-    await visit(a, "/put/first");
-    const [endLogin, endLate] = [await begin(a, "/login/ada"), await begin(b, "/put/late")];
-    await visit(b, "/put/early");
-    await endLogin();
-    await endLate();
-    assert.deepEqual((await show())[1], { first: 1, early: 1, late: 1, user: "ada" });
-  });
-
-  test(`${name}: without owner, the later of a guest's two logins wins whole`, async (t) => {
-    const { a, b, visit, begin, show } = await open(t, framework, {});
-    await visit(a, "/put/first");
-    const endLogin = await begin(a, "/login/bob");
-    await visit(b, "/admin/ada");
-    await endLogin();
-    assert.deepEqual((await show())[1], { first: 1, user: "bob" });
-  });
-
-  test(`${name}: without owner, destroyAll ends what it finds, and is not complete`, async (t) => {
-    const { a, visit, show, stores } = await open(t, framework, {});
-    await visit(a, "/password/ada");
-    const { count, complete } = (await stores[1]?.destroyAll("ada")) ?? {};
-    assert.deepEqual([count, complete, await show()], [1, false, [{}, {}]]);
-  });
-
-  test(`${name}: a guess leaves the owner that another program has named`, async (t) => {
-    const { a, visit, stores } = await open(t, framework, {});
-    await visit(a, "/password/ada");
-    const client = stores[0]?.client;
-    const [{ id = "" } = {}] = (await client?.list({ owner: "ada" }))?.sessions ?? [];
-    await client?.patch(id, { owner: "42" });
-    await visit(a, "/code");
-    assert.equal((await client?.get(id))?.owner, "42");
-  });
-
-  test(`${name}: a guessed owner gives way to the most keys that a session may have`, async (t) => {
-    const { a, visit, stores } = await open(t, framework, {});
-    await visit(a, "/login/ada");
-    const client = stores[0]?.client;
-    const [{ id = "" } = {}] = (await client?.list({ owner: "ada" }))?.sessions ?? [];
-    const names = Object.keys((await client?.get(id))?.attributes ?? {});
-    const room = 256 - names.filter((each) => !each.includes("savedBy")).length;
-    await visit(a, `/fill/${room}`);
-    assert.equal(Object(await visit(a, "/show"))[`key${room - 1}`], room - 1);
-  });
-
   test(`${name}: a slow request does not bring back a user whom the app has removed`, async (t) => {
-    const { a, b, visit, begin, show, stores } = await open(t, framework);
+    const { a, b, visit, begin, show, stores } = await open(t);
     await visit(a, "/password/ada");
     const endCode = await begin(a, "/code");
     await visit(b, "/forget");
@@ -167,9 +116,8 @@ for (const framework of [...frameworks, ...webFrameworks]) {
     assert.deepEqual((await stores[0]?.client.list({ owner: "ada" }))?.sessions, []);
   });
 
-  test(`${name}: saves of two users on both sides of a partition end the session`, async (t) => {
-    const { a, b, visit, show, cluster, pass } = await open(t, framework, {
-      owner,
+  test(`${name}: saves of two users on both sides of a partition are not mixed`, async (t) => {
+    const { a, b, visit, show, cluster, pass } = await open(t, {
       consistency: "local",
     });
     await visit(a, "/password/ada");
@@ -181,24 +129,25 @@ for (const framework of [...frameworks, ...webFrameworks]) {
     await visit(a, "/code");
     cluster.linked = () => true;
     pass(10_000);
-    assert.deepEqual(await show(), [{}, {}]);
+    const later = merge ? {} : { user: "ada", hasCode: true };
+    assert.deepEqual(await show(), [later, later]);
   });
 
   test(`${name}: a login wins against a save that another node has accepted before it knew`, async (t) => {
-    const { a, b, visit, show, cluster, pass, stores } = await open(t, framework);
+    const { a, b, visit, show, cluster, pass, stores } = await open(t);
     await visit(a, "/password/ada");
     const [ofA, ofB] = stores.map((store) => store.client);
     assert(ofA && ofB);
     const [{ id = "" } = {}] = (await ofA.list({ owner: "ada" })).sessions;
-    const marks = Object.entries((await ofA.get(id))?.attributes ?? {}).filter(([key]) =>
-      key.includes("savedBy"),
-    );
+    const ofAda = { ...(await ofA.get(id))?.attributes, hasCode: true };
     const set = ofB.set.bind(ofB);
     t.mock.method(ofB, "set").mock.mockImplementationOnce(async (_id, values, options) => {
       cluster.linked = () => false;
       const result = await set(id, values, { ...options, ack: "local" });
       pass(5);
-      await ofA.patch(id, { set: { ...Object.fromEntries(marks), hasCode: true }, ack: "local" });
+      if (!merge) await ofA.set(id, ofAda, { owner: "ada", ack: "local" });
+      else
+        await ofA.patch(id, { set: { [ownerMarkOf("ada")]: true, hasCode: true }, ack: "local" });
       cluster.linked = () => true;
       pass(10_000);
       return result;
@@ -208,7 +157,7 @@ for (const framework of [...frameworks, ...webFrameworks]) {
   });
 
   test(`${name}: a read waits until a login has overwritten the save that crossed it`, async (t) => {
-    const { a, visit, stores } = await open(t, framework);
+    const { a, visit, stores } = await open(t);
     await visit(a, "/password/bob");
     const client = stores[0]?.client;
     assert(client);
@@ -223,7 +172,7 @@ for (const framework of [...frameworks, ...webFrameworks]) {
 
   for (const form of [(id?: string) => id, String]) {
     test(`${name}: a user keeps the session if JSON makes the owner ${typeof form(undefined)}`, async (t) => {
-      const { a, b, visit, stores } = await open(t, framework, {
+      const { a, b, visit, stores } = await open(t, {
         owner: ({ user }) => user && form(user.id),
       });
       for (const path of ["/document/bob", "/document/ada", "/show", "/put/one"])
@@ -233,17 +182,17 @@ for (const framework of [...frameworks, ...webFrameworks]) {
     });
   }
 
-  test(`${name}: the saves of one user are merged, also after a change of the user`, async (t) => {
-    const { a, b, visit, begin, show } = await open(t, framework);
+  test(`${name}: the saves of one user are stored, also after a change of the user`, async (t) => {
+    const { a, b, visit, begin, show } = await open(t);
     for (const user of ["ada", "bob"]) await visit(a, `/password/${user}`);
     const end = await begin(a, "/put/one");
     await visit(b, "/put/two");
     await end();
-    assert.deepEqual((await show())[1], { ...bobWithoutCode, one: 1, two: 1 });
+    assert.deepEqual((await show())[1], { ...bobWithoutCode, one: 1, ...ofBoth });
   });
 
-  test(`${name}: a session from before the owner option is merged, and its logout holds`, async (t) => {
-    const { a, b, visit, begin, show, stores } = await open(t, framework);
+  test(`${name}: a session from before the owner option is saved, and its logout holds`, async (t) => {
+    const { a, b, visit, begin, show, stores } = await open(t);
     const client = stores[0]?.client;
     assert(client);
     const forgetOwner = async () => {
@@ -258,7 +207,7 @@ for (const framework of [...frameworks, ...webFrameworks]) {
     const endPut = await begin(a, "/put/one");
     await visit(b, "/put/two");
     await endPut();
-    assert.deepEqual((await show())[0], { user: "ada", hasCode: false, one: 1, two: 1 });
+    assert.deepEqual((await show())[0], { user: "ada", hasCode: false, one: 1, ...ofBoth });
     for (const [slow, quick] of [
       ["/code", "/forget"],
       ["/forget", "/code"],
@@ -273,7 +222,7 @@ for (const framework of [...frameworks, ...webFrameworks]) {
   });
 
   test(`${name}: a login's later save does not pass to the user whom it had replaced`, async (t) => {
-    const { a, b, visit, show } = await open(t, framework);
+    const { a, b, visit, show } = await open(t);
     await visit(a, "/password/ada");
     const [arrival, steps] = [a.gate.arrival(), visit(a, "/steps/bob")];
     await arrival;
@@ -284,25 +233,63 @@ for (const framework of [...frameworks, ...webFrameworks]) {
   });
 
   test(`${name}: destroyAll finds a session whose logout has failed`, async (t) => {
-    const { a, visit, stores, jar } = await open(t, framework);
+    const { a, visit, stores, jar } = await open(t);
     await visit(a, "/password/ada");
     assert.equal((await jar.copy().visit(`${a.origin}/fail`)).status, 500);
     assert.equal((await stores[0]?.destroyAll("ada"))?.count, 1);
   });
 
-  test(`${name}: a whole save does not start an expired session again`, async (t) => {
-    const { a, visit, begin, pass, stores } = await open(t, framework, { merge: false });
+  test(`${name}: a save does not start an expired session again`, async (t) => {
+    const { a, visit, begin, show, pass, stores } = await open(t);
     await visit(a, "/password/ada");
     const [client, end] = [stores[0]?.client, await begin(a, "/code")];
     for (const { id } of (await client?.list())?.sessions ?? [])
       await client?.touch(id, { idleMs: 10, ack: "all" });
     pass(20);
     await end();
-    assert.equal(await client?.count(), 0);
+    assert.deepEqual(await show(), [{}, {}]);
   });
 
-  test(`${name}: with merge: false the last save wins whole, and a read overwrites nothing`, async (t) => {
-    const { a, b, visit, begin, show } = await open(t, framework, { merge: false });
+  test(`${name}: a logout that follows a login is not overwritten as if it had crossed it`, async (t) => {
+    const { a, b, visit, show, stores } = await open(t);
+    await visit(a, "/password/ada");
+    const client = stores[0]?.client;
+    assert(client);
+    const set = client.set.bind(client);
+    t.mock.method(client, "set").mock.mockImplementationOnce(async (...given) => {
+      const result = await set(...given);
+      await visit(b, "/forget");
+      return result;
+    });
+    await visit(a, "/password/bob");
+    assert.equal(Object((await show())[0]).user, undefined);
+  });
+
+  test(`${name}: without owner, a save removes a guessed owner, and keeps a named one`, async (t) => {
+    const { a, visit, stores } = await open(t, { owner: undefined });
+    await visit(a, "/password/ada");
+    const client = stores[0]?.client;
+    assert(client);
+    const [{ id = "" } = {}] = (await client.list()).sessions;
+    const ownerAfter = async (path: string) => {
+      await visit(a, path);
+      const stored = await client.get(id);
+      return [stored?.owner, Object.keys(stored?.attributes ?? {}).includes(ownerMarkOf("ada"))];
+    };
+    assert.deepEqual(await ownerAfter("/show"), [undefined, false]);
+    await client.patch(id, { owner: "ada", set: { [ownerMarkOf("ada")]: "guess" } });
+    assert.deepEqual(await ownerAfter("/show"), ["ada", true]);
+    assert.deepEqual(await ownerAfter("/put/one"), [undefined, false]);
+    await client.patch(id, { owner: "42", set: { [ownerMarkOf("ada")]: "guess" } });
+    assert.deepEqual(await ownerAfter("/put/two"), ["42", false]);
+  });
+}
+
+for (const framework of all) {
+  const { name } = framework;
+
+  test(`${name}: without owner the last save wins whole, and a read overwrites nothing`, async (t) => {
+    const { a, b, visit, begin, show } = await openSites(t, framework, {});
     await visit(a, "/password/ada");
     const endCode = await begin(a, "/code");
     await visit(b, "/password/bob");
@@ -311,6 +298,15 @@ for (const framework of [...frameworks, ...webFrameworks]) {
     const endRead = await begin(a, "/show");
     await visit(b, "/password/bob");
     await endRead();
+    assert.deepEqual(await show(), [bobWithoutCode, bobWithoutCode]);
+  });
+
+  test(`${name}: without owner, destroyAll rejects, and that of another app spares the session`, async (t) => {
+    const { a, visit, show, stores } = await openSites(t, framework, {});
+    await visit(a, "/password/bob");
+    const refusal = { code: "SESSIONCAST_INVALID", message: /such as owner: \(session\) =>/ };
+    await assert.rejects(stores[1]?.destroyAll("bob") as never, refusal);
+    await framework.openStore({ client: stores[1]?.client, owner }).destroyAll("bob");
     assert.deepEqual(await show(), [bobWithoutCode, bobWithoutCode]);
   });
 }

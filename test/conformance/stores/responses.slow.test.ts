@@ -313,7 +313,9 @@ test("Hono", (t) => {
   const appOf: AppOf = (play, client) => {
     const app = new Hono<SessionEnv & { Bindings: HttpBindings }>();
     app.use(
-      client ? new HonoStore({ client, cookie: { name: "s", secure: false } }).middleware : plain,
+      client
+        ? new HonoStore({ prefix: "", client, cookie: { name: "s", secure: false } }).middleware
+        : plain,
     );
     app.onError((error, c) => c.text(error.message, 500));
     app.get("/", async (c) => {

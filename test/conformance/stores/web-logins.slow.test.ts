@@ -2,6 +2,7 @@
 import assert from "node:assert/strict";
 import { type TestContext, test } from "node:test";
 import { inspect } from "node:util";
+import { ownerMarkOf } from "../../../src/adapters/engine/owner-marks.ts";
 import { afterFirstLogin } from "../../../src/adapters/login/double-click.ts";
 import type { ReplacedId } from "../../../src/adapters/login/rotations.ts";
 import {
@@ -31,11 +32,27 @@ class Browser {
   copy = () => new Browser(this.id);
 }
 
-async function openSite(t: TestContext, options: SessioncastStoreOptions = {}, replica = {}) {
+async function openSite(
+  t: TestContext,
+  options: Partial<SessioncastStoreOptions> = {},
+  replica = {},
+) {
   const { sockets, pass } = await virtualSidecars(t, replica);
   const owner = (data: { user?: string }) => data.user;
-  const store = new SessioncastStore({ socket: sockets[0], timeoutMs: 60_000, owner, ...options });
-  const other = new SessioncastStore({ socket: sockets[1], timeoutMs: 60_000, owner, ...options });
+  const store = new SessioncastStore({
+    socket: sockets[0],
+    timeoutMs: 60_000,
+    prefix: "",
+    owner,
+    ...options,
+  });
+  const other = new SessioncastStore({
+    socket: sockets[1],
+    timeoutMs: 60_000,
+    prefix: "",
+    owner,
+    ...options,
+  });
   t.after(() => Promise.all([store.client.close(), other.client.close()]));
   const browser = new Browser();
   const open = (jar = browser) => store.open(jar);
@@ -44,6 +61,8 @@ async function openSite(t: TestContext, options: SessioncastStoreOptions = {}, r
     read: async (jar = browser) => (await open(jar)).data,
     login: async (values: object, given?: LoginOptions, jar = browser) =>
       (await open(jar)).login({ ...values }, given),
+    rotate: async (values: object, given?: LoginOptions, jar = browser) =>
+      (await open(jar)).rotate({ ...values }, given),
     async put(values: object) {
       const session = await open();
       Object.assign(session.data, values);
@@ -84,79 +103,125 @@ test("a second click inherits nothing without a known user or a grace period", a
   }
 });
 
-const loginsAs: Record<string, (id: number) => object> = {
-  user: (id) => ({ user: `user ${id}` }),
-  "the id of user": (id) => ({ user: { role: "member", id } }),
-  userId: (userId) => ({ method: "password", userId }),
-  "the first key": (account) => ({ account, method: "password" }),
-  "an object under the first key": (id) => ({ user: { email: `${id}@example.com` } }),
-};
-for (const [place, as] of Object.entries(loginsAs)) {
-  test(`without owner, only another user in ${place} drops the session's values`, async (t) => {
-    const { put, login, read } = await openSite(t, { owner: undefined });
-    await put({ cart: "book", account: 0 });
-    await login({ ...as(1), role: "admin", step: "password" });
-    await login({ step: "done" });
-    await login(as(1));
-    const kept = { cart: "book", account: 0, role: "admin", step: "done" };
-    assert.deepEqual(await read(), { ...kept, ...as(1) });
-    await login({ ...as(2), step: "done" }, { maxAge: month });
-    assert.deepEqual(await read(), { ...as(2), step: "done" });
-  });
+const withoutOwner = { owner: undefined };
 
-  test(`without owner, a user who was removed from ${place} passes nothing on`, async (t) => {
-    const { browser, open, login, read } = await openSite(t, { owner: undefined });
-    await login({ ...as(1), role: "admin" }, { idleMs: hour, maxAge: hour });
+test("without owner, a login keeps a guest's values, whatever their names", async (t) => {
+  const { put, login, read } = await openSite(t, withoutOwner);
+  await put({ userId: "guest-5f1c", user: "anonymous" });
+  await put({ cart: "book" });
+  await login({ userId: 42 });
+  assert.deepEqual(await read(), { userId: 42, user: "anonymous", cart: "book" });
+});
+
+for (const merge of [false, true]) {
+  test(`without owner, merge ${merge}: a second login keeps only what its request has assigned or changed`, async (t) => {
+    const { browser, open, put, login, read } = await openSite(t, { ...withoutOwner, merge });
+    const ada = { isLoggedIn: true, username: "ada", isAdmin: true, needsCode: true, tries: [1] };
+    await login(ada, { maxAge: month });
     const session = await open();
-    for (const name of Object.keys(as(1))) delete session.data[name];
-    await session.save();
-    await login(as(2));
-    assert.deepEqual([await read(), browser.maxAge], [as(2), undefined]);
+    await put({ card: "of-ada" });
+    session.data.needsCode = true;
+    (session.data.tries as number[]).push(2);
+    await session.login({ isLoggedIn: true, username: "bob" });
+    const bob = { isLoggedIn: true, username: "bob", needsCode: true, tries: [1, 2] };
+    assert.deepEqual([session.data, await read(), browser.maxAge], [bob, bob, undefined]);
+    const again = await open();
+    await put({ card: "of-bob" });
+    await again.login(bob);
+    assert.deepEqual(await read(), bob);
   });
 }
 
-test("without owner, a save that changes a guessed user drops nothing", async (t) => {
-  const { put, login, read } = await openSite(t, { owner: undefined });
+test("without owner, a session is a guest's again after a logout, and not after removing a key", async (t) => {
+  const { open, put, login, read } = await openSite(t, withoutOwner);
   await login({ user: "ada", role: "admin" });
-  await put({ user: "ada.lovelace" });
-  await login({ user: "ada.lovelace" });
-  assert.deepEqual(await read(), { user: "ada.lovelace", role: "admin" });
-});
-
-test("without owner, a login as another user counts although userId still names the last", async (t) => {
-  const { browser, put, login, read } = await openSite(t, { owner: undefined });
-  await login({ user: "ada", role: "admin" }, { maxAge: hour });
-  await put({ userId: 1 });
-  await login({ user: "ada" });
-  await login({ user: { id: 1 } });
-  assert.deepEqual(await read(), { user: { id: 1 }, userId: 1, role: "admin" });
+  await put({ user: undefined });
   await login({ user: "bob" });
-  assert.deepEqual([await read(), browser.maxAge], [{ user: "bob" }, undefined]);
+  assert.deepEqual(await read(), { user: "bob" });
+  const session = await open();
+  await session.logout();
+  session.data.cart = "book";
+  await session.save();
+  await login({ user: "eve" });
+  assert.deepEqual(await read(), { cart: "book", user: "eve" });
 });
 
-const afterOutdatedOwner = [
-  { name: "a second step", step: { mfa: true }, kept: { user: "bob", role: "admin" } },
-  { name: "a login of that owner", step: { user: "ada" }, kept: {} },
-];
-for (const { name, step, kept } of afterOutdatedOwner) {
-  test(`without owner, an outdated stored owner does not mislead ${name}`, async (t) => {
-    const { store, browser, login, read } = await openSite(t, { owner: undefined });
+test("without owner, a guest's mark counts only under its own id", async (t) => {
+  const { store, browser, put, login, read } = await openSite(t, withoutOwner);
+  await put({ cart: "book" });
+  // A store of 0.11.0 logs in by moving all attributes.
+  const newId = "0".repeat(48);
+  await store.client.rotate(browser.id ?? "", newId);
+  await store.client.patch(newId, { set: { user: "ada", "sessioncast.loginKey": "digest user" } });
+  browser.id = newId;
+  assert.deepEqual(await read(), { cart: "book", user: "ada" });
+  await login({ account: "bob" });
+  assert.deepEqual(await read(), { account: "bob" });
+});
+
+test("with owner, a guessed owner does not make a guest's values a user's", async (t) => {
+  const { store, browser, put, login, read } = await openSite(t);
+  await put({ userId: "guest-5f1c", cart: "book" });
+  const [set, unset] = [{ [ownerMarkOf("guest-5f1c")]: "guess" }, [ownerMarkOf(null)]];
+  await store.client.patch(browser.id ?? "", { set, unset, owner: "guest-5f1c" });
+  await login({ user: "ada" });
+  assert.deepEqual(await read(), { userId: "guest-5f1c", cart: "book", user: "ada" });
+});
+
+for (const options of [{}, withoutOwner]) {
+  const name = "owner" in options ? "without owner" : "with owner";
+  test(`${name}, rotate gives a new id, and keeps the values and the lifetime`, async (t) => {
+    const { browser, login, rotate, read } = await openSite(t, options);
+    await login({ user: "ada", step: "password" }, { maxAge: month });
+    const before = browser.copy();
+    await rotate({ user: "ada", step: "done" });
+    await rotate({ level: 2 });
+    const kept = { user: "ada", step: "done", level: 2 };
+    assert.deepEqual([await read(), browser.maxAge, await read(before)], [kept, month, {}]);
+    await rotate({}, { maxAge: hour });
+    assert.deepEqual([await read(), browser.maxAge], [kept, hour]);
+  });
+
+  test(`${name}, a double click on a further step leaves the user logged in`, async (t) => {
+    const { browser, open, login, read } = await openSite(t, options);
     await login({ user: "ada" });
-    // A store that does not look for the user leaves the owner as it is.
-    await store.client.patch(browser.id ?? "", { set: { user: "bob", role: "admin" } });
-    await login(step);
-    assert.deepEqual(await read(), { ...kept, ...step });
+    const old = browser.id;
+    const early = [await open(), await open()];
+    for (const session of early) await session.rotate({ mfa: true });
+    const late = new Browser(old);
+    await (await open(late)).rotate({ mfa: true });
+    assert.deepEqual([await read(), late.id], [{ user: "ada", mfa: true }, old]);
+  });
+
+  test(`${name}, a login is not mixed with a parallel save`, async (t) => {
+    const { open, put, read } = await openSite(t, options);
+    await put({ address: "own", isConfirmed: false });
+    const confirming = await open();
+    await put({ address: "other" });
+    await confirming.login({ user: "ada", isConfirmed: true });
+    assert.deepEqual(await read(), { address: "own", isConfirmed: true, user: "ada" });
   });
 }
 
-test("the first key of a login is no owner, and its value is stored only once", async (t) => {
-  const { store, browser, login } = await openSite(t, { owner: undefined });
-  await login({ token: "a secret" });
-  const stored = await store.client.get(browser.id ?? "");
-  assert.deepEqual(
-    [stored?.owner, JSON.stringify(stored).split("a secret").length],
-    [undefined, 2],
-  );
+test("a further step that names another user keeps the values only without owner", async (t) => {
+  for (const [options, kept] of [
+    [{}, {}],
+    [withoutOwner, { role: "admin" }],
+  ] as const) {
+    await t.test(Object.keys(options).join(), async (t) => {
+      const { login, rotate, read } = await openSite(t, options);
+      await login({ user: "ada", role: "admin" });
+      await rotate({ user: "bob" });
+      assert.deepEqual(await read(), { user: "bob", ...kept });
+    });
+  }
+});
+
+test("without owner, both clicks of a login keep the cart that they have loaded", async (t) => {
+  const { open, put, read } = await openSite(t, withoutOwner);
+  await put({ cart: "book" });
+  for (const session of [await open(), await open()]) await session.login({ account: "ada" });
+  assert.deepEqual(await read(), { cart: "book", account: "ada" });
 });
 
 test("the later of two concurrent renewals leaves the cookie alone", async (t) => {
@@ -182,8 +247,8 @@ function before(
   });
 }
 
-test("a login keeps data that another server saves during the id rotation", async (t) => {
-  const { store, browser, put, login, read, other } = await openSite(t);
+test("with merge, a login keeps data that another server saves during the id rotation", async (t) => {
+  const { store, browser, put, login, read, other } = await openSite(t, { merge: true });
   await put({ cart: "book" });
   const parallel = await other.open(browser.copy());
   parallel.data.coupon = "ten";
@@ -326,13 +391,6 @@ test("the sidecar's maximum lifetime counts from the login", async (t) => {
   assert.deepEqual(await read(), { cart: "book", user: "ada" });
   pass(11_000);
   assert.deepEqual(await read(), {});
-});
-
-test("destroyAll warns if the store has no owner", async (t) => {
-  const { store } = await openSite(t, { owner: undefined });
-  const warn = t.mock.method(process, "emitWarning", () => {});
-  await store.destroyAll("ada");
-  assert.match(String(warn.mock.calls[0]?.arguments[0]), /no owner option/);
 });
 
 test("a request that opens its session twice loses no save, and still notices a logout", async (t) => {

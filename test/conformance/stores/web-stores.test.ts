@@ -10,15 +10,18 @@ import { openFakeClient } from "../../support/client/fake-client.ts";
 import { CookieJar } from "../../support/frameworks/cookie-jar.ts";
 import { listen } from "../../support/frameworks/framework-sites.ts";
 
+const prefix = "";
 const dayMs = 86_400_000;
 
 function requestWith(cookie: string): Request {
   return new Request("https://shop.test/", { headers: { cookie } });
 }
 
-async function loginLine(options: SessioncastStoreOptions): Promise<string> {
+async function loginLine(options: Partial<SessioncastStoreOptions>): Promise<string> {
   const headers = new Headers();
-  await (await new SessioncastStore(options).open(requestWith(""), headers)).login({ user: "ada" });
+  await (await new SessioncastStore({ prefix, ...options }).open(requestWith(""), headers)).login({
+    user: "ada",
+  });
   return headers
     .getSetCookie()
     .join("\n")
@@ -60,10 +63,13 @@ test("invalid options and arguments are reported by name, with a remedy", async 
     [{ consistency: "session" }, /"all" or "local"/],
   ];
   for (const [options, message] of wrong) {
-    assert.throws(() => new SessioncastStore({ client, ...options }), message);
+    assert.throws(() => new SessioncastStore({ client, prefix, ...options }), message);
   }
-  assert.throws(() => new SessioncastStorage({ client, cookie: {} as never }), /createCookie/);
-  const store = new SessioncastStore({ client });
+  assert.throws(
+    () => new SessioncastStorage({ client, prefix, cookie: {} as never }),
+    /createCookie/,
+  );
+  const store = new SessioncastStore({ client, prefix });
   await assert.rejects(store.open(Promise.resolve(new Map()) as never), /await cookies\(\)/);
   await assert.rejects(store.open(requestWith(""), new Response() as never), /Headers/);
   const session = await store.open(requestWith(""));
@@ -72,9 +78,18 @@ test("invalid options and arguments are reported by name, with a remedy", async 
   assert.equal(service.count(), 0);
 });
 
+test("a store without a prefix refuses to start, and says what to write", async (t) => {
+  const { client } = await openFakeClient(t);
+  const refusal = { code: "SESSIONCAST_INVALID", message: /add prefix: "shop:".* prefix: ""$/ };
+  for (const Store of [SessioncastStore, HonoStore, SessioncastStorage]) {
+    for (const options of [undefined, { client }, { client, prefix: undefined }, { prefix: null }])
+      assert.throws(() => Reflect.construct(Store, [options]), refusal);
+  }
+});
+
 test("an id invented by a browser is rejected, and gives access to nothing else in the cluster", async (t) => {
   const { client } = await openFakeClient(t);
-  const store = new SessioncastStore({ client });
+  const store = new SessioncastStore({ client, prefix });
   await client.create("of-another-app", { user: "root" });
   for (const planted of ["of-another-app", "a".repeat(48), "x".repeat(300)]) {
     const cookies = new Map([["sessioncast.id", planted]]) as never;
@@ -87,9 +102,9 @@ test("an id invented by a browser is rejected, and gives access to nothing else 
   }
 });
 
-async function openBrowser(t: TestContext, options: SessioncastStoreOptions = {}) {
+async function openBrowser(t: TestContext, options: Partial<SessioncastStoreOptions> = {}) {
   const sidecar = await openFakeClient(t);
-  const store = new SessioncastStore({ client: sidecar.client, ...options });
+  const store = new SessioncastStore({ client: sidecar.client, prefix, ...options });
   const jar = new Map<string, string>();
   const open = () =>
     store.open({ get: (name) => jar.get(name), set: (name, id) => jar.set(name, id) });
@@ -97,17 +112,17 @@ async function openBrowser(t: TestContext, options: SessioncastStoreOptions = {}
   return { ...sidecar, open };
 }
 
-test("a login keeps a parallel request's changes, but nothing from an ended session", async (t) => {
-  const { open } = await openBrowser(t);
+test("a merging rotation keeps a parallel request's changes, but nothing from an ended session", async (t) => {
+  const { open } = await openBrowser(t, { merge: true });
   const [slow, fast] = [await open(), await open()];
   fast.data.cart = "book";
   await fast.save();
-  await slow.login({ level: 2 });
+  await slow.rotate({ level: 2 });
   const late = await open();
   assert.deepEqual({ ...late.data }, { user: "ada", cart: "book", level: 2 });
   await (await open()).logout();
   late.data.own = true;
-  await late.login({ level: 2 });
+  await late.rotate({ level: 2 });
   assert.deepEqual((await open()).data, { own: true, level: 2 });
 });
 
@@ -146,7 +161,7 @@ test("without idleMs, a session may be unused for as long as its cookie lives", 
 test("Hono: the cookie is added to any response's cookies, and a failed save is an error", async (t) => {
   const { client } = await openFakeClient(t);
   const app = new Hono<SessionEnv<{ user: string; count: bigint }>>();
-  app.use(new HonoStore({ client }).middleware);
+  app.use(new HonoStore({ client, prefix }).middleware);
   app.onError((error, c) => c.text(error.name, 500));
   app.get("/:page", async (c) => {
     await c.var.session.login({ user: "ada" });
@@ -166,7 +181,7 @@ test("Hono: the cookie is added to any response's cookies, and a failed save is 
 
 async function openRouter(t: TestContext) {
   const sidecar = await openFakeClient(t);
-  const options = { client: sidecar.client, cookie: createCookie("s") };
+  const options = { client: sidecar.client, prefix, cookie: createCookie("s") };
   const storage = new SessioncastStorage<{ user: string }, { note: string }>(options);
   const typed: SessionStorage<{ user: string }, { note: string }> = storage;
   return { ...sidecar, ...typed, regenerateSession: storage.regenerateSession };
@@ -222,6 +237,38 @@ test("React Router: a commit without changes moves the end, and waits for no pee
   assert.equal((await getSession(cookie)).get("user"), "ada");
 });
 
+test("React Router: a second login drops the first one's values at once, unless it keeps values", async (t) => {
+  const { getSession, commitSession, regenerateSession } = await openRouter(t);
+  const first = await getSession();
+  first.set("cart" as never, "book" as never);
+  let cookie = await commitSession(first);
+  const logIn = async (values: object, options?: { keepValues: boolean }) => {
+    // Wrappers of a storage pass it copies of its sessions.
+    const loaded = await getSession(cookie);
+    const session = createSession(loaded.data, loaded.id) as typeof loaded;
+    await regenerateSession(session, options);
+    for (const [name, value] of Object.entries(values)) session.set(name as never, value as never);
+    cookie = await commitSession(session);
+    return (await getSession(cookie)).data;
+  };
+  const ada = { cart: "book", user: "ada", needsCode: true };
+  assert.deepEqual(await logIn({ user: "ada", needsCode: true }), ada);
+  assert.deepEqual(await logIn({ level: 2 }, { keepValues: true }), { ...ada, level: 2 });
+  assert.deepEqual(await logIn({ user: "bob", needsCode: true }), { user: "bob", needsCode: true });
+});
+
+test("React Router: what is committed after destroySession is no guest's", async (t) => {
+  const { getSession, commitSession, destroySession, regenerateSession } = await openRouter(t);
+  const ada = await getSession();
+  await regenerateSession(ada);
+  ada.set("user", "ada");
+  await commitSession(ada);
+  await destroySession(ada);
+  const next = await getSession(await commitSession(ada));
+  await regenerateSession(next);
+  assert.deepEqual(next.data, {});
+});
+
 test("React Router: neither a copy nor a new id brings back a session that has ended", async (t) => {
   const { getSession, commitSession, destroySession, regenerateSession } = await openRouter(t);
   const first = await getSession();
@@ -240,7 +287,7 @@ test("React Router: neither a copy nor a new id brings back a session that has e
 
 test("a login that cannot set its cookie leaves the session as it was", async (t) => {
   const { client } = await openFakeClient(t);
-  const store = new SessioncastStore({ client });
+  const store = new SessioncastStore({ client, prefix });
   const jar = new Map<string, string>();
   await (await store.open(jar as never)).login({ user: "ada" });
   const id = jar.get("sessioncast.id");
@@ -257,7 +304,7 @@ test("a login that cannot set its cookie leaves the session as it was", async (t
 
 test("among cookies of the same name the live one is used, and a host-only one is removed", async (t) => {
   const { client } = await openFakeClient(t);
-  const store = new SessioncastStore({ client, cookie: { domain: "shop.test" } });
+  const store = new SessioncastStore({ client, prefix, cookie: { domain: "shop.test" } });
   const dead = `sessioncast.id=${"a".repeat(48)}`;
   const headers = new Headers();
   await (await store.open(requestWith(dead), headers)).login({ user: "ada" });
@@ -269,6 +316,7 @@ test("among cookies of the same name the live one is used, and a host-only one i
   }
   const { getSession, commitSession } = new SessioncastStorage({
     client,
+    prefix,
     cookie: createCookie("s"),
   });
   const first = await getSession();
@@ -283,7 +331,7 @@ test("a Secure cookie over plain http is reported, but not on localhost", async 
   const counts: number[] = [];
   for (const host of ["localhost:3000", "shop.test", "shop.test"]) {
     const request = new Request(`http://${host}/`, { headers: { "x-forwarded-proto": "http" } });
-    await (await new SessioncastStore({ client }).open(request, new Headers())).login({});
+    await (await new SessioncastStore({ client, prefix }).open(request, new Headers())).login({});
     counts.push(warn.mock.callCount());
   }
   assert.deepEqual(counts, [0, 1, 1]);
@@ -315,14 +363,14 @@ test("a single login can have a longer lifetime than the others", async (t) => {
 test("the owner callback is typed by the session data", async (t) => {
   const { client } = await openFakeClient(t);
   // @ts-expect-error: the data has no such key
-  assert(new SessioncastStore<{ user: string }>({ client, owner: (data) => data.usr }));
-  assert(new SessioncastStore<{ user: string }>({ client, owner: (data) => data.user }));
-  assert(new SessioncastStore({ client, owner: (data) => data.passport?.user }));
+  assert(new SessioncastStore<{ user: string }>({ client, prefix, owner: (data) => data.usr }));
+  assert(new SessioncastStore<{ user: string }>({ client, prefix, owner: (data) => data.user }));
+  assert(new SessioncastStore({ client, prefix, owner: (data) => data.passport?.user }));
 });
 
 test("Node's request and response get a session, also inside an h3 event", async (t) => {
   const { client } = await openFakeClient(t);
-  const store = new SessioncastStore({ client });
+  const store = new SessioncastStore({ client, prefix });
   const origin = await listen(t, async (req, res) => {
     res.setHeader("Set-Cookie", "theme=dark");
     const session = await (req.url === "/h3"

@@ -33,6 +33,7 @@ const commands = [
   "read",
   "create",
   "set",
+  "update",
   "patch",
   "touch",
   "destroy",

@@ -21,14 +21,15 @@ import type { Adapters } from "./release-adapters.ts";
 export interface SessionAccess {
   data(): Record<string, unknown>;
   save(): Promise<unknown>;
-  regenerate(): Promise<unknown>;
+  /** Only the web stores ask whether this is a further step of a login, which keeps all values. */
+  regenerate(isFurtherStep?: boolean): Promise<unknown>;
   destroy(): Promise<unknown>;
   /** What the manual says to pass as `except`. */
   id(): string | undefined;
   /** Only Express and Fastify can read the session again. */
   reload?(): Promise<unknown>;
   /** Only the web stores give a new id and values in one call. */
-  login?(values: Record<string, unknown>): Promise<unknown>;
+  login?(values: Record<string, unknown>, isFurtherStep?: boolean): Promise<unknown>;
 }
 
 /** Handles a request of the site, and returns the body of its response. */
@@ -111,7 +112,7 @@ export async function act(path: string, session: SessionAccess, gate: Gate): Pro
     session.data().user = name;
     await session.save();
   }
-  if (action === "renew") await session.regenerate();
+  if (action === "renew") await session.regenerate(true);
   if (action === "logout") await session.destroy();
   if (action === "remove") delete session.data()[name];
   if (action === "push") (session.data()[name] as unknown[]).push(value);

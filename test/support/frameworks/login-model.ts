@@ -58,9 +58,9 @@ export function loginRoutes(framework: Framework, store: FrameworkStore, kind: S
     if (hold === "loaded") await gate.pass();
     const known = session.data().user;
     const renew = async (values: Values, keeps: boolean) => {
-      if (session.login !== undefined) return void (await session.login(values));
+      if (session.login !== undefined) return void (await session.login(values, keeps));
       const kept = keeps && framework.startsEmpty ? shown(session.data()) : {};
-      await session.regenerate();
+      await session.regenerate(keeps);
       Object.assign(session.data(), kept, values);
       await session.save();
     };
@@ -101,8 +101,8 @@ class Id {
   /** Undefined once the id is dead. */
   values: Values | undefined;
   lastUser: unknown;
-  /** Without `owner`, the first key of a `login()` that names no user stands for one. */
-  hasGuessedUser = false;
+  /** Whether it began with a new id for a login. Without `owner`, nothing else tells guests from users. */
+  hasHadLogin = false;
   /** What guests have stored since the last user left. Undefined if there may have been another. */
   ofGuests: Values | undefined = {};
   /** Set when a login replaces it. `guest` has its values if it never had a user. */
@@ -118,14 +118,10 @@ class Id {
 }
 
 /** A session as a request has loaded it. */
-type Loaded = Pick<Id, "lastUser" | "hasGuessedUser" | "ofGuests"> & { values: Values };
+type Loaded = Pick<Id, "lastUser" | "hasHadLogin" | "ofGuests"> & { values: Values };
 
 function load(id: Id | undefined): Loaded | undefined {
   return id?.values && { ...id, values: { ...id.values } };
-}
-
-function isOfGuest({ lastUser, hasGuessedUser }: Id | Loaded): boolean {
-  return lastUser === undefined && !hasGuessedUser;
 }
 
 class Model {
@@ -136,18 +132,16 @@ class Model {
   readonly #name: string;
   readonly #keepsValues: boolean;
   readonly #ownsLogin: boolean;
-  readonly #knowsUsers: boolean;
   readonly #hasOwner: boolean;
-  readonly #guessesUsers: boolean;
+  readonly #isOnlyGuestsKept: boolean;
   readonly #linksIds: boolean;
 
   constructor(framework: Framework, kind: StoreKind) {
     this.#name = framework.name;
     this.#keepsValues = !framework.startsEmpty;
     this.#ownsLogin = webFrameworks.includes(framework);
-    this.#knowsUsers = kind !== "its own store";
     this.#hasOwner = kind === "with owner";
-    this.#guessesUsers = kind === "without owner" && framework.name === "standard requests";
+    this.#isOnlyGuestsKept = this.#ownsLogin && !this.#hasOwner;
     this.#linksIds = kind !== "its own store";
   }
 
@@ -185,23 +179,24 @@ class Model {
         ofGuests: {},
       });
     } else if (action === "check" && values && !isGuest && loaded?.values.needsCode !== false) {
-      if (!this.#knowsUsers || values.user === loaded?.values.user) values.needsCode = false;
+      if (!this.#hasOwner || values.user === loaded?.values.user)
+        id.values = { ...loaded?.values, needsCode: false };
     } else if (action === "logout" && id) this.#logOut(id, node);
     else if (action === "start" || action === "leave") {
       const isDropped = this.#ownsLogin && this.#usersOf(this.#inGraceOf(id)).length > 0;
       if (isDropped && !isUnrelated) return undefined;
       const kept = this.#keepsValues && (values || !this.#ownsLogin) ? loaded : undefined;
-      // Each `state` is new, so a second guess always finds another user.
-      const isGuessed = this.#guessesUsers && !kept?.values.user;
-      const inherited = isGuessed && kept?.hasGuessedUser ? {} : kept?.values;
+      const inherited = this.#isOnlyGuestsKept ? this.#guestValues(id, loaded) : kept?.values;
       const next = this.#begin({ ...inherited, state: stamp }, kept?.lastUser);
       if (kept?.lastUser) next.ofGuests = undefined;
-      next.hasGuessedUser = isGuessed;
       return this.#renew(id, next, click, isUnrelated);
     } else if (logsIn.includes(action)) {
       const { user } = click;
-      const kept =
+      const known =
         this.#ownsLogin && !values ? this.#cart(id, user, loaded) : this.#kept(user, loaded);
+      // A switch gets two new ids, and its second login follows its first.
+      const ofGuest = action === "switch" && values ? {} : this.#guestValues(id, loaded);
+      const kept = this.#isOnlyGuestsKept ? ofGuest : known;
       return this.#renew(
         id,
         this.#begin({ ...kept, user, [stamp]: user, needsCode: true }),
@@ -232,16 +227,22 @@ class Model {
   /** A login keeps what the framework keeps, apart from the values of another user. */
   #kept(user: string, loaded: Loaded | undefined): Values {
     if (!this.#keepsValues || loaded === undefined) return {};
-    const isOther = (this.#hasOwner || this.#ownsLogin) && (loaded.lastUser ?? user) !== user;
+    const isOther = this.#hasOwner && (loaded.lastUser ?? user) !== user;
     return isOther ? { ...loaded.ofGuests } : loaded.values;
+  }
+
+  /** Without `owner`, a web store keeps what a request has loaded of a guest, unless a logout came first. */
+  #guestValues(id: Id | undefined, loaded: Loaded | undefined): Values {
+    const isEnded = !id?.values && this.#inGraceOf(id).length === 0;
+    return loaded === undefined || loaded.hasHadLogin || isEnded ? {} : loaded.values;
   }
 
   /** The only values that a replaced id can lead to. */
   #cart(id: Id | undefined, user: string, loaded: Loaded | undefined): Values {
-    const heirs = this.#knowsUsers ? this.#inGraceOf(id) : [];
+    const heirs = this.#inGraceOf(id);
     const owned = this.#usersOf(heirs);
     if (heirs.length === 0 || owned.some((values) => values.user !== user)) return {};
-    if (loaded !== undefined && isOfGuest(loaded)) return loaded.values;
+    if (loaded !== undefined && loaded.lastUser === undefined) return loaded.values;
     const guest = Object.entries(id?.replaced?.guest ?? {});
     return Object.fromEntries(guest.filter(([name, value]) => owned[0]?.[name] === value));
   }
@@ -253,7 +254,7 @@ class Model {
 
   /** The values of those sessions in which the store sees a user. */
   #usersOf(ids: readonly Id[]): Values[] {
-    return ids.flatMap(({ values }) => (this.#knowsUsers && values?.user ? [values] : []));
+    return ids.flatMap(({ values }) => (this.#hasOwner && values?.user ? [values] : []));
   }
 
   #begin(values: Values, lastUser?: unknown): Id {
@@ -264,17 +265,19 @@ class Model {
 
   /** A new id that counts as a logout ends the other sessions of its login, and never its own. */
   #renew(id: Id | undefined, next: Id, { action, node }: Click, isUnrelated: boolean): Id {
+    next.hasHadLogin = true;
     if (id === undefined || !savesFirst.includes(action)) return this.#replace(id, next);
     const followsSave =
       this.#name === "koa-session" || (this.#name === "express-session" && action !== "switch");
-    if (followsSave && this.#usersOf([next]).length === 0) this.#leaving.push([id, next, node]);
+    if (this.#hasOwner && followsSave && this.#usersOf([next]).length === 0)
+      this.#leaving.push([id, next, node]);
     return isUnrelated ? next : this.#replace(id, next);
   }
 
   #replace(id: Id | undefined, next: Id): Id {
+    next.hasHadLogin = true;
     if (id?.values !== undefined) {
-      next.hasGuessedUser ||= id.hasGuessedUser;
-      const guest = isOfGuest(id) ? id.values : undefined;
+      const guest = id.lastUser === undefined ? id.values : undefined;
       if (this.#linksIds) id.replaced = { atMs: this.nowMs, by: [...id.twins], guest };
       id.values = undefined;
     }

@@ -59,12 +59,14 @@ function accessOf(session: WebSession): SessionAccess {
   return {
     data: () => session.data,
     save: () => session.save(),
-    regenerate: () => session.login({}),
+    regenerate: (isFurtherStep) => (isFurtherStep ? session.rotate() : session.login({})),
     destroy: () => session.logout(),
     id: () => session.id,
-    login: (values) => session.login(values),
+    login: (values, isFurtherStep) => session[isFurtherStep ? "rotate" : "login"](values),
   };
 }
+
+const withPrefix = (options: object): RequestSessionOptions => ({ prefix: "", ...options });
 
 /** These stores need no `close`; a test ends their connection, unless it has lent them one. */
 function closable<S extends { readonly client: Client }>(store: S, isLent: boolean) {
@@ -76,7 +78,7 @@ const onRequests: Framework = {
   cookieName: "sessioncast.id",
   openStore(options, older) {
     const Store = older?.web.SessioncastStore ?? WebStore;
-    return closable(new Store(options as RequestSessionOptions), "client" in options);
+    return closable(new Store(withPrefix(options)), "client" in options);
   },
   serve: (t, store, { routes = act } = {}) =>
     servePages(t, async (path, request, headers, gate) => {
@@ -92,7 +94,7 @@ const onHono: Framework = {
   cookieName: "sessioncast.id",
   openStore(options, older) {
     const Store = older?.hono.SessioncastStore ?? HonoStore;
-    return closable(new Store(options as RequestSessionOptions), "client" in options);
+    return closable(new Store(withPrefix(options)), "client" in options);
   },
   async serve(t, store, { routes = act } = {}) {
     const gate = new Gate();
@@ -111,7 +113,7 @@ const onReactRouter: Framework = {
   openStore(options, older) {
     const cookie = createCookie("__session", { secrets: ["of the test"], maxAge: 600 });
     const Storage = older?.reactRouter.SessioncastStorage ?? SessioncastStorage;
-    const storage = new Storage({ ...(options as RequestSessionOptions), cookie });
+    const storage = new Storage({ ...withPrefix(options), cookie });
     return closable(storage, "client" in options);
   },
   serve(t, store, { routes = act } = {}) {
@@ -140,7 +142,7 @@ const onReactRouter: Framework = {
         data: () => data,
         id: () => session.id,
         save,
-        regenerate: () => storage.regenerateSession(session),
+        regenerate: (keepValues) => storage.regenerateSession(session, { keepValues }),
         destroy: async () => headers.set("Set-Cookie", await destroySession(session)),
       };
       const body = await routes(path, access, gate);

@@ -10,5 +10,6 @@ test("a store's read lists the owner marks apart from the attributes", async (t)
   const [plain, ofStore] = [await client.get("s"), await client.get("s", forRequest)];
   assert(plain && ofStore);
   assert.deepEqual(ofStore.attributes, { a: 1 });
-  assert.deepEqual([ownerMarksIn(plain).sort(), ownerMarksIn(ofStore).sort()], [marks, marks]);
+  const values = new Map(marks.map((mark) => [mark, true]));
+  assert.deepEqual([ownerMarksIn(plain), ownerMarksIn(ofStore)], [values, values]);
 });

@@ -27,11 +27,11 @@ test("the last of several concurrent saves wins, even if the id was taken", asyn
   assert.deepEqual(await stored(), { a: 3, b: 1 });
 });
 
-test("two requests that create the same id both keep their later saves", async (t) => {
+test("two requests that create the same id leave the last save", async (t) => {
   const { begun, save, stored } = await openEngine(t);
   const [one, two] = [begun(), begun()];
   await Promise.all([save(one, { a: 1 }), save(two, { b: 1 }), save(one, { a: 2 })]);
-  assert.deepEqual(await stored(), { b: 1, a: 2 });
+  assert.deepEqual(await stored(), { a: 2 });
 });
 
 test("a destroy wins over earlier saves that are still pending", async (t) => {

@@ -68,46 +68,11 @@ test("a session owner must be a user id", (t) => {
   );
 });
 
-test("without owner, the user is looked for in the usual places", (t) => {
-  const { owners } = open(t, { prefix: "shop" });
-  const document = { id: "getter", toJSON: () => ({ _id: { toJSON: () => "7" } }) };
-  const named = [
-    { passport: { user: 7 }, user: "other" },
-    { passport: { user: { id: 7 } } },
-    { userId: 7, user: "other" },
-    { user: "7" },
-    { user: document },
-  ];
-  for (const session of named) assert.equal(owners.of(session), "shop:7");
-  const throwing = { toJSON: () => assert.fail("it is caught") };
-  const getter = Object.create({ id: 7 });
-  const unnamed = [
-    null,
-    "",
-    true,
-    Number.NaN,
-    {},
-    [7],
-    { id: {} },
-    getter,
-    throwing,
-    "x".repeat(251),
-  ];
-  for (const user of unnamed) assert.equal(owners.of({ user }), null);
-  assert.equal(
-    open(t, { owner: (data: { account: number }) => data.account }).owners.of({
-      user: 7,
-      account: 1,
-    }),
-    "1",
-  );
-});
-
 test("the stores know the sidecar's limits", () => {
-  const { idBytesMax, ownerBytesMax, attributesPerSessionMax } = ofStores;
+  const { idBytesMax, attributesPerSessionMax } = ofStores;
   assert.deepEqual(
-    [idBytesMax, ownerBytesMax, attributesPerSessionMax],
-    [limits.sessionIdBytesMax, limits.ownerBytesMax, limits.attributesPerSessionMax],
+    [idBytesMax, idBytesMax, attributesPerSessionMax],
+    [limits.sessionIdBytesMax, limits.attributeNameBytesMax, limits.attributesPerSessionMax],
   );
 });
 

@@ -7,10 +7,10 @@ import type { OwnerStory } from "../../../daemon/stats/owner-story.ts";
 import type { Fields } from "../../../monitor/report-fields.ts";
 import { count } from "../../output/format.ts";
 import { parallelAsksMax } from "../../session-ids/find-session.ts";
+import { ownerAdvice } from "../../session-ids/owner-advice.ts";
 import {
   listOfUser,
   localOnlyAdvice,
-  ownerAdvice,
   ownerNamesOf,
   type User,
 } from "../../session-ids/owner-names.ts";

@@ -91,7 +91,8 @@ async function visitsAreCounted() {
 
 /** Each store writes on one node, and reads and ends the session on the other. */
 async function loginsHold() {
-  const onBoth = (make) => sockets.map((socket) => make({ socket, timeoutMs: 60_000 }));
+  const onBoth = (make) =>
+    sockets.map((socket) => make({ socket, prefix: "shop:", timeoutMs: 60_000 }));
   const apps = onBoth((options) =>
     new Hono()
       .use(new HonoStore(options).middleware)
