@@ -42,26 +42,30 @@ interface Race {
   readonly overlapsSaves: boolean;
 }
 
-const keys = ["user", "a", "b", "c"];
+/** A change of the user is rare, as in real apps. */
+const keys = ["user", ..."aaaabbbbcccc"];
 const start = { user: "ada", a: 1, b: 2, anchor: true };
 /** `RACE_SEEDS=N` runs more of them. */
-const seeds = Array.from({ length: Number(process.env.RACE_SEEDS ?? 40) }, (_, at) => at + 1);
+const seeds = Array.from({ length: Number(process.env.RACE_SEEDS ?? 60) }, (_, at) => at + 1);
 
 function raceOf(seed: number): Race {
   const prng = new Prng(seed);
   const pick = <T>(list: readonly T[]) => list[prng.below(list.length)] as T;
   const operation = (): Operation => [
-    pick(["assign", "copy", "delete", "assignIf"] as const),
+    pick(["assign", "copy", "copy", "copy", "copy", "delete", "assignIf"] as const),
     pick(keys),
     pick(keys),
   ];
   const requests = Array.from({ length: 2 + prng.below(2) }, () => ({
-    operations: Array.from({ length: prng.below(4) }, operation),
-    logsOut: prng.chance(0.1),
+    operations: Array.from({ length: prng.chance(0.1) ? 0 : 2 + prng.below(2) }, operation),
+    logsOut: prng.chance(0.05),
     node: prng.below(2),
   }));
-  const left = [...requests.keys(), ...requests.keys()];
-  const order = [...left].flatMap(() => left.splice(prng.below(left.length), 1));
+  const shuffled = (left: number[]) =>
+    [...left].flatMap(() => left.splice(prng.below(left.length), 1));
+  const all = () => [...requests.keys()];
+  // Saves can mix only if their requests overlap, so most races load all requests first.
+  const order = prng.chance(0.7) ? [...all(), ...shuffled(all())] : shuffled([...all(), ...all()]);
   return { requests, order, overlapsSaves: prng.chance(0.5) };
 }
 
