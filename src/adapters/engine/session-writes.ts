@@ -137,10 +137,8 @@ export class SessionWrites {
     if (owners.areNamed && (given.isWhole || owners.isChanged(snapshot, given.owner)))
       return this.#saveForNewUser(baseline, given, changes);
     if (!given.isWhole && !hasValues(changes, given)) return this.#patch(baseline, given, changes);
-    // A store without `owner` keeps an owner that another program has named, and removes a guess.
-    const owner = owners.areNamed ? given.owner : snapshot.owner || null;
-    const wanted = { ...given, owner };
-    const all = { ...changes, owner: snapshot.isOwnedBy(owner) ? undefined : owner };
+    const wanted = withOwner(given, snapshot);
+    const all = { ...changes, owner: snapshot.isOwnedBy(wanted.owner) ? undefined : wanted.owner };
     const canMerge = merges && !given.isWhole && snapshot.isMergeable && !snapshot.hasOverflow;
     return canMerge && fitsAttributes([...given.attributes.keys(), ...changes.unset])
       ? this.#patch(baseline, wanted, all)
@@ -231,8 +229,7 @@ export class SessionWrites {
     // With what parallel requests have added, the session may have too many attributes.
     await patched.catch((error: unknown) => {
       if (codeOf(error) !== "SESSIONCAST_TOO_LARGE") throw error;
-      const whole = { ...wanted, owner: owner === undefined ? snapshot.owner || null : owner };
-      return this.#saveWhole(baseline, whole, changes);
+      return this.#saveWhole(baseline, withOwner(wanted, snapshot), changes);
     });
   }
 
@@ -297,6 +294,11 @@ export class SessionWrites {
   #markOf({ owner }: Wanted): string | undefined {
     return this.#parts.owners.areNamed ? ownerMarkOf(owner ?? null) : undefined;
   }
+}
+
+/** A store without `owner` keeps an owner that another program has named, and removes a guess. */
+function withOwner(wanted: Wanted, { owner }: Snapshot): Wanted {
+  return wanted.owner === undefined ? { ...wanted, owner: owner || null } : wanted;
 }
 
 /** Whether the app has changed a value. A request that only renews a session must not overwrite it. */

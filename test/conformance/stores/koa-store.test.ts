@@ -114,9 +114,13 @@ test("a middleware that copies the session hands nothing to the next user", asyn
   assert.deepEqual((await jar.visit(`${origin}/`)).body, { user: "bob", needsCode: true });
 });
 
-test("a logout and a login in one request leave a user logged in whom the store cannot find", async (t) => {
+test("a logout and a login in one request keep a first step that names no user yet", async (t) => {
   const { path } = await serveFake(t);
-  const store = new SessioncastStore({ socket: path, timeoutMs: 60_000 });
+  const store = new SessioncastStore({
+    socket: path,
+    timeoutMs: 60_000,
+    owner: ({ user }) => user,
+  });
   t.after(() => store.close());
   const app = new Koa({ keys: ["secret"] });
   app.use(koaSession({ store }, app));
