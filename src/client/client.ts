@@ -1,5 +1,5 @@
 import { EventEmitter } from "node:events";
-import { ErrorCode, Verb } from "../local/protocol/messages.ts";
+import { Verb } from "../local/protocol/messages.ts";
 import type { MsgpackReader } from "../local/protocol/msgpack-reader.ts";
 import type { MsgpackWriter } from "../local/protocol/msgpack-writer.ts";
 import {
@@ -32,7 +32,7 @@ import type { LockRequest, PlainVerb } from "../local/protocol/requests.ts";
 import { requestAtomically } from "./atomic-request.ts";
 import { type Channel, type ConnectionEvent, openChannel, shareChannel } from "./channel.ts";
 import { Connection, type Encode } from "./connection.ts";
-import { malformedReply, SessioncastError } from "./errors.ts";
+import { malformedReply } from "./errors.ts";
 import { limits } from "./limits.ts";
 import { acquireLock, type Lock, runLocked } from "./locks.ts";
 import type { NearCache, NearCacheStats } from "./near-cache.ts";
@@ -77,7 +77,13 @@ import {
 } from "./request-arguments.ts";
 import { decodeSession, type Session } from "./session.ts";
 import { parseStamp, stampText } from "./stamp-text.ts";
-import { namesApart, onlyUnprefixed, sharesConnection, withKinds } from "./store-switches.ts";
+import {
+  attributesApart,
+  canUpdate,
+  onlyUnprefixed,
+  sharesConnection,
+  withKinds,
+} from "./store-switches.ts";
 import { Tokens } from "./tokens.ts";
 import { unpackReport, withLargest } from "./values.ts";
 import type { SessionEvent, Watch } from "./watches.ts";
@@ -112,6 +118,7 @@ export class Client extends EventEmitter<{ connect: []; disconnect: [] }> {
     this.#channel = open(options, this.#timeoutMs, this.#tell);
     this.#connection = this.#channel.connection;
     this.#near = this.#channel.near;
+    Object.defineProperty(this, canUpdate, { get: () => this.#connection.hasUpdate });
   }
 
   /** The near cache's statistics, or undefined if the client has no near cache. */
@@ -383,8 +390,6 @@ export class Client extends EventEmitter<{ connect: []; disconnect: [] }> {
     session: { readonly id: string; readonly attributes: object; readonly options: CreateOptions },
   ): Promise<WriteResult> {
     const store = storeRequest(verb, session, this.#timeoutMs);
-    if (store.update !== undefined && !this.#connection.hasUpdate)
-      throw new SessioncastError(ErrorCode.protocol, "this sidecar lacks the option update");
     return this.#write([store.id], encodeStore, store, store.attributes);
   }
 
@@ -447,7 +452,7 @@ export class Client extends EventEmitter<{ connect: []; disconnect: [] }> {
       (reader) =>
         near
           ? near.keep(id, reader, mutable)
-          : decodeSession(id, reader, Object(options)[namesApart]),
+          : decodeSession(id, reader, Object(options)[attributesApart]),
     );
   }
 

@@ -2,7 +2,7 @@ import { assign } from "../base/assign.ts";
 import type { MsgpackReader } from "../local/protocol/msgpack-reader.ts";
 import { decodeGetReply } from "../local/protocol/reply-codec.ts";
 import { stampText } from "./stamp-text.ts";
-import { namesApart } from "./store-switches.ts";
+import { attributesApart } from "./store-switches.ts";
 import { unpackValue } from "./values.ts";
 
 export interface Session<T extends object = Record<string, unknown>> {
@@ -38,5 +38,5 @@ export function decodeSession(
     expiresAt: reply.expiresAtMs === 0 ? undefined : reply.expiresAtMs,
     owner: reply.owner,
   };
-  return prefixApart === undefined ? session : Object.assign(session, { [namesApart]: apart });
+  return prefixApart === undefined ? session : Object.assign(session, { [attributesApart]: apart });
 }

@@ -12,11 +12,11 @@ export const asOperator = Symbol.for("sessioncast.asOperator");
 /** With this option, `list` adds `isKey` to each entry. */
 export const withKinds = Symbol.for("sessioncast.withKinds");
 
-/**
- * This option of `set` is an `Update` of the local protocol: the call replaces only a live session, with
- * its owner. A sidecar of 0.11.0 cannot do that, so the call rejects with SESSIONCAST_PROTOCOL.
- */
+/** This option of `set` is an `Update` of the local protocol. Pass it only if the client `canUpdate`. */
 export const asUpdate = Symbol.for("sessioncast.asUpdate");
+
+/** This property of a client is true unless its sidecar, or the client itself, is of 0.11.0. */
+export const canUpdate = Symbol.for("sessioncast.canUpdate");
 
 /** With this argument, `count` covers the stores without a prefix. A sidecar of 0.10.0 refuses that. */
 export const onlyUnprefixed = Symbol.for("sessioncast.onlyUnprefixed");
@@ -26,4 +26,4 @@ export const onlyUnprefixed = Symbol.for("sessioncast.onlyUnprefixed");
  * symbol in the session, and not in `attributes`. A name that differs for each user would otherwise make
  * V8 give each session's object a shape of its own. A near cache ignores the option.
  */
-export const namesApart = Symbol.for("sessioncast.namesApart");
+export const attributesApart = Symbol.for("sessioncast.attributesApart");

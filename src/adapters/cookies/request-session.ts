@@ -17,7 +17,7 @@ import type { OwnerId } from "../engine/owner-id.ts";
 import { isNeedlessRenewal } from "../engine/renewal.ts";
 import type { SessionEngine } from "../engine/session-engine.ts";
 import { type SharedOptions, sharedEngine } from "../engine/shared-engine.ts";
-import type { Owner } from "../engine/snapshot.ts";
+import { type Owner, unknownOwner } from "../engine/snapshot.ts";
 import type { StoreOptions } from "../engine/store-options.ts";
 import { limits } from "../limits.ts";
 import { afterFirstLogin, digestsOf, guestValuesFor } from "../login/double-click.ts";
@@ -68,7 +68,7 @@ const idleName = "sessioncast.idle";
 const choiceName = "sessioncast.lifetime";
 /** Without `owner`, only this attribute shows that a session has never had a login. See `tagOf`. */
 const guestName = "sessioncast.guest";
-/** No store writes this attribute, but stored sessions have it. */
+/** No store writes this attribute any more. In a stored session, it shows that there was a login. */
 const loginKeyName = "sessioncast.loginKey";
 const ownNames = [
   endName,
@@ -136,20 +136,40 @@ export class RequestSessions {
         withLifetime(attributes, lifetime, id),
         idleMs,
       );
-      const owner = owners.areNamed ? owners.of(data) : undefined;
-      // A store without `owner` only passes on the former user that another store has noted.
-      const lastOwner = owners.areNamed ? lastOwnerOf(loaded, owner) : formerOwnerOf(loaded);
-      await engine.touch(baseline, Math.max(1, idleMs));
+      const owner = owners.toSave(baseline.snapshot, data);
+      const user = owners.areNamed ? owners.of(data) : undefined;
+      const lastOwner = this.#lastOwnerOf(loaded, user);
+      const renewalMs = Math.max(1, idleMs);
+      // The app may have just set `owner`, and `destroyAll` must find a user who only reads pages.
+      if (owner && !baseline.snapshot.isOwnedBy(owner))
+        await engine.save(baseline, {
+          attributes: baseline.snapshot.attributes,
+          idleMs: renewalMs,
+          owner,
+        });
+      else await engine.touch(baseline, renewalMs);
       return new RequestSession(this, {
         named,
         baseline,
         data,
         lifetime,
-        owner,
+        owner: user,
         lastOwner,
       });
     }
     return new RequestSession(this, found);
+  }
+
+  /**
+   * A store without `owner` knows no user. But it passes on that the session has had one, so that a
+   * store with `owner` never takes that user's values for a guest's.
+   */
+  #lastOwnerOf(loaded: Session, user: Owner | undefined): string | undefined {
+    const { areNamed } = this.engine.owners;
+    const known = areNamed ? lastOwnerOf(loaded, user) : formerOwnerOf(loaded);
+    const hasHadUser =
+      loginKeyName in loaded.attributes || (!areNamed && loaded.owner !== undefined);
+    return known ?? (hasHadUser ? unknownOwner : undefined);
   }
 
   /** Returns the idle timeout. A session with a fixed end has none unless the app sets one. */
@@ -267,7 +287,8 @@ export class RequestSession {
     if (this.#late !== undefined && !(await this.#admit(this.#late))) return false;
     this.#baseline ??= engine.emptyBaseline(randomId(), "absent");
     const baseline = this.#baseline;
-    const owner = engine.owners.toSave(baseline.snapshot, this.data);
+    // An owner that another store has named is not the user of a later login.
+    const owner = this.#isHandedOver ? null : engine.owners.toSave(baseline.snapshot, this.data);
     const user = engine.owners.of(this.data);
     const isWhole = this.#inheritance.handOver(this.data, user) || this.#isHandedOver;
     const attributes = withLifetime(
@@ -278,10 +299,16 @@ export class RequestSession {
     if (this.#isGuest && !engine.owners.areNamed && !baseline.isUnsaved)
       attributes.set(guestName, tagOf(baseline.id));
     const { set, unset } = baseline.snapshot.changesTo(attributes);
-    const [idleMs, inheritance] = [this.#idleMs, (owner ?? user) ? undefined : this.#inheritance];
+    const isChanged = set.size > 0 || unset.some((name) => !(name in reserved));
+    // Without `owner`, noting that there was a user must not turn a mere renewal into a write.
+    const mayNote = engine.owners.areNamed || isChanged || baseline.snapshot.has(formerOwnerName);
+    const [idleMs, inheritance] = [
+      this.#idleMs,
+      mayNote && !(owner ?? user) ? this.#inheritance : undefined,
+    ];
     await engine.save(baseline, { attributes, idleMs, owner, inheritance, isWhole });
     this.#isHandedOver = false;
-    return set.size > 0 || unset.some((name) => !(name in reserved));
+    return isChanged;
   }
 
   /**
@@ -297,6 +324,7 @@ export class RequestSession {
     const wasGuest = owners.areNamed ? this.lastOwner === undefined : this.#isGuest;
     const isGuest = (stored: Session) =>
       owners.areNamed &&
+      wasGuest &&
       lastOwnerOf(stored, owners.of(withAttributes(stored.attributes, reserved).session)) ===
         undefined;
     const digests = (stored: Session) => (isGuest(stored) ? digestsOf(stored) : []);
@@ -309,7 +337,10 @@ export class RequestSession {
       if (owners.areNamed) {
         this.#inheritance.lastOwner = lastOwnerOf(stored, undefined) ?? this.lastOwner;
         if (engine.merges && isGuest(stored)) this.#mergeParallelSaves(old, stored);
-      } else if (!wasGuest && !isFurtherStep) {
+        return;
+      }
+      this.#inheritance.lastOwner = unknownOwner;
+      if (!wasGuest && !isFurtherStep) {
         this.#inheritance.strip(this.data);
         this.#isHandedOver = true;
       }
@@ -318,7 +349,7 @@ export class RequestSession {
     const late = this.#late;
     await this.#end((id) => engine.destroy(id));
     const loaded = this.#inheritance.strip(this.data);
-    this.#inheritance = new Inheritance();
+    this.#inheritance = new Inheritance(undefined, owners.areNamed ? undefined : unknownOwner);
     if (old.id === "") return;
     const first = { id: old.id, loaded: old.wasStored && wasGuest ? loaded : undefined };
     this.#late = { ...(late ?? first), isFurtherStep };

@@ -3,7 +3,7 @@ import { createHash } from "node:crypto";
 import { setTimeout } from "node:timers/promises";
 import { lru } from "../../base/lru.ts";
 import type { Session } from "../../client/connect.ts";
-import { namesApart } from "../../client/store-switches.ts";
+import { attributesApart } from "../../client/store-switches.ts";
 import { limits } from "../limits.ts";
 
 export const ownerMarkPrefix = "sessioncast.savedBy:";
@@ -25,11 +25,11 @@ export function ownerMarkOf(owner: string | null): string {
 }
 
 /** The options of `get` for a request's session. They ask for a copy that the app may modify. */
-export const forRequest = { mutable: true, [namesApart]: ownerMarkPrefix } as const;
+export const forRequest = { mutable: true, [attributesApart]: ownerMarkPrefix } as const;
 
 /** Returns the values of a session's marks by name. */
 export function ownerMarksIn(session: Session): ReadonlyMap<string, unknown> {
-  const apart: Map<string, unknown> | undefined = Reflect.get(session, namesApart);
+  const apart: Map<string, unknown> | undefined = Reflect.get(session, attributesApart);
   const isMark = ([name]: [string, unknown]) => name.startsWith(ownerMarkPrefix);
   return apart ?? new Map(Object.entries(session.attributes).filter(isMark));
 }

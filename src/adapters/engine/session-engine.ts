@@ -32,6 +32,7 @@ import { Snapshot, unknownOwner } from "./snapshot.ts";
 import { readStoreOptions, type StoreOptions, type StoreSettings } from "./store-options.ts";
 import { TrackedBaseline } from "./tracked-baseline.ts";
 import { Turns } from "./turns.ts";
+import { updatesAtOnce } from "./update.ts";
 
 /** `lost` means that the sidecar was unavailable, and `onUnavailable` lets the request continue. */
 export type Loaded = Session | "none" | "lost";
@@ -242,8 +243,9 @@ export class SessionEngine {
     if (this.sessions.mark !== undefined) attributes.set(markName, this.sessions.mark);
     wanted.inheritance?.record(id, attributes);
     const { saving } = baseline;
-    // A creation takes several requests, and so does the save of a session that is not mergeable.
-    const isExclusive = state === "absent" || !baseline.snapshot.isMergeable;
+    // A creation takes several requests, and so does a save of an imported session or on an older sidecar.
+    const isExclusive =
+      state === "absent" || !baseline.snapshot.isMergeable || !updatesAtOnce(this.client);
     const write = () => this.#writes.save(baseline, wanted);
     const saved = this.#write(id, () => this.#turns.take(id, isExclusive, write), "dropped");
     // An earlier save of this request may have sent the changes, and still wait for other nodes.

@@ -25,7 +25,7 @@ export type ReadonlySnapshot = Readonly<Omit<Snapshot, "sent" | "failed" | "add"
 
 /** Marks an attribute whose stored value is unknown. It equals no value, as JSON is never empty. */
 const unknownValue = new Json("");
-/** Marks the stored owner as unknown, or as a guess. No real owner is an empty string. */
+/** Stands for an owner who is unknown, or only a guess. No real owner is an empty string. */
 export const unknownOwner = "";
 
 /** What one request knows to be stored of its session: what it has loaded, and then saved. */

@@ -1,8 +1,13 @@
 import { codeOf } from "../../base/error-code.ts";
 import type { Client, SessionOptions, WriteResult } from "../../client/connect.ts";
-import { asUpdate } from "../../client/store-switches.ts";
+import { asUpdate, canUpdate } from "../../client/store-switches.ts";
 import { ignoreConflict } from "./ignored-errors.ts";
 import { ownerMarksIn } from "./owner-marks.ts";
+
+/** Whether `update` is one request. Otherwise other operations on the session must wait for it. */
+export function updatesAtOnce(client: Client): boolean {
+  return Reflect.get(client, canUpdate) === true;
+}
 
 /**
  * Replaces the attributes and the owner of a live session. With `ifMark`, it writes nothing and returns
@@ -17,9 +22,11 @@ export async function update(
 ): Promise<WriteResult | undefined> {
   const ofUpdate = { ...options, [asUpdate]: { ifMark } };
   try {
-    return await client.set(id, values, ofUpdate);
+    if (updatesAtOnce(client)) return await client.set(id, values, ofUpdate);
   } catch (error) {
-    if (codeOf(error) !== "SESSIONCAST_PROTOCOL") return ignoreConflict(error);
+    // The request may have opened the connection to a sidecar that has been rolled back.
+    const isUnknownOption = codeOf(error) === "SESSIONCAST_INVALID" && !updatesAtOnce(client);
+    if (!isUnknownOption) return ignoreConflict(error);
   }
   // A sidecar of 0.11.0 needs several requests for the same, between which another save may come.
   const stored = await client.get(id);

@@ -9,7 +9,8 @@ import { digestOf } from "./rotations.ts";
 
 /**
  * The attribute that names the last user of a session whose user the app has removed, followed by a
- * nonce for that logout. Stored sessions have the nonce here, and some lack it.
+ * nonce for that logout. Stored sessions have the nonce here, and some lack it. A store without `owner`
+ * leaves the name empty, which says that the session has had some user.
  */
 export const formerOwnerName = "sessioncast.formerOwner";
 /**

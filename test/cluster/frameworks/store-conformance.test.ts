@@ -1,10 +1,12 @@
 /** What every store has to do, with its real framework, on two real nodes that have a key. */
 import assert from "node:assert/strict";
+import { once } from "node:events";
 import { createRequire } from "node:module";
 import { after, before, describe, type TestContext, test } from "node:test";
 import { createCookie } from "react-router";
 import { type SessioncastStorage, sessioncastStorage } from "../../../src/adapters/better-auth.ts";
 import type { SharedOptions } from "../../../src/adapters/engine/shared-engine.ts";
+import { SessioncastStore } from "../../../src/adapters/express.ts";
 import type { Client } from "../../../src/client/connect.ts";
 import { CookieJar } from "../../support/frameworks/cookie-jar.ts";
 import { frameworks, type Site } from "../../support/frameworks/framework-sites.ts";
@@ -147,14 +149,14 @@ for (const subject of subjects) {
 }
 
 const { version, commit } = previousRelease;
+let mixed: ProcessCluster;
+let newer: SidecarProcess;
+let older: SidecarProcess;
+let adapters: Adapters;
 
 describe(`an app of ${version} on a new sidecar, and a new app on one of ${version}`, {
   skip: withoutCommit(commit),
 }, () => {
-  let mixed: ProcessCluster;
-  let newer: SidecarProcess;
-  let older: SidecarProcess;
-  let adapters: Adapters;
   before(async () => {
     adapters = await adaptersOf(commit);
     mixed = await ProcessCluster.sealed();
@@ -174,6 +176,11 @@ describe(`an app of ${version} on a new sidecar, and a new app on one of ${versi
     );
   }
 
+  testGuessesOfOldStores();
+  testMixedParts();
+});
+
+function testGuessesOfOldStores(): void {
   for (const { name, serve } of subjects.filter(({ merges }) => merges)) {
     test(`${name}: a new store removes an old one's guess on either sidecar, and nobody is logged out`, async (t) => {
       const [client, jar] = [await newer.client(), new CookieJar()];
@@ -210,7 +217,68 @@ describe(`an app of ${version} on a new sidecar, and a new app on one of ${versi
       assert.deepEqual(await visit(site, "/login/bob", jar), { user: "bob" });
     }
   });
-});
+
+  test("an old web store passes nothing on of a user who has left on a new one", async (t) => {
+    const { serve } = subjects.find(({ name }) => /standard/.test(name)) as Subject;
+    const options = { socket: newer.socket, timeoutMs };
+    const [site, old] = [await serve(t, options), await serve(t, options, adapters)];
+    for (const ofLogin of [old, site]) {
+      const jar = new CookieJar();
+      await visit(ofLogin, "/login/ada/admin", jar);
+      await visit(site, "/remove/user", jar);
+      await visit(old, "/login/bob", jar);
+      assert.deepEqual(await visit(site, "/show", jar), { user: "bob" });
+    }
+  });
+}
+
+/** A new store with an old sidecar or client, and the reverse. */
+function testMixedParts(): void {
+  const owner = ({ user }: { user?: string }) => user;
+
+  test("on an old sidecar, saves that the app does not await stay in order", async (t) => {
+    const store = new SessioncastStore({ socket: older.socket, timeoutMs, owner });
+    t.after(() => store.close());
+    await store.set("twice", { cookie: {} });
+    const session = await store.get("twice");
+    const saves = [{ user: "ada" }, { needsCode: true }].map((values) =>
+      store.set("twice", Object.assign(session, values)),
+    );
+    assert.deepEqual(await store.get("twice"), { cookie: {}, user: "ada", needsCode: true });
+    await Promise.all(saves);
+  });
+
+  test("a store works with a client of the other release", async (t) => {
+    const old = new adapters.express.SessioncastStore({ socket: newer.socket, timeoutMs });
+    t.after(() => old.close());
+    for (const store of [
+      new SessioncastStore({ client: old.client, owner }),
+      new adapters.express.SessioncastStore({ client: await newer.client(), owner }),
+    ]) {
+      await store.set("lent", { cookie: {}, user: "ada" });
+      const [slow, logout] = [await store.get("lent"), await store.get("lent")];
+      await store.set("lent", Object.assign(logout, { user: undefined }));
+      await store.set("lent", Object.assign(slow, { cart: "tea" }));
+      assert.deepEqual(await store.get("lent"), { cookie: {} });
+    }
+  });
+
+  test("a request that has loaded its session before a sidecar's rollback can save", async (t) => {
+    const node = await mixed.add("rolled-back").start();
+    await mixed.converged();
+    const store = new SessioncastStore({ socket: node.socket, timeoutMs });
+    t.after(() => store.close());
+    await store.set("rollback", { cookie: {} });
+    const session = await store.get("rollback");
+    // This stretches the jitter of the reconnect, so that the save is what opens the next connection.
+    const jitter = t.mock.method(Math, "random", () => 1_000_000);
+    await Promise.all([once(store, "disconnect"), node.kill()]);
+    jitter.mock.restore();
+    await Object.assign(node, { bin: releaseBin(commit) }).start();
+    await store.set("rollback", Object.assign(session, { cart: "tea" }));
+    assert.equal((await store.get("rollback")).cart, "tea");
+  });
+}
 
 test("while a sidecar is away its requests fail, and nobody is logged out", async (t) => {
   const shops = [];

@@ -159,6 +159,59 @@ test("without owner, a guest's mark counts only under its own id", async (t) => 
   assert.deepEqual(await read(), { account: "bob" });
 });
 
+/** The site of an app while it adds `owner`: `plain` opens the session on the version without it. */
+async function openRollout(t: TestContext) {
+  const site = await openSite(t);
+  const store = new SessioncastStore({ client: site.store.client, prefix: "" });
+  return { ...site, plain: () => store.open(site.browser) };
+}
+
+test("once owner is set, destroyAll finds a user who only reads pages", async (t) => {
+  const { store, plain, read } = await openRollout(t);
+  await (await plain()).login({ user: "ada" });
+  assert.deepEqual(await read(), { user: "ada" });
+  assert.deepEqual([(await store.destroyAll("ada")).count, await read()], [1, {}]);
+});
+
+test("once owner is set, the values of an earlier login are still no guest's", async (t) => {
+  const { store, browser, plain, put, login, read } = await openRollout(t);
+  const session = await plain();
+  await session.login({ user: "ada", role: "admin" });
+  delete session.data.user;
+  await session.save();
+  await login({ user: "bob" });
+  assert.deepEqual(await read(), { user: "bob" });
+
+  browser.id = undefined;
+  await put({ role: "admin" });
+  // A store of 0.11.0 has left this at a login whose user it could not find.
+  await store.client.patch(browser.id ?? "", { set: { "sessioncast.loginKey": "digest account" } });
+  await login({ user: "bob" });
+  assert.deepEqual(await read(), { user: "bob" });
+});
+
+test("a login without owner removes the owner of the login before it", async (t) => {
+  const { store, browser, plain, login, read } = await openRollout(t);
+  await login({ user: "ada" });
+  await (await plain()).login({ user: "bob", role: "admin" });
+  assert.equal((await store.client.get(browser.id ?? ""))?.owner, undefined);
+  await login({ user: "ada" });
+  assert.deepEqual(await read(), { user: "ada" });
+});
+
+test("without owner, a page that changes nothing writes nothing, whoever has logged in", async (t) => {
+  const { store, browser, plain, login } = await openRollout(t);
+  for (const logIn of [
+    () => login({ user: "ada" }),
+    async () => (await plain()).login({ user: "bob" }),
+  ]) {
+    await logIn();
+    const before = await store.client.get(browser.id ?? "");
+    await (await plain()).save();
+    assert.equal((await store.client.get(browser.id ?? ""))?.stamp, before?.stamp);
+  }
+});
+
 test("with owner, a guessed owner does not make a guest's values a user's", async (t) => {
   const { store, browser, put, login, read } = await openSite(t);
   await put({ userId: "guest-5f1c", cart: "book" });
