@@ -12,6 +12,7 @@ import {
 } from "../engine/attributes.ts";
 import type { Baseline } from "../engine/baseline.ts";
 import { endName, endOf } from "../engine/fixed-end.ts";
+import { ignoreTooLarge } from "../engine/ignored-errors.ts";
 import { markName } from "../engine/namespace.ts";
 import type { OwnerId } from "../engine/owner-id.ts";
 import { isNeedlessRenewal } from "../engine/renewal.ts";
@@ -68,14 +69,17 @@ const idleName = "sessioncast.idle";
 const choiceName = "sessioncast.lifetime";
 /** Without `owner`, only this attribute shows that a session has never had a login. See `tagOf`. */
 const guestName = "sessioncast.guest";
-/** No store writes this attribute any more. In a stored session, it shows that there was a login. */
-const loginKeyName = "sessioncast.loginKey";
+/**
+ * Without `owner`, this attribute shows that a session has had a login, so that a store with `owner`
+ * never takes its values for a guest's. Its value is not read.
+ */
+const loginName = "sessioncast.loginKey";
 const ownNames = [
   endName,
   idleName,
   choiceName,
   guestName,
-  loginKeyName,
+  loginName,
   formerOwnerName,
   guestValuesName,
   markName,
@@ -130,46 +134,43 @@ export class RequestSessions {
       const { owners } = engine;
       const guestTag = owners.areNamed ? undefined : loaded.attributes[guestName];
       if (guestTag !== undefined && guestTag === tagOf(id)) attributes.set(guestName, guestTag);
+      const hasLoginMark = loginName in loaded.attributes;
+      if (hasLoginMark && !owners.areNamed) attributes.set(loginName, "");
       const baseline = engine.baselineOf(
         id,
         loaded,
         withLifetime(attributes, lifetime, id),
         idleMs,
       );
-      const owner = owners.toSave(baseline.snapshot, data);
-      const user = owners.areNamed ? owners.of(data) : undefined;
-      const lastOwner = this.#lastOwnerOf(loaded, user);
-      const renewalMs = Math.max(1, idleMs);
-      // The app may have just set `owner`, and `destroyAll` must find a user who only reads pages.
-      if (owner && !baseline.snapshot.isOwnedBy(owner))
-        await engine.save(baseline, {
-          attributes: baseline.snapshot.attributes,
-          idleMs: renewalMs,
-          owner,
-        });
-      else await engine.touch(baseline, renewalMs);
+      const owner = owners.areNamed ? owners.of(data) : undefined;
+      // A store without `owner` only passes on the former user that another store has noted.
+      const lastOwner = owners.areNamed
+        ? (lastOwnerOf(loaded, owner) ?? (hasLoginMark ? unknownOwner : undefined))
+        : formerOwnerOf(loaded);
+      const hasHadLogin = hasLoginMark || loaded.owner !== undefined;
+      await this.#renew(baseline, data, Math.max(1, idleMs));
       return new RequestSession(this, {
         named,
         baseline,
         data,
         lifetime,
-        owner: user,
+        owner,
         lastOwner,
+        hasHadLogin,
       });
     }
     return new RequestSession(this, found);
   }
 
-  /**
-   * A store without `owner` knows no user. But it passes on that the session has had one, so that a
-   * store with `owner` never takes that user's values for a guest's.
-   */
-  #lastOwnerOf(loaded: Session, user: Owner | undefined): string | undefined {
-    const { areNamed } = this.engine.owners;
-    const known = areNamed ? lastOwnerOf(loaded, user) : formerOwnerOf(loaded);
-    const hasHadUser =
-      loginKeyName in loaded.attributes || (!areNamed && loaded.owner !== undefined);
-    return known ?? (hasHadUser ? unknownOwner : undefined);
+  /** The app may have just set `owner`, and `destroyAll` must find a user who only reads pages. */
+  async #renew(baseline: Baseline, data: Data, idleMs: number): Promise<void> {
+    const [{ engine }, { snapshot }] = [this, baseline];
+    const owner = engine.owners.toSave(snapshot, data);
+    if (owner && !snapshot.isOwnedBy(owner)) {
+      const wanted = { attributes: snapshot.attributes, idleMs, owner };
+      await engine.save(baseline, wanted).catch(ignoreTooLarge);
+    }
+    await engine.touch(baseline, idleMs);
   }
 
   /** Returns the idle timeout. A session with a fixed end has none unless the app sets one. */
@@ -188,6 +189,7 @@ interface Opened {
   readonly lifetime?: Lifetime;
   readonly owner?: Owner | undefined;
   readonly lastOwner?: string | undefined;
+  readonly hasHadLogin?: boolean;
 }
 
 /** A login that has found its session gone, because a logout or another login came first. */
@@ -205,8 +207,9 @@ export class RequestSession {
   readonly #sessions: RequestSessions;
   #inheritance: Inheritance;
   #late: LateLogin | undefined;
-  /** Whether the session has never had a login. Only a store without `owner` goes by that. */
+  /** What a store without `owner` knows of the session. Of an older session it may know neither. */
   #isGuest: boolean;
+  #hasHadLogin: boolean;
   /** Whether a login has dropped the values of an earlier one, and no save has followed yet. */
   #isHandedOver = false;
   #named: readonly string[];
@@ -221,6 +224,7 @@ export class RequestSession {
     this.#inheritance = new Inheritance(baseline, lastOwner, owner);
     if (baseline?.wasStored) this.#inheritance.watch(data);
     this.#isGuest = !baseline?.wasStored || baseline.snapshot.has(guestName);
+    this.#hasHadLogin = opened.hasHadLogin === true;
     this.#named = named;
     this.#baseline = baseline;
     this.#lifetime = lifetime;
@@ -300,12 +304,12 @@ export class RequestSession {
       attributes.set(guestName, tagOf(baseline.id));
     const { set, unset } = baseline.snapshot.changesTo(attributes);
     const isChanged = set.size > 0 || unset.some((name) => !(name in reserved));
-    // Without `owner`, noting that there was a user must not turn a mere renewal into a write.
-    const mayNote = engine.owners.areNamed || isChanged || baseline.snapshot.has(formerOwnerName);
-    const [idleMs, inheritance] = [
-      this.#idleMs,
-      mayNote && !(owner ?? user) ? this.#inheritance : undefined,
-    ];
+    // Adding this mark must not turn a mere renewal into a write.
+    const isMarked =
+      isChanged || [loginName, formerOwnerName].some((name) => baseline.snapshot.has(name));
+    if (this.#hasHadLogin && isMarked && !engine.owners.areNamed && !baseline.isUnsaved)
+      attributes.set(loginName, "");
+    const [idleMs, inheritance] = [this.#idleMs, (owner ?? user) ? undefined : this.#inheritance];
     await engine.save(baseline, { attributes, idleMs, owner, inheritance, isWhole });
     this.#isHandedOver = false;
     return isChanged;
@@ -329,7 +333,7 @@ export class RequestSession {
         undefined;
     const digests = (stored: Session) => (isGuest(stored) ? digestsOf(stored) : []);
     const moved = old.wasStored && (await engine.move(old, newId, digests));
-    this.#isGuest = false;
+    [this.#isGuest, this.#hasHadLogin] = [false, true];
     if (moved) {
       this.#named = this.#named.filter((id) => id !== old.id);
       const { stored, baseline } = moved;
@@ -339,7 +343,8 @@ export class RequestSession {
         if (engine.merges && isGuest(stored)) this.#mergeParallelSaves(old, stored);
         return;
       }
-      this.#inheritance.lastOwner = unknownOwner;
+      // A user whom another store has noted may not be the user of this login.
+      this.#inheritance.lastOwner = undefined;
       if (!wasGuest && !isFurtherStep) {
         this.#inheritance.strip(this.data);
         this.#isHandedOver = true;
@@ -349,7 +354,7 @@ export class RequestSession {
     const late = this.#late;
     await this.#end((id) => engine.destroy(id));
     const loaded = this.#inheritance.strip(this.data);
-    this.#inheritance = new Inheritance(undefined, owners.areNamed ? undefined : unknownOwner);
+    this.#inheritance = new Inheritance();
     if (old.id === "") return;
     const first = { id: old.id, loaded: old.wasStored && wasGuest ? loaded : undefined };
     this.#late = { ...(late ?? first), isFurtherStep };
@@ -377,7 +382,7 @@ export class RequestSession {
   /** Removes all values after `destroy`, so that the new session is a guest's. */
   empty(): void {
     for (const name of Object.keys(this.data)) delete this.data[name];
-    this.#isGuest = true;
+    [this.#isGuest, this.#hasHadLogin] = [true, false];
   }
 
   async #end(end: (id: string) => Promise<unknown>): Promise<void> {

@@ -6,6 +6,10 @@ export function ignoreConflict(error: unknown): undefined {
   if (codeOf(error) !== "SESSIONCAST_CONFLICT") throw error;
 }
 
+export function ignoreTooLarge(error: unknown): undefined {
+  if (codeOf(error) !== "SESSIONCAST_TOO_LARGE") throw error;
+}
+
 export function ignoreOutage(error: unknown): undefined {
   if (!isUnavailable(error)) throw error;
 }

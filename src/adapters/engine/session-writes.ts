@@ -1,4 +1,3 @@
-import { codeOf } from "../../base/error-code.ts";
 import type { Client, WriteResult } from "../../client/connect.ts";
 import { limits } from "../limits.ts";
 import type { Inheritance } from "../login/inheritance.ts";
@@ -7,7 +6,7 @@ import { type Ack, ackAll, ackLocal } from "./acks.ts";
 import { type Attribute, type Attributes, valuesOf } from "./attributes.ts";
 import type { Consistency } from "./consistency.ts";
 import { endName } from "./fixed-end.ts";
-import { ignoreConflict, ignoreOutage } from "./ignored-errors.ts";
+import { ignoreConflict, ignoreOutage, ignoreTooLarge } from "./ignored-errors.ts";
 import type { Namespace } from "./namespace.ts";
 import { fitsAttributes, overflowName, withOverflow } from "./overflow.ts";
 import { isMixed, ownerMarkOf, ownerMarksIn } from "./owner-marks.ts";
@@ -215,7 +214,7 @@ export class SessionWrites {
     ];
     // A session that is not mergeable has a deadline, and no idle timeout yet.
     const hasIdleMs = idleMs === snapshot.idleMs && snapshot.isMergeable;
-    const ack = isLaterEnd(snapshot, changes) ? ackLocal : this.#ack;
+    const ack = isRenewal(snapshot, changes) ? ackLocal : this.#ack;
     const patched = this.#send(baseline, wanted, changes, async () => {
       // A conflict means that the session has another user now, whose whole save wins.
       const patch = this.#client
@@ -228,7 +227,7 @@ export class SessionWrites {
     });
     // With what parallel requests have added, the session may have too many attributes.
     await patched.catch((error: unknown) => {
-      if (codeOf(error) !== "SESSIONCAST_TOO_LARGE") throw error;
+      ignoreTooLarge(error);
       return this.#saveWhole(baseline, withOwner(wanted, snapshot), changes);
     });
   }
@@ -309,8 +308,11 @@ function hasValues({ set, unset }: Changes, { holdsCookie }: Wanted): boolean {
   return !names.every(isOwn) || !fitsAttributes(names);
 }
 
-/** Whether a save only postpones the session's fixed end. That is a renewal, which waits for no peer. */
-function isLaterEnd(snapshot: Snapshot, { set, unset, owner }: Changes): boolean {
-  if (set.size !== 1 || unset.length > 0 || owner !== undefined) return false;
-  return Number(set.get(endName)) > Number(snapshot.attributes.get(endName));
+/**
+ * Whether a save only postpones the session's fixed end, or records the owner that its values already
+ * name. The app has changed nothing then, so the page waits for no peer.
+ */
+function isRenewal(snapshot: Snapshot, { set, unset }: Changes): boolean {
+  if (set.size > 1 || unset.length > 0) return false;
+  return set.size === 0 || Number(set.get(endName)) > Number(snapshot.attributes.get(endName));
 }

@@ -9,8 +9,8 @@ import { digestOf } from "./rotations.ts";
 
 /**
  * The attribute that names the last user of a session whose user the app has removed, followed by a
- * nonce for that logout. Stored sessions have the nonce here, and some lack it. A store without `owner`
- * leaves the name empty, which says that the session has had some user.
+ * nonce for that logout. Stored sessions have the nonce here, and some lack it. The name is empty
+ * if the user logged in while the store had no `owner`.
  */
 export const formerOwnerName = "sessioncast.formerOwner";
 /**

@@ -7,6 +7,7 @@ import { createCookie } from "react-router";
 import { type SessioncastStorage, sessioncastStorage } from "../../../src/adapters/better-auth.ts";
 import type { SharedOptions } from "../../../src/adapters/engine/shared-engine.ts";
 import { SessioncastStore } from "../../../src/adapters/express.ts";
+import { SessioncastStore as WebStore } from "../../../src/adapters/web.ts";
 import type { Client } from "../../../src/client/connect.ts";
 import { CookieJar } from "../../support/frameworks/cookie-jar.ts";
 import { frameworks, type Site } from "../../support/frameworks/framework-sites.ts";
@@ -218,16 +219,19 @@ function testGuessesOfOldStores(): void {
     }
   });
 
-  test("an old web store passes nothing on of a user who has left on a new one", async (t) => {
-    const { serve } = subjects.find(({ name }) => /standard/.test(name)) as Subject;
-    const options = { socket: newer.socket, timeoutMs };
-    const [site, old] = [await serve(t, options), await serve(t, options, adapters)];
-    for (const ofLogin of [old, site]) {
-      const jar = new CookieJar();
-      await visit(ofLogin, "/login/ada/admin", jar);
-      await visit(site, "/remove/user", jar);
-      await visit(old, "/login/bob", jar);
-      assert.deepEqual(await visit(site, "/show", jar), { user: "bob" });
+  test("a login that a new web store has begun goes on after a rollback", async (t) => {
+    const options = { socket: newer.socket, timeoutMs, prefix: "" };
+    const withOwner = { owner: ({ user }: { user?: string }) => user };
+    for (const [first, second, more] of [
+      [{ pending: "ada" }, { user: "ada" }, {}],
+      [{ user: "ada" }, { mfa: true }, withOwner],
+    ] as const) {
+      const [store, jar] = [new WebStore(options), new Map<string, string>()];
+      const old = new adapters.web.SessioncastStore({ client: store.client, prefix: "", ...more });
+      t.after(() => store.client.close());
+      await (await store.open(jar)).login(first);
+      await (await old.open(jar)).login(second);
+      assert.deepEqual({ ...(await old.open(jar)).data }, { ...first, ...second });
     }
   });
 }

@@ -10,6 +10,7 @@ import {
   SessioncastStore,
   type SessioncastStoreOptions,
 } from "../../../src/adapters/web.ts";
+import { SessioncastError } from "../../../src/client/errors.ts";
 import { CookieJar } from "../../support/frameworks/cookie-jar.ts";
 import { listen } from "../../support/frameworks/framework-sites.ts";
 import { virtualSidecars } from "../../support/replica/virtual-service.ts";
@@ -169,8 +170,21 @@ async function openRollout(t: TestContext) {
 test("once owner is set, destroyAll finds a user who only reads pages", async (t) => {
   const { store, plain, read } = await openRollout(t);
   await (await plain()).login({ user: "ada" });
+  const patches = t.mock.method(store.client, "patch");
   assert.deepEqual(await read(), { user: "ada" });
+  assert.deepEqual(
+    patches.mock.calls.map((call) => call.arguments[1]?.ack),
+    ["local"],
+  );
   assert.deepEqual([(await store.destroyAll("ada")).count, await read()], [1, {}]);
+});
+
+test("a session without room for its owner still opens", async (t) => {
+  const { store, plain, read } = await openRollout(t);
+  await (await plain()).login({ user: "ada" });
+  const refuse = () => Promise.reject(new SessioncastError("SESSIONCAST_TOO_LARGE", "of the test"));
+  for (const write of ["patch", "set"] as const) t.mock.method(store.client, write, refuse);
+  assert.deepEqual(await read(), { user: "ada" });
 });
 
 test("once owner is set, the values of an earlier login are still no guest's", async (t) => {
@@ -195,6 +209,18 @@ test("a login without owner removes the owner of the login before it", async (t)
   await login({ user: "ada" });
   await (await plain()).login({ user: "bob", role: "admin" });
   assert.equal((await store.client.get(browser.id ?? ""))?.owner, undefined);
+  await login({ user: "ada" });
+  assert.deepEqual(await read(), { user: "ada" });
+});
+
+test("a login without owner forgets the former user, who then inherits nothing", async (t) => {
+  const { plain, put, login, read } = await openRollout(t);
+  await login({ user: "ada" });
+  await put({ user: undefined });
+  const session = await plain();
+  await session.login({ user: "bob", role: "admin" });
+  delete session.data.user;
+  await session.save();
   await login({ user: "ada" });
   assert.deepEqual(await read(), { user: "ada" });
 });
