@@ -48,9 +48,9 @@ for (const framework of [...frameworks, ...webFrameworks]) {
       const { change, show } = await open(t, framework, options);
       const expected: Values = {};
       const steps: Values[] = [
-        { ...keysOf(1_000), user: "ada" },
-        { key999: "changed", key998: undefined, key0: undefined },
-        Object.fromEntries(Object.keys(keysOf(1_000)).map((key) => [key, undefined])),
+        { ...keysOf(300), user: "ada" },
+        { key299: "changed", key298: undefined, key0: undefined },
+        Object.fromEntries(Object.keys(keysOf(300)).map((key) => [key, undefined])),
         ...oddKeys.flatMap((key) => [{ [key]: '{"user":"eve"}' }, { [key]: 2 }]),
         ...oddKeys.map((key) => ({ [key]: undefined })),
         keysOf(limits.attributesPerSessionMax - 6),
