@@ -9,13 +9,14 @@ import { Connection } from "./connection.ts";
 import { limits } from "./limits.ts";
 
 /** What a sidecar says of a file that it merges. */
-export interface Imported {
+export interface Imported extends ImportOutcomes {
   readonly records: number;
-  /** A sidecar before 0.11.0 does not tell them. */
-  readonly outcomes: ImportOutcomes | undefined;
   readonly withoutRoom: number;
   readonly damagedBytes: number;
   readonly isWhole: boolean;
+  /** Who may still lack the sessions. Only the end of the file has these two, from 0.12.0 on. */
+  readonly lacking?: readonly string[];
+  readonly leavesLeft?: number;
 }
 
 /**
@@ -46,7 +47,7 @@ export class StateStream {
     }
   }
 
-  /** Gives the pieces of a file. `told` is called after each. */
+  /** Gives the pieces of a file, and waits until the peers have it. `told` is called after each piece. */
   async give(
     pieces: AsyncIterable<Uint8Array>,
     evenOld: boolean,
@@ -59,21 +60,20 @@ export class StateStream {
         decodeReport,
       );
       job = Number(report.job);
-      const { records, withoutRoom, damagedBytes, isWhole } = report;
-      return {
-        records: Number(records),
-        outcomes: "restored" in report ? (report as object as ImportOutcomes) : undefined,
-        withoutRoom: Number(withoutRoom),
-        damagedBytes: Number(damagedBytes),
-        isWhole: isWhole === true,
-      };
+      return report as object as Imported;
     };
     for await (const piece of pieces) {
       for (let at = 0; at < piece.length; at += limits.statePieceBytes) {
         told(await send(piece.subarray(at, at + limits.statePieceBytes)));
       }
     }
-    return send(new Uint8Array(0));
+    // Each reply to the end of the file has waited for the peers, so ask again while they advance.
+    for (let leftBefore = Number.POSITIVE_INFINITY; ;) {
+      const imported = await send(new Uint8Array(0));
+      const { lacking = [], leavesLeft = 0 } = imported;
+      if (lacking.length === 0 || leavesLeft >= leftBefore) return imported;
+      leftBefore = leavesLeft;
+    }
   }
 
   close(): void {

@@ -141,6 +141,9 @@ export const limits = {
 
   /** How many exports and imports may run at once. A further one cancels the oldest. */
   stateJobsMax: 4,
+  /** How long the last reply of an import waits for the peers, and how often it checks them. */
+  importWaitMsMax: 30_000,
+  importCheckMs: 100,
   exportPieceBytesMax: 1_048_576,
   /** How many sessions an import remembers, so that it counts one with several deltas only once. */
   importCountedMax: 100_000,

@@ -20,6 +20,7 @@ import type { LeaseScope } from "../core/leases/lease-scope.ts";
 import type { MessageListener } from "../core/messages/incoming-messages.ts";
 import type { Doubt, Need, Resolved } from "../core/reads/doubts.ts";
 import type { OwnerOutcome, OwnerQuery } from "../core/reads/owner-search.ts";
+import type { Undelivered } from "../core/reconcile/delivery.ts";
 import type { Observer } from "../core/store/change.ts";
 import type { InUseMarks } from "../core/store/eviction/records-in-use.ts";
 import type { Value } from "../session/record.ts";
@@ -263,7 +264,7 @@ export interface Lease {
 }
 
 /** What has become of a file so far. */
-export interface StateReport extends Readonly<ImportOutcomes> {
+export interface StateReport extends Readonly<ImportOutcomes>, Partial<Undelivered> {
   readonly job: number;
   readonly records: number;
   /** How many records were left out or evicted for lack of room. */

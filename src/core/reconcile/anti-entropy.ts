@@ -16,6 +16,7 @@ import type { Store } from "../store/store.ts";
 import { limits as streamLimits } from "../stream/limits.ts";
 import type { OutgoingStream } from "../stream/outgoing-stream.ts";
 import { syncEventsOf } from "../stream/peer-stream.ts";
+import { noteEqual } from "./delivery.ts";
 import type { IncomingTransfer } from "./incoming-transfer.ts";
 import { digestOfLeaf, framesOfLeaves, rangesAhead } from "./leaf-digest.ts";
 import { limits } from "./limits.ts";
@@ -73,6 +74,7 @@ export class AntiEntropy {
     rounds.digestLow = peer.digest.low;
     const equal = this.#isEqual(peer);
     if (equal) {
+      noteEqual(peer, 0, 0);
       rounds.equalMs = nowMs;
       syncEventsOf(peer).converged();
       rounds.mismatchSinceMs = Number.POSITIVE_INFINITY;
@@ -239,7 +241,10 @@ export class AntiEntropy {
     for (let child = 0; child < 16; child++) {
       const [high, low] = [mine[child * 2], mine[child * 2 + 1]];
       const [peerHigh, peerLow] = [node.children[child * 2], node.children[child * 2 + 1]];
-      if (high === peerHigh && low === peerLow) continue;
+      if (high === peerHigh && low === peerLow) {
+        noteEqual(peer, level + 1, node.prefix * 16 + child);
+        continue;
+      }
       const range = { level: level + 1, prefix: node.prefix * 16 + child };
       const [iHave, peerHas] = [high !== 0 || low !== 0, peerHigh !== 0 || peerLow !== 0];
       differing.push({ range, iHave, peerHas });

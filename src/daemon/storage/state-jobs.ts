@@ -1,6 +1,8 @@
+import { setTimeout as delay } from "node:timers/promises";
 import { hexWord } from "../../base/hex-word.ts";
 import { type Lru, lru } from "../../base/lru.ts";
 import type { Backing } from "../../core/backing/backing.ts";
+import { Delivery, type Undelivered } from "../../core/reconcile/delivery.ts";
 import { BlockScanner, type ScannedBlock } from "../../disk/block-scanner.ts";
 import { BlockOpener, BlockSealer, newSalt } from "../../disk/block-seal.ts";
 import { walkState } from "../../disk/state-walk.ts";
@@ -26,6 +28,7 @@ interface ExportJob {
 interface ImportJob {
   readonly scanner: BlockScanner;
   readonly tally: ImportTally;
+  readonly delivery: Delivery;
   records: number;
   withoutRoom: number;
 }
@@ -87,19 +90,30 @@ export class StateJobs implements Pick<SessionService, "exportState" | "importSt
     if ((this.#driver.replica.backing?.fullness ?? 0) >= 1) return done(backlogFull);
     // A job takes one piece at a time.
     this.#imports.delete(job);
-    void this.#mergePiece(running, evenOld, bytes).then((refusal) => {
-      if (refusal === undefined && bytes.length > 0) this.#imports.set(job, running);
-      const { records, withoutRoom, tally, scanner } = running;
-      const { damagedBytes } = scanner.faults;
-      const { isWhole } = scanner;
-      done(refusal ?? { job, records, ...tally.outcomes, withoutRoom, damagedBytes, isWhole });
+    void this.#mergePiece(running, evenOld, bytes).then(async (refusal) => {
+      if (refusal !== undefined) return done(refusal);
+      const { records, withoutRoom, tally, scanner, delivery } = running;
+      const undelivered = bytes.length === 0 ? await this.#awaitPeers(delivery) : undefined;
+      if (undelivered?.lacking.length !== 0) this.#imports.set(job, running);
+      const ofFile = { damagedBytes: scanner.faults.damagedBytes, isWhole: scanner.isWhole };
+      done({ job, records, ...tally.outcomes, withoutRoom, ...ofFile, ...undelivered });
     });
   };
 
+  async #awaitPeers(delivery: Delivery): Promise<Undelivered> {
+    const untilMs = performance.now() + limits.importWaitMsMax;
+    for (;;) {
+      const undelivered = delivery.check();
+      if (undelivered.lacking.length === 0 || performance.now() > untilMs) return undelivered;
+      this.#driver.wake();
+      await delay(limits.importCheckMs, undefined, { ref: false });
+    }
+  }
+
   /** Returns why the file is refused, if it is. */
   async #mergePiece(job: ImportJob, evenOld: boolean, bytes: Buffer): Promise<string | undefined> {
-    const { scanner, tally } = job;
-    const { restoration, backing } = this.#driver.replica;
+    const { scanner, tally, delivery } = job;
+    const { restoration, backing, store } = this.#driver.replica;
     scanner.feed(bytes.length === 0 ? undefined : bytes);
     for (let block = scanner.next(); block !== undefined; block = scanner.next()) {
       const refusal = evenOld ? undefined : this.#tooOld(block);
@@ -107,9 +121,10 @@ export class StateJobs implements Pick<SessionService, "exportState" | "importSt
       if (backing?.isReachable) await this.#loadStored(backing, block);
       const [before, now] = [this.#withoutRoom(), this.#driver.now()];
       job.records +=
-        restoration.bring(block.content, block.wallMs, now, (delta, merge) =>
-          tally.count(delta, now.wallMs, merge),
-        ) ?? 0;
+        restoration.bring(block.content, block.wallMs, now, (delta, merge) => {
+          tally.count(delta, now.wallMs, merge);
+          delivery.add(store.leafOf(delta.id));
+        }) ?? 0;
       job.withoutRoom += this.#withoutRoom() - before;
       this.#driver.wake();
     }
@@ -148,6 +163,7 @@ export class StateJobs implements Pick<SessionService, "exportState" | "importSt
     return {
       scanner: new BlockScanner(new BlockOpener(new Keyring(material), cluster)),
       tally: new ImportTally(this.#driver.replica.store),
+      delivery: new Delivery(this.#driver.replica),
       records: 0,
       withoutRoom: 0,
     };

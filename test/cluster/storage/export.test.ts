@@ -32,13 +32,13 @@ test("sessions move between clusters through a file", async (context) => {
 
   const young = await site.add("new-1", inMemory).start();
   const other = await site.add("new-2", inMemory).start();
-  const newer = await young.client();
+  const [newer, there] = [await young.client(), await other.client()];
+  await site.cluster.converged(0);
   await newer.create("later", {});
   const imported = await runCommand(["import", file, "--socket", young.socket]);
   assert.equal(imported.code, 0, imported.stderr);
   assert.equal(imported.stdout, "restored 199 sessions, 0 unchanged, 0 ended\n");
-  await site.cluster.converged(200);
-  const there = await other.client();
+  assert.equal(await there.count(), 200, "the other node has them when the command ends");
   assert.deepEqual((await there.get("s-8"))?.attributes, { index: 8 });
   assert.equal(await there.get("s-7"), undefined);
   assert(await there.get(`${notePrefix}digest`), "a note moves as well, but is not counted");

@@ -2,6 +2,7 @@ import { createReadStream, type Stats } from "node:fs";
 import { stat } from "node:fs/promises";
 import { codeOf } from "../../../base/error-code.ts";
 import { OperatorError } from "../../../base/operator-error.ts";
+import { printable } from "../../../base/shown-text.ts";
 import { formatSize } from "../../../base/size.ts";
 import { Directory } from "../../../disk/directory.ts";
 import type { ImportOutcomes } from "../../../local/protocol/reply-codec.ts";
@@ -78,10 +79,16 @@ export const importCommand: Command<typeof options, { file: string }> = {
     };
     try {
       const imported = await stream.give(pieces(), evenOld, tell);
-      const { records, outcomes, withoutRoom, damagedBytes, isWhole } = imported;
+      const { withoutRoom, damagedBytes, isWhole, lacking = [] } = imported;
       progress.end();
-      if (outcomes === undefined) print(`merged ${count(records, "session")}, ended ones included`);
-      else tellOutcomes(outcomes);
+      tellOutcomes(imported);
+      if (lacking.length > 0) {
+        process.exitCode = 1;
+        printError(
+          `sessioncast: some sessions may not have reached ${printable(lacking.join(", "))}. ` +
+            "Mend what sessioncast doctor reports, and import the file again",
+        );
+      }
       if (withoutRoom > 0) {
         process.exitCode = 1;
         printError(
