@@ -2,7 +2,7 @@ import { ErrorCode } from "../local/protocol/messages.ts";
 import type { MsgpackReader } from "../local/protocol/msgpack-reader.ts";
 import { limits } from "../protocol/limits.ts";
 import type { Connection, Encode } from "./connection.ts";
-import { SessioncastError } from "./errors.ts";
+import { SessioncastError, unavailable } from "./errors.ts";
 
 /** The sidecar may wait for a lease, then for its peers' copies, and then for their confirmations. */
 const extraMs = limits.leaseWaitMsMax + limits.readRepairMsMax + limits.leaseMs;
@@ -30,5 +30,23 @@ export async function requestAtomically<T>(
     if (!(cause instanceof SessioncastError) || !unansweredCodes.includes(cause.code)) throw cause;
     const message = `the call may or may not have been done: ${cause.message}`;
     throw new SessioncastError(ErrorCode.uncertain, message, { cause });
+  }
+}
+
+/**
+ * Sends an atomic request with the timeout and the errors of a plain write. A `create` without options
+ * is mostly a login, which has to answer with 503 in an outage, so that another server gets the request.
+ */
+export async function requestLikePlain<T>(
+  connection: Connection,
+  encode: Encode,
+  decode: (reader: MsgpackReader) => T,
+): Promise<T> {
+  try {
+    return await connection.requestConfirmed(encode, decode);
+  } catch (cause) {
+    if (!(cause instanceof SessioncastError)) throw cause;
+    const isOfLease = cause.code === ErrorCode.notDone || cause.code === ErrorCode.uncertain;
+    throw isOfLease ? unavailable(cause.message, cause) : cause;
   }
 }

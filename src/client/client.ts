@@ -26,10 +26,9 @@ import {
   encodeTake,
   encodeTouch,
   type PackedAttribute,
-  type WriteExtras,
 } from "../local/protocol/request-encoder.ts";
 import type { LockRequest, PlainVerb } from "../local/protocol/requests.ts";
-import { requestAtomically } from "./atomic-request.ts";
+import { requestAtomically, requestLikePlain } from "./atomic-request.ts";
 import { type Channel, type ConnectionEvent, openChannel, shareChannel } from "./channel.ts";
 import { Connection, type Encode } from "./connection.ts";
 import { malformedReply } from "./errors.ts";
@@ -73,6 +72,7 @@ import {
   requireId,
   storeRequest,
   touchRequest,
+  type Write,
   watchedPrefix,
 } from "./request-arguments.ts";
 import { decodeSession, type Session } from "./session.ts";
@@ -131,7 +131,10 @@ export class Client extends EventEmitter<{ connect: []; disconnect: [] }> {
     return this.#connection.ready();
   }
 
-  /** Creates a session. Rejects with SESSIONCAST_CONFLICT if a live session has this id. */
+  /**
+   * Creates a session. Rejects with SESSIONCAST_CONFLICT if a live session has this id. It is atomic
+   * across the cluster, unless the call names `ack` or `atomic: false`.
+   */
   async create(id: string, attributes: object, options: CreateOptions = {}): Promise<WriteResult> {
     return this.#store(Verb.create, { id, attributes, options });
   }
@@ -397,7 +400,7 @@ export class Client extends EventEmitter<{ connect: []; disconnect: [] }> {
    * Drops the cached copies of `changed` now, and again at the reply, since a read in between may
    * have cached a state from before the write.
    */
-  async #write<R extends WriteExtras>(
+  async #write<R extends Write>(
     changed: readonly string[],
     encode: EncodeWrite<R>,
     request: R,
@@ -417,13 +420,14 @@ export class Client extends EventEmitter<{ connect: []; disconnect: [] }> {
     }
   }
 
-  #send<R extends WriteExtras, T>(
+  #send<R extends Write, T>(
     encode: EncodeWrite<R>,
     request: R,
     decode: (reader: MsgpackReader) => T,
   ): Promise<T> {
-    const { ack, atomic } = request;
+    const { ack, atomic, failsLikePlain } = request;
     const write: Encode = (writer, requestId) => encode(writer, requestId, request);
+    if (failsLikePlain) return requestLikePlain(this.#connection, write, decode);
     if (atomic) return requestAtomically(this.#connection, write, decode);
     if (ack?.peers === "all") return this.#connection.requestConfirmed(write, decode);
     return this.#connection.request(write, decode);

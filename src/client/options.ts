@@ -63,7 +63,7 @@ export interface SessionOptions extends LifetimeOptions, OwnerOptions, AckOption
 export interface AtomicOptions {
   /**
    * Checks and writes in one step across the cluster, and waits for all reachable nodes. It is the
-   * default of a `patch` with `ifStamp`, unless `ack` is "local".
+   * default of a `create` without `ack`, and of a `patch` with `ifStamp` unless `ack` is "local".
    */
   readonly atomic?: boolean | undefined;
 }

@@ -37,16 +37,21 @@ const touchNames = ["idleMs", ...ackNames];
 const patchNames = ["set", "unset", "owner", "ifStamp", "atomic", ...ackNames];
 const listNames = ["prefix", "owner", "limit", "cursor"];
 
+export interface Write extends WriteExtras {
+  /** Whether an atomic write has the errors of a plain one; see `requestLikePlain`. */
+  readonly failsLikePlain?: boolean | undefined;
+}
+
 export function storeRequest(
   verb: typeof Verb.create | typeof Verb.set,
   session: { readonly id: string; readonly attributes: object; readonly options: CreateOptions },
   clientTimeoutMs: number,
-): Parameters<typeof encodeStore>[2] {
+): Parameters<typeof encodeStore>[2] & Write {
   const { id, attributes, options } = session;
   requireId(id);
   if (verb === Verb.create) checkNames("create()", options, createNames);
   else checkNames("set()", options, storeNames);
-  const atomic = verb === Verb.create ? atomicOf(options, false) : undefined;
+  const atomic = verb === Verb.create ? atomicOf(options, options.ack === undefined) : undefined;
   requireOwner(options.owner);
   return {
     verb,
@@ -56,6 +61,7 @@ export function storeRequest(
     owner: options.owner,
     update: Object(options)[asUpdate],
     atomic,
+    failsLikePlain: atomic && options.atomic === undefined,
     ack: atomic ? undefined : ackOf(options, clientTimeoutMs),
   };
 }

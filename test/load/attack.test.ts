@@ -60,7 +60,7 @@ async function startAll(members: readonly SidecarProcess[]): Promise<void> {
 async function createSessions(member: SidecarProcess): Promise<void> {
   const client = await member.client();
   const ids = Array.from({ length: sessions }, (_, id) => `load-${id}`);
-  await Promise.all(ids.map((id) => client.create(id, { text: "x".repeat(100) })));
+  await Promise.all(ids.map((id) => client.create(id, { text: "x".repeat(100) }, { ack: "all" })));
 }
 
 async function rejected(member: SidecarProcess, reason: string): Promise<number> {

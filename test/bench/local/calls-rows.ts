@@ -22,7 +22,7 @@ const cookie = { originalMaxAge: 1_800_000, expires: new Date(Date.now() + 1_800
 
 async function stored(client: Client, values: Values): Promise<string> {
   const id = newId();
-  await client.create(id, values);
+  await client.create(id, values, { ack: "all" });
   return id;
 }
 
@@ -152,7 +152,7 @@ export async function newGroup(client: Client, count: number): Promise<Group> {
   const prefix = `${newId()}:`;
   const owner = `${prefix}:ada`;
   await pipelined(count, 64, () =>
-    client.create(prefix + newId(), { cookie, value: "v" }, { owner }),
+    client.create(prefix + newId(), { cookie, value: "v" }, { owner, ack: "all" }),
   );
   return { client, prefix, owner, count };
 }
@@ -181,7 +181,7 @@ export const groupRows: Readonly<Record<string, (group: Group) => Promise<unknow
   "list by prefix": ({ client, prefix }) => listAll(client, { prefix }),
   "list by owner": ({ client, owner }) => listAll(client, { owner }),
   "one more session of the user": async ({ client, prefix, owner }) => {
-    await client.create(prefix, {}, { owner });
+    await client.create(prefix, {}, { owner, ack: "all" });
     await client.destroy(prefix);
   },
   "Express, length": ({ client, prefix }) => inStore(client, prefix, (store) => store.length()),

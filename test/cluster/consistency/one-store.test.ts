@@ -72,7 +72,7 @@ test("increments on all nodes at once give each number once", async () => {
 test("concurrent creates, conditional changes and takes each succeed on exactly one node", async () => {
   for (let turn = 0; turn < 15; turn++) {
     const id = `code-${turn}`;
-    const created = await everywhere((each) => isApplied(each.create(id, {}, { atomic: true })));
+    const created = await everywhere((each) => isApplied(each.create(id, {})));
     const ifStamp = (await on(turn).get(id))?.stamp;
     const change = { set: { turn }, ifStamp, atomic: true };
     const changed = await everywhere((each) => isApplied(each.patch(id, change)));

@@ -30,7 +30,9 @@ for (const nodes of [2, 3]) {
         const next = cluster.nodes[(index + 1) % nodes];
         const writer = await next?.client();
         const outcomes = await Promise.allSettled(
-          Array.from({ length: 100 }, (_, at) => writer?.create(`new-${index}-${at}`, { index })),
+          Array.from({ length: 100 }, (_, at) =>
+            writer?.create(`new-${index}-${at}`, { index }, { ack: "all" }),
+          ),
         );
         // A joining node refuses a create, and writes nothing, if no peer tells in time that the id is free.
         for (const outcome of outcomes) {

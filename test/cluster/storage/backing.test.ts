@@ -106,7 +106,8 @@ test("an outage is reported, and neither a stop nor a new bridge loses data", {
   await save(node, "warm");
   process.kill(server.pid, "SIGSTOP");
   await site.warns(node, "backing_down");
-  await client.create("login", {});
+  await assert.rejects(client.create("claim", {}), { code: "SESSIONCAST_UNAVAILABLE" });
+  await client.create("login", {}, { ack: "all" });
   assert.deepEqual([await has(node, "warm"), await has(node, "login")], [true, true]);
   await assert.rejects(client.get("other"), {
     code: "SESSIONCAST_UNAVAILABLE",

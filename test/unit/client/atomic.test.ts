@@ -171,14 +171,37 @@ test("each write but touch waits for all nodes, unless its ack is local", async 
     return replicate.mock.calls.map((call) => call.arguments[0].peers);
   };
   assert.deepEqual(await writeAll({ ack: "local" }), []);
-  assert.deepEqual(await writeAll({}), Array(6).fill("all"));
-  assert.equal(lease.mock.callCount(), 0);
+  // The create waits for all nodes when it releases its lease.
+  assert.deepEqual(await writeAll({}), Array(5).fill("all"));
+  assert.equal(lease.mock.callCount(), 1);
+});
+
+test("create checks the whole cluster, unless the caller names an ack or declines that", async (t) => {
+  const { client, service } = await faked(t);
+  const { mock } = t.mock.method(service, "lease");
+  const plain = [{ atomic: false }, { ack: "local" }, { ack: "all" }] as const;
+  for (const [at, options] of plain.entries()) await client.create(`plain-${at}`, {}, options);
+  await client.issue({}, "1h");
+  assert.equal(mock.callCount(), 0);
+  const atomic = [{}, { ack: undefined }, { ack: "all", atomic: true }] as const;
+  for (const [at, options] of atomic.entries()) await client.create(`atomic-${at}`, {}, options);
+  assert.equal(mock.callCount(), atomic.length);
+});
+
+test("in an outage, a create without options fails like any write, with status 503", async (t) => {
+  const outage = { code: "SESSIONCAST_UNAVAILABLE", status: 503 };
+  await assert.rejects(clientOf(t, socketPathFor(t)).create("s", {}), outage);
+  const { client, service } = await faked(t);
+  service.lease = (_ids, done) => done(undefined);
+  await assert.rejects(client.create("s", {}), outage);
+  service.lease = leaseWith((done) => done(false, 0));
+  await assert.rejects(client.create("s", {}), outage);
 });
 
 test("ifStamp checks the whole cluster, unless the caller declines that", async (t) => {
   const { client, service } = await faked(t);
   const { mock } = t.mock.method(service, "lease");
-  let { stamp } = await client.create("seat", { seats: 9 });
+  let { stamp } = await client.create("seat", { seats: 9 }, { atomic: false });
   const leases: number[] = [];
   for (const options of [{ atomic: false }, { ack: "local" }, {}, { ack: "all" }] as const) {
     const set = { seats: leases.length };
