@@ -223,9 +223,8 @@ export class Client extends EventEmitter<{ connect: []; disconnect: [] }> {
   async destroyAll(options: DestroyAllOptions): Promise<DestroyAllResult> {
     const request = destroyAllRequest(options, this.#timeoutMs);
     this.#near?.clear();
-    const { count, stamp, complete } = await this.#send(
-      encodeDestroyAll,
-      request,
+    const { count, stamp, complete } = await this.#connection.requestConfirmed(
+      (writer, requestId) => encodeDestroyAll(writer, requestId, request),
       decodeDestroyAllReply,
     );
     this.#near?.clear();
@@ -318,7 +317,8 @@ export class Client extends EventEmitter<{ connect: []; disconnect: [] }> {
    */
   async list(options: ListOptions = {}): Promise<SessionList> {
     const request = { ...listRequest(options), withKinds: Object(options)[withKinds] };
-    const page = await this.#connection.request(
+    // A list by owner may wait for its turn.
+    const page = await this.#connection[request.owner ? "requestConfirmed" : "request"](
       (writer, requestId) => encodeList(writer, requestId, request),
       (reader) => decodeListReply(reader, request),
     );

@@ -125,6 +125,11 @@ test("timeouts are in the order that the protocol needs", () => {
     "a second ask finds the first one's linger over",
   );
   assert(
+    limits.ownerPageIds <= limits.ownerFetchesMax &&
+      2 * limits.ownerFetchesMax <= limits.fetchesMax,
+    "a page of an owner's sessions gets its turn, and leaves fetches for other commands",
+  );
+  assert(
     limits.fetchMsMax < limits.clientTimeoutMsDefault,
     "clients hear why what was fetched for them is not to be had",
   );

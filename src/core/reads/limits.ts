@@ -33,10 +33,11 @@ export const limits = {
    */
   expiriesAwaitMembersMs: 120_000,
   /** How many calls by owner may wait for peers at once, and how many ids each fetches at a time. */
-  ownerSearchesMax: 1_024,
+  ownerSearchesMax: 16_384,
   ownerPageIds: 64,
-  /** The pause between two pages, which leaves half of `fetchAsksPerSecondMax` to other clients. */
-  ownerPagePauseMs: 32,
+  /** The fetches of all those calls, at once and per second. The rest is left to other commands. */
+  ownerFetchesMax: 128,
+  ownerFetchesPerSecondMax: 2_048,
   /** For how long a page that has failed is asked for again. */
   ownerRepeatMs: 500,
   /** How many operators may ask all peers for a session at once. */

@@ -1,4 +1,5 @@
 import { backOffMs } from "../../base/back-off.ts";
+import { TokenBucket } from "../../base/token-bucket.ts";
 import type { DeltaCodec } from "../../protocol/delta-codec.ts";
 import { limits as protocolLimits } from "../../protocol/limits.ts";
 import type { Value } from "../../session/record.ts";
@@ -59,6 +60,13 @@ interface Search extends OwnerQuery {
 
 type PageOutcome = Exclude<OwnerOutcome, "unknown">;
 
+/** The ids that peers have named, and what their answers prove. */
+interface Page {
+  readonly search: Search;
+  readonly ids: readonly string[];
+  readonly outcome: PageOutcome;
+}
+
 interface Parts extends Uses<"peers" | "phase" | "counters"> {
   readonly store: Store;
   readonly codec: Pick<DeltaCodec, "utf8">;
@@ -76,7 +84,8 @@ interface Parts extends Uses<"peers" | "phase" | "counters"> {
  * Finds the sessions of an owner for a node that does not hold them all, because it is joining or has
  * evicted some. A stub has no owner, so the peers are asked for the ids, a page at a time. Each id is
  * then fetched as for a read, and visited before another fetch can evict it. A page that fails is asked
- * for again, so a session may be visited twice.
+ * for again, so a session may be visited twice. The pages of all searches take turns, so that together
+ * they never reach the limits at which the fetcher refuses commands.
  *
  * Peers only name sessions. If they ended them, a question that arrives late would end the login that
  * follows a "log out everywhere".
@@ -84,6 +93,10 @@ interface Parts extends Uses<"peers" | "phase" | "counters"> {
 export class OwnerSearch {
   readonly #parts: Parts;
   readonly #searches = new Set<Search>();
+  /** The pages that wait to be fetched, the oldest first. */
+  readonly #pages: Page[] = [];
+  readonly #rate = new TokenBucket(limits.ownerFetchesPerSecondMax / 1_000, limits.ownerFetchesMax);
+  #fetching = 0;
 
   constructor(parts: Parts) {
     this.#parts = parts;
@@ -100,6 +113,8 @@ export class OwnerSearch {
   start(query: OwnerQuery, nowMs: number, visit: Search["visit"], done: Search["done"]): void {
     const { reads, counters } = this.#parts;
     if (!reads.hasMinimum) done("unknown");
+    // The join may have ended while the call has waited for its turn.
+    else if (!this.isNeeded) done("all");
     else if (this.#searches.size >= limits.ownerSearchesMax) {
       counters.reconcile.fetchesRefused += 1;
       done(this.#isJoining ? "unknown" : "failed");
@@ -122,7 +137,7 @@ export class OwnerSearch {
   }
 
   get dueMs(): number {
-    let dueMs = Number.POSITIVE_INFINITY;
+    let dueMs = this.#nextPageMs;
     for (const search of this.#searches) dueMs = Math.min(dueMs, search.dueMs);
     return dueMs;
   }
@@ -133,6 +148,17 @@ export class OwnerSearch {
       if (!this.isNeeded) this.#end(search, "all");
       else if (nowMs >= search.dueMs) this.#step(search, nowMs);
     }
+    this.#fetchDuePages(nowMs);
+  }
+
+  get #nextPageMs(): number {
+    const next = this.#pages[0];
+    const fits = next !== undefined && this.#fetching + next.ids.length <= limits.ownerFetchesMax;
+    return fits ? this.#rate.dueMs : Number.POSITIVE_INFINITY;
+  }
+
+  #fetchDuePages(nowMs: number): void {
+    while (nowMs >= this.#nextPageMs) this.#fetch(this.#pages.shift() as Page, nowMs);
   }
 
   get #isJoining(): boolean {
@@ -205,8 +231,11 @@ export class OwnerSearch {
     const outcome = isWhole ? "all" : isUnanswered ? "failed" : "some";
     // Peers may have ended a session that has come from the disk, which only a fetch shows.
     const own = this.#isJoining ? this.#idsOf(owner, search.after) : [];
-    const ids = [...new Set([...own, ...pages.flatMap((page) => page.ids)])];
-    this.#fetch(search, ids.sort(this.#compare).slice(0, limits.ownerPageIds), outcome);
+    const named = [...new Set([...own, ...pages.flatMap((page) => page.ids)])];
+    const ids = named.sort(this.#compare).slice(0, limits.ownerPageIds);
+    if (ids.length === 0) this.#concludePage(search, ids, outcome);
+    else this.#pages.push({ search, ids, outcome });
+    this.#fetchDuePages(this.#parts.nowMs());
   }
 
   /** The order of the store's index. */
@@ -216,18 +245,18 @@ export class OwnerSearch {
     return compareBytes(bytes, 0, bytes.length, codec.utf8(other));
   };
 
-  #fetch(search: Search, ids: readonly string[], ofAnswers: PageOutcome): void {
-    const { reads, nowMs } = this.#parts;
+  #fetch({ search, ids, outcome }: Page, nowMs: number): void {
     let open = ids.length;
     let hasFailed = false;
-    const conclude = () => this.#concludePage(search, ids, hasFailed ? "failed" : ofAnswers);
-    if (open === 0) conclude();
+    this.#fetching += open;
+    this.#rate.take(open, nowMs);
     for (const id of ids) {
-      reads.resolve([id], "linked", nowMs(), (failure) => {
+      this.#parts.reads.resolve([id], "linked", nowMs, (failure) => {
         if (failure === undefined) search.visit(id);
         else hasFailed = true;
+        this.#fetching -= 1;
         open -= 1;
-        if (open === 0) conclude();
+        if (open === 0) this.#concludePage(search, ids, hasFailed ? "failed" : outcome);
       });
     }
   }
@@ -243,7 +272,7 @@ export class OwnerSearch {
       search.after = ids.at(-1) ?? "";
       search.failedMs = Number.POSITIVE_INFINITY;
       search.giveUpMs = nowMs + protocolLimits.fetchMsMax;
-      search.dueMs = nowMs + limits.ownerPagePauseMs;
+      search.dueMs = nowMs;
       if (ids.length < limits.ownerPageIds || search.hasEnough?.())
         this.#end(search, search.outcome);
     }

@@ -4,7 +4,7 @@ import type { DestroyedAll, ListPage, ListQuery } from "../../core/commands/comm
 import type { Held } from "../../core/commands/key-commands.ts";
 import { Origin } from "../../core/store/packed/live-sessions.ts";
 import { ownerName } from "../../session/record.ts";
-import { Verb } from "../protocol/messages.ts";
+import { type RefusalReason, Verb } from "../protocol/messages.ts";
 import type { MsgpackWriter } from "../protocol/msgpack-writer.ts";
 import {
   type AllDestroyed,
@@ -14,12 +14,14 @@ import {
 } from "../protocol/reply-codec.ts";
 import type { DestroyAllRequest, ListRequest, ServiceRequest } from "../protocol/requests.ts";
 import { isOfRedisClient, originOf } from "../redis/sessions/record-origins.ts";
-import type { BackingService, ScanFailure, SessionService } from "../service.ts";
+import type { BackingService, ScanFailure, SessionService, StoredPage } from "../service.ts";
 import { countStored, StoredLists, scanAll } from "../stored-queries.ts";
 import { type Caller, defer } from "./caller.ts";
 import { limits } from "./limits.ts";
 import { listWithPeers } from "./owner-list.ts";
 import type { Replies } from "./replies.ts";
+
+type Failure = ScanFailure | RefusalReason;
 
 const noneDestroyed: AllDestroyed = { count: 0, stamp: undefined, complete: true };
 
@@ -43,14 +45,25 @@ export class BulkRequests {
     if (query.owner === undefined || service.backing !== undefined) {
       this.#replies.afterJoin(requestId, caller, () => this.#list(request, caller));
     } else if (query.withOwners ? service.needsOwnerSearch() : !service.knowsAll()) {
-      const answer = defer(caller, 0);
-      listWithPeers(service, query, (page) =>
+      this.#listInTurn(request, caller, (done) => listWithPeers(service, query, done));
+    } else this.#list(request, caller);
+  }
+
+  #listInTurn(
+    { requestId, query }: ListRequest,
+    caller: Caller,
+    find: (done: (page: ListPage | Failure) => void) => void,
+  ): void {
+    const answer = defer(caller, 0);
+    caller.listTurns.take((endTurn) =>
+      find((page) =>
         answer(() => {
-          if (typeof page === "string") this.#replies.refuse(requestId, page);
+          endTurn();
+          if (typeof page === "string") this.#refuse(requestId, page);
           else encodeListReply(this.#writer, requestId, page, query);
         }),
-      );
-    } else this.#list(request, caller);
+      ),
+    );
   }
 
   count(request: ServiceRequest, caller: Caller): void {
@@ -80,14 +93,14 @@ export class BulkRequests {
       stamp = service.because(causeOfAll(caller), () => service.destroy(id)).stamp;
       count += 1;
     };
-    caller.connection.defer();
-    caller.waitingBytes += limits.localWaitingBytes;
-    service.searchOwner({ owner }, visit, (outcome) => {
-      caller.waitingBytes -= limits.localWaitingBytes;
-      const complete = outcome === "all";
-      if (outcome !== "unknown") this.#destroyAll(request, caller, { count, stamp, complete });
-      else caller.connection.reply(() => this.#replies.refuse(requestId, "stillJoining"));
-    });
+    logOutInTurn(caller, (endTurn) =>
+      service.searchOwner({ owner }, visit, (outcome) => {
+        endTurn();
+        const complete = outcome === "all";
+        if (outcome !== "unknown") this.#destroyAll(request, caller, { count, stamp, complete });
+        else caller.connection.reply(() => this.#replies.refuse(requestId, "stillJoining"));
+      }),
+    );
   }
 
   /**
@@ -137,28 +150,27 @@ export class BulkRequests {
       stamp = outcome.stamp ?? stamp;
     };
     onLoaded();
-    caller.connection.defer();
-    caller.waitingBytes += backingLimits.backingBatchBytes;
     let unreadable = 0;
-    scanAll(
-      backing,
-      { owner, onLoaded },
-      (page) => {
-        unreadable += page.unreadable;
-        return true;
-      },
-      (last) => {
-        caller.waitingBytes -= backingLimits.backingBatchBytes;
+    const onPage = (page: StoredPage) => {
+      unreadable += page.unreadable;
+      return true;
+    };
+    logOutInTurn(caller, (endTurn) =>
+      scanAll(backing, { owner, onLoaded }, onPage, (last) => {
+        endTurn();
         const complete = typeof last !== "string" && unreadable === 0;
         this.#destroyAll(request, caller, { count, stamp, complete });
-      },
+      }),
     );
   }
 
-  #list({ requestId, query }: ListRequest, caller: Caller): void {
+  #list(request: ListRequest, caller: Caller): void {
+    const { requestId, query } = request;
     const { backing } = this.#service;
     const write = (page: ListPage) => encodeListReply(this.#writer, requestId, page, query);
     if (backing === undefined) write(this.#listMemory(query));
+    else if (query.owner !== undefined)
+      this.#listInTurn(request, caller, (done) => this.#storedLists.list(backing, query, done));
     else this.#storedLists.list(backing, query, this.#afterScan(requestId, caller, write));
   }
 
@@ -199,12 +211,24 @@ export class BulkRequests {
   ) {
     const answer = defer(caller, backingLimits.backingBatchBytes);
     return (found: T | ScanFailure): void =>
-      answer(() => {
-        if (typeof found !== "string") write(found);
-        else
-          this.#replies.refuse(requestId, found === "unavailable" ? "backingUnavailable" : found);
-      });
+      answer(() => (typeof found === "string" ? this.#refuse(requestId, found) : write(found)));
   }
+
+  #refuse(requestId: number, failure: Failure): void {
+    this.#replies.refuse(requestId, failure === "unavailable" ? "backingUnavailable" : failure);
+  }
+}
+
+/** Announces a later reply, and charges the client until `search` has ended its turn. */
+function logOutInTurn(caller: Caller, search: (endTurn: () => void) => void): void {
+  caller.connection.defer();
+  caller.waitingBytes += limits.localWaitingBytes;
+  caller.logoutTurns.take((endTurn) =>
+    search(() => {
+      caller.waitingBytes -= limits.localWaitingBytes;
+      endTurn();
+    }),
+  );
 }
 
 function causeOfAll({ isOperator }: Caller): Cause {

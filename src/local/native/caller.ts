@@ -1,11 +1,15 @@
 import type { Connection } from "../socket/connection.ts";
 import type { Subscription } from "./change-feed.ts";
 import { limits } from "./limits.ts";
+import type { OwnerTurns } from "./owner-turns.ts";
 
 /** The client whose requests are handled. */
 export interface Caller {
   readonly connection: Connection;
   readonly subscription: Subscription;
+  /** Lists stop when the client stops reading, but logouts go on even when it has gone. */
+  readonly listTurns: OwnerTurns;
+  readonly logoutTurns: OwnerTurns;
   /** The memory of its requests that wait for peers or for a lease. */
   waitingBytes: number;
   /** Whether a read waits for the turn of a large reply; see `LargeTransfers`. */

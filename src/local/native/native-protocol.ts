@@ -12,6 +12,7 @@ import { type Drain, type KeyKinds, RecentKeys } from "../socket/recent-keys.ts"
 import type { Caller } from "./caller.ts";
 import type { ChangeFeed, Subscription } from "./change-feed.ts";
 import { limits } from "./limits.ts";
+import { OwnerTurns } from "./owner-turns.ts";
 import type { RequestHandler } from "./request-handler.ts";
 import { RequestStream } from "./request-stream.ts";
 import type { ServerCounters } from "./server-counters.ts";
@@ -34,6 +35,8 @@ export class NativeProtocol implements Protocol, Caller {
   readonly connection: Connection;
   readonly subscription: Subscription;
   readonly input: RequestStream;
+  readonly listTurns = new OwnerTurns();
+  readonly logoutTurns = new OwnerTurns();
   waitingBytes = 0;
   awaitsLargeTurn = false;
   isOperator = false;

@@ -165,6 +165,32 @@ for (const isAnswering of [true, false]) {
   });
 }
 
+test("a call by owner outlasts the timeout while it waits for its turn", async (t) => {
+  const replies: (() => void)[] = [];
+  const { path, verbs } = await serveSome(t, (socket, frame) => {
+    greet(socket, frame);
+    const reply = (result: unknown) => socket.write(frameOf([frame[0], 0, result]));
+    if (frame[1] === Verb.destroyAll) replies.push(() => reply([0, 0, 0, true]));
+    if (frame[1] === Verb.list) replies.push(() => reply([[], ""]));
+    if (frame[1] === Verb.ping) reply(null);
+  });
+  const wait = stopClock(t);
+  const client = await connect({ socket: path, timeoutMs });
+  t.after(() => client.close());
+  const owner = "ada";
+  const calls = [client.destroyAll({ owner, ack: "local" }), client.list({ owner })];
+  const outcomes = Promise.allSettled(calls);
+  await until(() => verbs.includes(Verb.list));
+  await wait(1);
+  await client.ping();
+  await wait(2 * timeoutMs);
+  for (const reply of replies) reply();
+  assert.deepEqual(
+    (await outcomes).map(({ status }) => status),
+    ["fulfilled", "fulfilled"],
+  );
+});
+
 test("the default timeout is at most one second", async (t) => {
   const { path, verbs } = await serveSome(t, greet);
   assert.ok(limits.clientTimeoutMsDefault <= 1_000);

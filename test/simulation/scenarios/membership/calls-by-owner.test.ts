@@ -129,6 +129,25 @@ test("a user with very many sessions leaves fetches for the other users [slow]",
   assert.deepEqual([complete, liveOn(roomy, ids).length, fetchesThrottled], [true, 0, 0]);
 });
 
+test("many calls by owner all complete, and leave fetches for other users [slow]", async (t) => {
+  const { client, clientOf, run, full, roomy, liveOn } = await fullSite(t, ["ada"]);
+  const owners = idsOf("user", limits.ownerCallsPerClientMax + 2);
+  // The calls of the first turn have more sessions than may be fetched at once.
+  const sessionsOf = (owner: string) =>
+    idsOf(owner, limits.fetchesMax / limits.ownerCallsPerClientMax + 2);
+  const writer = await clientOf(roomy);
+  const logIns = owners.flatMap((owner) =>
+    sessionsOf(owner).map((id) => writer.create(id, {}, { owner, ...all })),
+  );
+  await run(Promise.all(logIns));
+  const calls = Promise.all(owners.map((owner) => client.destroyAll({ owner })));
+  assert.equal((await run(client.get("ada")))?.owner, "ada");
+  const incomplete = (await run(calls)).filter(({ complete }) => !complete);
+  const { fetchesRefused, fetchesThrottled } = full.replica.counters.reconcile;
+  assert.deepEqual([incomplete.length, fetchesRefused, fetchesThrottled], [0, 0, 0]);
+  assert.deepEqual(liveOn(roomy, owners.flatMap(sessionsOf)), []);
+});
+
 test("a full node does not wait for a dead peer for as long as a client would", async (t) => {
   const ids = idsOf("ada", 5);
   const { cluster, full, roomy, liveOn } = await fullSite(t, ids, 2);

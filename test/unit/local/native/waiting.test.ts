@@ -3,7 +3,7 @@ import { test } from "node:test";
 import { SessioncastStore } from "../../../../src/adapters/express.ts";
 import { reportError } from "../../../../src/cli/output/report-error.ts";
 import { connect } from "../../../../src/client/connect.ts";
-import type { SessionService } from "../../../../src/local/service.ts";
+import type { BackingService, SessionService } from "../../../../src/local/service.ts";
 import { ownerName } from "../../../../src/session/record.ts";
 import { serveFake } from "../../../support/client/local-server.ts";
 import { frameOf, RawClient } from "../../../support/client/raw-client.ts";
@@ -69,6 +69,29 @@ test("too many waiting writes cause an error", async (t) => {
   t.after(() => client.close());
   service.confirmationsMax = 0;
   await assert.rejects(client.set("s", {}, { ack: 1 }), { code: "SESSIONCAST_UNAVAILABLE" });
+});
+
+test("calls by owner take turns at a backing store, and other requests overtake them", async (t) => {
+  const { path, service } = await serveFake(t);
+  const scans: (() => void)[] = [];
+  const page = { records: [], cursor: "", scanned: 0, share: 1, unreadable: 0, missing: 0 };
+  const backing: Partial<BackingService> = {
+    refuses: () => false,
+    scan: (_query, done) => scans.push(() => done(page)),
+  };
+  Object.assign(service, { backing });
+  const client = await connect({ socket: path, timeoutMs });
+  t.after(() => client.close());
+  const owners = Array.from({ length: limits.ownerCallsPerClientMax + 1 }, (_, at) => `${at}`);
+  const lists = owners.map((owner) => client.list({ owner }));
+  const logouts = owners.map((owner) => client.destroyAll({ owner }));
+  assert.equal(await client.get("other"), undefined);
+  assert.equal(scans.length, 2 * limits.ownerCallsPerClientMax);
+  for (const answer of scans.splice(0)) answer();
+  await until(() => scans.length === 2);
+  for (const answer of scans) answer();
+  await Promise.all(lists);
+  assert((await Promise.all(logouts)).every(({ complete }) => complete));
 });
 
 test("an invalid ack is refused", async (t) => {
