@@ -16,9 +16,12 @@ export const getCommand: Command<typeof soughtOptions, { id: string }> = {
       .example("$0 get 3kQz…9f04ab", "use a shortened id from list"),
   handler: async (argv) => {
     const { json, full, socket } = argv;
-    const { findSession } = await import("../session-ids/find-session.ts");
+    const { findSession, ended } = await import("../session-ids/find-session.ts");
+    const { springEndOf } = await import("../session-ids/spring-keys.ts");
     const { id, advice, session } = await withClient(socket, async (client) => {
       const found = await findSession(client, argv);
+      if (await springEndOf(client, socket, found.id))
+        return { ...found, advice: ended, session: undefined };
       return { ...found, session: await client.get(found.id) };
     });
     if (session === undefined) {

@@ -2,18 +2,19 @@
  * Decides which session an operator means, for `why`, `get` and `destroy`. The text is an id, a short
  * id or a cookie. An id that any node knows means itself, even if it has ended, so repeating `destroy`
  * never reaches another session. Otherwise the text is tried under the prefixes of
- * candidates.ts. `why` asks only for stories, which does not count as a use of a session.
+ * candidates.ts. The search of `why` asks only for stories, which does not count as a use of a session.
  */
 import { OperatorError } from "../../base/operator-error.ts";
 import { printable } from "../../base/shown-text.ts";
 import type { Client } from "../../client/connect.ts";
 import { askStories, askSurvey } from "../../client/operator-reports.ts";
-import { libraries, springKeys } from "../../local/redis/key-facts.ts";
+import { libraries } from "../../local/redis/key-facts.ts";
 import { type Fields, recordOf, textsOf } from "../../monitor/report-fields.ts";
 import { shortId } from "../output/short-id.ts";
 import { resolveId } from "../sidecar-client.ts";
 import { type Candidate, type Candidates, candidatesOf } from "./candidates.ts";
 import { encrypterOf, idsOfCookie } from "./cookie-ids.ts";
+import { springEndOf, withoutMarker } from "./spring-keys.ts";
 
 /** The arguments of the command. */
 export interface Sought {
@@ -44,7 +45,7 @@ const pageMax = 1_000;
 /** Scripts pass `get` and `destroy` many ids that are gone, so these read only so many pages for one. */
 const pagesPerIdMax = 10;
 const namedMax = 5;
-const ended = "It has ended, and sessioncast why tells when";
+export const ended = "It has ended, and sessioncast why tells when";
 const opaque = new Set(
   libraries.filter(({ hidesId }) => hidesId).map(({ name }) => name.replace(/ \d+$/, "")),
 );
@@ -108,10 +109,7 @@ export async function findStory(
   const isClear = live.every(
     (each) => each === best && (each.isCertain || each === meantOf(matches)),
   );
-  // Spring's indexed repository keeps the hash of an ended session, so the marker tells the truth.
-  const marker = best.id.replace(springKeys.session, (start) => `${start}expires:`);
-  const markers = marker === best.id || best.prefix === "" ? [] : [{ ...best, id: marker }];
-  const told = (await ask(sought, markers)).find(isKnown) ?? best;
+  const story = (isLive(best) && (await springEndOf(client, sought.socket, best.id))) || best.story;
   const suffixes = libraries.flatMap(({ lockSuffix }) => lockSuffix ?? []);
   const locks = await ask(
     sought,
@@ -119,11 +117,7 @@ export async function findStory(
   );
   const held = locks.find(isLive)?.story;
   const lock = held && { lock: { ...recordOf(held.created), endsMs: held.endsMs } };
-  return {
-    ...told,
-    story: { ...told.story, ...lock },
-    advice: isClear ? undefined : choiceOf(live),
-  };
+  return { ...best, story: { ...story, ...lock }, advice: isClear ? undefined : choiceOf(live) };
 }
 
 /** A session that has ended is a rival too, or its cookie would lead to whatever else has its id. */
@@ -151,7 +145,7 @@ async function mayExist(client: Client, id: string): Promise<boolean> {
 
 async function literalOf(client: Client, { id, prefix = "" }: Sought): Promise<string> {
   const expanded = await resolveId(client, id);
-  return expanded === id ? prefix + id : expanded;
+  return withoutMarker(expanded === id ? prefix + id : expanded);
 }
 
 /** Returns the stories of all candidates, the likeliest first. */
@@ -221,7 +215,7 @@ async function listEndingWith(
 }
 
 async function ask({ socket }: Sought, candidates: readonly Candidate[]): Promise<Match[]> {
-  const valid = candidates.filter(({ id }) => fits(id));
+  const valid = candidates.filter(({ id }) => fits(id) && withoutMarker(id) === id);
   const ids = valid.map(({ id }) => id);
   const stories = await askStories(socket, ids, parallelAsksMax);
   return valid.map((candidate, at) => ({ ...candidate, story: stories[at] ?? {} }));

@@ -21,6 +21,7 @@ export type { Cause, RedisLimit, RefusedCommand } from "./server/refused-command
 export type { DroppedWrite } from "./sessions/dropped-writes.ts";
 export { EvictedKeys, type EvictedPattern } from "./sessions/evicted-keys.ts";
 export { classifier, keyOfRecord } from "./sessions/eviction-classes.ts";
+export { javaNumberOf } from "./sessions/java-numbers.ts";
 export { importNotePrefix, patternOf, prefixOf, randomIdAt } from "./sessions/key-patterns.ts";
 export { KeySurvey } from "./sessions/key-survey.ts";
 export {

@@ -1,6 +1,6 @@
 /** Commands on one node find the sessions and the refusals of an app on another. */
 import assert from "node:assert/strict";
-import { createHash } from "node:crypto";
+import { createHash, randomUUID } from "node:crypto";
 import { join } from "node:path";
 import { after, test } from "node:test";
 import { shortId } from "../../../src/cli/output/short-id.ts";
@@ -143,13 +143,46 @@ test("destroy does not choose between two, or go on to the second", async () => 
   assert.equal((await told(id)).id, second);
 });
 
-test("why tells Spring's logout by its marker, and destroy gets the session", async () => {
-  const id = "0b3c5a1e-7d52-4c1f-9a57-3f4f5a6b7c8d";
-  const session = await store(`spring:session:sessions:${id}`);
-  const marker = await store(`spring:session:sessions:expires:${id}`);
-  assert.equal((await meant(btoa(id))).id, session);
-  await client.destroy(marker);
-  assert.equal((await told(btoa(id))).story.state, "destroyed");
+/** Stores both keys of Spring's indexed repository. Its JSON serializer writes numbers as digits. */
+async function storeSpring(idleSeconds: string, agoMs = 0, namespace = "spring:session") {
+  const id = randomUUID();
+  const hash = `${namespace}:sessions:${id}`;
+  const marker = await store(`${namespace}:sessions:expires:${id}`);
+  const times = ["creationTime", "1", "lastAccessedTime", String(Date.now() - agoMs)];
+  await redis.ask("HSET", hash, ...times, "maxInactiveInterval", idleSeconds);
+  await eventually(async () => (await client.get(hash)) !== undefined, hash);
+  return { cookie: btoa(id), hash, marker };
+}
+
+test("both keys of a Spring session name its hash, and destroy ends the marker first", async (t) => {
+  const { cookie, hash, marker } = await storeSpring("1800");
+  for (const text of [cookie, hash, marker, shortId(marker)])
+    assert.deepEqual([(await meant(text)).id, (await told(text)).id], [hash, hash]);
+  const ended: string[] = [];
+  const watcher = await one.client();
+  t.after(() => watcher.close());
+  await watcher.watch({ prefix: "spring:" }, ({ id = "" }) => ended.push(id));
+  assert.equal((await run("destroy", shortId(marker))).stdout, `destroyed ${shortId(hash)}\n`);
+  await eventually(() => ended.length >= 2, "both keys have ended");
+  assert.deepEqual(ended.slice(-2), [marker, hash]);
+  const own = await storeSpring("1800", 0, "shop");
+  const { id, advice } = await told(own.cookie);
+  assert.deepEqual([id, advice], [own.hash, undefined]);
+});
+
+test("a Spring session has ended when Spring says so, whatever its marker", async () => {
+  const stateOf = async ({ cookie }: { cookie: string }) => (await told(cookie)).story.state;
+  const loggedOut = await storeSpring("0");
+  assert.match((await run("why", loggedOut.cookie)).stdout, / was destroyed: by the app/);
+  assert.equal((await run("get", loggedOut.hash)).code, 1);
+  assert.equal(await stateOf(await storeSpring("60", 61_000)), "expired");
+  assert.equal(await stateOf(await storeSpring("-1", 61_000)), "alive");
+  const [hashless, markerless] = [await storeSpring("1800"), await storeSpring("1800")];
+  const unreadable = await storeSpring("of another serializer");
+  assert.equal(await stateOf(unreadable), "alive");
+  for (const id of [hashless.hash, markerless.marker, unreadable.marker]) await client.destroy(id);
+  const states = await Promise.all([hashless, markerless, unreadable].map(stateOf));
+  assert.deepEqual(states, ["destroyed", "alive", "destroyed"]);
 });
 
 test("an encrypted cookie is answered with the forms that work", async () => {

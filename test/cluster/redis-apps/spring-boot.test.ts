@@ -1,5 +1,6 @@
 /** Spring Boot with Spring Security and Spring Session, set up by properties alone. */
 import { strict as assert } from "node:assert";
+import { runCommand } from "../../support/processes/command-line.ts";
 import { eventually } from "../../support/processes/sidecar-process.ts";
 import { type AppSite, appTest } from "./app-site.ts";
 import {
@@ -91,6 +92,15 @@ async function useIndex(site: AppSite, ports: readonly number[], user: string): 
   await logOut(second);
   await heard("Deleted", id);
   assert.deepEqual(await sessions(), ["0", "0"]);
+  if (!site.isControl) {
+    const stolen = await logIn(ports, user);
+    const stolenId = String(await stolen.read("/open/id"));
+    const socket = ["--socket", String(site.cluster.nodes[0]?.socket)];
+    const [shortId = ""] = (await runCommand(["why", stolenId, ...socket])).stdout.split(" ");
+    assert.equal((await runCommand(["destroy", shortId, ...socket])).code, 0);
+    assert.deepEqual(await stolen.readOnAll("/me"), toLogin);
+    await heard("Deleted", stolenId);
+  }
   const idle = await logIn(ports, user);
   const idleId = await idle.read("/brief");
   await eventually(async () => (await sessions()).join() === "0,0", "the session has expired");

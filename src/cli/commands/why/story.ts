@@ -98,7 +98,7 @@ export function endingText(story: Fields, session: string, nowMs: number): strin
         return `${session} was flushed ${whenAndWhere}: a Redis client sent FLUSHDB or FLUSHALL, as when an app clears its cache`;
       if (story.isRenamed === true || typeof story.movedTo === "string")
         return `${session} got a new id ${whenAndWhere}, as at a login`;
-      return `${session} was destroyed ${whenAndWhere}: ${cause}`;
+      return `${session} was destroyed${atMs === undefined ? "" : ` ${whenAndWhere}`}: ${cause}`;
   }
 }
 

@@ -9,6 +9,7 @@ import { stampWallMs } from "../../../session/stamp.ts";
 import type { KeyService } from "../../service.ts";
 import { type Change, valueIn } from "../keyspace/record-layout.ts";
 import { rawOf } from "../resp/stored-value.ts";
+import { javaNumberOf } from "./java-numbers.ts";
 
 const accessField = "lastAccessedTime";
 const intervalField = "maxInactiveInterval";
@@ -16,16 +17,6 @@ const springFields: readonly string[] = [accessField];
 const tomcatFields: readonly string[] = ["session:thisAccessedTime", "session:lastAccessedTime"];
 /** Redisson gives a key this much more time than its session. */
 const tomcatGraceMs = 60_000;
-
-/** A `Long` and an `Integer` in Java's serialization. The last bytes hold the number. */
-const javaNumbers = [
-  { name: "java.lang.Long", length: 82, bytes: 8 },
-  { name: "java.lang.Integer", length: 81, bytes: 4 },
-] as const;
-const javaMagic = "\xac\xed";
-const javaNameAt = 8;
-/** Jackson writes the digits, and may put the type before them. */
-const jsonNumber = /^(?:\["java\.lang\.(?:Long|Integer)",)?(-?\d{1,16})\]?$/;
 
 /** Returns the names of the access times, if these fields set some that peers can do without. */
 export function accessNamesOf(
@@ -65,16 +56,6 @@ function isSpringRenewal({ record, access }: Held, fields: readonly Change[]): b
   return intervalMs < 0 || isFarFromEnd(lastMs + intervalMs - nextMs, intervalMs);
 }
 
-/** Returns NaN if the value was written by another serializer. */
-function numberOf(value: Value | undefined): number {
-  const raw = value === undefined ? "" : rawOf(value);
-  const java = javaNumbers.find(({ length }) => length === raw.length);
-  if (java !== undefined && raw.startsWith(javaMagic) && raw.startsWith(java.name, javaNameAt)) {
-    const first = raw.length - java.bytes;
-    // The first byte has the sign.
-    let number = (raw.charCodeAt(first) << 24) >> 24;
-    for (let at = first + 1; at < raw.length; at++) number = 256 * number + raw.charCodeAt(at);
-    return number;
-  }
-  return Number(jsonNumber.exec(raw)?.[1]);
+function numberOf(value: Value = ""): number {
+  return javaNumberOf(rawOf(value));
 }

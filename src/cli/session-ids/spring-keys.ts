@@ -1,0 +1,61 @@
+/**
+ * Spring's indexed repository keeps one session in two keys. The hash is the session. The marker is an
+ * empty key, whose end tells the apps that the session has ended. The apps then read the hash to clean
+ * the user's index, so Spring keeps the hash of an ended session for five minutes.
+ */
+import { setTimeout as delay } from "node:timers/promises";
+import type { Client } from "../../client/connect.ts";
+import { askStories } from "../../client/operator-reports.ts";
+import { javaNumberOf, springKeys } from "../../local/redis/key-facts.ts";
+import type { Fields } from "../../monitor/report-fields.ts";
+
+/** How long `destroy` lets the apps read the hash. A later app leaves a dead id in the index, which Spring skips. */
+const cleanUpMs = 1_000;
+
+/** Returns the id of the hash for that of a marker, and any other id unchanged. */
+export function withoutMarker(id: string): string {
+  const hash = id.replace(springKeys.expiresInfix, springKeys.infix);
+  return markerOf(hash) === id ? hash : id;
+}
+
+function markerOf(id: string): string | undefined {
+  const [start] = springKeys.session.exec(id) ?? [];
+  return start && `${start}expires:${id.slice(start.length)}`;
+}
+
+/** If this is the hash of a session that Spring takes for ended, returns the story of that end. */
+export async function springEndOf(
+  client: Client,
+  socket: string | undefined,
+  id: string,
+): Promise<Fields | undefined> {
+  const marker = markerOf(id);
+  const session = marker && (await client.get(id).catch(() => undefined));
+  if (!marker || !session) return undefined;
+  const { maxInactiveInterval, lastAccessedTime } = session.attributes;
+  const idleMs = 1_000 * numberOf(maxInactiveInterval);
+  const endMs = numberOf(lastAccessedTime) + idleMs;
+  // Spring decides by these two fields. A slow request can make the marker again, so that proves nothing.
+  if (idleMs < 0 || (idleMs > 0 && Date.now() < endMs)) return undefined;
+  const [story = {}] = await askStories(socket, [marker], 1);
+  if (story.state === "destroyed" || story.state === "expired") return story;
+  const { nodes, node, sinceMs } = story;
+  if (idleMs === 0) return { state: "destroyed", cause: "app", nodes, node, sinceMs };
+  if (Number.isNaN(endMs)) return undefined;
+  return { state: "expired", ended: { atMs: endMs }, nodes, node, sinceMs };
+}
+
+function numberOf(value: unknown): number {
+  return javaNumberOf(
+    value instanceof Uint8Array ? Buffer.from(value).toString("latin1") : `${value}`,
+  );
+}
+
+/** Call it before the session is destroyed. It does nothing unless the session has a marker. */
+export async function endMarkerOf(client: Client, id: string): Promise<void> {
+  const marker = markerOf(id);
+  // A node that cannot read the marker can still destroy the session.
+  if (!marker || !(await client.get(marker).catch(() => undefined))) return;
+  await client.destroy(marker, { ack: "all" });
+  await delay(cleanUpMs);
+}
