@@ -5,8 +5,16 @@ import type { TrieRange } from "../protocol/frames.ts";
 import { limits as protocolLimits } from "../protocol/limits.ts";
 import type { Hash64 } from "../session/fingerprint.ts";
 import type { HybridClock } from "../session/hybrid-clock.ts";
+import { isKeepMark } from "../session/keep-mark.ts";
 import { latestTime, type SessionDelta, wholeDelta } from "../session/record.ts";
-import { compareStamps, stampTimeOf, stampWallMs } from "../session/stamp.ts";
+import {
+  compareStamps,
+  laterStamp,
+  type Stamp,
+  stampTimeOf,
+  stampWallMs,
+  zeroStamp,
+} from "../session/stamp.ts";
 import type { BackingSeam } from "./backing/seam.ts";
 import type { Arrived, HeldBefore } from "./commands/pending-destroys.ts";
 import type { Counters } from "./counters.ts";
@@ -20,7 +28,7 @@ import { readStubs } from "./reconcile/stub-block.ts";
 import { isUse } from "./store/change.ts";
 import { recordLevel } from "./store/digest/digest-trie.ts";
 import { compareHashes, isDead, type Stub } from "./store/digest/stubs.ts";
-import { latestEndMs } from "./store/expiry/lifetime.ts";
+import { isAfterEnd, latestEndMs } from "./store/expiry/lifetime.ts";
 import type { OlderCopies } from "./store/expiry/older-copies.ts";
 import type { Store } from "./store/store.ts";
 import type { StoredRecord } from "./store/stored-record.ts";
@@ -77,7 +85,7 @@ export class Intake {
 
   /**
    * Merges a block of the peer's stream. Returns whether all of it was kept, not counting the
-   * differences reported to `onMiss`.
+   * writes reported to `onMiss`.
    */
   takeBlock(
     peer: Peer,
@@ -103,12 +111,14 @@ export class Intake {
     let whole = true;
     deltas.forEach((sent, index) => {
       const difference = differences?.get(index);
-      const found = difference && this.#store.find(sent.id);
+      const found = this.#store.find(sent.id);
       const delta = difference === undefined ? sent : this.#rebuild(sent, difference, found);
-      if (delta !== undefined) {
-        const outcome = this.#applyPart(peer, delta, isOvertaken, now, found);
-        if (outcome !== "changed" && outcome !== "known") whole = false;
-      } else if (difference !== undefined) onMiss({ id: sent.id, stamp: difference.stamp });
+      if (delta === undefined || (found !== undefined && isAfterEnd(delta, found))) {
+        onMiss({ id: sent.id, stamp: difference?.stamp ?? newestOf(sent) });
+        return;
+      }
+      const outcome = this.#applyPart(peer, delta, isOvertaken, now, found);
+      if (outcome !== "changed" && outcome !== "known") whole = false;
     });
     return whole;
   }
@@ -361,6 +371,12 @@ export class Intake {
     );
     return isHere ? "changed" : "stub";
   }
+}
+
+/** What `StoredRecord.newest` is at least, once an update is merged. */
+function newestOf({ floor = zeroStamp, attributes }: SessionDelta): Stamp {
+  const changes = attributes.filter((each) => !isKeepMark(each));
+  return changes.map(({ stamp }) => stamp).reduce(laterStamp, floor);
 }
 
 function outcomeOf(isNews: boolean | undefined): Outcome {

@@ -39,7 +39,7 @@ const counters: readonly Row[] = [
   ["updates_applied", "stream.deltasApplied", "replication", "Changes received from peers that were new to this node, and so changed its data."],
   ["renewals_deferred", "stream.renewalsDeferred", "replication", "Extensions of a session's TTL that this node acknowledged at once, to send them to its peers later in a batch."],
   ["difference_saved_bytes", "stream.differenceBytesSaved", "replication", "Bytes of traffic that this node saved by sending only the changed parts of values (gossip.differences)."],
-  ["difference_misses", "stream.baseMisses", "replication", "Times a peer sent only the changed parts of a value, and this node lacked the earlier version. The node then fetches the whole session."],
+  ["difference_misses", "stream.baseMisses", "replication", "Times a peer sent only the changed parts of a session, and this node lacked the earlier version. The node then fetches the whole session."],
   ["datagrams_sent", "datagrams.sent", "replication", "UDP datagrams that this node has sent."],
   ["datagrams_received", "datagrams.received", "replication", "UDP datagrams that this node has received."],
   ["datagram_sent_bytes", "datagrams.bytesSent", "replication", "Bytes in the UDP datagrams that this node has sent."],

@@ -6,7 +6,9 @@ import { hasLife, latestTime, type SessionDelta, wholeDelta } from "../../sessio
 import { stampsPerMs, stampTimeOf } from "../../session/stamp.ts";
 import type { Sessions } from "../commands/sessions.ts";
 import type { Counters } from "../counters.ts";
+import { isAfterEnd } from "../store/expiry/lifetime.ts";
 import type { Store } from "../store/store.ts";
+import type { StoredRecord } from "../store/stored-record.ts";
 import type { Audit } from "./audit.ts";
 import type { Backlog } from "./backlog.ts";
 import { limits } from "./limits.ts";
@@ -103,13 +105,16 @@ export class Cache {
   }
 
   #validate(id: string, atMs: number, { wallMs }: Now): void {
-    const { store, validity } = this.#parts;
+    if (this.#recentPart(id, wallMs) === undefined) this.#parts.store.records.settle(id);
+    this.#parts.validity.validate(id, atMs);
+  }
+
+  /** A recent update may have overtaken its create, which only peers have so far. */
+  #recentPart(id: string, wallMs: number): StoredRecord | undefined {
+    const { store } = this.#parts;
     const part = store.isPartial(id) ? store.peek(id) : undefined;
-    // A recent update may have overtaken its create, which only peers have so far.
     const sinceTime = stampTimeOf(wallMs - protocolLimits.underWayMs);
-    if (part === undefined || hasLife(part) || part.newest.time < sinceTime)
-      store.records.settle(id);
-    validity.validate(id, atMs);
+    return part && !hasLife(part) && part.newest.time >= sinceTime ? part : undefined;
   }
 
   /** Returns false if the record is stamped in the future, or is too large for this node. */
@@ -123,6 +128,9 @@ export class Cache {
     if (!clock.observe(latestTime(delta), now.wallMs)) return false;
     const held = store.peek(id);
     if (held?.life.alive && hasEndedBefore(stateOf(delta), held)) return true;
+    // The stored end may be that of an earlier life. The record stays partial, so that peers are asked.
+    const part = this.#recentPart(id, now.wallMs);
+    if (part !== undefined && isAfterEnd(wholeDelta(part), stateOf(delta))) return true;
     const applied = store.load(delta, now.wallMs);
     if (applied && held === undefined && spilled === undefined)
       this.#parts.audit.exempt(applied.record);

@@ -5,7 +5,7 @@ import { limits as streamLimits } from "../stream/limits.ts";
 import { streamOf, syncEventsOf } from "../stream/peer-stream.ts";
 import { type PullParts, RecordPull } from "./record-pull.ts";
 
-/** A peer's write that arrived as a difference from a version that this node lacks. */
+/** A peer's write that builds on a version of the record that this node lacks. */
 export interface BaseMiss {
   readonly id: string;
   readonly stamp: Stamp;
@@ -28,11 +28,12 @@ interface Parts extends PullParts, Uses<"counters"> {
 }
 
 /**
- * Pulls the whole record when a difference cannot be applied because its base is missing: after a
- * lost datagram, or after two nodes changed one value at once. The sender's record includes the
- * write, or a later one that replaced it. Until the record arrives, the difference's sequence
- * number counts as missing, so this node does not confirm it. A record that does not arrive in time
- * is left to anti-entropy, like a lost datagram.
+ * Pulls the whole record when a write cannot be applied because its base is missing. That is the old
+ * value of a difference, or the create of an id that has ended here. It happens after a lost datagram,
+ * or after two nodes changed one record at once. The sender's record includes the write, or a later
+ * one that replaced it. Until the record arrives, the write's sequence number counts as missing, so
+ * this node confirms no write that it cannot show. A record that does not arrive in time is left to
+ * anti-entropy, like a lost datagram.
  */
 export class BaseMisses {
   readonly #parts: Parts;

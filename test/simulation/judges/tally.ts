@@ -2,7 +2,7 @@ import type { Wishes } from "../options.ts";
 import type { Excuse } from "./excuses.ts";
 import { Violation } from "./violation.ts";
 
-const boundedChecks = ["reads", "commands", "renewals", "races"] as const;
+const boundedChecks = ["reads", "commands", "renewals", "races", "reuses"] as const;
 const checks = [...boundedChecks, "logouts", "expiries", "copies", "handovers"] as const;
 type Check = (typeof checks)[number];
 
@@ -15,6 +15,8 @@ export class Tally {
   renewals = 0;
   /** Keys on which plain writes have raced with conditional commands. */
   races = 0;
+  /** Reads of ids that are used again after their end. */
+  reuses = 0;
   logouts = 0;
   /** Sessions that a node has hidden because they were idle. */
   expiries = 0;
@@ -74,15 +76,27 @@ interface Bound {
 
 const none: Bound = { judgedMin: 0, excusedMax: 0 };
 // A deaf, mute or distant node is out of reach for half of its run.
-const ofSlowNodes = { commands: { judgedMin: 50, excusedMax: 0.5 }, renewals: none, races: none };
+const ofSlowNodes = {
+  commands: { judgedMin: 50, excusedMax: 0.5 },
+  renewals: none,
+  races: none,
+  reuses: none,
+};
 
 const bounds = {
-  swarm: { reads: { judgedMin: 5, excusedMax: 0.1 }, commands: none, renewals: none, races: none },
+  swarm: {
+    reads: { judgedMin: 5, excusedMax: 0.1 },
+    commands: none,
+    renewals: none,
+    races: none,
+    reuses: none,
+  },
   consistency: {
     reads: { judgedMin: 200, excusedMax: 0.05 },
     commands: { judgedMin: 150, excusedMax: 0.25 },
     renewals: { judgedMin: 4, excusedMax: 0.2 },
     races: { judgedMin: 4, excusedMax: 0.8 },
+    reuses: { judgedMin: 50, excusedMax: 0.05 },
   },
   slow: { reads: { judgedMin: 100, excusedMax: 0.05 }, ...ofSlowNodes },
   // Among seeds of only these kinds, such a node is cut off in each.
@@ -92,12 +106,14 @@ const bounds = {
     commands: { judgedMin: 100, excusedMax: 0.25 },
     renewals: none,
     races: { judgedMin: 2, excusedMax: 0.9 },
+    reuses: { judgedMin: 50, excusedMax: 0.05 },
   },
   races: {
     reads: { judgedMin: 100, excusedMax: 0.05 },
     commands: none,
     renewals: { judgedMin: 2, excusedMax: 0.2 },
     races: { judgedMin: 30, excusedMax: 0.1 },
+    reuses: { judgedMin: 50, excusedMax: 0.05 },
   },
   // A small cache has often just evicted a record, which excuses a command that creates a key.
   backedRaces: {
@@ -105,6 +121,7 @@ const bounds = {
     commands: { judgedMin: 50, excusedMax: 0.25 },
     renewals: none,
     races: { judgedMin: 25, excusedMax: 0.35 },
+    reuses: { judgedMin: 50, excusedMax: 0.05 },
   },
 } satisfies Record<string, Record<(typeof boundedChecks)[number], Bound>>;
 

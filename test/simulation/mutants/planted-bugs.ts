@@ -1308,6 +1308,22 @@ const discovery: readonly PlantedBug[] = [
 
 const oneStore: readonly PlantedBug[] = [
   {
+    name: "one store: an update is merged into the tombstone of an earlier life",
+    file: "core/store/expiry/lifetime.js",
+    find: "return latestTime(delta) > held.life.stamp.time;",
+    replace: "return false;",
+    why: "a node confirms a write and hides it",
+    seeds: "consistency",
+  },
+  {
+    name: "one store: an update is merged into the expired record of an earlier life",
+    file: "core/store/expiry/lifetime.js",
+    find: "return endMs > 0 && stampWallMs(latestTime(delta)) >= endMs;",
+    replace: "return false;",
+    why: "a node hides a write, or shows expired values",
+    test: "simulation/scenarios/consistency/reused-ids",
+  },
+  {
     name: "one store: a write is answered when one peer has it",
     file: "core/consistency/write-barrier.js",
     find: "confirmed = Math.min(confirmed, progressOf(peer).confirmed);",

@@ -15,6 +15,7 @@ import { ConditionalKeys } from "./conditional-keys.ts";
 import { PlainKeys } from "./plain-keys.ts";
 import { RacedKeys } from "./raced-keys.ts";
 import { RenewedKeys } from "./renewed-keys.ts";
+import { ReusedKeys } from "./reused-keys.ts";
 
 export interface AppsShell extends InReachShell {
   readonly options: SimulationOptions;
@@ -58,6 +59,7 @@ export class Apps {
       this.#plain.addReader();
     }
     for (let count = 0; count < options.competitors; count++) this.#conditional.addApp();
+    if (options.racers > 0) new ReusedKeys(this, seed).addApp();
     const raced = new RacedKeys(this, seed);
     for (let count = 0; count < options.racers; count++) {
       if (options.racesFromMs === undefined) raced.addApp();

@@ -4,6 +4,7 @@ import { limits as sessionLimits } from "../../../session/limits.ts";
 import {
   type Expiry,
   hasLife,
+  latestTime,
   type SessionDelta,
   type SessionHead,
   type SessionState,
@@ -96,6 +97,18 @@ export function isVisible(state: SessionState, wallMs: number): boolean {
 export function isBefore(wallMs: number, deadlines: Deadlines): boolean {
   const end = visibleUntilMs(deadlines);
   return end === 0 || wallMs < end;
+}
+
+/**
+ * Whether an update was written after a record had ended. The writer may have
+ * changed a later life, whose create has not arrived. A merge would hide the update, or would revive
+ * the values of the earlier life.
+ */
+export function isAfterEnd(delta: SessionDelta, held: SessionHead): boolean {
+  if (delta.life !== undefined || !hasLife(held)) return false;
+  if (!held.life.alive) return latestTime(delta) > held.life.stamp.time;
+  const endMs = visibleUntilMs(deadlinesOf(held));
+  return endMs > 0 && stampWallMs(latestTime(delta)) >= endMs;
 }
 
 export function deadlinesOf({ life, expiry }: SessionHead): Deadlines {
