@@ -58,7 +58,8 @@ export class Freshness {
   resumed(pausedMs: number, nowMs: number): void {
     this.#behindMs = nowMs;
     if (pausedMs >= limits.meetingMs) this.#absentMs = nowMs;
-    if (pausedMs >= protocolLimits.downAfterMs) this.#wokenMs = nowMs;
+    // Peers count the silence from this node's last heartbeat before the pause.
+    if (pausedMs + protocolLimits.heartbeatMs >= protocolLimits.downAfterMs) this.#wokenMs = nowMs;
     this.sources = undefined;
   }
 

@@ -121,14 +121,15 @@ for (const [taken, awayMs] of [
   });
 }
 
-for (const [lateMs, value] of [
-  [1_500, "new"],
-  [10_000, undefined],
+for (const [pausedMs, lateMs, value] of [
+  [2_500, 1_500, "new"],
+  [10_000, 1_500, "new"],
+  [10_000, 10_000, undefined],
 ] as const) {
-  test(`a woken node gives no old value if the peers that it hears answer ${lateMs} ms late`, () => {
+  test(`a node that wakes after ${pausedMs} ms gives no old value if the peers that it hears answer ${lateMs} ms late`, () => {
     const [cluster, writer, paused, third] = threeNodes();
     cluster.save(writer, "cart", "old");
-    const wakeMs = cluster.nowMs + 10_000;
+    const wakeMs = cluster.nowMs + pausedMs;
     paused.inbox.pause(wakeMs);
     for (const peer of [writer, third]) cluster.cut(paused, peer);
     cluster.save(writer, "cart", "new");
