@@ -125,9 +125,8 @@ test("timeouts are in the order that the protocol needs", () => {
     "a second ask finds the first one's linger over",
   );
   assert(
-    limits.ownerPageIds <= limits.ownerFetchesMax &&
-      2 * limits.ownerFetchesMax <= limits.fetchesMax,
-    "a page of an owner's sessions gets its turn, and leaves fetches for other commands",
+    2 * limits.ownerFetchesPerSecondMax <= limits.fetchAsksPerSecondMax,
+    "calls by owner leave fetches for other commands",
   );
   assert(
     limits.fetchMsMax < limits.clientTimeoutMsDefault,

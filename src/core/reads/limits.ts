@@ -35,8 +35,11 @@ export const limits = {
   /** How many calls by owner may wait for peers at once, and how many ids each fetches at a time. */
   ownerSearchesMax: 16_384,
   ownerPageIds: 64,
-  /** The fetches of all those calls, at once and per second. The rest is left to other commands. */
-  ownerFetchesMax: 128,
+  /**
+   * The fetches of all those calls, at once and per second. The rest is left to other commands. With
+   * more at once, a node that is short of CPU gets its answers after `fetchRetryMs`, and asks again.
+   */
+  ownerFetchesMax: 16,
   ownerFetchesPerSecondMax: 2_048,
   /** For how long a page that has failed is asked for again. */
   ownerRepeatMs: 500,

@@ -12,6 +12,7 @@ import { holdsMore } from "../peer-view.ts";
 import { fullDonors, isFullDonor } from "../reconcile/donor-selection.ts";
 import { compareBytes } from "../store/packed/packed-id.ts";
 import type { Store } from "../store/store.ts";
+import type { Resolved } from "./doubts.ts";
 import type { Freshness } from "./freshness.ts";
 import { limits } from "./limits.ts";
 import {
@@ -60,13 +61,6 @@ interface Search extends OwnerQuery {
 
 type PageOutcome = Exclude<OwnerOutcome, "unknown">;
 
-/** The ids that peers have named, and what their answers prove. */
-interface Page {
-  readonly search: Search;
-  readonly ids: readonly string[];
-  readonly outcome: PageOutcome;
-}
-
 interface Parts extends Uses<"peers" | "phase" | "counters"> {
   readonly store: Store;
   readonly codec: Pick<DeltaCodec, "utf8">;
@@ -84,7 +78,7 @@ interface Parts extends Uses<"peers" | "phase" | "counters"> {
  * Finds the sessions of an owner for a node that does not hold them all, because it is joining or has
  * evicted some. A stub has no owner, so the peers are asked for the ids, a page at a time. Each id is
  * then fetched as for a read, and visited before another fetch can evict it. A page that fails is asked
- * for again, so a session may be visited twice. The pages of all searches take turns, so that together
+ * for again, so a session may be visited twice. The fetches of all searches take turns, so that together
  * they never reach the limits at which the fetcher refuses commands.
  *
  * Peers only name sessions. If they ended them, a question that arrives late would end the login that
@@ -93,8 +87,8 @@ interface Parts extends Uses<"peers" | "phase" | "counters"> {
 export class OwnerSearch {
   readonly #parts: Parts;
   readonly #searches = new Set<Search>();
-  /** The pages that wait to be fetched, the oldest first. */
-  readonly #pages: Page[] = [];
+  /** The fetches that wait for their turn, the oldest first. */
+  readonly #waiting: (() => void)[] = [];
   readonly #rate = new TokenBucket(limits.ownerFetchesPerSecondMax / 1_000, limits.ownerFetchesMax);
   #fetching = 0;
 
@@ -137,7 +131,7 @@ export class OwnerSearch {
   }
 
   get dueMs(): number {
-    let dueMs = this.#nextPageMs;
+    let dueMs = this.#nextFetchMs;
     for (const search of this.#searches) dueMs = Math.min(dueMs, search.dueMs);
     return dueMs;
   }
@@ -148,17 +142,20 @@ export class OwnerSearch {
       if (!this.isNeeded) this.#end(search, "all");
       else if (nowMs >= search.dueMs) this.#step(search, nowMs);
     }
-    this.#fetchDuePages(nowMs);
+    this.#startFetches(nowMs);
   }
 
-  get #nextPageMs(): number {
-    const next = this.#pages[0];
-    const fits = next !== undefined && this.#fetching + next.ids.length <= limits.ownerFetchesMax;
-    return fits ? this.#rate.dueMs : Number.POSITIVE_INFINITY;
+  get #nextFetchMs(): number {
+    const mayStart = this.#waiting.length > 0 && this.#fetching < limits.ownerFetchesMax;
+    return mayStart ? this.#rate.dueMs : Number.POSITIVE_INFINITY;
   }
 
-  #fetchDuePages(nowMs: number): void {
-    while (nowMs >= this.#nextPageMs) this.#fetch(this.#pages.shift() as Page, nowMs);
+  #startFetches(nowMs: number): void {
+    while (nowMs >= this.#nextFetchMs) {
+      this.#fetching += 1;
+      this.#rate.take(1, nowMs);
+      this.#waiting.shift()?.();
+    }
   }
 
   get #isJoining(): boolean {
@@ -231,11 +228,8 @@ export class OwnerSearch {
     const outcome = isWhole ? "all" : isUnanswered ? "failed" : "some";
     // Peers may have ended a session that has come from the disk, which only a fetch shows.
     const own = this.#isJoining ? this.#idsOf(owner, search.after) : [];
-    const named = [...new Set([...own, ...pages.flatMap((page) => page.ids)])];
-    const ids = named.sort(this.#compare).slice(0, limits.ownerPageIds);
-    if (ids.length === 0) this.#concludePage(search, ids, outcome);
-    else this.#pages.push({ search, ids, outcome });
-    this.#fetchDuePages(this.#parts.nowMs());
+    const ids = [...new Set([...own, ...pages.flatMap((page) => page.ids)])];
+    this.#fetch(search, ids.sort(this.#compare).slice(0, limits.ownerPageIds), outcome);
   }
 
   /** The order of the store's index. */
@@ -245,20 +239,23 @@ export class OwnerSearch {
     return compareBytes(bytes, 0, bytes.length, codec.utf8(other));
   };
 
-  #fetch({ search, ids, outcome }: Page, nowMs: number): void {
+  #fetch(search: Search, ids: readonly string[], ofAnswers: PageOutcome): void {
+    const { reads, nowMs } = this.#parts;
     let open = ids.length;
     let hasFailed = false;
-    this.#fetching += open;
-    this.#rate.take(open, nowMs);
+    const conclude = () => this.#concludePage(search, ids, hasFailed ? "failed" : ofAnswers);
+    if (open === 0) conclude();
     for (const id of ids) {
-      this.#parts.reads.resolve([id], "linked", nowMs, (failure) => {
+      const fetched: Resolved = (failure) => {
         if (failure === undefined) search.visit(id);
         else hasFailed = true;
         this.#fetching -= 1;
         open -= 1;
-        if (open === 0) this.#concludePage(search, ids, hasFailed ? "failed" : outcome);
-      });
+        if (open === 0) conclude();
+      };
+      this.#waiting.push(() => reads.resolve([id], "linked", nowMs(), fetched));
     }
+    this.#startFetches(nowMs());
   }
 
   #concludePage(search: Search, ids: readonly string[], outcome: PageOutcome): void {
