@@ -540,7 +540,7 @@ test("a datagram that the kernel sends late is not corrupted", { skip: skipLong 
   let written = 0;
   await eventually(async () => {
     const ids = Array.from({ length: 1_000 }, () => `load-${written++}`);
-    await Promise.all(ids.map((id) => client.create(id, { text })));
+    await Promise.all(ids.map((id) => client.create(id, { text }, { ack: "all" })));
     return written >= 2_000 && ((await writer.stats()).pacing.backlogPauses ?? 0) > 0;
   }, "the kernel was not always ready");
   await place.cluster.converged(written);

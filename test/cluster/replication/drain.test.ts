@@ -12,7 +12,7 @@ test("a node that was drained under load may stop: the other has every write", a
   const one = await cluster.add("one").start();
   const client = await one.client();
   const ids = Array.from({ length: sessions }, (_, at) => `load-${at}`);
-  await Promise.all(ids.map((id) => client.create(id, {})));
+  await Promise.all(ids.map((id) => client.create(id, {}, { ack: "all" })));
   const drain = ["drain", "--socket", one.socket];
   const alone = await runCommand([...drain, "--timeout", "0"]);
   assert.equal(alone.code, 1);

@@ -15,7 +15,7 @@ async function filled(nodes: number): Promise<ProcessCluster> {
   const text = "x".repeat(300);
   for (let number = 0; number < sessions; number += 500) {
     const together = Array.from({ length: 500 }, (_, offset) => `kept-${number + offset}`);
-    await Promise.all(together.map((id) => client?.create(id, { text })));
+    await Promise.all(together.map((id) => client?.create(id, { text }, { ack: "all" })));
   }
   await cluster.converged(sessions);
   return cluster;

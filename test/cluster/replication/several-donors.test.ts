@@ -14,7 +14,7 @@ test("a node takes the state from two donors at once, and goes on when one is ki
     const text = "x".repeat(400);
     for (let number = 0; number < sessionCount; number += 500) {
       const ids = Array.from({ length: 500 }, (_, offset) => `session-${number + offset}`);
-      await Promise.all(ids.map((id) => writer.create(id, { text })));
+      await Promise.all(ids.map((id) => writer.create(id, { text }, { ack: "all" })));
     }
     await cluster.converged(sessionCount);
     // Losses make the join long enough for something to happen meanwhile.

@@ -32,7 +32,7 @@ async function rightNodes(t: TestContext) {
   await Promise.all([one.start(), two.start()]);
   const client = await one.client();
   const ids = Array.from({ length: sessionCount }, (_, number) => `session-${number}`);
-  await Promise.all(ids.map((id) => client.create(id, { text: "x".repeat(50) })));
+  await Promise.all(ids.map((id) => client.create(id, { text: "x".repeat(50) }, { ack: "all" })));
   await cluster.converged(sessionCount);
   return { cluster, one, two };
 }

@@ -64,7 +64,7 @@ test("three nodes killed at once have everything again, in whatever order they s
     await Promise.all(nodes.map((node) => node.start()));
     const clients = await Promise.all(nodes.map((node) => node.client()));
     const writes = Array.from({ length: 300 }, (_, index) =>
-      clients[index % 3]?.create(`s-${index}`, { index }),
+      clients[index % 3]?.create(`s-${index}`, { index }, { ack: "all" }),
     );
     await Promise.all(writes);
     await site.cluster.converged(300);
