@@ -5,7 +5,7 @@ import { limits } from "../core/backing/limits.ts";
 import type { ListPage, ListQuery } from "../core/commands/commands.ts";
 import type { Held } from "../core/commands/key-commands.ts";
 import { ownerName } from "../session/record.ts";
-import { isOfRedisClient } from "./redis/sessions/record-origins.ts";
+import { isOfImport, isOfRedisClient } from "./redis/sessions/record-origins.ts";
 import type { BackingService, ScanFailure, StoredPage, StoredQuery } from "./service.ts";
 
 /** Scans from the start for as long as `onPage` returns true. `done` gets the last page. */
@@ -74,7 +74,9 @@ export class StoredLists {
     backing.scan({ owner, cursor: place, count: limits.backingScanCount }, (page) => {
       if (typeof page === "string") return done(page);
       const sessions = page.records
-        .filter(({ record }) => record.id.startsWith(prefix))
+        .filter(
+          ({ record }) => record.id.startsWith(prefix) && !isOfImport(record.id, () => record),
+        )
         .filter(({ record }) => owner === undefined || record.attribute(ownerName)?.value === owner)
         .map(({ record, expiresAtMs }) => ({
           id: record.id,

@@ -27,7 +27,8 @@ export function listSessions(
     scanned += 1;
     last = id;
     const record = store.peek(id);
-    if (record === undefined || !isVisible(record, wallMs)) continue;
+    if (record === undefined || !isVisible(record, wallMs) || store.live.isOfImport(record))
+      continue;
     const listed = { id, expiresAtMs: expiryOf(record) };
     sessions.push(
       query.withOwners ? { ...listed, owner: record.attribute(ownerName)?.value } : listed,

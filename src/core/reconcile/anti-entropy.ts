@@ -310,7 +310,7 @@ export class AntiEntropy {
   /** Runs the merge of transferred records, and notes whether some were unknown here. */
   take<Result>(peer: Peer, merge: () => Result): Result {
     const { live, stubs } = this.#parts.store;
-    const count = () => live.size + (mayKnowMore(peer) ? stubs.size : 0);
+    const count = () => live.countWith("") + (mayKnowMore(peer) ? stubs.size : 0);
     const known = count();
     const result = merge();
     if (count() > known && this.#parts.phase() !== "joining") syncEventsOf(peer).tookUnknown();

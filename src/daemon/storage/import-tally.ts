@@ -2,7 +2,7 @@ import { isVisible } from "../../core/store/expiry/lifetime.ts";
 import type { Store } from "../../core/store/store.ts";
 import type { StoredRecord } from "../../core/store/stored-record.ts";
 import type { ImportOutcomes } from "../../local/protocol/reply-codec.ts";
-import { flushesId, flushTimeOf, isPageId } from "../../local/redis/key-facts.ts";
+import { flushesId, flushTimeOf, isOfImport, isPageId } from "../../local/redis/key-facts.ts";
 import { isNote, type SessionDelta } from "../../session/record.ts";
 import { limits } from "../limits.ts";
 
@@ -33,6 +33,7 @@ export class ImportTally {
     const wasAlive = this.#stateOf(id, wallMs) === "alive";
     const isChanged = merge();
     if (isNote(id) || isPageId(id) || id === flushesId) return;
+    if (isOfImport(id, () => this.#store.peek(id))) return;
     const { high, low } = this.#store.records.hashOf(id);
     const key = (high >>> 0) * 2 ** 21 + (low >>> 11);
     const earlier = this.#counted.get(key);

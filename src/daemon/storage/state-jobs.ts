@@ -7,7 +7,7 @@ import { BlockScanner, type ScannedBlock } from "../../disk/block-scanner.ts";
 import { BlockOpener, BlockSealer, newSalt } from "../../disk/block-seal.ts";
 import { walkState } from "../../disk/state-walk.ts";
 import type { StatePiece } from "../../local/protocol/reply-codec.ts";
-import { flushesId } from "../../local/redis/key-facts.ts";
+import { flushesId, isOfImport } from "../../local/redis/key-facts.ts";
 import type { SessionService } from "../../local/service.ts";
 import type { Driver } from "../../net/driver.ts";
 import { isNote } from "../../session/record.ts";
@@ -76,7 +76,8 @@ export class StateJobs implements Pick<SessionService, "exportState" | "importSt
     const { done, value } = running.blocks.next();
     running.isOver = done === true;
     const content = running.isOver ? nothing : (value as Uint8Array);
-    const records = deltaCodec.open(content)?.filter(({ id }) => !isNote(id)).length ?? 0;
+    const isSession = (id: string) => !isNote(id) && !isOfImport(id, () => store.peek(id));
+    const records = deltaCodec.open(content)?.filter(({ id }) => isSession(id)).length ?? 0;
     running.rest = running.sealer.seal(content, this.#driver.now().wallMs, running.isOver);
     return { ...about, records, bytes: takePiece(running) };
   };

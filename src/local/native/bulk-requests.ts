@@ -192,10 +192,11 @@ export class BulkRequests {
       write(isUnprefixed ? this.#service.countUnprefixed() : this.#service.count(isNative));
     else {
       const done = this.#afterScan(requestId, caller, write);
-      const isCounted = ({ record }: Held) =>
-        isUnprefixed
-          ? originOf(record) === Origin.unprefixedStore
-          : !(isNative && isOfRedisClient(record));
+      const isCounted = ({ record }: Held) => {
+        const origin = originOf(record);
+        if (isUnprefixed) return origin === Origin.unprefixedStore;
+        return origin !== Origin.import && !(isNative && origin === Origin.redisClient);
+      };
       countStored(
         backing,
         (records) => records.filter(isCounted).map(({ record }) => record.id),

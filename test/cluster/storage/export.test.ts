@@ -21,7 +21,7 @@ test("sessions move between clusters through a file", async (context) => {
   const client = await old.client();
   for (let index = 0; index < 200; index++) await client.create(`s-${index}`, { index });
   await client.destroy("s-7");
-  await client.create(`${notePrefix}digest`, {});
+  for (const id of [`${notePrefix}digest`, "sessioncast:moved:key"]) await client.create(id, {});
   const file = join(site.cluster.directory, "backup.sessions");
   const exported = await runCommand(["export", file, "--socket", old.socket]);
   assert.equal(exported.code, 0, exported.stderr);

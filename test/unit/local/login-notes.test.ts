@@ -1,8 +1,9 @@
-/** The notes that stores keep of logins are records, but nothing shows or counts them as sessions. */
+/** Stores keep notes of logins, and imports of keys. These are records, but nothing shows or counts them as sessions. */
 import assert from "node:assert/strict";
 import { type TestContext, test } from "node:test";
 import { connect } from "../../../src/client/connect.ts";
 import { startServer } from "../../../src/local/native/server.ts";
+import { importNotePrefix } from "../../../src/local/redis/key-facts.ts";
 import { observedBySeveral } from "../../../src/local/shared-observer.ts";
 import { notePrefix } from "../../../src/session/record.ts";
 import { socketPathFor } from "../../support/client/local-server.ts";
@@ -27,26 +28,49 @@ function withNote(t: TestContext, options: Partial<ClusterOptions> = {}) {
   return site;
 }
 
+async function clientOf(t: TestContext, { cluster, sides }: ReturnType<typeof withNote>) {
+  const path = socketPathFor(t);
+  const server = await startServer({ service: observedBySeveral(sides[1].service)(), path });
+  const client = await connect({ socket: path, timeoutMs: 60_000 });
+  const clock = setInterval(() => cluster.advance(1), 1);
+  t.after(() => client.close().then(() => server.close()));
+  t.after(() => clearInterval(clock));
+  return client;
+}
+
 for (const isBacked of [false, true]) {
   const mode = isBacked ? "with a backing store" : "in memory";
 
   test(`clients of either protocol neither list nor count a note, ${mode}`, async (t) => {
-    const { cluster, sides, two } = withNote(t, isBacked ? { backing: new MemoryBacking() } : {});
+    const site = withNote(t, isBacked ? { backing: new MemoryBacking() } : {});
+    const { two } = site;
     assert.deepEqual(sortedItems(await two("KEYS", "*")), []);
     const ofNodeApps = sortedItems(await two("SCAN", 0, "TYPE", "sessioncast.session"));
     assert.deepEqual(ofNodeApps.filter((each) => each !== "0").map(sortedItems), [["session"]]);
     assert.equal(await two("DBSIZE"), ":0");
     assert.equal(await two("EXISTS", note), ":0");
 
-    const path = socketPathFor(t);
-    const server = await startServer({ service: observedBySeveral(sides[1].service)(), path });
-    const client = await connect({ socket: path, timeoutMs: 60_000 });
-    const clock = setInterval(() => cluster.advance(1), 1);
-    t.after(() => client.close().then(() => server.close()));
-    t.after(() => clearInterval(clock));
+    const client = await clientOf(t, site);
     const { sessions } = await client.list({ limit: 1 });
     assert.deepEqual([sessions[0]?.id, await client.count()], ["session", 1]);
     assert(await client.get(note));
+  });
+
+  test(`the records of an import are keys, but no sessions, ${mode}`, async (t) => {
+    const site = withNote(t, isBacked ? { backing: new MemoryBacking() } : {});
+    const { two, cluster } = site;
+    // A long key has a hashed id, and with shared databases the records are in database 0.
+    const keys = ["a", "b".repeat(300)].map((key) => importNotePrefix + key);
+    for (const database of [0, 15]) {
+      await two("SELECT", database);
+      for (const key of keys) await two("SET", key, "digest", "PX", 60_000);
+      assert.deepEqual([sortedItems(await two("KEYS", "*")), await two("DBSIZE")], [keys, ":2"]);
+    }
+    const client = await clientOf(t, site);
+    const ids = (await client.list()).sessions.map(({ id }) => id);
+    assert.deepEqual([ids, await client.count()], [["session"], 1]);
+    await two("DEL", ...keys);
+    assert.equal(cluster.node(1).replica.store.live.size, 1);
   });
 }
 

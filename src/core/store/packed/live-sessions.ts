@@ -11,15 +11,16 @@ import { OrderedRows } from "./ordered-rows.ts";
 import { compareBytes } from "./packed-id.ts";
 import type { PackedSessions } from "./packed-sessions.ts";
 
-/** Who has written a record: a client of Redis, a store for Node without a prefix, or another app. */
-export const Origin = { other: 0, redisClient: 1, unprefixedStore: 2 } as const;
+/** Who has written a record: a client of Redis, a store for Node without a prefix, an import for itself, or another app. */
+export const Origin = { other: 0, redisClient: 1, unprefixedStore: 2, import: 3 } as const;
 export type Origin = (typeof Origin)[keyof typeof Origin];
 export type OriginOf = (record: StoredRecord) => Origin;
 
 /**
  * Indexes the live sessions of this node by id, in byte order, and by owner. The sort keys are read
  * from the packed records, so a session is added after it is packed, and removed before its packed
- * form changes. Notes are left out, so that nothing lists or counts them.
+ * form changes. Notes are left out, so that nothing lists or counts them. The records of an import
+ * are indexed, since the import scans them, but they are not counted as sessions.
  */
 export class LiveSessions {
   /** Whether any session has had an owner that is no store's guess, which shows that an app sets them. */
@@ -33,6 +34,7 @@ export class LiveSessions {
   #origins = new Uint8Array(0);
   #keyCount = 0;
   #unprefixedCount = 0;
+  #importCount = 0;
 
   constructor(sessions: PackedSessions, originOf: OriginOf = () => Origin.other) {
     this.#originOf = originOf;
@@ -42,7 +44,11 @@ export class LiveSessions {
   }
 
   get size(): number {
-    return this.#ids.size;
+    return this.#ids.size - this.#importCount;
+  }
+
+  isOfImport({ row }: StoredRecord): boolean {
+    return this.#origins[row] === Origin.import;
   }
 
   /** The number of sessions that belong to no client of Redis. */
@@ -96,6 +102,7 @@ export class LiveSessions {
     const gainOf = (counted: Origin) => Number(origin === counted) - Number(before === counted);
     this.#keyCount += gainOf(Origin.redisClient);
     this.#unprefixedCount += gainOf(Origin.unprefixedStore);
+    this.#importCount += gainOf(Origin.import);
   }
 
   own(record: StoredRecord): void {

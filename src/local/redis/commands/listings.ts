@@ -66,7 +66,7 @@ function* keysLike(call: Call): Slices {
 }
 
 function* size({ keyspace, reply, service }: Call): Slices {
-  if (service.count() > commandsLimits.listScanMax)
+  if (keyspace.keys.count("") > commandsLimits.listScanMax)
     return reply.integer(estimateKeys(keyspace, service));
   let count = 0;
   for (const { keys, position } of allKeysLike(keyspace, new Glob("*"))) {

@@ -1,8 +1,9 @@
 import { Origin } from "../../../core/store/packed/live-sessions.ts";
 import type { StoredRecord } from "../../../core/store/stored-record.ts";
-import { isPlain } from "../keyspace/key-ids.ts";
+import { isPlain, parseId } from "../keyspace/key-ids.ts";
 import { stringName } from "../keyspace/record-layout.ts";
-import { isKey } from "./eviction-classes.ts";
+import { isKey, keyOfRecord } from "./eviction-classes.ts";
+import { importNotePrefix } from "./key-patterns.ts";
 
 /** A store for Node sets this attribute, also in an imported session that it has taken over. */
 export const storeMarkName = "sessioncast.prefix";
@@ -13,11 +14,23 @@ export function isOfRedisClient(record: StoredRecord): boolean {
   return !record.has(storeMarkName) && (isKey(record) || record.has(stringName));
 }
 
+/**
+ * Whether an import keeps its state in this record, which so is a key, but no session. `record` is
+ * needed only for a long key, whose id is a hash.
+ */
+export function isOfImport(id: string, record: () => StoredRecord | undefined): boolean {
+  const own = parseId(id);
+  if (own === undefined) return id.startsWith(importNotePrefix);
+  const held = own.key === undefined ? record() : undefined;
+  return (held ? keyOfRecord(held) : own.key)?.startsWith(importNotePrefix) === true;
+}
+
 /** The empty text in MessagePack. */
 const emptyPrefix = "\xa0";
 
 /** Express and Fastify keep the cookie in each session, and their stores know their own by it. */
 export function originOf(record: StoredRecord): Origin {
+  if (isOfImport(record.id, () => record)) return Origin.import;
   if (isOfRedisClient(record)) return Origin.redisClient;
   const prefix = record.attribute(storeMarkName)?.value;
   const isUnprefixed = prefix === undefined ? record.has("cookie") : prefix === emptyPrefix;
