@@ -60,7 +60,7 @@ export function statusOf(
     uptimeMs: stats.uptimeMs,
     sessions: { count, bytes, bytesMax, stubs },
     ...(stats.backing !== undefined && { backing: backingFiguresOf(stats.backing) }),
-    clients: stats.local.clients,
+    clients: stats.local.clients + (stats.local.redis?.clients ?? 0),
     residentBytes: stats.memory.residentBytes,
   };
   return { node, problems, peers: linksOf(stats), charts, everyMs };

@@ -85,10 +85,15 @@ function figures(stats: Stats, peers: readonly PeerStats[]): (readonly [string, 
     ...(expired === 0 ? [] : [["expired", kept] as const]),
     ...(stats.backing === undefined ? [] : [["backing", describeBacking(stats.backing)] as const]),
     ["memory", formatSize(stats.memory.residentBytes)],
-    ["clients", `${stats.local.clients}, commands included`],
+    ["clients", describeClients(stats)],
     ["running", `${formatDuration(stats.uptimeMs)}, version ${stats.version}`],
     ["peers", describePeers(stats, peers)],
   ];
+}
+
+function describeClients({ local: { clients, redis } }: Stats): string {
+  if (redis === undefined) return `${clients}, commands included`;
+  return `${clients + redis.clients}, of which ${redis.clients} use the Redis protocol; commands included`;
 }
 
 /** Returns a text such as `2 up with the same sessions, 1 down`. */

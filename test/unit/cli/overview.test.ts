@@ -52,6 +52,12 @@ test("the overview shows health, contents and peers", () => {
   );
 });
 
+test("the overview counts the clients of Redis", () => {
+  const local = { clients: 1, redis: { clients: 20 } };
+  const text = formatOverview(statsWith({ ...stats, local }));
+  assert.match(text, /^clients +21, of which 20 use the Redis protocol; commands included$/m);
+});
+
 test("the overview fits one screen with any number of warnings and peers", () => {
   const warning = "no key: any user of this machine can join the cluster, and read all sessions; ";
   for (const warnings of [0, 1, 2, 5, 30]) {
