@@ -1,16 +1,9 @@
 /** Reads from `INFO commandstats` which commands apps send that the sidecar lacks. */
-import { hasCommand } from "../local/redis/command-facts.ts";
+import { hasCommand, onlyInspects } from "../local/redis/command-facts.ts";
 
-/**
- * Operators, replicas, monitors and client probes send these. If apps use a command too, only single
- * subcommands are listed, so that an unknown one counts as missing.
- */
-const nonAppCommands = [
-  /^(?:acl|asking|bg.*|cluster|commandlog|debug|failover|lastsave|hpttl|latency|lolwut|memory|migrate|module|monitor|p?sync|read(?:only|write)|repl.*|restore-asking|save|sentinel|shutdown|slaveof|slowlog|waitaof)(?:\||$)/,
-  /^client\|(?:capa|kill|pause|unpause)$/,
-  /^config\|(?:resetstat|rewrite)$/,
-  /^(?:command\|.*|pubsub\|shard.*|script\|debug|.*\|help)$/,
-];
+/** With these, operators change or move a Redis, so no app needs them. An import itself sends HPTTL. */
+const administration =
+  /^(?:bg.*|debug|failover|hpttl|migrate|replicaof|restore-asking|save|shutdown|slaveof|client\|(?:kill|pause|unpause)|config\|(?:resetstat|rewrite)|script\|debug)(?:\||$)/;
 
 export const queueUse = "lists, as in job queues";
 
@@ -18,7 +11,7 @@ export const queueUse = "lists, as in job queues";
 const uses: readonly (readonly [RegExp, string])[] = [
   [/^b?(?:[lr]m?pop|lmove)/, queueUse],
   [/^l(?:insert|pos|set)$/, "places within lists"],
-  [/^client\|(?:tracking|caching|getredir)/, "caches in clients"],
+  [/^client\|(?:tracking|caching)/, "caches in clients"],
   [/^x/, "streams"],
   [/bit/, "bitmaps"],
   [/^pf/, "HyperLogLog"],
@@ -53,7 +46,8 @@ export function missingCommands(reports: readonly string[]): MissingCommand[] {
 }
 
 function isMissing(name: string): boolean {
-  if (nonAppCommands.some((pattern) => pattern.test(name))) return false;
   const [command = "", subcommand] = name.split("|");
+  if (administration.test(name)) return false;
+  if (onlyInspects(command.toUpperCase(), subcommand?.toUpperCase() ?? "")) return false;
   return !hasCommand(command, subcommand);
 }

@@ -4,6 +4,8 @@
  */
 import { commandNamed } from "./commands/command-table.ts";
 
+export { onlyInspects } from "./server/command-names.ts";
+
 /** Both names are in lower case. */
 export function hasCommand(name: string, subcommand: string | undefined): boolean {
   const command = commandNamed(name);

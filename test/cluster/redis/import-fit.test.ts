@@ -130,8 +130,9 @@ test("the check counts every key of a large database", { skip }, async (t) => {
   assert.match((await check(url)).stdout, /sess:\* +0 +string +25000 .*jobs:\* +0 +list +200 /s);
 });
 
-test("the check does not blame apps for the commands of exporters and of resharding", () => {
-  const names = ["commandlog|len", "migrate", "restore-asking"];
+test("the check does not blame apps for the commands of exporters, of operators and of resharding", () => {
+  const looks = ["object|freq", "pubsub|channels", "randomkey", "xinfo|stream"];
+  const names = ["commandlog|len", "migrate", "restore-asking", ...looks];
   assert.deepEqual(missingCommands(names.map((name) => `cmdstat_${name}:calls=1`)), []);
   assert.equal(missingCommands(["cmdstat_restore:calls=1"]).length, 1);
 });
@@ -147,7 +148,8 @@ test("the check knows which subcommands of Redis the sidecar has", { skip }, asy
     assert(isRefused || !isMissing(name), `${name} works`);
     if (isRefused && !isMissing(name)) refusedButPassed.push(name);
   }
-  const ofOperators = /\|(?:help|capa|kill|pause|unpause|debug|shard.*)$/;
+  const ofOperators =
+    /^(?:object|pubsub)\||\|(?:help|capa|getredir|trackinginfo|kill|pause|unpause|debug)$/;
   assert.deepEqual(
     refusedButPassed.filter((name) => !ofOperators.test(name)),
     [],

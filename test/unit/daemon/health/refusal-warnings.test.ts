@@ -58,6 +58,8 @@ test("client probes, and errors that Redis also returns, raise no warning", asyn
     ...["HELLO 4", "AUTH x", "CLIENT MAINT_NOTIFICATIONS ON", "CLIENT CAPA redirect", "READONLY"],
     ...["CLUSTER NODES", "SENTINEL MASTERS", "COMMAND INFO get", "MODULE LIST", "SLOWLOG GET"],
     "COMMANDLOG LEN slow",
+    ...["OBJECT FREQ a", "MONITOR", "PUBSUB CHANNELS", "RANDOMKEY", "CONFIG HELP", "SYNC"],
+    ...["REPLCONF rdb-only 1", "DEBUG OBJECT a", "FUNCTION LIST", "XINFO STREAM a"],
     ...["SET a x", "INCR a", "HGET a b", "RENAME b c", `EVALSHA ${"0".repeat(40)} 0`, "EXEC"],
   ]);
   await send(["HELLO 3", "PING"], port);
