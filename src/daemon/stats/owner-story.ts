@@ -30,6 +30,8 @@ export interface OwnerStory {
   readonly endings: readonly ToldEnding[];
   /** Whether the nodes remember earlier ones too. */
   readonly more: boolean;
+  /** Whether expiries and evictions are left out, since the owner has too many live sessions to check them. */
+  readonly hidesLapses?: true | undefined;
   /** The nodes that have answered, each with the time since which it has forgotten nothing. */
   readonly nodes: readonly { readonly node: string; readonly sinceMs: number }[];
   /** The nodes that have not answered, and those whose release remembers no owners. */
@@ -39,7 +41,7 @@ export interface OwnerStory {
   readonly hasBackingStore: boolean;
 }
 
-/** One node's answer. `live` has the creation times of the owner's sessions in its memory. */
+/** One node's answer. `live` has the creation times of the owner's first `liveLoginsToldMax` sessions in its memory. */
 interface Memory {
   readonly logins: readonly EndedLogin[];
   readonly live: readonly number[];
@@ -100,7 +102,11 @@ export class OwnerStories {
     }
     const seen = memories.flatMap(({ logins }) => logins);
     const live = new Set(memories.flatMap((memory) => memory.live));
-    const all = distinctLogins(seen, live);
+    // An expiry or an eviction on one node is an ending only if no other node has the session.
+    const isLiveCut = memories.some((memory) => memory.live.length >= limits.liveLoginsToldMax);
+    const isEnding = (login: EndedLogin) =>
+      isWritten(login) || !(isLiveCut || live.has(login.createdTime));
+    const all = distinctLogins(seen.filter(isEnding), live);
     const shown = all.slice(0, limits.endingsToldMax);
     const causes = await this.#writers.causesOf(shown.map(({ end }) => end));
     // A move destroys the old id and creates the new one with the same stamp.
@@ -116,10 +122,13 @@ export class OwnerStories {
         ...(state === "destroyed" && starts.has(end.time) && { isRenamed: true }),
       };
     });
-    const isCut = memories.some(({ logins }) => logins.length > limits.endingsToldMax);
+    const isCut = memories.some(
+      ({ logins }) => logins.filter(isEnding).length > limits.endingsToldMax,
+    );
     return {
       endings,
       more: isCut || all.length > shown.length,
+      ...(isLiveCut && !seen.every(isWritten) && { hidesLapses: true }),
       nodes: memories.map(({ node, sinceMs }) => ({ node, sinceMs })),
       silent: silentNodes(this.#driver, (peer) => answers.has(peer)),
       older,

@@ -9,6 +9,7 @@ import session from "express-session";
 import { SessioncastStore } from "../../../src/adapters/express.ts";
 import { CookieJar } from "../../support/frameworks/cookie-jar.ts";
 import { listen } from "../../support/frameworks/framework-sites.ts";
+import { limits } from "../../support/limits.ts";
 import { codeIn, procedure } from "../../support/procedures.ts";
 import { backedSite, patiently } from "../../support/processes/backed-site.ts";
 import { runCommand } from "../../support/processes/command-line.ts";
@@ -145,7 +146,9 @@ test("why --owner shows expiries, new ids, and evictions that no node has made u
   const full = await cluster.add("full", { SESSIONCAST_SESSIONS_COUNT_MAX: "100" }).start();
   const client = await full.client();
   const crowd = (name: string) =>
-    Promise.all(Array.from({ length: 300 }, (_, at) => client.create(`${name}-${at}`, {})));
+    Promise.all(
+      Array.from({ length: 300 }, (_, at) => client.create(`${name}-${at}`, {}, { ack: "all" })),
+    );
   await client.create("brief", {}, { owner: "zoë", idleMs: 1 });
   await eventually(async () => (await endingsOf(full, "zoë")).join() === "expired", "the expiry");
   await client.create("old", {}, { owner: "bob" });
@@ -160,6 +163,12 @@ test("why --owner shows expiries, new ids, and evictions that no node has made u
   await crowd("second");
   const told = await json(full, "why", "--owner", "ada");
   assert.deepEqual([idsOf(told), told.endings], [["kept"], []]);
+
+  // The peer holds them all, but names only the first of so many sessions.
+  const ids = Array.from({ length: 2 * limits.liveLoginsToldMax }, (_, at) => `kim-${1_000 + at}`);
+  await Promise.all(ids.map((id) => client.create(id, {}, { owner: "kim", ack: "all" })));
+  const many = await json(full, "why", "--owner", "kim");
+  assert.deepEqual([many.endings, many.moreEndings, many.hidesLapses], [[], false, true]);
 });
 
 test("list and why find all that logout ends with the same words", async (t) => {
@@ -176,7 +185,9 @@ test("list and why find all that logout ends with the same words", async (t) => 
   };
   for (const [id, owner] of Object.entries(owners)) await client.create(id, {}, { owner });
   const crowd = (name: string) =>
-    Promise.all(Array.from({ length: 300 }, (_, at) => client.create(`${name}-${at}`, {})));
+    Promise.all(
+      Array.from({ length: 300 }, (_, at) => client.create(`${name}-${at}`, {}, { ack: "all" })),
+    );
   const cases = [
     // The last id is only listed: it has the prefix, and the very name as its owner.
     [["ada", "--prefix", "shop"], 2, ["shop-1", "shop-named", "without-prefix"]],
@@ -201,7 +212,7 @@ test("list --owner pages through more sessions than the node can hold", async (t
   const full = await cluster.add("full", { SESSIONCAST_SESSIONS_COUNT_MAX: "100" }).start();
   const client = await roomy.client();
   const ids = Array.from({ length: 1_100 }, (_, at) => `s-${at}`).sort();
-  await Promise.all(ids.map((id) => client.create(id, {}, { owner: "ada" })));
+  await Promise.all(ids.map((id) => client.create(id, {}, { owner: "ada", ack: "all" })));
   const few = await json(full, "list", "--owner", "ada", "--limit", "3");
   assert.deepEqual([idsOf(few), few.more], [ids.slice(0, 3), true]);
   const all = await json(full, "list", "--owner", "ada", "--limit", "2000");

@@ -40,6 +40,7 @@ export async function askUserStory(user: User): Promise<UserStory> {
       .flatMap(({ endings }) => endings)
       .sort((one, other) => other.ended.atMs - one.ended.atMs),
     more: told.some((each) => each.more),
+    hidesLapses: told.some((each) => each.hidesLapses) || undefined,
     nodes: told[0]?.nodes ?? [],
     silent: [...new Set(told.flatMap(({ silent }) => silent))],
     older: told[0]?.older ?? [],
@@ -94,6 +95,8 @@ function remarksOn(told: UserStory, nowMs: number): string[] {
     told.localOnly && `${localOnlyAdvice}.`,
     silent.length > 0 && `No reply from ${silent.join(", ")}, which may know more.`,
     older.length > 0 && `An earlier release runs on ${older.join(", ")}, and remembers no owners.`,
+    told.hidesLapses &&
+      "Expiries and evictions are not shown, since this user has too many active sessions to check them.",
     told.hasBackingStore &&
       "Sessions that expired while only the backing store held them are not shown.",
     "Sessions of Redis clients have no owner, so they are not shown. Ask for those by their cookies.",
