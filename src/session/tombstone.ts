@@ -2,7 +2,7 @@
  * A tombstone is a record whose life has ended. It needs no deadline, so its life keeps the kind of
  * end in `absoluteDeadlineMs`. Only this file knows the bits; see PROTOCOL.md, "Ends of sessions".
  */
-import type { Life, SessionDelta } from "./record.ts";
+import type { Life, SessionDelta, SessionHead } from "./record.ts";
 import type { Stamp } from "./stamp.ts";
 
 /** The term takes two bits. The lead takes the rest, and says by how much the floor is backdated. */
@@ -61,6 +61,11 @@ export function capped(logout: Life): Life {
 /** Whether the expiry that a tombstone has kept shows how long the deleted value could live. */
 export function lastsByExpiry({ absoluteDeadlineMs }: Life): boolean {
   return (absoluteDeadlineMs & (3 * Bit.term)) === 0;
+}
+
+/** Whether `logout --all` has ended the record. Only there the floor is the life's stamp without its tag. */
+export function isEndedAtCutoff({ life, floor }: SessionHead): boolean {
+  return !life.alive && floor.time === life.stamp.time && floor.tag === 0 && life.stamp.tag !== 0;
 }
 
 export function isMinorEnd({ alive, absoluteDeadlineMs }: Life): boolean {

@@ -71,6 +71,10 @@ function rename(isOnlyNew: boolean): Run {
     const [key, newKey] = keys as [string, string];
     const found = keyspace.find(key);
     if (found === undefined) return reply.refuse("noSuchKey");
+    if (!isOnlyNew && call.sessions.judge.dropsRenameTo(keyspace.locate(newKey))) {
+      deleteKey(call, key, true);
+      return reply.ok();
+    }
     const isTaken = isOnlyNew && keyspace.find(newKey) !== undefined;
     const refusal = isTaken || key === newKey ? undefined : move(call, found, newKey);
     if (refusal !== undefined || !isOnlyNew) replyOk(call, refusal);

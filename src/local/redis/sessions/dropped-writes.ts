@@ -2,7 +2,13 @@ import { lru } from "../../../base/lru.ts";
 import { limits } from "../limits.ts";
 import type { RuleMatch } from "./logout-rules.ts";
 
-export interface DroppedWrite extends RuleMatch {
+/** What has dropped a write, and a pattern for its key that reveals no session id. */
+interface Reason {
+  readonly rule: RuleMatch["rule"] | "logout --all";
+  readonly keys: string;
+}
+
+export interface DroppedWrite extends Reason {
   count: number;
   /** Those that look like a new login, and not like a slow request. The last one's key is secret. */
   readonly logins: { count: number; key: string };
@@ -27,7 +33,7 @@ export class DroppedWrites {
    * A user who cannot log in writes long after the logout, or writes, finds nothing and writes
    * again. `sinceLogoutMs` is undefined if the write is known to be of the old session.
    */
-  note({ rule, keys: given }: RuleMatch, key: string, sinceLogoutMs: number | undefined): void {
+  note({ rule, keys: given }: Reason, key: string, sinceLogoutMs: number | undefined): void {
     this.#counters.lateWrites += 1;
     // Clients choose the prefixes, so their length and number are limited.
     const shown = given.slice(-limits.redisDroppedPrefixBytesMax).replace(/[^ -~]/g, "?");

@@ -4,6 +4,7 @@ import type { SessionService } from "../../service.ts";
 import type { Log } from "../keyspace/databases.ts";
 import { limits } from "../limits.ts";
 import { DroppedWrites } from "./dropped-writes.ts";
+import { EndedByOperator } from "./ended-by-operator.ts";
 import { HeldLocks } from "./held-locks.ts";
 import { KeyUses } from "./key-uses.ts";
 import { LateSaves } from "./late-saves.ts";
@@ -27,6 +28,7 @@ export class Sessions {
   readonly judge: WriteJudge;
   readonly reads: SharedReads;
   readonly dropped: DroppedWrites;
+  readonly endedByOperator: EndedByOperator;
   readonly locks: HeldLocks;
   readonly lostLocks: LostLocks;
   readonly uses = new KeyUses();
@@ -40,9 +42,11 @@ export class Sessions {
     this.rules = rules;
     this.dropped = dropped;
     this.reads = { rules, misses, dropped, sinceTime };
+    this.endedByOperator = new EndedByOperator(service.keys, dropped);
     this.judge = new WriteJudge(
       rules,
       new LateSaves(rules, dropped, this.uses),
+      this.endedByOperator,
       this.uses,
       isLocal,
     );

@@ -5,6 +5,7 @@
 import type { Ending } from "../../../core/commands/commands.ts";
 import type { Discard } from "../../../core/commands/key-commands.ts";
 import { returnedMark } from "../../../core/store/eviction/returning.ts";
+import type { Value } from "../../../session/record.ts";
 import type {
   CollectionVerdict,
   CollectionWrite,
@@ -20,16 +21,25 @@ import {
   keepAliveMark,
   keyName,
   lockMark,
+  memberPrefix,
   type Slot,
   stringName,
 } from "../keyspace/record-layout.ts";
-import { emptyText } from "../resp/stored-value.ts";
+import { emptyText, rawOf } from "../resp/stored-value.ts";
 import { accessNamesOf } from "./access-times.ts";
+import type { EndedByOperator } from "./ended-by-operator.ts";
+import { randomIdAt } from "./key-patterns.ts";
 import type { KeyUses } from "./key-uses.ts";
 import type { LateSaves, Writer } from "./late-saves.ts";
 import { isLockLike, isRenewedLock } from "./lock-keys.ts";
 import { isLockField, type LogoutRules } from "./logout-rules.ts";
-import { isCreatedSession, isLockKey, isNewSession, isProbableSession } from "./session-signs.ts";
+import {
+  isCreatedSession,
+  isIndexName,
+  isLockKey,
+  isNewSession,
+  isProbableSession,
+} from "./session-signs.ts";
 import { hasUserReturned, mayBeMarked } from "./succession.ts";
 
 /** What a command wants to write to a string. */
@@ -50,13 +60,21 @@ const blank: StringVerdict = { marks: [], isBlank: true, isTakeover: false };
 export class WriteJudge {
   readonly #rules: LogoutRules;
   readonly #lateSaves: LateSaves;
+  readonly #ended: EndedByOperator;
   readonly #uses: KeyUses;
   /** Whether writes do not wait for peers. */
   readonly #isLocal: boolean;
 
-  constructor(rules: LogoutRules, lateSaves: LateSaves, uses: KeyUses, isLocal: boolean) {
+  constructor(
+    rules: LogoutRules,
+    lateSaves: LateSaves,
+    ended: EndedByOperator,
+    uses: KeyUses,
+    isLocal: boolean,
+  ) {
     this.#rules = rules;
     this.#lateSaves = lateSaves;
+    this.#ended = ended;
     this.#uses = uses;
     this.#isLocal = isLocal;
   }
@@ -72,6 +90,7 @@ export class WriteJudge {
     const isBlank = this.#isBlank(author, slot, write);
     if (isBlank && (!begins || isTombstone(held))) return "dropped";
     if (!write.isNew && this.#lateSaves.drops(author, slot, write.value)) return "dropped";
+    if (!write.isNew && this.#ended.drops(slot)) return "dropped";
     if (isBlank) return blank;
     const marks: Change[] = [];
     if (this.#hasLockMark(author, slot, begins, write)) marks.push(lockMark);
@@ -99,7 +118,7 @@ export class WriteJudge {
       const isLate = maybeSession
         ? this.#lateSaves.drops(author, slot, begins ? changes : undefined)
         : this.#lateSaves.dropsItems(author, slot);
-      if (isLate) return "dropped";
+      if (isLate || (begins && this.#isOfEndedSession(write))) return "dropped";
     }
     const marks: Change[] = [];
     if (!begins) {
@@ -125,8 +144,14 @@ export class WriteJudge {
     client.readSet.wroteItems(write.slot.key, lifeTime);
   }
 
-  dropsList(writer: Writer, slot: Slot): boolean {
-    return this.#lateSaves.dropsItems(writer, slot);
+  dropsList(writer: Writer, slot: Slot, items: readonly Value[]): boolean {
+    if (this.#lateSaves.dropsItems(writer, slot)) return true;
+    return isTombstone(slot.held) && this.#dropsItemsOfEnded(slot, items.map(rawOf));
+  }
+
+  /** An app may save a session under a temporary key, and then rename that. */
+  dropsRenameTo(target: Slot): boolean {
+    return this.#ended.drops(target);
   }
 
   /** Returns the marks that a key takes along to a new name. */
@@ -163,6 +188,24 @@ export class WriteJudge {
     const heir = key === undefined ? undefined : keyspace.locate(key, false);
     if (heir !== undefined && keyspace.exists(heir) && mayBeMarked(heir))
       keyspace.mark(heir.held, [returnedMark]);
+  }
+
+  #isOfEndedSession({ slot, kind, changes }: CollectionWrite): boolean {
+    if (!isTombstone(slot.held)) return false;
+    if (kind === "hash") return !isIndexName(slot.key, false) && this.#ended.drops(slot);
+    const members = changes.flatMap(({ name }) =>
+      name.startsWith(memberPrefix) ? name.slice(memberPrefix.length) : [],
+    );
+    return this.#dropsItemsOfEnded(slot, members);
+  }
+
+  /**
+   * A new login adds its id to its user's index without reading that first. If the id were dropped, the
+   * app could not end that login later.
+   */
+  #dropsItemsOfEnded(slot: Slot, items: readonly string[]): boolean {
+    const isIndex = isIndexName(slot.key, true) || items.some((item) => randomIdAt(item) >= 0);
+    return !isIndex && this.#ended.drops(slot);
   }
 
   /**
