@@ -26,6 +26,7 @@ import {
   isMovable,
   metadataName,
   moveTo,
+  replacedBy,
   sessionGone,
 } from "./login/fastify-generations.ts";
 import { cookiesExcept } from "./login/outdated-cookie.ts";
@@ -279,7 +280,8 @@ export class SessioncastStore extends ClosableStore {
       return this.#save(this.engine.emptyBaseline(newId, "absent"), session);
     }
     const old = this.engine.emptyBaseline(ended.id, ended.wasLive ? "stored" : "absent");
-    const next = this.engine.successorOf(old, newId);
+    const loaded = this.#baselineOf(ended.id, replacedBy(session));
+    const next = this.engine.successorOf(old, newId, loaded);
     this.#baselines.set(session, next);
     if (ended.wasLive) await this.engine.retired(ended.id);
     await this.#save(next, session);

@@ -32,8 +32,10 @@ export const limits = {
   keepAliveMsMax: 2 ** 31 - 1,
   /** A session with a deadline in place of an idle timeout is suspended this long before the deadline. */
   suspendBeforeDeadlineMs: 500,
-  /** How many sessions a store remembers its last outage or predecessor for. */
+  /** How many sessions a store remembers its last load, outage or predecessor for. */
   sessionsRemembered: 20_000,
+  /** How long a request may last that was running during `logout --all`. nginx gives up after this time. */
+  slowRequestMsMax: 60_000,
   /** A browser has several cookies of one name after their domain or path has changed. */
   cookiesMax: 4,
 } as const;

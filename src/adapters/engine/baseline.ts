@@ -16,6 +16,8 @@ export type State = "absent" | "stored" | "suspended" | "ended" | "lost" | "repl
 export interface Regeneration {
   /** The id that was replaced. */
   readonly from: string;
+  /** The stamp of the session that the request has loaded, whose values the new one may have. */
+  readonly loadedStamp: string | undefined;
   /** Whether the request saved the old session first, as logouts do to remove its user. */
   isAfterSave: boolean;
   /** Whether an earlier request had stored the old session. */

@@ -10,6 +10,7 @@ import {
 } from "../../client/connect.ts";
 import { invalid } from "../../client/errors.ts";
 import { warnOnce } from "../../client/option-values.ts";
+import { Cutoff } from "../login/cutoff.ts";
 import { formerOwnerName, guestValuesName } from "../login/inheritance.ts";
 import { type MissedId, type ReplacedId, Rotations } from "../login/rotations.ts";
 import { type Ack, ackAll, ackLocal } from "./acks.ts";
@@ -67,6 +68,7 @@ export class SessionEngine {
   readonly sessions: Namespace;
   readonly owners: Owners;
   readonly rotations: Rotations;
+  readonly cutoff: Cutoff;
   readonly source: SessionSource;
   outages = new RecentOutages();
   readonly #settings: StoreSettings;
@@ -85,6 +87,7 @@ export class SessionEngine {
     this.sessions = new Namespace(this.client, settings.prefix);
     this.owners = new Owners(settings.owner, this.sessions);
     this.rotations = new Rotations(this.client, this.sessions, this.ack, settings.loginGraceMs);
+    this.cutoff = new Cutoff(this.client);
     this.idleMs = settings.idleMs;
     this.merges = settings.merge;
     const own = new OwnSessions(this, () => events.emit("behind"));
@@ -125,6 +128,7 @@ export class SessionEngine {
 
   async load(id: string, visit: Visit | undefined): Promise<Loaded> {
     const loaded = await this.#load(id, () => this.source.load(id, visit));
+    if (loaded !== "lost") this.cutoff.loaded(id, loaded === "none" ? undefined : loaded);
     return typeof loaded === "object" && isOver(loaded) ? "none" : loaded;
   }
 
@@ -171,6 +175,7 @@ export class SessionEngine {
       if (typeof stored[name] === "string") attributes.set(name, stored[name]);
     }
     const snapshot = new Snapshot({
+      stamp: loaded.stamp,
       attributes,
       owner: hasGuessedOwner(loaded) ? unknownOwner : owner,
       ownerMarks: [...ownerMarksIn(loaded).keys()],
@@ -193,9 +198,12 @@ export class SessionEngine {
     return new TrackedBaseline(newId, missed?.isReplaced ? "replaced" : "absent");
   }
 
-  /** Returns the baseline of the session that replaces a retired one. */
-  successorOf(old: Baseline, newId: string): Baseline {
-    const regenerated = this.rotations.regenerationOf(old, TrackedBaseline.of(old).wasSaved, newId);
+  /** Returns the baseline of the session that replaces a retired one. `loaded` is the request's own. */
+  successorOf(old: Baseline, newId: string, loaded: Baseline = old): Baseline {
+    const regenerated = {
+      ...this.rotations.regenerationOf(old, TrackedBaseline.of(old).wasSaved, newId),
+      loadedStamp: loaded.snapshot.loadedStamp ?? loaded.regenerated?.loadedStamp,
+    };
     return new TrackedBaseline(newId, "absent", undefined, regenerated);
   }
 

@@ -1,5 +1,6 @@
 import type { Client, WriteResult } from "../../client/connect.ts";
 import { limits } from "../limits.ts";
+import type { Cutoff } from "../login/cutoff.ts";
 import type { Inheritance } from "../login/inheritance.ts";
 import type { Rotations } from "../login/rotations.ts";
 import { type Ack, ackAll, ackLocal } from "./acks.ts";
@@ -42,6 +43,7 @@ interface Parts {
   readonly sessions: Namespace;
   readonly owners: Owners;
   readonly rotations: Rotations;
+  readonly cutoff: Cutoff;
   readonly consistency: Consistency | undefined;
   readonly ack: Ack;
   readonly merges: boolean;
@@ -123,7 +125,18 @@ export class SessionWrites {
       },
     );
     if (regenerated === undefined) return;
-    await this.#parts.rotations.succeed(regenerated.from, id, idleMs, regenerated.isReturningUser);
+    const [{ rotations, cutoff }, { from, loadedStamp, isReturningUser }] = [
+      this.#parts,
+      regenerated,
+    ];
+    // Only now is the answer final: a later `logout --all` ends the new session by itself.
+    const [isCutOff] = await Promise.all([
+      loadedStamp !== undefined && cutoff.hasEnded(loadedStamp),
+      rotations.succeed(from, id, idleMs, isReturningUser),
+    ]);
+    if (!isCutOff) return;
+    await this.destroy(id);
+    baseline.noteExists(false);
   }
 
   /** A save with changes replaces the session, unless the app has asked for merging. */
@@ -262,6 +275,8 @@ export class SessionWrites {
   async #create(baseline: TrackedBaseline, wanted: Wanted): Promise<boolean> {
     const [{ id }, { idleMs, owner }] = [baseline, wanted];
     const options = { idleMs, owner: owner ?? undefined, ...this.#ack };
+    const loadedStamp = this.#parts.cutoff.stampOfRecentLoad(id);
+    if (loadedStamp !== undefined && (await this.#parts.cutoff.hasEnded(loadedStamp))) return false;
     const result = await this.#client
       .create(this.#sessions.idOf(id), this.#wholeValuesOf(baseline, wanted), options)
       .catch(ignoreConflict);

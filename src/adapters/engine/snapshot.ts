@@ -11,6 +11,7 @@ export interface Changes {
 }
 
 interface Known {
+  readonly stamp?: string | undefined;
   readonly attributes?: Map<string, Attribute>;
   readonly owner?: Owner | undefined;
   readonly ownerMarks?: readonly string[];
@@ -42,12 +43,15 @@ export class Snapshot {
   /** Whether some keys are stored in one shared attribute; see overflow.ts. */
   hasOverflow: boolean;
   readonly loadedAtMs = Date.now();
+  /** The session's stamp when it was loaded. */
+  readonly loadedStamp: string | undefined;
   /** When the session expires, by its load or by this request's last write. */
   expiresAt: number | undefined;
   readonly #attributes: Map<string, Attribute>;
 
   /** Takes ownership of `known.attributes`, and modifies that map. */
   constructor(known: Known = {}) {
+    this.loadedStamp = known.stamp;
     this.owner = known.owner ?? null;
     this.ownerMarks = known.ownerMarks ?? [];
     this.idleMs = known.idleMs;

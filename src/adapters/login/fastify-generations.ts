@@ -32,6 +32,13 @@ export function moveTo(session: object, id: string): void {
   Reflect.set(session, fields.cookie, signer.sign(`@fastify/session:v1.${ids}`));
 }
 
+/** Before 11.2, the plugin does not pass on the session that it regenerates. The request still has that. */
+export function replacedBy(session: object): object {
+  const symbols = Object.getOwnPropertySymbols(session);
+  const request = symbols.find(({ description }) => description === "request");
+  return Object(request && Reflect.get(session, request)?.session);
+}
+
 /** The error by which the plugin learns that a session is gone, or has another generation. */
 export function sessionGone(): Error {
   const error = new Error("the session has ended, or has got a new id in another request");

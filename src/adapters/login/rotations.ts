@@ -101,7 +101,11 @@ export class Rotations {
   }
 
   /** Records that `newId` replaces a retired session, which this request may have saved. */
-  regenerationOf(old: Baseline, wasSaved: boolean, newId: string): Regeneration {
+  regenerationOf(
+    old: Baseline,
+    wasSaved: boolean,
+    newId: string,
+  ): Omit<Regeneration, "loadedStamp"> {
     // Before Fastify 11.2, a loaded session looks absent once another login has replaced it.
     const missed = old.wasStored ? undefined : this.#missed.peek(old.id);
     const from = missed === undefined || missed.wasLoaded ? old.id : missed.id;

@@ -358,6 +358,8 @@ test("with merge, set patches if the session object came from get, and replaces 
     "create",
     ...markReads,
     "get",
+    // The object may be a copy of a session that `logout --all` has ended since, so the store asks.
+    "get",
     "create",
     "update",
     ...markReads,
