@@ -61,7 +61,7 @@ export class DiskLog {
   /** The times of the oldest change that awaits its sync, and of the oldest that is being synced. */
   #pendingSinceMs = Number.POSITIVE_INFINITY;
   #writingSinceMs = Number.POSITIVE_INFINITY;
-  /** Whether a snapshot is waiting for the pending changes to be written. */
+  /** Whether a snapshot or `logout --all` is waiting for the pending changes to be written. */
   #isFlushing = false;
   /** The callbacks of `Journal.writeNow` that wait for pending changes, and for the write in progress. */
   #waiters: (() => void)[] = [];
@@ -135,6 +135,13 @@ export class DiskLog {
     // A file that newer ones seem to replace was not read when those were written: a key or a
     // permission was missing, or it was copied in later. So its data is in no other file.
     if (!isSound || this.files.replaced().length > 0) this.#invalidateSnapshots();
+    this.#options.wake();
+  }
+
+  /** Makes the pending changes due now. */
+  flushSoon(nowMs: number): void {
+    this.notePending(nowMs);
+    this.#isFlushing = !this.isSynced;
     this.#options.wake();
   }
 

@@ -11,7 +11,10 @@ import { stampsPerMs, stampTimeOf, stampWallMs } from "./stamp.ts";
  * checked, since an old stamp is merely an old write.
  */
 export class HybridClock {
+  /** The wall clock moves the time no further than this. Issued and observed stamps still do. */
+  ceiling = Number.POSITIVE_INFINITY;
   #time = 0;
+  #issuedTime = 0;
   /** Stamp times up to this one were issued before the clock was set back. */
   #usedTime = 0;
   readonly #driftMaxMs: number;
@@ -23,8 +26,9 @@ export class HybridClock {
 
   /** The next stamp time: greater than every one issued or observed before. */
   issue(wallMs: number): number {
-    this.#time = Math.max(this.#time + 1, stampTimeOf(wallMs));
+    this.#time = Math.max(this.#time + 1, Math.min(stampTimeOf(wallMs), this.ceiling));
     if (this.#time <= this.#usedTime) this.#time = inUpperHalf(this.#time);
+    this.#issuedTime = this.#time;
     return this.#time;
   }
 
@@ -48,6 +52,11 @@ export class HybridClock {
   setRight(time: number): void {
     this.#usedTime = Math.max(this.#usedTime, this.#time);
     this.#time = time;
+    this.#issuedTime = Math.min(this.#issuedTime, time);
+  }
+
+  get issuedTime(): number {
+    return this.#issuedTime;
   }
 
   /** The latest time issued or observed. */

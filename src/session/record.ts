@@ -21,6 +21,9 @@ export const ownerName = "";
  */
 export const notePrefix = "sessioncast.replaced:";
 
+/** The note whose attribute `cutoff` has the stamp time of the last `logout --all`, for the stores. */
+export const cutoffNoteId = `${notePrefix}cutoff`;
+
 /** The stores mark each save with an attribute of this prefix, which stands for the session's user. */
 export const ownerMarkPrefix = "sessioncast.savedBy:";
 

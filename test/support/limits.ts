@@ -18,6 +18,7 @@ import { limits as store } from "../../src/core/store/limits.ts";
 import { limits as stream } from "../../src/core/stream/limits.ts";
 import { limits as time } from "../../src/core/time/limits.ts";
 import { limits as daemon } from "../../src/daemon/limits.ts";
+import { limits as logoutAll } from "../../src/daemon/logout-all/limits.ts";
 import { limits as disk } from "../../src/disk/limits.ts";
 import { limits as keys } from "../../src/keys/limits.ts";
 import { limits as native } from "../../src/local/native/limits.ts";
@@ -50,6 +51,7 @@ export const limitsOfFolders = [
   stream,
   time,
   daemon,
+  logoutAll,
   disk,
   keys,
   native,

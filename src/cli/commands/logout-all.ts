@@ -107,7 +107,8 @@ function* adviceOn(report: Omit<LogoutReport, "job" | "isOver">): Generator<stri
       "and ready. A server that never returns needs no repeat";
   }
   if (outdated.length > 0) {
-    yield `On a release before 0.11.0: ${outdated.join(", ")}. Repeat the command when every node is upgraded`;
+    yield `On an older release: ${outdated.join(", ")}. There a session can outlive the command, by a ` +
+      "running request or on a failed disk. Repeat the command when every node is upgraded";
   }
   if (unfinished.length > 0) {
     yield `Not finished: ${unfinished.join(", ")}. Repeat the command when every node is ready, and sessioncast doctor reports no problem with a disk`;

@@ -21,4 +21,6 @@ export const limits = {
   listScanMax: 20_000,
   /** How many ranges of stamps a node remembers the cause of. "Log out everywhere" takes one. */
   causeRangesMax: 16_384,
+  /** How many stamps a node can still issue while its clock waits before the cutoff of `logout --all`. */
+  stampsBeforeCutoff: 65_536,
 } as const;

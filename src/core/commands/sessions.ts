@@ -409,10 +409,20 @@ export class Sessions {
   }
 
   /**
+   * Keeps writes before a coming cutoff, until `adoptCutoff` or a peer's stamp moves the clock past it.
+   * So the cutoff never falls within a command. Returns false if a later stamp was issued already.
+   */
+  expectCutoff(time: number): boolean {
+    this.#clock.ceiling = time - limits.stampsBeforeCutoff;
+    return this.#clock.issuedTime < time;
+  }
+
+  /**
    * Makes each write from now on later than a cutoff for `destroyAsOf`, which may be a peer's. Returns
    * false if that stamp time is too far ahead.
    */
   adoptCutoff(time: number, { wallMs }: Now): boolean {
+    this.#clock.ceiling = Number.POSITIVE_INFINITY;
     if (!this.#clock.observe(time, wallMs)) return false;
     this.causes.note(time, time, "operator_all");
     return true;

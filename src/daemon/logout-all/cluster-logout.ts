@@ -1,21 +1,23 @@
 import { setTimeout as delay } from "node:timers/promises";
 import { lru } from "../../base/lru.ts";
 import { parseJson } from "../../base/parse-json.ts";
+import type { Peer } from "../../core/membership/peer.ts";
 import { Topic } from "../../core/messages/questions.ts";
 import type { SessionService } from "../../local/service.ts";
 import type { Driver } from "../../net/driver.ts";
 import type { BootId } from "../../protocol/frames.ts";
-import { limits } from "../limits.ts";
+import { stampsPerMs } from "../../session/stamp.ts";
 import type { Log } from "../log/log.ts";
+import { limits } from "./limits.ts";
 import type { Ended, Place } from "./local-logout.ts";
 import type { NodeState, Order, Participant } from "./participant.ts";
 
 /** The names of the nodes that may still have sessions, by the reason. */
 export interface Missed {
   readonly unreachable: readonly string[];
-  /** Their release does not know the command. */
+  /** Their release does not know the command, or does not keep all its promises. */
   readonly outdated: readonly string[];
-  /** They answer, but have not finished, because they are joining or their disk fails. */
+  /** They answer, but are joining, have heard of the cutoff too late, or have a disk that fails. */
   readonly unfinished: readonly string[];
 }
 
@@ -44,43 +46,47 @@ export function clusterLogouts(parts: Parts): SessionService["logoutAll"] {
   return (job, done) => {
     const run = job === 0 ? new ClusterLogout(parts) : runs.peek(job);
     if (run === undefined) return done({});
-    runs.set(run.cutoff, run);
+    runs.set(run.job, run);
     const pause = delay(limits.logoutAllReportMs, undefined, { ref: false });
     void Promise.race([run.finished, pause]).then(() => done({ ...run.report() }));
   };
 }
 
 /**
- * Tells all nodes the cutoff at once, and then lets them walk one after the other. The first ends
+ * Announces the cutoff to all nodes, and then lets them walk one after the other. The first ends
  * nearly everything, so the others send tombstones only for what it had evicted or missed. The
- * backing store comes last, when every node has saved what it held.
+ * backing store follows when every node has saved what it held, and the disks come last. If a node has
+ * heard of the cutoff too late, all that is repeated with a cutoff that lies further ahead.
  */
 class ClusterLogout {
-  readonly cutoff: number;
+  readonly job: number;
   readonly finished: Promise<void>;
   readonly #parts: Parts;
-  /** The last answer of each node. That of an earlier release is empty. */
+  /** The last answer of each node. That of a release before 0.11.0 is empty. */
   readonly #states = new Map<BootId, NodeState | "outdated">();
   /** All nodes that were up during the run. */
   readonly #names = new Map<BootId, string>();
+  #cutoff = 0;
+  /** What has ended at the earlier cutoffs of this run. */
+  #earlier: Ended = { sessions: 0, otherKeys: 0 };
   #missed: Missed | undefined;
 
   constructor(parts: Parts) {
-    const { driver } = parts;
     this.#parts = parts;
-    this.cutoff = driver.replica.sessions.stamp(driver.now().wallMs).time;
+    this.job = this.#stampTime();
     this.finished = this.#run();
   }
 
   report(): LogoutReport {
     const states = [...this.#states.values()].filter((state) => state !== "outdated");
-    const sumOf = (name: keyof Ended) => states.reduce((sum, state) => sum + state[name], 0);
+    const sumOf = (name: keyof Ended) =>
+      states.reduce((sum, state) => sum + state[name], this.#earlier[name]);
     const missed = this.#missed ?? { unreachable: [], outdated: [], unfinished: [] };
     const isOver = this.#missed !== undefined;
     const isStoreMissed =
       states.some(({ hasStore }) => hasStore) && !states.some(({ store }) => store === "done");
     return {
-      job: this.cutoff,
+      job: this.job,
       isOver,
       sessions: sumOf("sessions"),
       otherKeys: sumOf("otherKeys"),
@@ -95,23 +101,55 @@ class ClusterLogout {
   async #run(): Promise<void> {
     const { driver, node, log } = this.#parts;
     this.#names.set(driver.replica.boot, node);
-    // The iteration includes the nodes that come up meanwhile.
-    for (const boot of this.#names.keys()) await this.#letWalk(boot, "memory");
-    const walker = [...this.#names.keys()].find((boot) => {
-      const state = this.#stateOf(boot);
-      return state?.hasStore && state.memory === "done";
-    });
-    if (walker !== undefined) await this.#letWalk(walker, "store");
+    for (const leadMs of limits.logoutAllLeadsMs) {
+      await this.#announce(leadMs);
+      const isLastTry = leadMs === limits.logoutAllLeadsMs.at(-1);
+      if (isLastTry || !this.#isAnyLate()) await this.#letAllWalk();
+      if (!this.#isAnyLate()) break;
+    }
     this.#missed = this.#findMissed();
     const { sessions, otherKeys, complete } = this.report();
     log.info("operator_logout_all", { sessions, otherKeys, complete });
+  }
+
+  /** Chooses a new cutoff, waits for its time, and learns which nodes have heard of it too late. */
+  async #announce(leadMs: number): Promise<void> {
+    const { sessions, otherKeys } = this.report();
+    this.#earlier = { sessions, otherKeys };
+    this.#states.clear();
+    this.#cutoff = this.#stampTime() + leadMs * stampsPerMs;
+    this.#parts.participant.expect(this.#cutoff);
+    void this.#ask({ next: this.#cutoff });
+    await delay(leadMs, undefined, { ref: false });
+    await this.#order({ cutoff: this.#cutoff });
+  }
+
+  async #letAllWalk(): Promise<void> {
+    // The iteration includes the nodes that come up meanwhile.
+    for (const boot of this.#names.keys()) await this.#letWalk(boot, "memory");
+    const walked = [...this.#names.keys()].filter((boot) => this.#stateOf(boot)?.memory === "done");
+    const walker = walked.find((boot) => this.#stateOf(boot)?.hasStore);
+    if (walker !== undefined) await this.#letWalk(walker, "store");
+    for (const boot of walked) {
+      const { disk = "done" } = this.#stateOf(boot) ?? {};
+      if (disk !== "done") await this.#letWalk(boot, "disk");
+    }
+  }
+
+  #isAnyLate(): boolean {
+    return [...this.#states.values()].some((state) => state !== "outdated" && state.isLate);
+  }
+
+  #stampTime(): number {
+    const { driver } = this.#parts;
+    return driver.replica.sessions.stamp(driver.now().wallMs).time;
   }
 
   /** Returns when the walk is over, or the node is gone or makes no progress. */
   async #letWalk(walker: BootId, place: Place): Promise<void> {
     let [steps, progressMs] = [0, performance.now()];
     while (this.#isUp(walker) && this.#states.get(walker) !== "outdated") {
-      await this.#order({ cutoff: this.cutoff, walker, place });
+      await this.#order({ cutoff: this.#cutoff, walker, place });
       const state = this.#stateOf(walker);
       if (state?.[place] === "done" || state?.[place] === "failed") return;
       if (state !== undefined && state.steps !== steps)
@@ -121,23 +159,23 @@ class ClusterLogout {
     }
   }
 
-  #order(order: Order): Promise<void> {
+  async #order(order: Order): Promise<void> {
     const { driver, participant } = this.#parts;
-    const { boot, peers, messages } = driver.replica;
+    this.#states.set(driver.replica.boot, participant.follow(order));
+    for (const [peer, answer] of await this.#ask(order))
+      this.#states.set(peer.boot, isState(answer) ? answer : "outdated");
+  }
+
+  #ask(question: Order | { readonly next: number }): Promise<Map<Peer, Partial<NodeState>>> {
+    const { driver } = this.#parts;
+    const { peers, messages } = driver.replica;
     for (const peer of peers.up()) this.#names.set(peer.boot, peer.name);
-    this.#states.set(boot, participant.follow(order));
-    const question = Buffer.from(JSON.stringify(order));
+    const text = Buffer.from(JSON.stringify(question));
     return new Promise((resolve) => {
-      messages.questions.ask(
-        Topic.logoutAll,
-        question,
-        driver.now().monotonicMs,
-        (answers, from) => {
-          for (const [at, peer] of from.entries())
-            this.#states.set(peer.boot, stateIn(answers[at]));
-          resolve();
-        },
-      );
+      messages.questions.ask(Topic.logoutAll, text, driver.now().monotonicMs, (answers, from) => {
+        const parsed = answers.map((answer) => Object(parseJson(Buffer.from(answer).toString())));
+        resolve(new Map(from.map((peer, at) => [peer, parsed[at]])));
+      });
       driver.wake();
     });
   }
@@ -151,13 +189,18 @@ class ClusterLogout {
     return [...this.#states.values()].every((state) => state !== "outdated" && state.hasEvicted);
   }
 
-  /** The nodes that have lately been stopped. The peer table soon forgets them. */
+  /** The nodes that have lately been stopped, and are not back at their address. The peer table soon forgets them. */
   #stopped(): string[] {
-    const left = [...this.#parts.driver.replica.peers.all()].filter(
-      ({ state, name }) => state === "left" && name !== "",
-    );
-    const takingPart = new Set(this.#names.values());
-    return left.map(({ name }) => name).filter((name) => !takingPart.has(name));
+    const { peers, discovery } = this.#parts.driver.replica;
+    const running = new Set([
+      ...[...peers.up()].map(({ address }) => address),
+      ...discovery.seeds.own,
+    ]);
+    return [...peers.all()]
+      .filter(
+        ({ state, name, address }) => state === "left" && name !== "" && !running.has(address),
+      )
+      .map(({ name }) => name);
   }
 
   #isUp(boot: BootId): boolean {
@@ -175,9 +218,10 @@ class ClusterLogout {
     const [outdated, unfinished]: [string[], string[]] = [[], []];
     for (const peer of peers.up()) this.#names.set(peer.boot, peer.name);
     for (const [boot, name] of this.#names) {
-      if (this.#states.get(boot) === "outdated") outdated.push(name);
-      else if (this.#stateOf(boot)?.memory === "done" || unreachable.has(name)) continue;
-      else if (this.#isUp(boot) && this.#states.has(boot)) unfinished.push(name);
+      const state = this.#states.get(boot);
+      if (state === "outdated" || (state && state.disk === undefined)) outdated.push(name);
+      else if (state?.memory === "done" && state.disk === "done" && !state.isLate) continue;
+      else if (state !== undefined && this.#isUp(boot)) unfinished.push(name);
       else unreachable.add(name);
     }
     if (this.#hasEvicted()) for (const name of this.#stopped()) unreachable.add(name);
@@ -185,8 +229,6 @@ class ClusterLogout {
   }
 }
 
-function stateIn(answer: Uint8Array = new Uint8Array(0)): NodeState | "outdated" {
-  const state = Object(parseJson(Buffer.from(answer).toString()));
-  const isValid = [state.sessions, state.otherKeys, state.steps].every(Number.isSafeInteger);
-  return isValid ? state : "outdated";
+function isState(answer: Partial<NodeState>): answer is NodeState {
+  return [answer.sessions, answer.otherKeys, answer.steps].every(Number.isSafeInteger);
 }

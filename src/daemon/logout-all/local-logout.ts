@@ -4,14 +4,16 @@ import type { ScanOutcome } from "../../core/backing/scans.ts";
 import { ackOfAll } from "../../core/consistency/write-barrier.ts";
 import { isLeftOut } from "../../core/peer-view.ts";
 import { isVisible } from "../../core/store/expiry/lifetime.ts";
+import { MsgpackWriter } from "../../local/protocol/msgpack-writer.ts";
 import { type LogoutRules, type Role, roleOf } from "../../local/redis/key-facts.ts";
 import type { Driver } from "../../net/driver.ts";
-import { isNote } from "../../session/record.ts";
+import { cutoffNoteId, isNote } from "../../session/record.ts";
 import type { EndKind } from "../../session/tombstone.ts";
-import { limits } from "../limits.ts";
+import type { SessionDisk } from "../storage/session-disk.ts";
+import { limits } from "./limits.ts";
 
-/** What a node walks through: its memory, or the backing store. */
-export type Place = "memory" | "store";
+/** Where a node ends records, in the order of a run. `store` is the backing store. */
+export type Place = "memory" | "store" | "disk";
 
 /** `failed`: the disk or the backing store has failed, or has records that cannot be read. */
 export type WalkState = "due" | "walking" | "done" | "failed";
@@ -24,7 +26,7 @@ export interface Ended {
 export interface LogoutParts {
   readonly driver: Driver;
   readonly rules: LogoutRules;
-  readonly disk: { readonly isKeeping: boolean; renew(): void } | undefined;
+  readonly disk: Pick<SessionDisk, "renew" | "sync"> | undefined;
 }
 
 /** A guess must not displace real logouts, so only the tombstones of sessions are no minor ones. */
@@ -42,8 +44,10 @@ const endKinds: Record<Exclude<Role, "kept">, EndKind> = {
 export class LocalLogout {
   /** A stamp time. */
   readonly cutoff: number;
+  /** Whether this node has written after the cutoff without knowing it, perhaps a session's new id. */
+  readonly isLate: boolean;
   readonly ended: Ended = { sessions: 0, otherKeys: 0 };
-  readonly walks: Record<Place, WalkState> = { memory: "due", store: "due" };
+  readonly walks: Record<Place, WalkState> = { memory: "due", store: "due", disk: "due" };
   /** Grows while a walk advances, even if it finds nothing to end. */
   steps = 0;
   readonly #parts: LogoutParts;
@@ -51,9 +55,26 @@ export class LocalLogout {
   #confirmed: Promise<unknown> | undefined;
   #batchSize: number = limits.logoutAllBatchMin;
 
+  /** The node's clock waits before the cutoff until `begin` is called. */
   constructor(cutoff: number, parts: LogoutParts) {
     this.cutoff = cutoff;
+    this.isLate = !parts.driver.replica.sessions.expectCutoff(cutoff);
     this.#parts = parts;
+    if (parts.disk === undefined) this.walks.disk = "done";
+  }
+
+  /** Passes the cutoff. Returns false if this node has another time. */
+  begin(): boolean {
+    const { driver } = this.#parts;
+    const [{ sessions }, now] = [driver.replica, driver.now()];
+    if (!sessions.adoptCutoff(this.cutoff, now)) return false;
+    // A store for Node reads the note, so that a running request takes no login along to a new id.
+    const writer = new MsgpackWriter(16);
+    writer.float(this.cutoff);
+    const attributes = [{ name: "cutoff", value: writer.written().toString("latin1") }];
+    sessions.set(cutoffNoteId, attributes, { idleMs: limits.logoutAllNoteMs, absoluteMs: 0 }, now);
+    driver.wakeForWrites();
+    return true;
   }
 
   /** Ends the record if memory has it and it is due. Returns whether it was ended. */
@@ -75,7 +96,8 @@ export class LocalLogout {
   async walk(place: Place): Promise<void> {
     if (this.walks[place] !== "due") return;
     this.walks[place] = "walking";
-    const isWhole = place === "memory" ? await this.#walkMemory() : await this.#walkStore();
+    const walks = { memory: this.#walkMemory, store: this.#walkStore, disk: this.#settleDisk };
+    const isWhole = await walks[place].call(this);
     await this.#confirmed;
     this.walks[place] = isWhole ? "done" : "failed";
   }
@@ -84,18 +106,26 @@ export class LocalLogout {
     // A peer may fill the free memory with evicted records, behind the place that the walk has reached.
     while (await this.#passOverMemory());
     await this.#flushBacking();
-    return !this.#parts.driver.replica.store.isIncomplete || (await this.#rewriteDisk());
+    const { driver, disk } = this.#parts;
+    if (!driver.replica.store.isIncomplete) return true;
+    // No tombstone ends a session that every node has evicted, but a restart could find it on disk.
+    disk?.renew();
+    return this.#syncDisk();
   }
 
-  /** No tombstone ends a session that every node has evicted, but a restart could find it on disk. */
-  async #rewriteDisk(): Promise<boolean> {
-    const { disk } = this.#parts;
-    if (disk === undefined) return true;
-    disk.renew();
-    const untilMs = performance.now() + limits.logoutAllRewriteMsMax;
-    for (; !disk.isKeeping && performance.now() < untilMs; this.steps += 1)
+  /** Records may have come from peers since this node's walk, and their tombstones may still be missing. */
+  async #settleDisk(): Promise<boolean> {
+    await this.#passOverMemory();
+    return this.#syncDisk();
+  }
+
+  async #syncDisk(): Promise<boolean> {
+    const progress = this.#parts.disk?.sync();
+    if (progress === undefined) return true;
+    const untilMs = performance.now() + limits.logoutAllDiskMsMax;
+    for (; progress() === "pending" && performance.now() < untilMs; this.steps += 1)
       await delay(limits.logoutAllOrderMs, undefined, { ref: false });
-    return disk.isKeeping;
+    return progress() === "done";
   }
 
   /** Returns whether it has ended any record. */

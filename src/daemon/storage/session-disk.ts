@@ -111,6 +111,18 @@ export class SessionDisk {
     return this.#lock !== undefined;
   }
 
+  /** Syncs all changes so far without delay. The returned function tells how far that has come. */
+  sync(): () => "pending" | "done" | "failed" {
+    const nowMs = () => this.#options.driver.now().monotonicMs;
+    const beganMs = nowMs();
+    this.#diskLog.flushSoon(beganMs);
+    return () => {
+      const [diskLog, thenMs] = [this.#diskLog, nowMs()];
+      if (this.isKeeping) return diskLog.pendingMs(thenMs) < thenMs - beganMs ? "done" : "pending";
+      return this.#lock === undefined || diskLog.fault !== undefined ? "failed" : "pending";
+    };
+  }
+
   /** Returns the oldest pending change's age if overdue, or 0. A hung device gives no error. */
   #lateMs(): number {
     const { driver, flushMs } = this.#options;

@@ -144,6 +144,8 @@ test("no session escapes the walk by a new id, and what is written meanwhile sta
   // The walk comes to these ids last.
   await client.set("z-session", {}, { owner: "ada", ack: "all" });
   await redis.ask("SADD", "z-index", "old");
+  const unruled = newId();
+  await redis.ask("SET", unruled, "user=ada");
   // The walk waits for the peer to confirm its first batch.
   second.signal("SIGSTOP");
   const { sessions } = await first.stats();
@@ -158,6 +160,8 @@ test("no session escapes the walk by a new id, and what is written meanwhile sta
   assert.equal(moved.applied, false);
   const job = Number((await begun).job);
   await eventually(async () => (await askLogoutAll(first.socket, job)).isOver === true, "it ends");
+  await (await site.connect(1)).ask("SET", unruled, "user=ada");
+  assert.equal(await redis.ask("EXISTS", unruled), ":0", "a slow request saves nothing back");
   await site.cluster.converged(2);
   assert.deepEqual(sortedItems(await redis.ask("SMEMBERS", "z-index")), ["new"]);
   assert.equal(await countAlive(second, ["z-login"]), 1);
@@ -275,22 +279,19 @@ test("without its backing store, it fails and says so", { skip: withoutRedis() }
   assert.match(stderr, /The backing store could not be read or written/);
 });
 
-const { commit } = releaseOf("0.10.0");
+const { commit } = releaseOf("0.11.0");
 
-test("0.10.0 takes the logouts, is named, and keeps them after a rollback", {
+test("0.11.0 takes part, is named, and keeps the logouts after a rollback", {
   skip: withoutCommit(commit),
 }, async (t) => {
   const old = releaseBin(commit);
   const { site, first, second } = await openPair(t, { hasDisks: true, bins: [old] });
   const ids = await logIn(first, 20);
   await (await site.connect(0)).ask("SET", "cache:home", "old");
-  const refused = await logOutAll(first);
-  assert.equal(refused.code, 1);
-  assert.match(refused.stderr, /nothing was ended: the running sidecar is older/);
-
-  const { code, stderr } = await logOutAll(second);
+  const { code, stdout, stderr } = await logOutAll(second);
   assert.equal(code, 1);
-  assert.match(stderr, /before 0\.11\.0: node-0\. Repeat the command when every node is upgraded/);
+  assert.equal(stdout, "ended 20 sessions and 1 other key on 2 nodes\n");
+  assert.match(stderr, /older release: node-0\. .* Repeat the command when every node is upgraded/);
   await site.cluster.converged(0);
   await (await site.connect(0)).ask("SET", "cache:home", "new");
   assert.deepEqual((await site.settled("GET", "cache:home")).map(String), ["new", "new"]);

@@ -448,7 +448,7 @@ const dataModel: readonly PlantedBug[] = [
   {
     name: "stamps follow the wall clock only",
     file: "session/hybrid-clock.js",
-    find: "this.#time = Math.max(this.#time + 1, stampTimeOf(wallMs));",
+    find: "this.#time = Math.max(this.#time + 1, Math.min(stampTimeOf(wallMs), this.ceiling));",
     replace: "this.#time = stampTimeOf(wallMs);",
     why: "two writes of one millisecond get one stamp, and a clock set back loses writes",
   },
