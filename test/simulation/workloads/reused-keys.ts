@@ -4,7 +4,7 @@ import type { Stamp } from "../../../src/session/stamp.ts";
 import type { Excuse } from "../judges/excuses.ts";
 import type { Answered } from "../judges/in-reach.ts";
 import { integer, oneOf, prngFor } from "../world/chance.ts";
-import { type KeyType, keyTypes } from "../world/key-types.ts";
+import { type KeyType, keyTypes } from "../world/key-kinds.ts";
 import type { Request } from "../world/request.ts";
 import type { SimNode } from "../world/sim-node.ts";
 import type { Apps } from "./apps.ts";
