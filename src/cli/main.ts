@@ -76,6 +76,7 @@ export function createParser(commands: CommandWords[]) {
       command
         .builder(inner)
         .options(command.options)
+        .check((given) => refuseUnused(command, given))
         .middleware((given) => tellSidecar(command, given)) as Argv<
         InferredOptionTypes<Flags> & Positionals
       >;
@@ -121,6 +122,19 @@ function tellSidecar(command: CommandWords, given: Readonly<Record<string, unkno
     String(given.file).includes("://");
   const choice = asksSidecar && !isNamed && describeChoice();
   if (choice) printError(choice);
+}
+
+function refuseUnused<Flags extends CommandWords["options"], Positionals>(
+  { options, modeOf }: Command<Flags, Positionals>,
+  given: Readonly<Record<string, unknown>>,
+): true {
+  if (modeOf === undefined) return true;
+  const [mode, applied] = modeOf(given as InferredOptionTypes<Flags> & Positionals);
+  for (const [name, { default: unset = false }] of Object.entries(options)) {
+    if ((given[name] ?? unset) !== unset && !applied.includes(name))
+      throw new UsageError(`--${name} does not apply to ${mode}. Leave it out`);
+  }
+  return true;
 }
 
 /** yargs turns a repeated option into an array, but every command expects a single value. */

@@ -14,12 +14,17 @@ export interface CommandWords {
 export interface Command<Flags extends CommandWords["options"], Positionals = object>
   extends CommandWords {
   readonly options: Flags;
+  /** A command that does different jobs says which of its options the given job applies. */
+  readonly modeOf?: (argv: InferredOptionTypes<Flags> & Positionals) => Mode<keyof Flags>;
   /** Adds the positional arguments and the examples. */
   readonly builder: (yargs: Argv) => Argv;
   readonly handler: (
     argv: ArgumentsCamelCase<InferredOptionTypes<Flags> & Positionals>,
   ) => Promise<void>;
 }
+
+/** The words for a job in an error message, and its options. All others are refused. */
+export type Mode<Option = string> = readonly [name: string, options: readonly Option[]];
 
 export function takesPositionals({ command }: CommandWords): boolean {
   return /[<[]/.test(command);

@@ -29,6 +29,9 @@ export function markWords(argv: readonly string[], command: CommandWords | undef
     if (word === "--" || (command.wrapsProgram && at > 0 && !isValue && !dashes.test(word))) {
       return [...words, ...argv.slice(word === "--" ? at + 1 : at).map((each) => mark + each)];
     }
+    // yargs would take `--dry-run=yes` for false.
+    if (optionOf(word, command)?.type === "boolean" && !/^[^=]*(?:=true|=false)?$/.test(word))
+      throw new UsageError(`${shownWord(word)} takes no value`);
     const isForYargs = !dashes.test(word) || isGlobal || optionOf(word, command);
     if (!isForYargs && !isValue) requireId(word, command);
     words.push(isForYargs ? word : mark + word);

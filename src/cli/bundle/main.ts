@@ -56,6 +56,9 @@ async function main(): Promise<void> {
   if (format !== "tar" && values.prefix !== undefined) {
     throw new OperatorError("E_BUNDLE", `a .${format} installs in /usr`, "Leave out --prefix");
   }
+  if (format === "tar" && revision !== "1") {
+    throw new OperatorError("E_BUNDLE", "an archive has no revision", "Leave out --revision");
+  }
   const included = checkNeeds({ format, node, nodeLicense: values["node-license"], out });
   if (values.build) return buildAndRepeat();
   const { runtime } = included;

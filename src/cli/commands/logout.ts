@@ -4,14 +4,14 @@ import { jsonOption, socketOption, stringOption } from "../arguments/shared-opti
 import { count } from "../output/format.ts";
 import { print, printError, printJson } from "../output/output.ts";
 import { ownerAdvice, ownerOptionAdvice } from "../session-ids/owner-advice.ts";
-import { logRemoval, readStats, resolveId, withClient } from "../sidecar-client.ts";
+import { logRemoval, readStats, withClient } from "../sidecar-client.ts";
 import { logOutAll } from "./logout-all.ts";
 
 const options = {
   ...socketOption,
   ...jsonOption,
   prefix: stringOption("The prefix that the app's store uses"),
-  except: stringOption("Id of a session to keep"),
+  except: stringOption("Id or cookie of a session to keep"),
   all: { type: "boolean", describe: "Log everybody out, and delete all tokens and caches" },
   yes: { type: "boolean", describe: "With --all: do not ask first" },
 } as const;
@@ -36,15 +36,21 @@ export const logoutCommand: Command<typeof options, { owner?: string }> = {
       .example("$0 logout ada", "log this user out everywhere")
       .example("$0 logout ada --except cart-1", "keep this one session")
       .example("$0 logout --all", "log everybody out, as after a leak"),
+  modeOf: ({ all }) =>
+    all
+      ? ["logout --all", ["socket", "json", "all", "yes"]]
+      : ["the logout of one user", ["socket", "json", "prefix", "except"]],
   handler: async ({ owner, except, json, socket, prefix, all, yes }) => {
     if (all) {
-      if ((owner ?? except ?? prefix) === undefined) return await logOutAll({ socket, json, yes });
-      throw new UsageError("--all ends every session, so it takes no owner, --prefix or --except");
+      if (owner === undefined) return await logOutAll({ socket, json, yes });
+      throw new UsageError("--all ends every session, so it takes no owner");
     }
     if (owner === undefined) throw new UsageError("name a user, or pass --all for everybody");
     const { ownerNamesOf } = await import("../session-ids/owner-names.ts");
+    const { adviceOnPrefix, findKept } = await import("../session-ids/prefixes.ts");
     const outcome = await withClient(socket, async (client) => {
-      const stays = except === undefined ? undefined : await resolveId(client, except);
+      const stays =
+        except === undefined ? undefined : await findKept(client, { id: except, prefix, socket });
       const end = (name: string) => client.destroyAll({ owner: name, except: stays, ack: "all" });
       const [likeliest = owner, other] = ownerNamesOf({ owner, prefix });
       const own = await end(likeliest);
@@ -54,9 +60,10 @@ export const logoutCommand: Command<typeof options, { owner?: string }> = {
     });
     const { askSurvey } = await import("../../client/operator-reports.ts");
     const survey = await askSurvey(socket);
-    const unowned = (await hasImport(socket, prefix))
-      ? importAdvice
-      : await adviceOnUnowned(socket, survey);
+    const hasNone = outcome.count === 0 && outcome.complete;
+    const unowned =
+      (hasNone && (await adviceOnPrefix({ owner, prefix, socket }, survey))) ||
+      ((await hasImport(socket, prefix)) ? importAdvice : await adviceOnUnowned(socket, survey));
     // Ended sessions show that the user's app sets owners, unless their owners were only guesses of 0.11.0.
     const ownersUnknown =
       unowned !== undefined && (outcome.count === 0 || survey.lacksOwners === true);
@@ -72,8 +79,8 @@ export const logoutCommand: Command<typeof options, { owner?: string }> = {
       process.exitCode = 1;
       printError(`sessioncast: the user may still be logged in. ${unowned}`);
     } else if (unowned !== undefined) printError(unowned);
-    const mayBeWrongId = outcome.count === 0 && (unowned?.startsWith(noOwnerAdvice) ?? true);
-    if (mayBeWrongId && outcome.complete && !json) printError(ownerAdvice);
+    const mayBeWrongId = hasNone && (unowned?.startsWith(noOwnerAdvice) ?? true);
+    if (mayBeWrongId && !json) printError(ownerAdvice);
     if (outcome.complete) return;
     process.exitCode = 1;
     printError(

@@ -17,6 +17,7 @@ export const rotateCommand: Command<typeof sessionOptions, { id: string; newId: 
   handler: async ({ id: typed, newId, json, full, socket }) => {
     const { id, applied } = await withClient(socket, async (client) => {
       const id = await resolveId(client, typed);
+      await (await import("../session-ids/prefixes.ts")).checkNewId(client, id, newId);
       return { id, ...(await client.rotate(id, newId, { ack: "all" })) };
     });
     if (!applied) process.exitCode = 1;

@@ -38,6 +38,8 @@ export const setCommand: Command<typeof options, { id: string; attributes: reado
     const idleMs = argv.idle === undefined ? undefined : readDuration(argv.idle);
     await withClient(argv.socket, async (client) => {
       const id = await resolveId(client, argv.id);
+      const { checkSet } = await import("../session-ids/prefixes.ts");
+      await checkSet(client, { id, socket: argv.socket }, argv.owner);
       const outcome = await store({ client, id, attributes, idleMs, owner: argv.owner });
       const session = await client.get(id);
       if (argv.json) {

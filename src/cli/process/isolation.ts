@@ -55,9 +55,11 @@ export function isOnLoopback(gossip: Configuration["gossip"]): boolean {
 
 /** A node without peers needs no large buffer, and would warn that the system refuses one. */
 export async function loneGossip({
-  configuration,
+  configuration: { gossip },
+  origins,
 }: LoadedConfiguration): Promise<Configuration["gossip"]> {
-  return { ...configuration.gossip, port: await freePort(), receiveBufferBytes: loneBufferBytes };
+  const port = origins["gossip.port"] === "flag" ? gossip.port : await freePort();
+  return { ...gossip, port, receiveBufferBytes: loneBufferBytes };
 }
 
 /** On the default port, other sidecars would warn of a foreign cluster. */

@@ -27,6 +27,8 @@ export interface Found {
   readonly id: string;
   /** Tells the operator what to type instead, if the text does not name exactly one session. */
   readonly advice?: string | undefined;
+  /** The live ids that the advice lists. */
+  readonly choices?: readonly string[];
 }
 
 interface Match extends Candidate {
@@ -81,7 +83,7 @@ export async function findSession(client: Client, sought: Sought): Promise<Found
   if (meant !== undefined && isLive(meant)) return { id: meant.id };
   const advice =
     live.length > 0 ? choiceOf(live) : matches.some(isKnown) ? undefined : formsFor(sought);
-  if (fits(literal)) return { id: literal, advice };
+  if (fits(literal)) return { id: literal, advice, choices: live.map(({ id }) => id) };
   throw new OperatorError("E_SESSION_ID", "this cookie names no single session", advice ?? ended);
 }
 

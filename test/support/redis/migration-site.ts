@@ -23,7 +23,8 @@ export async function startSidecar(t: test.TestContext, settings: Record<string,
   const { directory } = site.cluster;
   const env: NodeJS.ProcessEnv = {};
   const run = async (...words: string[]) => {
-    const argv = [binPath, ...words, "--redis-socket", site.socketOf(0)];
+    const ofSidecar = words.includes("--check") ? [] : ["--redis-socket", site.socketOf(0)];
+    const argv = [binPath, ...words, ...ofSidecar];
     const child = spawn(process.execPath, argv, { env });
     const [out, errors, [code]] = await Promise.all([
       text(child.stdout),

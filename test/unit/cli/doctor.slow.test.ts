@@ -106,3 +106,12 @@ test("if the systemd service is down, doctor points to its journal and does not 
   assert.match(await onServer("doctor", "--port", port), /Checked with your gossip\.port/);
   assert.match(await onServer("stats", "--socket", "/run/other.sock"), /Run sessioncast start/);
 });
+
+test("doctor says so if the running node does not have the options that it is given", async (t) => {
+  const { path, service } = await serveFake(t);
+  service.stats = () => statsWith({});
+  service.survey = () => ({ settings: { "gossip.port": 7, cluster: "shop" } });
+  const { stdout } = await runCommand(["doctor", "--socket", path, "--port", "8"]);
+  assert.match(stdout, /gossip\.port is 7 in the running sidecar, and 8 at the next start/);
+  assert.doesNotMatch(stdout, /cluster is/);
+});

@@ -108,6 +108,11 @@ describe("wrong usage exits with 2 and one line that says why", together, () => 
     [["keygen", "--use", "1a2b3c4d", "--retire", "1a2b3c4d"], /mutually exclusive/],
     [["keygen", "--retire", "1a2b"], /eight hex digits/],
     [["keys", "relaod"], /Choices: "reload"/],
+    [["config", "--json=yes"], /--json takes no value/],
+    [
+      ["import", "redis://localhost:1", "--check", "--ca-file", "/c"],
+      /--ca-file needs a URL with TLS/,
+    ],
     [["keygen", "a", "b"], /Unknown argument: b\./],
   ];
   for (const [words, reason] of cases) {

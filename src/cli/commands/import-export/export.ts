@@ -10,7 +10,7 @@ import { type Command, UsageError } from "../../arguments/command.ts";
 import { socketOption } from "../../arguments/shared-options.ts";
 import { count } from "../../output/format.ts";
 import { Progress, printError } from "../../output/output.ts";
-import { moveOptions, runMove } from "./redis-keys.ts";
+import { moveOptionNames, moveOptions, runMove } from "./redis-keys.ts";
 
 const options = { ...socketOption, ...moveOptions } as const;
 
@@ -26,6 +26,8 @@ export const exportCommand: Command<typeof options, { file?: string }> = {
       })
       .example("$0 export backup.sessions", "make a backup for sessioncast import")
       .example("$0 export | ssh new-1 sessioncast import -", "copy sessions to another host"),
+  modeOf: ({ file = "" }) =>
+    isUrl(file) ? ["an export to Redis", moveOptionNames] : ["an export to a file", ["socket"]],
   handler: async (given) => {
     const { file: named, socket } = given;
     if (named !== undefined && isUrl(named)) return await runMove("export", named, given);

@@ -7,11 +7,11 @@ import { formatSize } from "../../../base/size.ts";
 import { Directory } from "../../../disk/directory.ts";
 import type { ImportOutcomes } from "../../../local/protocol/reply-codec.ts";
 import { isUrl } from "../../../redis-connector/engine-url.ts";
-import { type Command, UsageError } from "../../arguments/command.ts";
+import type { Command } from "../../arguments/command.ts";
 import { socketOption } from "../../arguments/shared-options.ts";
 import { count } from "../../output/format.ts";
 import { Progress, print, printError } from "../../output/output.ts";
-import { moveOptions, runCheck, runMove } from "./redis-keys.ts";
+import { moveOptionNames, moveOptions, runCheck, runMove } from "./redis-keys.ts";
 
 const options = {
   ...socketOption,
@@ -49,12 +49,16 @@ export const importCommand: Command<typeof options, { file: string }> = {
         "$0 import redis://redis.internal",
         "copy the keys; stop the apps, and run it again",
       ),
+  modeOf: ({ file, check }) => {
+    if (!isUrl(file)) return ["the import of a file", ["socket", "even-old"]];
+    if (check) return ["import --check", ["check", "match", "password-file", "ca-file"]];
+    return ["an import from Redis", [...moveOptionNames, "evict"]];
+  },
   handler: async (given) => {
     const { file, evenOld, socket } = given;
     if (isUrl(file)) {
       return await (given.check ? runCheck(file, given) : runMove("import", file, given));
     }
-    if (given.check) throw new UsageError("--check needs a URL such as redis://host:6379");
     const { StateStream } = await import("../../../client/state-stream.ts");
     const found = file === "-" ? undefined : await statOf(file);
     const isFolder = found?.isDirectory() === true;

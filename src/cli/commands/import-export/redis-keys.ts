@@ -25,6 +25,8 @@ export const moveOptions = {
   ),
 } as const satisfies Record<string, Options>;
 
+export const moveOptionNames = Object.keys(moveOptions) as (keyof typeof moveOptions)[];
+
 const fileBytesMax = 1_048_576;
 
 type Given = InferredOptionTypes<typeof moveOptions> & { readonly evict?: boolean | undefined };
@@ -34,6 +36,7 @@ function engineAt(url: string, passwordFile?: string, caFile?: string): EngineOp
   const address = readEngineUrl(url);
   if (typeof address === "string") throw new UsageError(`the URL cannot be used: ${address}`);
   if ((address.database ?? 0) > 15) throw new UsageError("the URL names a database above 15");
+  if (caFile && !address.hasTls) throw new UsageError("--ca-file needs a URL with TLS: rediss://");
   return {
     ...address,
     password: textIn(passwordFile) ?? address.password,

@@ -23,6 +23,8 @@ export const keysCommand: Command<typeof options, { action?: string }> = {
       })
       .example("$0 keys", "show key fingerprints by node, and the next step")
       .example("$0 keys reload", "after editing the file; an invalid file is ignored"),
+  modeOf: ({ action }) =>
+    action === "renew-join" ? ["keys renew-join", ["json"]] : ["keys", ["json", "socket"]],
   handler: async ({ action, json, socket }) => {
     if (action === "renew-join") return renewJoin(json);
     await withClient(socket, (client) => (action === undefined ? show : reload)(client, json));
