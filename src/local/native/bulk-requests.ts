@@ -140,7 +140,7 @@ export class BulkRequests {
     return this.#service.because(causeOfAll(caller), () => this.#service.destroyAll(owner, except));
   }
 
-  /** Ends what is in memory at once, and then each session that the backing store has of the owner. */
+  /** Ends what is in memory, and then each session that the backing store has of the owner. */
   #destroyAllStored(request: DestroyAllRequest, backing: BackingService, caller: Caller): void {
     const { owner } = request;
     let { count, stamp } = noneDestroyed;
@@ -149,19 +149,19 @@ export class BulkRequests {
       count += outcome.count;
       stamp = outcome.stamp ?? stamp;
     };
-    onLoaded();
     let unreadable = 0;
     const onPage = (page: StoredPage) => {
       unreadable += page.unreadable;
       return true;
     };
-    logOutInTurn(caller, (endTurn) =>
+    logOutInTurn(caller, (endTurn) => {
+      onLoaded();
       scanAll(backing, { owner, onLoaded }, onPage, (last) => {
         endTurn();
         const complete = typeof last !== "string" && unreadable === 0;
         this.#destroyAll(request, caller, { count, stamp, complete });
-      }),
-    );
+      });
+    });
   }
 
   #list(request: ListRequest, caller: Caller): void {
