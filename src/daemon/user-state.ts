@@ -13,6 +13,7 @@ import { ensureKeyFile } from "../keys/key-file.ts";
 import { newKeyFile } from "../keys/key-file-edit.ts";
 import { stateDirectory } from "../local/socket/project-files.ts";
 import { checkDirectory } from "../local/socket/socket-directory.ts";
+import type { Warning } from "./health/warnings.ts";
 import { limits } from "./limits.ts";
 import type { Log } from "./log/log.ts";
 import { NodeKeys } from "./node-keys.ts";
@@ -29,7 +30,11 @@ export interface UserState {
   readonly keyFile: string | undefined;
   /** Where the node keeps its sessions, or "" for nowhere. */
   readonly directory: string;
+  /** Says why the node has no disk, if it should have one. */
+  readonly warning?: Warning;
 }
+
+type Disk = Pick<UserState, "directory" | "warning">;
 
 /**
  * Returns undefined if the settings have a key, refuse one, or need the operator's. `mayUseDisk` is for
@@ -43,13 +48,11 @@ export function openUserState(
   const { gossip, sessions, backing } = configuration;
   if (hasKey(gossip) || gossip.insecurePlaintext) return undefined;
   if (sessions.directory !== "" || backing.url !== "") return undefined;
-  const keyFile = provideKeyFile(log);
-  if (keyFile === undefined) {
-    return { keys: new NodeKeys("", undefined, newKeyFile().text), keyFile, directory: "" };
-  }
-  const hasDisk = mayUseDisk && sessions.defaultDisk;
-  const directory = hasDisk ? diskIn(dirname(keyFile), configuration, log) : "";
-  return { keys: new NodeKeys(keyFile), keyFile, directory };
+  const { folder, keyFile, obstacle } = provideKeyFile(log);
+  const keys = keyFile ? new NodeKeys(keyFile) : new NodeKeys("", undefined, newKeyFile().text);
+  if (!mayUseDisk || !sessions.defaultDisk) return { keys, keyFile, directory: "" };
+  const disk = obstacle ? noDisk(folder, obstacle) : diskIn(folder, configuration);
+  return { keys, keyFile, ...disk };
 }
 
 /**
@@ -78,7 +81,7 @@ export function backupKeysOfUser(): () => NodeKeys | undefined {
   let keys: NodeKeys | undefined;
   return () => {
     try {
-      const keyFile = keys === undefined ? provideKeyFile({ warn: () => {} }) : undefined;
+      const keyFile = keys === undefined ? provideKeyFile({ warn: () => {} }).keyFile : undefined;
       if (keyFile !== undefined) keys = new NodeKeys(keyFile);
     } catch (error) {
       if (!(error instanceof OperatorError)) throw error;
@@ -87,12 +90,19 @@ export function backupKeysOfUser(): () => NodeKeys | undefined {
   };
 }
 
-function provideKeyFile(log: Pick<Log, "warn">): string | undefined {
+interface KeyPlace {
+  readonly folder: string;
+  readonly keyFile?: string;
+  /** Why the folder can hold no key file. */
+  readonly obstacle?: string;
+}
+
+function provideKeyFile(log: Pick<Log, "warn">): KeyPlace {
   let folder = "the home directory";
   let reason = "it belongs to another user";
   try {
     folder = stateDirectory();
-    if (makeOwnFolder(folder)) return ensureKeyFile(join(folder, "key"));
+    if (makeOwnFolder(folder)) return { folder, keyFile: ensureKeyFile(join(folder, "key")) };
   } catch (error) {
     reason = codeOf(error) ?? "unknown error";
   }
@@ -100,7 +110,7 @@ function provideKeyFile(log: Pick<Log, "warn">): string | undefined {
     `no key can be kept in ${folder} (${reason}), so this sidecar meets no other, and its ` +
     "sessions end with it: set XDG_STATE_HOME to a directory of this user, or add --key-file";
   log.warn("key_temporary", { text });
-  return undefined;
+  return { folder, obstacle: reason };
 }
 
 /** Under sudo, HOME may be another user's. A folder of root there would lock that user out. */
@@ -114,15 +124,17 @@ function makeOwnFolder(folder: string): boolean {
 }
 
 /** Each cluster has a directory of its own, since a node warns of another cluster's files. */
-function diskIn(folder: string, configuration: Configuration, log: Pick<Log, "warn">): string {
+function diskIn(folder: string, configuration: Configuration): Disk {
   const directory = join(folder, `disk-${configuration.cluster}`);
   const obstacle = obstacleOf(directory, configuration);
-  if (obstacle === undefined) return directory;
+  return obstacle === undefined ? { directory } : noDisk(directory, obstacle);
+}
+
+function noDisk(place: string, obstacle: string): Disk {
   const text =
-    `no sessions can be kept in ${directory} (${obstacle}), so they end with this sidecar: ` +
+    `no sessions can be kept in ${place} (${obstacle}), so they end with this sidecar: ` +
     "set XDG_STATE_HOME to a short path that only this user may write to";
-  log.warn("disk_unused", { text });
-  return "";
+  return { directory: "", warning: { code: "disk_unused", text } };
 }
 
 /** Nobody has asked for this disk, so a place that cannot have one is no failure of the node. */

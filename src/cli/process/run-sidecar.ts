@@ -68,7 +68,7 @@ export async function serveUntil(
     isKeyTemporary: own === undefined ? isKeyOfRun : own.keyFile === undefined,
     log,
     inherited,
-    conditions: [() => output.warnings],
+    conditions: [() => output.warnings, () => (own?.warning ? [own.warning] : [])],
   });
   reloadOnSignal(starting);
   const sidecar = await starting;

@@ -42,6 +42,7 @@ const lesser = [
   "disk_unread",
   "disk_damaged",
   "disk_too_old",
+  "disk_unused",
   "backing_too_old",
   "tombstones_dropped",
   "backing_evicts",

@@ -159,7 +159,9 @@ test("without a usable state folder a start serves, and says what it lacks", {
   const unwritable = { XDG_STATE_HOME: join(machine.home, "file") };
   const said = await withPlainStart(machine, ["export", "backup"], unwritable);
   assert.match(said, /^1 .*no key that lasts.*warn key_temporary .*ENOTDIR/s);
-  assert.doesNotMatch(said, /disk_|kept in \S+disk/);
+  assert.doesNotMatch(said, /disk_(?!unused)|kept in \S+disk/);
+  const examined = await withPlainStart(machine, ["doctor"], unwritable);
+  assert.match(examined, /^1 .*1\. no sessions can be kept in .*ENOTDIR.*\(disk_unused\)/s);
   const long = { XDG_STATE_HOME: join(machine.home, "x".repeat(80)) };
   assert.match(await withPlainStart(machine, logIn, long), /^0 .*warn disk_unused .*too long/s);
 });
