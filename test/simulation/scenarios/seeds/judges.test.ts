@@ -14,7 +14,7 @@ test("seeds prove nothing if they judge too few answers, or excuse too many", ()
   const why = (counts: Partial<Tally>) => {
     const tally = Object.assign(
       new Tally(),
-      { reads: 500, commands: 400, renewals: 5, races: 20 },
+      { reads: 500, commands: 400, renewals: 5, races: 20, reuses: 100 },
       counts,
     );
     return whyUnproven(Array(seedsPerVerdict).fill(tally), { consistency: true });
@@ -24,6 +24,7 @@ test("seeds prove nothing if they judge too few answers, or excuse too many", ()
   assert.match(String(why({ commands: 0 })), /judged 0 commands/);
   assert.match(String(why({ renewals: 0 })), /judged 0 renewals/);
   assert.match(String(why({ races: 0 })), /judged 0 races/);
+  assert.match(String(why({ reuses: 0 })), /judged 0 reuses/);
   assert.match(String(why({ excused: { reads: { evicted: 100 } } })), /reads, and excused 2000/);
   assert.match(
     String(why({ excused: { commands: { evicted: 400 } } })),
@@ -36,7 +37,7 @@ test("a few seeds have wider bounds, and only a replay has none", () => {
   const why = (seeds: number, counts: Partial<Tally>, single = false) => {
     const tally = Object.assign(
       new Tally(),
-      { reads: 500, commands: 400, renewals: 5, races: 20 },
+      { reads: 500, commands: 400, renewals: 5, races: 20, reuses: 100 },
       counts,
     );
     return whyUnproven(Array(seeds).fill(tally), { consistency: true, single });
@@ -57,7 +58,11 @@ test("a few seeds have wider bounds, and only a replay has none", () => {
 for (const backing of [false, true]) {
   test(`seeds for races have to judge most of them, ${backing ? "with" : "without"} a backing store`, () => {
     const why = (seeds: number, counts: Partial<Tally>) => {
-      const tally = Object.assign(new Tally(), { reads: 500, commands: 400, renewals: 5 }, counts);
+      const tally = Object.assign(
+        new Tally(),
+        { reads: 500, commands: 400, renewals: 5, reuses: 100 },
+        counts,
+      );
       return whyUnproven(Array(seeds).fill(tally), { races: true, backing });
     };
     assert.equal(
