@@ -70,7 +70,9 @@ export class KeyValues {
   }
 
   async remove(key: string): Promise<void> {
-    await this.#engine.destroy(this.#idOf(key));
+    const id = this.#idOf(key);
+    this.#engine.cutoff.loaded(id, undefined);
+    await this.#engine.destroy(id);
   }
 
   /** Returns a value and removes it. Of all callers in the cluster, only one gets it. */

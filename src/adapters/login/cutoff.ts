@@ -20,7 +20,7 @@ export class Cutoff {
     this.#client = client;
   }
 
-  /** Call it after each load, also after one that has found no session. */
+  /** Call it after each load, also after one that has found no session, and after a removal. */
   loaded(id: string, session: Session | undefined): void {
     if (session === undefined) this.#loads.delete(id);
     else this.#loads.set(id, { stamp: session.stamp, atMs: Date.now() });

@@ -56,7 +56,8 @@ export function clusterLogouts(parts: Parts): SessionService["logoutAll"] {
  * Announces the cutoff to all nodes, and then lets them walk one after the other. The first ends
  * nearly everything, so the others send tombstones only for what it had evicted or missed. The
  * backing store follows when every node has saved what it held, and the disks come last. If a node has
- * heard of the cutoff too late, all that is repeated with a cutoff that lies further ahead.
+ * heard of the cutoff too late, one that lies further ahead is announced. That happens only before the
+ * walks, since it would end the logins that users have made meanwhile.
  */
 class ClusterLogout {
   readonly job: number;
@@ -103,10 +104,9 @@ class ClusterLogout {
     this.#names.set(driver.replica.boot, node);
     for (const leadMs of limits.logoutAllLeadsMs) {
       await this.#announce(leadMs);
-      const isLastTry = leadMs === limits.logoutAllLeadsMs.at(-1);
-      if (isLastTry || !this.#isAnyLate()) await this.#letAllWalk();
       if (!this.#isAnyLate()) break;
     }
+    await this.#letAllWalk();
     this.#missed = this.#findMissed();
     const { sessions, otherKeys, complete } = this.report();
     log.info("operator_logout_all", { sessions, otherKeys, complete });

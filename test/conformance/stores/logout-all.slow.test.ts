@@ -88,4 +88,9 @@ test("unstorage: a running request does not save its session back, and a new one
   await other.removeItem(key);
   await driver.setItem(key, "bob");
   assert.equal(await other.getItem(key), "bob", "an ordinary removal is not final");
+  await driver.getItem(key);
+  cutOff();
+  await driver.removeItem(key);
+  await driver.setItem(key, "eve");
+  assert.equal(await other.getItem(key), "eve", "a write after a removal is a new one");
 });

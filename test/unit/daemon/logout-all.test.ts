@@ -12,7 +12,7 @@ import {
   type LogoutReport,
 } from "../../../src/daemon/logout-all/cluster-logout.ts";
 import { limits } from "../../../src/daemon/logout-all/limits.ts";
-import { Participant } from "../../../src/daemon/logout-all/participant.ts";
+import { type Order, Participant } from "../../../src/daemon/logout-all/participant.ts";
 import { SessionDisk } from "../../../src/daemon/storage/session-disk.ts";
 import { Directory } from "../../../src/disk/directory.ts";
 import { LogoutRules } from "../../../src/local/redis/key-facts.ts";
@@ -128,6 +128,21 @@ test("a node that hears of every cutoff too late is unfinished", async (t) => {
   assert.deepEqual([complete, unfinished.length], [false, 1]);
 });
 
+test("a node that turns out late after the walk is unfinished, and nobody is logged out twice", async (t) => {
+  const { first, second, logOutAll } = site(t);
+  const { participant } = second;
+  const follow = participant.follow.bind(participant);
+  t.mock.method(participant, "follow", (order: Order) => {
+    if (order.walker === undefined) return follow(order);
+    first.service.create("since", [], lifetime);
+    return { ...follow(order), isLate: true };
+  });
+  const expect = t.mock.method(participant, "expect");
+  const { complete, unfinished } = await logOutAll();
+  assert.deepEqual([complete, unfinished.length, expect.mock.callCount()], [false, 1, 1]);
+  assert.notEqual(first.service.get("since"), undefined);
+});
+
 test("a node that answers as 0.11.0 does is told to walk, and is named", async (t) => {
   const { second, logOutAll } = site(t);
   const walkers: unknown[] = [];
@@ -186,9 +201,6 @@ const saves: readonly (readonly string[])[] = [
   ["APPEND KEY ada"],
   ["HSET KEY user ada", "EXPIRE KEY 600", "HSET KEY role admin"],
   ["MULTI", "DEL KEY", "HSET KEY user ada", "EXEC"],
-  ["SADD KEY admin"],
-  ["ZADD KEY 1 admin"],
-  ["RPUSH KEY admin"],
   ["SET temporary ada", "RENAME temporary KEY"],
   ["EVAL return(redis.call('set',KEYS[1],'{user:7}')) 1 KEY"],
 ];
@@ -215,7 +227,7 @@ test("a write to a counted session is dropped until a client has found it missin
   assert.equal(sides[1].server.parts.sessions.dropped.all[0]?.rule, "logout --all");
 });
 
-test("other writes go on: to other keys, to an index, of a new key, and after a slow request's time", async (t) => {
+test("other writes go on: to other keys, to an index or a counter, of a new key, and after a slow request's time", async (t) => {
   const { cluster, two, cutOff } = site(t);
   const writes = [
     ["SET", "cache:home", "page"],
@@ -223,6 +235,12 @@ test("other writes go on: to other keys, to an index, of a new key, and after a 
     ["SADD", `user_sessions:${uuid}`, "7"],
     ["SADD", `tokens:${uuid}`, uuid],
     ["RPUSH", `logins:${uuid}`, uuid],
+    ["HSET", `sessions:user:${uuid}`, uuid, "firefox"],
+    ["HSET", `refresh_tokens:${uuid}`, uuid, "firefox"],
+    ["HINCRBY", `usage:${uuid}`, "requests", "1"],
+    ["ZADD", `window:${uuid}`, "1", "1"],
+    ["RPUSH", `failures:${uuid}`, "1"],
+    ["SADD", `online:${uuid}`, "ada"],
     ["SET", `once:${uuid}`, "{}", "NX"],
     ["INCR", `tries:${uuid}`],
   ] as const;

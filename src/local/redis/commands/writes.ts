@@ -68,7 +68,7 @@ function takeLock(call: Call, slot: Slot, asked: StringRequest): Outcome {
 export function writeList(call: Call, slot: Slot, items: readonly Value[]): Refusal | undefined {
   const { client, keyspace, sessions } = call;
   const { key } = slot;
-  if (sessions.judge.dropsList(call, slot, items)) return undefined;
+  if (sessions.judge.dropsList(call, slot)) return undefined;
   if (items.length === 0) return void deleteKey(call, key);
   const refusal = keyspace.exists(slot) ? undefined : refusalOfKey(key);
   if (refusal !== undefined) return refusal;

@@ -1,7 +1,7 @@
 /**
  * Guesses which keys are sessions or their indexes if no library or rule covers them. A guess decides
- * what is evicted, how large a key may be and how long a deletion is remembered, but never whether a
- * write is dropped.
+ * what is evicted, how large a key may be and how long a deletion is remembered. It drops a write only
+ * on the operator's word; see ended-by-operator.ts.
  */
 
 import { returnedMark } from "../../../core/store/eviction/returning.ts";

@@ -5,7 +5,6 @@
 import type { Ending } from "../../../core/commands/commands.ts";
 import type { Discard } from "../../../core/commands/key-commands.ts";
 import { returnedMark } from "../../../core/store/eviction/returning.ts";
-import type { Value } from "../../../session/record.ts";
 import type {
   CollectionVerdict,
   CollectionWrite,
@@ -21,11 +20,10 @@ import {
   keepAliveMark,
   keyName,
   lockMark,
-  memberPrefix,
   type Slot,
   stringName,
 } from "../keyspace/record-layout.ts";
-import { emptyText, rawOf } from "../resp/stored-value.ts";
+import { emptyText } from "../resp/stored-value.ts";
 import { accessNamesOf } from "./access-times.ts";
 import type { EndedByOperator } from "./ended-by-operator.ts";
 import { randomIdAt } from "./key-patterns.ts";
@@ -53,6 +51,8 @@ export interface StringRequest extends StringWrite {
 interface Author extends Writer {
   /** Whether the command is one of a script. */
   readonly isScripted: boolean;
+  /** Only a command that can save a session, such as `SET` or `HSET`, has `isWholeSave`. */
+  readonly command: { readonly isWholeSave?: unknown };
 }
 
 const blank: StringVerdict = { marks: [], isBlank: true, isTakeover: false };
@@ -118,7 +118,7 @@ export class WriteJudge {
       const isLate = maybeSession
         ? this.#lateSaves.drops(author, slot, begins ? changes : undefined)
         : this.#lateSaves.dropsItems(author, slot);
-      if (isLate || (begins && this.#isOfEndedSession(write))) return "dropped";
+      if (isLate || (begins && this.#isOfEndedSession(author, write))) return "dropped";
     }
     const marks: Change[] = [];
     if (!begins) {
@@ -144,9 +144,8 @@ export class WriteJudge {
     client.readSet.wroteItems(write.slot.key, lifeTime);
   }
 
-  dropsList(writer: Writer, slot: Slot, items: readonly Value[]): boolean {
-    if (this.#lateSaves.dropsItems(writer, slot)) return true;
-    return isTombstone(slot.held) && this.#dropsItemsOfEnded(slot, items.map(rawOf));
+  dropsList(writer: Writer, slot: Slot): boolean {
+    return this.#lateSaves.dropsItems(writer, slot);
   }
 
   /** An app may save a session under a temporary key, and then rename that. */
@@ -190,21 +189,14 @@ export class WriteJudge {
       keyspace.mark(heir.held, [returnedMark]);
   }
 
-  #isOfEndedSession({ slot, kind, changes }: CollectionWrite): boolean {
-    if (!isTombstone(slot.held)) return false;
-    if (kind === "hash") return !isIndexName(slot.key, false) && this.#ended.drops(slot);
-    const members = changes.flatMap(({ name }) =>
-      name.startsWith(memberPrefix) ? name.slice(memberPrefix.length) : [],
-    );
-    return this.#dropsItemsOfEnded(slot, members);
-  }
-
   /**
-   * A new login adds its id to its user's index without reading that first. If the id were dropped, the
-   * app could not end that login later.
+   * Only a string or a hash can be a session. A new login adds its id to its user's index without reading
+   * that first. If the id were dropped, the app could not end that login later.
    */
-  #dropsItemsOfEnded(slot: Slot, items: readonly string[]): boolean {
-    const isIndex = isIndexName(slot.key, true) || items.some((item) => randomIdAt(item) >= 0);
+  #isOfEndedSession({ command }: Author, { slot, changes }: CollectionWrite): boolean {
+    if (command.isWholeSave === undefined || !isTombstone(slot.held)) return false;
+    const isIndex =
+      isIndexName(slot.key, false) || changes.every(({ name }) => randomIdAt(name) >= 0);
     return !isIndex && this.#ended.drops(slot);
   }
 
