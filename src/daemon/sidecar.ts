@@ -273,10 +273,7 @@ function eventHandler(
   return (event: CoreEvent): void => {
     teller.writers.onEvent(event);
     if (event.event === "ready") link?.judgeOldContent();
-    if (event.event === "peer_up" || event.event === "peer_restarted") {
-      memory.met();
-      disk?.noteHistory();
-    }
+    if (event.event === "peer_up" || event.event === "peer_restarted") memory.met();
     if (event.event === "time_followed" && event.records > 0) disk?.renew();
     disk?.noteMembers();
     void memory.save();

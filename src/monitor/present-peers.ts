@@ -1,12 +1,12 @@
 import type { PeerStats, Stats } from "../daemon/stats/stats.ts";
 
-/** Returns the peers, those that are not up first, without earlier boots of nodes that are up. */
+/** Returns the peers, those that are not up first, without earlier boots at the address of one that is up. */
 export function presentPeers(stats: Stats): readonly PeerStats[] {
   const { peers } = stats;
-  const there = new Set(peers.filter(isUp).map(({ node }) => node));
+  const there = new Set(peers.filter(isUp).map(({ address }) => address));
   const rank = (peer: PeerStats) => `${isUp(peer) ? 1 : 0}${peer.node}`;
   return peers
-    .filter((peer) => isUp(peer) || !there.has(peer.node))
+    .filter((peer) => isUp(peer) || !there.has(peer.address))
     .sort((left, right) => (rank(left) < rank(right) ? -1 : 1));
 }
 

@@ -501,11 +501,17 @@ export const endKinds = ["dropped", "unaged", "endless"] as const;
 /** The cluster time of the latest end of each kind, or 0; see `Horizon`. */
 export type EndTimes = Readonly<Record<(typeof endKinds)[number], number>>;
 
+/** A boot that was ready, by its tag, and the last cluster time at which its disk recorded it. */
+export interface Run {
+  readonly tag: number;
+  readonly atMs: number;
+}
+
 /** An excerpt of a node's history. The first contact is the node itself. */
 export interface Past {
   readonly contacts: readonly Contact[];
-  /** The layout has this field, but no node reads it, nor `isCache`, `nodes` and `eldest` below. */
-  readonly uses: readonly { readonly atMs: number; readonly changes: number }[];
+  /** The earlier runs on the node's disk, latest first. */
+  readonly formerRuns: readonly Run[];
   /** It is missing in a file of 0.6.0, and until the node has opened its disk. */
   readonly storage?: {
     readonly ends: EndTimes;
@@ -522,6 +528,7 @@ export interface HistoryFrame extends Past {
   readonly isAsking: boolean;
   /** The length of the sender's own pause in the last `cautionMs`, or 0. */
   readonly pausedMs: number;
+  /** The layout has the next three fields, but no node reads them. */
   readonly isCache: boolean;
   readonly nodes: number;
   readonly eldest: BootId;

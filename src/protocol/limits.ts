@@ -110,7 +110,7 @@ export const limits = {
 
   // Histories; see `Histories`. These fit the smallest datagram.
   historyContactsMax: 32,
-  historyUsesMax: 8,
+  historyRunsMax: 8,
 
   // Writes that wait for confirmations of peers.
   /** The longest time that a client may wait for them, and the default. */

@@ -26,17 +26,17 @@ export function readHistory(reader: ByteReader): HistoryFrame {
 }
 
 /** Writes the part that a node also keeps on disk. */
-export function writePast(writer: ByteWriter, { contacts, uses, storage }: Past): void {
+export function writePast(writer: ByteWriter, { contacts, formerRuns, storage }: Past): void {
   writer.u8(contacts.length);
   for (const { tag, atMs, isLost } of contacts) {
     writer.u32(tag);
     writer.u48(atMs);
     writer.u8(Number(isLost));
   }
-  writer.u8(uses.length);
-  for (const { atMs, changes } of uses) {
+  writer.u8(formerRuns.length);
+  for (const { atMs, tag } of formerRuns) {
     writer.u48(atMs);
-    writer.u32(changes);
+    writer.u32(tag);
   }
   if (storage === undefined) return;
   for (const kind of endKinds) writer.u48(storage.ends[kind]);
@@ -46,9 +46,9 @@ export function writePast(writer: ByteWriter, { contacts, uses, storage }: Past)
 
 export function readPast(reader: ByteReader, hasStorage: () => boolean): Past {
   const readContact = () => ({ tag: reader.u32(), atMs: reader.u48(), isLost: reader.flag() });
-  const readUse = () => ({ atMs: reader.u48(), changes: reader.u32() });
+  const readRun = () => ({ atMs: reader.u48(), tag: reader.u32() });
   const contacts = reader.list(1, limits.historyContactsMax, readContact);
-  const past = { contacts, uses: reader.list(0, limits.historyUsesMax, readUse) };
+  const past = { contacts, formerRuns: reader.list(0, limits.historyRunsMax, readRun) };
   if (!hasStorage()) return past;
   const ends = { dropped: reader.u48(), unaged: reader.u48(), endless: reader.u48() };
   return { ...past, storage: { ends, writtenMs: reader.u48(), hasDroppedAged: reader.flag() } };

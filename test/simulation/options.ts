@@ -5,6 +5,7 @@
 
 import type { Prng } from "../../src/base/prng.ts";
 import { limits } from "../../src/protocol/limits.ts";
+import { type Naming, namings } from "../support/replica/naming.ts";
 import { drawReachedLimits } from "./reached-limits.ts";
 import { between, integer, oneOf, prngFor, scaled } from "./world/chance.ts";
 import { settlesMsOf } from "./world/impair.ts";
@@ -235,6 +236,7 @@ export interface SimulationOptions {
   readonly apps: AppOptions | null;
   /** Longer than any node is cut off, as an operator has to see to. */
   readonly tombstoneRetentionMs: number;
+  readonly names: Naming;
   readonly splitsInThree?: boolean;
   /** Power cuts of all hosts. */
   readonly outage?: Recurring | null;
@@ -474,6 +476,7 @@ export function calmOptions(
     apps: { ...idle, nodesMin, slow: null, rollEveryMs: null, impairment: null },
     seal: null,
     limits: {},
+    names: "distinct",
   };
 }
 
@@ -501,6 +504,7 @@ function drawCluster(seed: number, wishes: Wishes): SimulationOptions {
     workload: drawWorkload(seed, many, calm),
     apps: null,
     tombstoneRetentionMs: many ? retentionMsDefault : drawRetention(seed, chaosMs),
+    names: oneOf(prngFor(seed, "names"), namings),
     splitsInThree: prngFor(seed, "three sides").chance(0.3),
     outage: maybe(seed, "outage", wishes.disks && !calm ? 0.3 : 0, (own) => ({
       everyMs: chaosMs / 2,

@@ -4,7 +4,7 @@ import type { Address, CoreEvent } from "../../src/core/outbox.ts";
 import type { BootId } from "../../src/protocol/frames.ts";
 import { limits, useLimits } from "../support/limits.ts";
 import { EventQueue } from "../support/replica/event-queue.ts";
-import { checkBounds, checkClock, NameWatch } from "./judges/bounds.ts";
+import { checkAddresses, checkBounds, checkClock } from "./judges/bounds.ts";
 import { InReach } from "./judges/in-reach.ts";
 import { Issued } from "./judges/issued.ts";
 import { JoinWatch } from "./judges/join-watch.ts";
@@ -99,7 +99,6 @@ export class Simulation implements World {
   readonly #joins: JoinWatch;
   readonly #leaves: LeaveWatch;
   readonly #members = new MembershipWatch();
-  readonly #names: NameWatch[] = [];
   readonly #dead = new Set<BootId>();
   /** Of the last datagram of each boot: with the boot's sub-key, the nonce. */
   readonly #counters = new Map<BootId, number>();
@@ -127,7 +126,6 @@ export class Simulation implements World {
         : new Host(this, options.cores, prngFor(options.seed, "host"));
     for (let index = 0; index < options.nodes; index++) {
       this.nodes.push(new SimNode(this, index));
-      this.#names.push(new NameWatch());
     }
     const { backing, seed, nodes } = options;
     this.backing = backing === null ? undefined : new SimBacking(this, backing, seed, nodes);
@@ -223,8 +221,8 @@ export class Simulation implements World {
   afterTurn(node: SimNode): void {
     checkBounds(node);
     checkClock(node, node.now.wallMs);
-    // Foreign bytes can put any name into the table.
-    if (this.options.profile !== "unsealed") this.#names[node.index]?.check(node);
+    // Foreign bytes can put any boot into the table.
+    if (this.options.profile !== "unsealed") checkAddresses(node);
     this.ledger.checkMoves(node);
     this.#backedApps?.afterTurn(node);
     const { life } = node;

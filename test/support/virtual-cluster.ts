@@ -17,6 +17,7 @@ import { clusterIdentity } from "../../src/wire/keyring.ts";
 import { datagramBytesMaxOf } from "./replica/datagram-limit.ts";
 import { EventQueue } from "./replica/event-queue.ts";
 import type { MemoryBacking } from "./replica/memory-backing.ts";
+import { type Naming, nodeName } from "./replica/naming.ts";
 import { type Machine, NodeDriver } from "./replica/node-driver.ts";
 
 export interface NetworkFaults {
@@ -33,6 +34,8 @@ export interface ClusterOptions {
   readonly seed: number;
   readonly nodes: number;
   readonly faults?: Partial<NetworkFaults>;
+  /** Default: distinct. */
+  readonly names?: Naming;
   readonly replica?: Partial<ReplicaOptions>;
   /** What is different on each node, by its index. */
   readonly each?: readonly Partial<ReplicaOptions>[];
@@ -85,7 +88,7 @@ export class VirtualCluster {
     for (let index = 0; index < options.nodes; index++) this.add();
   }
 
-  /** Adds a host with a new name and address, on which nothing runs yet. */
+  /** Adds a host with a new address, on which nothing runs yet. */
   add(): VirtualNode {
     const node = new VirtualNode(this, this.nodes.length);
     this.nodes.push(node);
@@ -212,7 +215,7 @@ export class VirtualNode implements Outbox {
   /** Its interface gets another address. */
   move(): void {
     this.#moves += 1;
-    this.replica.membership.greeter.hurry(this.now.monotonicMs);
+    this.#driver?.replica.membership.greeter.hurry(this.now.monotonicMs);
     this.wake();
   }
 
@@ -276,13 +279,13 @@ export class VirtualNode implements Outbox {
   start(): void {
     this.kill();
     this.#starts += 1;
-    const { seed, replica, each, backing } = this.#cluster.options;
+    const { seed, replica, each, backing, names = "distinct" } = this.#cluster.options;
     const boot = this.#bootId();
     const identity = clusterIdentity("virtual");
     const started = new Replica(
       {
         boot,
-        name: `node-${this.index}`,
+        name: nodeName(names, this.index, this.#starts),
         hashKey: identity.hashKey,
         bytesMax: 1 << 28,
         countMax: 1_000_000,

@@ -27,13 +27,11 @@ interface Disk {
 export class DiskCheck {
   readonly #parts: Parts;
   #disk: Disk | undefined;
+  /** Whether an old disk is held back until the search for members is over. */
+  awaitsMembers = false;
 
   constructor(parts: Parts) {
     this.#parts = parts;
-  }
-
-  get isWaiting(): boolean {
-    return this.#disk !== undefined;
   }
 
   /** Judges files at once, by what this node knows: an export, or files that turn up late. */
@@ -61,7 +59,8 @@ export class DiskCheck {
     const up = [...peers.up()];
     const ready = up.filter((peer) => peer.phase === "ready" && hasTold(peer));
     const ageMs = Math.max(wallMs, ...ready.map(({ clock }) => clock.toldMs)) - disk.wallMs;
-    if ((ageMs >= retentionMs && awaitsMembers) || (ready.length === 0 && !hasListened)) return;
+    this.awaitsMembers = ageMs >= retentionMs && awaitsMembers;
+    if (this.awaitsMembers || (ready.length === 0 && !hasListened)) return;
     const known = [horizon.times, ...up.map((peer) => toldBy(peer).storage?.ends ?? noEnds)];
     // Missing members and a backing store cannot be asked. They may have gone on as this disk did.
     const isLeftBehind = up.length === 0 && Boolean(evidence.doubts()?.survivors.length);

@@ -22,7 +22,7 @@ import type { Puller } from "../reconcile/puller.ts";
 import { roundsOf } from "../reconcile/rounds.ts";
 import type { Store } from "../store/store.ts";
 import { syncEventsOf } from "../stream/peer-stream.ts";
-import type { Histories } from "../time/histories.ts";
+import { type Histories, toldBy } from "../time/histories.ts";
 import type { DiskCheck } from "./disk-check.ts";
 import { limits } from "./limits.ts";
 import { joinRangeCount, RangeQueue } from "./range-queue.ts";
@@ -64,14 +64,17 @@ export class Join {
    * one of them.
    */
   #enrolledMs = Number.POSITIVE_INFINITY;
-  /** The ready peers with records that this join has seen. */
-  readonly #donors = new Set<Peer>();
+  /** The ready peers with records that this join has seen, each with the time since which it has. */
+  readonly #donors = new Map<Peer, number>();
   #shortfall: Shortfall | undefined;
   #phase: Phase = "joining";
   #startedMs = 0;
   #startedWallMs = 0;
-  /** Since when this node has been free to adopt another time. */
-  #mayStepMs = 0;
+  /**
+   * When this node last waited for a member or a disk. It adopted no other time until then, and what
+   * joining peers have said until then may have left out their disks.
+   */
+  #waitedMs = 0;
   /** When the join last made progress: when it started, or when a transfer completed. */
   #advancedMs = 0;
   /** When this node was last reading its disk. It asks its peers for no ranges meanwhile. */
@@ -126,7 +129,7 @@ export class Join {
   get isSearching(): boolean {
     if (this.#phase !== "joining") return false;
     const { restoration, diskCheck, evidence } = this.#parts;
-    return (restoration.isOpen && !diskCheck.isWaiting) || evidence.doubts() !== undefined;
+    return (restoration.isOpen && !diskCheck.awaitsMembers) || evidence.doubts() !== undefined;
   }
 
   /** Whether members may yet appear, or have yet to tell of their disks. */
@@ -205,10 +208,10 @@ export class Join {
     if (this.#phase !== "joining") return;
     const awaitsMembers = this.awaitsMembers(nowMs);
     diskCheck.tick(nowMs >= this.#aloneMs(), awaitsMembers, now);
-    if (awaitsMembers || this.#parts.restoration.isOpen) this.#mayStepMs = nowMs;
+    if (awaitsMembers || this.#parts.restoration.isOpen) this.#waitedMs = nowMs;
     const donors = fullDonors(peers);
     const partial = donors.length === 0 ? partialDonors(peers) : [];
-    for (const donor of donors) this.#donors.add(donor);
+    for (const donor of donors) this.#donors.getOrInsert(donor, nowMs);
     const introducedMs = this.#parts.evidence.introducedMs();
     if (!this.#mayPull && donors.length + partial.length > 0 && nowMs >= introducedMs) {
       this.#enrolledMs = nowMs;
@@ -220,7 +223,7 @@ export class Join {
     if (isReading) this.#readingMs = nowMs;
     else if (!this.#compares(peers, nowMs)) this.#pullFrom(donors, partial, nowMs);
     const unreachable = unverifiedDonors(peers, this.#startedWallMs, nowMs);
-    const apart = donorsWithOtherTime(peers, Math.max(this.#startedMs, this.#mayStepMs), nowMs);
+    const apart = donorsWithOtherTime(peers, Math.max(this.#startedMs, this.#waitedMs), nowMs);
     const sources = [...donors, ...partial.filter((peer) => !this.#isExhausted(peer))];
     // The throttle may have dropped datagrams of peers that have sessions.
     const throttledUntilMs = Math.min(
@@ -232,8 +235,12 @@ export class Join {
       throttledUntilMs,
       this.#parts.evidence.searchedMs(),
     );
+    const hasUntoldDisk = (peer: Peer) =>
+      isJoining(peer) && peer.heartbeatMs <= this.#waitedMs && toldBy(peer).storage?.writtenMs;
     const mayHaveSources =
-      nowMs < soonestMs || sources.length + unreachable.length + apart.length > 0;
+      nowMs < soonestMs ||
+      [...peers.up()].some(hasUntoldDisk) ||
+      sources.length + unreachable.length + apart.length > 0;
     const reason = this.#verdict(donors, partial, mayHaveSources);
     const isEarly = nowMs < Math.max(this.#notBeforeMs, introducedMs);
     if (reason !== undefined && !isEarly && !isReading) {
@@ -343,8 +350,10 @@ export class Join {
     return this.#isComparing ? this.#isEqual(peer) : this.#queueOf(peer).isDone;
   }
 
+  /** Two disks may be equally old. So a match with a donor counts only since that donor is ready. */
   #isEqual(peer: Peer): boolean {
-    return this.#hasMatched(peer) && roundsOf(peer).equalMs > this.#enrolledMs;
+    const sinceMs = Math.max(this.#enrolledMs, this.#donors.get(peer) ?? this.#waitedMs);
+    return this.#hasMatched(peer) && roundsOf(peer).equalMs > sinceMs;
   }
 
   /** Whether the digests were equal at any time since the disk was read. */
@@ -413,7 +422,7 @@ export class Join {
    * is in sync with another donor may have a little less, since sessions have expired meanwhile.
    */
   #findShortfall(reason: ReadyReason, nowMs: number): Shortfall | undefined {
-    const gone = [...this.#donors].filter(
+    const gone = [...this.#donors.keys()].filter(
       (donor) => donor.state !== "up" && !this.#hasMatched(donor),
     );
     const [fullest] = gone.sort((left, right) => right.count - left.count);

@@ -1,4 +1,5 @@
 import type { Peer } from "../membership/peer.ts";
+import type { Survivor } from "../membership/survivors.ts";
 import type { Uses } from "../membership/uses.ts";
 import { mayKnowLess } from "../peer-view.ts";
 import type { Store } from "../store/store.ts";
@@ -17,13 +18,12 @@ interface Parts extends Uses<"peers"> {
  * 3. Asked for a session that is further on in the disk, the new node says that there is none.
  * 4. The app stores an empty session under that id, which replaces the user's.
  *
- * So the disk records the peers that are in sync with this node, its successors. A name is not
- * enough, since a member that has restarted may have lost everything. The boot has to be one that
- * the last run has seen ready.
+ * So the disk records the peers that are in sync with this node, its successors. Only the same
+ * boot counts, since a member that has restarted may have lost everything.
  */
 export class Successors {
   readonly #parts: Parts;
-  #names: ReadonlySet<string> = new Set();
+  #recalled: readonly Survivor[] = [];
   #tags: ReadonlySet<number> = new Set();
 
   constructor(parts: Parts) {
@@ -31,21 +31,24 @@ export class Successors {
   }
 
   /** Restores the previous run's `toRecall`, and the contacts of its history. */
-  recall(names: readonly string[], contacts: readonly { readonly tag: number }[]): void {
-    this.#names = new Set(names);
+  recall(successors: readonly Survivor[], contacts: readonly { readonly tag: number }[]): void {
+    this.#recalled = successors;
     this.#tags = new Set(contacts.map(({ tag }) => tag));
   }
 
-  /** The names of the successors. Until the join ends, those of the previous run remain. */
-  toRecall(): string[] {
-    if (!this.#parts.hasJoined()) return [...this.#names];
+  /** The successors. Until the join ends, those of the previous run remain. */
+  toRecall(): readonly Survivor[] {
+    if (!this.#parts.hasJoined()) return this.#recalled;
     const successors = [...this.#parts.peers.up()].filter((peer) => this.#isInSync(peer));
-    return successors.map(({ name }) => name).sort();
+    return successors.map(({ who }) => who);
   }
 
   /** Whether the peer's answer about a session covers all that this node has yet to read. */
-  coversDisk({ name, tag }: Peer): boolean {
-    return !this.#parts.restoration.isOpen || (this.#names.has(name) && this.#tags.has(tag));
+  coversDisk(peer: Peer): boolean {
+    // A disk of release 0.11.0 has the name of a successor, and its boot among the contacts.
+    const isPeer = ({ boot, name }: Survivor) =>
+      boot === undefined ? name === peer.name && this.#tags.has(peer.tag) : boot === peer.boot;
+    return !this.#parts.restoration.isOpen || this.#recalled.some(isPeer);
   }
 
   #isInSync(peer: Peer): boolean {

@@ -20,7 +20,7 @@ interface Rumour {
   readonly lastMs: number;
 }
 
-interface Parts extends Uses<"boot" | "name" | "peers" | "counters"> {
+interface Parts extends Uses<"boot" | "peers" | "counters"> {
   readonly greeter: Greeter;
   readonly failureDetector: FailureDetector;
 }
@@ -31,7 +31,7 @@ interface Parts extends Uses<"boot" | "name" | "peers" | "counters"> {
  * prove that it is alive, like any other peer.
  *
  * A dead member and one behind a partition are equally silent. So a member that fell silent without
- * leaving counts as unreachable until it returns, another node takes its name or address, the
+ * leaving counts as unreachable until it returns, another node takes its address, the
  * configured names no longer resolve to its address, or the peer table forgets it.
  */
 export class Discovery {
@@ -130,7 +130,7 @@ export class Discovery {
       !member.isReachable || lastMs >= firstMs + protocolLimits.downAfterMs ? [member] : [],
     );
     const met = this.#members().filter(({ isReachable }) => !isReachable);
-    return [...new Map([...met, ...rumoured].map((member) => [member.name, member])).values()];
+    return [...new Map([...met, ...rumoured].map((member) => [member.address, member])).values()];
   }
 
   /**
@@ -141,7 +141,7 @@ export class Discovery {
     const up = [...this.#parts.peers.up()];
     // For a moment, peers still list the crashed boot of a member that is back.
     const isBack = (member: Member) =>
-      up.some((peer) => peer.boot > member.boot && isInPlaceOf(peer, member));
+      up.some((peer) => peer.boot > member.boot && peer.address === member.address);
     const unmet = this.unmet().flatMap(({ member }) => (isBack(member) ? [] : [member]));
     return [...this.unreachable(), ...unmet];
   }
@@ -206,7 +206,11 @@ export class Discovery {
       !met.some((peer) => peer.address === entry && !peer.replaced);
     const open = [...listed.keys()].filter(isOpen);
     const remapped = met.filter((peer) => !listed.has(peer.address));
-    return new Set(remapped.map(({ name }) => name)).size >= open.length ? open : [];
+    const up = remapped.filter(({ state }) => state === "up");
+    // A node that restarts may get yet another port. Its former boot then stands for nothing.
+    const standing = up.length >= open.length ? up : remapped;
+    const isStanding = standing.some((peer) => peer.address === address);
+    return isStanding && standing.length >= open.length ? open : [];
   }
 
   /** The members that peers reach and this node does not, each with when it first heard of it. */
@@ -242,9 +246,9 @@ export class Discovery {
   }
 
   #isStranger(member: Member): boolean {
-    const { boot, name, isReachable } = member;
-    if (boot === this.#parts.boot || name === this.#parts.name) return false;
-    const replaces = (other: Peer) => isInPlaceOf(other, member);
+    const { boot, address, isReachable } = member;
+    if (boot === this.#parts.boot) return false;
+    const replaces = (other: Peer) => other.address === address;
     if (!isReachable && [...this.#parts.peers.up()].some(replaces)) return false;
     const peer = this.#parts.peers.get(boot);
     if (peer === undefined) return true;
@@ -256,10 +260,6 @@ export class Discovery {
     const rumoured = this.unmet().map(({ member }) => member.address);
     this.#parts.greeter.setSeeds(this.seeds.listed.keys(), nowMs, rumoured);
   }
-}
-
-function isInPlaceOf(peer: Peer, { name, address }: Member): boolean {
-  return peer.name === name || peer.address === address;
 }
 
 /** A dead member is listed for up to an hour, which must not cost an idle cluster much. */

@@ -4,6 +4,7 @@ import type { Discovery } from "./discovery.ts";
 import { limits } from "./limits.ts";
 import type { Peer } from "./peer.ts";
 import type { PeerTable } from "./peer-table.ts";
+import { missingOf, type Survivor, survivorOf } from "./survivors.ts";
 
 export interface EvidenceOptions {
   /** How long a node waits at most for members that may exist. */
@@ -18,7 +19,7 @@ export interface Doubts {
   readonly names: readonly string[];
   /** Addresses from the configuration or from peers, at which nobody has answered. */
   readonly addresses: readonly Address[];
-  /** Members that still ran when this node stopped, so that its disk may be out of date. */
+  /** The names of members that still ran when this node stopped, so that its disk may be out of date. */
   readonly survivors: readonly string[];
 }
 
@@ -47,7 +48,8 @@ export class Evidence {
   readonly #discovery: Discovery;
   readonly #discoveryMs: number;
   readonly #nodesMin: number;
-  readonly #survivors = new Set<string>();
+  #survivors: readonly Survivor[] = [];
+  #lastRunEndMs = 0;
   #resumesAlone = false;
   #hasConcluded = false;
   #startedMs = 0;
@@ -68,9 +70,16 @@ export class Evidence {
     this.#startedMs = nowMs;
   }
 
-  /** Restores the result of `membersToRecall` from this node's previous run. */
-  recall(names: readonly string[]): void {
-    if (this.#state === "searching") for (const name of names) this.#survivors.add(name);
+  /** Restores the result of `membersToRecall` from this node's previous run, which ended at `endMs`. */
+  recall(survivors: readonly Survivor[], endMs: number): void {
+    if (this.#state !== "searching") return;
+    this.#survivors = survivors;
+    this.#lastRunEndMs = endMs;
+  }
+
+  /** Whether members outlived this node's last run, and it has not caught up with them yet. */
+  get isOutlived(): boolean {
+    return !this.#hasConcluded && this.#survivors.length > 0;
   }
 
   /**
@@ -100,12 +109,16 @@ export class Evidence {
   }
 
   /** The members that would outlive this node if it stopped now. Those that are down are omitted. */
-  membersToRecall(): string[] {
-    const present = [...this.#peers.up()].flatMap(({ name, phase }) =>
-      phase === "leaving" ? [] : [name],
-    );
-    const awaited = this.#state === "searching" ? this.#survivors : [];
-    return [...new Set([...present, ...awaited])].sort();
+  membersToRecall(): Survivor[] {
+    const present = [...this.#peers.up()].filter(({ phase }) => phase !== "leaving");
+    return [
+      ...present.map(survivorOf),
+      ...(this.#state === "searching" ? this.#missing(present) : []),
+    ];
+  }
+
+  #missing(present: Iterable<Peer> = this.#peers.up()): Survivor[] {
+    return missingOf(this.#survivors, present, this.#lastRunEndMs);
   }
 
   tick(nowMs: number): void {
@@ -147,11 +160,10 @@ export class Evidence {
   doubts(): Doubts | undefined {
     if (this.#state === "found") return undefined;
     const discovery = this.#discovery;
-    const up = new Set([...this.#peers.up()].map(({ name }) => name));
     const names = discovery.seeds.unresolved;
     const unmet = discovery.unmet().map(({ member }) => member.address);
     const addresses = [...new Set([...discovery.unanswered(), ...unmet, ...this.#lost()])];
-    const survivors = [...this.#survivors].filter((name) => !up.has(name));
+    const survivors = this.#missing().map(({ name }) => name);
     const isDoubtful = names.length + addresses.length + survivors.length > 0;
     return isDoubtful ? { names, addresses, survivors } : undefined;
   }

@@ -97,7 +97,9 @@ export class MemberGossip {
     const calmMs =
       limits.membersEveryMs *
       (1 + 2 * this.#parts.prng.fraction() * [...this.#parts.peers.up()].length);
-    request.dueMs = nowMs + (isSearching ? limits.membersAgainMs : calmMs);
+    // Most searches end within moments, and a joining node waits to hear that.
+    const soonMs = limits.membersRetryMs + (nowMs - peer.upSinceMs) / 4;
+    request.dueMs = nowMs + (isSearching ? Math.min(soonMs, limits.membersAgainMs) : calmMs);
     request.after = listStart;
     request.isAnswered = true;
     return true;

@@ -31,10 +31,9 @@ export interface PeerObserver {
  * sent its name and answered a ping with a fresh nonce: late or replayed datagrams of a dead boot
  * prove nothing. The same proof brings back a peer that was down or had left.
  *
- * A new boot id under a known name means a restart: the former boot is suspected at once and soon
- * forgotten. The ping decides which boot is current, not the times in the boot ids. If the former
- * boot proves to be alive after all, two nodes share a name. Both stay, since the data of both is
- * valid, and the operator is warned.
+ * One address has one socket, so a new boot that answers at a known address replaces the former boot,
+ * which is down at once and soon forgotten. The ping decides which boot is current, not the times in
+ * the boot ids. A name proves nothing, and nor does a disk, since clones have copies of both.
  */
 export class PeerTable {
   readonly observer: PeerObserver;
@@ -257,7 +256,8 @@ export class PeerTable {
   }
 
   #admit(peer: PeerEntry, nowMs: number): void {
-    const restarted = this.#settleName(peer);
+    if (peer.name === this.#self.name) this.#counters.membership.namesTaken += 1;
+    const restarted = this.#takeAddress(peer);
     peer.state = "up";
     peer.address = peer.source;
     peer.wasUp = true;
@@ -273,22 +273,12 @@ export class PeerTable {
     this.#outbox.notify({ event: restarted ? "peer_restarted" : "peer_up", peer: peer.who });
   }
 
-  /** Replaces other boots with the peer's name or address. Returns whether it is a restart. */
-  #settleName(peer: PeerEntry): boolean {
-    if (peer.name === this.#self.name) this.#counters.membership.namesTaken += 1;
+  /** Replaces the other boots at the peer's address. Returns whether the log calls that a restart. */
+  #takeAddress(peer: PeerEntry): boolean {
     let restarted = false;
     for (const other of this.#peers.values()) {
-      if (other === peer) continue;
-      if (other.name !== peer.name) {
-        if (other.address === peer.source) this.#displace(other);
-        continue;
-      }
-      // A boot that was up before and proves itself again has not been replaced: both live.
-      if (peer.wasUp && other.state === "up") {
-        this.#counters.membership.namesTaken += 1;
-        continue;
-      }
-      restarted = true;
+      if (other === peer || other.address !== peer.source) continue;
+      restarted ||= other.name === peer.name;
       if (!other.replaced && other.phase !== "leaving") this.observer.peerRestarted(peer, other);
       other.replaced = true;
       // A boot that has left has handed over its writes. Reads would look for those of one that is down.
@@ -296,13 +286,6 @@ export class PeerTable {
     }
     peer.replaced = false;
     return restarted;
-  }
-
-  /** Another node answers at this peer's address, so its host is gone. */
-  #displace(peer: PeerEntry): void {
-    if (peer.state === "up") this.markDown(peer);
-    peer.replaced = true;
-    this.#schedule(peer);
   }
 
   /** Requires the peer to be verified again, and invalidates earlier pings. */

@@ -1,6 +1,6 @@
 import { hostOf } from "../../base/host-of.ts";
 import type { Prng } from "../../base/prng.ts";
-import type { BootId, Phase } from "../../protocol/frames.ts";
+import type { BootId, Phase, Run } from "../../protocol/frames.ts";
 import type { Hash64 } from "../../session/fingerprint.ts";
 import { tagOf } from "../../session/stamp.ts";
 import type { Address, PeerName } from "../outbox.ts";
@@ -62,7 +62,7 @@ export class PeerEntry {
   unansweredSinceMs = Number.POSITIVE_INFINITY;
   wasUp = false;
   upSinceMs = 0;
-  /** Whether a newer boot has taken the peer's name, or another node its address. */
+  /** Whether another boot has taken the peer's address. */
   replaced = false;
   /** Whether the peer is leaving but verified: it is not up, yet its frames are accepted. */
   lingers = false;
@@ -87,6 +87,8 @@ export class PeerEntry {
   listRequest = new ListRequest(0);
   /** Undefined until the peer has announced its features. */
   features: number | undefined;
+  /** The earlier runs on the peer's disk, latest first. Undefined until the peer has told them. */
+  formerRuns: readonly Run[] | undefined;
   /** The peer's address, if a configured name has resolved to it; see `Discovery.isRetired`. */
   listedAddress: Address | undefined;
   /** Whether the peer shares this node's backing store. Both are then caches, and may differ. */
@@ -116,6 +118,10 @@ export class PeerEntry {
 
   announceFeatures(features: number): void {
     this.features = features;
+  }
+
+  announceFormerRuns(runs: readonly Run[]): void {
+    this.formerRuns = runs;
   }
 
   announceBacking(isBacked: boolean, isSound: boolean): void {

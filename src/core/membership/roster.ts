@@ -116,8 +116,7 @@ export class Roster {
       entry.member = { name, address, goneMs: goneMs ?? this.#wallMs, isLeftRunning: isMissed };
       if (entry.greetMs === notGreeted) entry.greetMs = this.#nowMs + limits.rosterReviewMs;
       const isOld = Math.abs(this.#wallMs - (goneMs ?? this.#wallMs)) >= keptMs;
-      const hasMoved = up.some((peer) => peer.name === name);
-      if (isOld || hasMoved || seeds.listed.has(address)) this.#entries.delete(address);
+      if (isOld || seeds.listed.has(address)) this.#entries.delete(address);
       else away.push(entry.member);
     }
     away.sort((left, right) => (right.goneMs ?? 0) - (left.goneMs ?? 0));

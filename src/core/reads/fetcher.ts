@@ -50,7 +50,7 @@ interface Fetch {
   readonly without: Set<Peer>;
   /** When each peer was first asked. */
   readonly askedMs: Map<Peer, number>;
-  /** Whether a successor has answered, so that the unread rest of the disk can add nothing. */
+  /** Whether a peer has answered that has all that this disk and newer ones could add. */
   isCovered: boolean;
 }
 
@@ -66,6 +66,7 @@ interface Fetch {
  * all its writes. If a stub or a partial record is here, the session did exist, so it counts as
  * gone only if all peers say so. The number of fetches is limited, and negative answers are cached
  * briefly. While this node reads its disk, only the answer of one of its `Successors` ends a fetch.
+ * If members have outlived that disk, no joining peer's answer does: its disk may be as old.
  */
 export class Fetcher {
   readonly #parts: Parts;
@@ -168,14 +169,16 @@ export class Fetcher {
     }
   }
 
-  /** Notes that the peer has answered "found" or "absent". Returns whether the disk can add nothing. */
+  /** Notes that the peer has answered "found" or "absent". Returns whether no disk can add anything. */
   #covers(peer: Peer, fetch: Fetch): boolean {
-    fetch.isCovered ||= this.#parts.successors.coversDisk(peer);
+    const { successors, evidence } = this.#parts;
+    const mayBeOutdated = evidence.isOutlived && peer.phase === "joining";
+    fetch.isCovered ||= successors.coversDisk(peer) && !mayBeOutdated;
     return this.#isCovered(fetch);
   }
 
   #isCovered(fetch: Fetch): boolean {
-    return fetch.isCovered || !this.#parts.restoration.isOpen;
+    return fetch.isCovered || !(this.#parts.restoration.isOpen || this.#parts.evidence.isOutlived);
   }
 
   /**

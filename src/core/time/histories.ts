@@ -1,7 +1,7 @@
 import { backOffMs } from "../../base/back-off.ts";
 import type { Now } from "../../base/now.ts";
 import { announcement } from "../../protocol/features.ts";
-import { type HistoryFrame, type Past, Tag } from "../../protocol/frames.ts";
+import { type HistoryFrame, type Past, type Run, Tag } from "../../protocol/frames.ts";
 import { limits as protocolLimits } from "../../protocol/limits.ts";
 import { tagOf } from "../../session/stamp.ts";
 import { type Peer, perPeer } from "../membership/peer.ts";
@@ -29,11 +29,12 @@ interface Parts extends Uses<"boot" | "peers" | "outbox" | "budget"> {
   stoodStill(witness: Peer): void;
 }
 
-/** Exchanges this node's `Contacts`, `Horizon` and last pause with each peer that comes up. */
+/** Exchanges this node's `Contacts`, `Horizon`, former runs and last pause with each peer that comes up. */
 export class Histories {
   dueMs = Number.POSITIVE_INFINITY;
   readonly #parts: Parts;
   readonly #contacts: Contacts;
+  #formerRuns: readonly Run[] = [];
   /** When this node last began to tell all peers that it has dropped aged tombstones. */
   #changedMs = Number.NEGATIVE_INFINITY;
   #pause = { ms: 0, toldUntilMs: 0 };
@@ -43,10 +44,19 @@ export class Histories {
     this.#contacts = new Contacts(tagOf(parts.boot));
   }
 
+  /** Takes the runs from the history on this node's disk, whose first contact is the last run. */
+  recall({ contacts, formerRuns }: Past): void {
+    const runs = [...contacts.slice(0, 1), ...formerRuns];
+    this.#formerRuns = runs.slice(0, protocolLimits.historyRunsMax);
+  }
+
   /** The history to keep on disk, or to send to a peer. */
   excerpt(wallMs: number, peer?: Peer): Past {
     const { store, restoration } = this.#parts;
-    const past = { contacts: this.#contacts.excerpt(wallMs, peer?.tag), uses: [] };
+    const past = {
+      contacts: this.#contacts.excerpt(wallMs, peer?.tag),
+      formerRuns: this.#formerRuns,
+    };
     const [writtenMs, { hasDroppedAged }] = [restoration.lastWrittenMs, store.eviction];
     if (restoration.isOpen && writtenMs === 0) return past;
     return { ...past, storage: { ends: store.horizon.times, writtenMs, hasDroppedAged } };
@@ -68,6 +78,7 @@ export class Histories {
     const { wallMs, monotonicMs: arrivedMs } = now;
     const { pausedMs, storage = toldBy(peer).storage } = frame;
     const told = Object.assign(toldBy(peer), { storage, pausedMs, arrivedMs });
+    if (frame.storage !== undefined) peer.announceFormerRuns(frame.formerRuns);
     if (frame.isAsking) this.#tell(peer, false, now);
     // After a pause, the frame may come before the heartbeat that shows the peer's time.
     const isAhead = (frame.contacts[0]?.atMs ?? 0) > wallMs + protocolLimits.clockDriftMsMax;

@@ -26,8 +26,7 @@ export class MissingNodes {
   look({ gossip, peers, address, interfaces }: Surroundings, nowMs: number): Warning[] {
     const known = [...peers].filter(({ wasUp }) => wasUp);
     const present = known.filter(({ state }) => state === "up");
-    const there = new Set(present.map(({ name }) => name));
-    const absent = known.filter(({ name }) => !there.has(name));
+    const absent = known.filter(({ state, replaced }) => state !== "up" && !replaced);
     const { nodesExpected } = gossip;
     const isAlone = known.length === 0;
     // Without `gossip.nodesExpected`, only a node that has met no peer counts too few nodes.

@@ -19,7 +19,10 @@ export function membershipWarnings(replica: Replica, ownName: string): Warning[]
     warnings.push({ code: "isolated", text });
   }
   const up = [...replica.peers.all()].filter(({ state }) => state === "up");
-  const names = [ownName, ...up.map(({ name }) => name)];
+  // A node that has crashed and is back at another address is up twice, until its silence is noticed.
+  const isFormer = ({ name, lastHeardMs }: Peer) =>
+    up.some((peer) => peer.name === name && peer.enteredMs > lastHeardMs);
+  const names = [ownName, ...up.filter((peer) => !isFormer(peer)).map(({ name }) => name)];
   const taken = new Set(names.filter((name, index) => names.indexOf(name) < index));
   for (const name of taken) {
     const addresses = up.filter((peer) => peer.name === name).map(({ address }) => address);

@@ -57,10 +57,10 @@ export class SessionDisk {
   readonly #diskLog: DiskLog;
   readonly #keeper: DiskKeeper;
   readonly #members: MemberFile;
-  #writtenSuccessors = "";
   #aloneDueMs = Number.NEGATIVE_INFINITY;
   readonly #history: HistoryFile;
-  #historyDueMs = Number.NEGATIVE_INFINITY;
+  /** What the file `history` was last written for; see `#writeHistory`. */
+  #historyCause: string | undefined;
   #writtenEnds: EndTimes | undefined;
   readonly #destroys: DestroysFile;
   #ring: Keyring;
@@ -137,23 +137,23 @@ export class SessionDisk {
     this.#destroys.invalidate();
     // Beside sessions whose stamps have moved back, the old file would end later ones.
     if (!this.#isClosed) void this.#writeDestroys();
-    this.noteHistory();
+    this.#historyCause = undefined;
     this.noteMembers();
   }
 
-  /** Call it when the history has changed by more than the passing of time. */
-  noteHistory(): void {
-    this.#historyDueMs = Number.NEGATIVE_INFINITY;
-  }
-
-  /** The file of an earlier run stays until the join has decided on its sessions. */
+  /**
+   * The file of an earlier run stays until the join has decided on its sessions. All nodes write it at
+   * the same moments, so that after a crash none takes another's disk for an older copy (`survivors.ts`).
+   */
   async #writeHistory(): Promise<void> {
     const { driver } = this.#options;
-    const { histories, join, store } = driver.replica;
-    const { monotonicMs, wallMs } = driver.now();
+    const { histories, join, peers, store } = driver.replica;
+    const { wallMs } = driver.now();
     if (this.#lock === undefined || !this.#isJudged || join.phase === "joining") return;
-    if (monotonicMs < this.#historyDueMs && store.horizon.times === this.#writtenEnds) return;
-    this.#historyDueMs = monotonicMs + limits.diskKeepAliveMs;
+    const members = [...peers.up()].map(({ boot, phase }) => boot + phase);
+    const cause = [Math.floor(wallMs / limits.diskKeepAliveMs), ...members].join();
+    if (cause === this.#historyCause && store.horizon.times === this.#writtenEnds) return;
+    this.#historyCause = cause;
     this.#writtenEnds = store.horizon.times;
     await this.#history.write(histories.excerpt(wallMs));
   }
@@ -165,25 +165,22 @@ export class SessionDisk {
 
   /** Call it when the members may have changed. */
   noteMembers(): void {
-    if (!this.#isClosed) void this.#writeMembers();
+    if (!this.#isClosed) void Promise.all([this.#writeMembers(), this.#writeHistory()]);
   }
 
   async #writeMembers(): Promise<void> {
     if (this.#lock === undefined || !this.#hasRead) return;
     const { driver } = this.#options;
-    const { evidence, join, successors: inSync } = driver.replica;
+    const { evidence, join, successors } = driver.replica;
     const { monotonicMs } = driver.now();
-    const successors = inSync.toRecall();
-    // Only the history tells which boot of a successor is meant.
-    if (successors.join() !== this.#writtenSuccessors) this.noteHistory();
-    this.#writtenSuccessors = successors.join();
     const isAlone = join.phase === "ready" && this.isKeeping && evidence.isAlone;
     // After a crash, the date of the file tells how long the node has been away.
     if (isAlone && evidence.expectsMembers && monotonicMs >= this.#aloneDueMs) {
       this.#aloneDueMs = monotonicMs + daemonLimits.aloneNoteEveryMs;
       this.#members.invalidate();
     }
-    await this.#members.write({ names: evidence.membersToRecall(), successors, isAlone });
+    const survivors = evidence.membersToRecall();
+    await this.#members.write({ survivors, successors: successors.toRecall(), isAlone });
   }
 
   /** Takes new keys, and rewrites all files if the active key has changed. */
@@ -209,7 +206,7 @@ export class SessionDisk {
   look(): readonly Warning[] {
     if (this.#lock?.isHeld() === false) this.#reopen();
     this.noteMembers();
-    if (!this.#isClosed) void Promise.all([this.#writeHistory(), this.#writeDestroys()]);
+    if (!this.#isClosed) void this.#writeDestroys();
     this.#options.driver.replica.keys = this.keys;
     const { path } = this.#options;
     const { reports } = this.#trouble;
@@ -261,7 +258,7 @@ export class SessionDisk {
     if (!this.#lock?.isHeld()) this.#reopen();
     await this.#working;
     await this.#writeMembers();
-    this.noteHistory();
+    this.#historyCause = undefined;
     await this.#writeHistory();
     await this.#destroys.settled();
     this.#destroys.invalidate();
@@ -305,11 +302,12 @@ export class SessionDisk {
     const opener = new BlockOpener(this.#ring, cluster);
     const openedMs = Date.now();
     const members = await this.#members.read(opener);
-    driver.replica.evidence.recall(members.names);
     const past = await this.#history.read(opener);
+    if (past !== undefined) driver.replica.histories.recall(past);
+    driver.replica.evidence.recall(members.survivors, past?.contacts[0]?.atMs ?? 0);
     driver.replica.successors.recall(members.successors, past?.contacts ?? []);
     this.#members.invalidate();
-    this.noteHistory();
+    this.#historyCause = undefined;
     this.#hasRead = true;
     // The note is good for one start.
     if (members.isAlone) await this.#writeMembers();

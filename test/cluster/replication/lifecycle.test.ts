@@ -60,7 +60,7 @@ test("only a node that served alone does not wait for listed peers, after a stop
   }
 });
 
-test("the node that stopped first waits for the one that outlived it", async (context) => {
+test("the node that stopped first waits for the one that outlived it, under any name", async (context) => {
   const site = await openSite(context);
   const first = await site.add("first", patient).start();
   const last = await site.add("last", patient).start();
@@ -77,7 +77,8 @@ test("the node that stopped first waits for the one that outlived it", async (co
   await assert.rejects(client.get("comer"), unavailable);
   const { stderr } = await runCommand(["wait", "--socket", first.socket, "--timeout", "1ms"]);
   assert.match(stderr, /last still ran when this node stopped/);
-  await last.start();
+  const itsDirectory = { SESSIONCAST_SESSIONS_DIRECTORY: site.directoryOf("last") };
+  await site.add("renamed", { ...patient, ...itsDirectory }).start();
   await site.cluster.converged(1);
   assert.equal(await client.get("leaver"), undefined);
   assert.notEqual(await client.get("comer"), undefined);

@@ -6,7 +6,7 @@ import { hold } from "./violation.ts";
 /**
  * Stands between the gate and the replica of one start of a node: nothing is taken in twice, and
  * nothing at all of a boot that had ended before this one began, or of which a later start has
- * shown that it lives. No datagram of the living tells such a replay from the real thing; the
+ * shown that it lives at its address. No datagram of the living tells such a replay from the real thing; the
  * simulation knows. And who was heard a moment ago is not down, whatever others say.
  */
 export class GuardWatch {
@@ -15,7 +15,7 @@ export class GuardWatch {
   /** Whether this boot had ended when the watched one began. */
   readonly #wasDead: (boot: BootId) => boolean;
   readonly #taken = new Map<BootId, Set<number>>();
-  /** The latest start of each node, by the bytes of the boot id that tell it. */
+  /** The latest start at each address. */
   readonly #latest = new Map<string, string>();
   /** When something of a boot was last news. */
   readonly #heardMs = new Map<BootId, number>();
@@ -44,7 +44,7 @@ export class GuardWatch {
 
   /** The node says that this boot is a new start of a node that it knew. */
   restarted(boot: BootId): void {
-    this.#latest.set(nodeOf(boot), startOf(boot));
+    this.#latest.set(this.#replica.peers.get(boot)?.address ?? "", startOf(boot));
   }
 
   /** The node says that this boot is down: an opinion of its own, after a long silence. */
@@ -57,8 +57,8 @@ export class GuardWatch {
 
   /** Looks at all that the node listens to. */
   check(): void {
-    for (const { boot, trusted } of this.#replica.peers.all()) {
-      const latest = this.#latest.get(nodeOf(boot));
+    for (const { boot, address, trusted } of this.#replica.peers.all()) {
+      const latest = this.#latest.get(address);
       const fact = () => `${this.#label} listens to ${boot}, which was started anew since`;
       hold(!trusted || latest === undefined || startOf(boot) >= latest, "no-older-boot", fact);
     }
@@ -70,11 +70,7 @@ export class GuardWatch {
   }
 }
 
-/** The last two bytes of a simulated boot id: the node, and twice the number of its start. */
-function nodeOf(boot: BootId): string {
-  return boot.slice(-4, -2);
-}
-
+/** The last byte of a simulated boot id is twice the number of its node's start. */
 function startOf(boot: BootId): string {
   return boot.slice(-2);
 }

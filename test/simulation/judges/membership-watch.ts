@@ -30,7 +30,7 @@ export class MembershipWatch {
       hold(endedMs >= sinceMs, "the-dead-are-not-up", fact);
       const { namesTaken } = life.replica.counters.membership;
       const another = () => `${node.label} takes ${boot} for another node of a name that is taken`;
-      hold(namesTaken === 0, "names-are-not-taken", another);
+      hold(namesTaken === 0 || node.hasNamesakes, "names-are-not-taken", another);
     }
   }
 }

@@ -57,7 +57,7 @@ const disks: readonly PlantedBug[] = [
   {
     name: "a restarted node trusts a digest from before all writers knew of it",
     file: "core/lifecycle/join.js",
-    find: " && roundsOf(peer).equalMs > this.#enrolledMs",
+    find: " && roundsOf(peer).equalMs > sinceMs",
     replace: "",
     why: "it reads the older session after a slow peer's save was answered",
     test: "simulation/scenarios/membership/restoration",
@@ -674,7 +674,7 @@ const clusterState: readonly PlantedBug[] = [
   {
     name: "a restart leaves the former start in its place",
     file: "core/membership/peer-table.js",
-    find: "if (other === peer)",
+    find: "if (other === peer || other.address !== peer.source)",
     replace: "if (true)",
     why: "a node is counted, asked and waited for twice",
   },
@@ -1235,8 +1235,8 @@ const discovery: readonly PlantedBug[] = [
   {
     name: "discovery: one node answers for all listed ports of its host",
     file: "core/membership/discovery.js",
-    find: ".size >= open.length",
-    replace: ".size > 0",
+    find: "standing.length >= open.length",
+    replace: "true",
     why: "a node is ready without the sessions of a silent member",
     test: "unit/core/membership/listed-addresses",
   },

@@ -7,7 +7,7 @@ export const startingNodes: readonly PlantedBug[] = [
   {
     name: "starting nodes: any peer's word counts while the disk is read",
     file: "core/reads/fetcher.js",
-    find: "fetch.isCovered ||= this.#parts.successors.coversDisk(peer);",
+    find: "fetch.isCovered ||= successors.coversDisk(peer) && !mayBeOutdated;",
     replace: "fetch.isCovered = true;",
     why: "a peer's old copy undoes a logout that is on the disk",
     test: loading,
@@ -15,8 +15,8 @@ export const startingNodes: readonly PlantedBug[] = [
   {
     name: "starting nodes: a successor is known by its name alone",
     file: "core/lifecycle/successors.js",
-    find: "this.#tags.has(tag)",
-    replace: "true",
+    find: "boot === peer.boot",
+    replace: "name === peer.name",
     why: "a member that has restarted without a disk logs users out",
     test: loading,
   },

@@ -1,6 +1,7 @@
 import assert from "node:assert/strict";
 import type { Socket } from "node:net";
 import { setImmediate as turn } from "node:timers/promises";
+import type { Survivor } from "../../../src/core/membership/survivors.ts";
 import type { Observer } from "../../../src/core/store/change.ts";
 import { saltMark } from "../../../src/disk/block-head.ts";
 import type { ScannedBlock } from "../../../src/disk/block-scanner.ts";
@@ -31,7 +32,7 @@ export class SoakHost {
   #socket = new FakeSocket(true, () => {});
   #log: DiskLog | undefined;
   #past: Past | undefined;
-  #survivors: string[] = [];
+  #survivors: Survivor[] = [];
   #salts = 0;
   /** How often the files were set aside. */
   setAside = 0;
@@ -156,7 +157,8 @@ export class SoakHost {
     };
     if (last === undefined) return void read(false);
     restoration.resumeTime(last, this.node.now);
-    this.node.replica.evidence.recall(this.#survivors);
+    this.node.replica.evidence.recall(this.#survivors, this.#past?.contacts[0]?.atMs ?? 0);
+    if (this.#past !== undefined) this.node.replica.histories.recall(this.#past);
     const decided = (isOutdated: boolean) =>
       this.#cluster.at(this.#cluster.nowMs, () => read(isOutdated));
     diskCheck.begin({ ...last, past: this.#past, decided }, this.node.now);

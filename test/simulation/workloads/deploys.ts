@@ -1,6 +1,7 @@
 import type { Prng } from "../../../src/base/prng.ts";
 import type { Address } from "../../../src/core/outbox.ts";
 import { limits } from "../../support/limits.ts";
+import { type Naming, namings } from "../../support/replica/naming.ts";
 import { VirtualCluster, type VirtualNode } from "../../support/virtual-cluster.ts";
 import { demandIdleTraffic } from "../judges/idle-traffic.ts";
 import { hold } from "../judges/violation.ts";
@@ -19,6 +20,7 @@ export interface DeployOptions {
   /** Whether an answer has only one ready pod for certain, and each other pod by chance. */
   readonly isPartial: boolean;
   readonly loss: number;
+  readonly names: Naming;
 }
 
 const deploysPerRun = 3;
@@ -35,11 +37,12 @@ export function drawDeploy(seed: number): DeployOptions {
     listsUnready: prng.chance(0.7),
     isPartial: prng.chance(0.4),
     loss: oneOf(prng, [0, 0, 0.01]),
+    names: oneOf(prng, namings),
   };
 }
 
 /**
- * Deploys as an orchestrator does them, without multicast: each pod has a new name and address, and
+ * Deploys as an orchestrator does them, without multicast: each pod has a new address, and
  * finds the others through one name. `run` throws a `Violation` if a visitor notices anything.
  */
 export class Deploys {
@@ -55,11 +58,11 @@ export class Deploys {
   #isOpen = false;
 
   constructor(options: DeployOptions) {
-    const { seed, loss } = options;
+    const { seed, loss, names } = options;
     this.#options = options;
     this.#prng = prngFor(seed, "deploys");
     const replica = { mode: "unicast", seeds: ["service"] } as const;
-    this.#cluster = new VirtualCluster({ seed, nodes: 0, faults: { loss }, replica });
+    this.#cluster = new VirtualCluster({ seed, nodes: 0, faults: { loss }, replica, names });
     this.#cluster.resolve = () => this.#answer();
     this.#visitors = new Visitors(prngFor(seed, "visitors"));
   }

@@ -8,6 +8,8 @@
  */
 import { Prng } from "../../../src/base/prng.ts";
 import type { SessionService } from "../../../src/local/service.ts";
+import { limits } from "../../support/limits.ts";
+import { type Naming, namings } from "../../support/replica/naming.ts";
 import { VirtualCluster } from "../../support/virtual-cluster.ts";
 import { UserHistory } from "../judges/user-history.ts";
 import { hold } from "../judges/violation.ts";
@@ -26,6 +28,7 @@ export interface OneFaultOptions {
   /** How long a start takes to read the disk. */
   readonly readMs: number;
   readonly isUnicast: boolean;
+  readonly names: Naming;
 }
 
 /** Any twelve seeds in a row have each fault on one, two and three nodes. */
@@ -38,6 +41,7 @@ export function drawOneFault(seed: number, nodes?: number): OneFaultOptions {
     faultMs: Math.round(scaled(prng, 100, 90_000)),
     readMs: Math.round(scaled(prng, 5, 5_000)),
     isUnicast: prng.chance(0.5),
+    names: oneOf(prng, namings),
   };
 }
 
@@ -64,14 +68,14 @@ export class OneFault {
   #values = 0;
 
   constructor(options: OneFaultOptions) {
-    const { seed, nodes, readMs, isUnicast } = options;
+    const { seed, nodes, readMs, isUnicast, names } = options;
     this.#options = options;
     this.#prng = new Prng(seed);
     const each = Array.from({ length: nodes }, (_, index) => ({
       isOnDisk: () => this.#hosts[index]?.isKeeping === true,
     }));
     const replica = isUnicast ? { mode: "unicast" as const, seeds: ["all"] } : {};
-    const cluster = new VirtualCluster({ seed, nodes, replica, each });
+    const cluster = new VirtualCluster({ seed, nodes, replica, each, names });
     cluster.resolve = () => cluster.nodes.map(({ address }) => address);
     this.#cluster = cluster;
     this.#hosts = cluster.nodes.map((node) => new DiskHost(cluster, node, this.#prng, readMs));
@@ -84,7 +88,8 @@ export class OneFault {
     this.#pass(between(prng, 2_000, 12_000));
     this.#cause(oneOf(prng, hosts));
     this.#pass(scaled(prng, 10, 8_000));
-    if (prng.chance(0.5)) this.#restart(hosts, 100);
+    if (prng.chance(0.3)) this.#restart(hosts, 100);
+    else if (prng.chance(0.5)) this.#restartInTurn();
     else for (const host of hosts) this.#restart([host], 100);
     this.#pass(1_000);
     this.#isBrowsing = false;
@@ -121,8 +126,33 @@ export class OneFault {
     this.#start(hosts);
   }
 
+  /** The hosts stop one after the other and start in that order, so the newest disk comes last. */
+  #restartInTurn(): void {
+    const [cluster, prng, hosts] = [this.#cluster, this.#prng, this.#hosts];
+    for (const host of hosts) {
+      this.#unwell.add(host);
+      host.stop();
+      this.#await(() => host.isStopped, "stops");
+      this.#pass(scaled(prng, 10, 2_000));
+    }
+    const startedMs = cluster.nowMs;
+    const doMove = prng.chance(0.5);
+    for (const host of hosts) {
+      this.#pass(scaled(prng, 10, 3_000));
+      if (doMove) host.node.move();
+      host.start();
+    }
+    this.#awaitReady(hosts);
+    const tookMs = cluster.nowMs - startedMs;
+    hold(tookMs < limits.discoveryMsDefault, "members-are-recognised", () => `after ${tookMs} ms`);
+  }
+
   #start(hosts: readonly DiskHost[]): void {
     for (const host of hosts) host.start();
+    this.#awaitReady(hosts);
+  }
+
+  #awaitReady(hosts: readonly DiskHost[]): void {
     this.#await(() => hosts.every(({ node }) => node.replica.phase === "ready"), "joins");
     for (const host of hosts) this.#unwell.delete(host);
   }

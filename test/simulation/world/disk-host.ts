@@ -52,7 +52,7 @@ export class DiskHost {
   readonly #readMs: number;
   readonly #files = new MemoryDisk();
   #notes: Notes = {
-    members: { names: [], successors: [], isAlone: false },
+    members: { survivors: [], successors: [], isAlone: false },
     writtenMs: 0,
     past: undefined,
     destroys: [],
@@ -164,7 +164,8 @@ export class DiskHost {
     const { members, writtenMs, past, destroys } = this.#notes;
     restoration.begin();
     run.log.open(this.#files.list());
-    evidence.recall(members.names);
+    evidence.recall(members.survivors, past?.contacts[0]?.atMs ?? 0);
+    if (past !== undefined) run.replica.histories.recall(past);
     successors.recall(members.successors, past?.contacts ?? []);
     const agoMs = this.#cluster.nowMs - writtenMs;
     const blocks = this.#files.blocksToRestore(new BlockOpener(ring, identity));
@@ -193,7 +194,7 @@ export class DiskHost {
     const [last] = [...blocks].sort((left, right) => right.wallMs - left.wallMs);
     if (last === undefined) return void decided(false);
     restoration.resumeTime(last, this.#now(run));
-    diskCheck.begin({ ...last, past, decided }, this.#now(run));
+    diskCheck.begin({ ...last, isLegacy: false, past, decided }, this.#now(run));
   }
 
   #write(run: Run): void {
@@ -236,7 +237,11 @@ export class DiskHost {
     const isJoining = join.phase === "joining";
     const isAlone = join.phase === "ready" && this.isKeeping && evidence.isAlone;
     this.#notes = {
-      members: { names: evidence.membersToRecall(), successors: successors.toRecall(), isAlone },
+      members: {
+        survivors: evidence.membersToRecall(),
+        successors: successors.toRecall(),
+        isAlone,
+      },
       writtenMs: this.#cluster.nowMs,
       past: isJoining ? this.#notes.past : replica.histories.excerpt(now.wallMs),
       destroys: replica.storedDestroys.toStore(now),

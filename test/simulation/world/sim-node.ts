@@ -2,19 +2,27 @@ import type { Now } from "../../../src/base/now.ts";
 import { Prng } from "../../../src/base/prng.ts";
 import type { Via } from "../../../src/core/membership/reachability.ts";
 import type { KnownMember } from "../../../src/core/membership/roster.ts";
+import type { Survivor } from "../../../src/core/membership/survivors.ts";
 import type { Address, CoreEvent, Outbox } from "../../../src/core/outbox.ts";
 import { Replica } from "../../../src/core/replica.ts";
 import type { EvictionClass } from "../../../src/core/store/eviction/eviction-class.ts";
 import { bootIdOf } from "../../../src/daemon/boot-id.ts";
 import type { SessionService } from "../../../src/local/service.ts";
 import { Gate, type Receiver } from "../../../src/net/gate.ts";
-import { type BootId, type Datagram, type Frame, Tag } from "../../../src/protocol/frames.ts";
+import {
+  type BootId,
+  type Datagram,
+  type Frame,
+  type Past,
+  Tag,
+} from "../../../src/protocol/frames.ts";
 import { tagOf } from "../../../src/session/stamp.ts";
 import { DatagramCodec } from "../../../src/wire/datagram-codec.ts";
 import { deltaCodec } from "../../../src/wire/delta-codec.ts";
 import { clusterIdentity, Keyring, keyBytes } from "../../../src/wire/keyring.ts";
 import { limits } from "../../support/limits.ts";
 import { datagramBytesMaxOf } from "../../support/replica/datagram-limit.ts";
+import { nodeName } from "../../support/replica/naming.ts";
 import { type Machine, NodeDriver } from "../../support/replica/node-driver.ts";
 import { FetchWatch } from "../judges/fetch-watch.ts";
 import { GuardWatch } from "../judges/guard-watch.ts";
@@ -116,9 +124,9 @@ export class SimNode implements Outbox {
   /** Requests that wait for the end of a pause. */
   readonly #unread = new Set<() => void>();
   /** The members that its disk names. */
-  #survivors: readonly string[] = [];
-  #successors: readonly string[] = [];
-  #contacts: readonly { readonly tag: number }[] = [];
+  #survivors: readonly Survivor[] = [];
+  #successors: readonly Survivor[] = [];
+  #past: Past | undefined;
   #roster: readonly KnownMember[] = [];
   bytesSent = 0;
   datagramsSent = 0;
@@ -139,6 +147,10 @@ export class SimNode implements Outbox {
     const { disks, seed } = world.options;
     const prng = prngFor(seed, `disk ${index}`);
     this.disk = disks === null ? undefined : new NodeDisk(world, this, disks, prng);
+  }
+
+  get hasNamesakes(): boolean {
+    return this.#world.options.names === "equal";
   }
 
   get name(): string {
@@ -297,7 +309,7 @@ export class SimNode implements Outbox {
     const replica = new Replica(
       {
         boot,
-        name: this.name,
+        name: nodeName(options.names, this.index, this.#starts),
         hashKey: identity.hashKey,
         bytesMax: this.capacity.bytes,
         countMax: this.capacity.count,
@@ -367,9 +379,11 @@ export class SimNode implements Outbox {
     this.wake();
   }
 
-  #recall({ evidence, roster, successors }: Replica): void {
-    evidence.recall(this.#survivors);
-    successors.recall(this.#successors, this.#contacts);
+  #recall({ evidence, roster, successors, histories }: Replica): void {
+    const contacts = this.#past?.contacts ?? [];
+    evidence.recall(this.#survivors, contacts[0]?.atMs ?? 0);
+    successors.recall(this.#successors, contacts);
+    if (this.#past !== undefined) histories.recall(this.#past);
     roster.recall(this.#roster);
   }
 
@@ -434,7 +448,7 @@ export class SimNode implements Outbox {
       this.#roster = this.#life.replica.roster.members();
       const { successors, histories, join } = this.#life.replica;
       this.#successors = successors.toRecall();
-      if (join.phase !== "joining") this.#contacts = histories.excerpt(this.now.wallMs).contacts;
+      if (join.phase !== "joining") this.#past = histories.excerpt(this.now.wallMs);
     }
     this.disk?.stop();
     this.#life?.driver.stop();

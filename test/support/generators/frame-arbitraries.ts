@@ -207,7 +207,7 @@ export const frames: fc.Arbitrary<Frame> = fc.oneof(
     nodes: u16,
     eldest: bootIds,
     contacts: fc.array(fields({ tag: u32, atMs: u48, isLost: fc.boolean() }), { minLength: 1 }),
-    uses: fc.array(fields({ atMs: u48, changes: u32 }), { maxLength: limits.historyUsesMax }),
+    formerRuns: fc.array(fields({ atMs: u48, tag: u32 }), { maxLength: limits.historyRunsMax }),
   }).chain((frame) => {
     const ends = fields({ dropped: u48, unaged: u48, endless: u48 });
     const storage = fields({ ends, writtenMs: u48, hasDroppedAged: fc.boolean() });

@@ -64,8 +64,14 @@ export class Neighbours {
   }
 
   /** A heartbeat of this start of the named node arrives, and it answers what it is asked. */
-  beat(name: string, start: number, nowMs: number, phase: Phase = "ready"): Peer {
-    const peer = this.peers.hear(bootAt(start), `${name}:${start}`, nowMs);
+  beat(
+    name: string,
+    start: number,
+    nowMs: number,
+    phase: Phase = "ready",
+    address: Address = `${name}:${start}`,
+  ): Peer {
+    const peer = this.peers.hear(bootAt(start), address, nowMs);
     assert(peer !== undefined, "there is room");
     this.failureDetector.heard(peer);
     this.peers.introduce(peer, heartbeatOf(name, phase), nowMs);

@@ -6,7 +6,7 @@ import { peerWith, statsWith } from "../../support/sample-stats.ts";
 
 const [a, b, c] = ["0000aaaa", "1111bbbb", "2222cccc"];
 
-function peer(node: string, state: PeerStats["state"], address = "127.0.0.1:1") {
+function peer(node: string, state: PeerStats["state"], address = `${node}:1`) {
   return peerWith({ node, state, address, uses: a, opens: [b] });
 }
 
@@ -25,7 +25,6 @@ test("this node comes first, then the others by name", () => {
 
 test("departed nodes and earlier boots do not count as key holders", () => {
   const peers = [
-    peer("app-1", "down"),
     peer("app-2", "up"),
     peer("app-2", "down"),
     peer("app-3", "left"),
@@ -37,6 +36,12 @@ test("departed nodes and earlier boots do not count as key holders", () => {
     held?.holders.map(({ node, state }) => `${node} ${state}`),
     ["app-1 here", "10.0.0.5:7 unproven", "app-2 up", "app-4 down"],
   );
+});
+
+test("a node that is down counts, although others have its name", () => {
+  const peers = [peer("app", "up", "10.0.0.2:1"), peer("app", "down", "10.0.0.3:1")];
+  const held = heldKeys(statsWith({ node: "app", keys: { uses: a }, peers }));
+  assert.deepEqual(held?.holders.map(({ state }) => state).sort(), ["down", "here", "up"]);
 });
 
 test("two nodes of one name are both shown", () => {

@@ -23,7 +23,7 @@ const stats = statsWith({
   peers: [peer("c", "down"), peer("b", "up")],
 });
 
-function peer(node: string, state: PeerStats["state"], address = "10.0.0.2:45883"): PeerStats {
+function peer(node: string, state: PeerStats["state"], address = `${node}:45883`): PeerStats {
   return peerWith({ node, state, address, digest: "d1", lastHeardMs: 100 });
 }
 

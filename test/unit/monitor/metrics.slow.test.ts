@@ -93,7 +93,7 @@ test("multicast arrives only from a live peer in multicast mode", () => {
     { node: "c", state: "up" },
     { node: "d", state: "up", multicast: false },
     { node: "e", state: "up", multicast: true },
-  ];
+  ].map((peer) => ({ ...peer, address: `${peer.node}:1` }));
   const values = samplesOf("sessioncast_peer_multicast", { peers })?.map(({ value }) => value);
   assert.deepEqual(values, [0, 0, 0, 0, 1]);
 });

@@ -13,7 +13,12 @@ export async function examinePeers(
   // The stats socket refuses the request, which leaves all peers unasked.
   const report = up.length === 0 ? {} : await askPeerWarnings(socket).catch(() => ({}));
   const answers = listOf(recordOf(report).answers).map(recordOf);
-  const silent = up.filter((peer) => !answers.some(({ node }) => node === peer.node));
+  // Peers may share a name, so an answer counts for only one of them.
+  const silent = [...up];
+  for (const { node } of answers) {
+    const at = silent.findIndex((peer) => peer.node === node);
+    if (at >= 0) silent.splice(at, 1);
+  }
   const names = silent.map(({ node }) => node).join(", ");
   const remark = `It could not learn which Redis commands were refused on ${names}: run doctor there too.`;
   const hasRedis = stats.local.redis !== undefined;

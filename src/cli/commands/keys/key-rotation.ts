@@ -1,4 +1,5 @@
 import type { PeerStats, Stats } from "../../../daemon/stats/stats.ts";
+import { presentPeers } from "../../../monitor/present-peers.ts";
 
 /** The keys of one node, named by their fingerprints. */
 export interface KeyHolder {
@@ -92,11 +93,9 @@ export function heldKeys(stats: Stats): HeldKeys | undefined {
   const own = stats.keys;
   if (own?.uses === undefined) return undefined;
   const here = holderOf({ node: stats.node, address: "", ...own }, "here");
-  const peers = stats.peers.map((peer) => holderOf(peer, peer.state));
-  const present = new Set([here, ...peers].filter(isKnown).map(({ node }) => node));
-  // Nodes that have left are ignored, and so are earlier boots of a node that is up.
-  const others = peers
-    .filter((peer) => peer.state !== "left" && (isKnown(peer) || !present.has(peer.node)))
+  const others = presentPeers(stats)
+    .filter(({ state }) => state !== "left")
+    .map((peer) => holderOf(peer, peer.state))
     .sort((left, right) => (left.node < right.node ? -1 : 1));
   return { holders: [here, ...others], older: own.older };
 }

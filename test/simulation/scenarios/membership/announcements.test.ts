@@ -68,7 +68,10 @@ function site(options: Partial<ClusterOptions> = {}) {
         away.start();
         const events = listen(away);
         const { restoration, evidence } = away.replica;
-        evidence.recall(survivors);
+        evidence.recall(
+          survivors.map((name) => ({ name })),
+          0,
+        );
         restoration.begin();
         restoration.resumeTime({ wallMs, machineMs: wallMs }, away.now);
         for (const block of blocks) restoration.take(block, wallMs, away.now, { kind: "snapshot" });

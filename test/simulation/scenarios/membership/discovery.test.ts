@@ -168,19 +168,26 @@ test("the only listed node restarts, and is found by the others before it is rea
   assert.equal(pods.node(0).replica.store.live.size, 5);
 });
 
+function namesToRecall({ replica }: VirtualNode): string[] {
+  return replica.evidence
+    .membersToRecall()
+    .map(({ name }) => name)
+    .sort();
+}
+
 test("a node waits for the members that outlived it, and for those that outlived them", () => {
   const pods = new Pods(0, { mode: "multicast", seeds: [] });
   const [first, second] = [pods.launch(), pods.launch()];
-  first.replica.evidence.recall(["node-1"]);
-  second.replica.evidence.recall(["node-2"]);
+  first.replica.evidence.recall([{ name: "node-1" }], 0);
+  second.replica.evidence.recall([{ name: "node-2" }], 0);
   pods.advance(20_000);
   assert.deepEqual([first.replica.state, second.replica.state], ["joining", "joining"]);
-  assert.deepEqual(second.replica.evidence.membersToRecall(), ["node-0", "node-2"]);
-  pods.launch().replica.evidence.recall(["node-0", "node-1"]);
+  assert.deepEqual(namesToRecall(second), ["node-0", "node-2"]);
+  pods.launch().replica.evidence.recall([{ name: "node-0" }, { name: "node-1" }], 0);
   assert(pods.advanceUntil(() => pods.ready, 2_000));
   second.kill();
   pods.advance(4_000);
-  assert.deepEqual(first.replica.evidence.membersToRecall(), ["node-2"]);
+  assert.deepEqual(namesToRecall(first), ["node-2"]);
 });
 
 test("a node that served alone waits for a listed peer unless it is back within a minute", () => {
@@ -199,10 +206,10 @@ test("a node that served alone waits for a listed peer unless it is back within 
     assert(!isAlone());
     assert(pods.advanceUntil(isAlone, limits.downAfterMs));
     const survivors = last.replica.evidence.membersToRecall();
-    assert.deepEqual(survivors, ["node-1", "node-2"], "they are not marked as down yet");
+    assert.deepEqual(namesToRecall(last), ["node-1", "node-2"], "they are not marked as down yet");
     last.start();
     assert(!isAlone());
-    last.replica.evidence.recall(survivors);
+    last.replica.evidence.recall(survivors, 0);
     last.replica.evidence.servedAlone(agoMs);
     pods.advance(waits ? limits.discoveryMsDefault - 1_000 : 600);
     assert.equal(last.replica.state, waits ? "joining" : "ready");

@@ -94,3 +94,12 @@ test("such a node is missed until its address is no longer listed", () => {
   discovery.resolved("all", [], lone.nowMs);
   assert.deepEqual(discovery.unreachable(), []);
 });
+
+test("such a node is not missed once it is back under yet another port", () => {
+  const lone = listing(["a:1"]);
+  const { discovery } = lone.replica;
+  meet(lone, 0, "a:50001");
+  lone.pass(2 * limits.nodeMissingMs);
+  meet(lone, 1, "a:50002");
+  assert.deepEqual([discovery.unreachable(), discovery.unanswered()], [[], []]);
+});

@@ -118,9 +118,9 @@ test("a departing peer is heard to the end, but is not up", () => {
   assert.deepEqual([brief.state, brief.trusted], ["unproven", true]);
   table.peers.leave(brief);
   assert.equal(brief.trusted, false);
-  // A new start of its name comes meanwhile.
+  // A new start at its address comes meanwhile.
   const old = table.beat("app-2", 101, 0);
-  table.beat("app-2", 201, 10);
+  table.beat("app-2", 201, 10, "ready", old.address);
   assert.deepEqual([old.state, old.trusted], ["down", false]);
   table.beat("app-2", 101, 100, "leaving");
   assert.deepEqual([old.state, old.trusted], ["down", true]);
@@ -137,7 +137,7 @@ test("a peer is gone once another boot of any name answers from its address", ()
   assert.equal(former.state, "up", "the name alone proves nothing");
   assert(table.peers.onAck(next, onlyOf(proofsAsked(table, 10)).nonce, 10));
   assert.deepEqual([former.state, former.replaced, next.state], ["down", true, "up"]);
-  assert.deepEqual(table.told, ["peer_up", "peer_down", "peer_up"]);
+  assert.deepEqual(table.told, ["peer_up", "peer_up"]);
   table.peers.tick(limits.peerForgetUnprovenMs);
   assert.deepEqual(table.names, ["container-2 200"]);
 });
@@ -243,7 +243,7 @@ test("a peer that has left but is still alive is up again, and is reported", () 
 test("a restarted peer replaces its earlier boot at once", () => {
   const table = new Neighbours();
   const former = table.beat("app-1", 100, 0);
-  assert.equal(table.beat("app-1", 200, 10).state, "up");
+  assert.equal(table.beat("app-1", 200, 10, "ready", "app-1:100").state, "up");
   assert.equal(former.state, "down");
   assert.deepEqual(table.told, ["peer_up", "peer_restarted"]);
   table.peers.tick(limits.peerForgetUnprovenMs);
@@ -253,7 +253,7 @@ test("a restarted peer replaces its earlier boot at once", () => {
 test("late datagrams do not bring back an earlier boot", () => {
   const table = new Neighbours();
   table.beat("app-1", 100, 0);
-  table.beat("app-1", 200, 10);
+  table.beat("app-1", 200, 10, "ready", "app-1:100");
   assert.equal(late(table, "app-1", 100, 20).state, "down");
   table.peers.tick(limits.peerForgetUnprovenMs + 20);
   assert.equal(late(table, "app-1", 100, 20_000).state, "unproven", "nor after it was forgotten");
@@ -263,24 +263,17 @@ test("late datagrams do not bring back an earlier boot", () => {
 test("the choice of the current boot does not depend on the clock in its boot id", () => {
   const table = new Neighbours();
   const former = table.beat("app-1", 200, 0);
-  assert.equal(table.beat("app-1", 100, 10).state, "up");
+  assert.equal(table.beat("app-1", 100, 10, "ready", former.address).state, "up");
   assert.equal(former.state, "down");
 });
 
-test("two live nodes with the same name are reported, and both are heard", () => {
+test("a newcomer replaces no peer that only has its name", () => {
   const table = new Neighbours();
-  const one = table.beat("app-1", 100, 0);
-  const two = table.beat("app-1", 200, 100);
-  table.beat("app-1", 100, 200);
-  assert.deepEqual([one.state, two.state], ["up", "up"]);
-  assert.deepEqual(table.told, ["peer_up", "peer_restarted", "peer_up"]);
-  assert.equal(table.counters.membership.namesTaken, 1);
-  for (let beats = 0; beats < 9; beats++) {
-    table.beat("app-1", 100, 300 + beats);
-    table.beat("app-1", 200, 300 + beats);
-  }
-  assert.deepEqual([one.state, two.state, table.told], ["up", "up", []], "and so it stays");
-  assert.equal(table.counters.membership.namesTaken, 1);
+  const [up, down] = [table.beat("app-1", 100, 0), table.beat("app-1", 200, 0)];
+  table.peers.markDown(down);
+  table.beat("app-1", 300, 100);
+  assert.deepEqual([up.state, up.replaced, down.replaced], ["up", false, false]);
+  assert.deepEqual(table.told, ["peer_up", "peer_up", "peer_down", "peer_up"]);
 });
 
 test("another node with this node's name is reported once it proves that it is alive", () => {

@@ -1,6 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { Growth } from "../../../../src/daemon/health/growth.ts";
+import { membershipWarnings } from "../../../../src/daemon/health/peer-liveness.ts";
 import { Restarts } from "../../../../src/daemon/health/restarts.ts";
 import {
   fullnessWarnings,
@@ -67,6 +68,25 @@ for (const [reason, words] of refusals) {
   });
 }
 
+test("nodes of one name are no restart loop, and raise a warning only if both run", () => {
+  const cluster = new VirtualCluster({ seed: 7, nodes: limits.startsMax + 2, names: "equal" });
+  cluster.node(0).start();
+  const [{ replica }, moving] = [cluster.node(0), cluster.node(1)];
+  const codes = () => membershipWarnings(replica, "own").map(({ code }) => code);
+  moving.start();
+  cluster.advance(1_000);
+  moving.kill();
+  moving.move();
+  cluster.advance(10);
+  moving.start();
+  cluster.advance(1_000);
+  assert.deepEqual([[...replica.peers.up()].length, codes()], [2, []]);
+  for (const node of cluster.nodes.slice(2)) node.start();
+  cluster.advance(1_000);
+  assert.deepEqual(codes(), ["name_taken"]);
+  assert.deepEqual(new Restarts().look(replica.peers.all(), cluster.nowMs), []);
+});
+
 test("a node in a restart loop raises a warning until it stays up", () => {
   const cluster = new VirtualCluster({ seed: 7, nodes: 2 });
   cluster.startAll();
@@ -81,7 +101,7 @@ test("a node in a restart loop raises a warning until it stays up", () => {
   assert.deepEqual(watched.pass(minute), []);
   for (let times = 0; times < limits.startsMax - 1; times++) assert.deepEqual(restart(), []);
   assert.deepEqual(restart(), ["warn peer_restarts"]);
-  assert.match(watched.texts.join(), /node-1 \(5 times\)/);
+  assert.match(watched.texts.join(), /node-1 at node:1 \(5 times\)/);
   assert.deepEqual(restart(), []);
   assert.deepEqual(watched.pass(limits.startsWithinMs), ["info peer_restarts_over"]);
   assert.deepEqual(watched.pass(limits.startsWithinMs), []);

@@ -49,7 +49,9 @@ test("without an expected count, a dead node is reported until it returns or is 
   const others = [peer("app-2"), peer("app-4", "left")];
   const text = /^nodes_missing: app-3: not responding, and no other node has replaced it/;
   assert.match(told(surroundings(0, [dead, ...others])).join(), text);
-  assert.deepEqual(told(surroundings(0, [dead, ...others, peer("app-3")])), []);
+  assert.match(told(surroundings(0, [dead, ...others, peer("app-3")])).join(), text, "a namesake");
+  const replaced = Object.assign(peer("app-3", "down"), { replaced: true });
+  assert.deepEqual(told(surroundings(0, [replaced, ...others, peer("app-3")])), []);
   const later = new PeerEntry("01".repeat(12), "10.0.0.1:1", 1, new Prng(1));
   const newcomer = Object.assign(later, { name: "app-5", state: "up", wasUp: true });
   assert.deepEqual(told(surroundings(0, [dead, ...others, newcomer])), []);
