@@ -18,7 +18,7 @@ import type { Receipts } from "./receipts.ts";
 
 interface Parts extends Uses<"nodesMin" | "peers" | "phase"> {
   readonly receipts: Receipts;
-  readonly evidence: Pick<Evidence, "introducedMs" | "hasMinimum">;
+  readonly evidence: Pick<Evidence, "introducedMs" | "hasMinimum" | "isOutlived" | "searchedMs">;
   readonly partitions: Pick<Partitions, "isMerging">;
 }
 
@@ -68,6 +68,10 @@ export class Freshness {
    * a node that stays behind would keep others from ever getting ready.
    */
   isCatchingUp(asker: Peer, nowMs: number): boolean {
+    // A new node cannot know that this node waits for a newer disk, and would show what it is given.
+    const { evidence } = this.#parts;
+    const isNew = !asker.formerRuns?.length;
+    if (isNew && evidence.isOutlived && nowMs < evidence.searchedMs()) return true;
     const isRecent = (sinceMs: number) =>
       sinceMs <= nowMs && nowMs < sinceMs + protocolLimits.cautionMs;
     // A node may acknowledge writes while it joins, before it has met this one.

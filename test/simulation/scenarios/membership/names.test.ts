@@ -129,6 +129,21 @@ for (const [what, isSecondBack] of [
   });
 }
 
+test("a new server shows nothing of old disks while the one that stopped last is missing", () => {
+  const { cluster, first, second, last, stop, logOut, watch } = site("equal");
+  stop(first);
+  stop(second);
+  logOut(last);
+  stop(last);
+  const added = new DiskHost(cluster, cluster.add(), new Prng(1), 10);
+  for (const host of [first, second, added]) host.start();
+  assert.deepEqual(watch(added, 3_000), ["refused"]);
+  assert(
+    cluster.advanceUntil(() => cluster.ready, limits.discoveryMsDefault),
+    "the wait ends",
+  );
+});
+
 test("a server is not ready before the member that it has waited for has read its disk", () => {
   const { cluster, first, second, last, stop, logOut, watch } = site("distinct");
   stop(second);
