@@ -9,6 +9,8 @@ import type { Uses } from "./uses.ts";
 export interface KnownMember {
   readonly name: string;
   readonly address: Address;
+  /** The tag of its boot. Release 0.11.0 has kept none. */
+  readonly tag?: number;
   /** The cluster time since which it has not been up. */
   readonly goneMs?: number | undefined;
   /**
@@ -108,21 +110,24 @@ export class Roster {
       seeds.areConfigured && up.length > 0 ? limits.nodeMissingMs : limits.rosterKeptMs;
     const away: KnownMember[] = [];
     for (const [address, entry] of this.#entries) {
-      const { name, goneMs, isLeftRunning } = entry.member;
+      const { tag, goneMs, isLeftRunning } = entry.member;
       if (up.some((peer) => peer.address === address)) continue;
       // Only a member recalled from the last run counts as missed, not one that goes while this
       // node runs.
       const isMissed = isLeftRunning && up.length === 0 && entry.greetMs !== notGreeted;
-      entry.member = { name, address, goneMs: goneMs ?? this.#wallMs, isLeftRunning: isMissed };
+      entry.member = { ...entry.member, goneMs: goneMs ?? this.#wallMs, isLeftRunning: isMissed };
       if (entry.greetMs === notGreeted) entry.greetMs = this.#nowMs + limits.rosterReviewMs;
       const isOld = Math.abs(this.#wallMs - (goneMs ?? this.#wallMs)) >= keptMs;
-      if (isOld || seeds.listed.has(address)) this.#entries.delete(address);
+      const hasMoved = up.some((peer) =>
+        [peer, ...(peer.formerRuns ?? [])].some((run) => run.tag === tag),
+      );
+      if (isOld || hasMoved || seeds.listed.has(address)) this.#entries.delete(address);
       else away.push(entry.member);
     }
     away.sort((left, right) => (right.goneMs ?? 0) - (left.goneMs ?? 0));
     for (const { address } of away.slice(limits.rosterAwayMax)) this.#entries.delete(address);
-    for (const { name, address, phase, listedAddress } of up) {
-      const member = { name, address, isLeftRunning: phase !== "leaving" };
+    for (const { name, address, tag, phase, listedAddress } of up) {
+      const member = { name, address, tag, isLeftRunning: phase !== "leaving" };
       if (address === listedAddress || seeds.listed.has(address)) this.#entries.delete(address);
       else this.#entries.set(address, { member, greetMs: notGreeted, pauseMs: limits.greetMsMax });
     }
