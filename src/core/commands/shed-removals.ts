@@ -21,10 +21,10 @@ export function shedRemovals(
   if (changes.length === 0 || count <= limits.removalsPerSessionMax) return undefined;
   if (count < limits.recentRemovalsMax && mayBeBehind()) return undefined;
   const times = new Float64Array(record.removalTimes()).sort();
-  const wanted = times[times.length - limits.removalsPerSessionMax / 2] as number;
+  const wanted = times[times.length - (limits.removalsPerSessionMax >> 1)] as number;
   const floor = { time: Math.min(wanted + 1, settledTime(wallMs)), tag };
   // A floor that drops few markers is not worth sending the record again.
-  if (floor.time <= (times[limits.removalsPerSessionMax / 4] as number)) return undefined;
+  if (floor.time <= (times[limits.removalsPerSessionMax >> 2] as number)) return undefined;
   for (const { name, stamp, value } of record.attributes) {
     const isDropped = compareStamps(stamp, floor) < 0 && !names(changes, name);
     if (isDropped && value !== undefined) changes.push({ name, stamp: floor, value });

@@ -1,9 +1,11 @@
 import { isDead, type Stub } from "../../../src/core/store/digest/stubs.ts";
 import { fingerprintOf, hashId, xorInto } from "../../../src/session/fingerprint.ts";
 import { stampsPerMs } from "../../../src/session/stamp.ts";
+import { isMinorEnd } from "../../../src/session/tombstone.ts";
 import { clusterIdentity } from "../../../src/wire/keyring.ts";
 import { limits } from "../../support/limits.ts";
 import type { SimulationOptions } from "../options.ts";
+import { reusedPrefix } from "../world/key-kinds.ts";
 import type { Network } from "../world/network.ts";
 import type { Life, SimNode } from "../world/sim-node.ts";
 import type { Issued } from "./issued.ts";
@@ -58,13 +60,22 @@ export function hasConverged(nodes: readonly SimNode[]): boolean {
 }
 
 /**
- * Whether the nodes differ only in the oldest deletions that they remember: the oldest second of
- * tombstones, and the oldest slot of their stubs. EVICTION.md allows that past the limits on both.
+ * Whether the nodes differ only in the oldest deletions that they remember: the oldest second of each
+ * kind of tombstones, and the oldest slot of their stubs. EVICTION.md allows that past the limits on both.
  */
 export function differInOldestTombstones(nodes: readonly SimNode[]): boolean {
   const all = correctNodes(nodes);
   const isAtLimit = all.some(
-    ({ life, capacity }) => life.replica.store.tombstoneCount >= capacity.tombstones,
+    ({
+      life: {
+        replica: { store },
+      },
+      capacity,
+    }) => {
+      // The new life of an id takes its tombstone away.
+      const reused = [...store.live.ids(reusedPrefix, "", undefined)];
+      return store.tombstoneCount + reused.length >= capacity.tombstones;
+    },
   );
   const isPastBoth = isAtLimit && all.some(({ life }) => life.replica.store.stubs.hasDroppedDead);
   if (!isPastBoth || all.some(({ life }) => life.replica.phase !== "ready")) return false;
@@ -76,12 +87,15 @@ export function differInOldestTombstones(nodes: readonly SimNode[]): boolean {
   });
   const tombstones = held.flatMap((each) => each.tombstones);
   const deadStubs = held.flatMap((each) => each.deadStubs);
-  const untilTime =
-    Math.min(...tombstones.map(({ life }) => life.stamp.time)) + 1_000 * stampsPerMs;
+  const oldestOf = (kind: typeof tombstones) => {
+    const untilTime = Math.min(...kind.map(({ life }) => life.stamp.time)) + 1_000 * stampsPerMs;
+    return kind.filter(({ life }) => life.stamp.time <= untilTime);
+  };
+  const kinds = Map.groupBy(tombstones, ({ life }) => isMinorEnd(life));
   const firstSlot = Math.min(...deadStubs.map(({ endSlot }) => endSlot));
   const keyOf = ({ idHash }: Pick<Stub, "idHash">) => `${idHash.high} ${idHash.low}`;
   const oldest = new Set([
-    ...tombstones.filter(({ life }) => life.stamp.time <= untilTime).map(keyOf),
+    ...[...kinds.values()].flatMap(oldestOf).map(keyOf),
     ...deadStubs.filter(({ endSlot }) => endSlot === firstSlot).map(keyOf),
   ]);
   const digests = held.map(({ root, ...ends }) => {

@@ -4,7 +4,7 @@ import type { Stamp } from "../../../src/session/stamp.ts";
 import type { Excuse } from "../judges/excuses.ts";
 import type { Answered } from "../judges/in-reach.ts";
 import { integer, oneOf, prngFor } from "../world/chance.ts";
-import { type KeyType, keyTypes } from "../world/key-kinds.ts";
+import { type KeyType, keyTypes, reusedPrefix } from "../world/key-kinds.ts";
 import type { Request } from "../world/request.ts";
 import type { SimNode } from "../world/sim-node.ts";
 import type { Apps } from "./apps.ts";
@@ -52,7 +52,7 @@ export class ReusedKeys {
   addApp(): void {
     this.#apps.afterThinking(() => {
       const type = oneOf(this.#prng, keyTypes);
-      const id = `reused-${type.name}-${this.#count++}`;
+      const id = `${reusedPrefix}${type.name}-${this.#count++}`;
       this.#begin({ id, type, number: integer(this.#prng, 1, 8), beganMs: this.#apps.nowMs });
     });
   }

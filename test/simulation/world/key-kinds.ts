@@ -21,6 +21,9 @@ export interface KeyType {
   destroy(service: SessionService, id: string): void;
 }
 
+/** The ids that apps use again after their end begin with this. */
+export const reusedPrefix = "reused-";
+
 const keyspaces = new WeakMap<SessionService, Keyspace>();
 
 function keyspaceOf(service: SessionService): Keyspace {
@@ -32,7 +35,9 @@ function keyspaceOf(service: SessionService): Keyspace {
 }
 
 function destroyKey(service: SessionService, id: string): void {
-  service.destroy(id, { isConfirmed: true, isMinor: true, mayYield: true });
+  const { kind } = keyspaceOf(service).locate(id);
+  const mayYield = kind === "string" || kind === "hash";
+  service.destroy(id, { isConfirmed: true, isMinor: true, mayYield });
 }
 
 /** Each write adds an item, so a key has the create's item, and perhaps the change's of the same life. */
