@@ -133,7 +133,7 @@ export class Client extends EventEmitter<{ connect: []; disconnect: [] }> {
 
   /**
    * Creates a session. Rejects with SESSIONCAST_CONFLICT if a live session has this id. It is atomic
-   * across the cluster, unless the call names `ack` or `atomic: false`.
+   * across the cluster, unless the call names `ack`, `ackTimeoutMs` or `atomic: false`.
    */
   async create(id: string, attributes: object, options: CreateOptions = {}): Promise<WriteResult> {
     return this.#store(Verb.create, { id, attributes, options });

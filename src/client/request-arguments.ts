@@ -51,7 +51,8 @@ export function storeRequest(
   requireId(id);
   if (verb === Verb.create) checkNames("create()", options, createNames);
   else checkNames("set()", options, storeNames);
-  const atomic = verb === Verb.create ? atomicOf(options, options.ack === undefined) : undefined;
+  const namesAck = (options.ack ?? options.ackTimeoutMs) !== undefined;
+  const atomic = verb === Verb.create ? atomicOf(options, !namesAck) : undefined;
   requireOwner(options.owner);
   return {
     verb,

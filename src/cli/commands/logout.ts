@@ -13,7 +13,7 @@ const options = {
   prefix: stringOption("The prefix that the app's store uses"),
   except: stringOption("Id or cookie of a session to keep"),
   all: { type: "boolean", describe: "Log everybody out, and delete all tokens and caches" },
-  yes: { type: "boolean", describe: "With --all: do not ask first" },
+  yes: { type: "boolean", describe: "Do not ask first, which only --all does" },
 } as const;
 const redisAdvice =
   "Sessions of Redis clients have no owner, so this command does not find them. End those in the " +
@@ -39,7 +39,7 @@ export const logoutCommand: Command<typeof options, { owner?: string }> = {
   modeOf: ({ all }) =>
     all
       ? ["logout --all", ["socket", "json", "all", "yes"]]
-      : ["the logout of one user", ["socket", "json", "prefix", "except"]],
+      : ["the logout of one user", ["socket", "json", "prefix", "except", "yes"]],
   handler: async ({ owner, except, json, socket, prefix, all, yes }) => {
     if (all) {
       if (owner === undefined) return await logOutAll({ socket, json, yes });

@@ -14,7 +14,7 @@ import { shortId } from "../output/short-id.ts";
 import { resolveId } from "../sidecar-client.ts";
 import { type Candidate, type Candidates, candidatesOf } from "./candidates.ts";
 import { encrypterOf, idsOfCookie } from "./cookie-ids.ts";
-import { springEndOf, withoutMarker } from "./spring-keys.ts";
+import { springEndOf, springFieldsOf, withoutMarker } from "./spring-keys.ts";
 
 /** The arguments of the command. */
 export interface Sought {
@@ -147,7 +147,9 @@ async function mayExist(client: Client, id: string): Promise<boolean> {
 
 async function literalOf(client: Client, { id, prefix = "" }: Sought): Promise<string> {
   const expanded = await resolveId(client, id);
-  return withoutMarker(expanded === id ? prefix + id : expanded);
+  const literal = expanded === id ? prefix + id : expanded;
+  const hash = withoutMarker(literal);
+  return hash !== literal && (await springFieldsOf(client, hash)) ? hash : literal;
 }
 
 /** Returns the stories of all candidates, the likeliest first. */
@@ -217,7 +219,9 @@ async function listEndingWith(
 }
 
 async function ask({ socket }: Sought, candidates: readonly Candidate[]): Promise<Match[]> {
-  const valid = candidates.filter(({ id }) => fits(id) && withoutMarker(id) === id);
+  const valid = candidates.filter(
+    ({ id, prefix }) => fits(id) && (prefix === "" || withoutMarker(id) === id),
+  );
   const ids = valid.map(({ id }) => id);
   const stories = await askStories(socket, ids, parallelAsksMax);
   return valid.map((candidate, at) => ({ ...candidate, story: stories[at] ?? {} }));

@@ -23,7 +23,10 @@ export async function findKept(client: Client, sought: Sought): Promise<string> 
     isWhole ? { ...sought, prefix: undefined } : sought,
   );
   if (advice === undefined) return id;
-  throw refusal("nothing was ended: --except names no single session", advice);
+  throw refusal(
+    "nothing was ended: --except names no single session",
+    `${advice}\nIf the session is gone, leave out --except`,
+  );
 }
 
 /** Throws if `set` would miss the session, or would hide the session from its user's logout. */
@@ -71,8 +74,8 @@ export async function adviceOnPrefix(user: User, survey: Fields): Promise<string
     if (ownerNamesOf(user).includes(name) || (await list({ owner: name }, 1)).length === 0)
       continue;
     return (
-      `A store with a prefix has sessions of this user. Repeat the command with --prefix '${printable(prefix)}', ` +
-      "or with --prefix '' if you mean an app without one"
+      `An app with a prefix has a user of this id. Pass --prefix '${printable(prefix)}' if you mean that app, ` +
+      "or --prefix '' if you mean an app without one"
     );
   }
   return undefined;

@@ -18,6 +18,12 @@ export function withoutMarker(id: string): string {
   return markerOf(hash) === id ? hash : id;
 }
 
+/** Returns the fields of a live hash of Spring. Another app may have keys with the same names. */
+export async function springFieldsOf(client: Client, id: string): Promise<Fields | undefined> {
+  const session = markerOf(id) && (await client.get(id).catch(() => undefined));
+  return session && "creationTime" in session.attributes ? session.attributes : undefined;
+}
+
 function markerOf(id: string): string | undefined {
   const [start] = springKeys.session.exec(id) ?? [];
   return start && `${start}expires:${id.slice(start.length)}`;
@@ -29,10 +35,9 @@ export async function springEndOf(
   socket: string | undefined,
   id: string,
 ): Promise<Fields | undefined> {
-  const marker = markerOf(id);
-  const session = marker && (await client.get(id).catch(() => undefined));
-  if (!marker || !session) return undefined;
-  const { maxInactiveInterval, lastAccessedTime } = session.attributes;
+  const [marker, fields] = [markerOf(id), await springFieldsOf(client, id)];
+  if (!marker || !fields) return undefined;
+  const { maxInactiveInterval, lastAccessedTime } = fields;
   const idleMs = 1_000 * numberOf(maxInactiveInterval);
   const endMs = numberOf(lastAccessedTime) + idleMs;
   // Spring decides by these two fields. A slow request can make the marker again, so that proves nothing.
@@ -54,8 +59,9 @@ function numberOf(value: unknown): number {
 /** Call it before the session is destroyed. It does nothing unless the session has a marker. */
 export async function endMarkerOf(client: Client, id: string): Promise<void> {
   const marker = markerOf(id);
+  if (!marker || !(await springFieldsOf(client, id))) return;
   // A node that cannot read the marker can still destroy the session.
-  if (!marker || !(await client.get(marker).catch(() => undefined))) return;
+  if (!(await client.get(marker).catch(() => undefined))) return;
   await client.destroy(marker, { ack: "all" });
   await delay(cleanUpMs);
 }

@@ -170,6 +170,15 @@ test("both keys of a Spring session name its hash, and destroy ends the marker f
   assert.deepEqual([id, advice], [own.hash, undefined]);
 });
 
+test("keys that only have the names of Spring's are separate sessions", async () => {
+  const id = randomUUID();
+  const [key, other] = [`app:sessions:${id}`, await store(`app:sessions:expires:${id}`)];
+  await client.create(key, { lastAccessedTime: 1, maxInactiveInterval: 0 });
+  assert.deepEqual([(await told(key)).story.state, (await told(other)).id], ["alive", other]);
+  assert.equal((await run("destroy", key)).code, 0);
+  assert.equal((await run("destroy", other)).code, 0, "it has outlived the other key");
+});
+
 test("a Spring session has ended when Spring says so, whatever its marker", async () => {
   const stateOf = async ({ cookie }: { cookie: string }) => (await told(cookie)).story.state;
   const loggedOut = await storeSpring("0");

@@ -36,7 +36,7 @@ const applied = {
   watch: "socket json full prefix",
   "set id a=1": "socket json full idle owner",
   "destroy id": "socket json full prefix",
-  logout: "socket json prefix except all",
+  logout: "socket json prefix except all yes",
   "logout --all": "socket json all yes",
   "rotate id new": "socket json full",
   export: "socket",

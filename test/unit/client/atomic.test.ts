@@ -179,7 +179,12 @@ test("each write but touch waits for all nodes, unless its ack is local", async 
 test("create checks the whole cluster, unless the caller names an ack or declines that", async (t) => {
   const { client, service } = await faked(t);
   const { mock } = t.mock.method(service, "lease");
-  const plain = [{ atomic: false }, { ack: "local" }, { ack: "all" }] as const;
+  const plain = [
+    { atomic: false },
+    { ack: "local" },
+    { ack: "all" },
+    { ackTimeoutMs: 50 },
+  ] as const;
   for (const [at, options] of plain.entries()) await client.create(`plain-${at}`, {}, options);
   await client.issue({}, "1h");
   assert.equal(mock.callCount(), 0);
