@@ -29,6 +29,8 @@ const idleBytesPerSecondAndWay = 195;
 const idleSealBytesPerSecondAndWay = 40;
 /** And to each configured peer that is away: a sealed heartbeat a second, as the manual says. */
 const idleBytesPerSecondAndSeedAway = 120;
+/** And to each address that a member has left: the same heartbeat every 20 s, as PROTOCOL.md says. */
+const idleBytesPerSecondAndAddressLeft = idleBytesPerSecondAndSeedAway / 20;
 
 /** And to each peer behind a narrow path: once a minute it is seen whether that has widened. */
 const idleBytesPerSecondAndNarrow = 350;
@@ -379,7 +381,9 @@ export function checkIdleTraffic(
     const lists = node.life.replica.counters.membership.listsSent - then.lists;
     hold(lists <= idleListsMax, idle, () => `${node.label} sent ${lists} lists of members`);
     const forLists = (lists * demands.nodes.length * listBytesPerMember * 1_000) / forMs;
-    const allowed = idleBytesPerSecondMax + ways * perWay + forSeeds + forNarrow + forLists;
+    const left = node.life.replica.roster.members().filter(({ goneMs }) => goneMs !== undefined);
+    const forAway = forSeeds + left.length * idleBytesPerSecondAndAddressLeft;
+    const allowed = idleBytesPerSecondMax + ways * perWay + forAway + forNarrow + forLists;
     hold(bytes <= allowed, idle, fact);
     const rounds = node.life.replica.counters.reconcile.rounds - then.rounds;
     hold(rounds === 0, idle, () => `${node.label} began ${rounds} rounds`);
