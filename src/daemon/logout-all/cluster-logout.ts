@@ -200,7 +200,7 @@ class ClusterLogout {
       .filter(
         ({ state, name, address }) => state === "left" && name !== "" && !running.has(address),
       )
-      .map(({ name }) => name);
+      .map(({ name, address }) => `${name} (stopped at ${address})`);
   }
 
   #isUp(boot: BootId): boolean {
