@@ -221,7 +221,7 @@ test("a stopped server is named if only its disk may have sessions that the othe
   await logIn(running, 100);
   const { code, stderr } = await logOutAll(running);
   assert.equal(code, 1);
-  assert.match(stderr, /Unreachable: stopped\. Repeat the command/);
+  assert.match(stderr, /Unreachable: stopped \(stopped at [\d.:]+\)\. Repeat the command/);
   assert.match(stderr, /Every node has evicted sessions\. If a server is stopped now/);
   await stopped.start();
   await eventually(async () => (await logOutAll(running)).code === 0, "the repeat succeeds");
