@@ -53,7 +53,10 @@ export class MemberFile {
       successors.some((successor) => successor.name === name && successor.boot === boot),
     );
     const rest = survivors.filter((survivor) => !first.includes(survivor));
-    const details = JSON.stringify([...first, ...rest], ["boot", "address", "formerTag"]);
+    const details = JSON.stringify(
+      [...first, ...rest],
+      ["boot", "address", "formerTag", "sawLeave"],
+    );
     const text = rest.length === 0 ? linesOf(first) : `${linesOf(first)}\n\n${linesOf(rest)}`;
     return this.#file.write(Buffer.from(`${details}\n${text}${isAlone ? "\n" : ""}`));
   }

@@ -1,12 +1,18 @@
 import type { PeerStats, Stats } from "../daemon/stats/stats.ts";
 
-/** Returns the peers, those that are not up first, without earlier boots at the address of one that is up. */
+/**
+ * Returns the peers, those that are not up first. It leaves out an earlier boot at the address of one
+ * that is up, or under its name if the cluster does not miss that boot.
+ */
 export function presentPeers(stats: Stats): readonly PeerStats[] {
   const { peers } = stats;
-  const there = new Set(peers.filter(isUp).map(({ address }) => address));
+  const missed = new Set(stats.unreachable?.map(memberKey));
+  const isRetired = (peer: PeerStats) => peer.state === "down" && !missed.has(memberKey(peer));
+  const isBack = (peer: PeerStats) => (up: PeerStats) =>
+    up.address === peer.address || (up.node === peer.node && isRetired(peer));
   const rank = (peer: PeerStats) => `${isUp(peer) ? 1 : 0}${peer.node}`;
   return peers
-    .filter((peer) => isUp(peer) || !there.has(peer.address))
+    .filter((peer) => isUp(peer) || !peers.filter(isUp).some(isBack(peer)))
     .sort((left, right) => (rank(left) < rank(right) ? -1 : 1));
 }
 

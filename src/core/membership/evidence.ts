@@ -109,10 +109,10 @@ export class Evidence {
   }
 
   /** The members that would outlive this node if it stopped now. Those that are down are omitted. */
-  membersToRecall(): Survivor[] {
+  membersToRecall(sawLeave = false): Survivor[] {
     const present = [...this.#peers.up()].filter(({ phase }) => phase !== "leaving");
     return [
-      ...present.map(survivorOf),
+      ...present.map((peer) => ({ ...survivorOf(peer), sawLeave })),
       ...(this.#state === "searching" ? this.#missing(present) : []),
     ];
   }

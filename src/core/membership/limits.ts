@@ -79,8 +79,10 @@ export const limits = {
   aloneResumeMsMax: 60_000,
   /** The greatest age of the note on its disk which says that it serves alone. */
   aloneNoteMsMax: 6_000,
-  /** How much earlier than this node a member that outlived it may have last recorded its run. */
+  /** How much earlier than this node a member that saw it leave may have last recorded its run. */
   runEndSlackMs: 3_000,
+  /** How often a node records its run while no member comes or goes. */
+  runNotedEveryMs: 600_000,
   /** How long a node waits for members that may exist. DNS caches keep an answer for 30 s. */
   discoveryMsDefault: 45_000,
   /** How long a node still waits after ready nodes were listed, since single lookups may fail. */

@@ -11,6 +11,8 @@ export interface Survivor {
   readonly address?: Address;
   /** If the member was joining: the tag of the last run that its disk had recorded. */
   readonly formerTag?: number | undefined;
+  /** Whether this node has announced its leave, at which the member has recorded its run. */
+  readonly sawLeave?: boolean;
 }
 
 export function survivorOf({ who, phase, formerRuns }: Peer): Survivor {
@@ -41,12 +43,14 @@ export function missingOf(
 
 /**
  * Whether the peer is the survivor's boot, or has its disk. A copy that was made while the survivor
- * ran lacks the last writes, so the disk must have recorded that run until this node stopped.
+ * ran lacks the last writes, so the disk must have recorded that run until this node stopped. A
+ * survivor that has crashed with this node has only its periodic record.
  */
-function continues(peer: Peer, { boot, formerTag }: Survivor, endMs: number): boolean {
+function continues(peer: Peer, { boot, formerTag, sawLeave }: Survivor, endMs: number): boolean {
   if (boot === undefined) return false;
+  const sinceMs = endMs - limits.runEndSlackMs - (sawLeave ? 0 : limits.runNotedEveryMs);
   const isItsRun = ({ tag, atMs }: Run) =>
-    tag === formerTag || (tag === tagOf(boot) && atMs >= endMs - limits.runEndSlackMs);
+    tag === formerTag || (tag === tagOf(boot) && atMs >= sinceMs);
   return peer.boot === boot || (peer.formerRuns ?? []).some(isItsRun);
 }
 

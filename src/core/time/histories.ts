@@ -34,7 +34,7 @@ export class Histories {
   dueMs = Number.POSITIVE_INFINITY;
   readonly #parts: Parts;
   readonly #contacts: Contacts;
-  #formerRuns: readonly Run[] = [];
+  formerRuns: readonly Run[] = [];
   /** When this node last began to tell all peers that it has dropped aged tombstones. */
   #changedMs = Number.NEGATIVE_INFINITY;
   #pause = { ms: 0, toldUntilMs: 0 };
@@ -47,7 +47,7 @@ export class Histories {
   /** Takes the runs from the history on this node's disk, whose first contact is the last run. */
   recall({ contacts, formerRuns }: Past): void {
     const runs = [...contacts.slice(0, 1), ...formerRuns];
-    this.#formerRuns = runs.slice(0, protocolLimits.historyRunsMax);
+    this.formerRuns = runs.slice(0, protocolLimits.historyRunsMax);
   }
 
   /** The history to keep on disk, or to send to a peer. */
@@ -55,7 +55,7 @@ export class Histories {
     const { store, restoration } = this.#parts;
     const past = {
       contacts: this.#contacts.excerpt(wallMs, peer?.tag),
-      formerRuns: this.#formerRuns,
+      formerRuns: this.formerRuns,
     };
     const [writtenMs, { hasDroppedAged }] = [restoration.lastWrittenMs, store.eviction];
     if (restoration.isOpen && writtenMs === 0) return past;

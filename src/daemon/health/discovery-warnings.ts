@@ -1,6 +1,7 @@
 import type { Blockers, Doubts } from "../../core/membership/evidence.ts";
 import { limits } from "../../core/membership/limits.ts";
 import type { Replica } from "../../core/replica.ts";
+import { tagOf } from "../../session/stamp.ts";
 import type { Warning } from "./warnings.ts";
 
 /** Warns of nodes that should be reachable but are not, and of the resulting missing data. */
@@ -82,14 +83,18 @@ function shortfallWarnings({ join: { shortfall } }: Replica): Warning[] {
   return [{ code: "join_incomplete", text }];
 }
 
-function unreachableWarnings({ discovery }: Replica): Warning[] {
+function unreachableWarnings({ discovery, peers, histories }: Replica): Warning[] {
   const members = discovery.unreachable();
   if (members.length === 0) return [];
-  const text =
-    `${members.map(({ name, address }) => `${name} (${address})`).join(", ")}: unreachable, ` +
-    "either dead or serving other logins and logouts behind a partition: check the hosts and the " +
-    "network";
-  return [{ code: "members_unreachable", text, about: members.map(({ name }) => name) }];
+  // A node that runs on a member's disk is no proof of that member's end, but too likely for an alarm.
+  const runs = [histories, ...peers.up()].flatMap(({ formerRuns }) => formerRuns ?? []);
+  const isRemark = members.every(({ boot }) => runs.some(({ tag }) => tag === tagOf(boot)));
+  const cause = isRemark
+    ? "its disk is in use at another address, as after a crash and a move. That could be a clone, so " +
+      "logouts count as incomplete for up to an hour"
+    : "either dead or serving other logins and logouts behind a partition: check the hosts and the network";
+  const text = `${members.map(({ name, address }) => `${name} (${address})`).join(", ")}: unreachable, ${cause}`;
+  return [{ code: "members_unreachable", text, about: members.map(({ name }) => name), isRemark }];
 }
 
 /**

@@ -2,6 +2,7 @@ import { existsSync } from "node:fs";
 import { join } from "node:path";
 import { OperatorError } from "../../base/operator-error.ts";
 import { type Configuration, hasKey } from "../../configuration/configuration.ts";
+import { limits as membershipLimits } from "../../core/membership/limits.ts";
 import type { ScannedBlock } from "../../disk/block-scanner.ts";
 import { BlockOpener, BlockSealer, newSalt } from "../../disk/block-seal.ts";
 import { DestroysFile } from "../../disk/destroys-file.ts";
@@ -142,8 +143,8 @@ export class SessionDisk {
   }
 
   /**
-   * The file of an earlier run stays until the join has decided on its sessions. All nodes write it at
-   * the same moments, so that after a crash none takes another's disk for an older copy (`survivors.ts`).
+   * The file of an earlier run stays until the join has decided on its sessions. It is written when a
+   * member leaves, so that the member can tell this disk from an older copy (`survivors.ts`).
    */
   async #writeHistory(): Promise<void> {
     const { driver } = this.#options;
@@ -151,7 +152,7 @@ export class SessionDisk {
     const { wallMs } = driver.now();
     if (this.#lock === undefined || !this.#isJudged || join.phase === "joining") return;
     const members = [...peers.up()].map(({ boot, phase }) => boot + phase);
-    const cause = [Math.floor(wallMs / limits.diskKeepAliveMs), ...members].join();
+    const cause = [Math.floor(wallMs / membershipLimits.runNotedEveryMs), ...members].join();
     if (cause === this.#historyCause && store.horizon.times === this.#writtenEnds) return;
     this.#historyCause = cause;
     this.#writtenEnds = store.horizon.times;
@@ -179,7 +180,7 @@ export class SessionDisk {
       this.#aloneDueMs = monotonicMs + daemonLimits.aloneNoteEveryMs;
       this.#members.invalidate();
     }
-    const survivors = evidence.membersToRecall();
+    const survivors = evidence.membersToRecall(this.#isClosed);
     await this.#members.write({ survivors, successors: successors.toRecall(), isAlone });
   }
 

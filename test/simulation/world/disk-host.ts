@@ -238,7 +238,7 @@ export class DiskHost {
     const isAlone = join.phase === "ready" && this.isKeeping && evidence.isAlone;
     this.#notes = {
       members: {
-        survivors: evidence.membersToRecall(),
+        survivors: evidence.membersToRecall(!this.node.running),
         successors: successors.toRecall(),
         isAlone,
       },

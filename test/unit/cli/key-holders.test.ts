@@ -40,7 +40,8 @@ test("departed nodes and earlier boots do not count as key holders", () => {
 
 test("a node that is down counts, although others have its name", () => {
   const peers = [peer("app", "up", "10.0.0.2:1"), peer("app", "down", "10.0.0.3:1")];
-  const held = heldKeys(statsWith({ node: "app", keys: { uses: a }, peers }));
+  const unreachable = [{ node: "app", address: "10.0.0.3:1" }];
+  const held = heldKeys(statsWith({ node: "app", keys: { uses: a }, peers, unreachable }));
   assert.deepEqual(held?.holders.map(({ state }) => state).sort(), ["down", "here", "up"]);
 });
 

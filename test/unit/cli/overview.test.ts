@@ -79,6 +79,13 @@ test("the overview fits one screen with any number of warnings and peers", () =>
   }
 });
 
+test("a peer that is down hides behind a namesake only if the cluster does not miss it", () => {
+  const peers = [peer("b", "up", "new:1"), peer("b", "down", "old:1")];
+  const shown = (unreachable: { node: string; address: string }[]) =>
+    presentPeers({ ...stats, peers, unreachable }).length;
+  assert.deepEqual([shown([]), shown([{ node: "b", address: "old:1" }])], [1, 2]);
+});
+
 test("the peer table fits 100 columns, lists troubled peers first, and omits earlier boots", () => {
   const far = "[fd00:1234:5678:9abc:def0:1234:5678:9abc]:45883";
   const long = "ip-10-0-12-34.eu-central-1.compute.internal";

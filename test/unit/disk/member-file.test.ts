@@ -27,7 +27,7 @@ function place(t: TestContext) {
 }
 
 const a = { name: "a", boot: "0a", address: "host-a:1" };
-const b = { name: "b", boot: "0b", address: "host-b:1", formerTag: 7 };
+const b = { name: "b", boot: "0b", address: "host-b:1", formerTag: 7, sawLeave: true };
 const namesake = { name: "a", boot: "0c", address: "host-c:1" };
 
 test("the members file ends with a block of names and line feeds, which 0.11.0 reads", async (t) => {

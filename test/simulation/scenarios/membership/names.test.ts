@@ -2,6 +2,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { Prng } from "../../../../src/base/prng.ts";
+import { discoveryWarnings } from "../../../../src/daemon/health/discovery-warnings.ts";
 import { limits } from "../../../support/limits.ts";
 import { type Naming, namings } from "../../../support/replica/naming.ts";
 import { VirtualCluster } from "../../../support/virtual-cluster.ts";
@@ -156,6 +157,23 @@ test("a server is not ready before the member that it has waited for has read it
   last.start();
   assert(!watch(first, 2_000).includes("logged in"));
   assert(cluster.ready);
+});
+
+test("a server that crashes and returns at another address is missed, but raises no alarm", () => {
+  const { cluster, hosts, second, last } = site("distinct");
+  const remarks = () =>
+    cluster.live.flatMap(({ replica, now }) =>
+      discoveryWarnings(replica, 1, now.monotonicMs).map(({ isRemark }) => isRemark),
+    );
+  last.crash();
+  last.node.move();
+  last.start();
+  cluster.advance(4 * limits.downAfterMs);
+  for (const { node } of hosts) assert.equal(node.replica.discovery.missed().length, 1);
+  assert.deepEqual(remarks(), [true, true, true]);
+  second.crash();
+  cluster.advance(2 * limits.downAfterMs);
+  assert.deepEqual(remarks(), [false, false]);
 });
 
 test("a namesake of a successor cannot answer for a disk that is being read", () => {

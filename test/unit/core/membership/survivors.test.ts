@@ -14,7 +14,8 @@ function boot(tag: number, address: string, formerRuns: Run[] | undefined, name 
   return Object.assign(peer, { name, formerRuns, phase: "ready" as const });
 }
 const ran = (tag: number, atMs = endMs): Run => ({ tag, atMs });
-const [b, c] = [survivorOf(boot(2, "b:1", [])), survivorOf(boot(3, "c:1", []))];
+const b = { ...survivorOf(boot(2, "b:1", [])), sawLeave: true };
+const c = { ...survivorOf(boot(3, "c:1", [])), sawLeave: true };
 
 for (const [what, peer, isBack] of [
   ["its boot at another address", boot(3, "x:1", undefined), true],
@@ -38,6 +39,14 @@ for (const [what, peer, isBack] of [
     assert.equal(missingOf([b, c], [peer], endMs).includes(c), !isBack);
   });
 }
+
+test("after a crash, a survivor's disk may be as old as its periodic note, but no older", () => {
+  const survivor = survivorOf(boot(3, "c:1", []));
+  const isMissing = (atMs: number) =>
+    missingOf([survivor], [boot(9, "x:1", [ran(3, atMs)])], endMs).length > 0;
+  const notedMs = endMs - limits.runNotedEveryMs;
+  assert.deepEqual([staleMs, notedMs, notedMs - 10_000].map(isMissing), [false, false, true]);
+});
 
 test("copies of one disk stand for one survivor", () => {
   const copies = [boot(8, "b:1", [ran(2)]), boot(9, "c:1", [ran(2)])];
