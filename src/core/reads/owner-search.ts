@@ -12,7 +12,6 @@ import { holdsMore } from "../peer-view.ts";
 import { fullDonors, isFullDonor } from "../reconcile/donor-selection.ts";
 import { compareBytes } from "../store/packed/packed-id.ts";
 import type { Store } from "../store/store.ts";
-import type { Resolved } from "./doubts.ts";
 import type { Freshness } from "./freshness.ts";
 import { limits } from "./limits.ts";
 import {
@@ -61,6 +60,19 @@ interface Search extends OwnerQuery {
 
 type PageOutcome = Exclude<OwnerOutcome, "unknown">;
 
+/** The ids that peers have named, while they are fetched. */
+interface Page {
+  readonly search: Search;
+  readonly ids: readonly string[];
+  /** The peers that have answered. */
+  readonly from: readonly Peer[];
+  /** The ids whose fetch has not begun. */
+  readonly waiting: string[];
+  /** How many fetches have not ended, including those that wait. */
+  open: number;
+  outcome: PageOutcome;
+}
+
 interface Parts extends Uses<"peers" | "phase" | "counters"> {
   readonly store: Store;
   readonly codec: Pick<DeltaCodec, "utf8">;
@@ -78,8 +90,9 @@ interface Parts extends Uses<"peers" | "phase" | "counters"> {
  * Finds the sessions of an owner for a node that does not hold them all, because it is joining or has
  * evicted some. A stub has no owner, so the peers are asked for the ids, a page at a time. Each id is
  * then fetched as for a read, and visited before another fetch can evict it. A page that fails is asked
- * for again, so a session may be visited twice. The fetches of all searches take turns, so that together
- * they never reach the limits at which the fetcher refuses commands.
+ * for again, so a session may be visited twice. The searches share a budget of fetches, so that together
+ * they never reach the limits at which the fetcher refuses commands. Each gets one fetch in turn, so a
+ * short search does not wait for the end of long ones.
  *
  * Peers only name sessions. If they ended them, a question that arrives late would end the login that
  * follows a "log out everywhere".
@@ -87,8 +100,8 @@ interface Parts extends Uses<"peers" | "phase" | "counters"> {
 export class OwnerSearch {
   readonly #parts: Parts;
   readonly #searches = new Set<Search>();
-  /** The fetches that wait for their turn, the oldest first. */
-  readonly #waiting: (() => void)[] = [];
+  /** The pages with ids that wait, in the order of their next turns. */
+  readonly #turns = new Set<Page>();
   readonly #rate = new TokenBucket(limits.ownerFetchesPerSecondMax / 1_000, limits.ownerFetchesMax);
   #fetching = 0;
 
@@ -146,15 +159,18 @@ export class OwnerSearch {
   }
 
   get #nextFetchMs(): number {
-    const mayStart = this.#waiting.length > 0 && this.#fetching < limits.ownerFetchesMax;
+    const mayStart = this.#turns.size > 0 && this.#fetching < limits.ownerFetchesMax;
     return mayStart ? this.#rate.dueMs : Number.POSITIVE_INFINITY;
   }
 
   #startFetches(nowMs: number): void {
-    while (nowMs >= this.#nextFetchMs) {
-      this.#fetching += 1;
-      this.#rate.take(1, nowMs);
-      this.#waiting.shift()?.();
+    for (const page of this.#turns) {
+      if (nowMs < this.#nextFetchMs) return;
+      const id = page.waiting.shift() as string;
+      // A page that is added again goes to the end, where this loop comes to it once more.
+      this.#turns.delete(page);
+      if (page.waiting.length > 0) this.#turns.add(page);
+      this.#fetch(page, id, nowMs);
     }
   }
 
@@ -228,8 +244,12 @@ export class OwnerSearch {
     const outcome = isWhole ? "all" : isUnanswered ? "failed" : "some";
     // Peers may have ended a session that has come from the disk, which only a fetch shows.
     const own = this.#isJoining ? this.#idsOf(owner, search.after) : [];
-    const ids = [...new Set([...own, ...pages.flatMap((page) => page.ids)])];
-    this.#fetch(search, ids.sort(this.#compare).slice(0, limits.ownerPageIds), outcome);
+    const named = [...new Set([...own, ...pages.flatMap((page) => page.ids)])];
+    const ids = named.sort(this.#compare).slice(0, limits.ownerPageIds);
+    const page: Page = { search, ids, from, waiting: [...ids], open: ids.length, outcome };
+    if (ids.length === 0) this.#concludePage(page);
+    else this.#turns.add(page);
+    this.#startFetches(this.#parts.nowMs());
   }
 
   /** The order of the store's index. */
@@ -239,26 +259,37 @@ export class OwnerSearch {
     return compareBytes(bytes, 0, bytes.length, codec.utf8(other));
   };
 
-  #fetch(search: Search, ids: readonly string[], ofAnswers: PageOutcome): void {
-    const { reads, nowMs } = this.#parts;
-    let open = ids.length;
-    let hasFailed = false;
-    const conclude = () => this.#concludePage(search, ids, hasFailed ? "failed" : ofAnswers);
-    if (open === 0) conclude();
-    for (const id of ids) {
-      const fetched: Resolved = (failure) => {
-        if (failure === undefined) search.visit(id);
-        else hasFailed = true;
-        this.#fetching -= 1;
-        open -= 1;
-        if (open === 0) conclude();
-      };
-      this.#waiting.push(() => reads.resolve([id], "linked", nowMs(), fetched));
-    }
-    this.#startFetches(nowMs());
+  #fetch(page: Page, id: string, nowMs: number): void {
+    this.#fetching += 1;
+    this.#rate.take(1, nowMs);
+    this.#parts.reads.resolve([id], "linked", nowMs, (failure) => {
+      this.#fetching -= 1;
+      if (failure === undefined) page.search.visit(id);
+      else {
+        page.outcome = "failed";
+        this.#failPagesOfLostPeers();
+      }
+      if (--page.open === 0) this.#concludePage(page);
+    });
   }
 
-  #concludePage(search: Search, ids: readonly string[], outcome: PageOutcome): void {
+  /**
+   * Each fetch from a dead peer would keep its place until it times out. So once a fetch has failed,
+   * the pages of a peer that is out of reach fail too, and their repetition has only what the others
+   * name. Other pages go on, since one session that cannot be fetched must not spare those after it.
+   */
+  #failPagesOfLostPeers(): void {
+    const isThere = (peer: Peer) => peer.state === "up" && this.#parts.receipts.reaches(peer);
+    for (const page of this.#turns) {
+      if (page.from.every(isThere)) continue;
+      this.#turns.delete(page);
+      page.outcome = "failed";
+      page.open -= page.waiting.length;
+      if (page.open === 0) this.#concludePage(page);
+    }
+  }
+
+  #concludePage({ search, ids, outcome }: Page): void {
     const nowMs = this.#parts.nowMs();
     if (outcome === "failed" && this.#isJoining) this.#end(search, "unknown");
     else if (outcome === "failed" && this.#mayRepeat(search, nowMs)) {

@@ -2,6 +2,7 @@ import { limits as backingLimits } from "../../core/backing/limits.ts";
 import type { Cause } from "../../core/commands/causes.ts";
 import type { DestroyedAll, ListPage, ListQuery } from "../../core/commands/commands.ts";
 import type { Held } from "../../core/commands/key-commands.ts";
+import { limits as commandLimits } from "../../core/commands/limits.ts";
 import { Origin } from "../../core/store/packed/live-sessions.ts";
 import { ownerName } from "../../session/record.ts";
 import { type RefusalReason, Verb } from "../protocol/messages.ts";
@@ -81,7 +82,10 @@ export class BulkRequests {
     else this.#destroyAll(request, caller, noneDestroyed);
   }
 
-  /** Ends each session of the owner that peers name, and then those that only this node has. */
+  /**
+   * Ends the owner's sessions in memory at once, since those need no turn and no peer. Then it ends
+   * those that peers name, and last those that have come meanwhile, perhaps as a new id of an old one.
+   */
   #destroyAllWithPeers(request: DestroyAllRequest, caller: Caller): void {
     const { requestId, owner, except } = request;
     const service = this.#service;
@@ -93,6 +97,12 @@ export class BulkRequests {
       stamp = service.because(causeOfAll(caller), () => service.destroy(id)).stamp;
       count += 1;
     };
+    // What a joining node has from its disk may have another user by now.
+    if (service.knowsAll()) {
+      // After `service.destroyAll`, each fetched session would end on arrival, and not be counted.
+      const query = { owner, prefix: "", cursor: "", limit: commandLimits.destroyAllPerTurnMax };
+      for (const { id } of service.list(query).sessions) visit(id);
+    }
     logOutInTurn(caller, (endTurn) =>
       service.searchOwner({ owner }, visit, (outcome) => {
         endTurn();
@@ -140,7 +150,7 @@ export class BulkRequests {
     return this.#service.because(causeOfAll(caller), () => this.#service.destroyAll(owner, except));
   }
 
-  /** Ends what is in memory, and then each session that the backing store has of the owner. */
+  /** Ends what is in memory at once, and then each session that the backing store has of the owner. */
   #destroyAllStored(request: DestroyAllRequest, backing: BackingService, caller: Caller): void {
     const { owner } = request;
     let { count, stamp } = noneDestroyed;
@@ -149,19 +159,19 @@ export class BulkRequests {
       count += outcome.count;
       stamp = outcome.stamp ?? stamp;
     };
+    onLoaded();
     let unreadable = 0;
     const onPage = (page: StoredPage) => {
       unreadable += page.unreadable;
       return true;
     };
-    logOutInTurn(caller, (endTurn) => {
-      onLoaded();
+    logOutInTurn(caller, (endTurn) =>
       scanAll(backing, { owner, onLoaded }, onPage, (last) => {
         endTurn();
         const complete = typeof last !== "string" && unreadable === 0;
         this.#destroyAll(request, caller, { count, stamp, complete });
-      });
-    });
+      }),
+    );
   }
 
   #list(request: ListRequest, caller: Caller): void {

@@ -4,8 +4,8 @@ type Call = (end: () => void) => void;
 
 /**
  * Runs one client's calls by owner in their order, a limited number at a time. A burst of them would
- * otherwise flood the peers or the backing store. Each client has its own turns, so it delays no other
- * client's calls. `localWaitingBytesMax` bounds the calls that wait.
+ * otherwise flood the peers or the backing store. Each client has its own turns, so another client's
+ * call competes only with the few that run. `localWaitingBytesMax` bounds the calls that wait.
  */
 export class OwnerTurns {
   readonly #waiting: Call[] = [];

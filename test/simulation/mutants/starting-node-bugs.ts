@@ -87,8 +87,8 @@ export const startingNodes: readonly PlantedBug[] = [
   {
     name: "calls by owner: a failed fetch is skipped",
     file: "core/reads/owner-search.js",
-    find: 'hasFailed ? "failed" : ofAnswers',
-    replace: "ofAnswers",
+    find: "if (failure === undefined)",
+    replace: "if (true)",
     why: "on a busy host, a list lacks sessions and a logout leaves some",
     test: byOwner,
   },

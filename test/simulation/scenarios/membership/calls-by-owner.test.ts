@@ -148,6 +148,48 @@ test("many calls by owner all complete, and leave fetches for other users [slow]
   assert.deepEqual(liveOn(roomy, owners.flatMap(sessionsOf)), []);
 });
 
+test("a logout ends what is in memory before it waits for its turn, and counts it", async (t) => {
+  const { client, run, logIn, full, roomy, liveOn } = await fullSite(t, ["evicted"]);
+  const ids = ["evicted", "held", "kept"];
+  await logIn(full, "ada", ["held", "kept"]);
+  const others = idsOf("user", limits.ownerCallsPerClientMax);
+  const earlier = Promise.all(others.map((owner) => client.destroyAll({ owner })));
+  const call = client.destroyAll({ owner: "ada", except: "kept", ...all });
+  // No virtual time passes, so no peer has answered.
+  await client.ping();
+  assert.deepEqual(liveOn(full, ids), ["kept"]);
+  const [{ count, complete }] = await run(Promise.all([call, earlier]));
+  assert.deepEqual([count, complete, liveOn(roomy, ids)], [2, true, ["kept"]]);
+});
+
+/** Starts a search, which adds the ids that it visits and then its outcome to the log. */
+function search(node: VirtualNode, owner: string, log: string[]) {
+  const note = (text: string) => void log.push(text);
+  node.replica.ownerSearch.start({ owner }, node.now.monotonicMs, note, note);
+  node.wake();
+}
+
+test("a short search overtakes the fetches of a long one", async (t) => {
+  const { cluster, logIn, full, roomy } = await fullSite(t, idsOf("ada", limits.ownerPageIds));
+  await logIn(roomy, "eve", ["eve"]);
+  await logIn(roomy, "bob", idsOf("later", 100));
+  const log: string[] = [];
+  for (const owner of ["ada", "eve"]) search(full, owner, log);
+  assert.ok(cluster.advanceUntil(() => log.length === limits.ownerPageIds + 3, 10_000));
+  assert.ok(log.indexOf("eve") <= 2 * limits.ownerFetchesMax, log.join());
+});
+
+test("the fetches that wait for a dead peer fail with the first that has tried it", async (t) => {
+  const { cluster, full, roomy } = await fullSite(t, idsOf("ada", limits.ownerPageIds));
+  stallAtFetch(cluster, full, roomy, 3_600_000);
+  const log: string[] = [];
+  for (let count = 0; count < 3; count++) search(full, "ada", log);
+  const { reconcile } = full.replica.counters;
+  assert.ok(cluster.advanceUntil(() => log.length === 3, 60_000));
+  assert.deepEqual(log, ["failed", "failed", "failed"]);
+  assert.ok(reconcile.fetchesFailed <= limits.ownerFetchesMax, `${reconcile.fetchesFailed}`);
+});
+
 test("a full node does not wait for a dead peer for as long as a client would", async (t) => {
   const ids = idsOf("ada", 5);
   const { cluster, full, roomy, liveOn } = await fullSite(t, ids, 2);

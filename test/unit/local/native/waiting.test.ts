@@ -83,9 +83,10 @@ test("calls by owner take turns at a backing store, and other requests overtake 
   const client = await connect({ socket: path, timeoutMs });
   t.after(() => client.close());
   const owners = Array.from({ length: limits.ownerCallsPerClientMax + 1 }, (_, at) => `${at}`);
+  await client.create("held", {}, { owner: owners.at(-1), ack: "local", atomic: false });
   const lists = owners.map((owner) => client.list({ owner }));
   const logouts = owners.map((owner) => client.destroyAll({ owner }));
-  assert.equal(await client.get("other"), undefined);
+  assert.equal(await client.get("held"), undefined, "what is in memory waits for no turn");
   assert.equal(scans.length, 2 * limits.ownerCallsPerClientMax);
   for (const answer of scans.splice(0)) answer();
   await until(() => scans.length === 2);
