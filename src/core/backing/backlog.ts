@@ -42,6 +42,10 @@ export class Backlog {
     return this.#entries.has(id);
   }
 
+  pinsOf(id: string): number {
+    return this.#entries.get(id)?.pins ?? 0;
+  }
+
   pin(id: string): void {
     const entry = this.#entries.get(id);
     if (entry !== undefined) entry.pins += 1;

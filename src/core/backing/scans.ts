@@ -1,7 +1,6 @@
 import type { Now } from "../../base/now.ts";
 import type { SessionState, Value } from "../../session/record.ts";
 import type { Audit } from "./audit.ts";
-import type { Backlog } from "./backlog.ts";
 import type { Cache } from "./cache.ts";
 import { limits } from "./limits.ts";
 import { stateOf } from "./merge-stored.ts";
@@ -45,7 +44,6 @@ export type ScanOutcome = ScanPage | "unavailable" | "cursorInvalid";
 interface ScanParts {
   readonly requests: Requests;
   readonly writes: WriteBehind;
-  readonly backlog: Backlog;
   readonly audit: Audit;
   readonly cache: Cache;
 }
@@ -63,12 +61,12 @@ export class Scans {
 
   /** Calls `done` later. `now` is a function because the scan may start only after a flush. */
   scan(query: ScanQuery, now: () => Now, done: (outcome: ScanOutcome) => void): void {
-    const { writes, backlog, audit, requests } = this.#parts;
+    const { writes, audit, requests } = this.#parts;
     if (query.cursor !== "" || !requests.isReachable) {
       this.#ask(query, now(), done);
       return;
     }
-    for (const id of backlog.ids()) writes.add(id);
+    writes.addOfPeers();
     if (!query.isBackground) writes.endBackOffs();
     writes.flush((isStored) => {
       if (isStored && !audit.has("unstored")) this.#ask(query, now(), done);

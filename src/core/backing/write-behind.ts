@@ -111,6 +111,16 @@ export class WriteBehind {
     this.#own.add(id);
   }
 
+  /**
+   * Adds the changes that peers have yet to save. This node's own are on their way. If each scan added
+   * those again, no round would release one during a burst of scans, and each would save them all.
+   */
+  addOfPeers(): void {
+    const { backlog } = this.#parts;
+    for (const id of backlog.ids())
+      if (backlog.pinsOf(id) > (this.#pinned.has(id) ? 1 : 0)) this.add(id);
+  }
+
   get isIdle(): boolean {
     return this.#pinned.size === 0;
   }

@@ -13,6 +13,8 @@ import { LogoutRules } from "../../../../src/local/redis/key-facts.ts";
 import type { Driver } from "../../../../src/net/driver.ts";
 import { socketPathFor } from "../../../support/client/local-server.ts";
 import { limits } from "../../../support/limits.ts";
+import { MemoryBacking } from "../../../support/replica/memory-backing.ts";
+import { commandCluster } from "../../../support/replica/virtual-commands.ts";
 import { virtualService } from "../../../support/replica/virtual-service.ts";
 import { VirtualCluster, type VirtualNode } from "../../../support/virtual-cluster.ts";
 
@@ -232,6 +234,35 @@ test("among full nodes a call ends what any of them holds, and is not complete",
   const client = await clientOf(caller);
   const { count, complete } = await run(client.destroyAll({ owner: "ada", ...all }));
   assert.deepEqual([count, complete, liveOn(holder, ids)], [5, false, []]);
+});
+
+test("a scan saves again what a peer has changed, but not what is being saved", () => {
+  const backing = new MemoryBacking();
+  const { cluster, nodes, save } = commandCluster({ backing });
+  const [node, peer] = nodes;
+  const counters = node.replica.counters.backing;
+  /** Returns how often the node saves "ada", if `act` and a scan come while the first save runs. */
+  function savesAround(act: () => void): number {
+    const before = counters.writes + counters.writesNeedless;
+    backing.delayMs = 3 * limits.backingRoundMs;
+    save(node, "ada", `${cluster.nowMs}`);
+    cluster.advance(2 * limits.backingRoundMs);
+    act();
+    const query = { owner: "ada", cursor: "", count: 10 };
+    node.replica.backing?.scans.scan(
+      query,
+      () => node.now,
+      () => {},
+    );
+    node.wake();
+    cluster.advance(limits.backingSaveMsMax);
+    return counters.writes + counters.writesNeedless - before;
+  }
+  const change = () => {
+    save(peer, "ada", "changed");
+    cluster.advance(10);
+  };
+  assert.deepEqual([savesAround(() => {}), savesAround(change)], [1, 2]);
 });
 
 /** The first node restarts, and has read only the part of its disk from before a logout. */
