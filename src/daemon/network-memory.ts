@@ -64,15 +64,15 @@ export class NetworkMemory {
   }
 
   /**
-   * Call it once the sockets are open. A file with another address or port may have been copied
+   * Call it once the sockets are open. A file with another name, address or port may have been copied
    * with an image. Its members are ignored, since that copy may be meant to stay apart from them.
    */
   start(running: Running): void {
-    const { port, driver } = running;
+    const { node, port, driver } = running;
     const own = driver.transport?.address ?? "";
     this.#running = running;
     const before = this.#before;
-    if (before?.host === this.#host() && before.port === port) {
+    if (before?.node === node && before.host === this.#host() && before.port === port) {
       driver.replica.roster.recall(before.members.filter(({ address }) => address !== own));
       driver.wake();
     }

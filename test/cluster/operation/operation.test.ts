@@ -116,8 +116,9 @@ test("a stopping node announces it and removes its socket, and a killed one is d
     const [one, two, three] = nodes;
     assert(one && two && three);
     await Promise.all(nodes.map((node) => node.start()));
+    // The restart may take the free port of `two`, and then replaces no earlier boot of its name.
     const stateOf = async (name: string) =>
-      (await one.stats()).peers.find(({ node }) => node === name)?.state;
+      (await one.stats()).peers.findLast(({ node }) => node === name)?.state;
     assert.equal(await two.kill("SIGTERM"), 0, two.log);
     assert.equal(existsSync(two.socket), false);
     await eventually(async () => (await stateOf("two")) === "left", "two has left");
