@@ -115,6 +115,8 @@ export class Counters {
     timedOut: 0,
     /** Commands whose lease ran out, or that fewer nodes than the minimum have confirmed. */
     uncertain: 0,
+    /** Keys that were read from the peers under a lease, as after each change of the coordinator. */
+    remoteReads: 0,
     /** The rest counts what this node did as the coordinator. */
     terms: 0,
     granted: 0,

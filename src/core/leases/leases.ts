@@ -77,7 +77,7 @@ export class Leases {
     const send = this.#send.bind(this);
     this.#holder = new LeaseHolder(send, parts.budget, parts.counters);
     this.#coordinator = new Coordinator(parts, send);
-    this.#cautiousReads = new ReadRepair(parts);
+    this.#cautiousReads = new ReadRepair(parts, parts.counters.leases);
   }
 
   get coordinator(): BootId | undefined {

@@ -33,13 +33,15 @@ interface Parts extends PullParts, Uses<"counters"> {
  */
 export class ReadRepair {
   readonly #parts: Parts;
+  readonly #counted: { remoteReads: number };
   readonly #queue: Read[] = [];
   #batch: Batch | undefined;
   #pauses = 0;
   #dueMs = Number.POSITIVE_INFINITY;
 
-  constructor(parts: Parts) {
+  constructor(parts: Parts, counted: { remoteReads: number }) {
     this.#parts = parts;
+    this.#counted = counted;
   }
 
   get isIdle(): boolean {
@@ -93,7 +95,7 @@ export class ReadRepair {
 
   #begin(isRemote: boolean, nowMs: number): Batch {
     const reads = this.#queue.splice(0, reconcileLimits.readRepairBatchMax);
-    if (isRemote) this.#parts.counters.consistency.remoteReads += reads.length;
+    if (isRemote) this.#counted.remoteReads += reads.length;
     this.#batch = { reads, beganMs: nowMs, pulls: new Map(), answeredBy: new Set() };
     return this.#batch;
   }

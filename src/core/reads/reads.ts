@@ -37,7 +37,7 @@ export class Reads {
 
   constructor(parts: Parts) {
     this.#parts = parts;
-    this.#repair = new ReadRepair(parts);
+    this.#repair = new ReadRepair(parts, parts.counters.consistency);
   }
 
   /** Returns the first doubt, or undefined if memory may answer. It allocates nothing. */

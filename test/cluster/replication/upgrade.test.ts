@@ -87,7 +87,8 @@ class Users {
   async #visit(nextClient: () => Client): Promise<void> {
     const user = this.expected.size;
     const id = `user-${user}`;
-    const { stamp } = await nextClient().create(id, { user });
+    // With atomic calls, a sidecar of 0.11.0 warns `reads_remote` during a slow rolling restart.
+    const { stamp } = await nextClient().create(id, { user }, { ack: "all" });
     const client = nextClient();
     assert(await client.get(id, { atLeast: stamp }), `${id} is logged in on the next node`);
     // Some carts are larger than a datagram.
@@ -95,7 +96,7 @@ class Users {
     await client.patch(id, { set: { cart } });
     this.expected.set(id, { user, cart });
     // A shortened lifetime leaves a record that nodes keep after its expiry.
-    await client.create(`brief-${user}`, { user }, { idleMs: "1h" });
+    await client.create(`brief-${user}`, { user }, { idleMs: "1h", ack: "all" });
     await client.touch(`brief-${user}`, { idleMs: 100 });
     if (user % 4 !== 3) return;
     // An old session, which the disk of a stopped node still has.

@@ -748,10 +748,11 @@ test("a change of coordinator makes no increment wait for the backing store", as
   await ask("INCR", "count");
   cluster.node(hub).leave();
   assert(cluster.advanceUntil(() => !cluster.node(hub).running, 5_000));
-  const { backing, consistency } = node.replica.counters;
-  const [reads, pulls] = [backing.reads, consistency.remoteReads];
+  const { backing, consistency, leases } = node.replica.counters;
+  const [reads, pulls, behind] = [backing.reads, leases.remoteReads, consistency.remoteReads];
   assert.equal(await ask("INCR", "count"), ":2");
-  assert.deepEqual([backing.reads, consistency.remoteReads], [reads, pulls + 1]);
+  assert.deepEqual([backing.reads, leases.remoteReads], [reads, pulls + 1]);
+  assert.equal(consistency.remoteReads, behind, "a planned restart leads to no warning");
 });
 
 test("unsaved records over the limit still reach a joining node and the disk", async (t) => {

@@ -119,9 +119,9 @@ test("with a minimum, a peer that does not hear this node does not make each com
   const command = () => assert(release(nodes[1], lease(nodes[1], "a").result));
   // The first command waits until the peer counts as out of reach.
   command();
-  const before = counters.consistency.remoteReads;
+  const before = counters.leases.remoteReads;
   for (let turn = 0; turn < 10; turn++) command();
-  assert(counters.consistency.remoteReads - before <= 1, "one read of a majority serves all");
+  assert(counters.leases.remoteReads - before <= 1, "one read of a majority serves all");
 });
 
 /** Five nodes, of which the last reaches only the coordinator. Most have reported it as cut off. */
