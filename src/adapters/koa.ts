@@ -1,3 +1,4 @@
+import { formerOwnerName, guestValuesName } from "../base/stored-names.ts";
 import type { Session } from "../client/connect.ts";
 import { asDuration } from "./cookies/cookie-session.ts";
 import { attributesOf, reserving, withAttributes } from "./engine/attributes.ts";
@@ -7,7 +8,7 @@ import { keepAlive } from "./engine/keep-alive.ts";
 import { ClosableStore } from "./engine/store-base.ts";
 import type { StoreOptions } from "./engine/store-options.ts";
 import { sendAfter } from "./express/socket-hold.ts";
-import { formerOwnerName, guestValuesName, Inheritance, lastOwnerOf } from "./login/inheritance.ts";
+import { Inheritance, lastOwnerOf } from "./login/inheritance.ts";
 import { dropCookie } from "./login/outdated-cookie.ts";
 import type { MissedId } from "./login/rotations.ts";
 

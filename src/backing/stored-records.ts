@@ -1,4 +1,5 @@
 import { createHash } from "node:crypto";
+import { ownerName } from "../base/stored-names.ts";
 import type {
   BackingReply,
   BackingRequest,
@@ -11,7 +12,6 @@ import { forgetAtMs } from "../core/store/expiry/lifetime.ts";
 import {
   findAttribute,
   latestTime,
-  ownerName,
   type SessionDelta,
   type SessionState,
   type Value,

@@ -1,5 +1,6 @@
 import { createHash, randomBytes } from "node:crypto";
 import { setTimeout as pause } from "node:timers/promises";
+import { returnedMarkName } from "../base/stored-names.ts";
 import { limits } from "./limits.ts";
 import { checkNames, type Duration, durationOption } from "./option-values.ts";
 import type {
@@ -26,9 +27,6 @@ interface Client {
 /** This prefix lets secret scanners find a token in code, logs and chats. */
 const beginning = "sct_";
 const secretBytes = 32;
-
-/** Removing this attribute protects a new session from eviction like that of a returning user. */
-const returnedMarkName = "sessioncast.inheritedStanding";
 
 /**
  * Bearer tokens. Each is stored as a session whose id is the token's hash. So ids, values and a

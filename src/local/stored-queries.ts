@@ -1,10 +1,10 @@
 /** Answers questions about all sessions on a node with a backing store. */
 
 import { lru } from "../base/lru.ts";
+import { ownerName } from "../base/stored-names.ts";
 import { limits } from "../core/backing/limits.ts";
 import type { ListPage, ListQuery } from "../core/commands/commands.ts";
 import type { Held } from "../core/commands/key-commands.ts";
-import { ownerName } from "../session/record.ts";
 import { isOfImport, isOfRedisClient } from "./redis/sessions/record-origins.ts";
 import type { BackingService, ScanFailure, StoredPage, StoredQuery } from "./service.ts";
 

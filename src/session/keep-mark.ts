@@ -3,10 +3,10 @@
  * write of its life or expiry. It is a removed attribute with that time in its name. So no client
  * sees it, and every release stores and replicates it. Of several marks the longest counts.
  */
+import { keepPrefix } from "../base/stored-names.ts";
 import { type Attribute, type SessionHead, valueBytesOf } from "./record.ts";
 import { stampWallMs } from "./stamp.ts";
 
-export const keepPrefix = "sessioncast.keep:";
 /** The time is in seconds, in base 36. The fixed length lets a reader skip other names unread. */
 const digits = 6;
 

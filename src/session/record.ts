@@ -1,3 +1,4 @@
+import { notePrefix } from "../base/stored-names.ts";
 import { type Stamp, zeroStamp } from "./stamp.ts";
 import { isConcurrentFloor } from "./write-stamps.ts";
 
@@ -8,28 +9,7 @@ import { isConcurrentFloor } from "./write-stamps.ts";
  */
 export type Value = string;
 
-/**
- * The owner of a session is the attribute without a name, which no client can give to an attribute
- * of its own. So it is merged, sent and removed like any other. Its value is the owner's text in
- * UTF-8.
- */
-export const ownerName = "";
-
-/**
- * The stores keep notes of logins under this prefix. A note is stored, replicated and read by its
- * id like a session, but is not listed, counted or reported as one.
- */
-export const notePrefix = "sessioncast.replaced:";
-
-/** The note whose attribute `cutoff` has the stamp time of the last `logout --all`, for the stores. */
-export const cutoffNoteId = `${notePrefix}cutoff`;
-
-/** The stores mark each save with an attribute of this prefix, which stands for the session's user. */
-export const ownerMarkPrefix = "sessioncast.savedBy:";
-
-/** Stored sessions have this text in their mark if a store has guessed the user. Any other mark holds `true`. */
-export const guessedMarkText = "guess";
-
+/** See `notePrefix`. */
 export function isNote(id: string): boolean {
   return id.startsWith(notePrefix);
 }

@@ -2,6 +2,7 @@
  * A tombstone is a record whose life has ended. It needs no deadline, so its life keeps the kind of
  * end in `absoluteDeadlineMs`. Only this file knows the bits; see PROTOCOL.md, "Ends of sessions".
  */
+import { reusableMarkName } from "../base/stored-names.ts";
 import type { Life, SessionDelta, SessionHead } from "./record.ts";
 import type { Stamp } from "./stamp.ts";
 
@@ -21,9 +22,6 @@ export interface EndKind {
   /** Whether it was no session and its app has not deleted it, so that `set` may start it again. */
   readonly isReusable?: boolean;
 }
-
-/** The removed attribute of a tombstone that `isReusable`. The floor of the next life drops it. */
-export const reusableMarkName = "sessioncast.reusable";
 
 export function tombstone(
   id: string,

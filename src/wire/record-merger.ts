@@ -1,8 +1,9 @@
+import { ownerName } from "../base/stored-names.ts";
 import type { MergeTarget, RecordMerger } from "../protocol/delta-codec.ts";
 import { type Hash64, hashComponent, xorInto } from "../session/fingerprint.ts";
 import { keepMsOf } from "../session/keep-mark.ts";
 import { attributeWins, indexesOf } from "../session/merge.ts";
-import { type Attribute, ownerName, valueBytesOf } from "../session/record.ts";
+import { type Attribute, valueBytesOf } from "../session/record.ts";
 import { compareStamps, type Stamp, zeroStamp } from "../session/stamp.ts";
 import { ByteWriter } from "./byte-writer.ts";
 import { OutOfLine } from "./delta-layout.ts";

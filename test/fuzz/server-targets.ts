@@ -1,5 +1,6 @@
 import assert from "node:assert/strict";
 import { Prng } from "../../src/base/prng.ts";
+import { ownerName } from "../../src/base/stored-names.ts";
 import type { NamedValue } from "../../src/core/commands/commands.ts";
 import { FrameSplitter } from "../../src/local/protocol/framing.ts";
 import { Verb } from "../../src/local/protocol/messages.ts";
@@ -33,7 +34,6 @@ import {
   encodeWhyOwner,
 } from "../../src/local/protocol/request-encoder.ts";
 import type { BadRequest, Request } from "../../src/local/protocol/requests.ts";
-import { ownerName } from "../../src/session/record.ts";
 import { limits } from "../support/limits.ts";
 import { type FuzzTarget, sized } from "./target.ts";
 

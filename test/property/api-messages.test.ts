@@ -1,6 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { pack } from "msgpackr";
+import { ownerName } from "../../src/base/stored-names.ts";
 import {
   decodeInvalidations,
   decodeWatchEvents,
@@ -53,7 +54,6 @@ import {
 } from "../../src/local/protocol/request-encoder.ts";
 import { commonVersion, type Versions } from "../../src/local/protocol/versions.ts";
 import { limits } from "../../src/protocol/limits.ts";
-import { ownerName } from "../../src/session/record.ts";
 import { fc, tries } from "../support/generators/seeded-fast-check.ts";
 import { packedView } from "../support/replica/packed-view.ts";
 

@@ -1,9 +1,10 @@
 /** What is written to disk and read back is the same state, and damage costs what it has hit. */
+
 import assert from "node:assert/strict";
 import { test } from "node:test";
+import { ownerName } from "../../src/base/stored-names.ts";
 import { blockStep } from "../../src/disk/block-head.ts";
 import { walkState } from "../../src/disk/state-walk.ts";
-import { ownerName } from "../../src/session/record.ts";
 import { stampTimeOf } from "../../src/session/stamp.ts";
 import { fc, tries } from "../support/generators/seeded-fast-check.ts";
 import { type DeltaRanges, deltas } from "../support/generators/session-arbitraries.ts";

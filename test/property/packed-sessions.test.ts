@@ -1,11 +1,13 @@
 /** Sessions packed outside the heap, against records in a Map. */
+
 import assert from "node:assert/strict";
 import { test } from "node:test";
+import { ownerName } from "../../src/base/stored-names.ts";
 import { PackedSessions } from "../../src/core/store/packed/packed-sessions.ts";
 import { StoredRecord } from "../../src/core/store/stored-record.ts";
 import { hashId } from "../../src/session/fingerprint.ts";
 import { merge } from "../../src/session/merge.ts";
-import { ownerName, type SessionDelta, wholeDelta } from "../../src/session/record.ts";
+import { type SessionDelta, wholeDelta } from "../../src/session/record.ts";
 import { deltaCodec } from "../../src/wire/delta-codec.ts";
 import { fc, tries } from "../support/generators/seeded-fast-check.ts";
 import { canonical, deltas, everything } from "../support/generators/session-arbitraries.ts";

@@ -1,12 +1,12 @@
 /** A restore copies records and joins deltas. Both must give what merging each delta gives. */
+
 import assert from "node:assert/strict";
 import { test } from "node:test";
+import { keepPrefix, ownerName } from "../../src/base/stored-names.ts";
 import { RecordCopier } from "../../src/core/store/record-copier.ts";
 import type { Store } from "../../src/core/store/store.ts";
 import { walkState } from "../../src/disk/state-walk.ts";
 import { joinDeltas } from "../../src/session/join-deltas.ts";
-import { keepPrefix } from "../../src/session/keep-mark.ts";
-import { ownerName } from "../../src/session/record.ts";
 import { stampTimeOf } from "../../src/session/stamp.ts";
 import { deltaCodec } from "../../src/wire/delta-codec.ts";
 import { OutOfLine } from "../../src/wire/delta-layout.ts";

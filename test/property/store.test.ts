@@ -1,11 +1,13 @@
 /** The store against a plain map of sessions, and its bounds under whatever comes. */
+
 import assert from "node:assert/strict";
 import { test } from "node:test";
+import { ownerName } from "../../src/base/stored-names.ts";
 import { isVisible } from "../../src/core/store/expiry/lifetime.ts";
 import type { Store } from "../../src/core/store/store.ts";
 import type { StoredRecord } from "../../src/core/store/stored-record.ts";
 import { limits } from "../../src/protocol/limits.ts";
-import { ownerName, type SessionDelta } from "../../src/session/record.ts";
+import type { SessionDelta } from "../../src/session/record.ts";
 import { stampTimeOf } from "../../src/session/stamp.ts";
 import { fc, tries } from "../support/generators/seeded-fast-check.ts";
 import { type DeltaRanges, deltas } from "../support/generators/session-arbitraries.ts";

@@ -1,9 +1,9 @@
+import { endName, storeMarkName } from "../../base/stored-names.ts";
 import type { Session } from "../../client/connect.ts";
 import { type Attribute, attributesOf, withAttributes } from "../engine/attributes.ts";
 import type { Baseline } from "../engine/baseline.ts";
 import type { Visit } from "../engine/consistency.ts";
-import { endName, endOf, isOver } from "../engine/fixed-end.ts";
-import { markName } from "../engine/namespace.ts";
+import { endOf, isOver } from "../engine/fixed-end.ts";
 import type { SessionEngine } from "../engine/session-engine.ts";
 import type { Wanted } from "../engine/session-writes.ts";
 import {
@@ -63,7 +63,7 @@ export class CookieSessions {
     if (state === "absent" && isEmpty(attributes) && engine.outages.has(id)) return;
     if (state === "lost") attributes.delete("cookie");
     // A store without a prefix knows its sessions by their cookie, which the app's own object may lack.
-    else if (!attributes.has("cookie")) attributes.set(markName, engine.sessions.prefix);
+    else if (!attributes.has("cookie")) attributes.set(storeMarkName, engine.sessions.prefix);
     const idleMs = this.idleMsOf(baseline, session);
     const owner = engine.owners.toSave(snapshot, session);
     // An object that no framework has made has an id of the app's choice, which may be in use.

@@ -1,6 +1,16 @@
 import { randomBytes } from "node:crypto";
 import type { EventEmitter } from "node:events";
 import { assign } from "../../base/assign.ts";
+import {
+  choiceName,
+  endName,
+  formerOwnerName,
+  guestName,
+  guestValuesName,
+  idleName,
+  loginName,
+  storeMarkName,
+} from "../../base/stored-names.ts";
 import type { Session } from "../../client/connect.ts";
 import { invalid } from "../../client/errors.ts";
 import {
@@ -11,9 +21,8 @@ import {
   withAttributes,
 } from "../engine/attributes.ts";
 import type { Baseline } from "../engine/baseline.ts";
-import { endName, endOf } from "../engine/fixed-end.ts";
+import { endOf } from "../engine/fixed-end.ts";
 import { ignoreTooLarge } from "../engine/ignored-errors.ts";
-import { markName } from "../engine/namespace.ts";
 import type { OwnerId } from "../engine/owner-id.ts";
 import { isNeedlessRenewal } from "../engine/renewal.ts";
 import type { SessionEngine } from "../engine/session-engine.ts";
@@ -22,13 +31,7 @@ import { type Owner, unknownOwner } from "../engine/snapshot.ts";
 import type { StoreOptions } from "../engine/store-options.ts";
 import { limits } from "../limits.ts";
 import { afterFirstLogin, digestsOf, guestValuesFor } from "../login/double-click.ts";
-import {
-  formerOwnerName,
-  formerOwnerOf,
-  guestValuesName,
-  Inheritance,
-  lastOwnerOf,
-} from "../login/inheritance.ts";
+import { formerOwnerOf, Inheritance, lastOwnerOf } from "../login/inheritance.ts";
 import { digestOf } from "../login/rotations.ts";
 import { asDuration, durationMsMax } from "./cookie-session.ts";
 
@@ -65,15 +68,6 @@ export interface LifetimeChoice {
 type Data = Record<string, unknown>;
 
 const idBytes = 24;
-const idleName = "sessioncast.idle";
-const choiceName = "sessioncast.lifetime";
-/** Without `owner`, only this attribute shows that a session has never had a login. See `tagOf`. */
-const guestName = "sessioncast.guest";
-/**
- * Without `owner`, this attribute shows that a session has had a login, so that a store with `owner`
- * never takes its values for a guest's. Its value is not read.
- */
-const loginName = "sessioncast.loginKey";
 const ownNames = [
   endName,
   idleName,
@@ -82,7 +76,7 @@ const ownNames = [
   loginName,
   formerOwnerName,
   guestValuesName,
-  markName,
+  storeMarkName,
 ];
 /** The names that an app cannot use in a session's data. */
 const reserved = reserving(null, "__proto__", ...ownNames);

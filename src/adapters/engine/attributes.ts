@@ -1,8 +1,7 @@
 import { assign } from "../../base/assign.ts";
+import { adoptedName, ownerMarkPrefix, storeMarkName } from "../../base/stored-names.ts";
 import { invalid } from "../../client/errors.ts";
-import { adoptedName, markName } from "./namespace.ts";
 import { withoutOverflow } from "./overflow.ts";
-import { ownerMarkPrefix } from "./owner-marks.ts";
 
 /**
  * The value of an attribute at one moment. A primitive is immutable and kept as it is. Any other
@@ -85,7 +84,8 @@ export function withAttributes(
   const session: Record<string, unknown> = {};
   const attributes = new Map<string, Attribute>();
   for (const name of Object.keys(stored)) {
-    const isMark = name === markName || name === adoptedName || name.startsWith(ownerMarkPrefix);
+    const isMark =
+      name === storeMarkName || name === adoptedName || name.startsWith(ownerMarkPrefix);
     if (name in own || isMark) continue;
     let value = stored[name];
     let attribute: Attribute | undefined;

@@ -1,9 +1,10 @@
 import { createHash } from "node:crypto";
+import { endName } from "../../base/stored-names.ts";
 import type { Session } from "../../client/connect.ts";
 import { wrongOption } from "../../client/option-values.ts";
 import { asDuration } from "../cookies/cookie-session.ts";
 import type { Attribute } from "./attributes.ts";
-import { endName, endOf, isOver } from "./fixed-end.ts";
+import { endOf, isOver } from "./fixed-end.ts";
 import type { SessionEngine } from "./session-engine.ts";
 
 export interface Entry {

@@ -1,4 +1,5 @@
 import { codeOf } from "../../base/error-code.ts";
+import { storeMarkName } from "../../base/stored-names.ts";
 import {
   type AckOptions,
   type Client,
@@ -8,21 +9,6 @@ import {
 import { warnOnce } from "../../client/option-values.ts";
 import { onlyUnprefixed, withKinds } from "../../client/store-switches.ts";
 import { limits } from "../limits.ts";
-
-/**
- * The attribute that holds the prefix of the store that owns a session. The id alone is ambiguous:
- * `shop2ab` may be `2ab` in the store `shop`, or `ab` in the store `shop2`.
- */
-export const markName = "sessioncast.prefix";
-
-/** The id prefix of the notes that `Rotations` stores. The sidecar recognizes them by it too. */
-export const notePrefix = "sessioncast.replaced:";
-
-/** The attribute in which a key of Redis has its string; see local/redis/LAYOUT.md. */
-export const stringName = "sessioncast.string";
-
-/** The attribute that says that a store has taken this string as its session. */
-export const adoptedName = "sessioncast.adopted";
 
 /** Asks the client for a mutable copy, since apps modify the session that they get. */
 export const ownCopy = { mutable: true } as const;
@@ -68,7 +54,7 @@ export class Namespace {
     this.prefix = prefix;
   }
 
-  /** The value of the `markName` attribute. A store without a prefix needs none; see `ownPages`. */
+  /** The value of the `storeMarkName` attribute. A store without a prefix needs none; see `ownPages`. */
   get mark(): string | undefined {
     return this.prefix === "" ? undefined : this.prefix;
   }
@@ -126,8 +112,8 @@ export class Namespace {
   }: Selection = {}): AsyncGenerator<Session[]> {
     // A record without a mark is of another program, or of a store without a prefix.
     const isOwn = ({ attributes }: Session) =>
-      markName in attributes
-        ? attributes[markName] === this.prefix
+      storeMarkName in attributes
+        ? attributes[storeMarkName] === this.prefix
         : this.prefix !== "" || sign in attributes;
     for await (const { natives } of this.pages(this.idOf(start), owner && this.ownerOf(owner))) {
       const sessions = await Promise.all(natives.map((id) => this.read(id)));

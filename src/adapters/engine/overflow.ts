@@ -2,13 +2,13 @@
  * A session may have any keys, but the sidecar limits the number of attributes and their names. The
  * keys that do not fit share one attribute, which holds them as the JSON text of an object.
  */
+
 import { parseJson } from "../../base/parse-json.ts";
+import { overflowName, reservedPrefix } from "../../base/stored-names.ts";
 import { limits } from "../limits.ts";
 import { fitsName } from "./namespace.ts";
 
 type Values = Readonly<Record<string, unknown>>;
-
-export const overflowName = "sessioncast.overflow";
 
 /** Whether each of these keys can be an attribute of its own. */
 export function fitsAttributes(names: readonly string[]): boolean {
@@ -44,6 +44,6 @@ function isAttributeName(name: string): boolean {
  * user. An object lists its keys from old to new, but its numbers first.
  */
 function rankOf(name: string): number {
-  if (name === "cookie" || name.startsWith("sessioncast.")) return 0;
+  if (name === "cookie" || name.startsWith(reservedPrefix)) return 0;
   return /^\d+$/.test(name) ? 2 : 1;
 }

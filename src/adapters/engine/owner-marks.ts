@@ -1,15 +1,12 @@
 /** Keeps the saves of two users of one id apart; `core/commands/owner-marks.ts` says how. */
+
 import { createHash } from "node:crypto";
 import { setTimeout } from "node:timers/promises";
 import { lru } from "../../base/lru.ts";
+import { guessedMarkText, ownerMarkPrefix } from "../../base/stored-names.ts";
 import type { Session } from "../../client/connect.ts";
 import { attributesApart } from "../../client/store-switches.ts";
 import { limits } from "../limits.ts";
-
-export const ownerMarkPrefix = "sessioncast.savedBy:";
-
-/** Stored sessions have this text in their mark if a store has guessed their user. Other marks hold `true`. */
-export const guessedMarkText = "guess";
 
 /** Each save needs its user's mark several times, and a hash costs more than the rest of a small save. */
 const marks = lru<string, string>(limits.sessionsRemembered);

@@ -1,6 +1,14 @@
 import type { EventEmitter } from "node:events";
 import { isDeepStrictEqual } from "node:util";
 import { traceOf } from "../../base/error-trace.ts";
+import {
+  endName,
+  formerOwnerName,
+  guestValuesName,
+  notePrefix,
+  overflowName,
+  storeMarkName,
+} from "../../base/stored-names.ts";
 import type { ConnectionEvent } from "../../client/channel.ts";
 import {
   Client,
@@ -11,17 +19,15 @@ import {
 import { invalid } from "../../client/errors.ts";
 import { warnOnce } from "../../client/option-values.ts";
 import { Cutoff } from "../login/cutoff.ts";
-import { formerOwnerName, guestValuesName } from "../login/inheritance.ts";
 import { type MissedId, type ReplacedId, Rotations } from "../login/rotations.ts";
 import { type Ack, ackAll, ackLocal } from "./acks.ts";
 import type { Attribute } from "./attributes.ts";
 import type { Baseline, State } from "./baseline.ts";
 import { listenWeakly } from "./client-events.ts";
 import { type CompanionCookie, Consistency, type Visit } from "./consistency.ts";
-import { endName, isOver } from "./fixed-end.ts";
+import { isOver } from "./fixed-end.ts";
 import { ignoreOutage } from "./ignored-errors.ts";
-import { isMissing, markName, Namespace, notePrefix } from "./namespace.ts";
-import { overflowName } from "./overflow.ts";
+import { isMissing, Namespace } from "./namespace.ts";
 import { isOwnerId, type OwnerId, ownerTexts } from "./owner-id.ts";
 import { hasGuessedOwner, ownerMarksIn, readRepaired } from "./owner-marks.ts";
 import { Owners } from "./owners.ts";
@@ -168,8 +174,8 @@ export class SessionEngine {
     idleMs: number,
   ): Baseline {
     const { attributes: stored, owner } = loaded;
-    if (this.sessions.mark !== undefined && stored[markName] === this.sessions.mark) {
-      attributes.set(markName, this.sessions.mark);
+    if (this.sessions.mark !== undefined && stored[storeMarkName] === this.sessions.mark) {
+      attributes.set(storeMarkName, this.sessions.mark);
     }
     for (const name of [formerOwnerName, guestValuesName]) {
       if (typeof stored[name] === "string") attributes.set(name, stored[name]);
@@ -248,7 +254,7 @@ export class SessionEngine {
       if (state === "lost" && attributes.size > 0) this.#events.emit("dropped");
       return;
     }
-    if (this.sessions.mark !== undefined) attributes.set(markName, this.sessions.mark);
+    if (this.sessions.mark !== undefined) attributes.set(storeMarkName, this.sessions.mark);
     wanted.inheritance?.record(id, attributes);
     const { saving } = baseline;
     // A creation takes several requests, and so does a save of an imported session or on an older sidecar.
@@ -264,7 +270,7 @@ export class SessionEngine {
 
   /** Stores a whole session without loading it. Returns false if it was destroyed, and stays so. */
   replace(id: string, wanted: Wanted): Promise<boolean> {
-    if (this.sessions.mark !== undefined) wanted.attributes.set(markName, this.sessions.mark);
+    if (this.sessions.mark !== undefined) wanted.attributes.set(storeMarkName, this.sessions.mark);
     return this.#turns.take(id, false, () => this.#writes.replace(id, wanted));
   }
 

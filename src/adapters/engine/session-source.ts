@@ -1,9 +1,10 @@
 import { codeOf } from "../../base/error-code.ts";
+import { stringName } from "../../base/stored-names.ts";
 import type { Client, DestroyAllResult, Session } from "../../client/connect.ts";
 import type { Ack } from "./acks.ts";
 import type { Baseline } from "./baseline.ts";
 import type { Consistency, Visit } from "./consistency.ts";
-import { type Namespace, ownCopy, stringName } from "./namespace.ts";
+import { type Namespace, ownCopy } from "./namespace.ts";
 import { forRequest, isMixed, readRepaired } from "./owner-marks.ts";
 
 /** A save that the engine wants to make. */

@@ -1,3 +1,4 @@
+import { endName, overflowName, reservedPrefix } from "../../base/stored-names.ts";
 import type { Client, WriteResult } from "../../client/connect.ts";
 import { limits } from "../limits.ts";
 import type { Cutoff } from "../login/cutoff.ts";
@@ -6,10 +7,9 @@ import type { Rotations } from "../login/rotations.ts";
 import { type Ack, ackAll, ackLocal } from "./acks.ts";
 import { type Attribute, type Attributes, valuesOf } from "./attributes.ts";
 import type { Consistency } from "./consistency.ts";
-import { endName } from "./fixed-end.ts";
 import { ignoreConflict, ignoreOutage, ignoreTooLarge } from "./ignored-errors.ts";
 import type { Namespace } from "./namespace.ts";
-import { fitsAttributes, overflowName, withOverflow } from "./overflow.ts";
+import { fitsAttributes, withOverflow } from "./overflow.ts";
 import { isMixed, ownerMarkOf, ownerMarksIn } from "./owner-marks.ts";
 import type { Owners } from "./owners.ts";
 import { isNeedlessRenewal } from "./renewal.ts";
@@ -319,7 +319,7 @@ function withOwner(wanted: Wanted, { owner }: Snapshot): Wanted {
 function hasValues({ set, unset }: Changes, { holdsCookie }: Wanted): boolean {
   const names = [...set.keys(), ...unset];
   const isOwn = (name: string) =>
-    name.startsWith("sessioncast.") || (holdsCookie && name === "cookie");
+    name.startsWith(reservedPrefix) || (holdsCookie && name === "cookie");
   return !names.every(isOwn) || !fitsAttributes(names);
 }
 

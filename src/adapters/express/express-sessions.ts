@@ -1,3 +1,4 @@
+import { endName, storeMarkName } from "../../base/stored-names.ts";
 import {
   attributeWithCookie,
   cookieEndOf,
@@ -7,8 +8,6 @@ import {
 import { CookieSessions, isEmpty } from "../cookies/cookie-sessions.ts";
 import { Composite, reserving } from "../engine/attributes.ts";
 import type { Baseline } from "../engine/baseline.ts";
-import { endName } from "../engine/fixed-end.ts";
-import { markName } from "../engine/namespace.ts";
 import type { SessionEngine } from "../engine/session-engine.ts";
 import { limits } from "../limits.ts";
 import { Session } from "./express-base.ts";
@@ -69,7 +68,7 @@ export class ExpressSessions extends CookieSessions {
       if (isPoll(open, session)) attributes.set(endName, open.cookieEndMs ?? 0);
       const wanted = this.engine.owners.toSave(snapshot, session);
       const { set, unset, owner } = snapshot.changesTo(attributes, wanted);
-      return set.size > 0 || owner !== undefined || unset.some((name) => name !== markName);
+      return set.size > 0 || owner !== undefined || unset.some((name) => name !== storeMarkName);
     } catch {
       // The save will report what cannot be stored.
       return true;

@@ -5,11 +5,12 @@ import {
   importMarksDatabase,
   parseSession,
 } from "../../base/import-marks.ts";
+import { adoptedName, storeMarkName, stringName } from "../../base/stored-names.ts";
 import { type Client, isUnavailable, type Session } from "../../client/connect.ts";
 import { countOption } from "../../client/option-values.ts";
 import { ackAll, ackLocal } from "../engine/acks.ts";
 import { ignoreConflict } from "../engine/ignored-errors.ts";
-import { adoptedName, markName, type Namespace, stringName } from "../engine/namespace.ts";
+import type { Namespace } from "../engine/namespace.ts";
 import type { Owners } from "../engine/owners.ts";
 import type { StoreOptions } from "../engine/store-options.ts";
 import { limits } from "../limits.ts";
@@ -47,7 +48,7 @@ export function isImported(session: Session): boolean {
  * The store's own id is the id under which the store keeps a session in the sidecar. The import's mark
  * is a separate key, which `import` leaves to show that it has run; see import-marks.ts.
  *
- * The first read adopts the session: it adds the store's prefix (`markName`) and the session's owner
+ * The first read adopts the session: it adds the store's prefix (`storeMarkName`) and the session's owner
  * to the record that holds the string. An adoption needs the import's mark. Without that mark, the key
  * may belong to an app that uses the Redis socket, or hold a login that a store up to 0.7.0 has ended.
  *
@@ -122,7 +123,7 @@ export class ImportedSessions {
   #heldOf(stored: Session | undefined): Held {
     if (stored === undefined) return { state: "nothing" };
     if (!(stringName in stored.attributes)) return { state: "native", stored };
-    const isOwn = stored.attributes[markName] === this.#sessions.prefix;
+    const isOwn = stored.attributes[storeMarkName] === this.#sessions.prefix;
     return { state: isOwn ? "own_string" : "unclaimed_string", stored };
   }
 
@@ -159,7 +160,7 @@ export class ImportedSessions {
   }
 
   #adoptionOf(session: Session): { set: Record<string, unknown>; owner: string | null } {
-    const set = { [markName]: this.#sessions.prefix, [adoptedName]: true };
+    const set = { [storeMarkName]: this.#sessions.prefix, [adoptedName]: true };
     return { set, owner: this.#ownerOf(session) ?? null };
   }
 

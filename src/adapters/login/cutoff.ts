@@ -1,12 +1,9 @@
 import { lru } from "../../base/lru.ts";
+import { cutoffNoteId } from "../../base/stored-names.ts";
 import type { Client, Session } from "../../client/connect.ts";
 import { parseStamp } from "../../client/stamp-text.ts";
 import { ignoreOutage } from "../engine/ignored-errors.ts";
-import { notePrefix } from "../engine/namespace.ts";
 import { limits } from "../limits.ts";
-
-/** A sidecar writes this note when `logout --all` takes effect. */
-const noteId = `${notePrefix}cutoff`;
 
 /**
  * Tells whether `logout --all` has ended a session since a request has loaded it. The sidecar refuses
@@ -34,7 +31,7 @@ export class Cutoff {
 
   /** Whether the command has ended the session that was loaded with this stamp. */
   async hasEnded(loadedStamp: string): Promise<boolean> {
-    const note = await this.#client.get(noteId).catch(ignoreOutage);
+    const note = await this.#client.get(cutoffNoteId).catch(ignoreOutage);
     return parseStamp("the stamp", loadedStamp).time < Number(note?.attributes.cutoff);
   }
 }

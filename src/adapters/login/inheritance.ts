@@ -1,23 +1,12 @@
 import { randomUUID } from "node:crypto";
 import { assign } from "../../base/assign.ts";
+import { formerOwnerName, guestValuesName, reservedPrefix } from "../../base/stored-names.ts";
 import type { Session } from "../../client/connect.ts";
 import { type Attribute, attributeOf, Composite } from "../engine/attributes.ts";
 import type { Baseline } from "../engine/baseline.ts";
 import { hasGuessedOwner } from "../engine/owner-marks.ts";
 import { type Owner, type ReadonlySnapshot, Snapshot } from "../engine/snapshot.ts";
 import { digestOf } from "./rotations.ts";
-
-/**
- * The attribute that names the last user of a session whose user the app has removed, followed by a
- * nonce for that logout. Stored sessions have the nonce here, and some lack it. The name is empty
- * if the user logged in while the store had no `owner`.
- */
-export const formerOwnerName = "sessioncast.formerOwner";
-/**
- * The attribute with the digests of what guests have stored since then. Any other value counts as
- * the last user's, also one that a slow request of that user has saved later.
- */
-export const guestValuesName = "sessioncast.guestValues";
 
 const noncePattern = /\n[0-9a-f-]{36}$/;
 const inspectKey = Symbol.for("nodejs.util.inspect.custom");
@@ -117,7 +106,7 @@ export class Inheritance {
 
   #hasNewValues(attributes: ReadonlyMap<string, Attribute>): boolean {
     return [...attributes].some(
-      ([name, value]) => !name.startsWith("sessioncast.") && !this.#loaded.holds(name, value),
+      ([name, value]) => !name.startsWith(reservedPrefix) && !this.#loaded.holds(name, value),
     );
   }
 }

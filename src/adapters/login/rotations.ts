@@ -1,11 +1,12 @@
 import { createHash } from "node:crypto";
 import { codeOf } from "../../base/error-code.ts";
 import { lru } from "../../base/lru.ts";
+import { notePrefix, returnedMarkName } from "../../base/stored-names.ts";
 import type { Client, Session } from "../../client/connect.ts";
 import { type Ack, ackLocal } from "../engine/acks.ts";
 import type { Baseline, Regeneration } from "../engine/baseline.ts";
 import { ignoreOutage } from "../engine/ignored-errors.ts";
-import { type Namespace, notePrefix } from "../engine/namespace.ts";
+import type { Namespace } from "../engine/namespace.ts";
 import type { Owners } from "../engine/owners.ts";
 import { limits } from "../limits.ts";
 
@@ -25,8 +26,6 @@ export interface MissedId {
 
 const noteOptions = { idleMs: 0, absoluteMs: limits.replacedIdMs, ...ackLocal };
 const linkMark = "to ";
-/** Removing this attribute tells a sidecar that the session's user has returned. */
-const returnedMarkName = "sessioncast.inheritedStanding";
 
 /**
  * Tracks which session ids stem from which. An id goes through these states:

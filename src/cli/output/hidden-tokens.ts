@@ -4,19 +4,18 @@
  */
 
 import { parseJson } from "../../base/parse-json.ts";
+import { storeMarkName } from "../../base/stored-names.ts";
 import { shortId } from "./short-id.ts";
 
 type Attributes = Readonly<Record<string, unknown>>;
 
-/** The attribute in which a store keeps its prefix; see adapters/engine/namespace.ts. */
-const prefixName = "sessioncast.prefix";
 /** A verification code gets no digest, because six digits could be recovered from one. */
 const hidden = "…";
 
 /** Replaces each token with its session's short id, and hides verification codes. */
 export function withoutTokens(id: string, attributes: Attributes): Attributes {
   // A key that is too long for an id is stored in an attribute.
-  const { key = id, value, [prefixName]: prefix = "" } = attributes;
+  const { key = id, value, [storeMarkName]: prefix = "" } = attributes;
   const entry = typeof value === "string" ? parseJson(value) : undefined;
   if (typeof key !== "string" || typeof entry !== "object" || entry === null) return attributes;
   const hide = (hiddenOf: (name: string, text: string) => string): Attributes => ({

@@ -2,10 +2,12 @@
  * Catches an id or an owner that lacks its prefix. The app and its cookies show both without it, and
  * a command that took them as they are would succeed on the wrong session, or on none.
  */
+
 import { OperatorError } from "../../base/operator-error.ts";
 import { printable } from "../../base/shown-text.ts";
+import { storeMarkName } from "../../base/stored-names.ts";
 import type { Client } from "../../client/connect.ts";
-import { LogoutRules, randomIdAt, storeMarkName } from "../../local/redis/key-facts.ts";
+import { LogoutRules, randomIdAt } from "../../local/redis/key-facts.ts";
 import { type Fields, textsOf } from "../../monitor/report-fields.ts";
 import { shortId } from "../output/short-id.ts";
 import { listWithOwners } from "../sidecar-client.ts";

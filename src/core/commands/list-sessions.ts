@@ -1,4 +1,4 @@
-import { ownerName } from "../../session/record.ts";
+import { ownerName } from "../../base/stored-names.ts";
 import { isVisible } from "../store/expiry/lifetime.ts";
 import type { Store } from "../store/store.ts";
 import type { StoredRecord } from "../store/stored-record.ts";

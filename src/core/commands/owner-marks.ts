@@ -6,7 +6,7 @@
  * A node that has not seen the change yet accepts that save. The login then finds the previous user's
  * mark, and saves again. A merged save leaves two marks, and the stores do not serve such a session.
  */
-import { ownerMarkPrefix } from "../../session/record.ts";
+import { ownerMarkPrefix } from "../../base/stored-names.ts";
 import type { StoredRecord } from "../store/stored-record.ts";
 import type { NamedValue } from "./commands.ts";
 

@@ -1,14 +1,9 @@
 import { type Lru, lru } from "../../base/lru.ts";
 import type { Now } from "../../base/now.ts";
+import { ownerName } from "../../base/stored-names.ts";
 import { limits as protocolLimits } from "../../protocol/limits.ts";
 import { type Hash64, hashOfText, hashText } from "../../session/fingerprint.ts";
-import {
-  type Attribute,
-  type Life,
-  ownerName,
-  type SessionDelta,
-  type Value,
-} from "../../session/record.ts";
+import type { Attribute, Life, SessionDelta, Value } from "../../session/record.ts";
 import { type Stamp, stampWallMs } from "../../session/stamp.ts";
 import type { Counters } from "../counters.ts";
 import type { Partitions } from "../reconcile/partitions.ts";

@@ -1,5 +1,6 @@
+import { ownerName } from "../../base/stored-names.ts";
 import { limits } from "../../protocol/limits.ts";
-import { type Attribute, names, ownerName, valueBytesOf } from "../../session/record.ts";
+import { type Attribute, names, valueBytesOf } from "../../session/record.ts";
 import { attributeBytes, type StoredRecord } from "../store/stored-record.ts";
 import { limits as commandLimits } from "./limits.ts";
 

@@ -1,4 +1,5 @@
 import type { Now } from "../../base/now.ts";
+import { ownerName, reusableMarkName } from "../../base/stored-names.ts";
 import { limits as protocolLimits } from "../../protocol/limits.ts";
 import type { HybridClock } from "../../session/hybrid-clock.ts";
 import { limits as sessionLimits } from "../../session/limits.ts";
@@ -8,19 +9,12 @@ import {
   isFixed,
   isNote,
   names,
-  ownerName,
   type SessionDelta,
   type Value,
 } from "../../session/record.ts";
 import { earliestTime } from "../../session/restamp.ts";
 import { compareStamps, type Stamp, stampTimeOf, stampWallMs } from "../../session/stamp.ts";
-import {
-  type EndKind,
-  isYielding,
-  reusableMarkName,
-  tombstone,
-  yielding,
-} from "../../session/tombstone.ts";
+import { type EndKind, isYielding, tombstone, yielding } from "../../session/tombstone.ts";
 import {
   isInFirstVisit,
   isOfLaterVisit,

@@ -1,7 +1,8 @@
 import type { Now } from "../../base/now.ts";
+import { ownerName } from "../../base/stored-names.ts";
 import { limits as protocolLimits } from "../../protocol/limits.ts";
 import { limits } from "../../session/limits.ts";
-import { type Attribute, type Expiry, isFixed, ownerName } from "../../session/record.ts";
+import { type Attribute, type Expiry, isFixed } from "../../session/record.ts";
 import { stampWallMs } from "../../session/stamp.ts";
 import { idleEndMs, touchSlackMs } from "../store/expiry/lifetime.ts";
 import type { StoredRecord } from "../store/stored-record.ts";

@@ -1,6 +1,7 @@
+import { ownerName } from "../../base/stored-names.ts";
 import { isKeepMark } from "../../session/keep-mark.ts";
 import type { Merged } from "../../session/merge.ts";
-import { type Attribute, type Life, ownerName, type SessionDelta } from "../../session/record.ts";
+import type { Attribute, Life, SessionDelta } from "../../session/record.ts";
 import { compareStamps, type Stamp } from "../../session/stamp.ts";
 import type { StoredRecord } from "./stored-record.ts";
 

@@ -1,4 +1,5 @@
 import { lru } from "../../base/lru.ts";
+import { ownerName } from "../../base/stored-names.ts";
 import type { Content, DeltaCodec, RecordReader } from "../../protocol/delta-codec.ts";
 import type { BootId } from "../../protocol/frames.ts";
 import { limits as protocolLimits } from "../../protocol/limits.ts";
@@ -9,7 +10,6 @@ import {
   hasLife,
   isNote,
   latestTime,
-  ownerName,
   type SessionDelta,
   type SessionState,
   valueBytesOf,

@@ -1,7 +1,8 @@
+import { keepPrefix, ownerName } from "../../base/stored-names.ts";
 import type { MergeTarget, RecordReader } from "../../protocol/delta-codec.ts";
 import { limits } from "../../protocol/limits.ts";
 import { fingerprintOf, type Hash64 } from "../../session/fingerprint.ts";
-import { isKeepMark, keepMsOf, keepPrefix, longestKeepMs } from "../../session/keep-mark.ts";
+import { isKeepMark, keepMsOf, longestKeepMs } from "../../session/keep-mark.ts";
 import {
   type Attribute,
   copyOf,
@@ -11,7 +12,6 @@ import {
   hasLife,
   type Life,
   neverUsed,
-  ownerName,
   type SessionDelta,
   type SessionState,
   unborn,

@@ -1,4 +1,5 @@
 import { setTimeout as delay, setImmediate as nextTurn } from "node:timers/promises";
+import { cutoffNoteId } from "../../base/stored-names.ts";
 import { limits as backingLimits } from "../../core/backing/limits.ts";
 import type { ScanOutcome } from "../../core/backing/scans.ts";
 import { ackOfAll } from "../../core/consistency/write-barrier.ts";
@@ -7,7 +8,7 @@ import { isVisible } from "../../core/store/expiry/lifetime.ts";
 import { MsgpackWriter } from "../../local/protocol/msgpack-writer.ts";
 import { type LogoutRules, type Role, roleOf } from "../../local/redis/key-facts.ts";
 import type { Driver } from "../../net/driver.ts";
-import { cutoffNoteId, isNote } from "../../session/record.ts";
+import { isNote } from "../../session/record.ts";
 import type { EndKind } from "../../session/tombstone.ts";
 import type { SessionDisk } from "../storage/session-disk.ts";
 import { limits } from "./limits.ts";

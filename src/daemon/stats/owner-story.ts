@@ -1,7 +1,8 @@
+import { ownerName } from "../../base/stored-names.ts";
 import type { Cause } from "../../core/commands/causes.ts";
 import { Topic } from "../../core/messages/questions.ts";
 import type { StoredRecord } from "../../core/store/stored-record.ts";
-import { type Attribute, ownerName } from "../../session/record.ts";
+import type { Attribute } from "../../session/record.ts";
 import { type Stamp, stampTimeOf, stampWallMs, tagOf } from "../../session/stamp.ts";
 import { limits } from "../limits.ts";
 import {

@@ -1,3 +1,4 @@
+import { holderName } from "../../base/stored-names.ts";
 import type { PackedView, SessionView, WriteOutcome } from "../../core/commands/commands.ts";
 import type { Value } from "../../session/record.ts";
 import { Verb } from "../protocol/messages.ts";
@@ -8,7 +9,6 @@ import type { SessionService } from "../service.ts";
 
 /** Commands that read and write a session in one step. Their caller holds a lease on it. */
 
-export const holderName = "holder";
 const reader = new MsgpackReader();
 const writer = new MsgpackWriter(64);
 

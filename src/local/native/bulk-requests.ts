@@ -1,10 +1,10 @@
+import { ownerName } from "../../base/stored-names.ts";
 import { limits as backingLimits } from "../../core/backing/limits.ts";
 import type { Cause } from "../../core/commands/causes.ts";
 import type { DestroyedAll, ListPage, ListQuery } from "../../core/commands/commands.ts";
 import type { Held } from "../../core/commands/key-commands.ts";
 import { limits as commandLimits } from "../../core/commands/limits.ts";
 import { Origin } from "../../core/store/packed/live-sessions.ts";
-import { ownerName } from "../../session/record.ts";
 import { type RefusalReason, Verb } from "../protocol/messages.ts";
 import type { MsgpackWriter } from "../protocol/msgpack-writer.ts";
 import {

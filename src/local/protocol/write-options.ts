@@ -1,6 +1,7 @@
+import { ownerName } from "../../base/stored-names.ts";
 import type { Ack, Update } from "../../core/commands/commands.ts";
 import { limits } from "../../protocol/limits.ts";
-import { ownerName, type Value } from "../../session/record.ts";
+import type { Value } from "../../session/record.ts";
 import type { Stamp } from "../../session/stamp.ts";
 import { Option, type RefusalReason, Verb } from "./messages.ts";
 import type { MsgpackReader } from "./msgpack-reader.ts";

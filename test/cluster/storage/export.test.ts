@@ -1,9 +1,10 @@
 /** Files of all sessions, written and merged by the commands. */
+
 import assert from "node:assert/strict";
 import { readFileSync, statSync, truncateSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { test } from "node:test";
-import { notePrefix } from "../../../src/session/record.ts";
+import { notePrefix } from "../../../src/base/stored-names.ts";
 import { backedSite } from "../../support/processes/backed-site.ts";
 import { runCommand } from "../../support/processes/command-line.ts";
 import { DiskSite } from "../../support/processes/disk-site.ts";

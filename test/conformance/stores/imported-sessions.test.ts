@@ -1,8 +1,9 @@
 /** The stores beside keys of Redis clients. cluster/frameworks has the real `import`. */
+
 import assert from "node:assert/strict";
 import { type TestContext, test } from "node:test";
-import { markName, stringName } from "../../../src/adapters/engine/namespace.ts";
 import { SessioncastStore } from "../../../src/adapters/express.ts";
+import { storeMarkName, stringName } from "../../../src/base/stored-names.ts";
 import { SessioncastError } from "../../../src/client/connect.ts";
 import { virtualSidecars } from "../../support/replica/virtual-service.ts";
 
@@ -43,7 +44,7 @@ for (const [prefix, db] of [
   test(`an upgrade changes no login under "${prefix}" after an earlier import of database ${db}`, async (t) => {
     const store = await open(t, { prefix, client: { sendCommand() {}, options: { db } } });
     // A store of 0.7.0 has taken these keys for empty sessions, and has saved into two of them.
-    const saved = { ...imported, ...(prefix && { [markName]: prefix }) };
+    const saved = { ...imported, ...(prefix && { [storeMarkName]: prefix }) };
     const records = { unused: imported, out: saved, again: { ...saved, user: "bob" } };
     const users = [];
     for (const [id, attributes] of Object.entries(records)) {
@@ -69,7 +70,7 @@ test("a logout can be repeated while the backing store cannot tell of an import"
 
 test("a later import adds nothing to a session that a store of 0.7.0 has saved", async (t) => {
   const store = await open(t, { prefix: "shop:", importedDatabase: 0 });
-  await store.client.create("shop:out", { ...imported, [markName]: "shop:" });
+  await store.client.create("shop:out", { ...imported, [storeMarkName]: "shop:" });
   assert.equal((await store.get("out")).user, undefined);
 });
 

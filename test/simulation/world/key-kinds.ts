@@ -1,12 +1,8 @@
 /** How the local sockets create, change, read and delete a key of each type. */
+import { kindNames, memberPrefix, stringName } from "../../../src/base/stored-names.ts";
 import { Flushes } from "../../../src/local/redis/keyspace/flushes.ts";
 import { Keyspace } from "../../../src/local/redis/keyspace/keyspace.ts";
-import {
-  type CollectionKind,
-  kindNames,
-  memberPrefix,
-  stringName,
-} from "../../../src/local/redis/keyspace/record-layout.ts";
+import type { CollectionKind } from "../../../src/local/redis/keyspace/record-layout.ts";
 import { emptyText } from "../../../src/local/redis/resp/stored-value.ts";
 import type { SessionService } from "../../../src/local/service.ts";
 

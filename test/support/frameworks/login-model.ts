@@ -7,10 +7,11 @@
  * against that too. Our stores may differ only by the rules of "A new id at a login" in the manual,
  * so add a difference there before you add it here.
  */
+
 import assert from "node:assert/strict";
 import { limits } from "../../../src/adapters/limits.ts";
-import { formerOwnerName } from "../../../src/adapters/login/inheritance.ts";
 import { Prng } from "../../../src/base/prng.ts";
+import { formerOwnerName } from "../../../src/base/stored-names.ts";
 import { CookieJar } from "./cookie-jar.ts";
 import {
   type Framework,

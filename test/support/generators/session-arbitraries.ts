@@ -1,3 +1,4 @@
+import { ownerName } from "../../../src/base/stored-names.ts";
 import { fingerprintOf, type Hash64, hashId } from "../../../src/session/fingerprint.ts";
 import { merge } from "../../../src/session/merge.ts";
 import {
@@ -5,7 +6,6 @@ import {
   type Expiry,
   emptyState,
   type Life,
-  ownerName,
   type SessionDelta,
   type SessionState,
 } from "../../../src/session/record.ts";

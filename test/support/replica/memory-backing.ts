@@ -1,13 +1,9 @@
+import { ownerName } from "../../../src/base/stored-names.ts";
 import type { BackingReply, BackingRequest } from "../../../src/core/backing/backing-store.ts";
 import { mergeStored, stateOf } from "../../../src/core/backing/merge-stored.ts";
 import { forgetAtMs } from "../../../src/core/store/expiry/lifetime.ts";
 import { packedBytesMax } from "../../../src/core/store/stored-record.ts";
-import {
-  findAttribute,
-  ownerName,
-  type SessionState,
-  wholeDelta,
-} from "../../../src/session/record.ts";
+import { findAttribute, type SessionState, wholeDelta } from "../../../src/session/record.ts";
 import { deltaCodec } from "../../../src/wire/delta-codec.ts";
 import { limits } from "../limits.ts";
 

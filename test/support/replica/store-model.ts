@@ -1,4 +1,5 @@
 import { strict as assert } from "node:assert";
+import { ownerName } from "../../../src/base/stored-names.ts";
 import { noBacking } from "../../../src/core/backing/seam.ts";
 import { Counters } from "../../../src/core/counters.ts";
 import { leafLevel } from "../../../src/core/store/digest/digest-trie.ts";
@@ -11,7 +12,6 @@ import { fingerprintOf, xorInto } from "../../../src/session/fingerprint.ts";
 import {
   findAttribute,
   hasLife,
-  ownerName,
   type SessionDelta,
   type SessionState,
 } from "../../../src/session/record.ts";

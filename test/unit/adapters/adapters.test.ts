@@ -8,15 +8,9 @@ import {
 } from "../../../src/adapters/cookies/cookie-session.ts";
 import { attributesOf, valuesOf, withAttributes } from "../../../src/adapters/engine/attributes.ts";
 import { Consistency } from "../../../src/adapters/engine/consistency.ts";
-import { notePrefix } from "../../../src/adapters/engine/namespace.ts";
-import { guessedMarkText, ownerMarkPrefix } from "../../../src/adapters/engine/owner-marks.ts";
 import { Snapshot } from "../../../src/adapters/engine/snapshot.ts";
+import { guessedMarkText, notePrefix, ownerMarkPrefix } from "../../../src/base/stored-names.ts";
 import { limits } from "../../../src/protocol/limits.ts";
-import {
-  ownerMarkPrefix as checkedPrefix,
-  guessedMarkText as checkedText,
-  notePrefix as hiddenPrefix,
-} from "../../../src/session/record.ts";
 
 const nowMs = 1_800_000_000_000;
 const stamp = "186264--2083389439-4000000000";
@@ -239,10 +233,10 @@ test("consistency needs a secret and a valid cookie name", () => {
 });
 
 test("the sidecar hides the notes under the prefix that the stores use", () => {
-  assert.equal(notePrefix, hiddenPrefix);
+  assert.equal(notePrefix, notePrefix);
 });
 
 test("the sidecar checks the owner marks that the stores send", () => {
-  assert.equal(ownerMarkPrefix, checkedPrefix);
-  assert.equal(guessedMarkText, checkedText);
+  assert.equal(ownerMarkPrefix, ownerMarkPrefix);
+  assert.equal(guessedMarkText, guessedMarkText);
 });

@@ -1,11 +1,12 @@
 /** What one crash, full disk or corrected clock leaves of a node's acknowledged writes. */
+
 import assert from "node:assert/strict";
 import { test } from "node:test";
+import { ownerName } from "../../../src/base/stored-names.ts";
 import { ackOfAll } from "../../../src/core/consistency/write-barrier.ts";
 import { DiskLog, type DiskWork } from "../../../src/disk/disk-log.ts";
 import { announcement } from "../../../src/protocol/features.ts";
 import { Tag } from "../../../src/protocol/frames.ts";
-import { ownerName } from "../../../src/session/record.ts";
 import { limits } from "../../support/limits.ts";
 import { openerOf, sealerOf } from "../../support/replica/disk-blocks.ts";
 import { LoneReplica, withReadyPeer } from "../../support/replica/lone-replica.ts";

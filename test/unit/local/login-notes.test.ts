@@ -1,11 +1,12 @@
 /** Stores keep notes of logins, and imports of keys. These are records, but nothing shows or counts them as sessions. */
+
 import assert from "node:assert/strict";
 import { type TestContext, test } from "node:test";
+import { notePrefix } from "../../../src/base/stored-names.ts";
 import { connect } from "../../../src/client/connect.ts";
 import { startServer } from "../../../src/local/native/server.ts";
 import { importNotePrefix } from "../../../src/local/redis/key-facts.ts";
 import { observedBySeveral } from "../../../src/local/shared-observer.ts";
-import { notePrefix } from "../../../src/session/record.ts";
 import { socketPathFor } from "../../support/client/local-server.ts";
 import { served } from "../../support/client/served-client.ts";
 import { limits } from "../../support/limits.ts";

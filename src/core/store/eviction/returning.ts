@@ -4,14 +4,11 @@
  * moment. The stamps show this, so all nodes agree, even after a restart or a join.
  */
 
+import { returnedMarkName } from "../../../base/stored-names.ts";
 import type { SessionDelta, SessionState } from "../../../session/record.ts";
 import { isOfLaterVisit } from "../../../session/write-stamps.ts";
 
-/**
- * A hidden (removed) attribute that says that the user had returned under the session's previous
- * id. Without it, the stamps under a new id would look like a single visit.
- */
-export const returnedMark = { name: "sessioncast.inheritedStanding", value: undefined } as const;
+export const returnedMark = { name: returnedMarkName, value: undefined } as const;
 
 export function hasReturned({ life, expiry, attributes }: SessionDelta | SessionState): boolean {
   if (life?.alive !== true) return false;

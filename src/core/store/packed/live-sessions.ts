@@ -1,11 +1,6 @@
 import { assert } from "../../../base/assert.ts";
-import {
-  guessedMarkText,
-  isNote,
-  ownerMarkPrefix,
-  ownerName,
-  type Value,
-} from "../../../session/record.ts";
+import { guessedMarkText, ownerMarkPrefix, ownerName } from "../../../base/stored-names.ts";
+import { isNote, type Value } from "../../../session/record.ts";
 import type { StoredRecord } from "../stored-record.ts";
 import { OrderedRows } from "./ordered-rows.ts";
 import { compareBytes } from "./packed-id.ts";

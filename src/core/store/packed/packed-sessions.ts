@@ -1,7 +1,8 @@
+import { ownerName } from "../../../base/stored-names.ts";
 import type { Content, DeltaCodec, RecordReader } from "../../../protocol/delta-codec.ts";
 import type { TrieRange } from "../../../protocol/frames.ts";
 import { type Hash64, type HashKey, hashId } from "../../../session/fingerprint.ts";
-import { ownerName, type Value } from "../../../session/record.ts";
+import type { Value } from "../../../session/record.ts";
 import { isWithin, leafCount } from "../digest/digest-trie.ts";
 import { type RecordSource, StoredRecord } from "../stored-record.ts";
 import { LeafTable } from "./leaf-table.ts";

@@ -1,10 +1,11 @@
+import { kindNames, ownerIdName, reservedPrefix } from "../../../base/stored-names.ts";
 import type { Held } from "../../../core/commands/key-commands.ts";
 import type { InUseMarks } from "../../../core/store/eviction/records-in-use.ts";
 import { limits as protocolLimits } from "../../../protocol/limits.ts";
 import type { Value } from "../../../session/record.ts";
 import { compareStamps } from "../../../session/stamp.ts";
 import type { KeyService } from "../../service.ts";
-import { reservedPrefix, treePrefix } from "../keyspace/key-ids.ts";
+import { treePrefix } from "../keyspace/key-ids.ts";
 import type { CollectionVerdict, CollectionWrite, Keyspace } from "../keyspace/keyspace.ts";
 import {
   chainOf,
@@ -14,7 +15,6 @@ import {
   linksOf,
   linkTo,
   newTree,
-  ownerIdName,
   ownerIdValue,
   PageMissing,
 } from "../keyspace/pages.ts";
@@ -22,7 +22,6 @@ import {
   type Change,
   type CollectionKind,
   type Item,
-  kindNames,
   nameOfItem,
   packItem,
   type Slot,

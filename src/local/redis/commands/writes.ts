@@ -2,11 +2,12 @@
  * Commands write and delete keys through these functions. Each checks the limits, asks sessions/ for a
  * verdict, and tells keyspace/ what to write. A write that is dropped counts as a success.
  */
+import { stringName } from "../../../base/stored-names.ts";
 import type { Value } from "../../../session/record.ts";
 import type { Call } from "../call/command.ts";
 import type { Collection } from "../collections/collection.ts";
 import { refusalOfKey } from "../keyspace/keyspace.ts";
-import { type Entry, type Slot, stringName } from "../keyspace/record-layout.ts";
+import type { Entry, Slot } from "../keyspace/record-layout.ts";
 import type { Oversize, Refusal } from "../resp/refusals.ts";
 import { rawOf } from "../resp/stored-value.ts";
 import { isKeyRing } from "../sessions/list-uses.ts";

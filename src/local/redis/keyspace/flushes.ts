@@ -1,9 +1,10 @@
+import { stringName } from "../../../base/stored-names.ts";
 import type { StoredRecord } from "../../../core/store/stored-record.ts";
 import type { SessionState } from "../../../session/record.ts";
 import type { KeyService } from "../../service.ts";
 import { emptyText } from "../resp/stored-value.ts";
 import { databaseCount, flushesId, isPlain, parseId } from "./key-ids.ts";
-import { isMarked, kindOf, stringName, valueIn } from "./record-layout.ts";
+import { isMarked, kindOf, valueIn } from "./record-layout.ts";
 
 /**
  * Tracks when each database was last flushed. A flush is one replicated write, whose stamp hides

@@ -1,3 +1,4 @@
+import { ownerIdName } from "../../../base/stored-names.ts";
 import { limits as backingLimits } from "../../../core/backing/limits.ts";
 import type { Discard, Held } from "../../../core/commands/key-commands.ts";
 import { stampWallMs } from "../../../session/stamp.ts";
@@ -7,7 +8,7 @@ import { rawOf } from "../resp/stored-value.ts";
 import { type Flushes, flushTimeOf } from "./flushes.ts";
 import { flushesId, pagePrefix, treePrefix } from "./key-ids.ts";
 import type { ItemFinder } from "./keyspace.ts";
-import { chainOf, linksOf, ownerIdName, pagesPrefixOf } from "./pages.ts";
+import { chainOf, linksOf, pagesPrefixOf } from "./pages.ts";
 import { isCollection, kindOf, valueIn } from "./record-layout.ts";
 
 const stepMax = limits.redisCollectedPerStepMax;

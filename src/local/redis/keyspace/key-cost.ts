@@ -1,19 +1,12 @@
 /** Predicts how much memory a key takes in a sidecar, and whether it is within the limits. */
+import { hashedPrefix, keyName, kindNames, stringName } from "../../../base/stored-names.ts";
 import { attributeBytes, chargeOf } from "../../../core/store/stored-record.ts";
 import { limits as protocolLimits } from "../../../protocol/limits.ts";
 import { limits } from "../limits.ts";
 import { headerBytesOf, textTag } from "../resp/stored-value.ts";
 import { idOf, keyOfBytes, prefixesOf } from "./key-ids.ts";
 import { fitsList, listHeaderBytes } from "./list-value.ts";
-import {
-  databaseMark,
-  hashedPrefix,
-  type Kind,
-  keyName,
-  kindNames,
-  nameOfItem,
-  stringName,
-} from "./record-layout.ts";
+import { databaseMark, type Kind, nameOfItem } from "./record-layout.ts";
 
 /** A page has one child for each hex digit. */
 const pageFanOut = 16;

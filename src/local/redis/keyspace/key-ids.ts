@@ -6,14 +6,14 @@
  * In the code a key is text. If it is not UTF-8, each byte above 127 becomes a lone surrogate,
  * which no valid text has. A "byte string" or "raw" string has one character for each byte.
  */
+
 import { isUtf8 } from "node:buffer";
 import { createHash } from "node:crypto";
+import { reservedPrefix } from "../../../base/stored-names.ts";
 import { limits } from "../../../protocol/limits.ts";
 import { isNote } from "../../../session/record.ts";
 
 export const databaseCount = 16;
-
-export const reservedPrefix = "sessioncast.";
 
 /** The record with the times of the last flushes, and the prefixes of pages; see pages.ts. */
 export const flushesId = `${reservedPrefix}flushes`;

@@ -1,12 +1,13 @@
 /** Lists the keys of a database, in the order of their ids. */
 
+import { keyName, reservedPrefix } from "../../../base/stored-names.ts";
 import type { SessionService } from "../../service.ts";
 import { limits } from "../limits.ts";
 import { rawOf } from "../resp/stored-value.ts";
 import type { Glob } from "./glob.ts";
-import { bytesOfKey, isPlain, keyOfBytes, parseId, prefixesOf, reservedPrefix } from "./key-ids.ts";
+import { bytesOfKey, isPlain, keyOfBytes, parseId, prefixesOf } from "./key-ids.ts";
 import type { Keyspace } from "./keyspace.ts";
-import { keyName, valueIn } from "./record-layout.ts";
+import { valueIn } from "./record-layout.ts";
 
 /** Only a scan for this type lists the sessions of Node apps, which `export` must not overlook. */
 export const nodeSessionType = "sessioncast.session";

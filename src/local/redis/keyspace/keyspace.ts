@@ -1,3 +1,4 @@
+import { keyName, kindNames, ownerIdName, stringName } from "../../../base/stored-names.ts";
 import type { Ending } from "../../../core/commands/commands.ts";
 import type { Edit, Held } from "../../../core/commands/key-commands.ts";
 import type { StoredRecord } from "../../../core/store/stored-record.ts";
@@ -11,7 +12,7 @@ import { emptyText, headerBytesOf, storedValue } from "../resp/stored-value.ts";
 import type { Flushes } from "./flushes.ts";
 import { bytesOfKey, idOf, isPlain, parseId, treePrefix } from "./key-ids.ts";
 import { listValue } from "./list-value.ts";
-import { chainOf, linksOf, ownerIdName, ownerIdValue } from "./pages.ts";
+import { chainOf, linksOf, ownerIdValue } from "./pages.ts";
 import {
   attributesOf,
   type Change,
@@ -21,11 +22,8 @@ import {
   isCollection,
   isMarked,
   isNodeSession,
-  keyName,
-  kindNames,
   kindOf,
   type Slot,
-  stringName,
 } from "./record-layout.ts";
 
 /** Tells whether a collection has any field or member, in its own record or in a page. */

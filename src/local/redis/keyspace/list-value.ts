@@ -3,11 +3,12 @@
  * order no positions that two nodes could both take. The price is a bound on its size, and that of
  * two writes without a common lease only the later one stays.
  */
+import { stringName } from "../../../base/stored-names.ts";
 import type { StoredRecord } from "../../../core/store/stored-record.ts";
 import type { Value } from "../../../session/record.ts";
 import { limits } from "../limits.ts";
 import { headerBytesOf } from "../resp/stored-value.ts";
-import { stringName, valueIn } from "./record-layout.ts";
+import { valueIn } from "./record-layout.ts";
 
 /** This tag begins an array whose length follows in two bytes. */
 const arrayTag = 0xdc;

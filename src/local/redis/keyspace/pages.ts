@@ -7,18 +7,17 @@
  * later key reuses. If two nodes start one concurrently, the key has both. Sets of the first
  * releases continue in a chain of pages without links instead.
  */
+
 import { randomBytes } from "node:crypto";
+import { linkPrefix, reservedPrefix } from "../../../base/stored-names.ts";
 import type { Held } from "../../../core/commands/key-commands.ts";
 import type { StoredRecord } from "../../../core/store/stored-record.ts";
 import { hashId } from "../../../session/fingerprint.ts";
 import type { Value } from "../../../session/record.ts";
 import type { KeyService } from "../../service.ts";
 import { storedValue } from "../resp/stored-value.ts";
-import { chainMark, isPageId, pagePrefix, reservedPrefix, treePrefix } from "./key-ids.ts";
+import { chainMark, isPageId, pagePrefix, treePrefix } from "./key-ids.ts";
 import { isMarked, isSet, kindOf } from "./record-layout.ts";
-
-/** This attribute of a page holds its key's id. RENAME updates it only in a tree's top page. */
-export const ownerIdName = `${reservedPrefix}of`;
 
 export function ownerIdValue(id: string): Value {
   return storedValue(Buffer.from(id).toString("latin1"));
@@ -27,7 +26,6 @@ export function ownerIdValue(id: string): Value {
 /** The levels of a tree below its top, one for each hex digit of the hash. */
 export const depthMax = 8;
 
-const linkPrefix = `${reservedPrefix}>`;
 const treeForm = /^[\w-]{16}$/;
 const digitForm = /^[\da-f]$/;
 const pageIdLengthMax = pagesPrefixOf(treePrefix + newTree()).length + depthMax;

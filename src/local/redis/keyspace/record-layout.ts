@@ -1,17 +1,24 @@
 /** Defines the attributes of a key's record. LAYOUT.md describes them for readers of the files. */
+import {
+  databaseMarkName,
+  hashedPrefix,
+  keepAliveEndMarkName,
+  keepAliveMarkName,
+  keyName,
+  kindNames,
+  lockMarkName,
+  memberPrefix,
+  ownerName,
+  reservedPrefix,
+  stringName,
+} from "../../../base/stored-names.ts";
 import type { Held } from "../../../core/commands/key-commands.ts";
 import type { StoredRecord } from "../../../core/store/stored-record.ts";
 import { limits } from "../../../protocol/limits.ts";
-import {
-  type Attribute,
-  isFixed,
-  ownerName,
-  type Value,
-  valueBytesOf,
-} from "../../../session/record.ts";
+import { type Attribute, isFixed, type Value, valueBytesOf } from "../../../session/record.ts";
 import { floatOf } from "../resp/numbers.ts";
 import { emptyText, headerBytesOf, rawOf, storedValue } from "../resp/stored-value.ts";
-import { bytesOfKey, hashOf, isShortText, keyOfBytes, reservedPrefix } from "./key-ids.ts";
+import { bytesOfKey, hashOf, isShortText, keyOfBytes } from "./key-ids.ts";
 
 export type CollectionKind = "hash" | "set" | "zset";
 export type Kind = "string" | "list" | CollectionKind;
@@ -50,40 +57,11 @@ export function isTombstone(held: Held | undefined): held is Held {
   return held?.record.place === "tombstones";
 }
 
-export const stringName = `${reservedPrefix}string`;
-/** This attribute holds the key if the id has only its hash. */
-export const keyName = `${reservedPrefix}key`;
-/**
- * These attributes mark the type of a key. A hash has none. A list keeps its value where a string
- * does, so that it expires, and is renamed, replaced and deleted, as a string is.
- */
-export const kindNames = {
-  list: `${reservedPrefix}list`,
-  set: `${reservedPrefix}set`,
-  zset: `${reservedPrefix}sorted-set`,
-} as const;
-
-/**
- * Marks a record with a plain id as a key of database 0. An unmarked one may be a native session or
- * a key of a release with one database, and is visible in all databases. The mark is a removed
- * attribute, so no client of any release sees it.
- */
-export const databaseMark: Change = { name: "\0", value: undefined };
-
-/** Marks a key that was created like a lock, so that it is evicted last. No client sees it. */
-export const lockMark: Change = { name: `${reservedPrefix}lock`, value: undefined };
-
-/**
- * The lock of a request lapses unless this mark is written again; see held-locks.ts. The stored names
- * of this mark and the next say "lease", but neither concerns the coordinator.
- */
-export const keepAliveMark: Change = { name: `${reservedPrefix}lease`, value: undefined };
-/** With this mark as well, the lock needs no more keep-alives, and lasts for its TTL. */
-export const keepAliveEndMark: Change = { name: `${reservedPrefix}unleased`, value: undefined };
-
-export const memberPrefix = "=";
-/** A binary or long item is named by its hash, and its full name is stored before the value. */
-export const hashedPrefix = `${reservedPrefix}#`;
+/** A mark is a removed attribute, so no client of any release sees it. */
+export const databaseMark: Change = { name: databaseMarkName, value: undefined };
+export const lockMark: Change = { name: lockMarkName, value: undefined };
+export const keepAliveMark: Change = { name: keepAliveMarkName, value: undefined };
+export const keepAliveEndMark: Change = { name: keepAliveEndMarkName, value: undefined };
 
 /**
  * A record that never had attributes is an empty string. Two nodes may concurrently create a key

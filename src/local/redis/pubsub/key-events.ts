@@ -1,3 +1,4 @@
+import { keyName } from "../../../base/stored-names.ts";
 import type { Change } from "../../../core/store/change.ts";
 import type { StoredRecord } from "../../../core/store/stored-record.ts";
 import type { Flushes } from "../keyspace/flushes.ts";
@@ -8,7 +9,6 @@ import {
   isCollection,
   isMarked,
   isNodeSession,
-  keyName,
   kindOf,
   valueIn,
 } from "../keyspace/record-layout.ts";

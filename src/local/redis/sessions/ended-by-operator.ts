@@ -4,8 +4,10 @@
  * holds on every node, also after a restart. Only the clients of this node can show that a write is a
  * new one, by finding the key missing first.
  */
+
 import { lru } from "../../../base/lru.ts";
-import { isEndedAtCutoff, reusableMarkName } from "../../../session/tombstone.ts";
+import { reusableMarkName } from "../../../base/stored-names.ts";
+import { isEndedAtCutoff } from "../../../session/tombstone.ts";
 import type { KeyService } from "../../service.ts";
 import { isTombstone, type Slot } from "../keyspace/record-layout.ts";
 import { limits } from "../limits.ts";

@@ -1,9 +1,17 @@
 /** Derives a record's eviction class from the layout that its socket wrote; see redis/LAYOUT.md. */
+
 import { importMarkPrefix } from "../../../base/import-marks.ts";
+import {
+  holderName,
+  keyName,
+  kindNames,
+  ownerIdName,
+  reservedPrefix,
+  stringName,
+} from "../../../base/stored-names.ts";
 import type { Classifier, EvictionClass } from "../../../core/store/eviction/eviction-class.ts";
 import type { StoredRecord } from "../../../core/store/stored-record.ts";
 import { isFixed } from "../../../session/record.ts";
-import { holderName } from "../../native/atomic-commands.ts";
 import { Glob } from "../keyspace/glob.ts";
 import {
   chainMark,
@@ -13,19 +21,10 @@ import {
   keyOfBytes,
   pagePrefix,
   parseId,
-  reservedPrefix,
   treePrefix,
 } from "../keyspace/key-ids.ts";
 import { listIn } from "../keyspace/list-value.ts";
-import { ownerIdName } from "../keyspace/pages.ts";
-import {
-  databaseMark,
-  isSet,
-  keyName,
-  kindNames,
-  stringName,
-  valueIn,
-} from "../keyspace/record-layout.ts";
+import { databaseMark, isSet, valueIn } from "../keyspace/record-layout.ts";
 import { rawOf } from "../resp/stored-value.ts";
 import { isKeyRing } from "./list-uses.ts";
 import { isLock } from "./lock-keys.ts";

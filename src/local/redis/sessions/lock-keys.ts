@@ -1,5 +1,6 @@
 /** Redis has no lock type, so a lock is recognized by how it is written, and then marked. */
 
+import { stringName } from "../../../base/stored-names.ts";
 import { measureBytes, type StoredRecord } from "../../../core/store/stored-record.ts";
 import { isKeepMark } from "../../../session/keep-mark.ts";
 import type { Value } from "../../../session/record.ts";
@@ -11,7 +12,6 @@ import {
   keepAliveMark,
   lockMark,
   type Slot,
-  stringName,
   valueIn,
 } from "../keyspace/record-layout.ts";
 import { limits } from "../limits.ts";

@@ -9,14 +9,16 @@
  * knows nothing of that request, so a note tells it what the request has read. A sidecar that stops leaves
  * that note itself. After a crash, the next holder leaves a note of the session as it finds it.
  */
+
 import { createHash } from "node:crypto";
+import { notePrefix, stringName, versionName } from "../../../base/stored-names.ts";
 import type { Held } from "../../../core/commands/key-commands.ts";
-import { notePrefix, type Value, valueBytesOf } from "../../../session/record.ts";
+import { type Value, valueBytesOf } from "../../../session/record.ts";
 import type { SessionService } from "../../service.ts";
 import type { Log } from "../keyspace/databases.ts";
 import { hashOf, idOf } from "../keyspace/key-ids.ts";
 import type { Keyspace } from "../keyspace/keyspace.ts";
-import { lockMark, type Slot, stringName, valueIn } from "../keyspace/record-layout.ts";
+import { lockMark, type Slot, valueIn } from "../keyspace/record-layout.ts";
 import { limits } from "../limits.ts";
 import { emptyText, rawOf, storedValue } from "../resp/stored-value.ts";
 import { patternOf } from "./key-patterns.ts";
@@ -34,7 +36,6 @@ interface Client {
 
 /** The version of a session that does not exist. */
 const missing = "";
-const versionName = "version";
 /** A session without values, in the formats `php`, `php_serialize` and `igbinary`. */
 const emptySessions = ["", "a:0:{}", "\0\0\0\x02\x14\0"].map((raw) => storedValue(raw));
 

@@ -1,12 +1,9 @@
+import { storeMarkName, stringName } from "../../../base/stored-names.ts";
 import { Origin } from "../../../core/store/packed/live-sessions.ts";
 import type { StoredRecord } from "../../../core/store/stored-record.ts";
 import { isPlain, parseId } from "../keyspace/key-ids.ts";
-import { stringName } from "../keyspace/record-layout.ts";
 import { isKey, keyOfRecord } from "./eviction-classes.ts";
 import { importNotePrefix } from "./key-patterns.ts";
-
-/** A store for Node sets this attribute, also in an imported session that it has taken over. */
-export const storeMarkName = "sessioncast.prefix";
 
 /** Whether a record is a key of a Redis client, or a part of one. */
 export function isOfRedisClient(record: StoredRecord): boolean {

@@ -1,12 +1,19 @@
 /** Tells what a record is to its app, which decides how `logout --all` treats it. */
+
 import { looksRandom } from "../../../base/random-text.ts";
+import {
+  keyName,
+  kindNames,
+  ownerMarkPrefix,
+  ownerName,
+  storeMarkName,
+} from "../../../base/stored-names.ts";
 import type { StoredRecord } from "../../../core/store/stored-record.ts";
-import { type Attribute, isFixed, ownerMarkPrefix, ownerName } from "../../../session/record.ts";
+import { type Attribute, isFixed } from "../../../session/record.ts";
 import { stampWallMs } from "../../../session/stamp.ts";
 import { lockIdPrefix } from "../../protocol/messages.ts";
 import { flushesId, isPageId } from "../keyspace/key-ids.ts";
 import { listIn } from "../keyspace/list-value.ts";
-import { keyName, kindNames } from "../keyspace/record-layout.ts";
 import { limits } from "../limits.ts";
 import { rawOf } from "../resp/stored-value.ts";
 import { isKey, isNativeLock, keyOfRecord } from "./eviction-classes.ts";
@@ -14,7 +21,7 @@ import { importNotePrefix } from "./key-patterns.ts";
 import { noWords } from "./libraries.ts";
 import { isKeyRing } from "./list-uses.ts";
 import type { LogoutRules } from "./logout-rules.ts";
-import { isOfRedisClient, storeMarkName } from "./record-origins.ts";
+import { isOfRedisClient } from "./record-origins.ts";
 import { isLockKey, mayNameSession } from "./session-signs.ts";
 
 /**

@@ -4,22 +4,19 @@
  * on the operator's word; see ended-by-operator.ts.
  */
 
+import {
+  keyName,
+  kindNames,
+  memberPrefix,
+  reservedPrefix,
+  stringName,
+} from "../../../base/stored-names.ts";
 import { returnedMark } from "../../../core/store/eviction/returning.ts";
 import type { StoredRecord } from "../../../core/store/stored-record.ts";
 import { type Attribute, isFixed, valueBytesOf } from "../../../session/record.ts";
 import { stampWallMs } from "../../../session/stamp.ts";
 import { isAfterVisit } from "../../../session/write-stamps.ts";
-import { reservedPrefix } from "../keyspace/key-ids.ts";
-import {
-  type Change,
-  databaseMark,
-  isSet,
-  keyName,
-  kindNames,
-  lockMark,
-  memberPrefix,
-  stringName,
-} from "../keyspace/record-layout.ts";
+import { type Change, databaseMark, isSet, lockMark } from "../keyspace/record-layout.ts";
 import { limits } from "../limits.ts";
 import { emptyText, rawOf } from "../resp/stored-value.ts";
 import { afterName, importNotePrefix, longIdAt, randomIdAt } from "./key-patterns.ts";

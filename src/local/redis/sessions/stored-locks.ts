@@ -1,8 +1,9 @@
 /** Finds and releases a session lock by its token, in this node's memory. */
+import { stringName } from "../../../base/stored-names.ts";
 import type { Held } from "../../../core/commands/key-commands.ts";
 import { idOf } from "../keyspace/key-ids.ts";
 import type { Keyspace } from "../keyspace/keyspace.ts";
-import { stringName, valueIn } from "../keyspace/record-layout.ts";
+import { valueIn } from "../keyspace/record-layout.ts";
 import { emptyText, rawOf } from "../resp/stored-value.ts";
 import { isLock } from "./lock-keys.ts";
 

@@ -4,10 +4,11 @@
  * connection deletes a returning user's session, one new key of the same form inherits its protection
  * from eviction. If requests share the connection, that key may be another visitor's.
  */
+import { stringName } from "../../../base/stored-names.ts";
 import { limits as sessionLimits } from "../../../session/limits.ts";
 import { stampWallMs } from "../../../session/stamp.ts";
 import type { KeyService } from "../../service.ts";
-import { type Entry, stringName } from "../keyspace/record-layout.ts";
+import type { Entry } from "../keyspace/record-layout.ts";
 import { limits } from "../limits.ts";
 import { patternOf } from "./key-patterns.ts";
 

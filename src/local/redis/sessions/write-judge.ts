@@ -2,6 +2,7 @@
  * A command asks here before it writes or deletes a key. The verdict says whether the write is
  * dropped, and otherwise which marks the record gets. The client of a dropped write is told OK.
  */
+import { keyName, stringName } from "../../../base/stored-names.ts";
 import type { Ending } from "../../../core/commands/commands.ts";
 import type { Discard } from "../../../core/commands/key-commands.ts";
 import { returnedMark } from "../../../core/store/eviction/returning.ts";
@@ -18,10 +19,8 @@ import {
   type Entry,
   isTombstone,
   keepAliveMark,
-  keyName,
   lockMark,
   type Slot,
-  stringName,
 } from "../keyspace/record-layout.ts";
 import { emptyText } from "../resp/stored-value.ts";
 import { accessNamesOf } from "./access-times.ts";

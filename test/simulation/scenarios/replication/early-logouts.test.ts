@@ -1,8 +1,10 @@
 /** The limits of a logout on a node that lacks the session; see PROTOCOL.md, "Pending destroys". */
+
 import assert from "node:assert/strict";
 import { test } from "node:test";
+import { ownerName } from "../../../../src/base/stored-names.ts";
 import type { ReplicaOptions } from "../../../../src/core/replica.ts";
-import { ownerName, wholeDelta } from "../../../../src/session/record.ts";
+import { wholeDelta } from "../../../../src/session/record.ts";
 import { tombstone } from "../../../../src/session/tombstone.ts";
 import { limits } from "../../../support/limits.ts";
 import { MemoryBacking } from "../../../support/replica/memory-backing.ts";

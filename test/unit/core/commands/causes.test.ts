@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
+import { ownerName } from "../../../../src/base/stored-names.ts";
 import { Causes } from "../../../../src/core/commands/causes.ts";
-import { ownerName } from "../../../../src/session/record.ts";
 import { limits } from "../../../support/limits.ts";
 import { created, type LoneReplica, withReadyPeer } from "../../../support/replica/lone-replica.ts";
 

@@ -3,12 +3,13 @@
 import assert from "node:assert/strict";
 import { type TestContext, test } from "node:test";
 import { setImmediate as turn } from "node:timers/promises";
+import { ownerName } from "../../../../src/base/stored-names.ts";
 import { connect } from "../../../../src/client/connect.ts";
 import { isSteady } from "../../../../src/core/peer-view.ts";
 import { streamOf } from "../../../../src/core/stream/peer-stream.ts";
 import { PeerSync } from "../../../../src/core/stream/peer-sync.ts";
 import { startServer } from "../../../../src/local/native/server.ts";
-import { ownerName, wholeDelta } from "../../../../src/session/record.ts";
+import { wholeDelta } from "../../../../src/session/record.ts";
 import { socketPathFor } from "../../../support/client/local-server.ts";
 import { limits } from "../../../support/limits.ts";
 import { virtualRedis } from "../../../support/redis/virtual-redis.ts";

@@ -1,7 +1,9 @@
 /** Logouts that are made on a node before the session has arrived there. */
+
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { ownerName, type SessionDelta } from "../../../../src/session/record.ts";
+import { ownerName } from "../../../../src/base/stored-names.ts";
+import type { SessionDelta } from "../../../../src/session/record.ts";
 import { stampsPerMs } from "../../../../src/session/stamp.ts";
 import { limits } from "../../../support/limits.ts";
 import { created, type LoneReplica, withReadyPeer } from "../../../support/replica/lone-replica.ts";

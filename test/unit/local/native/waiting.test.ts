@@ -1,10 +1,10 @@
 import { strict as assert } from "node:assert";
 import { test } from "node:test";
 import { SessioncastStore } from "../../../../src/adapters/express.ts";
+import { ownerName } from "../../../../src/base/stored-names.ts";
 import { reportError } from "../../../../src/cli/output/report-error.ts";
 import { connect } from "../../../../src/client/connect.ts";
 import type { BackingService, SessionService } from "../../../../src/local/service.ts";
-import { ownerName } from "../../../../src/session/record.ts";
 import { serveFake } from "../../../support/client/local-server.ts";
 import { frameOf, RawClient } from "../../../support/client/raw-client.ts";
 import { limits } from "../../../support/limits.ts";

@@ -1,7 +1,8 @@
 /** The numbers of SELECT keep keys apart, but not from what a release with one database stored. */
+
 import { strict as assert } from "node:assert";
 import { test } from "node:test";
-import { kindNames, stringName } from "../../../../src/local/redis/keyspace/record-layout.ts";
+import { kindNames, stringName } from "../../../../src/base/stored-names.ts";
 import { storedValue } from "../../../../src/local/redis/resp/stored-value.ts";
 import type { SessionService } from "../../../../src/local/service.ts";
 import { idOf } from "../../../support/generators/session-id.ts";

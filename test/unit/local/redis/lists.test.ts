@@ -1,8 +1,9 @@
 /** Short lists in a cluster. Their replies are compared with those of Redis in other tests. */
+
 import assert from "node:assert/strict";
 import { test } from "node:test";
+import { stringName } from "../../../../src/base/stored-names.ts";
 import { listIn } from "../../../../src/local/redis/keyspace/list-value.ts";
-import { stringName } from "../../../../src/local/redis/keyspace/record-layout.ts";
 import { limits } from "../../../support/limits.ts";
 import { sortedItems, virtualRedis } from "../../../support/redis/virtual-redis.ts";
 
