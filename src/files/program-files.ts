@@ -3,11 +3,13 @@
  * because `build/programs.ts` joins the modules into files that lie elsewhere.
  */
 import { createRequire } from "node:module";
-import { join, resolve } from "node:path";
+import { dirname, join } from "node:path";
 import { fileURLToPath } from "node:url";
 
-/** The directory with package.json. Each build puts this code three levels below it. */
-export const programRoot = resolve(fileURLToPath(new URL("../../..", import.meta.url)));
+const ownFile = fileURLToPath(import.meta.url);
+
+/** The directory with package.json. The source is two levels below it, and each build three. */
+export const programRoot = join(dirname(ownFile), ownFile.endsWith(".ts") ? "../.." : "../../..");
 
 /** The source of each program that runs in a process of its own, by the program's name. */
 export const programSources = {

@@ -1,5 +1,5 @@
 /**
- * Shows that the simulator has teeth: each planted bug is put into a copy of the compiled core, and
+ * Shows that the simulator has teeth: each planted bug is put into a copy of the source, and
  * seeds are run on it until one breaks a rule, or the test that it names fails an assertion. A bug
  * that survives is a hole in the simulator. One that only crashes the run has shown nothing.
  *
@@ -10,7 +10,6 @@ import { spawn } from "node:child_process";
 import {
   cpSync,
   existsSync,
-  mkdirSync,
   mkdtempSync,
   readFileSync,
   rmSync,
@@ -18,15 +17,14 @@ import {
   writeFileSync,
 } from "node:fs";
 import { availableParallelism, tmpdir } from "node:os";
-import { dirname, join } from "node:path";
+import { join } from "node:path";
 import { createInterface } from "node:readline";
-import { fileURLToPath } from "node:url";
 import { parseArgs } from "node:util";
 import { type Finding, findingOfRun, findingOfTests } from "./mutants/finding.ts";
 import { type PlantedBug, plantedBugs } from "./mutants/planted-bugs.ts";
+import { plant } from "./mutants/planting.ts";
 
-const dist = join(dirname(fileURLToPath(import.meta.url)), "..", "..");
-const repository = join(dist, "..");
+const repository = join(import.meta.dirname, "../..");
 
 function print(line: string): void {
   process.stdout.write(`${line}\n`);
@@ -35,25 +33,11 @@ function print(line: string): void {
 /** A copy of what the simulator needs, to be changed at will. */
 function makeCopy(): string {
   const folder = mkdtempSync(join(tmpdir(), "sessioncast-canary-"));
-  mkdirSync(join(folder, "test"));
-  for (const part of [
-    "src",
-    "test/simulation",
-    "test/support",
-    "test/unit",
-    "test/conformance",
-    "test/cluster",
-  ]) {
-    cpSync(join(dist, part), join(folder, part), { recursive: true });
+  for (const part of ["src", "test", "package.json"]) {
+    cpSync(join(repository, part), join(folder, part), { recursive: true });
   }
-  cpSync(join(repository, "package.json"), join(folder, "package.json"));
   symlinkSync(join(repository, "node_modules"), join(folder, "node_modules"));
   return folder;
-}
-
-/** Undefined: the bug does not fit the code any more, and the catalogue has to follow. */
-function plant(text: string, { find, replace }: PlantedBug): string | undefined {
-  return text.split(find).length === 2 ? text.replace(find, () => replace) : undefined;
 }
 
 /** Runs a script until a line of its output has a finding. */
@@ -82,16 +66,16 @@ function simulate(folder: string, bug: PlantedBug, range: string[]): Promise<Fin
   const path = (name: string) => join(folder, "test", name);
   if (test !== undefined) {
     const only = named === undefined ? [] : [`--test-name-pattern=${named}`];
-    return search(["--test-reporter=tap", ...only, path(`${test}.test.js`)], findingOfTests);
+    return search(["--test-reporter=tap", ...only, path(`${test}.test.ts`)], findingOfTests);
   }
   const kind = seeds?.split(" ").map((flag) => `--${flag}`) ?? [];
-  return search([path("simulation/main.js"), ...range, "--json", ...kind], findingOfRun);
+  return search([path("simulation/main.ts"), ...range, "--json", ...kind], findingOfRun);
 }
 
 /** A seed has caught a bug only if it passes without it. */
 async function confirmed(finding: Finding, bug: PlantedBug): Promise<Finding> {
   if (finding.seed === undefined) return finding;
-  const control = await simulate(dist, bug, ["--seed", `${finding.seed}`]);
+  const control = await simulate(repository, bug, ["--seed", `${finding.seed}`]);
   if (control.verdict === "SURVIVED") return finding;
   return { verdict: "CRASHED", text: `without the bug, too: ${control.text}` };
 }
@@ -112,10 +96,8 @@ async function isCaught(bug: PlantedBug, runs: string): Promise<boolean> {
 }
 
 function fits(bug: PlantedBug): boolean {
-  // A compiled file outlives its source, and a bug in it would change nothing.
-  const isThere = existsSync(join(dist, "..", "src", bug.file.replace(/js$/, "ts")));
-  const text = isThere ? readFileSync(join(dist, "src", bug.file), "utf8") : "";
-  const isFit = plant(text, bug) !== undefined;
+  const path = join(repository, "src", bug.file);
+  const isFit = existsSync(path) && plant(readFileSync(path, "utf8"), bug) !== undefined;
   if (!isFit) print(`UNFIT     ${bug.name}: not exactly one place in ${bug.file}`);
   const source = join(repository, "test", `${bug.test}.test.ts`);
   const hasTest = bug.test === undefined || existsSync(source);

@@ -7,7 +7,7 @@ const evictions = "unit/core/store/large-sessions.slow";
 export const largeSessions: readonly PlantedBug[] = [
   {
     name: "large sessions: their fragments exceed the MTU",
-    file: "core/stream/outgoing-stream.js",
+    file: "core/stream/outgoing-stream.ts",
     find: "block.length / protocolLimits.fragmentsPerMessageMax",
     replace: "block.length / protocolLimits.blockSizeFragments",
     why: "a save is acknowledged while no peer has it, where IP fragments are dropped",
@@ -15,7 +15,7 @@ export const largeSessions: readonly PlantedBug[] = [
   },
   {
     name: "large sessions: they are sent at full speed",
-    file: "core/stream/send-window.js",
+    file: "core/stream/send-window.ts",
     find: "this.#unconfirmedParts += 1;",
     replace: ";",
     why: "receivers lose fragments, and their reads wait while they pull the sessions",
@@ -23,7 +23,7 @@ export const largeSessions: readonly PlantedBug[] = [
   },
   {
     name: "large sessions: a save behind one is answered unsent",
-    file: "core/consistency/write-barrier.js",
+    file: "core/consistency/write-barrier.ts",
     find: "restartTimeout(barrier, nowMs);",
     replace: ";",
     why: "the next request of a Node app finds the old session",
@@ -31,7 +31,7 @@ export const largeSessions: readonly PlantedBug[] = [
   },
   {
     name: "large sessions: an unsent write under a renewed lease is certain",
-    file: "core/leases/leases.js",
+    file: "core/leases/leases.ts",
     find: "isSent || held === undefined",
     replace: "true",
     why: "a second node takes the same lock",
@@ -39,7 +39,7 @@ export const largeSessions: readonly PlantedBug[] = [
   },
   {
     name: "large sessions: anti-entropy sends them a second time",
-    file: "core/reconcile/anti-entropy.js",
+    file: "core/reconcile/anti-entropy.ts",
     find: "Math.max(rounds.mismatchSinceMs, largeMs)",
     replace: "rounds.mismatchSinceMs",
     why: "on a node that is short of CPU, the locks of bystanders fail",
@@ -47,7 +47,7 @@ export const largeSessions: readonly PlantedBug[] = [
   },
   {
     name: "large sessions: a read gives up while the session arrives",
-    file: "core/reads/read-repair.js",
+    file: "core/reads/read-repair.ts",
     find: "Math.max(sinceMs, largeProgressMs)",
     replace: "sinceMs",
     why: "a large session cannot be read back",
@@ -55,7 +55,7 @@ export const largeSessions: readonly PlantedBug[] = [
   },
   {
     name: "large sessions: a fetch gives up while the session arrives",
-    file: "core/reads/fetcher.js",
+    file: "core/reads/fetcher.ts",
     find: "Math.min(pull.largeProgressMs, ",
     replace: "Math.min(0, ",
     why: "a joining node cannot serve a large session",
@@ -64,7 +64,7 @@ export const largeSessions: readonly PlantedBug[] = [
   },
   {
     name: "large sessions: a lease expires behind the session",
-    file: "core/leases/leases.js",
+    file: "core/leases/leases.ts",
     find: "this.#holder.tick(this.#parts.barrier.isDelayedByLarge(nowMs), ",
     replace: "this.#holder.tick(false, ",
     why: "a bystander's lock has an uncertain outcome",
@@ -72,7 +72,7 @@ export const largeSessions: readonly PlantedBug[] = [
   },
   {
     name: "large sessions: an earlier save waits for the session",
-    file: "core/stream/outgoing-stream.js",
+    file: "core/stream/outgoing-stream.ts",
     find: "this.#sequence > before && this.#isLargeNext()",
     replace: "false",
     why: "a lock that was taken just before lapses",
@@ -80,7 +80,7 @@ export const largeSessions: readonly PlantedBug[] = [
   },
   {
     name: "large sessions: a node that has missed the beginning of one trusts its memory",
-    file: "core/dispatch.js",
+    file: "core/dispatch.ts",
     find: "frame.sequence - frame.index < incoming.baseline",
     replace: "false",
     why: "it reads the older session after the save was answered",
@@ -88,7 +88,7 @@ export const largeSessions: readonly PlantedBug[] = [
   },
   {
     name: "large sessions: a peer that still reads the session is left out",
-    file: "core/dispatch.js",
+    file: "core/dispatch.ts",
     find: "this.#to.stream.largeBlocks.note(frame, monotonicMs);",
     replace: ";",
     why: "it answers from memory before the warning reaches it",
@@ -96,7 +96,7 @@ export const largeSessions: readonly PlantedBug[] = [
   },
   {
     name: "large sessions: a slice counts as a whole round",
-    file: "core/reconcile/anti-entropy.js",
+    file: "core/reconcile/anti-entropy.ts",
     find: " && !isSlice",
     replace: "",
     why: "a node that has lost a write answers from memory",
@@ -104,7 +104,7 @@ export const largeSessions: readonly PlantedBug[] = [
   },
   {
     name: "large sessions: a backing store gets no more time",
-    file: "core/backing/requests.js",
+    file: "core/backing/requests.ts",
     find: "else if (this.#largeTickets.size > 0)",
     replace: "else if (false)",
     why: "the logins of bystanders fail while a large session is stored",
@@ -112,7 +112,7 @@ export const largeSessions: readonly PlantedBug[] = [
   },
   {
     name: "large sessions: a backing store keeps its longer timeout",
-    file: "core/backing/requests.js",
+    file: "core/backing/requests.ts",
     find: "this.#largeTickets.delete(ticket);",
     replace: ";",
     why: "all users wait for seconds when the backing store freezes",
@@ -120,7 +120,7 @@ export const largeSessions: readonly PlantedBug[] = [
   },
   {
     name: "large sessions: a full backing store gets them in each round",
-    file: "core/backing/write-behind.js",
+    file: "core/backing/write-behind.ts",
     find: "this.#backOff(id, now.monotonicMs);",
     replace: ";",
     why: "the retries saturate the network",
@@ -128,7 +128,7 @@ export const largeSessions: readonly PlantedBug[] = [
   },
   {
     name: "large sessions: they evict small ones",
-    file: "core/store/eviction/capacity.js",
+    file: "core/store/eviction/capacity.ts",
     find: " && this.#evictLarge(segment)",
     replace: " && false",
     why: "one user logs all others out",
@@ -136,7 +136,7 @@ export const largeSessions: readonly PlantedBug[] = [
   },
   {
     name: "large sessions: they keep small ones out of a joining node",
-    file: "core/store/eviction/capacity.js",
+    file: "core/store/eviction/capacity.ts",
     find: "return this.#segments.victim(shortage) === target;",
     replace: "return false;",
     why: "a rolling restart logs users out",
@@ -144,7 +144,7 @@ export const largeSessions: readonly PlantedBug[] = [
   },
   {
     name: "large sessions: their own wait counts as a hold-up",
-    file: "core/consistency/hold-ups.js",
+    file: "core/consistency/hold-ups.ts",
     find: 'return this.#written === "small";',
     replace: "return true;",
     why: "a site whose large sessions delay nobody gets a warning",
@@ -152,7 +152,7 @@ export const largeSessions: readonly PlantedBug[] = [
   },
   {
     name: "large sessions: their read from a backing store gets no more time",
-    file: "core/backing/requests.js",
+    file: "core/backing/requests.ts",
     find: "request.takesLarge === true",
     replace: "false",
     why: "on a slow link, a session that no node has in memory can never be read",
@@ -160,7 +160,7 @@ export const largeSessions: readonly PlantedBug[] = [
   },
   {
     name: "large sessions: many are read from a backing store at once",
-    file: "core/backing/read-through.js",
+    file: "core/backing/read-through.ts",
     find: "this.#isReadingLarge = true;",
     replace: ";",
     why: "the sidecar and its bridge exceed their memory",
@@ -168,7 +168,7 @@ export const largeSessions: readonly PlantedBug[] = [
   },
   {
     name: "large sessions: an earlier cut of the rate stays",
-    file: "core/stream/outgoing-stream.js",
+    file: "core/stream/outgoing-stream.ts",
     find: "index === 0 && this.#isSendingLarge()",
     replace: "false",
     why: "the session holds up all saves for half a minute",

@@ -2,12 +2,12 @@ import { largeSessions } from "./large-session-bugs.ts";
 import { startingNodes } from "./starting-node-bugs.ts";
 import { causesOfEndings } from "./why-bugs.ts";
 
-/** A mutation of the compiled core, by text: the simulator has to notice it. */
+/** A mutation of the source, by text: the simulator has to notice it. */
 export interface PlantedBug {
   readonly name: string;
-  /** Below `dist/src`. */
+  /** Below `src/`. */
   readonly file: string;
-  /** Occurs exactly once in the file. */
+  /** Occurs exactly once in the file. Spaces, line breaks and trailing commas do not count. */
   readonly find: string;
   readonly replace: string;
   readonly why: string;
@@ -22,7 +22,7 @@ export interface PlantedBug {
 const disks: readonly PlantedBug[] = [
   {
     name: "logouts are not written to disk",
-    file: "disk/disk-log.js",
+    file: "disk/disk-log.ts",
     find: "this.#pending.add(change);",
     replace:
       "for (const delta of change.deltas ?? [change]) if (delta.life?.alive !== false) this.#pending.add(delta);",
@@ -31,7 +31,7 @@ const disks: readonly PlantedBug[] = [
   },
   {
     name: "the ends of sessions are not on disk",
-    file: "disk/disk-log.js",
+    file: "disk/disk-log.ts",
     find: "this.#pending.add(change);",
     replace:
       "for (const delta of change.deltas ?? [change]) this.#pending.add({ ...delta, expiry: undefined });",
@@ -40,7 +40,7 @@ const disks: readonly PlantedBug[] = [
   },
   {
     name: "only the beginnings and ends of sessions are on disk",
-    file: "core/store/journal.js",
+    file: "core/store/journal.ts",
     find: "this.#append?.(delta);",
     replace: "if (delta.life) this.#append?.(delta);",
     why: "saves are gone after a restart",
@@ -48,7 +48,7 @@ const disks: readonly PlantedBug[] = [
   },
   {
     name: "blocks on disk are sealed under one number",
-    file: "disk/block-seal.js",
+    file: "disk/block-seal.ts",
     find: "this.#number += 1;",
     replace: "",
     why: "a nonce comes twice, which reveals what it seals",
@@ -56,7 +56,7 @@ const disks: readonly PlantedBug[] = [
   },
   {
     name: "a restarted node trusts a digest from before all writers knew of it",
-    file: "core/lifecycle/join.js",
+    file: "core/lifecycle/join.ts",
     find: " && roundsOf(peer).equalMs > sinceMs",
     replace: "",
     why: "it reads the older session after a slow peer's save was answered",
@@ -64,7 +64,7 @@ const disks: readonly PlantedBug[] = [
   },
   {
     name: "what comes from disk is shown at once",
-    file: "core/lifecycle/join.js",
+    file: "core/lifecycle/join.ts",
     find: "(restoration.isOpen || restoration.deltas > 0)",
     replace: "false",
     why: "a session that was ended meanwhile is shown until digests are compared",
@@ -72,7 +72,7 @@ const disks: readonly PlantedBug[] = [
   },
   {
     name: "a half-read disk is given to peers",
-    file: "core/reconcile/outgoing-transfer.js",
+    file: "core/reconcile/outgoing-transfer.ts",
     find: "record.latestTime < sinceTime",
     replace: "false",
     why: "a session comes back whose logout is further on in the journal",
@@ -80,7 +80,7 @@ const disks: readonly PlantedBug[] = [
   },
   {
     name: "an old disk beats what peers have",
-    file: "core/lifecycle/restoration.js",
+    file: "core/lifecycle/restoration.ts",
     find: "this.#untilMs = Math.max(this.#untilMs, writtenMs);",
     replace: `this.#untilMs = Math.max(this.#untilMs, writtenMs);
         for (const delta of changes) {
@@ -92,7 +92,7 @@ const disks: readonly PlantedBug[] = [
   },
   {
     name: "restart: a journal's expired sessions evict live ones",
-    file: "core/lifecycle/replay-room.js",
+    file: "core/lifecycle/replay-room.ts",
     find: 'isNeeded = excess === "memory" ||',
     replace: "isNeeded = false ||",
     why: "a node that was never full loses sessions in a restart",
@@ -100,7 +100,7 @@ const disks: readonly PlantedBug[] = [
   },
   {
     name: "restart: a journal is swept further than it has to be",
-    file: "core/lifecycle/replay-room.js",
+    file: "core/lifecycle/replay-room.ts",
     find: "store.sweep(wallMs, atMs);",
     replace: "store.sweep(wallMs);",
     why: "a session whose renewal is further on in the journal is lost",
@@ -108,7 +108,7 @@ const disks: readonly PlantedBug[] = [
   },
   {
     name: "restart: an expiry is announced without asking peers",
-    file: "core/announcer.js",
+    file: "core/announcer.ts",
     find: "if (!isUnsure)",
     replace: "if (true)",
     why: "apps end sessions that have gone on elsewhere",
@@ -116,7 +116,7 @@ const disks: readonly PlantedBug[] = [
   },
   {
     name: "restart: a journal's deletions are announced",
-    file: "core/announcer.js",
+    file: "core/announcer.ts",
     find: "if (restoration.isReplaying) {",
     replace: "if (false) {",
     why: "apps hear of old logouts again",
@@ -124,7 +124,7 @@ const disks: readonly PlantedBug[] = [
   },
   {
     name: "restart: the disk does not show which expiries were announced",
-    file: "disk/disk-log.js",
+    file: "disk/disk-log.ts",
     find: "isDue || isPast(expiredMs, this.#journalWallMs)",
     replace: "true",
     why: "after a crash, apps hear of the same expiries again",
@@ -132,7 +132,7 @@ const disks: readonly PlantedBug[] = [
   },
   {
     name: "disk: a logout that no peer confirms does not wait for the journal",
-    file: "core/consistency/disk-barrier.js",
+    file: "core/consistency/disk-barrier.ts",
     find: "sessions.deletions > this.#asked",
     replace: "false",
     why: "a crash of the only node undoes logouts",
@@ -140,7 +140,7 @@ const disks: readonly PlantedBug[] = [
   },
   {
     name: "disk: an early write is never synced",
-    file: "disk/disk-log.js",
+    file: "disk/disk-log.ts",
     find: "this.#isUnsynced = !sync;",
     replace: "",
     why: "a power cut undoes logouts that are long past",
@@ -148,7 +148,7 @@ const disks: readonly PlantedBug[] = [
   },
   {
     name: "disk: a stopping node does not try its failed disk again",
-    file: "disk/disk-log.js",
+    file: "disk/disk-log.ts",
     find: "return !this.isComplete;",
     replace: "return false;",
     why: "a restart after a full disk undoes logouts",
@@ -156,7 +156,7 @@ const disks: readonly PlantedBug[] = [
   },
   {
     name: "disk: a correction of the clock is not written",
-    file: "disk/disk-log.js",
+    file: "disk/disk-log.ts",
     find: "this.#options.store.journal.clockRead = this.#onClockRead;",
     replace: "",
     why: "a crash after the correction ends all sessions",
@@ -167,7 +167,7 @@ const disks: readonly PlantedBug[] = [
 const sockets: readonly PlantedBug[] = [
   {
     name: "sockets: a transaction ignores SELECT when it takes its lease",
-    file: "local/redis/call/atomic-steps.js",
+    file: "local/redis/call/atomic-steps.ts",
     find: 'command.name === "select"',
     replace: "false",
     why: "two nodes change a key of another database at once",
@@ -175,7 +175,7 @@ const sockets: readonly PlantedBug[] = [
   },
   {
     name: "sockets: the renewals of a script are undone oldest first",
-    file: "local/redis/lua/trial.js",
+    file: "local/redis/lua/trial.ts",
     find: "this.#undos.reverse()",
     replace: "this.#undos",
     why: "a renewal shows before its script has run",
@@ -183,7 +183,7 @@ const sockets: readonly PlantedBug[] = [
   },
   {
     name: "sockets: a script adds to a TTL without a lease",
-    file: "local/redis/lua/trial.js",
+    file: "local/redis/lua/trial.ts",
     find: "command.showsTtl === true",
     replace: "false",
     why: "one of two additions is lost",
@@ -191,7 +191,7 @@ const sockets: readonly PlantedBug[] = [
   },
   {
     name: "sockets: a script reads several keys that are being written without a lease",
-    file: "local/redis/lua/trial.js",
+    file: "local/redis/lua/trial.ts",
     find: "keys.length > 1 && !keyspace.keys.isOnAllPeers(held)",
     replace: "false",
     why: "it sees half of another script",
@@ -199,7 +199,7 @@ const sockets: readonly PlantedBug[] = [
   },
   {
     name: "sockets: an inherited port may be open to all of IPv4",
-    file: "local/socket/inherited-sockets.js",
+    file: "local/socket/inherited-sockets.ts",
     find: 'hostPort("0.0.0.0", port), ',
     replace: "",
     why: "the operator is not told of a port that is open to the network",
@@ -207,7 +207,7 @@ const sockets: readonly PlantedBug[] = [
   },
   {
     name: "sockets: an inherited port may be open to all of IPv6",
-    file: "local/socket/inherited-sockets.js",
+    file: "local/socket/inherited-sockets.ts",
     find: ', hostPort("::", port)',
     replace: "",
     why: "systemd opens such a port for a bare port number",
@@ -215,7 +215,7 @@ const sockets: readonly PlantedBug[] = [
   },
   {
     name: "sockets: a count of 1 needs no lease",
-    file: "local/redis/commands/claims.js",
+    file: "local/redis/commands/claims.ts",
     find: "if (count > 0)",
     replace: "if (count > 1)",
     why: "two workers claim one job",
@@ -223,7 +223,7 @@ const sockets: readonly PlantedBug[] = [
   },
   {
     name: "sockets: a save is answered before peers have it",
-    file: "local/redis/execution/completion.js",
+    file: "local/redis/execution/completion.ts",
     find: "saves.endBefore(client.connection.holdReplies(), startMs)",
     replace: "() => {}",
     why: "the next request misses it on another node",
@@ -231,7 +231,7 @@ const sockets: readonly PlantedBug[] = [
   },
   {
     name: "sockets: a shared lease covers any key",
-    file: "local/redis/execution/shared-lease.js",
+    file: "local/redis/execution/shared-lease.ts",
     find: "scopesOf(command, args, ids).every(isLeased)",
     replace: "true",
     why: "a command of a pipeline runs without its lease",
@@ -239,7 +239,7 @@ const sockets: readonly PlantedBug[] = [
   },
   {
     name: "sockets: a shared lease never expires",
-    file: "local/redis/execution/shared-lease.js",
+    file: "local/redis/execution/shared-lease.ts",
     find: " && lease.isValid()",
     replace: "",
     why: "a long pipeline goes on beside the next holder",
@@ -247,7 +247,7 @@ const sockets: readonly PlantedBug[] = [
   },
   {
     name: "sockets: EXEC ignores WATCH",
-    file: "local/redis/commands/transactions.js",
+    file: "local/redis/commands/transactions.ts",
     find: "const isStale = isChanged(call);",
     replace: "const isStale = false;",
     why: "a transaction overwrites a change that it has not seen",
@@ -255,7 +255,7 @@ const sockets: readonly PlantedBug[] = [
   },
   {
     name: "sockets: any password opens the port",
-    file: "local/redis/server/logins.js",
+    file: "local/redis/server/logins.ts",
     find: "!timingSafeEqual(given, this.#digest)",
     replace: "false",
     why: "every user of the host reads the sessions",
@@ -263,7 +263,7 @@ const sockets: readonly PlantedBug[] = [
   },
   {
     name: "sockets: a request that has lost its lock saves anyway",
-    file: "local/redis/sessions/lost-locks.js",
+    file: "local/redis/sessions/lost-locks.ts",
     find: "isLost(lock) ? lock.seenVersion : undefined",
     replace: "undefined",
     why: "it undoes a logout after a stall",
@@ -271,7 +271,7 @@ const sockets: readonly PlantedBug[] = [
   },
   {
     name: "sockets: the next holder of a lapsed lock leaves no note",
-    file: "local/redis/sessions/lost-locks.js",
+    file: "local/redis/sessions/lost-locks.ts",
     find: "isFirst && lock.isTakenOver",
     replace: "false",
     why: "a request that reconnects undoes a logout after a crash",
@@ -279,7 +279,7 @@ const sockets: readonly PlantedBug[] = [
   },
   {
     name: "sockets: a Node app's session shows in every database",
-    file: "local/redis/keyspace/keyspace.js",
+    file: "local/redis/keyspace/keyspace.ts",
     find: " || this.isNodeSession(plain.held.record)",
     replace: "",
     why: "another app ends it",
@@ -287,7 +287,7 @@ const sockets: readonly PlantedBug[] = [
   },
   {
     name: "sockets: a lock has the logout rule of its session",
-    file: "local/redis/sessions/logout-rules.js",
+    file: "local/redis/sessions/logout-rules.ts",
     find: "lock.test(key) ? undefined :",
     replace: "false ? undefined :",
     why: "a released lock cannot be set again",
@@ -295,7 +295,7 @@ const sockets: readonly PlantedBug[] = [
   },
   {
     name: "sockets: anybody may release a lock",
-    file: "local/native/atomic-commands.js",
+    file: "local/native/atomic-commands.ts",
     find: "attributeOf(session, holderName) === holder",
     replace: "verb !== Verb.lock || attributeOf(session, holderName) === holder",
     why: "a late holder ends the lock of the next one",
@@ -303,7 +303,7 @@ const sockets: readonly PlantedBug[] = [
   },
   {
     name: "sockets: a held reply leaves when a later write is confirmed",
-    file: "local/socket/reply-gates.js",
+    file: "local/socket/reply-gates.ts",
     find: "this.#gates[count]?.waits === 0",
     replace: "count <= this.#gates.indexOf(gate)",
     why: "a write is answered before peers have it",
@@ -311,7 +311,7 @@ const sockets: readonly PlantedBug[] = [
   },
   {
     name: "sockets: a command that was held runs on old knowledge",
-    file: "local/resolve-then-run.js",
+    file: "local/resolve-then-run.ts",
     find: "if (wasHeld)",
     replace: "if (false)",
     why: "a session that was evicted meanwhile is reported as missing",
@@ -319,7 +319,7 @@ const sockets: readonly PlantedBug[] = [
   },
   {
     name: "sockets: a command runs under a lease that has expired",
-    file: "local/run-atomically.js",
+    file: "local/run-atomically.ts",
     find: " && lease.isValid()",
     replace: "",
     why: "it overwrites the next holder's write",
@@ -327,7 +327,7 @@ const sockets: readonly PlantedBug[] = [
   },
   {
     name: "sockets: a command runs under a lease although its client does not read",
-    file: "local/run-atomically.js",
+    file: "local/run-atomically.ts",
     find: " && connection.canReply",
     replace: "",
     why: "one client keeps a key from all others",
@@ -338,7 +338,7 @@ const sockets: readonly PlantedBug[] = [
 const dataModel: readonly PlantedBug[] = [
   {
     name: "the digest does not cover attributes",
-    file: "session/fingerprint.js",
+    file: "session/fingerprint.ts",
     find: "let high = idHash.high ^ seed;",
     replace: `if (component === "attribute") {
         scratch.high = 0;
@@ -350,7 +350,7 @@ const dataModel: readonly PlantedBug[] = [
   },
   {
     name: "the digest keeps what was forgotten",
-    file: "core/store/store.js",
+    file: "core/store/store.ts",
     find: `this.trie.toggle(record.leaf, record.fingerprint);
         if (record.life.alive &&`,
     replace: "if (record.life.alive &&",
@@ -358,7 +358,7 @@ const dataModel: readonly PlantedBug[] = [
   },
   {
     name: "what fits the place of the last state is not packed",
-    file: "core/store/packed/record-pages.js",
+    file: "core/store/packed/record-pages.ts",
     find: `content.writeTo(page.bytes, start + headerBytes);
         return true;`,
     replace: "return true;",
@@ -366,35 +366,35 @@ const dataModel: readonly PlantedBug[] = [
   },
   {
     name: "the floor lets earlier attributes in",
-    file: "wire/record-merger.js",
+    file: "wire/record-merger.ts",
     find: " || compareStamps(attribute.stamp, record.floor) < 0",
     replace: "",
     why: "an attribute that a replace or a destroy removed comes back",
   },
   {
     name: "the last to arrive wins",
-    file: "wire/record-merger.js",
+    file: "wire/record-merger.ts",
     find: "return wins ? attribute : undefined;",
     replace: "return attribute;",
     why: "replicas that hear two writes in different order end different",
   },
   {
     name: "a set revives a destroyed session",
-    file: "core/commands/sessions.js",
+    file: "core/commands/sessions.ts",
     find: 'if (held?.place === "tombstones" && !held.has(reusableMarkName))',
     replace: "if (false)",
     why: "a slow request undoes a logout",
   },
   {
     name: "a logout counts only where the session has arrived",
-    file: "core/commands/sessions.js",
+    file: "core/commands/sessions.ts",
     find: "this.pendingDestroys.endSession(id, ending, now, this.#cause);",
     replace: "{}",
     why: "who logs out on another node than he logged in on, and soon, stays logged in",
   },
   {
     name: "busy nodes always count as the same",
-    file: "core/reconcile/sameness.js",
+    file: "core/reconcile/sameness.ts",
     find: "!roundsOf(peer).findsAgain(nowMs)",
     replace: "true",
     why: "peers says that all is well while a session never arrives",
@@ -402,7 +402,7 @@ const dataModel: readonly PlantedBug[] = [
   },
   {
     name: "one burst counts as lasting harm",
-    file: "daemon/health/harm.js",
+    file: "daemon/health/harm.ts",
     find: "nowMs >= lastMs + limits.harmIncidentMs",
     replace: "true",
     why: "the refusals at an app's start wake the operator",
@@ -410,7 +410,7 @@ const dataModel: readonly PlantedBug[] = [
   },
   {
     name: "a pending logout ignores a stub",
-    file: "core/wiring.js",
+    file: "core/wiring.ts",
     find: "stubChecks.add(idHash);",
     replace: "{}",
     why: "a logout on a full node is lost after a partition",
@@ -418,7 +418,7 @@ const dataModel: readonly PlantedBug[] = [
   },
   {
     name: "a restart forgets a pending logout",
-    file: "core/lifecycle/stored-destroys.js",
+    file: "core/lifecycle/stored-destroys.ts",
     find: "sessions.pendingDestroys.addRecalled(destroys, now);",
     replace: "",
     why: "who logs out on a cut-off node is logged in again if that node restarts",
@@ -426,35 +426,35 @@ const dataModel: readonly PlantedBug[] = [
   },
   {
     name: "a patch writes life",
-    file: "core/commands/sessions.js",
+    file: "core/commands/sessions.ts",
     find: "{ id, life: undefined, floor, attributes, expiry }",
     replace: "{ id, life: { ...record.life, stamp }, floor, attributes, expiry }",
     why: "a save on one node undoes a logout on another that it has not heard of yet",
   },
   {
     name: "an update without its create is visible",
-    file: "core/store/expiry/lifetime.js",
+    file: "core/store/expiry/lifetime.ts",
     find: "return state.life.alive && isBefore(",
     replace: "return (state.life.alive || state.life.stamp.time === 0) && isBefore(",
     why: "a session that was never created, or is not known to be, can be used",
   },
   {
     name: "stamps of all nodes bear one tag",
-    file: "core/wiring.js",
+    file: "core/wiring.ts",
     find: "tagOf(boot)",
     replace: "options.name.length",
     why: "two writes get one stamp, and each replica keeps the one it had first",
   },
   {
     name: "stamps follow the wall clock only",
-    file: "session/hybrid-clock.js",
+    file: "session/hybrid-clock.ts",
     find: "this.#time = Math.max(this.#time + 1, Math.min(stampTimeOf(wallMs), this.ceiling));",
     replace: "this.#time = stampTimeOf(wallMs);",
     why: "two writes of one millisecond get one stamp, and a clock set back loses writes",
   },
   {
     name: "a peer's clock is believed whatever it says",
-    file: "session/hybrid-clock.js",
+    file: "session/hybrid-clock.ts",
     find: "if (this.isAhead(time, wallMs))",
     replace: "if (false)",
     why: "one wrong clock drags those of all others along, and its writes beat all later ones",
@@ -464,21 +464,21 @@ const dataModel: readonly PlantedBug[] = [
 const clocks: readonly PlantedBug[] = [
   {
     name: "a node that starts keeps the time of its machine",
-    file: "core/time/time-agreement.js",
+    file: "core/time/time-agreement.ts",
     find: "const isOutvoted = Math.abs(best.aheadMs) > protocolLimits.timeApartMs;",
     replace: "const isOutvoted = false;",
     why: "who has another time holds nothing of what the others have, and says that it is ready",
   },
   {
     name: "peers of another time are believed",
-    file: "core/membership/peer-clock.js",
+    file: "core/membership/peer-clock.ts",
     find: "Math.abs(aheadMs) > protocolLimits.clockDriftMsMax",
     replace: "false",
     why: "what came from them moves once more when this node goes over to their time",
   },
   {
     name: "deadlines stay when stamps move",
-    file: "session/restamp.js",
+    file: "session/restamp.ts",
     find: "deadlineMs + byMs",
     replace: "deadlineMs",
     why: "sessions end by as much too early or too late as a clock was wrong",
@@ -486,7 +486,7 @@ const clocks: readonly PlantedBug[] = [
   },
   {
     name: "restamped records keep their fingerprint",
-    file: "core/store/store.js",
+    file: "core/store/store.ts",
     find: `this.trie.toggle(record.leaf, record.fingerprint);
         record.detach();
         restamp(record, correction);
@@ -500,14 +500,14 @@ const clocks: readonly PlantedBug[] = [
 const lifetimes: readonly PlantedBug[] = [
   {
     name: "tombstones go after seconds",
-    file: "core/store/expiry/lifetime.js",
+    file: "core/store/expiry/lifetime.ts",
     find: "term === 0 ? retentionMs",
     replace: "term === 0 ? 5_000",
     why: "a node that missed the destroy brings the session back",
   },
   {
     name: "tombstones go when they were idle for seconds",
-    file: "core/store/store.js",
+    file: "core/store/store.ts",
     find: "this.stubs.sweep(currentSlot(untilMs));",
     replace: `this.stubs.sweep(currentSlot(untilMs));
         this.idle ??= new Map();
@@ -524,14 +524,14 @@ const lifetimes: readonly PlantedBug[] = [
   },
   {
     name: "peers do not grant the window of short touches",
-    file: "core/store/expiry/lifetime.js",
+    file: "core/store/expiry/lifetime.ts",
     find: "? idleDeadlineMs + touchWindowMs(idleMs)",
     replace: "? idleDeadlineMs",
     why: "a session that is in use elsewhere expires early",
   },
   {
     name: "a renewal grants the whole touch window",
-    file: "core/store/expiry/lifetime.js",
+    file: "core/store/expiry/lifetime.ts",
     find: "(idleMs - leadMs(idleMs))",
     replace: "idleMs",
     why: "a cookie is accepted after its idle timeout",
@@ -539,7 +539,7 @@ const lifetimes: readonly PlantedBug[] = [
   },
   {
     name: "the writes of a transaction are sent one by one",
-    file: "core/commands/sessions.js",
+    file: "core/commands/sessions.ts",
     find: 'this.#condition === "transaction"',
     replace: "false",
     why: "a node that dies leaves half of a transaction on its peers",
@@ -547,7 +547,7 @@ const lifetimes: readonly PlantedBug[] = [
   },
   {
     name: "a late touch is stamped as of its arrival",
-    file: "core/commands/sessions.js",
+    file: "core/commands/sessions.ts",
     find: "renewals.extend(record, next, usedMs)",
     replace: "renewals.extend(record, next, wallMs)",
     why: "it shortens a session that a peer has just renewed",
@@ -555,7 +555,7 @@ const lifetimes: readonly PlantedBug[] = [
   },
   {
     name: "expired sessions are taken in",
-    file: "core/store/store.js",
+    file: "core/store/store.ts",
     find: "!changed || isPast(this.#forgetAtMs(record, delta), wallMs)",
     replace: "!changed",
     why: "nodes trade a dead session back and forth for ever",
@@ -563,14 +563,14 @@ const lifetimes: readonly PlantedBug[] = [
   },
   {
     name: "nothing is ever forgotten",
-    file: "core/store/expiry/expiry-queue.js",
+    file: "core/store/expiry/expiry-queue.ts",
     find: "if (isPast(atMs, untilMs))",
     replace: "if (false)",
     why: "memory fills with sessions that ended",
   },
   {
     name: "an eviction is replicated as a destroy",
-    file: "core/store/store.js",
+    file: "core/store/store.ts",
     find: "this.inUse.evicted(record.id);",
     replace: `this.inUse.evicted(record.id);
         const stamp = { time: record.newest.time + 1, tag: record.newest.tag };
@@ -585,56 +585,56 @@ const lifetimes: readonly PlantedBug[] = [
 const stream: readonly PlantedBug[] = [
   {
     name: "repairs do not linger",
-    file: "core/stream/outgoing-stream.js",
+    file: "core/stream/outgoing-stream.ts",
     find: "if (answeredMs !== undefined && nowMs - answeredMs < limits.repairLingerMs)",
     replace: "if (false)",
     why: "a loss that many share is answered by as many multicasts",
   },
   {
     name: "a joiner asks for history",
-    file: "core/stream/incoming-stream.js",
+    file: "core/stream/incoming-stream.ts",
     find: "this.#notedFirst = sequence + 1;",
     replace: "this.#notedFirst = 1;",
     why: "each start of a node makes all others send all they still have",
   },
   {
     name: "the number in a heartbeat is not heeded",
-    file: "core/dispatch.js",
+    file: "core/dispatch.ts",
     find: "streamOf(peer).incoming.announce(heartbeat.sequence, monotonicMs);",
     replace: "",
     why: "a lost last datagram is not noticed until there is another",
   },
   {
     name: "no heartbeats follow data",
-    file: "core/membership/heartbeat-schedule.js",
+    file: "core/membership/heartbeat-schedule.ts",
     find: "this.#ladderMs = nowMs + (limits.heartbeatLadderMs[0] ?? protocolLimits.heartbeatMs);",
     replace: "",
     why: "a lost last datagram is noticed a second late",
   },
   {
     name: "the second fragment counts as received",
-    file: "core/stream/reassembly.js",
+    file: "core/stream/reassembly.ts",
     find: "partial.missing -= 1;",
     replace: "partial.missing -= fragment.index === 0 && partial.missing > 1 ? 2 : 1;",
     why: "a block is put together with a hole in it",
   },
   {
     name: "numbers that are gone are asked for again",
-    file: "core/dispatch.js",
+    file: "core/dispatch.ts",
     find: "streamOf(peer).incoming.forget(frame.oldest)",
     replace: "true",
     why: "a sender is asked again and again for what it said it does not have",
   },
   {
     name: "gaps are never given up",
-    file: "core/stream/incoming-stream.js",
+    file: "core/stream/incoming-stream.ts",
     find: "if (tries === limits.nakTriesMax)",
     replace: "if (false)",
     why: "what a dead peer sent is waited for for ever",
   },
   {
     name: "gaps are not bounded",
-    file: "core/stream/incoming-stream.js",
+    file: "core/stream/incoming-stream.ts",
     find: "if (this.#missing.size >= limits.gapAheadMax)",
     replace: "if (false)",
     why: "a node that was cut off for long remembers each number it missed",
@@ -642,28 +642,28 @@ const stream: readonly PlantedBug[] = [
   },
   {
     name: "what a slice leaves over is forgotten",
-    file: "core/stream/outgoing-stream.js",
+    file: "core/stream/outgoing-stream.ts",
     find: "return this.#sequence > before;",
-    replace: "this.#dirty.sweep(() => false);\n        return this.#sequence > before;",
+    replace: "this.#dirty.sweep(() => false); return this.#sequence > before;",
     why: "the change is never sent, nor any later one of its record",
   },
   {
     name: "the ring forgets after eight datagrams",
-    file: "core/stream/repair-ring.js",
+    file: "core/stream/repair-ring.ts",
     find: "this.#next - this.#oldest > limits.repairRingDatagramsMax ||",
     replace: "this.#next - this.#oldest > 8 ||",
     why: "repair fails in every burst, and reconciliation has to do its work",
   },
   {
     name: "the ring is bounded by bytes alone",
-    file: "core/stream/repair-ring.js",
+    file: "core/stream/repair-ring.ts",
     find: "this.#next - this.#oldest > limits.repairRingDatagramsMax ||",
     replace: "false ||",
     why: "small datagrams cost more than their bytes",
   },
   {
     name: "reassembly is not bounded",
-    file: "core/stream/reassembly.js",
+    file: "core/stream/reassembly.ts",
     find: "while (this.#bytes > limits.reassemblyBytesMax)",
     replace: "while (false)",
     why: "incomplete blocks fill the memory",
@@ -673,21 +673,21 @@ const stream: readonly PlantedBug[] = [
 const clusterState: readonly PlantedBug[] = [
   {
     name: "a restart leaves the former start in its place",
-    file: "core/membership/peer-table.js",
+    file: "core/membership/peer-table.ts",
     find: "if (other === peer || other.address !== peer.source)",
     replace: "if (true)",
     why: "a node is counted, asked and waited for twice",
   },
   {
     name: "silence has no consequence",
-    file: "core/membership/failure-detector.js",
+    file: "core/membership/failure-detector.ts",
     find: "if (nowMs >= verdictMs(peer, patienceMs)) {",
     replace: "if (false) {",
     why: "a dead node counts as up, and is asked for what it has, for ever",
   },
   {
     name: "who speaks is up, without proof that it lives",
-    file: "core/membership/peer-table.js",
+    file: "core/membership/peer-table.ts",
     find: "peer.digest = heartbeat.digest;",
     replace: `peer.digest = heartbeat.digest;
         if (peer.state !== "up")
@@ -696,14 +696,14 @@ const clusterState: readonly PlantedBug[] = [
   },
   {
     name: "who leaves waits for nobody",
-    file: "core/lifecycle/departure.js",
+    file: "core/lifecycle/departure.ts",
     find: "|| this.#haveAll(peers, store)",
     replace: "|| true",
     why: "the last writes are lost with the datagrams that carried them",
   },
   {
     name: "a death is gossip",
-    file: "core/membership/failure-detector.js",
+    file: "core/membership/failure-detector.ts",
     find: `if (suspected !== undefined)
                 suspected.suspicion.toldMs = nowMs;`,
     replace: `if (suspected?.state === "up")
@@ -712,14 +712,14 @@ const clusterState: readonly PlantedBug[] = [
   },
   {
     name: "any answer proves that a peer lives",
-    file: "core/membership/peer-table.js",
+    file: "core/membership/peer-table.ts",
     find: "nonce !== peer.challenge || ",
     replace: "",
     why: "late datagrams of a dead node bring it back",
   },
   {
     name: "only who has more records is asked",
-    file: "core/reconcile/anti-entropy.js",
+    file: "core/reconcile/anti-entropy.ts",
     find: "return !this.#parts.puller.isPulling(peer);",
     replace:
       "return !this.#parts.puller.isPulling(peer) && peer.count > this.#parts.store.recordCount;",
@@ -727,7 +727,7 @@ const clusterState: readonly PlantedBug[] = [
   },
   {
     name: "a transfer loses its last block",
-    file: "core/reconcile/outgoing-transfer.js",
+    file: "core/reconcile/outgoing-transfer.ts",
     find: `if (packer.count > 0)
         yield records(packer);`,
     replace: "packer.take();",
@@ -738,28 +738,28 @@ const clusterState: readonly PlantedBug[] = [
 const joining: readonly PlantedBug[] = [
   {
     name: "the records of a leaf are compared by their keys alone",
-    file: "core/reconcile/leaf-digest.js",
+    file: "core/reconcile/leaf-digest.ts",
     find: "own?.high === sum.high && own.low === sum.low",
     replace: "own !== undefined",
     why: "a session that both have, but not alike, stays different",
   },
   {
     name: "a broken transfer counts as complete",
-    file: "core/lifecycle/join.js",
+    file: "core/lifecycle/join.ts",
     find: "queue.ended(transfer.ranges, isDone);",
     replace: "queue.ended(transfer.ranges, true);",
     why: "a node answers for sessions that it does not have",
   },
   {
     name: "ranges of a donor that fails are lost",
-    file: "core/lifecycle/range-queue.js",
+    file: "core/lifecycle/range-queue.ts",
     find: "this.#waiting.push(...ranges);",
     replace: "this.#waiting.push();",
     why: "a node answers for sessions that it does not have",
   },
   {
     name: "nodes that join take nothing from each other",
-    file: "core/lifecycle/join.js",
+    file: "core/lifecycle/join.ts",
     find: "const partial = donors.length === 0 ? partialDonors(peers) : [];",
     replace: "const partial = [];",
     why: "when the last full node restarts, the session that one had taken over are denied",
@@ -767,7 +767,7 @@ const joining: readonly PlantedBug[] = [
   },
   {
     name: "an absence is remembered for ever",
-    file: "core/reads/negative-cache.js",
+    file: "core/reads/negative-cache.ts",
     find: "nowMs >= this.dueMs",
     replace: "false",
     why: "a joining node denies a session that was created meanwhile and lost on its way",
@@ -775,21 +775,21 @@ const joining: readonly PlantedBug[] = [
   },
   {
     name: "absences are not bounded",
-    file: "core/reads/negative-cache.js",
-    find: "lru(limits.absencesMax)",
-    replace: "lru(2 ** 40)",
+    file: "core/reads/negative-cache.ts",
+    find: "(limits.absencesMax)",
+    replace: "(2 ** 40)",
     why: "who reads unknown ids fills the memory of a joining node",
   },
   {
     name: "requests for one session are not bounded",
-    file: "core/reads/fetcher.js",
+    file: "core/reads/fetcher.ts",
     find: "fetch.waiters.length >= limits.fetchWaitersMax",
     replace: "false",
     why: "who reads one id fills the memory of a joining node",
   },
   {
     name: "ranges that wait are not bounded",
-    file: "core/reconcile/puller.js",
+    file: "core/reconcile/puller.ts",
     find: "if (waiting.size < limits.rangesWaitingMax)",
     replace: "if (true)",
     why: "two stores with little in common fill the memory with what to ask for",
@@ -797,7 +797,7 @@ const joining: readonly PlantedBug[] = [
   },
   {
     name: "fetches are not limited",
-    file: "core/reads/fetcher.js",
+    file: "core/reads/fetcher.ts",
     find: "this.#rateLimit.tryTake(nowMs)",
     replace: "true",
     why: "who reads unknown ids floods the network",
@@ -808,7 +808,7 @@ const joining: readonly PlantedBug[] = [
 const restarts: readonly PlantedBug[] = [
   {
     name: "a node that stops does not wait for somebody who has everything",
-    file: "core/lifecycle/handover.js",
+    file: "core/lifecycle/handover.ts",
     find: "this.#isOver = isLate || (mayGiveUp && nowMs >= this.#seekUntilMs);",
     replace: "this.#isOver = true;",
     why: "a rolling restart loses the sessions that nobody had taken over yet",
@@ -816,7 +816,7 @@ const restarts: readonly PlantedBug[] = [
   },
   {
     name: "nodes that stop at once all rely on each other",
-    file: "core/lifecycle/departure.js",
+    file: "core/lifecycle/departure.ts",
     find: "if (heartbeatMs < this.#startedMs + limits.leaveHelloMs)",
     replace: "if (false)",
     why: "all are gone before the first is started again",
@@ -824,7 +824,7 @@ const restarts: readonly PlantedBug[] = [
   },
   {
     name: "a node that is ready believes to know all that its peers have",
-    file: "core/reads/fetcher.js",
+    file: "core/reads/fetcher.ts",
     find: "if (mustBeAskedOnMiss(peer))",
     replace: "if (false)",
     why: "after a partition users of the other side are told that they are not logged in",
@@ -835,14 +835,14 @@ const restarts: readonly PlantedBug[] = [
 const promises: readonly PlantedBug[] = [
   {
     name: "a peer confirms what has not arrived",
-    file: "core/stream/peer-sync.js",
+    file: "core/stream/peer-sync.ts",
     find: "const last = this.#incoming.contiguous;",
     replace: "const last = Math.max(0, this.#incoming.highest);",
     why: "a client is told that its write is safe when it is not",
   },
   {
     name: "a peer confirms what it gave up",
-    file: "core/stream/incoming-stream.js",
+    file: "core/stream/incoming-stream.ts",
     find: "Math.max(this.#baseline, this.#lostUpTo + 1)",
     replace: "this.#baseline",
     why: "a client is told that its write is safe when it is not",
@@ -850,7 +850,7 @@ const promises: readonly PlantedBug[] = [
   },
   {
     name: "a peer counts for every write that it has confirmed",
-    file: "core/stream/peer-progress.js",
+    file: "core/stream/peer-progress.ts",
     find: "first >= this.#heldFrom && ",
     replace: "",
     why: "a peer that has evicted the session is said to hold the write",
@@ -858,21 +858,21 @@ const promises: readonly PlantedBug[] = [
   },
   {
     name: "a later write is taken for an earlier one",
-    file: "core/reads/shows-write.js",
+    file: "core/reads/shows-write.ts",
     find: "compareStamps(each.stamp, write) === 0",
     replace: "compareStamps(each.stamp, write) >= 0",
     why: "a read that asks for a write is answered without it",
   },
   {
     name: "any peer's answer settles a read that asks for a write",
-    file: "core/reads/fetcher.js",
+    file: "core/reads/fetcher.ts",
     find: "const isEnough = fetch.write === undefined || (kept && wrote(peer, fetch.write));",
     replace: "const isEnough = true;",
     why: "a read that asks for a write is answered without it",
   },
   {
     name: "what changed together is sent apart",
-    file: "core/stream/outgoing-stream.js",
+    file: "core/stream/outgoing-stream.ts",
     find: "if (group === undefined)",
     replace: "if (true)",
     why: "a receiver has a moved session under both ids, or under none",
@@ -882,14 +882,14 @@ const promises: readonly PlantedBug[] = [
 const paths: readonly PlantedBug[] = [
   {
     name: "a path is believed to pass everything",
-    file: "core/membership/path-probing.js",
+    file: "core/membership/path-probing.ts",
     find: "path.datagramBytes = path.answeredBytes;",
     replace: "path.datagramBytes = protocolLimits.datagramBytesMax;",
     why: "a node behind a tunnel gets small writes and no load, and takes no state over",
   },
   {
     name: "a lease of copies is never renewed",
-    file: "core/membership/multicast-monitor.js",
+    file: "core/membership/multicast-monitor.ts",
     find: "reachability.askDueMs = nowMs + limits.copiesEveryMs;",
     replace: "reachability.askDueMs = Number.POSITIVE_INFINITY;",
     why: "a node without multicast falls back to reconciliation after ten seconds",
@@ -897,7 +897,7 @@ const paths: readonly PlantedBug[] = [
   },
   {
     name: "a deaf link is not noticed",
-    file: "core/membership/multicast-monitor.js",
+    file: "core/membership/multicast-monitor.ts",
     find: "return lives ? reachability.silentSinceMs + limits.deafAfterMs",
     replace: "return lives ? Number.POSITIVE_INFINITY",
     why: "a node without multicast gets every write seconds late",
@@ -905,14 +905,14 @@ const paths: readonly PlantedBug[] = [
   },
   {
     name: "copies are not sent",
-    file: "core/membership/group.js",
+    file: "core/membership/group.ts",
     find: "this.#copies = copies;",
     replace: "",
     why: "without multicast nothing arrives by itself",
   },
   {
     name: "wide records: a write keeps the cached totals and directory",
-    file: "core/store/packed/packed-sessions.js",
+    file: "core/store/packed/packed-sessions.ts",
     find: "this.#wide.set(record.row, record.totals);",
     replace: "",
     why: "a search reads the new attributes at the offsets of the old ones",
@@ -920,7 +920,7 @@ const paths: readonly PlantedBug[] = [
   },
   {
     name: "new pages: an index names its key in place of the missing pages",
-    file: "local/redis/collections/indexes.js",
+    file: "local/redis/collections/indexes.ts",
     find: "new PageMissing(wanted, ids[0], index.id)",
     replace: "new PageMissing([index.id])",
     why: "each new page costs a walk through all, and a second one counts as evicted",
@@ -928,7 +928,7 @@ const paths: readonly PlantedBug[] = [
   },
   {
     name: "new pages: a cache does not ask its peers for a page",
-    file: "core/reads/reads.js",
+    file: "core/reads/reads.ts",
     find: "!store.knows(id) && loader.isUsable(id)",
     replace: "!store.knows(id) && !store.isCache",
     why: "a page that is not stored yet counts as evicted",
@@ -936,7 +936,7 @@ const paths: readonly PlantedBug[] = [
   },
   {
     name: "nobody is greeted who may not know this node",
-    file: "core/membership/greeter.js",
+    file: "core/membership/greeter.ts",
     find: "if (!isUnsure(peer)) {",
     replace: "if (true) {",
     why: "a node without multicast does not learn of peers that start after it",
@@ -944,7 +944,7 @@ const paths: readonly PlantedBug[] = [
   },
   {
     name: "a boot is where it was",
-    file: "core/membership/peer-table.js",
+    file: "core/membership/peer-table.ts",
     find: "peer.address = peer.source;",
     replace: "",
     why: "what is for a node whose address has changed goes where it was",
@@ -952,7 +952,7 @@ const paths: readonly PlantedBug[] = [
   },
   {
     name: "who has moved is heard once it is down",
-    file: "core/membership/peer-table.js",
+    file: "core/membership/peer-table.ts",
     find: "!peer.suspicion.suspected && ",
     replace: "",
     why: "where several get other addresses at once it takes ten seconds",
@@ -960,7 +960,7 @@ const paths: readonly PlantedBug[] = [
   },
   {
     name: "who is down is greeted where it was",
-    file: "core/membership/greeter.js",
+    file: "core/membership/greeter.ts",
     find: "new Set([peer.address, peer.source])",
     replace: "[peer.address]",
     why: "a node that hears no multicast never meets one that has moved again",
@@ -968,7 +968,7 @@ const paths: readonly PlantedBug[] = [
   },
   {
     name: "configured peers are greeted once",
-    file: "core/membership/greeter.js",
+    file: "core/membership/greeter.ts",
     find: "seed.dueMs = nowMs + backOffMs(limits.seedGreetMs, seed.tries++, limits.seedGreetMsMax);",
     replace: "seed.dueMs = Number.POSITIVE_INFINITY;",
     why: "nodes that no multicast connects do not find each other again",
@@ -978,7 +978,7 @@ const paths: readonly PlantedBug[] = [
 const pace: readonly PlantedBug[] = [
   {
     name: "the bucket is never refilled",
-    file: "base/token-bucket.js",
+    file: "base/token-bucket.ts",
     find: "this.#tokens = Math.min(this.#burst, this.#tokens + sinceMs * this.#perMs);",
     replace: "",
     why: "after a burst nothing is sent any more",
@@ -987,7 +987,7 @@ const pace: readonly PlantedBug[] = [
   },
   {
     name: "repairs are not charged",
-    file: "core/stream/pacer.js",
+    file: "core/stream/pacer.ts",
     find: `this.#repairs.take(bytes, nowMs);
         this.#charge(bytes, nowMs);`,
     replace: "",
@@ -996,7 +996,7 @@ const pace: readonly PlantedBug[] = [
   },
   {
     name: "a laggard counts like any other",
-    file: "core/stream/outliers.js",
+    file: "core/stream/outliers.ts",
     find: "return others.length > 0 && median < othersShareMax;",
     replace: "return false;",
     why: "one slow node slows all others down",
@@ -1004,7 +1004,7 @@ const pace: readonly PlantedBug[] = [
   },
   {
     name: "all loss is taken for the rate's",
-    file: "core/stream/rate-control.js",
+    file: "core/stream/rate-control.ts",
     find: "if (fell || before > hopelessShare)",
     replace: "if (true)",
     why: "a bad cable takes the rate down to nothing",
@@ -1015,14 +1015,14 @@ const pace: readonly PlantedBug[] = [
 const stubs: readonly PlantedBug[] = [
   {
     name: "a stub is not in the digest",
-    file: "core/store/digest/stubs.js",
-    find: "this.#trie.toggle(leafOf(idHash), fingerprint);\n        this.#used += 1;",
+    file: "core/store/digest/stubs.ts",
+    find: "this.#trie.toggle(leafOf(idHash), fingerprint); this.#used += 1;",
     replace: "this.#used += 1;",
     why: "a node without room and its peers reconcile without end",
   },
   {
     name: "an eviction leaves no stub",
-    file: "core/store/store.js",
+    file: "core/store/store.ts",
     find: `const { place } = record;
         this.#unlink(record);`,
     replace: `const { place } = record;
@@ -1032,7 +1032,7 @@ const stubs: readonly PlantedBug[] = [
   },
   {
     name: "one peer that has not settles a stub",
-    file: "core/reads/fetcher.js",
+    file: "core/reads/fetcher.ts",
     find: "up.every((peer) => without.has(peer))",
     replace: "up.some((peer) => without.has(peer))",
     why: "a session is denied that another peer has",
@@ -1040,7 +1040,7 @@ const stubs: readonly PlantedBug[] = [
   },
   {
     name: "a stub adopts nothing",
-    file: "core/store/eviction/stub-policy.js",
+    file: "core/store/eviction/stub-policy.ts",
     find: "return stubs.put({ ...stub, version });",
     replace: "return false;",
     why: "once a record changes elsewhere, the digests differ for ever",
@@ -1048,7 +1048,7 @@ const stubs: readonly PlantedBug[] = [
   },
   {
     name: "a stub outlives its session",
-    file: "core/store/digest/stubs.js",
+    file: "core/store/digest/stubs.ts",
     find: "this.#removeUpTo(slot, false);",
     replace: "",
     why: "the digest keeps sessions that all others have forgotten",
@@ -1056,7 +1056,7 @@ const stubs: readonly PlantedBug[] = [
   },
   {
     name: "a write to a stub counts as applied",
-    file: "core/intake.js",
+    file: "core/intake.ts",
     find: 'if (outcome !== "changed" && outcome !== "known")',
     replace: 'if (outcome === "skewed" || outcome === "late")',
     why: "a client is told that a peer has its write which has not",
@@ -1064,7 +1064,7 @@ const stubs: readonly PlantedBug[] = [
   },
   {
     name: "an equal digest confirms whatever the peer holds",
-    file: "core/reconcile/anti-entropy.js",
+    file: "core/reconcile/anti-entropy.ts",
     find: "return equal && !this.#parts.store.eviction.hasEvicted && peer.stubs === 0;",
     replace: "return equal;",
     why: "a client is told that a peer has its write which only knows of it",
@@ -1072,7 +1072,7 @@ const stubs: readonly PlantedBug[] = [
   },
   {
     name: "an old update that overtakes its create leaves no gap",
-    file: "core/intake.js",
+    file: "core/intake.ts",
     find: "this.#mayMissItsCreate(delta, now.wallMs)",
     replace: "false",
     why: "a node that wakes from a long stall reads a session as it was created",
@@ -1080,7 +1080,7 @@ const stubs: readonly PlantedBug[] = [
   },
   {
     name: "a keep-alive hides that a suspended host's lock has lapsed",
-    file: "local/redis/sessions/held-locks.js",
+    file: "local/redis/sessions/held-locks.ts",
     find: "lock.hasEverLapsed ||= mayHaveLapsed(lock);",
     replace: "",
     why: "a request that has lost its lock saves over the next holder's save",
@@ -1089,7 +1089,7 @@ const stubs: readonly PlantedBug[] = [
   },
   {
     name: "part of a record ends its stub",
-    file: "core/intake.js",
+    file: "core/intake.ts",
     find: "delta.life?.alive === false || !this.#store.hasStub(delta.id)",
     replace: "true",
     why: "a client is shown the part of a session that was written last, as if it were all",
@@ -1097,14 +1097,14 @@ const stubs: readonly PlantedBug[] = [
   },
   {
     name: "a part without life is taken for all there is",
-    file: "core/store/store.js",
+    file: "core/store/store.ts",
     find: "return this.isPartial(id);",
     replace: "return false;",
     why: "a session is denied whose create is on its way, or that a donor had evicted",
   },
   {
     name: "a transfer leaves out the stubs",
-    file: "core/reconcile/outgoing-transfer.js",
+    file: "core/reconcile/outgoing-transfer.ts",
     find: "if (stubs.length > 0)",
     replace: "if (false)",
     why: "a node that joined through one without room believes to know all sessions",
@@ -1112,7 +1112,7 @@ const stubs: readonly PlantedBug[] = [
   },
   {
     name: "a node with room never gets the records of its stubs",
-    file: "core/reconcile/refill.js",
+    file: "core/reconcile/refill.ts",
     find: "if (ranges.length === 0)",
     replace: "if (true)",
     why: "sessions are on fewer nodes than have room for them",
@@ -1124,36 +1124,36 @@ const stubs: readonly PlantedBug[] = [
 const security: readonly PlantedBug[] = [
   {
     name: "the nonce begins anew with each change of keys",
-    file: "wire/datagram-codec.js",
+    file: "wire/datagram-codec.ts",
     find: "this.#seal.rekey(ring);",
     replace: "this.#seal.rekey(ring); this.#counter = 0;",
     why: "once the first key is used again, two datagrams have one nonce and give away both",
   },
   {
     name: "the nonce comes round",
-    file: "wire/datagram-codec.js",
+    file: "wire/datagram-codec.ts",
     find: "this.#counter += 1;",
     replace: "this.#counter = (this.#counter % 200) + 1;",
     why: "two datagrams under one key and nonce give away both",
   },
   {
     name: "what the seal does not hold for is delivered all the same",
-    file: "wire/seal.js",
-    find: "catch {\n        return false;",
-    replace: "catch {\n        return true;",
+    file: "wire/seal.ts",
+    find: "catch { return false;",
+    replace: "catch { return true;",
     why: "anybody can write sessions",
     test: "unit/net/gate",
   },
   {
     name: "the window is off by one",
-    file: "core/membership/replay-window.js",
+    file: "core/membership/replay-window.ts",
     find: "if (counter > this.#top ||",
     replace: "if (counter >= this.#top ||",
     why: "the newest datagram can be sent again",
   },
   {
     name: "each way has a memory of its own and no other",
-    file: "core/membership/replay-window.js",
+    file: "core/membership/replay-window.ts",
     find: 'return "copy";',
     replace: 'return "fresh";',
     why: "what came by unicast can be sent again by multicast",
@@ -1161,21 +1161,21 @@ const security: readonly PlantedBug[] = [
   },
   {
     name: "the challenge is skipped",
-    file: "core/membership/peer.js",
+    file: "core/membership/peer.ts",
     find: 'return this.state === "up" || this.lingers;',
     replace: "return !this.replaced;",
     why: "a recording of the dead enters a node that was started after them",
   },
   {
     name: "a former start of a node is heard still",
-    file: "core/membership/peer.js",
+    file: "core/membership/peer.ts",
     find: 'return this.state === "up" || this.lingers;',
     replace: "return this.wasUp;",
     why: "a recording of it counts as news",
   },
   {
     name: "what came before the proof counts as taken",
-    file: "core/dispatch.js",
+    file: "core/dispatch.ts",
     find: "streamOf(peer).incoming.note(frame.sequence);",
     replace: "streamOf(peer).incoming.accept(frame.sequence, this.#now.monotonicMs);",
     why: "a new node's first writes count as applied and are not",
@@ -1186,7 +1186,7 @@ const security: readonly PlantedBug[] = [
 const discovery: readonly PlantedBug[] = [
   {
     name: "discovery: members are asked of peers that have not announced their features",
-    file: "core/membership/member-gossip.js",
+    file: "core/membership/member-gossip.ts",
     find: "!peer.isActive",
     replace: 'peer.state !== "up"',
     why: "nodes of the former release refuse the datagram",
@@ -1194,7 +1194,7 @@ const discovery: readonly PlantedBug[] = [
   },
   {
     name: "discovery: a node is ready before all members know it",
-    file: "core/membership/evidence.js",
+    file: "core/membership/evidence.ts",
     find: "return sinceMs + patienceMs;",
     replace: "return 0;",
     why: "it misses the writes of the others",
@@ -1202,7 +1202,7 @@ const discovery: readonly PlantedBug[] = [
   },
   {
     name: "discovery: silence counts as evidence",
-    file: "core/membership/evidence.js",
+    file: "core/membership/evidence.ts",
     find: "return isDoubtful ?",
     replace: "return false ?",
     why: "a new pod is ready and empty while DNS fails",
@@ -1210,7 +1210,7 @@ const discovery: readonly PlantedBug[] = [
   },
   {
     name: "discovery: the doubts of joining peers are ignored",
-    file: "core/membership/evidence.js",
+    file: "core/membership/evidence.ts",
     find: " || this.searchingPeers().length > 0",
     replace: "",
     why: "new pods take each other for the cluster",
@@ -1218,7 +1218,7 @@ const discovery: readonly PlantedBug[] = [
   },
   {
     name: "discovery: a list with only this node is trusted at once",
-    file: "core/membership/evidence.js",
+    file: "core/membership/evidence.ts",
     find: " + limits.seedAloneMs",
     replace: "",
     why: "the node is ready before the last holder has found it",
@@ -1226,7 +1226,7 @@ const discovery: readonly PlantedBug[] = [
   },
   {
     name: "discovery: greetings to absent hosts have no bound",
-    file: "core/membership/greeting-budget.js",
+    file: "core/membership/greeting-budget.ts",
     find: "this.#common.length >= commonMax",
     replace: "false",
     why: "they fill the send buffer, and live peers get nothing",
@@ -1234,7 +1234,7 @@ const discovery: readonly PlantedBug[] = [
   },
   {
     name: "discovery: one node answers for all listed ports of its host",
-    file: "core/membership/discovery.js",
+    file: "core/membership/discovery.ts",
     find: "standing.length >= open.length",
     replace: "true",
     why: "a node is ready without the sessions of a silent member",
@@ -1242,7 +1242,7 @@ const discovery: readonly PlantedBug[] = [
   },
   {
     name: "discovery: listed members are not greeted",
-    file: "core/membership/discovery.js",
+    file: "core/membership/discovery.ts",
     find: "nowMs, rumoured)",
     replace: "nowMs)",
     why: "new pods stay strangers until DNS lists them",
@@ -1250,7 +1250,7 @@ const discovery: readonly PlantedBug[] = [
   },
   {
     name: "discovery: members that are away are not greeted",
-    file: "core/membership/roster.js",
+    file: "core/membership/roster.ts",
     find: 'greeter.tryGreet(address, "member", nowMs)',
     replace: "true",
     why: "a node behind a firewall starts alone",
@@ -1258,7 +1258,7 @@ const discovery: readonly PlantedBug[] = [
   },
   {
     name: "discovery: the address of a pod that has left DNS is remembered",
-    file: "core/membership/roster.js",
+    file: "core/membership/roster.ts",
     find: "address === listedAddress ||",
     replace: "",
     why: "whoever gets that address next is greeted",
@@ -1266,7 +1266,7 @@ const discovery: readonly PlantedBug[] = [
   },
   {
     name: "discovery: a pod that has left DNS is still missed",
-    file: "core/membership/discovery.js",
+    file: "core/membership/discovery.ts",
     find: "!this.isRetired(peer) && ",
     replace: "",
     why: "each replaced pod raises an alarm",
@@ -1274,7 +1274,7 @@ const discovery: readonly PlantedBug[] = [
   },
   {
     name: "discovery: the last holder looks for no successor",
-    file: "core/lifecycle/handover.js",
+    file: "core/lifecycle/handover.ts",
     find: "if (linger?.expectsSuccessor)",
     replace: "if (false)",
     why: "the eviction of a single replica logs everybody out",
@@ -1282,7 +1282,7 @@ const discovery: readonly PlantedBug[] = [
   },
   {
     name: "discovery: a node that stops leaves its apps",
-    file: "core/lifecycle/handover.js",
+    file: "core/lifecycle/handover.ts",
     find: "if (this.#servesApps(nowMs))",
     replace: "if (false)",
     why: "requests under way fail",
@@ -1290,7 +1290,7 @@ const discovery: readonly PlantedBug[] = [
   },
   {
     name: "discovery: a node below the minimum answers",
-    file: "core/reads/reads.js",
+    file: "core/reads/reads.ts",
     find: "if (!this.hasMinimum)",
     replace: "if (false)",
     why: "the smaller side of a partition denies sessions",
@@ -1298,7 +1298,7 @@ const discovery: readonly PlantedBug[] = [
   },
   {
     name: "discovery: a join that was cut short says nothing",
-    file: "core/lifecycle/join.js",
+    file: "core/lifecycle/join.ts",
     find: "this.#findShortfall(reason, nowMs);",
     replace: "undefined;",
     why: "nobody learns that sessions are lost",
@@ -1309,7 +1309,7 @@ const discovery: readonly PlantedBug[] = [
 const oneStore: readonly PlantedBug[] = [
   {
     name: "one store: an update is merged into the tombstone of an earlier life",
-    file: "core/store/expiry/lifetime.js",
+    file: "core/store/expiry/lifetime.ts",
     find: "return latestTime(delta) > held.life.stamp.time;",
     replace: "return false;",
     why: "a node confirms a write and hides it",
@@ -1317,7 +1317,7 @@ const oneStore: readonly PlantedBug[] = [
   },
   {
     name: "one store: an update is merged into the expired record of an earlier life",
-    file: "core/store/expiry/lifetime.js",
+    file: "core/store/expiry/lifetime.ts",
     find: "return endMs > 0 && stampWallMs(latestTime(delta)) >= endMs;",
     replace: "return false;",
     why: "a node hides a write, or shows expired values",
@@ -1325,7 +1325,7 @@ const oneStore: readonly PlantedBug[] = [
   },
   {
     name: "one store: a write is answered when one peer has it",
-    file: "core/consistency/write-barrier.js",
+    file: "core/consistency/write-barrier.ts",
     find: "confirmed = Math.min(confirmed, progressOf(peer).confirmed);",
     replace:
       "confirmed = confirmed === Infinity ? progressOf(peer).confirmed : Math.max(confirmed, progressOf(peer).confirmed);",
@@ -1334,7 +1334,7 @@ const oneStore: readonly PlantedBug[] = [
   },
   {
     name: "one store: a dead peer is awaited again and again",
-    file: "core/consistency/write-barrier.js",
+    file: "core/consistency/write-barrier.ts",
     find: 'if (peer.state === "up" && peer.phase === "ready")',
     replace: 'progress.state = "awaited"; if (peer.state === "up" && peer.phase === "ready")',
     why: "it delays every write",
@@ -1342,7 +1342,7 @@ const oneStore: readonly PlantedBug[] = [
   },
   {
     name: "one store: writes wait long for a dead peer",
-    file: "core/consistency/write-barrier.js",
+    file: "core/consistency/write-barrier.ts",
     find: "sinceMs + owed.timeoutMs",
     replace: "sinceMs + 2 * owed.timeoutMs",
     why: "requests take longer than the manual says",
@@ -1350,7 +1350,7 @@ const oneStore: readonly PlantedBug[] = [
   },
   {
     name: "one store: a node does not notice that it stood still",
-    file: "core/reads/receipts.js",
+    file: "core/reads/receipts.ts",
     find: "this.resumedMs = nowMs;",
     replace: "return;",
     why: "it answers with what it had before",
@@ -1358,7 +1358,7 @@ const oneStore: readonly PlantedBug[] = [
   },
   {
     name: "one store: a node that is behind answers from memory",
-    file: "core/reads/freshness.js",
+    file: "core/reads/freshness.ts",
     find: "chooseSources({ ahead, substitutes, holdsUnsaved })",
     replace: "[]",
     why: "it misses the writes that were answered without it",
@@ -1366,7 +1366,7 @@ const oneStore: readonly PlantedBug[] = [
   },
   {
     name: "one store: a joining node serves before it has met the members",
-    file: "core/reads/freshness.js",
+    file: "core/reads/freshness.ts",
     find: "nowMs < this.#parts.evidence.introducedMs(limits.meetingMs)",
     replace: "false",
     why: "they miss its first writes",
@@ -1374,7 +1374,7 @@ const oneStore: readonly PlantedBug[] = [
   },
   {
     name: "one store: a node that is behind is a donor",
-    file: "core/reconcile/donor.js",
+    file: "core/reconcile/donor.ts",
     find: 'peer.phase === "joining" && this.#parts.isCatchingUp(peer, nowMs)',
     replace: "false",
     why: "the node that joins from it misses answered writes",
@@ -1382,7 +1382,7 @@ const oneStore: readonly PlantedBug[] = [
   },
   {
     name: "one store: a node that returns from a partition is a donor at once",
-    file: "core/reads/freshness.js",
+    file: "core/reads/freshness.ts",
     find: "this.#parts.partitions.isMerging",
     replace: "false",
     why: "the node that joins from it misses the writes of a node that has died",
@@ -1390,7 +1390,7 @@ const oneStore: readonly PlantedBug[] = [
   },
   {
     name: "one store: a dead peer is asked for each new session",
-    file: "core/peer-view.js",
+    file: "core/peer-view.ts",
     find: "inquiryOf(peer).isSilent",
     replace: "false",
     why: "logins fail until it is found to be down",
@@ -1398,7 +1398,7 @@ const oneStore: readonly PlantedBug[] = [
   },
   {
     name: "one store: leases on one key are granted together",
-    file: "core/leases/lease-table.js",
+    file: "core/leases/lease-table.ts",
     find: "slots.every(isFree)",
     replace: "true",
     why: "two nodes give out the same lock",
@@ -1406,7 +1406,7 @@ const oneStore: readonly PlantedBug[] = [
   },
   {
     name: "one store: a consent counts for ever",
-    file: "core/leases/coordinator.js",
+    file: "core/leases/coordinator.ts",
     find: "nowMs < follower.consentMs + protocolLimits.consentMs",
     replace: "follower.hasConsented",
     why: "two coordinators that do not see each other count on the same node",
@@ -1414,7 +1414,7 @@ const oneStore: readonly PlantedBug[] = [
   },
   {
     name: "one store: a node consents to two coordinators",
-    file: "core/leases/lease-holder.js",
+    file: "core/leases/lease-holder.ts",
     find: " && !this.#isPromisedElsewhere(from, rivals, nowMs)",
     replace: "",
     why: "both give out the same lock while the node changes over",
@@ -1422,7 +1422,7 @@ const oneStore: readonly PlantedBug[] = [
   },
   {
     name: "one store: holders that have never met trust their memory",
-    file: "core/leases/leases.js",
+    file: "core/leases/leases.ts",
     find: "this.#parts.discovery.unmet().length === 0",
     replace: "true",
     why: "the node that does not know of the other counts from the old value",
@@ -1430,7 +1430,7 @@ const oneStore: readonly PlantedBug[] = [
   },
   {
     name: "one store: a lease goes back before its write is confirmed",
-    file: "core/leases/leases.js",
+    file: "core/leases/leases.ts",
     find: "this.#replicate(",
     replace: "((...all) => all.at(-1)(this.#parts.nodesMin, true, nowMs))(",
     why: "the next holder counts from the old value",
@@ -1438,7 +1438,7 @@ const oneStore: readonly PlantedBug[] = [
   },
   {
     name: "one store: a command is certain without a majority",
-    file: "core/leases/leases.js",
+    file: "core/leases/leases.ts",
     find: "peers + 1 >= this.#parts.nodesMin",
     replace: "true",
     why: "both sides of a partition give out the same lock",
@@ -1446,7 +1446,7 @@ const oneStore: readonly PlantedBug[] = [
   },
   {
     name: "one store: a command runs without a recent answer of the majority",
-    file: "core/leases/leases.js",
+    file: "core/leases/leases.ts",
     find: "parts.nodesMin > 1 ?",
     replace: "false ?",
     why: "the write of a minority replaces a lock that the majority gave out",
@@ -1454,7 +1454,7 @@ const oneStore: readonly PlantedBug[] = [
   },
   {
     name: "one store: after a pause only the former members are asked",
-    file: "core/reads/freshness.js",
+    file: "core/reads/freshness.ts",
     find: "this.#absentMs = nowMs;",
     replace: ";",
     why: "the writes of a node that has started meanwhile are missed",
@@ -1462,7 +1462,7 @@ const oneStore: readonly PlantedBug[] = [
   },
   {
     name: "one store: a new coordinator grants before the members have consented",
-    file: "core/leases/coordinator.js",
+    file: "core/leases/coordinator.ts",
     find: "if (term.followers.size > peers.length + 1) {",
     replace: "hasAll = true; if (term.followers.size > peers.length + 1) {",
     why: "the leases of two coordinators overlap in a rolling restart",
@@ -1470,7 +1470,7 @@ const oneStore: readonly PlantedBug[] = [
   },
   {
     name: "one store: a new coordinator ignores the leases of a cut-off member",
-    file: "core/leases/coordinator.js",
+    file: "core/leases/coordinator.ts",
     find: "nowMs < cutOffUntilMs",
     replace: "false",
     why: "a one-time code is taken twice, although a majority is required",
@@ -1478,7 +1478,7 @@ const oneStore: readonly PlantedBug[] = [
   },
   {
     name: "one store: a dead coordinator is replaced late",
-    file: "core/leases/election.js",
+    file: "core/leases/election.ts",
     find: "nowMs >= endMs",
     replace: "endMs === -Infinity",
     why: "conditional commands wait for longer than 3 s",
@@ -1486,7 +1486,7 @@ const oneStore: readonly PlantedBug[] = [
   },
   {
     name: "one store: a joining node trusts a donor that a writer has left out",
-    file: "core/consistency/write-barrier.js",
+    file: "core/consistency/write-barrier.ts",
     find: "settled = Math.min(settled, progress.confirmed);",
     replace: ";",
     why: "it misses answered writes of a node in its reach",
@@ -1497,7 +1497,7 @@ const oneStore: readonly PlantedBug[] = [
 const differences: readonly PlantedBug[] = [
   {
     name: "a difference without its base is confirmed at once",
-    file: "core/stream/incoming-stream.js",
+    file: "core/stream/incoming-stream.ts",
     find: "Math.min(this.#highest, this.withheldFrom - 1)",
     replace: "this.#highest",
     why: "a read on that peer misses an answered write",
@@ -1505,14 +1505,14 @@ const differences: readonly PlantedBug[] = [
   },
   {
     name: "a difference without its base is merged without attributes",
-    file: "core/intake.js",
+    file: "core/intake.ts",
     find: "if (compareStamps(record.floor, stamp) >= 0)",
     replace: "if (compareStamps(record.floor, stamp) >= 0 || floor !== undefined)",
     why: "the session is empty on the peer, which confirms the write",
   },
   {
     name: "a difference has the stamp of its base",
-    file: "wire/difference-codec.js",
+    file: "wire/difference-codec.ts",
     find: "stamp = laterStamp(stamp, attribute.stamp);",
     replace: "stamp = base[0].stamp;",
     why: "a peer drops the attributes, and confirms the write",
@@ -1525,7 +1525,7 @@ const rollbackOfOneSave = { test: "cluster/storage/bridge", named: "a rollback o
 const backing: readonly PlantedBug[] = [
   {
     name: "a failed save counts as stored",
-    file: "core/backing/write-behind.js",
+    file: "core/backing/write-behind.ts",
     find: "if (hasFailed(answer, id)) {",
     replace: "if (false) {",
     why: "acknowledged writes never reach the backing store",
@@ -1533,7 +1533,7 @@ const backing: readonly PlantedBug[] = [
   },
   {
     name: "a failed read counts as no session",
-    file: "core/backing/read-through.js",
+    file: "core/backing/read-through.ts",
     find: "const isFailed = hasFailed(answer, id);",
     replace: "const isFailed = false;",
     why: "users are logged out while the backing store is down",
@@ -1541,7 +1541,7 @@ const backing: readonly PlantedBug[] = [
   },
   {
     name: "a cache that has missed writes stays valid",
-    file: "core/backing/validity.js",
+    file: "core/backing/validity.ts",
     find: "this.#dueMs = Math.max(this.#dueMs, atMs + 2 * justAfterMs);",
     replace: "",
     why: "a node that was away serves what was changed or ended meanwhile",
@@ -1549,15 +1549,15 @@ const backing: readonly PlantedBug[] = [
   },
   {
     name: "what the backing store has lost is not saved again",
-    file: "core/backing/backing.js",
-    find: 'this.audit.begin("unstored");\n        this.audit.begin("lost");',
+    file: "core/backing/backing.ts",
+    find: 'this.audit.begin("unstored"); this.audit.begin("lost");',
     replace: "",
     why: "a restart of the engine from a snapshot undoes logouts that the nodes still have",
     seeds: "backing",
   },
   {
     name: "marks: one that has gone back is not noticed",
-    file: "backing/marks.js",
+    file: "backing/marks.ts",
     find: "const hasLost = before.some(",
     replace: "const hasLost = false && before.some(",
     why: "nobody saves again what a failover of the engine has lost",
@@ -1565,7 +1565,7 @@ const backing: readonly PlantedBug[] = [
   },
   {
     name: "marks: a new one covers a loss",
-    file: "backing/marks.js",
+    file: "backing/marks.ts",
     find: "< tonumber(ARGV[2]) then return 0 end",
     replace: "< 0 then return 0 end",
     why: "a save just after a rollback hides it from the bridge that has lost writes",
@@ -1573,7 +1573,7 @@ const backing: readonly PlantedBug[] = [
   },
   {
     name: "marks: a save counts without its mark",
-    file: "backing/stored-records.js",
+    file: "backing/stored-records.ts",
     find: "vouching.includes(parts[at] ?? -1)",
     replace: "true",
     why: "nodes let go of a write whose loss no mark would show",
@@ -1581,7 +1581,7 @@ const backing: readonly PlantedBug[] = [
   },
   {
     name: "a command evicts its own keys",
-    file: "core/store/store.js",
+    file: "core/store/store.ts",
     find: "this.inUse.has(record.id)",
     replace: "false",
     why: "a transaction takes a stored counter for missing, and overwrites it",
@@ -1592,7 +1592,7 @@ const backing: readonly PlantedBug[] = [
 const slowNodes: readonly PlantedBug[] = [
   {
     name: "slow node: it takes its own backlog for silent peers",
-    file: "core/peer-view.js",
+    file: "core/peer-view.ts",
     find: 'reports.says(peer, "slow", self)',
     replace: "false",
     why: "it answers from memory without their writes",
@@ -1600,7 +1600,7 @@ const slowNodes: readonly PlantedBug[] = [
   },
   {
     name: "slow node: it leaves out peers that it still hears",
-    file: "core/consistency/write-barrier.js",
+    file: "core/consistency/write-barrier.ts",
     find: "Math.max(sentMs, lastHeardMs)",
     replace: "sentMs",
     why: "their reads wait behind its backlog",
@@ -1608,7 +1608,7 @@ const slowNodes: readonly PlantedBug[] = [
   },
   {
     name: "slow node: saves wait for a slow peer",
-    file: "core/consistency/write-barrier.js",
+    file: "core/consistency/write-barrier.ts",
     find: "isSlow(peer) && nowMs < progress.dismissedMs",
     replace: "false",
     why: "the cluster is as slow as its worst node",
@@ -1616,7 +1616,7 @@ const slowNodes: readonly PlantedBug[] = [
   },
   {
     name: "slow node: a slow peer is left out before it is told",
-    file: "core/consistency/write-barrier.js",
+    file: "core/consistency/write-barrier.ts",
     find: "progress.dismissedMs + warningMs",
     replace: "progress.dismissedMs",
     why: "it answers from memory without a write",
@@ -1624,7 +1624,7 @@ const slowNodes: readonly PlantedBug[] = [
   },
   {
     name: "slow node: a slow node leaves the healthy ones out",
-    file: "core/consistency/write-barrier.js",
+    file: "core/consistency/write-barrier.ts",
     find: ": this.#slowPeers.timeoutMs;",
     replace: ": protocolLimits.barrierMsMax;",
     why: "they ask it before each read",
@@ -1632,7 +1632,7 @@ const slowNodes: readonly PlantedBug[] = [
   },
   {
     name: "slow node: a slow coordinator does not hand over",
-    file: "core/leases/election.js",
+    file: "core/leases/election.ts",
     find: "canCoordinate(boot, reports)",
     replace: "true",
     why: "every lock is slow",
@@ -1640,7 +1640,7 @@ const slowNodes: readonly PlantedBug[] = [
   },
   {
     name: "slow node: a deaf member has to consent",
-    file: "core/leases/election.js",
+    file: "core/leases/election.ts",
     find: 'reports.isAgreed("cutOff", peer.boot)',
     replace: "false",
     why: "the failover takes longer than the manual says",
@@ -1648,7 +1648,7 @@ const slowNodes: readonly PlantedBug[] = [
   },
   {
     name: "slow node: the coordinator is not told who has missed a write",
-    file: "core/leases/leases.js",
+    file: "core/leases/leases.ts",
     find: "isEverywhere ? [] : this.#leftOut()",
     replace: "[]",
     why: "that node counts from the old value",
@@ -1656,7 +1656,7 @@ const slowNodes: readonly PlantedBug[] = [
   },
   {
     name: "slow node: a crash loop is forgotten at each start",
-    file: "core/membership/peer-table.js",
+    file: "core/membership/peer-table.ts",
     find: "this.observer.peerRestarted(peer, other)",
     replace: "void 0",
     why: "each crash delays the saves of all",
@@ -1664,7 +1664,7 @@ const slowNodes: readonly PlantedBug[] = [
   },
   {
     name: "slow node: any number of peers can be slow",
-    file: "core/latency/slow-peers.js",
+    file: "core/latency/slow-peers.ts",
     find: "slow.slice(0, Math.max(0, most))",
     replace: "slow",
     why: "writes are answered by a minority",
@@ -1672,7 +1672,7 @@ const slowNodes: readonly PlantedBug[] = [
   },
   {
     name: "slow node: peers are judged without a reference",
-    file: "core/latency/penalty.js",
+    file: "core/latency/penalty.ts",
     find: "limits.referenceFactor * reference",
     replace: "0",
     why: "a bad network leaves out healthy nodes",
@@ -1683,7 +1683,7 @@ const slowNodes: readonly PlantedBug[] = [
 const lateness: readonly PlantedBug[] = [
   {
     name: "lateness: retries ignore the budget",
-    file: "core/latency/retry-budget.js",
+    file: "core/latency/retry-budget.ts",
     find: "return this.#fullMs - burstMs;",
     replace: "return nowMs;",
     why: "traffic grows with the number of late peers",
@@ -1691,7 +1691,7 @@ const lateness: readonly PlantedBug[] = [
   },
   {
     name: "lateness: confirmations earn no retries",
-    file: "core/consistency/write-barrier.js",
+    file: "core/consistency/write-barrier.ts",
     find: "this.#budget.earn();",
     replace: "",
     why: "the saves of a large cluster are slow on a lossy network",
@@ -1699,7 +1699,7 @@ const lateness: readonly PlantedBug[] = [
   },
   {
     name: "lateness: grants earn no retries",
-    file: "core/leases/coordinator.js",
+    file: "core/leases/coordinator.ts",
     find: "this.#parts.budget.earn(3);",
     replace: "",
     why: "locks are slow on a lossy network",
@@ -1707,7 +1707,7 @@ const lateness: readonly PlantedBug[] = [
   },
   {
     name: "lateness: the wait for the budget counts as a slow answer",
-    file: "core/stream/peer-sync.js",
+    file: "core/stream/peer-sync.ts",
     find: "sentMs + heldMs",
     replace: "sentMs",
     why: "a node that many peers have left out stays so, and keeps asking them",
@@ -1715,7 +1715,7 @@ const lateness: readonly PlantedBug[] = [
   },
   {
     name: "lateness: the echo of an old COMMIT counts as a prompt answer",
-    file: "core/stream/peer-sync.js",
+    file: "core/stream/peer-sync.ts",
     find: "this.#commitArrivedMs = Number.POSITIVE_INFINITY;",
     replace: ";",
     why: "a peer that no longer hears a node is awaited again and again",
@@ -1723,7 +1723,7 @@ const lateness: readonly PlantedBug[] = [
   },
   {
     name: "lateness: each pause is followed by questions to all peers",
-    file: "core/reads/receipts.js",
+    file: "core/reads/receipts.ts",
     find: "hasReaders && ",
     replace: "true && ",
     why: "the questions cause the next pause",
@@ -1731,7 +1731,7 @@ const lateness: readonly PlantedBug[] = [
   },
   {
     name: "lateness: reads wait through any number of pauses",
-    file: "core/reads/read-repair.js",
+    file: "core/reads/read-repair.ts",
     find: "this.#pauses += 1;",
     replace: "",
     why: "a starved node answers nothing, and never becomes idle",
@@ -1739,7 +1739,7 @@ const lateness: readonly PlantedBug[] = [
   },
   {
     name: "lateness: a peer whose clock was corrected stays out of reach",
-    file: "core/reads/receipts.js",
+    file: "core/reads/receipts.ts",
     find: "inquiry.resume(nowMs);",
     replace: "",
     why: "a read misses a write that this peer has made meanwhile",
@@ -1750,7 +1750,7 @@ const lateness: readonly PlantedBug[] = [
 const tombstones: readonly PlantedBug[] = [
   {
     name: "logout --all: a tombstone has the present time",
-    file: "core/commands/sessions.js",
+    file: "core/commands/sessions.ts",
     find: "const stamp = { time: cutoff, tag: this.#options.tag };",
     replace: "const stamp = this.stamp(wallMs);",
     why: "a node that comes late ends a login that was made after the call",
@@ -1758,7 +1758,7 @@ const tombstones: readonly PlantedBug[] = [
   },
   {
     name: "logout --all: a tombstone's floor has its writer's tag",
-    file: "core/commands/sessions.js",
+    file: "core/commands/sessions.ts",
     find: "floor: { time: cutoff, tag: 0 }",
     replace: "floor: stamp",
     why: "a node that comes late empties a key that was created again with NX",
@@ -1766,7 +1766,7 @@ const tombstones: readonly PlantedBug[] = [
   },
   {
     name: "ends: no write gets a keep mark",
-    file: "core/store/expiry/older-copies.js",
+    file: "core/store/expiry/older-copies.ts",
     find: "[...delta.attributes, mark]",
     replace: "delta.attributes",
     why: "an older copy outlives a shorter TTL",
@@ -1774,7 +1774,7 @@ const tombstones: readonly PlantedBug[] = [
   },
   {
     name: "ends: a tombstone ignores the keep mark",
-    file: "core/store/expiry/older-copies.js",
+    file: "core/store/expiry/older-copies.ts",
     find: "keptUntilMs(deleted, deleted.keepMs)",
     replace: "0",
     why: "a replaced value comes back",
@@ -1782,7 +1782,7 @@ const tombstones: readonly PlantedBug[] = [
   },
   {
     name: "ends: a race removes the keep mark",
-    file: "core/intake.js",
+    file: "core/intake.ts",
     find: "apply(marked,",
     replace: "apply(delta,",
     why: "a parallel save lets an older copy return",
@@ -1790,7 +1790,7 @@ const tombstones: readonly PlantedBug[] = [
   },
   {
     name: "ends: a lost peer is taken to have every TTL",
-    file: "core/retention.js",
+    file: "core/retention.ts",
     find: "wasUp && isLost",
     replace: "false",
     why: "a counter returns without its TTL",
@@ -1798,7 +1798,7 @@ const tombstones: readonly PlantedBug[] = [
   },
   {
     name: "ends: every first TTL gets a keep mark",
-    file: "core/store/expiry/older-copies.js",
+    file: "core/store/expiry/older-copies.ts",
     find: "!awaitsTtl(held, wallMs)",
     replace: "true",
     why: "each rate limit stays for a month",
@@ -1806,7 +1806,7 @@ const tombstones: readonly PlantedBug[] = [
   },
   {
     name: "ends: an old create is repeated without its TTL",
-    file: "core/intake.js",
+    file: "core/intake.ts",
     find: "return mayLackTtl &&",
     replace: "return false &&",
     why: "a counter never expires after a partition",
@@ -1814,15 +1814,15 @@ const tombstones: readonly PlantedBug[] = [
   },
   {
     name: "tombstones: a dropped one counts as an evicted session",
-    file: "core/store/digest/stubs.js",
-    find: "const row = this.size > 0 ? this.#find(idHash) : -1;\n        return row >= 0 && !this.#isDeadAt(row);",
+    file: "core/store/digest/stubs.ts",
+    find: "const row = this.size > 0 ? this.#find(idHash) : -1; return row >= 0 && !this.#isDeadAt(row);",
     replace: "return this.#find(idHash) >= 0;",
     why: "peers discard the next write to that key",
     test: "simulation/scenarios/replication/tombstones",
   },
   {
     name: "tombstones: they end early in a partition",
-    file: "core/store/expiry/older-copies.js",
+    file: "core/store/expiry/older-copies.ts",
     find: "term === undefined || this.#mayBeBehind()",
     replace: "term === undefined",
     why: "a key that the other side renews comes back",
@@ -1830,7 +1830,7 @@ const tombstones: readonly PlantedBug[] = [
   },
   {
     name: "tombstones: they end before the value would have",
-    file: "core/store/expiry/older-copies.js",
+    file: "core/store/expiry/older-copies.ts",
     find: "termMs(each) >= neededMs",
     replace: "true",
     why: "an old disk brings the value back",
@@ -1841,7 +1841,7 @@ const tombstones: readonly PlantedBug[] = [
 const renewals: readonly PlantedBug[] = [
   {
     name: "renewals: a batch is never sent",
-    file: "core/renewals/renewals.js",
+    file: "core/renewals/renewals.ts",
     find: "if (!this.#merge(delta, deferred, wallMs))",
     replace: "if (true)",
     why: "sessions in use end early",
@@ -1849,8 +1849,8 @@ const renewals: readonly PlantedBug[] = [
   },
   {
     name: "renewals: they are stamped when they are sent",
-    file: "core/renewals/renewals.js",
-    find: "const { expiry, access } = deferred;\n            const attributes",
+    file: "core/renewals/renewals.ts",
+    find: "const { expiry, access } = deferred; const attributes",
     replace:
       "const { access } = deferred, expiry = deferred.expiry && { ...deferred.expiry, stamp: { time: Math.floor(wallMs - Date.UTC(2020, 0)) * 4096, tag: 1 } };\nconst attributes",
     why: "a renewal undoes a later save or a shorter TTL",
@@ -1858,7 +1858,7 @@ const renewals: readonly PlantedBug[] = [
   },
   {
     name: "races: conditional writes are stamped by the clock",
-    file: "session/write-stamps.js",
+    file: "session/write-stamps.ts",
     find: "stamp.time < present.time ? stamp : present",
     replace: "present",
     why: "a plain write that is on its way is lost",
@@ -1866,7 +1866,7 @@ const renewals: readonly PlantedBug[] = [
   },
   {
     name: "races: no deletion yields",
-    file: "core/commands/conditional-writes.js",
+    file: "core/commands/conditional-writes.ts",
     find: "if (!record.some(isUnseen))",
     replace: "if (true)",
     why: "a plain write is deleted by a command that has seen the value before it",
@@ -1874,7 +1874,7 @@ const renewals: readonly PlantedBug[] = [
   },
   {
     name: "races: a new key is stamped before one that was forgotten",
-    file: "core/commands/conditional-writes.js",
+    file: "core/commands/conditional-writes.ts",
     find: "store.forgottenTime",
     replace: "0",
     why: "a lock has expired from its start on a node that still has the last one",
@@ -1886,7 +1886,7 @@ const model = "conformance/stores/login-model.slow";
 const logins: readonly PlantedBug[] = [
   {
     name: "a login with a replaced id gets the values of a user",
-    file: "adapters/cookies/request-session.js",
+    file: "adapters/cookies/request-session.ts",
     find: "isGuest(stored) ? digestsOf(stored) : []",
     replace: "digestsOf(stored)",
     why: "a password alone leads to the session that has passed the second factor",
@@ -1894,8 +1894,8 @@ const logins: readonly PlantedBug[] = [
   },
   {
     name: "a login with a replaced id needs no user",
-    file: "adapters/cookies/request-session.js",
-    find: "const owner = engine.owners.of(this.data);\n        const isEmpty",
+    file: "adapters/cookies/request-session.ts",
+    find: "const owner = engine.owners.of(this.data); const isEmpty",
     replace:
       "Object.assign(this.data, { user: grace.heirs[0]?.attributes.user, ...this.data }); const owner = engine.owners.of(this.data); const isEmpty",
     why: "a copy of the cookie from before a password change logs in again",
@@ -1903,7 +1903,7 @@ const logins: readonly PlantedBug[] = [
   },
   {
     name: "a login leaves the old id readable",
-    file: "adapters/engine/session-engine.js",
+    file: "adapters/engine/session-engine.ts",
     find: 'return typeof grace === "string" ? grace : "replaced";',
     replace: 'return typeof grace === "string" ? grace : grace.heirs[0] ?? "replaced";',
     why: "a replaced id reads a session",
@@ -1911,7 +1911,7 @@ const logins: readonly PlantedBug[] = [
   },
   {
     name: "the grace of a login outlasts its logout",
-    file: "adapters/login/rotations.js",
+    file: "adapters/login/rotations.ts",
     find: "heirs.length > 0 || isUnderWay",
     replace: "true",
     why: "nobody can log in after a logout",
@@ -1919,7 +1919,7 @@ const logins: readonly PlantedBug[] = [
   },
   {
     name: "a logout follows the links of one login only",
-    file: "adapters/login/rotations.js",
+    file: "adapters/login/rotations.ts",
     find: "ids.size < limits.relatedIdsMax",
     replace: "id === from",
     why: "a session survives the logout after a second factor",
@@ -1927,7 +1927,7 @@ const logins: readonly PlantedBug[] = [
   },
   {
     name: "the logins of a double click are not linked",
-    file: "adapters/login/rotations.js",
+    file: "adapters/login/rotations.ts",
     find: "twins.length === 0",
     replace: "true",
     why: "the session of the first click survives the logout",
@@ -1935,7 +1935,7 @@ const logins: readonly PlantedBug[] = [
   },
   {
     name: "a login removes an assigned value that the last user had too",
-    file: "adapters/login/inheritance.js",
+    file: "adapters/login/inheritance.ts",
     find: "if (!isWatched(data, name))",
     replace: "if (false)",
     why: "the next user skips the second factor",
@@ -1943,7 +1943,7 @@ const logins: readonly PlantedBug[] = [
   },
   {
     name: "a login forgets a user whom the app has removed",
-    file: "adapters/engine/session-engine.js",
+    file: "adapters/engine/session-engine.ts",
     find: "wanted.inheritance?.record(id, attributes)",
     replace: "",
     why: "the next user inherits the values",
@@ -1951,7 +1951,7 @@ const logins: readonly PlantedBug[] = [
   },
   {
     name: "a login is ended by the logout of its own request",
-    file: "adapters/koa.js",
+    file: "adapters/koa.ts",
     find: "this.engine.rotations.join(retired, successor);",
     replace: "",
     why: "nobody is logged in after a switch of accounts",
@@ -1960,7 +1960,7 @@ const logins: readonly PlantedBug[] = [
   },
   {
     name: "a login that saves first ends an overlapping one",
-    file: "adapters/login/rotations.js",
+    file: "adapters/login/rotations.ts",
     find: "mayBeLogout && !owners.isNamedIn(values)",
     replace: "mayBeLogout",
     why: "nobody is logged in after a double click, although the store sees the user",
@@ -1968,7 +1968,7 @@ const logins: readonly PlantedBug[] = [
   },
   {
     name: "a login that shows no user survives a logout that regenerates",
-    file: "adapters/login/rotations.js",
+    file: "adapters/login/rotations.ts",
     find: "[...heirs, ...records]",
     replace: "[...heirs.filter((heir) => !spared || heir.owner), ...records]",
     why: "a login in progress outlives the logout",
@@ -1976,7 +1976,7 @@ const logins: readonly PlantedBug[] = [
   },
   {
     name: "a login trusts a guest's digests after a logout on an older app",
-    file: "adapters/login/inheritance.js",
+    file: "adapters/login/inheritance.ts",
     find: " || !noncePattern.test(this.#former)",
     replace: "",
     why: "the next user inherits what the last one had as a guest",
@@ -1984,7 +1984,7 @@ const logins: readonly PlantedBug[] = [
   },
   {
     name: "a login's twin survives a logout that leaves a value",
-    file: "adapters/login/rotations.js",
+    file: "adapters/login/rotations.ts",
     find: "(owners.areNamed && regenerated.isAfterSave) || isBlank(values)",
     replace: "isBlank(values)",
     why: "a farewell message keeps the other session of a double click alive",
@@ -1992,7 +1992,7 @@ const logins: readonly PlantedBug[] = [
   },
   {
     name: "a login drops what a guest has stored after another user",
-    file: "adapters/login/inheritance.js",
+    file: "adapters/login/inheritance.ts",
     find: "this.strip(data, this.#ofGuests)",
     replace: "this.strip(data)",
     why: "the next visitor of a shared computer loses the cart",
@@ -2001,7 +2001,7 @@ const logins: readonly PlantedBug[] = [
   },
   {
     name: "a sidecar merges the save of the previous user",
-    file: "core/commands/sessions.js",
+    file: "core/commands/sessions.ts",
     find: "isOfOtherOwner(record, set, unset)",
     replace: "false",
     why: "a slow request ends the session of the next user",
@@ -2010,7 +2010,7 @@ const logins: readonly PlantedBug[] = [
   },
   {
     name: "a login is replaced by a whole save of the previous user",
-    file: "core/commands/sessions.js",
+    file: "core/commands/sessions.ts",
     find: "isOfOtherOwner(record, attributes, [ifMark])",
     replace: "false",
     why: "a slow request undoes a logout that only deletes the user's key",
@@ -2018,7 +2018,7 @@ const logins: readonly PlantedBug[] = [
   },
   {
     name: "a login's save drops the new id's protection from eviction",
-    file: "core/commands/sessions.js",
+    file: "core/commands/sessions.ts",
     find: "[returnedMark, ...attributes]",
     replace: "attributes",
     why: "after a restart, a crawler evicts a user who has just logged in",
@@ -2026,7 +2026,7 @@ const logins: readonly PlantedBug[] = [
   },
   {
     name: "a change of the user is merged",
-    file: "adapters/engine/session-writes.js",
+    file: "adapters/engine/session-writes.ts",
     find: "owners.isChanged(snapshot, given.owner)",
     replace: "false",
     why: "a second factor that was passed meanwhile counts for the next user",
@@ -2034,7 +2034,7 @@ const logins: readonly PlantedBug[] = [
   },
   {
     name: "a login without owner counts as a logout if it saves first",
-    file: "adapters/login/rotations.js",
+    file: "adapters/login/rotations.ts",
     find: "owners.areNamed && regenerated.isAfterSave",
     replace: "regenerated.isAfterSave",
     why: "nobody is logged in after a double click",
@@ -2043,7 +2043,7 @@ const logins: readonly PlantedBug[] = [
   },
   {
     name: "a login without owner takes every session for a guest's",
-    file: "adapters/cookies/request-session.js",
+    file: "adapters/cookies/request-session.ts",
     find: "!wasGuest && !isFurtherStep",
     replace: "false",
     why: "the next user inherits the values",
@@ -2051,7 +2051,7 @@ const logins: readonly PlantedBug[] = [
   },
   {
     name: "a login trusts a guest's mark that was copied from another id",
-    file: "adapters/cookies/request-session.js",
+    file: "adapters/cookies/request-session.ts",
     find: " && guestTag === tagOf(id)",
     replace: "",
     why: "the next user inherits the values of a user whom an older store has logged in",
@@ -2059,7 +2059,7 @@ const logins: readonly PlantedBug[] = [
   },
   {
     name: "a session with the saves of two users is served",
-    file: "adapters/engine/fixed-end.js",
+    file: "adapters/engine/fixed-end.ts",
     find: "isMixed(session) || ",
     replace: "",
     why: "after a partition, one user has the other's second factor",
@@ -2067,7 +2067,7 @@ const logins: readonly PlantedBug[] = [
   },
   {
     name: "a login does not overwrite a save that has crossed it",
-    file: "adapters/engine/session-writes.js",
+    file: "adapters/engine/session-writes.ts",
     find: "!(await isCrossed())",
     replace: "true",
     why: "a parallel request on another node logs the new user out",
@@ -2075,7 +2075,7 @@ const logins: readonly PlantedBug[] = [
   },
   {
     name: "an error page passes through the compression of the withdrawn page",
-    file: "adapters/express/response-draft.js",
+    file: "adapters/express/response-draft.ts",
     find: "Object.assign(this.#real, { write, end });",
     replace: "",
     why: "the browser cannot read the error page",
@@ -2083,7 +2083,7 @@ const logins: readonly PlantedBug[] = [
   },
   {
     name: "the second login of a double click may name another user",
-    file: "adapters/login/double-click.js",
+    file: "adapters/login/double-click.ts",
     find: "heir.owner !== undefined && heir.owner !== owner",
     replace: "false",
     why: "two users get the values of one guest",
@@ -2096,7 +2096,7 @@ const away = "simulation/scenarios/time/absences";
 const absences: readonly PlantedBug[] = [
   {
     name: "a VM pause goes unnoticed",
-    file: "core/time/time-jumps.js",
+    file: "core/time/time-jumps.ts",
     find: "return hasSharedTime && hasRun &&",
     replace: "return false &&",
     why: "a paused virtual machine accepts sessions that were logged out",
@@ -2104,7 +2104,7 @@ const absences: readonly PlantedBug[] = [
   },
   {
     name: "any jump of a peer's time counts as a VM pause",
-    file: "core/time/time-jumps.js",
+    file: "core/time/time-jumps.ts",
     find: "lead.runMs >= jumpMs * limits.runShareMin",
     replace: "true",
     why: "one wrong clock makes all nodes doubt their memory",
@@ -2112,7 +2112,7 @@ const absences: readonly PlantedBug[] = [
   },
   {
     name: "a witness that has leapt is followed",
-    file: "core/time/time-agreement.js",
+    file: "core/time/time-agreement.ts",
     find: "(ownPauseMs ?? 0) >= ms / 2",
     replace: "false",
     why: "one wrong clock moves the time of all nodes, and their sessions expire early",
@@ -2120,7 +2120,7 @@ const absences: readonly PlantedBug[] = [
   },
   {
     name: "old copies: a tombstone ends with the retention",
-    file: "core/store/expiry/lifetime.js",
+    file: "core/store/expiry/lifetime.ts",
     find: "dueMs > 0 && hasLife(state)",
     replace: "dueMs > 0 && state.life.alive",
     why: "an old disk undoes logouts",
@@ -2128,7 +2128,7 @@ const absences: readonly PlantedBug[] = [
   },
   {
     name: "old copies: a keep mark ends with the retention",
-    file: "core/store/expiry/older-copies.js",
+    file: "core/store/expiry/older-copies.ts",
     find: "wallMs + protocolLimits.durationMsMax",
     replace: "wallMs + this.#store.tombstoneRetentionMs",
     why: "an old disk undoes a shorter TTL",
@@ -2136,7 +2136,7 @@ const absences: readonly PlantedBug[] = [
   },
   {
     name: "old copies: a tombstone ignores the absolute deadline",
-    file: "core/store/expiry/older-copies.js",
+    file: "core/store/expiry/older-copies.ts",
     find: "const life = capped(next.life);",
     replace: "const life = next.life;",
     why: "short sessions leave tombstones for weeks",
@@ -2144,7 +2144,7 @@ const absences: readonly PlantedBug[] = [
   },
   {
     name: "old copies: clients see an aged tombstone",
-    file: "core/commands/sessions.js",
+    file: "core/commands/sessions.ts",
     find: 'held?.place === "tombstones" && !held.has(reusableMarkName)',
     replace: "held?.hasEnded && !held.life.alive",
     why: "an id is refused for weeks",
@@ -2152,7 +2152,7 @@ const absences: readonly PlantedBug[] = [
   },
   {
     name: "old copies: no disk is outdated",
-    file: "core/store/expiry/horizon.js",
+    file: "core/store/expiry/horizon.ts",
     find: "ends[kind] > writtenMs &&",
     replace: "false &&",
     why: "a disk undoes a dropped logout",
@@ -2160,7 +2160,7 @@ const absences: readonly PlantedBug[] = [
   },
   {
     name: "old copies: every old disk is outdated",
-    file: "core/store/expiry/horizon.js",
+    file: "core/store/expiry/horizon.ts",
     find: "ends[kind] > writtenMs &&",
     replace: 'kind !== "dropped" &&',
     why: "a weekend costs all sessions",
@@ -2168,7 +2168,7 @@ const absences: readonly PlantedBug[] = [
   },
   {
     name: "old copies: digests always include aged tombstones",
-    file: "core/time/histories.js",
+    file: "core/time/histories.ts",
     find: "store.trie.omitsAged = omitsAged;",
     replace: "",
     why: "nodes never fall quiet beside a full one",
@@ -2176,7 +2176,7 @@ const absences: readonly PlantedBug[] = [
   },
   {
     name: "old copies: an omitted tombstone is not offered",
-    file: "core/intake.js",
+    file: "core/intake.ts",
     find: "this.#hooks.offer(peer, ended);",
     replace: "",
     why: "a returning node keeps a session that has ended",
@@ -2184,7 +2184,7 @@ const absences: readonly PlantedBug[] = [
   },
   {
     name: "old copies: a tie of starting nodes goes to the later time",
-    file: "core/time/clock-groups.js",
+    file: "core/time/clock-groups.ts",
     find: "return left.aheadMs - right.aheadMs;",
     replace: "return right.aheadMs - left.aheadMs;",
     why: "one clock that is ahead ends all sessions",
@@ -2192,7 +2192,7 @@ const absences: readonly PlantedBug[] = [
   },
   {
     name: "old copies: a time before the last write is credible",
-    file: "core/time/time-agreement.js",
+    file: "core/time/time-agreement.ts",
     find: " && leastMs >= writtenMs",
     replace: "",
     why: "a clock that is behind revives sessions",
@@ -2200,7 +2200,7 @@ const absences: readonly PlantedBug[] = [
   },
   {
     name: "old copies: a starting node sweeps by its own clock",
-    file: "core/sweep.js",
+    file: "core/sweep.ts",
     find: " || join.doubtsTime(monotonicMs)",
     replace: "",
     why: "sessions that only its disk has are lost",
@@ -2208,7 +2208,7 @@ const absences: readonly PlantedBug[] = [
   },
   {
     name: "a stopping node always takes its writes for the only copies",
-    file: "core/lifecycle/sole-writes.js",
+    file: "core/lifecycle/sole-writes.ts",
     find: "if (members.some((peer) => this.#hasAll(peer, nowMs)))",
     replace: "if (false)",
     why: "each node that cannot reach its peers takes minutes to stop",
@@ -2216,7 +2216,7 @@ const absences: readonly PlantedBug[] = [
   },
   {
     name: "a disconnect releases every lock of the client",
-    file: "local/redis/sessions/held-locks.js",
+    file: "local/redis/sessions/held-locks.ts",
     find: "wasClosedByClient && isOfRequest(lock)",
     replace: "true",
     why: "phpredis reconnects and saves, while another request holds the lock",

@@ -6,7 +6,7 @@ const byOwner = "simulation/scenarios/membership/calls-by-owner";
 export const startingNodes: readonly PlantedBug[] = [
   {
     name: "starting nodes: any peer's word counts while the disk is read",
-    file: "core/reads/fetcher.js",
+    file: "core/reads/fetcher.ts",
     find: "fetch.isCovered ||= successors.coversDisk(peer) && !mayBeOutdated;",
     replace: "fetch.isCovered = true;",
     why: "a peer's old copy undoes a logout that is on the disk",
@@ -14,7 +14,7 @@ export const startingNodes: readonly PlantedBug[] = [
   },
   {
     name: "starting nodes: a successor is known by its name alone",
-    file: "core/lifecycle/successors.js",
+    file: "core/lifecycle/successors.ts",
     find: "boot === peer.boot",
     replace: "name === peer.name",
     why: "a member that has restarted without a disk logs users out",
@@ -22,7 +22,7 @@ export const startingNodes: readonly PlantedBug[] = [
   },
   {
     name: "starting nodes: a peer is a successor before it is in sync",
-    file: "core/lifecycle/successors.js",
+    file: "core/lifecycle/successors.ts",
     find: "return !mayKnowLess(peer);",
     replace: "return true;",
     why: "a new node logs users out at the second restart",
@@ -30,7 +30,7 @@ export const startingNodes: readonly PlantedBug[] = [
   },
   {
     name: "starting nodes: a boot that has left counts as dead after its restart",
-    file: "core/membership/peer-table.js",
+    file: "core/membership/peer-table.ts",
     find: 'other.state === "left" ? "left" : "down"',
     replace: '"down"',
     why: "peers answer no fetch of a restarted node for five seconds",
@@ -38,7 +38,7 @@ export const startingNodes: readonly PlantedBug[] = [
   },
   {
     name: "starting nodes: the time for reading the disk counts against the peers",
-    file: "core/lifecycle/join.js",
+    file: "core/lifecycle/join.ts",
     find: "nowMs >= this.#readingMs + limits.joinStalledMs ? sources : []",
     replace: "sources",
     why: "a warning blames the firewall for a slow disk",
@@ -46,7 +46,7 @@ export const startingNodes: readonly PlantedBug[] = [
   },
   {
     name: "starting nodes: one that served alone never waits again",
-    file: "core/membership/evidence.js",
+    file: "core/membership/evidence.ts",
     find: "agoMs < limits.aloneResumeMsMax + limits.aloneNoteMsMax",
     replace: "true",
     why: "a node that was away for long serves its old disk",
@@ -54,7 +54,7 @@ export const startingNodes: readonly PlantedBug[] = [
   },
   {
     name: "starting nodes: a fetch gives up while its answer waits in the socket",
-    file: "core/reads/fetcher.js",
+    file: "core/reads/fetcher.ts",
     find: "!this.#prolong(fetch, nowMs)",
     replace: "true",
     why: "a restart on a busy host fails requests",
@@ -62,7 +62,7 @@ export const startingNodes: readonly PlantedBug[] = [
   },
   {
     name: "calls by owner: a full node asks no peer",
-    file: "core/reads/owner-search.js",
+    file: "core/reads/owner-search.ts",
     find: "store.isIncomplete && !store.isCache)",
     replace: "false)",
     why: "log out everywhere misses evicted sessions",
@@ -70,7 +70,7 @@ export const startingNodes: readonly PlantedBug[] = [
   },
   {
     name: "calls by owner: a call is complete although no node holds everything",
-    file: "core/reads/owner-search.js",
+    file: "core/reads/owner-search.ts",
     find: "trusted.some(({ holdsAll }) => holdsAll)",
     replace: "true",
     why: "a call that has missed sessions is reported as complete",
@@ -78,7 +78,7 @@ export const startingNodes: readonly PlantedBug[] = [
   },
   {
     name: "calls by owner: a member that only peers have met does not count",
-    file: "core/membership/discovery.js",
+    file: "core/membership/discovery.ts",
     find: "[...this.unreachable(), ...unmet]",
     replace: "this.unreachable()",
     why: "a starting node calls a logout complete that a cut-off node has missed",
@@ -86,7 +86,7 @@ export const startingNodes: readonly PlantedBug[] = [
   },
   {
     name: "calls by owner: a failed fetch is skipped",
-    file: "core/reads/owner-search.js",
+    file: "core/reads/owner-search.ts",
     find: "if (failure === undefined)",
     replace: "if (true)",
     why: "on a busy host, a list lacks sessions and a logout leaves some",

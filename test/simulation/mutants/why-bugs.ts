@@ -5,7 +5,7 @@ const causes = "unit/core/commands/causes";
 export const causesOfEndings: readonly PlantedBug[] = [
   {
     name: "causes: a forgotten cause is taken for the app's",
-    file: "core/commands/causes.js",
+    file: "core/commands/causes.ts",
     find: 'time > this.#forgottenTime ? "app" : "unknown"',
     replace: '"app"',
     why: "the operator looks in the app's log for a logout that never happened",
@@ -13,7 +13,7 @@ export const causesOfEndings: readonly PlantedBug[] = [
   },
   {
     name: "causes: a session that is ended on arrival has no cause",
-    file: "core/commands/sessions.js",
+    file: "core/commands/sessions.ts",
     find: "this.causes.note(stamp.time, stamp.time, cause);",
     replace: "{}",
     why: "an operator's command is shown as the user's own logout",
@@ -21,7 +21,7 @@ export const causesOfEndings: readonly PlantedBug[] = [
   },
   {
     name: "causes: each node's view of a logout is an ending of its own",
-    file: "daemon/stats/ended-logins.js",
+    file: "daemon/stats/ended-logins.ts",
     find: "!distinct.some(isSame)",
     replace: "true",
     why: "one logout is shown several times",
