@@ -1,9 +1,13 @@
 import { OperatorError } from "../base/operator-error.ts";
 import { showValue } from "../base/shown-text.ts";
+import { limits } from "./limits.ts";
 
-/** Each pattern also matches strings, so that it finds nothing inside a string. */
-const quoted = /"[^"\\\n]*(?:\\.[^"\\\n]*)*"/.source;
-const comment = new RegExp(String.raw`${quoted}|//.*|#.*|/\*[^]*?\*/`, "g");
+/**
+ * Each pattern also matches strings, so that it finds nothing inside a string. A string or a comment
+ * matches without its end too. Otherwise the search would begin again inside it, in quadratic time.
+ */
+const quoted = /"[^"\\\n]*(?:\\.[^"\\\n]*)*"?/.source;
+const comment = new RegExp(String.raw`${quoted}|//.*|#.*|/\*[^]*?(?:\*/|$)`, "g");
 const trailingComma = new RegExp(String.raw`${quoted}|,(?=\s*[}\]])`, "g");
 const nameOrBrace = new RegExp(String.raw`(${quoted})(\s*:)?|[{}]`, "g");
 const validToken = new RegExp(
@@ -49,9 +53,10 @@ function offsetOfBareWord(json: string): number {
   return json.replace(validToken, (token) => " ".repeat(token.length)).search(/\S/);
 }
 
-/** Spaces keep every other character at its offset. */
+/** Spaces keep every other character at its offset. A comment without its end stays, as an error. */
 function blank(token: string): string {
-  return token.startsWith('"') ? token : " ".repeat(token.length);
+  const isUnclosed = token.startsWith("/*") && !token.includes("*/", 2);
+  return token.startsWith('"') || isUnclosed ? token : " ".repeat(token.length);
 }
 
 /** Yields the names of the two outer levels of valid JSON, each with its offset. */
@@ -62,7 +67,9 @@ function* namesIn(json: string): Generator<[name: string, offset: number]> {
     if (token === "{") depth += 1;
     if (token === "}") depth -= 1;
     if (colon === undefined || depth > 2) continue;
-    if (depth === 1) section = JSON.parse(name);
-    yield [depth === 1 ? section : `${section}.${JSON.parse(name)}`, index];
+    const text: string = JSON.parse(name);
+    // Each name inside a section repeats the section's name.
+    if (depth === 1) section = text.slice(0, limits.sectionNameCharsMax);
+    yield [depth === 1 ? text : `${section}.${text}`, index];
   }
 }

@@ -41,6 +41,11 @@ describe("a file that cannot be parsed", () => {
     [`key ${secret}`, " at line 1"],
     [`{ "node": x${secret} }`, " at line 1"],
     [`{"a":${"[".repeat(200_000)}`, ""],
+    ['{ "node": "a" }\n/* "cluster": "b"', " at line 2"],
+    ['{\n"node": "a // b\n}', " at line 2"],
+    // A search that begins again inside an unclosed comment or string needs minutes for these two.
+    ["/* ".repeat(87_000), " at line 1"],
+    [`"${'\\"'.repeat(130_000)}`, " at line 1"],
     ["", ""],
     ["\n // nothing yet\n", ""],
     ["gossip:\n  port: 21311\n", " at line 1"],

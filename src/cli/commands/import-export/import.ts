@@ -1,5 +1,4 @@
-import { createReadStream, type Stats } from "node:fs";
-import { stat } from "node:fs/promises";
+import { createReadStream, fstatSync, type Stats, statSync } from "node:fs";
 import { codeOf } from "../../../base/error-code.ts";
 import { OperatorError } from "../../../base/operator-error.ts";
 import { printable } from "../../../base/shown-text.ts";
@@ -60,18 +59,18 @@ export const importCommand: Command<typeof options, { file: string }> = {
       return await (given.check ? runCheck(file, given) : runMove("import", file, given));
     }
     const { StateStream } = await import("../../../client/state-stream.ts");
-    const found = file === "-" ? undefined : await statOf(file);
-    const isFolder = found?.isDirectory() === true;
-    const size = isFolder ? undefined : found?.size;
+    const found = statOf(file);
+    const isFolder = found.isDirectory();
+    const size = found.isFile() ? found.size : undefined;
     const stream = new StateStream(socket);
     const progress = new Progress();
     let read = 0;
     const pieces = async function* (): AsyncGenerator<Uint8Array> {
       const source = isFolder
         ? new Directory(file).readAll()
-        : found
-          ? createReadStream(file)
-          : process.stdin;
+        : file === "-"
+          ? process.stdin
+          : createReadStream(file);
       for await (const piece of source as AsyncIterable<Uint8Array>) {
         read += piece.length;
         yield piece;
@@ -141,16 +140,17 @@ function tellOutcomes(outcomes: ImportOutcomes): void {
   );
 }
 
-async function statOf(path: string): Promise<Stats> {
+/** A device such as /dev/zero may never end. A pipe is accepted. */
+function statOf(file: string): Stats {
+  const name = file === "-" ? "the standard input" : file;
+  const remedy = "Name a file that sessioncast export has written, or pipe one in";
+  let found: Stats;
   try {
-    return await stat(path);
+    found = file === "-" ? fstatSync(0) : statSync(file);
   } catch (cause) {
-    const code = codeOf(cause) ?? "unknown error";
-    throw new OperatorError(
-      "E_IMPORT_FILE",
-      `${path} cannot be read (${code})`,
-      "Name a file that sessioncast export has written",
-      { cause },
-    );
+    const fact = `${name} cannot be read (${codeOf(cause) ?? "unknown error"})`;
+    throw new OperatorError("E_IMPORT_FILE", fact, remedy, { cause });
   }
+  if (!found.isCharacterDevice() && !found.isBlockDevice()) return found;
+  throw new OperatorError("E_IMPORT_FILE", `${name} is a device, and no file`, remedy);
 }
