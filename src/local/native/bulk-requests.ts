@@ -43,11 +43,17 @@ export class BulkRequests {
   list(request: ListRequest, caller: Caller): void {
     const { requestId, query } = request;
     const service = this.#service;
-    if (query.owner === undefined || service.backing !== undefined) {
-      this.#replies.afterJoin(requestId, caller, () => this.#list(request, caller));
-    } else if (query.withOwners ? service.needsOwnerSearch() : !service.knowsAll()) {
+    const { backing } = service;
+    const write = (page: ListPage) => encodeListReply(this.#writer, requestId, page, query);
+    const isOfOwner = query.owner !== undefined;
+    if (backing !== undefined) {
+      if (!isOfOwner)
+        this.#storedLists.list(backing, query, this.#afterScan(requestId, caller, write));
+      else
+        this.#listInTurn(request, caller, (done) => this.#storedLists.list(backing, query, done));
+    } else if (isOfOwner && (query.withOwners ? service.needsOwnerSearch() : !service.knowsAll())) {
       this.#listInTurn(request, caller, (done) => listWithPeers(service, query, done));
-    } else this.#list(request, caller);
+    } else write(this.#listMemory(query));
   }
 
   #listInTurn(
@@ -67,17 +73,11 @@ export class BulkRequests {
     );
   }
 
-  count(request: ServiceRequest, caller: Caller): void {
-    this.#replies.afterJoin(request.requestId, caller, () => this.#count(request, caller));
-  }
-
   destroyAll(request: DestroyAllRequest, caller: Caller): void {
     const service = this.#service;
     const { backing } = service;
     if (backing !== undefined) {
-      const run = () =>
-        this.#replies.mayWrite(request) && this.#destroyAllStored(request, backing, caller);
-      this.#replies.afterJoin(request.requestId, caller, run);
+      if (this.#replies.mayWrite(request)) this.#destroyAllStored(request, backing, caller);
     } else if (service.needsOwnerSearch()) this.#destroyAllWithPeers(request, caller);
     else this.#destroyAll(request, caller, noneDestroyed);
   }
@@ -174,16 +174,6 @@ export class BulkRequests {
     );
   }
 
-  #list(request: ListRequest, caller: Caller): void {
-    const { requestId, query } = request;
-    const { backing } = this.#service;
-    const write = (page: ListPage) => encodeListReply(this.#writer, requestId, page, query);
-    if (backing === undefined) write(this.#listMemory(query));
-    else if (query.owner !== undefined)
-      this.#listInTurn(request, caller, (done) => this.#storedLists.list(backing, query, done));
-    else this.#storedLists.list(backing, query, this.#afterScan(requestId, caller, write));
-  }
-
   #listMemory(query: ListQuery): ListPage {
     const page = this.#service.list(query);
     if (!query.withKinds) return page;
@@ -194,7 +184,7 @@ export class BulkRequests {
     return { ...page, sessions };
   }
 
-  #count({ requestId, verb }: ServiceRequest, caller: Caller): void {
+  count({ requestId, verb }: ServiceRequest, caller: Caller): void {
     const [isNative, isUnprefixed] = [verb === Verb.countNative, verb === Verb.countUnprefixed];
     const { backing } = this.#service;
     const write = (count: number) => encodeCountReply(this.#writer, requestId, count);

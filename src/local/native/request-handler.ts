@@ -1,6 +1,6 @@
 import { assert, unreachable } from "../../base/assert.ts";
 import type { Excess, PackedView, Refusal, WriteOutcome } from "../../core/commands/commands.ts";
-import { type Doubt, doubts, type Need } from "../../core/reads/doubts.ts";
+import { doubts } from "../../core/reads/doubts.ts";
 import { LimitRefusals } from "../limit-refusals.ts";
 import { frameHeaderBytes } from "../protocol/framing.ts";
 import { limits as frameLimits } from "../protocol/limits.ts";
@@ -25,7 +25,6 @@ import {
   encodeWriteReply,
 } from "../protocol/reply-codec.ts";
 import type {
-  Addressed,
   AtomicRequest,
   ExportRequest,
   FeedRequest,
@@ -34,21 +33,25 @@ import type {
   ServiceRequest,
   WriteRequest,
 } from "../protocol/requests.ts";
-import { refusalOf, resolveThenRun } from "../resolve-then-run.ts";
-import { runAtomically } from "../run-atomically.ts";
+import { refusalOf } from "../resolve-then-run.ts";
 import type { Lease, SessionService } from "../service.ts";
 import type { WaitHistogram, Waits } from "../waits.ts";
 import { increment, lock, take } from "./atomic-commands.ts";
 import { BulkRequests } from "./bulk-requests.ts";
 import { type Caller, defer } from "./caller.ts";
 import type { Subscription } from "./change-feed.ts";
-import { limits } from "./limits.ts";
 import { Replies } from "./replies.ts";
+import {
+  type Failure,
+  isPlain,
+  type OpenRequest,
+  type PlainRequest,
+  RequestWaits,
+  type Wait,
+} from "./request-waits.ts";
 import type { ServerCounters } from "./server-counters.ts";
 
 export type NativeLimit = "sessionTooLarge" | "attributesTooMany" | "replyTooLarge";
-
-type PlainRequest = GetRequest | WriteRequest;
 
 const reasonOf = {
   exists: "sessionExists",
@@ -59,14 +62,18 @@ const reasonOf = {
   bad_id: "idInvalid",
 } as const satisfies Record<Refusal, RefusalReason>;
 
-/** Passes valid requests to the service, and writes the replies. */
+/**
+ * Passes valid requests to the service, and writes the replies. `#advance` finds what a request has to
+ * wait for before it runs, and every such wait ends by calling `#advance` again.
+ */
 export class RequestHandler {
   readonly overLimits = new LimitRefusals<NativeLimit>();
   readonly #service: SessionService;
   readonly #writer: MsgpackWriter;
   readonly #replies: Replies;
   readonly #bulk: BulkRequests;
-  readonly #waits: Waits;
+  readonly #waits: RequestWaits;
+  readonly #histograms: Waits;
   readonly #verbs: ReadonlySet<Verb> | undefined;
 
   /** `verbs`: the only ones that it handles; by default all. */
@@ -74,14 +81,15 @@ export class RequestHandler {
     service: SessionService,
     writer: MsgpackWriter,
     counters: ServerCounters,
-    waits: Waits,
+    histograms: Waits,
     verbs?: ReadonlySet<Verb>,
   ) {
     this.#service = service;
     this.#writer = writer;
-    this.#replies = new Replies(service, writer, counters, waits);
+    this.#replies = new Replies(service, writer, counters, histograms);
     this.#bulk = new BulkRequests(service, writer, this.#replies);
-    this.#waits = waits;
+    this.#waits = new RequestWaits(service);
+    this.#histograms = histograms;
     this.#verbs = verbs;
   }
 
@@ -99,119 +107,84 @@ export class RequestHandler {
       this.refuse(request.requestId, "verbForbidden");
       return;
     }
-    if (!("id" in request)) this.#handle(request, caller);
-    else if (!isPlain(request) || "atomic" in request) this.#handleAtomically(request, caller);
-    else if (this.#isLargeRead(request)) this.#readInTurn(request, caller);
-    else if (this.#hasDoubt(request)) this.#resolveThenHandle(request, caller);
-    else this.#handlePlain(request, caller, undefined);
-  }
-
-  /** `startMs`: since when the request has waited, if it has. */
-  #handlePlain(request: PlainRequest, caller: Caller, startMs: number | undefined): void {
-    if (request.verb === Verb.get) this.#get(request, caller);
-    else if (this.#write(request, caller, startMs)) return;
-    this.#waitsOf(request).end(startMs);
-  }
-
-  #waitsOf(request: PlainRequest): WaitHistogram {
-    const isTouch = request.verb === Verb.touch && request.ack === undefined;
-    return request.verb === Verb.get || isTouch ? this.#waits.reads : this.#waits.saves;
-  }
-
-  #handleAtomically(request: Extract<ServiceRequest, Addressed>, caller: Caller): void {
-    const bytes = limits.localWaitingBytes + valueBytesOf(request);
-    caller.waitingBytes += bytes;
-    const startMs = performance.now();
-    runAtomically(this.#service, caller.connection, [request.id], (lease) => {
-      caller.waitingBytes -= bytes;
-      if (typeof lease !== "string") return this.#runLeased(request, lease, caller, startMs);
-      this.#waits.leases.end(startMs);
-      if (lease === "no_lease") this.refuse(request.requestId, "leaseMissing");
-      else if (lease === "cache_stale") this.#refuseFor(request.requestId, lease);
-      else this.refuse(request.requestId, "leaseMissing", `nothing was done: ${doubts[lease]}`);
+    this.#advance({
+      request,
+      caller,
+      startMs: undefined,
+      isLoaded: false,
+      hasLargeTurn: false,
+      lease: undefined,
     });
   }
 
+  /** Takes a request one step further: to its next wait, or to its reply. `failure` has ended its last wait. */
+  #advance(open: OpenRequest, failure?: Failure): void {
+    const wait = failure === undefined ? this.#waits.first(open) : undefined;
+    if (wait !== undefined) {
+      this.#wait(open, wait);
+      return;
+    }
+    const { request, caller, startMs, lease } = open;
+    if (failure !== undefined) this.#refuseAfterWait(open, failure);
+    else if (lease !== undefined) this.#runLeased(open, lease);
+    else if ("id" in request && isPlain(request)) this.#runPlain(request, caller, startMs);
+    else this.#run(request, caller);
+    if (open.hasLargeTurn) caller.connection.large.replyWritten();
+  }
+
+  #wait(open: OpenRequest, wait: Wait): void {
+    open.startMs ??= performance.now();
+    open.isLoaded = false;
+    wait(open, (failure) => this.#advance(open, failure));
+  }
+
+  #refuseAfterWait({ request, startMs }: OpenRequest, failure: Failure): void {
+    const { requestId } = request;
+    const isLeased = "id" in request && !isPlain(request);
+    if ("id" in request) this.#histogramOf(request).end(startMs);
+    if (failure === "still_joining") this.refuse(requestId, "stillJoining");
+    else if (failure === "no_lease") this.refuse(requestId, "leaseMissing");
+    else if (isLeased && failure !== "cache_stale") {
+      this.refuse(requestId, "leaseMissing", `nothing was done: ${doubts[failure]}`);
+    } else if (request.verb === Verb.get && request.atLeast && failure !== "cache_stale") {
+      // A client that has named a write may go on without it, and knows that by the error's code.
+      this.refuse(requestId, "writeNotHere", doubts[failure]);
+    } else
+      this.refuse(requestId, refusalOf(failure), `the sidecar cannot tell yet: ${doubts[failure]}`);
+  }
+
+  /** `startMs`: since when the request has waited, if it has. */
+  #runPlain(request: PlainRequest, caller: Caller, startMs: number | undefined): void {
+    if (request.verb === Verb.get) this.#get(request, caller);
+    else if (this.#write(request, caller, startMs)) return;
+    this.#histogramOf(request).end(startMs);
+  }
+
+  #histogramOf(request: PlainRequest | AtomicRequest): WaitHistogram {
+    const { reads, saves, leases } = this.#histograms;
+    if (request.verb === Verb.get) return reads;
+    if (!isPlain(request)) return leases;
+    return request.verb === Verb.touch && request.ack === undefined ? reads : saves;
+  }
+
   /** Runs a request, and keeps its reply until it is certain that the next holder sees the write. */
-  #runLeased(request: ServiceRequest, lease: Lease, caller: Caller, startMs: number): void {
+  #runLeased({ request, caller, startMs }: OpenRequest, lease: Lease): void {
     const { requestId } = request;
     const writer = this.#writer;
     const start = writer.position;
     const saves = this.#service.saves();
-    this.#service.conditionally("values", () => this.#handle(request, caller));
+    this.#service.conditionally("values", () => this.#run(request, caller));
     const failure = this.#service.saves() === saves ? "leaseMissing" : "outcomeUncertain";
     const reply = writer.written().toString("latin1", start);
     writer.truncate(start);
     const answer = defer(caller, reply.length);
     lease.release((isCertain) => {
-      this.#waits.leases.end(startMs);
+      this.#histograms.leases.end(startMs);
       answer(() => (isCertain ? writer.latin1(reply) : this.refuse(requestId, failure)));
     });
   }
 
-  #hasDoubt(request: PlainRequest): boolean {
-    if (this.#service.check(request.id, needOf(request)) !== undefined) return true;
-    return request.verb === Verb.rotate && this.#service.check(request.newId) !== undefined;
-  }
-
-  #resolveThenHandle(request: PlainRequest, caller: Caller): void {
-    const ids = request.verb === Verb.rotate ? [request.id, request.newId] : [request.id];
-    const startMs = performance.now();
-    const bytes = valueBytesOf(request);
-    caller.waitingBytes += bytes;
-    resolveThenRun(this.#service, caller.connection, ids, needOf(request), (failure) => {
-      caller.waitingBytes -= bytes;
-      // The session may have arrived while the request waited for it.
-      if (failure === undefined && this.#isLargeRead(request)) this.#readInTurn(request, caller);
-      else this.#handleResolved(request, caller, failure, startMs);
-    });
-  }
-
-  #handleResolved(
-    request: PlainRequest,
-    caller: Caller,
-    failure: Doubt | undefined,
-    startMs: number,
-  ): void {
-    if (failure === undefined) {
-      this.#handlePlain(request, caller, startMs);
-      return;
-    }
-    this.#waitsOf(request).end(startMs);
-    // A client that has named a write may go on without it, and knows that by the error's code.
-    if (typeof needOf(request) === "string" || failure === "cache_stale") {
-      this.#refuseFor(request.requestId, failure);
-    } else this.refuse(request.requestId, "writeNotHere", doubts[failure]);
-  }
-
-  #isLargeRead({ verb, id }: PlainRequest): boolean {
-    return verb === Verb.get && this.#service.keys.isLarge(id);
-  }
-
-  /** Later requests of the client wait with the read, which must not see their writes. */
-  #readInTurn(request: PlainRequest, caller: Caller): void {
-    const { connection } = caller;
-    const startMs = performance.now();
-    const answer = defer(caller, 0);
-    caller.awaitsLargeTurn = true;
-    const read = () =>
-      resolveThenRun(this.#service, connection, [request.id], needOf(request), (failure) => {
-        this.#handleResolved(request, caller, failure, startMs);
-        connection.large.replyWritten();
-      });
-    connection.large.awaitReplyTurn(() =>
-      answer(() => {
-        caller.awaitsLargeTurn = false;
-        read();
-      }),
-    );
-  }
-
-  #refuseFor(requestId: number, doubt: Doubt): void {
-    this.refuse(requestId, refusalOf(doubt), `the sidecar cannot tell yet: ${doubts[doubt]}`);
-  }
-
-  #handle(request: ServiceRequest, caller: Caller): void {
+  #run(request: ServiceRequest, caller: Caller): void {
     const { requestId } = request;
     const service = this.#service;
     const writer = this.#writer;
@@ -429,12 +402,6 @@ export class RequestHandler {
   }
 }
 
-function needOf(request: PlainRequest): Need {
-  if (request.verb === Verb.get) return request.atLeast ?? "read";
-  if (request.verb === Verb.create) return "create";
-  return request.verb === Verb.set && request.update === undefined ? "save" : "read";
-}
-
 /** The stores ask for all peers with each save, but a touch with an `ack` is meant to reach them. */
 function mayDefer({ verb, ack }: WriteRequest): boolean {
   return ack === undefined || (verb === Verb.set && ack.peers === "all");
@@ -464,16 +431,4 @@ function runWrite(service: SessionService, request: WriteRequest): WriteOutcome 
     case Verb.rotate:
       return service.rotate(id, request.newId);
   }
-}
-
-function isPlain(request: Extract<ServiceRequest, Addressed>): request is PlainRequest {
-  const { verb } = request;
-  return verb !== Verb.increment && verb !== Verb.take && !("holder" in request);
-}
-
-function valueBytesOf(request: ServiceRequest): number {
-  const values = "attributes" in request ? request.attributes : "set" in request ? request.set : [];
-  const names = "unset" in request ? request.unset : [];
-  const texts = [...names, ...values.flatMap(({ name, value }) => [name, value])];
-  return texts.reduce((bytes, text) => bytes + text.length, 0);
 }

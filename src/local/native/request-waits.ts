@@ -1,0 +1,146 @@
+/** What a request may have to wait for. `RequestHandler` starts a wait, and comes back here after it. */
+import type { Doubt, Need } from "../../core/reads/doubts.ts";
+import { Verb } from "../protocol/messages.ts";
+import type { Addressed, GetRequest, ServiceRequest, WriteRequest } from "../protocol/requests.ts";
+import { resolveThenRun } from "../resolve-then-run.ts";
+import { runAtomically } from "../run-atomically.ts";
+import type { Lease, SessionService } from "../service.ts";
+import { type Caller, defer } from "./caller.ts";
+import { limits } from "./limits.ts";
+
+/** A request about one session that needs no lease. */
+export type PlainRequest = GetRequest | WriteRequest;
+
+type LeasedRequest = Extract<ServiceRequest, Addressed>;
+
+/** A request from its arrival until it runs or is refused. */
+export interface OpenRequest {
+  readonly request: ServiceRequest;
+  readonly caller: Caller;
+  /** When its first wait began, by `performance.now()`. */
+  startMs: number | undefined;
+  /** Whether its last wait has resolved the doubts about its sessions. */
+  isLoaded: boolean;
+  /** Whether it has the turn for a large reply; see `LargeTransfers`. */
+  hasLargeTurn: boolean;
+  lease: Lease | undefined;
+}
+
+export type Failure = Doubt | "no_lease" | "still_joining";
+
+/** Starts to wait, and calls `resume` once, where the request's reply may be written. */
+export type Wait = (open: OpenRequest, resume: (failure?: Failure) => void) => void;
+
+export class RequestWaits {
+  readonly #service: SessionService;
+
+  constructor(service: SessionService) {
+    this.#service = service;
+  }
+
+  /** The ordered list of waits. It returns the first that the request needs, and allocates nothing if it needs none. */
+  first({ request, lease, isLoaded, hasLargeTurn }: OpenRequest): Wait | undefined {
+    if (!("id" in request)) return this.#needsJoin(request) ? this.#forJoin : undefined;
+    // Other nodes may be waiting for the lease, so nothing else is waited for while it is held.
+    if (lease !== undefined) return undefined;
+    if (!isPlain(request)) return this.#forLease(request);
+    // A large session may have arrived in the last wait, so this holds for a loaded request too.
+    if (!hasLargeTurn && this.#isLargeRead(request)) return forLargeTurn;
+    if (!isLoaded && this.#hasDoubt(request)) return this.#forRecords(request);
+    return undefined;
+  }
+
+  /** Without a backing store, a joining node asks its peers for the sessions of an owner instead. */
+  #needsJoin(request: ServiceRequest): boolean {
+    const service = this.#service;
+    const isList = request.verb === Verb.list;
+    const isOfOwner = isList ? request.query.owner !== undefined : request.verb === Verb.destroyAll;
+    const needsAll = isOfOwner ? service.backing !== undefined : isList || isCount(request);
+    return needsAll && !service.knowsAll();
+  }
+
+  #isLargeRead({ verb, id }: PlainRequest): boolean {
+    return verb === Verb.get && this.#service.keys.isLarge(id);
+  }
+
+  #hasDoubt(request: PlainRequest): boolean {
+    if (this.#service.check(request.id, needOf(request)) !== undefined) return true;
+    return request.verb === Verb.rotate && this.#service.check(request.newId) !== undefined;
+  }
+
+  /** A search without an owner ends with the join, or when a read would give up. */
+  readonly #forJoin: Wait = ({ caller }, resume) => {
+    const answer = defer(caller, 0);
+    const service = this.#service;
+    const ended = () => answer(() => resume(service.knowsAll() ? undefined : "still_joining"));
+    service.searchOwner({ owner: undefined }, () => {}, ended);
+  };
+
+  #forLease(request: LeasedRequest): Wait {
+    return (open, resume) => {
+      const { caller } = open;
+      const bytes = limits.localWaitingBytes + valueBytesOf(request);
+      caller.waitingBytes += bytes;
+      runAtomically(this.#service, caller.connection, [request.id], (lease) => {
+        caller.waitingBytes -= bytes;
+        if (typeof lease !== "string") open.lease = lease;
+        resume(typeof lease === "string" ? lease : undefined);
+      });
+    };
+  }
+
+  #forRecords(request: PlainRequest): Wait {
+    const ids = request.verb === Verb.rotate ? [request.id, request.newId] : [request.id];
+    return (open, resume) => {
+      const { caller } = open;
+      const bytes = valueBytesOf(request);
+      caller.waitingBytes += bytes;
+      resolveThenRun(this.#service, caller.connection, ids, needOf(request), (failure) => {
+        caller.waitingBytes -= bytes;
+        open.isLoaded = true;
+        resume(failure);
+      });
+    };
+  }
+}
+
+/** Later requests of the client wait with the read, which must not see their writes. */
+const forLargeTurn: Wait = (open, resume) => {
+  const { caller } = open;
+  const answer = defer(caller, 0);
+  caller.awaitsLargeTurn = true;
+  caller.connection.large.awaitReplyTurn(() =>
+    answer(() => {
+      caller.awaitsLargeTurn = false;
+      open.hasLargeTurn = true;
+      resume();
+    }),
+  );
+};
+
+export function isPlain(request: LeasedRequest): request is PlainRequest {
+  const { verb } = request;
+  return !(
+    verb === Verb.increment ||
+    verb === Verb.take ||
+    "holder" in request ||
+    "atomic" in request
+  );
+}
+
+function isCount({ verb }: ServiceRequest): boolean {
+  return verb === Verb.count || verb === Verb.countNative || verb === Verb.countUnprefixed;
+}
+
+function needOf(request: PlainRequest): Need {
+  if (request.verb === Verb.get) return request.atLeast ?? "read";
+  if (request.verb === Verb.create) return "create";
+  return request.verb === Verb.set && request.update === undefined ? "save" : "read";
+}
+
+function valueBytesOf(request: ServiceRequest): number {
+  const values = "attributes" in request ? request.attributes : "set" in request ? request.set : [];
+  const names = "unset" in request ? request.unset : [];
+  const texts = [...names, ...values.flatMap(({ name, value }) => [name, value])];
+  return texts.reduce((bytes, text) => bytes + text.length, 0);
+}
