@@ -171,8 +171,7 @@ export class Marks {
   #knownOf(part: number): Known {
     const never = Number.NEGATIVE_INFINITY;
     const fresh = { times: new Map(), lost: undefined, markedMs: never, stale: [] };
-    const known = this.#known.get(part) ?? fresh;
-    this.#known.set(part, known);
+    const known = this.#known.getOrInsert(part, fresh);
     return known;
   }
 }

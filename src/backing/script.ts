@@ -1,4 +1,4 @@
-import { createHash } from "node:crypto";
+import { hash } from "node:crypto";
 import type { Redis } from "ioredis";
 
 type Word = string | Buffer | number;
@@ -10,7 +10,7 @@ export type Script<T> = (
 
 /** Defines a Lua script whose text is sent once per connection. Strings are returned as buffers. */
 export function script<T>(lua: string): Script<T> {
-  const name = `script${createHash("sha1").update(lua).digest("hex")}`;
+  const name = `script${hash("sha1", lua)}`;
   return (redis, keys, values) => {
     if (!(name in redis)) redis.defineCommand(name, { lua });
     const run = Reflect.get(redis, `${name}Buffer`) as (words: Word[]) => Promise<T>;

@@ -1,4 +1,4 @@
-import { createHash } from "node:crypto";
+import { hash } from "node:crypto";
 import { ownerName } from "../base/stored-names.ts";
 import type {
   BackingReply,
@@ -142,8 +142,11 @@ export class StoredRecords {
     const byId = new Map<string, Change>();
     for (const delta of deltaCodec.decode(save.block) ?? fail("a save has no valid block")) {
       const { id } = delta;
-      const change = byId.get(id) ?? { id, key: this.#names.record(id), deltas: [] };
-      byId.set(id, change);
+      const change = byId.getOrInsertComputed(id, () => ({
+        id,
+        key: this.#names.record(id),
+        deltas: [],
+      }));
       change.deltas.push(delta);
     }
     const outcome: Outcome = { failed: [], written: [], more: [], large: [] };
@@ -313,7 +316,7 @@ export class StoredRecords {
   async #nextKeys({ cursor, count }: Page) {
     const nodes = this.#engine.shards;
     const runs = JSON.stringify(nodes.map(({ run, primary }) => [run, primary.slots]));
-    const layout = createHash("sha256").update(runs).digest("hex").slice(0, 8);
+    const layout = hash("sha256", runs).slice(0, 8);
     const [, ofLayout, index, place = ""] = cursorForm.exec(cursor || `${layout}.0.0`) ?? [];
     const node = nodes[Number(index)];
     if (ofLayout !== layout || node === undefined) return undefined;

@@ -76,7 +76,7 @@ export class StateStream {
     }
   }
 
-  close(): void {
+  [Symbol.dispose](): void {
     this.#connection.close();
   }
 }

@@ -1,4 +1,4 @@
-import { createHash, randomBytes } from "node:crypto";
+import { hash, randomBytes } from "node:crypto";
 import { setTimeout as pause } from "node:timers/promises";
 import { returnedMarkName } from "../base/stored-names.ts";
 import { limits } from "./limits.ts";
@@ -106,7 +106,7 @@ export class Tokens {
 
   #idOf(token: string): string {
     requireText("the token", token);
-    return this.#prefix + createHash("sha256").update(token).digest("hex");
+    return this.#prefix + hash("sha256", token);
   }
 }
 

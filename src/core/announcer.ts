@@ -145,7 +145,7 @@ export class Announcer {
 
   #isAnyJoining(): boolean {
     const { join, peers } = this.#parts;
-    return join.phase === "joining" || [...peers.up()].some(({ phase }) => phase === "joining");
+    return join.phase === "joining" || peers.up().some(({ phase }) => phase === "joining");
   }
 
   /** A peer that loads its disk would answer with a state from the middle of its journal. */

@@ -45,7 +45,7 @@ export class Sweep {
       this.#dueMs = monotonicMs + limits.expirySlotMs - (wallMs % limits.expirySlotMs);
       this.#retention.check(now);
       gaps.sweep(monotonicMs);
-      stream.sweep(![...peers.all()].some(mayAskLate), monotonicMs);
+      stream.sweep(!peers.all().some(mayAskLate), monotonicMs);
     }
     if (restoration.isOpen || join.doubtsTime(monotonicMs)) {
       this.#state = "waiting";

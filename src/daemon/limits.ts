@@ -87,7 +87,7 @@ export const limits = {
 
   /** In how many steps the watchdog counts its time. */
   watchdogLooks: 6,
-  /** A turn may compute for that time once more per so many pages, since some visit all records. */
+  /** Some turns visit every record. So a turn gets one more timeout for each of these many pages of memory. */
   watchdogTurnPages: 262_144,
 
   // How the memory of the process is divided.

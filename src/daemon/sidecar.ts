@@ -178,7 +178,7 @@ function keysOf({ configuration, credentialsDirectory, userKeys, isKeyTemporary 
 }
 
 function hasPeerToAsk({ replica }: Driver): boolean {
-  return [...replica.peers.up()].some((peer) => replica.successors.coversDisk(peer));
+  return replica.peers.up().some((peer) => replica.successors.coversDisk(peer));
 }
 
 function rekey({ driver, disk, link }: StatsSources, memory: NetworkMemory, keys: KeyMaterial) {

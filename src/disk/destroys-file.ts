@@ -6,7 +6,7 @@ import { ByteWriter } from "../wire/byte-writer.ts";
 import type { BlockOpener, BlockSealer } from "./block-seal.ts";
 import type { Directory } from "./directory.ts";
 import { limits } from "./limits.ts";
-import { codeOf, readFile } from "./restore.ts";
+import { readFile, systemCodeOf } from "./restore.ts";
 import { replaceFile } from "./small-file.ts";
 
 const [whole, recent] = ["destroys", "destroys.recent"];
@@ -93,8 +93,8 @@ export class DestroysFile {
       if (next.roomBytes <= 0) this.#next = { kind: "replace" };
       await this.#directory.perform({ kind: "append", file: recent, bytes, sync: true });
     } catch (error) {
-      // `codeOf` rethrows anything but a system error. The journal warns of disk faults.
-      codeOf(error);
+      // `systemCodeOf` rethrows anything but a system error. The journal warns of disk faults.
+      systemCodeOf(error);
       this.failures += 1;
       this.invalidate();
       this.#retryAtMs = now.monotonicMs + limits.diskRetryMsMax;

@@ -26,27 +26,23 @@ export class Directory {
 
   /** Reads a file from offset `start`. A chunk is valid until the next is asked for. */
   async *read(name: string, start = 0): AsyncGenerator<Buffer> {
-    const file = await open(join(this.path, name), "r");
+    await using file = await open(join(this.path, name), "r");
     const readInto = (buffer: Buffer, at: number) => {
       const reading = file.read(buffer, 0, buffer.length, at);
       // The error is thrown where the read is awaited, which may be many turns later.
       reading.catch(() => {});
       return reading;
     };
-    try {
-      // The next chunk is read while the caller works on this one.
-      let spare: Buffer = Buffer.allocUnsafe(limits.diskReadBytes);
-      let reading = readInto(Buffer.allocUnsafe(limits.diskReadBytes), start);
-      for (let at = start; ;) {
-        const { buffer, bytesRead } = await reading;
-        if (bytesRead === 0) return;
-        at += bytesRead;
-        reading = readInto(spare, at);
-        spare = buffer;
-        yield buffer.subarray(0, bytesRead);
-      }
-    } finally {
-      await file.close();
+    // The next chunk is read while the caller works on this one.
+    let spare: Buffer = Buffer.allocUnsafe(limits.diskReadBytes);
+    let reading = readInto(Buffer.allocUnsafe(limits.diskReadBytes), start);
+    for (let at = start; ;) {
+      const { buffer, bytesRead } = await reading;
+      if (bytesRead === 0) return;
+      at += bytesRead;
+      reading = readInto(spare, at);
+      spare = buffer;
+      yield buffer.subarray(0, bytesRead);
     }
   }
 

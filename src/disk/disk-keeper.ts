@@ -1,7 +1,7 @@
 import type { Now } from "../base/now.ts";
 import type { Directory } from "./directory.ts";
 import type { DiskLog } from "./disk-log.ts";
-import { codeOf } from "./restore.ts";
+import { systemCodeOf } from "./restore.ts";
 
 /** Performs the file operations that a `DiskLog` requests, one at a time. */
 export class DiskKeeper {
@@ -43,7 +43,7 @@ export class DiskKeeper {
       const work = this.#log.next(this.#now());
       const busyMs = performance.now() - beganMs;
       if (work === undefined) break;
-      const code = await this.#directory.perform(work).then(() => undefined, codeOf);
+      const code = await this.#directory.perform(work).then(() => undefined, systemCodeOf);
       this.#log.done(this.#now(), busyMs, code);
     }
     this.#running = undefined;

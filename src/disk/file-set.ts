@@ -21,8 +21,7 @@ export class FileSet {
 
   /** Adds bytes to a file's size, and registers the file if it is new. */
   grow(name: string, bytes: number, key?: number): void {
-    const file = this.#files.get(name) ?? { bytes: 0, keys: new Set() };
-    this.#files.set(name, file);
+    const file = this.#files.getOrInsertComputed(name, () => ({ bytes: 0, keys: new Set() }));
     file.bytes += bytes;
     if (key !== undefined) file.keys.add(key);
   }

@@ -78,7 +78,7 @@ export async function readFile(
       await takeAll();
     }
   } catch (error) {
-    code = codeOf(error);
+    code = systemCodeOf(error);
   }
   scanner.feed();
   await takeAll();
@@ -110,7 +110,8 @@ export async function lastBlocks(
   return blocks;
 }
 
-export function codeOf(error: unknown): string {
+/** Rethrows anything but a system error. */
+export function systemCodeOf(error: unknown): string {
   const isSystemError = error instanceof Error && "code" in error && typeof error.code === "string";
   if (!isSystemError) throw error;
   return error.code as string;

@@ -1,7 +1,7 @@
 import type { ScannedBlock } from "./block-scanner.ts";
 import type { BlockOpener } from "./block-seal.ts";
 import type { Directory } from "./directory.ts";
-import { codeOf, readFile } from "./restore.ts";
+import { readFile, systemCodeOf } from "./restore.ts";
 
 /** Seals content as a file of one block. */
 export type SealFile = (content: Buffer) => Buffer;
@@ -63,8 +63,8 @@ export class SmallFile {
         await replaceFile(this.#directory, this.#name, this.#seal(this.#wanted));
       }
     } catch (error) {
-      // `codeOf` rethrows anything but a system error. The journal reports disk faults.
-      codeOf(error);
+      // `systemCodeOf` rethrows anything but a system error. The journal reports disk faults.
+      systemCodeOf(error);
       this.invalidate();
     }
   }

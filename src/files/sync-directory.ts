@@ -1,5 +1,5 @@
 import { closeSync, fsyncSync, openSync } from "node:fs";
-import { type FileHandle, open } from "node:fs/promises";
+import { open } from "node:fs/promises";
 import { syncFile } from "./sync-file.ts";
 
 /** These errors mean that the directory is unreadable, or that its file system cannot sync it. */
@@ -20,14 +20,11 @@ export function syncDirectory(path: string): void {
 
 /** The same for a process that serves meanwhile. */
 export async function syncDirectoryAsync(path: string): Promise<void> {
-  let directory: FileHandle | undefined;
   try {
-    directory = await open(path, "r");
+    await using directory = await open(path, "r");
     await syncFile(directory);
   } catch (error) {
     ignoreUnsupported(error);
-  } finally {
-    await directory?.close();
   }
 }
 

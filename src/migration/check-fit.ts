@@ -92,8 +92,10 @@ function addTo(
     const isSeparate = obstacle !== undefined && (prefix === "" || obstacle === tooLarge);
     const name = `${database} ${isSeparate} ${prefix}`;
     const empty = { database, prefix, types: new Set<string>(), keys: 0, bytes: 0 };
-    const group = groups.get(name) ?? { ...empty, obstacles: new Set<string>() };
-    groups.set(name, group);
+    const group = groups.getOrInsertComputed(name, () => ({
+      ...empty,
+      obstacles: new Set<string>(),
+    }));
     group.types.add(type);
     group.keys += 1;
     group.bytes += bytes;

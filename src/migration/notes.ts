@@ -1,4 +1,4 @@
-import { createHash, randomUUID } from "node:crypto";
+import { hash, randomUUID } from "node:crypto";
 import { importMarkOf, importMarksDatabase, parseSession } from "../base/import-marks.ts";
 import { importNotePrefix, KeyCost } from "../local/redis/key-facts.ts";
 import { limits as protocolLimits } from "../protocol/limits.ts";
@@ -23,7 +23,7 @@ export interface Note extends History {
 }
 
 export function idOfServer(redis: Endpoint): string {
-  return createHash("sha256").update(redis.name).digest("hex").slice(0, 8);
+  return hash("sha256", redis.name).slice(0, 8);
 }
 
 /** Returns the prefix of the notes for this Redis. */

@@ -87,7 +87,7 @@ async function otherNotes({ redis, sidecar }: Sides, scope: Scope): Promise<Map<
   for await (const page of scan(sidecar, connection, anyPrefix + scope.pattern)) {
     for (const name of page.map((note) => note.toString("latin1"))) {
       const key = name.slice(ownPrefix.length);
-      if (!name.startsWith(ownPrefix)) others.set(key, [...(others.get(key) ?? []), name]);
+      if (!name.startsWith(ownPrefix)) others.getOrInsert(key, []).push(name);
     }
   }
   return others;

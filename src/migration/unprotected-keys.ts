@@ -17,10 +17,9 @@ export class UnprotectedKeys {
     for (const { key, type, obstacle } of keys) {
       if (obstacle !== undefined || isKeptByName(key, type as Kind)) continue;
       const pattern = patternOf(key);
-      const counted = this.#all.get(pattern) ?? { pattern, keys: 0, hasRandomIds: false };
+      const counted = this.#all.getOrInsert(pattern, { pattern, keys: 0, hasRandomIds: false });
       counted.keys += 1;
       counted.hasRandomIds ||= mayNameSession(key);
-      this.#all.set(pattern, counted);
     }
   }
 

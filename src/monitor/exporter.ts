@@ -1,4 +1,4 @@
-import { createHash } from "node:crypto";
+import { hash } from "node:crypto";
 import { once } from "node:events";
 import { readFileSync } from "node:fs";
 import { createServer, type IncomingMessage, type Server, type ServerResponse } from "node:http";
@@ -148,7 +148,7 @@ function statusPage(): Answer {
   const body = readFileSync(file, "utf8").replaceAll("\r\n", "\n");
   const hashOf = (tag: string) => {
     const [, content = ""] = new RegExp(`<${tag}>(.*?)</${tag}>`, "s").exec(body) ?? [];
-    return `'sha256-${createHash("sha256").update(content).digest("base64")}'`;
+    return `'sha256-${hash("sha256", content, "base64")}'`;
   };
   const policy = [
     "default-src 'none'",

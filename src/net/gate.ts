@@ -17,7 +17,7 @@ import { UnprovenThrottle } from "./unproven-throttle.ts";
 export interface Receiver {
   readonly peers: Pick<
     PeerTable,
-    "isReplayed" | "isOther" | "isRelayed" | "wasVerified" | "throttledAtMs"
+    "isReplayed" | "conflictsWithSeen" | "isRelayed" | "wasVerified" | "throttledAtMs"
   >;
   receive(datagram: Datagram, source: Address, now: Now, via: Via): void;
 }
@@ -100,7 +100,7 @@ export class Gate {
     const { boot, counter } = header;
     const { peers } = this.#receiver;
     if (peers.isReplayed(boot, counter, via)) {
-      if (!peers.isOther(boot, counter, tailOf(bytes))) return this.#refuse("replayed");
+      if (!peers.conflictsWithSeen(boot, counter, tailOf(bytes))) return this.#refuse("replayed");
       return this.#suspect("twin", { bytes, header, source, now });
     }
     if (peers.isRelayed(boot, source)) return this.#refuse("strayed");

@@ -29,14 +29,12 @@ export async function routesTo(peers: readonly string[]): Promise<Route[]> {
 
 /** Connecting a UDP socket chooses its source address, and sends nothing. */
 async function sourceFor(host: string): Promise<string | undefined> {
-  const socket = createSocket(isIpv6(host) ? "udp6" : "udp4");
+  await using socket = createSocket(isIpv6(host) ? "udp6" : "udp4");
   try {
     socket.connect(1, host);
     await once(socket, "connect");
     return socket.address().address;
   } catch {
     return undefined;
-  } finally {
-    socket.close();
   }
 }

@@ -1,4 +1,4 @@
-import { createHash, createSecretKey, hkdfSync, type KeyObject } from "node:crypto";
+import { createSecretKey, hash, hkdfSync, type KeyObject } from "node:crypto";
 import { assert } from "../base/assert.ts";
 import type { HashKey } from "../session/fingerprint.ts";
 
@@ -30,9 +30,7 @@ export interface ClusterIdentity {
 export function clusterIdentity(name: string, secret?: Buffer): ClusterIdentity {
   const purpose = `sessioncast cluster ${name}`;
   const derived =
-    secret === undefined
-      ? createHash("sha256").update(purpose).digest()
-      : derive(secret, purpose, 18);
+    secret === undefined ? hash("sha256", purpose, "buffer") : derive(secret, purpose, 18);
   return {
     name,
     clusterTag: derived.readUInt16BE(0),

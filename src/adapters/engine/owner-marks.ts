@@ -1,6 +1,6 @@
 /** Keeps the saves of two users of one id apart; `core/commands/owner-marks.ts` says how. */
 
-import { createHash } from "node:crypto";
+import { hash } from "node:crypto";
 import { setTimeout } from "node:timers/promises";
 import { lru } from "../../base/lru.ts";
 import { guessedMarkText, ownerMarkPrefix } from "../../base/stored-names.ts";
@@ -15,8 +15,7 @@ export function ownerMarkOf(owner: string | null): string {
   if (owner === null) return ownerMarkPrefix;
   const known = marks.get(owner);
   if (known !== undefined) return known;
-  const mark =
-    ownerMarkPrefix + createHash("sha256").update(owner).digest("base64url").slice(0, 12);
+  const mark = ownerMarkPrefix + hash("sha256", owner, "base64url").slice(0, 12);
   marks.set(owner, mark);
   return mark;
 }

@@ -1,4 +1,4 @@
-import { createHash } from "node:crypto";
+import { hash } from "node:crypto";
 import { codeOf } from "../../base/error-code.ts";
 import { lru } from "../../base/lru.ts";
 import { notePrefix, returnedMarkName } from "../../base/stored-names.ts";
@@ -245,7 +245,7 @@ function linksIn({ attributes }: Session): string[] {
 }
 
 export function digestOf(text: string): string {
-  return createHash("sha256").update(text).digest("base64url");
+  return hash("sha256", text, "base64url");
 }
 
 /** A login must not fail because another has created the record, or hundreds have filled it. */

@@ -1,5 +1,5 @@
 /** Writes a .deb, which is an ar archive of two tar archives (deb(5)). So it needs no other program. */
-import { createHash } from "node:crypto";
+import { hash } from "node:crypto";
 import { readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { gzipSync } from "node:zlib";
@@ -41,7 +41,7 @@ export async function writeDeb(
     Priority: "optional",
     Description: [summary, ...descriptionOf(runtime)].join("\n "),
   };
-  const md5 = (content: Buffer) => createHash("md5").update(content).digest("hex");
+  const md5 = (content: Buffer) => hash("md5", content);
   const control = [
     textFile(
       "control",

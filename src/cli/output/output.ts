@@ -78,4 +78,8 @@ export class Progress {
   end(): void {
     if (this.#shownMs > 0) process.stderr.write("\r\u001b[K");
   }
+
+  [Symbol.dispose](): void {
+    this.end();
+  }
 }

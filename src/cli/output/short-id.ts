@@ -1,4 +1,4 @@
-import { createHash } from "node:crypto";
+import { hash } from "node:crypto";
 import { printable } from "../../base/shown-text.ts";
 
 const charactersMax = 4;
@@ -12,7 +12,7 @@ const digestCharacters = 6;
 export function shortId(id: string): string {
   const characters = [...id];
   const shown = Math.min(charactersMax, Math.floor(characters.length / 4));
-  const digest = createHash("sha256").update(id).digest("hex").slice(0, digestCharacters);
+  const digest = hash("sha256", id).slice(0, digestCharacters);
   return `${printable(characters.slice(0, shown).join(""))}…${digest}`;
 }
 

@@ -14,10 +14,12 @@ export function mayStartService(socket: string): boolean {
     const { status, stdout } = ask(manager, "list-sockets", "--full", "--no-legend");
     // Without D-Bus, systemd answers only root.
     if (status !== 0) return manager === "--system" && path.startsWith(`${systemDirectory}/`);
-    return [...stdout.matchAll(/^(\/.*?) +\S+\.socket +(\S+)/gm)].some(
-      ([, held = "", service = ""]) =>
-        existsSync(held) && realpathSync(held) === path && !isRunning(manager, service),
-    );
+    return stdout
+      .matchAll(/^(\/.*?) +\S+\.socket +(\S+)/gm)
+      .some(
+        ([, held = "", service = ""]) =>
+          existsSync(held) && realpathSync(held) === path && !isRunning(manager, service),
+      );
   });
 }
 

@@ -90,7 +90,7 @@ export class Backing implements BackingSeam, BacklogOwner {
     const all = { ...parts, requests, backlog, validity, audit, cache: this.#cache };
     this.#reads = new ReadThrough(all);
     const mayRelease = () =>
-      [...parts.peers.up()].every((peer) => this.#of(peer).notice?.released !== undefined);
+      parts.peers.up().every((peer) => this.#of(peer).notice?.released !== undefined);
     this.#writes = new WriteBehind({ ...all, fullness: () => this.fullness, mayRelease });
     this.scans = new Scans({ ...all, writes: this.#writes });
   }
@@ -438,12 +438,7 @@ export class Backing implements BackingSeam, BacklogOwner {
   }
 
   #of(peer: Peer): PeerBacklog {
-    let peerBacklog = this.#peerBacklogs.get(peer);
-    if (peerBacklog === undefined) {
-      peerBacklog = new PeerBacklog(peer, this);
-      this.#peerBacklogs.set(peer, peerBacklog);
-    }
-    return peerBacklog;
+    return this.#peerBacklogs.getOrInsertComputed(peer, () => new PeerBacklog(peer, this));
   }
 
   /** Under load, digests match only briefly. One match is enough: streams carry later writes. */

@@ -170,7 +170,7 @@ export class Sessions {
     }
   }
 
-  /** Runs commands for another cause than an app's ordinary request. The outermost call counts. */
+  /** Runs commands, and records their cause for `sessioncast why`. Of nested calls, the outermost counts. */
   because<T>(cause: Cause, { wallMs }: Now, run: () => T): T {
     if (this.#cause !== "app") return run();
     const before = this.#clock.time;

@@ -45,7 +45,7 @@ export class Reports {
     const reporters = new Map<BootId, Peer[]>();
     for (const [peer, report] of this.#heard) {
       for (const boot of peer.state === "up" ? new Set(report[trouble]) : []) {
-        if (!reporters.get(boot)?.push(peer)) reporters.set(boot, [peer]);
+        reporters.getOrInsert(boot, []).push(peer);
       }
     }
     return reporters;

@@ -116,7 +116,7 @@ export class LeaseHolder {
   /** `rivals` are the peers that may coordinate. */
   onClaim(from: BootId, { term }: Claim, rivals: readonly BootId[], nowMs: number): void {
     const isFree = from === this.#coordinator && !this.#isPromisedElsewhere(from, rivals, nowMs);
-    const isInUse = [...this.#held.values()].some(({ validUntilMs }) => nowMs < validUntilMs);
+    const isInUse = this.#held.values().some(({ validUntilMs }) => nowMs < validUntilMs);
     if (isFree && term > this.#term && !isInUse) {
       this.#term = term;
       for (const lease of this.#wanted.values()) lease.askDueMs = nowMs;

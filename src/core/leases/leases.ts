@@ -154,7 +154,7 @@ export class Leases {
     const { nodesMin, peers } = this.#parts;
     if (nowMs >= this.#quorumMs + limits.leaseMs / 2) return true;
     // Being left out is not enough, since a peer that hears nobody leaves out every node.
-    return nodesMin > 1 && [...peers.up()].some(hasWritesMissingHere);
+    return nodesMin > 1 && peers.up().some(hasWritesMissingHere);
   }
 
   /**
@@ -181,7 +181,7 @@ export class Leases {
     const isLost = (peer: Peer) =>
       !all.includes(peer) && peer.phase === "ready" && peer.lastHeardMs > sinceMs;
     const isOther = (peer: Peer) => !seemsSlow(peer, this.#nowMs);
-    return [...peers.all()].some((peer) => isLost(peer) && isOther(peer)) ? all : sound;
+    return peers.all().some((peer) => isLost(peer) && isOther(peer)) ? all : sound;
   }
 
   #isInSyncWithAll(): boolean {
@@ -240,7 +240,7 @@ export class Leases {
     const ackOfLease = { peers: "all", timeoutMs: limits.leaseMs } as const;
     barrier.wait(ackOfLease, nowMs, (count, isEverywhere, thenMs, isSent) => {
       const ack = { peers: nodesMin - 1, timeoutMs: limits.slowBarrierMsMax };
-      const mayGrow = count < ack.peers && [...peers.up()].some((peer) => seemsSlow(peer, thenMs));
+      const mayGrow = count < ack.peers && peers.up().some((peer) => seemsSlow(peer, thenMs));
       const again: Replicated = (holders, _, atMs) => done(holders, isEverywhere, atMs, isSent);
       if (!mayGrow || !barrier.wait(ack, thenMs, again, since))
         done(count, isEverywhere, thenMs, isSent);

@@ -239,7 +239,7 @@ export class Join {
       isJoining(peer) && peer.heartbeatMs <= this.#waitedMs && toldBy(peer).storage?.writtenMs;
     const mayHaveSources =
       nowMs < soonestMs ||
-      [...peers.up()].some(hasUntoldDisk) ||
+      peers.up().some(hasUntoldDisk) ||
       sources.length + unreachable.length + apart.length > 0;
     const reason = this.#verdict(donors, partial, mayHaveSources);
     const isEarly = nowMs < Math.max(this.#notBeforeMs, introducedMs);
@@ -371,11 +371,7 @@ export class Join {
   }
 
   #queueOf(peer: Peer): RangeQueue {
-    const known = this.#partialQueues.get(peer);
-    if (known !== undefined) return known;
-    const part = this.#missing.copy();
-    this.#partialQueues.set(peer, part);
-    return part;
+    return this.#partialQueues.getOrInsertComputed(peer, () => this.#missing.copy());
   }
 
   #verdict(

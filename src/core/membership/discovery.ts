@@ -232,7 +232,7 @@ export class Discovery {
   #wasNeverListed({ address, lastHeardMs }: Peer): boolean {
     if (!this.seeds.areConfigured || this.#nowMs < lastHeardMs + limits.nodeMissingMs) return false;
     if (this.seeds.unresolved.length > 0 || this.#isListed(address)) return false;
-    return [...this.#parts.peers.up()].every((peer) => this.#isListed(peer.address));
+    return this.#parts.peers.up().every((peer) => this.#isListed(peer.address));
   }
 
   /** DNS still lists this unreachable member, so the warning outlives the nodes that met it. */
@@ -249,7 +249,7 @@ export class Discovery {
     const { boot, address, isReachable } = member;
     if (boot === this.#parts.boot) return false;
     const replaces = (other: Peer) => other.address === address;
-    if (!isReachable && [...this.#parts.peers.up()].some(replaces)) return false;
+    if (!isReachable && this.#parts.peers.up().some(replaces)) return false;
     const peer = this.#parts.peers.get(boot);
     if (peer === undefined) return true;
     if (peer.state === "up" || peer.phase === "leaving" || peer.replaced) return false;

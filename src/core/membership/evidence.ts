@@ -100,7 +100,7 @@ export class Evidence {
   get isAlone(): boolean {
     const isSilent = ({ lastHeardMs }: Peer) =>
       this.#tickedMs >= lastHeardMs + protocolLimits.downAfterMs;
-    return this.#state !== "searching" && [...this.#peers.up()].every(isSilent);
+    return this.#state !== "searching" && this.#peers.up().every(isSilent);
   }
 
   /** Whether this node's next start would wait for anybody, unless it resumes serving alone. */

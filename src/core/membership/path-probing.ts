@@ -153,6 +153,6 @@ export class PathProbing {
 /** Whether the check would lower the size, although it has lost small probes too and has time left. */
 function mayBeChance({ path }: Peer, nowMs: number): boolean {
   const { answeredBytes, datagramBytes, probes, extraUntilMs } = path;
-  const isLossy = [...probes.values()].some((bytes) => bytes <= answeredBytes);
+  const isLossy = probes.values().some((bytes) => bytes <= answeredBytes);
   return isLossy && answeredBytes < datagramBytes && nowMs < extraUntilMs;
 }

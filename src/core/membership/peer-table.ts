@@ -94,9 +94,9 @@ export class PeerTable {
     return this.#peers.get(boot)?.wasUp ?? false;
   }
 
-  /** Whether another datagram was received under this counter; see `ReplayWindow.isOther`. */
-  isOther(boot: BootId, counter: number, tail: number): boolean {
-    return this.#peers.get(boot)?.replay.isOther(counter, tail) ?? false;
+  /** Whether another datagram was received under this counter; see `ReplayWindow.conflictsWithSeen`. */
+  conflictsWithSeen(boot: BootId, counter: number, tail: number): boolean {
+    return this.#peers.get(boot)?.replay.conflictsWithSeen(counter, tail) ?? false;
   }
 
   /** Notes that a cloned process sends under this boot id. Returns the original's address. */
@@ -218,7 +218,7 @@ export class PeerTable {
     return this.#peers.get(boot);
   }
 
-  all(): IterableIterator<Peer> {
+  all(): IteratorObject<Peer> {
     return this.#peers.values();
   }
 

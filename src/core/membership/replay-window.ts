@@ -42,7 +42,7 @@ export class ReplayWindow {
    * Whether another datagram was received under this counter. If this one is authentic, two
    * processes send under one boot id. False also if the counter is not remembered any more.
    */
-  isOther(counter: number, tail: number): boolean {
+  conflictsWithSeen(counter: number, tail: number): boolean {
     const at = counter % limits.tailsKept;
     return this.#tailCounters[at] === counter && this.#tails[at] !== tail;
   }

@@ -202,7 +202,7 @@ export class Fetcher {
     if (write !== undefined || this.#parts.store.needsFetch(id)) return false;
     if (!this.#isCovered(fetch)) return false;
     // The silence of a peer that holds the session must not log the user out.
-    if ([...fetch.holders.keys()].some((peer) => !without.has(peer))) return false;
+    if (fetch.holders.keys().some((peer) => !without.has(peer))) return false;
     const hasWitness = [...without].some(isReady);
     const owing = this.#owing(fetch);
     // A joining node cannot tell which peer holds more, or what lies behind a peer's stubs.
@@ -310,7 +310,7 @@ export class Fetcher {
       nowMs < peer.lastHeardMs + protocolLimits.heartbeatMs &&
       !fetch.without.has(peer) &&
       this.#parts.successors.coversDisk(peer);
-    if (![...this.#parts.peers.up()].some(mayAnswer)) return false;
+    if (!this.#parts.peers.up().some(mayAnswer)) return false;
     fetch.giveUpMs = Math.min(nowMs + protocolLimits.fetchMsMax, latestMs);
     return true;
   }

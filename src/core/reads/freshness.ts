@@ -77,7 +77,7 @@ export class Freshness {
     // A node may acknowledge writes while it joins, before it has met this one.
     const isMissed = (peer: Peer) =>
       peer !== asker && isRecent(peer.upSinceMs) && hasMissedWritesOf(peer);
-    const hasMissed = [...this.#parts.peers.up()].some(isMissed);
+    const hasMissed = this.#parts.peers.up().some(isMissed);
     return hasMissed || isRecent(this.#behindMs) || isRecent(this.#mergingMs);
   }
 

@@ -188,7 +188,7 @@ export class OwnerSearch {
       // The timeout of a read, too, begins only when this node has met the members.
       search.giveUpMs = nowMs + protocolLimits.fetchMsMax;
       search.dueMs = nowMs + limits.fetchRetryMs;
-    } else if (owner !== undefined && !store.isCache && [...peers.up()].some(this.#isSource)) {
+    } else if (owner !== undefined && !store.isCache && peers.up().some(this.#isSource)) {
       this.#ask(search, owner, nowMs);
     } else this.#retry(search, nowMs);
   }
@@ -320,7 +320,7 @@ export class OwnerSearch {
     const { store, peers, phase, freshness, nowMs } = this.#parts;
     const question = decodeOwnerQuestion(bytes);
     if (question === undefined) return new Uint8Array(0);
-    const lacksRecords = [...peers.up()].some((peer) => peer !== asker && holdsMore(peer));
+    const lacksRecords = peers.up().some((peer) => peer !== asker && holdsMore(peer));
     return encodeOwnerPage({
       ids: this.#idsOf(question.owner, question.after),
       isCurrent: phase() === "ready" && !freshness.isCatchingUp(asker, nowMs()),

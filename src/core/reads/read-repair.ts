@@ -104,8 +104,7 @@ export class ReadRepair {
     const quietSinceMs = Math.max(beganMs, inquiryOf(peer).askedMs);
     if (nowMs >= quietSinceMs + questionPauseMs(nowMs - beganMs))
       this.#parts.receipts.question(peer, nowMs);
-    const pull = pulls.get(peer) ?? new RecordPull(this.#parts, peer, nowMs);
-    pulls.set(peer, pull);
+    const pull = pulls.getOrInsertComputed(peer, () => new RecordPull(this.#parts, peer, nowMs));
     if (nowMs >= pull.dueMs) pull.ask(reads, nowMs, () => answeredBy.add(peer));
   }
 }

@@ -45,11 +45,10 @@ export class BaseMisses {
 
   add(peer: Peer, sequence: number, { id, stamp }: BaseMiss, nowMs: number): void {
     this.#parts.counters.stream.baseMisses += 1;
-    const queue = this.#queues.get(peer) ?? {
+    const queue = this.#queues.getOrInsertComputed(peer, () => ({
       misses: [],
       pull: new RecordPull(this.#parts, peer, nowMs),
-    };
-    this.#queues.set(peer, queue);
+    }));
     if (queue.misses.length >= streamLimits.baseMissesMax) {
       this.#giveUp(peer, sequence);
       return;

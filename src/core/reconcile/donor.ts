@@ -16,7 +16,7 @@ import { limits } from "./limits.ts";
 import { OutgoingTransfer } from "./outgoing-transfer.ts";
 
 interface Parts extends Uses<"outbox" | "counters"> {
-  readonly peers: { up(): Iterable<Peer> };
+  readonly peers: { up(): IteratorObject<Peer> };
   readonly store: Store;
   readonly codec: DeltaCodec;
   /** Whether most peers report this node as slow. */
@@ -82,7 +82,7 @@ export class Donor {
     // Without its create or destroy, a record shows only that the session existed, like a stub.
     if (record === undefined || !hasLife(record)) {
       // A joining node takes "absent" as final.
-      const mayExist = peer.phase === "joining" && [...this.#parts.peers.up()].some(holdsMore);
+      const mayExist = peer.phase === "joining" && this.#parts.peers.up().some(holdsMore);
       const tag = mayExist || this.#parts.store.needsFetch(fetch.id) ? Tag.evicted : Tag.absent;
       this.#parts.outbox.unicast(peer.address, [{ tag, nonce }]);
       return;
@@ -104,7 +104,7 @@ export class Donor {
 
   /** One bulk transfer fills a narrow link. Ready peers can get its records from each other. */
   #isLinkTaken({ phase }: Peer, own?: OutgoingTransfer): boolean {
-    const isTaken = [...this.#transfers.values()].some((one) => one !== own && one.isNarrow);
+    const isTaken = this.#transfers.values().some((one) => one !== own && one.isNarrow);
     return isTaken && phase === "ready" && this.#parts.isSlow();
   }
 

@@ -74,7 +74,7 @@ export class Partitions {
     const isPartitioned = (peer: Peer) =>
       discovery.isMember(peer) &&
       (peer.suspicion.suspected || partitionOf(peer).current?.isOpen === true);
-    return [...peers.up()].some(isPartitioned) || discovery.missed().length > 0;
+    return peers.up().some(isPartitioned) || discovery.missed().length > 0;
   }
 
   /**

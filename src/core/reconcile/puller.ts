@@ -72,7 +72,7 @@ export class Puller {
   /** Whether the join can begin a transfer from this peer. */
   isFree(peer: Peer): boolean {
     if (this.#joins.size >= limits.transferIncomingMax) return false;
-    return ![...this.#joins].some((transfer) => transfer.peer === peer);
+    return !this.#joins.values().some((transfer) => transfer.peer === peer);
   }
 
   /** Begins a transfer of the join at once; see `isFree`. */

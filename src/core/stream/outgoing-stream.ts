@@ -164,8 +164,7 @@ export class OutgoingStream {
   }
 
   #groupOf(record: StoredRecord): Set<StoredRecord> {
-    const group = this.#groups.get(record) ?? new Set([record]);
-    this.#groups.set(record, group);
+    const group = this.#groups.getOrInsertComputed(record, () => new Set([record]));
     return group;
   }
 

@@ -134,7 +134,7 @@ function strangerWarnings({ strangers }: BackingLink, nowMs: number): Warning[] 
 
 function hasUnbackedPeers({ peers }: Replica, nowMs: number): boolean {
   const sinceMs = nowMs - limits.backingLagWarnMs;
-  return [...peers.up()].some(({ isBacked, upSinceMs }) => !isBacked && upSinceMs < sinceMs);
+  return peers.up().some(({ isBacked, upSinceMs }) => !isBacked && upSinceMs < sinceMs);
 }
 
 /** Detects a counter that has grown recently, by any amount. */

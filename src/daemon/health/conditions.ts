@@ -89,7 +89,7 @@ export function watchConditions(
 
 /** Whether any known peer is up, or was up and may come back. */
 function hasPeers({ replica }: Driver): boolean {
-  return [...replica.peers.all()].some(({ wasUp }) => wasUp);
+  return replica.peers.all().some(({ wasUp }) => wasUp);
 }
 
 function joinWarnings({ replica: { join } }: Driver): Warning[] {

@@ -88,7 +88,7 @@ function unreadWarnings(path: string, reports: readonly FileReport[]): Warning[]
   const files = new Map<string, string[]>();
   for (const report of reports) {
     const reason = unreadReason(report);
-    if (reason !== undefined) files.set(reason, [...(files.get(reason) ?? []), report.name]);
+    if (reason !== undefined) files.getOrInsert(reason, []).push(report.name);
   }
   return [...files].map(([reason, names]) => {
     const [first] = names;

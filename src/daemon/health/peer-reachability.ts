@@ -51,7 +51,7 @@ export function pathWarnings(peers: Iterable<Peer>): Warning[] {
   const names = new Map<PathFault, string[]>();
   for (const { reachability, state, name } of peers) {
     if (reachability.fault === undefined || state !== "up") continue;
-    names.set(reachability.fault, [...(names.get(reachability.fault) ?? []), name]);
+    names.getOrInsert(reachability.fault, []).push(name);
   }
   return [...names].map(([fault, about]) => ({
     code: "multicast_lost",

@@ -66,7 +66,7 @@ export class EvictionHarm {
 
 /** Whether a peer has evicted nothing, and so still holds what this node has evicted. */
 function hasRoomyPeer({ peers }: Node): boolean {
-  return [...peers.up()].some(({ phase, stubs }) => phase !== "joining" && stubs === 0);
+  return peers.up().some(({ phase, stubs }) => phase !== "joining" && stubs === 0);
 }
 
 /** Returns "" unless large sessions take much of the store. */

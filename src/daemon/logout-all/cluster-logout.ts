@@ -137,7 +137,7 @@ class ClusterLogout {
   }
 
   #isAnyLate(): boolean {
-    return [...this.#states.values()].some((state) => state !== "outdated" && state.isLate);
+    return this.#states.values().some((state) => state !== "outdated" && state.isLate);
   }
 
   #stampTime(): number {
@@ -186,7 +186,7 @@ class ClusterLogout {
   }
 
   #hasEvicted(): boolean {
-    return [...this.#states.values()].every((state) => state !== "outdated" && state.hasEvicted);
+    return this.#states.values().every((state) => state !== "outdated" && state.hasEvicted);
   }
 
   /** The nodes that have lately been stopped, and are not back at their address. The peer table soon forgets them. */
@@ -205,7 +205,7 @@ class ClusterLogout {
 
   #isUp(boot: BootId): boolean {
     const { replica } = this.#parts.driver;
-    return boot === replica.boot || [...replica.peers.up()].some((peer) => peer.boot === boot);
+    return boot === replica.boot || replica.peers.up().some((peer) => peer.boot === boot);
   }
 
   #findMissed(): Missed {

@@ -200,7 +200,7 @@ export class LocalLogout {
     await previous;
     // The barrier does not wait for a peer that is left out, which needs a pause to catch up.
     const isSlow =
-      [...peers.up()].some(isLeftOut) || performance.now() > beganMs + limits.logoutAllBatchMs;
+      peers.up().some(isLeftOut) || performance.now() > beganMs + limits.logoutAllBatchMs;
     const size = isSlow ? this.#batchSize >> 1 : this.#batchSize + limits.logoutAllBatchMin;
     this.#batchSize = Math.max(limits.logoutAllBatchMin, Math.min(size, limits.logoutAllBatchMax));
     if (isSlow) await delay(limits.logoutAllPauseMs, undefined, { ref: false });

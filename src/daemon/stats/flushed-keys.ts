@@ -28,7 +28,7 @@ export class FlushedKeys {
     const mayBeFreed = record.expiry.stamp.time > record.life.stamp.time;
     const leadMs = mayBeFreed ? limits.flushLeadMsMax : 0;
     if (endMs > 0 && endMs <= stampWallMs(time) - leadMs) return undefined;
-    return [...this.#stamps.values()].find((stamp) => stamp.time === time);
+    return this.#stamps.values().find((stamp) => stamp.time === time);
   }
 
   countSession(stamp: Stamp): void {

@@ -70,7 +70,7 @@ export class Writers {
   /** Asks the writers of at most `endingsToldMax` stamps for their causes. */
   async causesOf(stamps: readonly Stamp[]): Promise<Cause[]> {
     const isWriter = ({ tag }: Peer) => stamps.some((stamp) => stamp.tag === tag);
-    const answers = [...this.#driver.replica.peers.up()].some(isWriter)
+    const answers = this.#driver.replica.peers.up().some(isWriter)
       ? [...(await askPeers(this.#driver, Topic.causes, stamps, isWriter))]
       : [];
     return stamps.map((stamp, at) => {

@@ -13,9 +13,7 @@ export class OldContentJudge {
   /** Call this even while the engine is down: nodes without a store may be gone when it returns. */
   watch({ peers }: Replica, nowMs: number): void {
     const sinceMs = nowMs - limits.unbackedMs;
-    this.#hasRunWithout ||= [...peers.up()].some(
-      (peer) => isUnbacked(peer) && peer.upSinceMs < sinceMs,
-    );
+    this.#hasRunWithout ||= peers.up().some((peer) => isUnbacked(peer) && peer.upSinceMs < sinceMs);
   }
 
   /** Returns `unsure` while it is unclear whether some peers have a backing store. */
@@ -27,7 +25,7 @@ export class OldContentJudge {
     if (isRolledBack) return "void";
     if (backing?.isInUse(storeId)) return "use";
     if (this.#hasRunWithout) return "void";
-    if ([...peers.up()].some(isUnbacked)) return "unsure";
+    if (peers.up().some(isUnbacked)) return "unsure";
     if (phase === "joining") return "joining";
     const isDiskNewer = restoration.untilMs - (wallMs - idleMs) > ownRetentionMs;
     return Number.isFinite(idleMs) && isDiskNewer ? "void" : "use";

@@ -125,7 +125,7 @@ export class MsgpackReader {
   }
 
   /** Reads a text as a value: the bytes of its UTF-8, one character each. */
-  textValue(): Value {
+  textAsBytes(): Value {
     const bytes = this.#takeText();
     const [start, end] = [this.#position - bytes, this.#position];
     if (bytes > 0) this.#decode(start, end);

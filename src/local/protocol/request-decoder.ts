@@ -277,7 +277,7 @@ function decodeList(
   const cursor = reader.text();
   const cursorFits = reader.textBytes <= limits.localCursorBytesMax;
   if (!prefixFits || !limitFits || !cursorFits) return bad(requestId, "listInvalid", reader);
-  const owner = hasOwner ? reader.textValue() : undefined;
+  const owner = hasOwner ? reader.textAsBytes() : undefined;
   if (hasOwner && !isOwner(reader)) return bad(requestId, "ownerInvalid", reader);
   const query = {
     prefix,
@@ -301,7 +301,7 @@ function decodeDestroyAll(
   requestId: number,
   hasOptions: boolean,
 ): Request | BadRequest {
-  const owner = reader.textValue();
+  const owner = reader.textAsBytes();
   if (!isOwner(reader)) return bad(requestId, "ownerInvalid", reader);
   const except = reader.nil() ? undefined : reader.text();
   if (except !== undefined && !isName(reader)) return bad(requestId, "idInvalid", reader);
@@ -322,7 +322,7 @@ function decodeWhy(reader: MsgpackReader, requestId: number): Request | BadReque
 }
 
 function decodeWhyOwner(reader: MsgpackReader, requestId: number): Request | BadRequest {
-  const owner = reader.textValue();
+  const owner = reader.textAsBytes();
   return isOwner(reader)
     ? { requestId, verb: Verb.whyOwner, owner }
     : bad(requestId, "ownerInvalid", reader);

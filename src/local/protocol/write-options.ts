@@ -96,7 +96,7 @@ function decodeOptions(reader: MsgpackReader): WriteOptions | RefusalReason {
 function decodeOption(reader: MsgpackReader, option: number): WriteOptions | RefusalReason {
   if (option === Option.owner) {
     if (reader.nil()) return { owner: null };
-    const owner = reader.textValue();
+    const owner = reader.textAsBytes();
     return isOwner(reader) ? { owner } : "ownerInvalid";
   }
   if (option === Option.update) {

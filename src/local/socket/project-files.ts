@@ -1,5 +1,5 @@
 /** The files that `--persist` keeps for a project, which is the directory in which it was given. */
-import { createHash } from "node:crypto";
+import { hash } from "node:crypto";
 import { existsSync, readdirSync, readFileSync } from "node:fs";
 import { homedir } from "node:os";
 import { dirname, isAbsolute, join } from "node:path";
@@ -30,7 +30,7 @@ export function runningDirectory(): string {
  * even if theirs is restarting.
  */
 export function projectFiles(project: string): ProjectFiles {
-  const name = createHash("sha256").update(project).digest("hex").slice(0, 12);
+  const name = hash("sha256", project).slice(0, 12);
   const directory = join(stateDirectory(), name);
   return {
     directory,

@@ -43,7 +43,7 @@ export async function takeSocketPath(
   // `listen` creates the file synchronously.
   makeWithMode(access.mode, () => server.listen(temporaryName, limits.localAcceptQueueMax));
   await once(server, "listening").catch((cause) => {
-    throw unusableFile(path, cause, access);
+    throw unusableFileError(path, cause, access);
   });
   try {
     requireMode(path, lstatSync(temporaryName), access);
@@ -51,7 +51,7 @@ export async function takeSocketPath(
   } catch (cause) {
     server.close();
     if (cause instanceof OperatorError) throw cause;
-    if (codeOf(cause) !== "EEXIST") throw unusableFile(path, cause, access);
+    if (codeOf(cause) !== "EEXIST") throw unusableFileError(path, cause, access);
     throw busy(path, "a process that started at the same moment", access, cause);
   }
   const own = lstatSync(path);
@@ -111,7 +111,7 @@ async function clearPath(path: string, access: SocketAccess): Promise<void> {
   try {
     removeIfPresent(path);
   } catch (cause) {
-    throw unusableFile(path, cause, access);
+    throw unusableFileError(path, cause, access);
   }
 }
 
@@ -126,7 +126,7 @@ export async function findStale(path: string, access: SocketAccess): Promise<Sta
     case "live":
       throw busy(path, use.owner, access);
     case "unknown":
-      throw unusableFile(path, use.cause, access);
+      throw unusableFileError(path, use.cause, access);
     case "gone":
       return undefined;
     case "stale":
@@ -140,7 +140,7 @@ function statIfPresent(path: string, access: SocketAccess): Stats | undefined {
   try {
     return lstatSync(path, { throwIfNoEntry: false });
   } catch (cause) {
-    throw unusableFile(path, cause, access);
+    throw unusableFileError(path, cause, access);
   }
 }
 
@@ -165,7 +165,7 @@ function busy(path: string, owner: string, { key }: SocketAccess, cause?: unknow
   );
 }
 
-function unusableFile(path: string, cause: unknown, access: SocketAccess): OperatorError {
+function unusableFileError(path: string, cause: unknown, access: SocketAccess): OperatorError {
   return unusable(`${basename(path)} in ${dirname(path)}`, cause, access);
 }
 

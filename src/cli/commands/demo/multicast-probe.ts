@@ -5,7 +5,7 @@ import { setImmediate as nextTurn, setTimeout as pause } from "node:timers/promi
 /** Whether multicast works on loopback. macOS refuses it without the permission "Local Network". */
 export async function canMulticast(): Promise<boolean> {
   const group = "239.255.83.67";
-  const socket = createSocket("udp4");
+  await using socket = createSocket("udp4");
   try {
     await once(socket.bind(0, group), "listening");
     socket.addMembership(group, "127.0.0.1");
@@ -16,7 +16,5 @@ export async function canMulticast(): Promise<boolean> {
     return await Promise.race([once(socket, "message").then(() => true), late]);
   } catch {
     return false;
-  } finally {
-    socket.close();
   }
 }

@@ -38,13 +38,9 @@ export const exportCommand: Command<typeof options, { file?: string }> = {
       );
     }
     const { StateStream: Stream } = await import("../../../client/state-stream.ts");
-    const stream = new Stream(socket);
-    try {
-      if (file === undefined) await copy(stream, (bytes) => writeOut(bytes), "standard output");
-      else await writeFile(stream, file);
-    } finally {
-      stream.close();
-    }
+    using stream = new Stream(socket);
+    if (file === undefined) await copy(stream, (bytes) => writeOut(bytes), "standard output");
+    else await writeFile(stream, file);
   },
 };
 
@@ -53,19 +49,16 @@ async function copy(
   write: (bytes: Uint8Array) => Promise<unknown>,
   target: string,
 ): Promise<void> {
-  const progress = new Progress();
+  using progress = new Progress();
   let records = 0;
   let size = 0;
-  try {
-    for await (const piece of stream.take()) {
-      await write(piece.bytes);
-      records += piece.records;
-      size += piece.bytes.length;
-      progress.show(`${records} of ${piece.recordsInAll} sessions, ${formatSize(size)}`);
-    }
-  } finally {
-    progress.end();
+  for await (const piece of stream.take()) {
+    await write(piece.bytes);
+    records += piece.records;
+    size += piece.bytes.length;
+    progress.show(`${records} of ${piece.recordsInAll} sessions, ${formatSize(size)}`);
   }
+  progress.end();
   const what = count(records, "session");
   printError(`wrote ${what} to ${target} (${formatSize(size)}), destroyed ones included`);
 }

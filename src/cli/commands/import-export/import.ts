@@ -62,8 +62,8 @@ export const importCommand: Command<typeof options, { file: string }> = {
     const found = statOf(file);
     const isFolder = found.isDirectory();
     const size = found.isFile() ? found.size : undefined;
-    const stream = new StateStream(socket);
-    const progress = new Progress();
+    using stream = new StateStream(socket);
+    using progress = new Progress();
     let read = 0;
     const pieces = async function* (): AsyncGenerator<Uint8Array> {
       const source = isFolder
@@ -80,37 +80,32 @@ export const importCommand: Command<typeof options, { file: string }> = {
       const share = size === undefined ? "" : ` (${Math.floor((read / size) * 100)} %)`;
       progress.show(`${formatSize(read)}${share}, ${count(records, "session")}`);
     };
-    try {
-      const imported = await stream.give(pieces(), evenOld, tell);
-      const { withoutRoom, damagedBytes, isWhole, lacking = [] } = imported;
-      progress.end();
-      tellOutcomes(imported);
-      if (lacking.length > 0) {
-        process.exitCode = 1;
-        printError(
-          `sessioncast: some sessions may not have reached ${printable(lacking.join(", "))}. ` +
-            "Mend what sessioncast doctor reports, and import the file again",
-        );
-      }
-      if (withoutRoom > 0) {
-        process.exitCode = 1;
-        printError(
-          `sessioncast: the file does not fit: the sidecar had no room for ${count(withoutRoom, "session")}. ` +
-            "Raise sessions.bytesMax or sessions.countMax on every node, and import the file again",
-        );
-      }
-      // A journal from sessions.directory has no end marker.
-      if ((isWhole || (isFolder && read > 0) || file.endsWith(".journal")) && damagedBytes === 0)
-        return;
+    const imported = await stream.give(pieces(), evenOld, tell);
+    const { withoutRoom, damagedBytes, isWhole, lacking = [] } = imported;
+    progress.end();
+    tellOutcomes(imported);
+    if (lacking.length > 0) {
       process.exitCode = 1;
       printError(
-        `sessioncast: the file is incomplete (${damagedBytes} damaged bytes): sessions may be ` +
-          "missing. Import another copy as well, if there is one",
+        `sessioncast: some sessions may not have reached ${printable(lacking.join(", "))}. ` +
+          "Mend what sessioncast doctor reports, and import the file again",
       );
-    } finally {
-      progress.end();
-      stream.close();
     }
+    if (withoutRoom > 0) {
+      process.exitCode = 1;
+      printError(
+        `sessioncast: the file does not fit: the sidecar had no room for ${count(withoutRoom, "session")}. ` +
+          "Raise sessions.bytesMax or sessions.countMax on every node, and import the file again",
+      );
+    }
+    // A journal from sessions.directory has no end marker.
+    if ((isWhole || (isFolder && read > 0) || file.endsWith(".journal")) && damagedBytes === 0)
+      return;
+    process.exitCode = 1;
+    printError(
+      `sessioncast: the file is incomplete (${damagedBytes} damaged bytes): sessions may be ` +
+        "missing. Import another copy as well, if there is one",
+    );
   },
 };
 

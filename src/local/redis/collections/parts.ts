@@ -139,7 +139,7 @@ export class PartReader {
       page.byPart = new Map();
       for (const attribute of page.attributes) {
         const own = this.#partOf(tree, attribute.name);
-        page.byPart.set(own, [...(page.byPart.get(own) ?? []), attribute]);
+        page.byPart.getOrInsert(own, []).push(attribute);
       }
     }
     return page.byPart.get(part) ?? [];

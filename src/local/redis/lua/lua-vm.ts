@@ -8,7 +8,7 @@
 // code, since Lua's own hook does not see the time spent in a pattern or in string.rep. A script is
 // ended by an exception of the host, which pcall cannot catch. That leaves the memory in disorder,
 // but every script begins with a fresh copy of it anyway, so that none sees a trace of another.
-import { createHash } from "node:crypto";
+import { hash } from "node:crypto";
 import { readFileSync } from "node:fs";
 import { packageFile } from "../../../files/program-files.ts";
 import { limits } from "../limits.ts";
@@ -109,7 +109,7 @@ export function readModule(): Buffer | undefined {
   } catch {
     return undefined;
   }
-  if (createHash("sha256").update(module).digest("hex") !== moduleSha256) return undefined;
+  if (hash("sha256", module) !== moduleSha256) return undefined;
   // Lua 5.4 appends ".0" to a float that prints with these characters only. Now none does.
   module[module.indexOf("-0123456789\0")] = 0;
   return editModule(module, truncating);

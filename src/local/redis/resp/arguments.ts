@@ -8,8 +8,8 @@ const shortBytes = 64;
 const keptMax = 256;
 
 /**
- * The arguments of one command, including its name. They are read in place. The RESP length before
- * each argument is no longer needed, and `value` overwrites it.
+ * The arguments of one command, including its name. They are read in place. `value` overwrites the
+ * RESP length before an argument with a MessagePack header, so that one call reads both.
  */
 export class Arguments {
   #buffer: Native<Buffer> = Buffer.alloc(0) as Native<Buffer>;

@@ -1,4 +1,4 @@
-import { createHash, timingSafeEqual } from "node:crypto";
+import { hash, timingSafeEqual } from "node:crypto";
 import type { Connection } from "../../socket/connection.ts";
 import type { Connections } from "../../socket/connections.ts";
 import { limits } from "../limits.ts";
@@ -82,7 +82,7 @@ export class Logins {
 }
 
 function digestOf(password: Buffer): Buffer {
-  return createHash("sha256").update(password).digest();
+  return hash("sha256", password, "buffer");
 }
 
 /** A web page can make a browser send a request to the port, whose body would be commands. */

@@ -233,7 +233,10 @@ export class RedisProtocol implements Protocol, ClientState {
     return false;
   }
 
-  /** The last command has ended. A transaction keeps a copy of it until EXEC. */
+  /**
+   * Lets other clients transfer large sessions again. A large command in a transaction keeps its turn
+   * until EXEC, because that command is still in memory.
+   */
   #endLargeTurns(): void {
     const { large } = this.connection;
     if (this.hasLargeTurn) large.replyWritten();

@@ -59,7 +59,7 @@ export class LateSaves {
     let sinceLogoutMs: number | undefined;
     if (!isLate && logoutTime !== undefined && this.#isBeforeLogout(writer, key, logoutTime)) {
       isLate = content === undefined || !rules.isOtherUse(key, content);
-      // The dropped write may have been a new login. Its delay helps to warn the operator of that.
+      // A write long after the logout is probably a new login, of which `DroppedWrites` warns.
       if (!readSet.holdsOldSession(key)) sinceLogoutMs = keys.nowMs() - stampWallMs(logoutTime);
     }
     if (isLate) this.#dropped.note(rules.matchOf(key), key, sinceLogoutMs);

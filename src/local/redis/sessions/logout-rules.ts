@@ -36,7 +36,7 @@ const known = anyOf(
   libraries.flatMap((each) => [each.logins ?? formOf(each), each.namespace, each.indexes]),
 );
 const lockSuffixes = libraries.flatMap(({ lockSuffix }) => lockSuffix ?? []);
-const lock = new RegExp(`(?:${lockSuffixes.map(quoted).join("|")})$`);
+const lock = new RegExp(`(?:${lockSuffixes.map(RegExp.escape).join("|")})$`);
 const suffixesRetriedSoon = libraries.flatMap(({ lockSuffix, retriesLockSoon }) =>
   lockSuffix !== undefined && retriesLockSoon ? [lockSuffix] : [],
 );
@@ -65,7 +65,8 @@ const ruleOfGroup = ruled.flatMap(({ source, rule }) =>
 /** The source matches the prefix of the library's session keys, if a valid id follows it. */
 function formOf({ key }: SessionLibrary): { source: string; rule: LogoutRule } | undefined {
   if (key === undefined) return undefined;
-  const prefix = typeof key.prefix === "string" ? `^${quoted(key.prefix)}` : key.prefix.source;
+  const prefix =
+    typeof key.prefix === "string" ? `^${RegExp.escape(key.prefix)}` : key.prefix.source;
   return { source: `${prefix}(?=(?:${key.id})$)`, rule: key.rule };
 }
 
@@ -83,10 +84,6 @@ function anyOf(
 /** Some patterns take quadratic time, so long keys are not tried. */
 function mayBeOfLibrary(key: string): boolean {
   return key.length <= limits.redisLibraryKeyCharsMax;
-}
-
-function quoted(text: string): string {
-  return text.replace(/[^\w:]/g, "\\$&");
 }
 
 function defaultMatchOf(key: string): RuleMatch | undefined {

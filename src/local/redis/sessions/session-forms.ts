@@ -87,7 +87,7 @@ export class SessionForms {
     const all = [...this.#forms()].reverse().sort((a, b) => a.head.length - b.head.length);
     for (const form of all) {
       const { pattern } = form;
-      const covers = (glob: Glob) => [...form.keys.values()].every((key) => glob.matches(key));
+      const covers = (glob: Glob) => form.keys.values().every((key) => glob.matches(key));
       if (!isSessions(form) || form.seenMs < sinceMs || safe.some(covers)) continue;
       const doubt = doubtOf(form, sinceMs);
       found.push(doubt === undefined ? { pattern } : { pattern, doubt });

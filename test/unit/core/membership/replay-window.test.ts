@@ -89,9 +89,13 @@ test("a delayed datagram is detected as stale by its sender's clock", () => {
 test("different content under a used counter is distinguished from a replay", () => {
   const window = new ReplayWindow();
   window.take(dated(5, 0, 77), "multicast");
-  assert.equal(window.isOther(5, 77), false);
-  assert.equal(window.isOther(5, 78), true);
-  assert.equal(window.isOther(5 + limits.tailsKept, 78), false, "nothing came under that one");
+  assert.equal(window.conflictsWithSeen(5, 77), false);
+  assert.equal(window.conflictsWithSeen(5, 78), true);
+  assert.equal(
+    window.conflictsWithSeen(5 + limits.tailsKept, 78),
+    false,
+    "nothing came under that one",
+  );
   window.take(dated(5 + limits.tailsKept, 0, 79), "multicast");
-  assert.equal(window.isOther(5, 78), false, "that is forgotten");
+  assert.equal(window.conflictsWithSeen(5, 78), false, "that is forgotten");
 });
