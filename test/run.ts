@@ -1,6 +1,6 @@
 /**
- * Runs compiled tests:
- * `node dist/test/run.js [folder...] [--quick | --rest] [--shard 1/2] [--grep pattern] [--verbose]`.
+ * Runs the tests:
+ * `node test/run.ts [folder...] [--quick | --rest] [--shard 1/2] [--grep pattern] [--verbose]`.
  * Without a folder it runs the quick tests, and `all` names every layer. `--quick` takes only those
  * of the folders, and `--rest` leaves them out. `--shard` takes a part of the files.
  *
@@ -56,6 +56,7 @@ async function eventsOf(script: string, names: RegExp | undefined): Promise<Test
   const ended = new AbortController();
   const stream = run({
     files: [script],
+    execArgv: ["--import", import.meta.resolve("./runner/compile-cache.ts")],
     signal: watchdog.signal,
     ...(names === undefined ? {} : { testNamePatterns: [names] }),
   });

@@ -7,9 +7,12 @@ import { readFileSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { type BuildOptions, build } from "esbuild";
 import { programRoot, programSources } from "../files/program-files.ts";
+import { digestFile, digestOfSource } from "./source-digest.ts";
 
 const folder = join(programRoot, "dist/programs");
 const start = join(folder, "cjs/start.cjs");
+
+const digest = digestOfSource(programRoot);
 
 const common: BuildOptions = {
   absWorkingDir: join(programRoot, "src"),
@@ -48,3 +51,4 @@ await Promise.all([
 const escaped = (character: string) =>
   `\\u${character.charCodeAt(0).toString(16).padStart(4, "0")}`;
 writeFileSync(start, readFileSync(start, "utf8").replace(/[\u0080-\uffff]/g, escaped));
+writeFileSync(join(programRoot, digestFile), digest);

@@ -10,8 +10,7 @@ import {
 import type { Setting, SettingValue } from "../../src/configuration/setting-kinds.ts";
 import { metrics, type Topic } from "../../src/monitor/metrics.ts";
 import { sampleNameOf } from "../../src/monitor/open-metrics.ts";
-
-const root = new URL("../../../", import.meta.url);
+import { inCheckout } from "../support/checkout.ts";
 
 const headingOfSection: Readonly<Record<Section, string>> = {
   node: "Node and cluster",
@@ -40,7 +39,7 @@ interface Row {
 }
 
 /** Returns each file with the text that it has now, and the text that it should have. */
-export function generatedFiles(): { url: URL; present: string; wanted: string }[] {
+export function generatedFiles(): { path: string; present: string; wanted: string }[] {
   const { configuration } = loadConfiguration({ environment: {}, flags: {} });
   const makers: Record<string, (present: string) => string> = {
     "config/sessioncast.json": () => `${JSON.stringify(configuration, undefined, 2)}\n`,
@@ -48,16 +47,16 @@ export function generatedFiles(): { url: URL; present: string; wanted: string }[
     "config/manual/reference/metrics.md": (page) => withTables(page, metricRows()),
     "config/kubernetes.yaml": withSidecar,
   };
-  return Object.entries(makers).map(([path, make]) => {
-    const url = new URL(path, root);
-    const present = readFileSync(url, "utf8");
-    return { url, present, wanted: make(present) };
+  return Object.entries(makers).map(([name, make]) => {
+    const path = inCheckout(name);
+    const present = readFileSync(path, "utf8");
+    return { path, present, wanted: make(present) };
   });
 }
 
 /** The manifest begins with the component's Services, and ends with its containers and volumes. */
 function withSidecar(manifest: string): string {
-  const read = (name: string) => readFileSync(new URL(`config/kubernetes/${name}`, root), "utf8");
+  const read = (name: string) => readFileSync(inCheckout(`config/kubernetes/${name}`), "utf8");
   const block = /^ +initContainers:.*/ms;
   return manifest
     .replace(/(?<=\n\n).*(?=---\n# This Service sends)/s, () => read("services.yaml"))

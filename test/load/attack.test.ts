@@ -4,11 +4,8 @@ import { Attack, type AttackMode } from "../support/processes/attack.ts";
 import { KeyFiles } from "../support/processes/key-files.ts";
 import { LoadWriter } from "../support/processes/load-writer.ts";
 import { type LabHost, NetworkLab, withoutLab } from "../support/processes/network-lab.ts";
-import {
-  eventually,
-  ProcessCluster,
-  type SidecarProcess,
-} from "../support/processes/sidecar-process.ts";
+import { ProcessCluster, type SidecarProcess } from "../support/processes/sidecar-process.ts";
+import { eventually } from "../support/until.ts";
 
 const skip = withoutLab();
 const sessions = 200;

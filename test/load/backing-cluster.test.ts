@@ -3,9 +3,10 @@ import { strict as assert } from "node:assert";
 import { test } from "node:test";
 import { setTimeout as pause } from "node:timers/promises";
 import { backedSite, patiently } from "../support/processes/backed-site.ts";
-import { eventually, type SidecarProcess } from "../support/processes/sidecar-process.ts";
+import type { SidecarProcess } from "../support/processes/sidecar-process.ts";
 import { RedisCluster } from "../support/redis/redis-cluster.ts";
 import { withoutRedis } from "../support/redis/redis-process.ts";
+import { eventually } from "../support/until.ts";
 
 /** Logs users in, updates them and logs them out, on changing nodes. An error may come, a wrong answer not. */
 class Users {

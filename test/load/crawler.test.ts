@@ -2,8 +2,9 @@
 import { strict as assert } from "node:assert";
 import { join } from "node:path";
 import { test } from "node:test";
-import { eventually, ProcessCluster } from "../support/processes/sidecar-process.ts";
+import { ProcessCluster } from "../support/processes/sidecar-process.ts";
 import { RedisClient } from "../support/redis/redis-client.ts";
+import { eventually } from "../support/until.ts";
 
 const room = 500;
 const namesOf = (kind: string, count: number) =>

@@ -7,7 +7,8 @@ import { connect } from "../../src/client/connect.ts";
 import { Verb } from "../../src/local/protocol/messages.ts";
 import { frameOf, helloFrame } from "../support/client/raw-client.ts";
 import { limits } from "../support/limits.ts";
-import { eventually, ProcessCluster } from "../support/processes/sidecar-process.ts";
+import { ProcessCluster } from "../support/processes/sidecar-process.ts";
+import { eventually } from "../support/until.ts";
 
 /** One sidecar, and an app whose requests must go on being served. */
 async function shared(t: TestContext) {

@@ -2,11 +2,8 @@ import { strict as assert } from "node:assert";
 import { test } from "node:test";
 import { LoadWriter } from "../support/processes/load-writer.ts";
 import { NetworkLab, withoutLab } from "../support/processes/network-lab.ts";
-import {
-  eventually,
-  ProcessCluster,
-  type SidecarProcess,
-} from "../support/processes/sidecar-process.ts";
+import { ProcessCluster, type SidecarProcess } from "../support/processes/sidecar-process.ts";
+import { eventually } from "../support/until.ts";
 
 /** Paths that pass no large packets and send no word of it, with real sidecars. */
 

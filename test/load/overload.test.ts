@@ -1,7 +1,8 @@
 import { strict as assert } from "node:assert";
 import { test } from "node:test";
 import { LoadWriter } from "../support/processes/load-writer.ts";
-import { eventually, ProcessCluster } from "../support/processes/sidecar-process.ts";
+import { ProcessCluster } from "../support/processes/sidecar-process.ts";
+import { eventually } from "../support/until.ts";
 
 const sessions = 1_000;
 /** A hundred writes a second with such a ballast; a writer does that also on a slow machine. */

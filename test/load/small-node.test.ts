@@ -1,10 +1,7 @@
 import { strict as assert } from "node:assert";
 import { test } from "node:test";
-import {
-  eventually,
-  ProcessCluster,
-  type SidecarProcess,
-} from "../support/processes/sidecar-process.ts";
+import { ProcessCluster, type SidecarProcess } from "../support/processes/sidecar-process.ts";
+import { eventually } from "../support/until.ts";
 
 const sessionCount = 2_000;
 const room = sessionCount / 10;

@@ -8,9 +8,10 @@ import { Worker } from "node:worker_threads";
 import { Verb } from "../../src/local/protocol/messages.ts";
 import { frameOf, helloFrame } from "../support/client/raw-client.ts";
 import { limits } from "../support/limits.ts";
-import { eventually, ProcessCluster } from "../support/processes/sidecar-process.ts";
+import { ProcessCluster } from "../support/processes/sidecar-process.ts";
+import { eventually } from "../support/until.ts";
 
-const workerPath = fileURLToPath(new URL("../support/client/worker-client.js", import.meta.url));
+const workerPath = fileURLToPath(new URL("../support/client/worker-client.ts", import.meta.url));
 const times = 50;
 /** For whoever does not read: as much as has room, and one frame more. */
 const unsentBytesMax = limits.localUnsentBytesMax + limits.localFrameBytesMax;

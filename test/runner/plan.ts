@@ -1,11 +1,10 @@
 /** Decides which test files run, in which order, and which of them share a process. */
 import { existsSync, readdirSync, readFileSync, writeFileSync } from "node:fs";
 import { dirname, join, sep } from "node:path";
-import { fileURLToPath, pathToFileURL } from "node:url";
+import { pathToFileURL } from "node:url";
 import { slowestFiles } from "./slowest-files.ts";
 
-const compiledFolder = fileURLToPath(new URL("../", import.meta.url));
-const sourceFolder = fileURLToPath(new URL("../../../test/", import.meta.url));
+const testFolder = join(import.meta.dirname, "..");
 
 const quickLayers = ["tidy", "unit", "conformance", "smoke"];
 export const allLayers = [...quickLayers, "property", "fuzz", "simulation", "cluster", "load"];
@@ -34,7 +33,7 @@ function isQuick(file: string): boolean {
 }
 
 function sourceOf(file: string): string {
-  return readFileSync(join(sourceFolder, `${file}.test.ts`), "utf8");
+  return readFileSync(join(testFolder, `${file}.test.ts`), "utf8");
 }
 
 function hasSlowTests(file: string): boolean {
@@ -55,14 +54,11 @@ export function namePatternOf({ files }: Job, share: Share, grep?: string): RegE
   return conditions.length === 0 ? undefined : new RegExp(`^${conditions.join("")}`);
 }
 
-/**
- * Lists the sources, because a compiled test may be left over from an earlier build.
- * The name of one test file may stand in place of a folder.
- */
+/** The name of one test file may stand in place of a folder. */
 export function testFilesIn(folder: string): string[] {
-  if (existsSync(join(sourceFolder, `${folder}.test.ts`))) return [folder];
-  if (!existsSync(join(sourceFolder, folder))) throw new Error(`there is no test/${folder}`);
-  return readdirSync(join(sourceFolder, folder), { recursive: true, encoding: "utf8" })
+  if (existsSync(join(testFolder, `${folder}.test.ts`))) return [folder];
+  if (!existsSync(join(testFolder, folder))) throw new Error(`there is no test/${folder}`);
+  return readdirSync(join(testFolder, folder), { recursive: true, encoding: "utf8" })
     .filter((name) => name.endsWith(".test.ts"))
     .map((name) => join(folder, name.slice(0, -".test.ts".length)).replaceAll(sep, "/"))
     .sort();
@@ -98,7 +94,7 @@ export function shardOf(jobs: readonly Job[], shard: string): Job[] {
 
 /** Returns the script that runs the job. For several files, it writes one into `scratch`. */
 export function scriptOf({ name, files }: Job, scratch: string): string {
-  const paths = files.map((file) => join(compiledFolder, `${file}.test.js`));
+  const paths = files.map((file) => join(testFolder, `${file}.test.ts`));
   if (paths.length === 1) return paths[0] as string;
   const script = join(scratch, `${name.replaceAll("/", "-")}tests.mjs`);
   const imports = paths.map((path) => `import ${JSON.stringify(pathToFileURL(path).href)};\n`);

@@ -20,11 +20,10 @@ import { availableParallelism, tmpdir } from "node:os";
 import { join } from "node:path";
 import { createInterface } from "node:readline";
 import { parseArgs } from "node:util";
+import { inCheckout, ownCheckout } from "../support/checkout.ts";
 import { type Finding, findingOfRun, findingOfTests } from "./mutants/finding.ts";
 import { type PlantedBug, plantedBugs } from "./mutants/planted-bugs.ts";
 import { plant } from "./mutants/planting.ts";
-
-const repository = join(import.meta.dirname, "../..");
 
 function print(line: string): void {
   process.stdout.write(`${line}\n`);
@@ -34,9 +33,9 @@ function print(line: string): void {
 function makeCopy(): string {
   const folder = mkdtempSync(join(tmpdir(), "sessioncast-canary-"));
   for (const part of ["src", "test", "package.json"]) {
-    cpSync(join(repository, part), join(folder, part), { recursive: true });
+    cpSync(inCheckout(part), join(folder, part), { recursive: true });
   }
-  symlinkSync(join(repository, "node_modules"), join(folder, "node_modules"));
+  symlinkSync(inCheckout("node_modules"), join(folder, "node_modules"));
   return folder;
 }
 
@@ -75,7 +74,7 @@ function simulate(folder: string, bug: PlantedBug, range: string[]): Promise<Fin
 /** A seed has caught a bug only if it passes without it. */
 async function confirmed(finding: Finding, bug: PlantedBug): Promise<Finding> {
   if (finding.seed === undefined) return finding;
-  const control = await simulate(repository, bug, ["--seed", `${finding.seed}`]);
+  const control = await simulate(ownCheckout, bug, ["--seed", `${finding.seed}`]);
   if (control.verdict === "SURVIVED") return finding;
   return { verdict: "CRASHED", text: `without the bug, too: ${control.text}` };
 }
@@ -96,10 +95,10 @@ async function isCaught(bug: PlantedBug, runs: string): Promise<boolean> {
 }
 
 function fits(bug: PlantedBug): boolean {
-  const path = join(repository, "src", bug.file);
+  const path = join(ownCheckout, "src", bug.file);
   const isFit = existsSync(path) && plant(readFileSync(path, "utf8"), bug) !== undefined;
   if (!isFit) print(`UNFIT     ${bug.name}: not exactly one place in ${bug.file}`);
-  const source = join(repository, "test", `${bug.test}.test.ts`);
+  const source = join(ownCheckout, "test", `${bug.test}.test.ts`);
   const hasTest = bug.test === undefined || existsSync(source);
   if (!hasTest) print(`UNFIT     ${bug.name}: there is no ${source}`);
   return isFit && hasTest;

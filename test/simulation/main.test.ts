@@ -4,7 +4,7 @@ import { test } from "node:test";
 import { fileURLToPath } from "node:url";
 import { drawOptions } from "./options.ts";
 
-const main = fileURLToPath(new URL("main.js", import.meta.url));
+const main = fileURLToPath(new URL("main.ts", import.meta.url));
 
 test("the options of a seed are shown before it runs, since it may hang", () => {
   const words = [main, "--seed", "1", "--nodes", "1", "--trace"];

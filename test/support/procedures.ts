@@ -1,6 +1,7 @@
 /** The procedures of the manual, as tests take them from their pages. */
 import { strict as assert } from "node:assert";
 import { readFileSync } from "node:fs";
+import { inCheckout } from "./checkout.ts";
 
 /** The text under a heading, up to the next heading of any level. */
 export interface Section {
@@ -13,7 +14,7 @@ export interface Section {
 
 /** `page` is a path from the root of the repository. */
 export function sectionsOf(page: string): Section[] {
-  const whole = readFileSync(new URL(`../../../${page}`, import.meta.url), "utf8");
+  const whole = readFileSync(inCheckout(`${page}`), "utf8");
   // A comment in a block of code looks like a heading.
   const parts = whole.matchAll(/^#+ (.*)\n((?:^ *```.*\n(?:.*\n)*? *```\n|^(?!#+ ).*\n)*)/gm);
   return Array.from(parts, ([, heading = "", text = ""]) => ({

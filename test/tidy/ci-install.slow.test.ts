@@ -5,7 +5,7 @@ import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { type TestContext, test } from "node:test";
-import { repositoryRoot } from "./tree.ts";
+import { inCheckout } from "../support/checkout.ts";
 
 /** Returns what a user other than root is told to install, if only these things are there. */
 function missingWith(t: TestContext, programs: string[], packages: string[], part = ""): string[] {
@@ -19,7 +19,7 @@ function missingWith(t: TestContext, programs: string[], packages: string[], par
     "dpkg-query",
     `for last; do :; done; case " ${packages.join(" ")} " in *" $last "*) echo installed; esac`,
   );
-  const script = join(repositoryRoot, ".ci/install");
+  const script = inCheckout(".ci/install");
   const { status, stdout } = spawnSync("/bin/bash", [script, part], {
     env: { PATH },
     encoding: "utf8",

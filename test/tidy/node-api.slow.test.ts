@@ -4,8 +4,9 @@ import { spawnSync } from "node:child_process";
 import { mkdirSync, mkdtempSync, readdirSync, rmSync, writeFileSync } from "node:fs";
 import { dirname, join } from "node:path";
 import { test } from "node:test";
+import { inBuild, inCheckout } from "../support/checkout.ts";
 import { parseManifest } from "./repository-rules.ts";
-import { readText, repositoryRoot } from "./tree.ts";
+import { readText } from "./tree.ts";
 
 const sections = readText("config/manual/reference/node-api.md").split(/^## /m);
 const captures = (text: string, pattern: RegExp) =>
@@ -89,14 +90,14 @@ function pageAsModule(): string {
 }
 
 test("the API reference has every export with its exact type", (t) => {
-  const directory = mkdtempSync(join(repositoryRoot, "dist/example-"));
+  const directory = mkdtempSync(inBuild("dist/example-"));
   t.after(() => rmSync(directory, { recursive: true }));
   const write = (path: string, text: string) => {
     mkdirSync(dirname(join(directory, path)), { recursive: true });
     writeFileSync(join(directory, path), text);
   };
   // The page has no `readonly`, getters or private fields, which would make two types differ.
-  const built = readdirSync(join(repositoryRoot, "dist/cjs"), { recursive: true }).map(String);
+  const built = readdirSync(inBuild("dist/cjs"), { recursive: true }).map(String);
   for (const path of built.filter((each) => each.endsWith(".d.ts"))) {
     const text = readText(`dist/cjs/${path}`).replace(/\breadonly |#private;/g, "");
     write(`cjs/${path}`, text.replace(/\bget (\w+)\(\)(?=.*\n(?! +set ))/g, "$1"));
@@ -105,7 +106,7 @@ test("the API reference has every export with its exact type", (t) => {
   write("page.ts", source);
   const compilerOptions = { strict: true, noEmit: true, skipLibCheck: true, types: ["node"] };
   write("tsconfig.json", JSON.stringify({ compilerOptions, files: ["page.ts"] }));
-  const tsc = join(repositoryRoot, "node_modules/typescript/bin/tsc");
+  const tsc = inCheckout("node_modules/typescript/bin/tsc");
   const { status, stdout } = spawnSync(process.execPath, [tsc], { cwd: directory });
   const lines = source.split("\n");
   const errors = String(stdout).replace(

@@ -1,10 +1,11 @@
 /** Each shell block of the manual is run by a test, or its section says that it is not. */
 import { strict as assert } from "node:assert";
 import { readdirSync } from "node:fs";
-import { join, sep } from "node:path";
+import { sep } from "node:path";
 import { test } from "node:test";
+import { inCheckout } from "../support/checkout.ts";
 import { type Section, sectionsOf } from "../support/procedures.ts";
-import { repositoryRoot, sourceFiles } from "./tree.ts";
+import { sourceFiles } from "./tree.ts";
 
 type Sections = readonly Pick<Section, "heading" | "text" | "shellBlocks">[];
 
@@ -36,7 +37,7 @@ function faultsOf(pages: ReadonlyMap<string, Sections>, tests: string): string[]
 }
 
 test("each shell block of the manual is run by a test, or marked", () => {
-  const manual = readdirSync(join(repositoryRoot, "config/manual"), {
+  const manual = readdirSync(inCheckout("config/manual"), {
     recursive: true,
     encoding: "utf8",
   })

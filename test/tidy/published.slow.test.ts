@@ -5,9 +5,12 @@ import { dirname, join } from "node:path";
 import { test } from "node:test";
 import { checkPackage, Package } from "@arethetypeswrong/core";
 import { publint } from "publint";
+import { inCheckout, requireBuild } from "../support/checkout.ts";
 import { linksLead } from "./link-rules.ts";
 import { packageIsComplete, parseManifest } from "./repository-rules.ts";
-import { packedFiles, readText, repositoryRoot } from "./tree.ts";
+import { packedFiles, readText } from "./tree.ts";
+
+requireBuild();
 
 const packed = packedFiles();
 const options = "reason" in packed ? { skip: packed.reason } : {};
@@ -22,7 +25,7 @@ test("the published package has what it needs, the whole manual, and no tests", 
 });
 
 test("the package is small, and has each file that its modules name", options, () => {
-  const bytes = files.reduce((sum, path) => sum + statSync(join(repositoryRoot, path)).size, 0);
+  const bytes = files.reduce((sum, path) => sum + statSync(inCheckout(path)).size, 0);
   ok(files.length <= 1_200 && bytes <= 9e6, `${files.length} files, ${bytes} bytes`);
   const targets = Object.values(parseManifest(readText("package.json")).exports);
   const reached = new Set(
@@ -47,7 +50,7 @@ test("the types resolve under every TypeScript module setting", options, async (
 test("package.json describes the package's files correctly", options, async () => {
   const contents = files.map((name) => ({
     name: `package/${name}`,
-    data: readFileSync(join(repositoryRoot, name)),
+    data: readFileSync(inCheckout(name)),
   }));
   const { messages } = await publint({
     pkgDir: "package",

@@ -6,9 +6,9 @@ import { type CommandWords, nameOfCommand } from "../../src/cli/arguments/comman
 import { createParser } from "../../src/cli/main.ts";
 import { severityOf, warningCodes } from "../../src/daemon/health/warning-codes.ts";
 import { generatedFiles } from "../generate/generated-files.ts";
+import { inCheckout } from "../support/checkout.ts";
 
-const root = new URL("../../../", import.meta.url);
-const read = (path: string) => readFileSync(new URL(path, root), "utf8");
+const read = (path: string) => readFileSync(inCheckout(path), "utf8");
 const reference = (name: string) => read(`config/manual/reference/${name}.md`);
 
 /** Returns the text between this heading and the next one. */
@@ -77,7 +77,7 @@ test("the warning reference has every warning with its severity, and no others",
 });
 
 test("the warning reference has every error code, and no others", () => {
-  const paths = readdirSync(new URL("src", root), { recursive: true, encoding: "utf8" });
+  const paths = readdirSync(inCheckout("src"), { recursive: true, encoding: "utf8" });
   const codes = paths
     .filter((path) => path.endsWith(".ts"))
     .flatMap((path) => captures(read(`src/${path}`), /["(](E_[A-Z_]+)[")]/g));
@@ -86,8 +86,8 @@ test("the warning reference has every error code, and no others", () => {
 });
 
 test("the default configuration and the tables of settings and metrics are current", () => {
-  for (const { url, present, wanted } of generatedFiles()) {
+  for (const { path, present, wanted } of generatedFiles()) {
     const remedy = "edit the declarations in src/, not the file, and run npm run generate";
-    assert(present === wanted, `${url.pathname} differs from its declarations: ${remedy}`);
+    assert(present === wanted, `${path} differs from its declarations: ${remedy}`);
   }
 });

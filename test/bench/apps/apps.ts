@@ -13,7 +13,7 @@ import { RedisProcess } from "../../support/redis/redis-process.ts";
 import { RedisSite } from "../../support/redis/redis-site.ts";
 import type { Visits } from "./apps-visits.ts";
 
-const program = fileURLToPath(new URL("./apps-visits.js", import.meta.url));
+const program = fileURLToPath(new URL("./apps-visits.ts", import.meta.url));
 const port = 6_379;
 
 /** The apps and their sidecar are on one host. A second sidecar and Redis are on another. */

@@ -2,7 +2,7 @@
  * The least that Node has to do for a page. Each byte on the Unix socket is a request: a read gets a
  * byte back, and a save gets it when all peers have confirmed one sealed multicast.
  *
- *     node everyday-bare.js PEERS PORT SOCKET
+ *     node everyday-bare.ts PEERS PORT SOCKET
  */
 import { createCipheriv, createDecipheriv, randomInt } from "node:crypto";
 import { createSocket, type SocketOptions } from "node:dgram";

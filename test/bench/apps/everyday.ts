@@ -50,7 +50,7 @@ type Closers = (() => unknown)[];
 const pagesPerSecond = 250;
 const port = 6_379;
 const idle: { title: string; page: Page } = { title: "idle", page: async () => {} };
-const pathOf = (name: string) => fileURLToPath(new URL(`./${name}.js`, import.meta.url));
+const pathOf = (name: string) => fileURLToPath(new URL(`./${name}.ts`, import.meta.url));
 
 /** The CPU of these processes for one page, when pages arrive one by one. Idle work counts, too. */
 async function costOf(pids: readonly number[], count: number, page: (at: number) => unknown) {

@@ -6,9 +6,9 @@ import { strict as assert } from "node:assert";
 import { execFileSync } from "node:child_process";
 import { cpSync, mkdtempSync, readFileSync, rmSync, symlinkSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
-import { join, resolve } from "node:path";
+import { join } from "node:path";
+import { inBuild, ownCheckout } from "../../support/checkout.ts";
 import { withoutLab } from "../../support/processes/network-lab.ts";
-import { binPath } from "../../support/processes/sidecar-process.ts";
 import { chosen, markdownTable, withSpread } from "../measure.ts";
 import type { Logins } from "./pages-app.ts";
 import { type Run, Site } from "./pages-sites.ts";
@@ -41,8 +41,6 @@ const optimisations: Readonly<Record<string, Optimisation>> = {
   },
 };
 
-const own = resolve(binPath, "../..");
-
 const costs: Readonly<Record<string, (run: Run) => number>> = {
   time: (run) => run.elapsedMs / run.pages,
   CPU: (run) => (run.serverMicros + run.appMicros) / run.pages,
@@ -51,8 +49,8 @@ const costs: Readonly<Record<string, (run: Run) => number>> = {
 
 function buildWithout({ edits }: Optimisation, copy: string): void {
   for (const name of ["bin", "src", "dist/src", "dist/cjs", "package.json", "tsconfig.json"])
-    cpSync(join(own, name), join(copy, name), { recursive: true });
-  symlinkSync(join(own, "node_modules"), join(copy, "node_modules"));
+    cpSync(inBuild(name), join(copy, name), { recursive: true });
+  symlinkSync(inBuild("node_modules"), join(copy, "node_modules"));
   for (const [file, text, replacement] of edits) {
     const parts = readFileSync(join(copy, file), "utf8").split(text);
     assert.equal(parts.length, 2, `"${text}" must occur once in ${file}`);
@@ -68,7 +66,7 @@ async function measure(each: Optimisation, options: OptimisationsOptions): Promi
   const visits = { savesEvery: each.savesEvery, inFlight: 64, durationMs: options.sliceMs };
   try {
     buildWithout(each, copy);
-    await on.withSidecars(own, true);
+    await on.withSidecars(ownCheckout, true);
     await off.withSidecars(copy, true);
     for (const side of [on, off]) {
       await side.logIn(each);

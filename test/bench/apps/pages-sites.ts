@@ -3,9 +3,10 @@ import { join } from "node:path";
 import { fileURLToPath } from "node:url";
 import { type LabHost, NetworkLab } from "../../support/processes/network-lab.ts";
 import { NodeProcess } from "../../support/processes/node-process.ts";
-import { eventually, ProcessCluster } from "../../support/processes/sidecar-process.ts";
+import { ProcessCluster } from "../../support/processes/sidecar-process.ts";
 import { RedisClient } from "../../support/redis/redis-client.ts";
 import { RedisProcess } from "../../support/redis/redis-process.ts";
+import { eventually } from "../../support/until.ts";
 import { cpuMicrosOf } from "../measure.ts";
 import type { AppSettings, Logins, Served, Visits } from "./pages-app.ts";
 
@@ -17,7 +18,7 @@ export interface Run extends Served {
   readonly networkBytes: number;
 }
 
-const appPath = fileURLToPath(new URL("./pages-app.js", import.meta.url));
+const appPath = fileURLToPath(new URL("./pages-app.ts", import.meta.url));
 
 /** An app and two servers that have its sessions, on a network of their own. */
 export class Site {

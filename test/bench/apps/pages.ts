@@ -1,6 +1,6 @@
 import { resolve } from "node:path";
+import { ownCheckout } from "../../support/checkout.ts";
 import { withoutLab } from "../../support/processes/network-lab.ts";
-import { binPath } from "../../support/processes/sidecar-process.ts";
 import { withoutRedis } from "../../support/redis/redis-process.ts";
 import { median, round, withSpread } from "../measure.ts";
 import { libraries } from "./pages-libraries.ts";
@@ -78,9 +78,8 @@ export async function benchPages(
   };
   try {
     await add("Redis").withRedis();
-    const own = resolve(binPath, "../..");
-    await add("sessioncast").withSidecars(own);
-    if (options.disks) await add("with disks").withSidecars(own, true);
+    await add("sessioncast").withSidecars(ownCheckout);
+    if (options.disks) await add("with disks").withSidecars(ownCheckout, true);
     if (options.checkout !== undefined)
       await add("checkout").withSidecars(resolve(options.checkout));
     const results: PagesResult[] = [];

@@ -51,7 +51,7 @@ export interface Row {
   readonly runs: Outcome[];
 }
 
-const usersProgram = fileURLToPath(new URL("./users.js", import.meta.url));
+const usersProgram = fileURLToPath(new URL("./users.ts", import.meta.url));
 
 /** Starts the servers and the users of one run, and returns the function that measures it. */
 async function prepare(row: Row, options: FailoverOptions, closers: Site["closers"]) {

@@ -3,9 +3,9 @@ import { fileURLToPath } from "node:url";
 import { Redis } from "ioredis";
 import type { LabHost } from "../../support/processes/network-lab.ts";
 import { NodeProcess } from "../../support/processes/node-process.ts";
-import { eventually } from "../../support/processes/sidecar-process.ts";
 import { RedisProcess } from "../../support/redis/redis-process.ts";
 import { RedisSite } from "../../support/redis/redis-site.ts";
+import { eventually } from "../../support/until.ts";
 import type { AppSettings } from "./app.ts";
 
 export interface Site {
@@ -23,7 +23,7 @@ export type LeaderCheck = () => Promise<boolean>;
 export const appPort = 3_000;
 export const redisPort = 6_379;
 const sentinelPort = 26_379;
-const app = fileURLToPath(new URL("./app.js", import.meta.url));
+const app = fileURLToPath(new URL("./app.ts", import.meta.url));
 
 async function startApps(
   { servers, closers }: Site,

@@ -7,8 +7,8 @@ import { setTimeout as pause } from "node:timers/promises";
 import { built } from "../../cluster/redis-apps/app-builds.ts";
 import { catalina, javaOptions, tomcatExample } from "../../cluster/redis-apps/tomcat-app.ts";
 import type { LabHost } from "../../support/processes/network-lab.ts";
-import { eventually } from "../../support/processes/sidecar-process.ts";
 import { TestProcess } from "../../support/processes/test-process.ts";
+import { eventually } from "../../support/until.ts";
 import { redisPort, type Site, startSidecars } from "./stores.ts";
 
 const password = randomUUID();

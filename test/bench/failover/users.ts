@@ -6,7 +6,7 @@ import { strict as assert } from "node:assert";
 import { existsSync } from "node:fs";
 import { setTimeout as sleep } from "node:timers/promises";
 import { CookieJar } from "../../support/frameworks/cookie-jar.ts";
-import { eventually } from "../../support/processes/sidecar-process.ts";
+import { eventually } from "../../support/until.ts";
 import { pipelined } from "../measure.ts";
 import type { History, Save } from "./outcome.ts";
 

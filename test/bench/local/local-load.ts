@@ -5,7 +5,7 @@ import { localSubjects } from "./local-subjects.ts";
 
 /**
  * The load on one subject, in a process of its own, so that no subject's code or garbage is another
- * one's burden: `local-load.js <subject> <socket>`. Each message of the parent is a task.
+ * one's burden: `local-load.ts <subject> <socket>`. Each message of the parent is a task.
  */
 const [name = "", socket = ""] = process.argv.slice(2);
 const subject = localSubjects[name];

@@ -7,8 +7,8 @@ import { median, round, withSpread } from "../measure.ts";
 import { benchInvalidation } from "./invalidation.ts";
 import { localSubjects, type ServerName } from "./local-subjects.ts";
 
-const loadPath = fileURLToPath(new URL("./local-load.js", import.meta.url));
-const echoPath = fileURLToPath(new URL("./echo-server.js", import.meta.url));
+const loadPath = fileURLToPath(new URL("./local-load.ts", import.meta.url));
+const echoPath = fileURLToPath(new URL("./echo-server.ts", import.meta.url));
 
 export interface LocalOptions {
   readonly repeats: number;

@@ -10,7 +10,7 @@ import { fileURLToPath } from "node:url";
 import { freeUdpPort } from "../../support/processes/free-port.ts";
 import { ids, value } from "./patch-load.ts";
 
-const nodePath = fileURLToPath(new URL("./bare-node.js", import.meta.url));
+const nodePath = fileURLToPath(new URL("./bare-node.ts", import.meta.url));
 const lostMs = 1_000;
 const group = "239.255.83.68";
 

@@ -10,12 +10,9 @@ import { readKeyFile } from "../../../src/keys/key-file.ts";
 import { stampTimeOf } from "../../../src/session/stamp.ts";
 import { deltaCodec } from "../../../src/wire/delta-codec.ts";
 import { freeTcpPort } from "../../support/processes/free-port.ts";
-import {
-  eventually,
-  ProcessCluster,
-  type SidecarProcess,
-} from "../../support/processes/sidecar-process.ts";
+import { ProcessCluster, type SidecarProcess } from "../../support/processes/sidecar-process.ts";
 import { RedisProcess, withoutRedis } from "../../support/redis/redis-process.ts";
+import { eventually } from "../../support/until.ts";
 import { median, percentile, pipelined, withSpread } from "../measure.ts";
 
 export interface BackingOptions {

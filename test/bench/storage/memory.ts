@@ -2,8 +2,9 @@ import { createHash } from "node:crypto";
 import { performance } from "node:perf_hooks";
 import { Redis } from "ioredis";
 import type { Client } from "../../../src/client/connect.ts";
-import { eventually, ProcessCluster, type Stats } from "../../support/processes/sidecar-process.ts";
+import { ProcessCluster, type Stats } from "../../support/processes/sidecar-process.ts";
 import { RedisProcess, withoutRedis } from "../../support/redis/redis-process.ts";
+import { eventually } from "../../support/until.ts";
 import { pipelined, round } from "../measure.ts";
 
 export interface MemoryOptions {

@@ -5,8 +5,9 @@
 import { resolve } from "node:path";
 import { test } from "node:test";
 import { withoutLongTests } from "../../support/long-tests.ts";
-import { eventually, type SidecarProcess } from "../../support/processes/sidecar-process.ts";
+import type { SidecarProcess } from "../../support/processes/sidecar-process.ts";
 import { RedisSite } from "../../support/redis/redis-site.ts";
+import { eventually } from "../../support/until.ts";
 import { judge, type Scene } from "./linearizability/scene.ts";
 
 const checkout = process.env.HISTORY_CHECKOUT;

@@ -8,11 +8,12 @@ import {
   judgeRounds,
   refusedOr,
 } from "../../support/processes/judged-rounds.ts";
-import { eventually, type SidecarProcess } from "../../support/processes/sidecar-process.ts";
+import type { SidecarProcess } from "../../support/processes/sidecar-process.ts";
 import { StallWatch } from "../../support/processes/stall-watch.ts";
 import type { RedisClient } from "../../support/redis/redis-client.ts";
 import { encodeCommand, type RedisReply } from "../../support/redis/redis-replies.ts";
 import { RedisSite } from "../../support/redis/redis-site.ts";
+import { eventually } from "../../support/until.ts";
 
 function connectAll(site: RedisSite): Promise<RedisClient[]> {
   return Promise.all(site.nodes.map((_, index) => site.connect(index)));

@@ -3,8 +3,9 @@ import { strict as assert } from "node:assert";
 import { test } from "node:test";
 import { runCommand } from "../../support/processes/command-line.ts";
 import { NetworkLab, withoutLab } from "../../support/processes/network-lab.ts";
-import { eventually, type SidecarProcess } from "../../support/processes/sidecar-process.ts";
+import type { SidecarProcess } from "../../support/processes/sidecar-process.ts";
 import { RedisSite } from "../../support/redis/redis-site.ts";
+import { eventually } from "../../support/until.ts";
 import { judge } from "./linearizability/scene.ts";
 
 async function rolesOf(site: RedisSite) {

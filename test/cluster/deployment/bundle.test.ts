@@ -14,19 +14,18 @@ import {
 import { tmpdir } from "node:os";
 import { basename, dirname, join } from "node:path";
 import { after, before, describe, type TestContext, test } from "node:test";
-import { fileURLToPath } from "node:url";
 import { promisify } from "node:util";
 import { Redis } from "ioredis";
+import { inBuild, inCheckout } from "../../support/checkout.ts";
 import { withoutLongTests } from "../../support/long-tests.ts";
 import { backedSite } from "../../support/processes/backed-site.ts";
 import { freeTcpPort, freeUdpPort } from "../../support/processes/free-port.ts";
 import { type LabHost, NetworkLab, withoutLab } from "../../support/processes/network-lab.ts";
-import { eventually } from "../../support/processes/sidecar-process.ts";
 import { settingOf, settingsOf } from "../../support/processes/unit-file.ts";
 import { RedisProcess, withoutRedis } from "../../support/redis/redis-process.ts";
+import { eventually } from "../../support/until.ts";
 
 const execute = promisify(execFile);
-const inCheckout = (path: string) => fileURLToPath(new URL(`../../../../${path}`, import.meta.url));
 const text = (...path: string[]) => readFileSync(join(...path), "utf8");
 const { version } = JSON.parse(text(inCheckout("package.json"))) as { version: string };
 const name = `sessioncast-${version}-${process.platform}-${process.arch}`;
@@ -40,7 +39,7 @@ const unpacked = join(host, "with space", name);
 const command = join(host, "bin", "sessioncast");
 
 const bundle = (...words: string[]) =>
-  execute(process.execPath, [inCheckout("dist/src/cli/bundle/main.js"), "--fast", ...words]);
+  execute(process.execPath, [inBuild("dist/src/cli/bundle/main.js"), "--fast", ...words]);
 const sessioncast = (words: string[], settings: Record<string, string> = {}) =>
   execute(command, words, { cwd: host, env: { PATH: "", XDG_STATE_HOME: host, ...settings } });
 

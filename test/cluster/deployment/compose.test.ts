@@ -18,8 +18,8 @@ import { atLast } from "../../support/kubernetes/site.ts";
 import { Users } from "../../support/kubernetes/users.ts";
 import { codeIn, procedure } from "../../support/procedures.ts";
 import { freeTcpPort } from "../../support/processes/free-port.ts";
-import { eventually } from "../../support/processes/sidecar-process.ts";
 import { TestProcess } from "../../support/processes/test-process.ts";
+import { eventually } from "../../support/until.ts";
 
 const up = "up --detach --no-build --wait";
 const others = ["app-1", "app-2", "nginx"];

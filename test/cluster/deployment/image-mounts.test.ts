@@ -3,6 +3,9 @@ import assert from "node:assert/strict";
 import { spawnSync } from "node:child_process";
 import { test } from "node:test";
 import { newKeyFile } from "../../../src/keys/key-file-edit.ts";
+import { requireBuild } from "../../support/checkout.ts";
+
+requireBuild();
 
 const namespaces = ["--mount", "--net", "--pid", "--kill-child", "--mount-proc"];
 const skip =

@@ -5,15 +5,10 @@ import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { after, describe, test } from "node:test";
-import { fileURLToPath } from "node:url";
+import { inCheckout } from "../../support/checkout.ts";
 import { manifestText, resources } from "../../support/pods/kubernetes-manifest.ts";
 
-const requirements = fileURLToPath(
-  new URL(
-    "../../../../test/cluster/deployment/kubernetes-schema/requirements.txt",
-    import.meta.url,
-  ),
-);
+const requirements = inCheckout("test/cluster/deployment/kubernetes-schema/requirements.txt");
 /** The oldest version that the manifest supports, and the newest that the validator knows. */
 const versions = ["1.30", "1.37"];
 const directory = mkdtempSync(join(tmpdir(), "sessioncast-schema-"));

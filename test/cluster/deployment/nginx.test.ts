@@ -5,20 +5,15 @@ import { createServer, request } from "node:http";
 import type { AddressInfo } from "node:net";
 import { text } from "node:stream/consumers";
 import { type TestContext, test } from "node:test";
-import { fileURLToPath } from "node:url";
+import { inCheckout } from "../../support/checkout.ts";
 import { Browser, type Page, ShopProcess } from "../../support/frameworks/shop-process.ts";
 import { NginxProcess, withoutNginx } from "../../support/processes/nginx-process.ts";
-import {
-  eventually,
-  ProcessCluster,
-  type SidecarProcess,
-} from "../../support/processes/sidecar-process.ts";
+import { ProcessCluster, type SidecarProcess } from "../../support/processes/sidecar-process.ts";
+import { eventually } from "../../support/until.ts";
 
-const roundRobin = fileURLToPath(
-  new URL("../../../../config/nginx-round-robin.conf", import.meta.url),
-);
-const ipHash = fileURLToPath(new URL("../../../../config/nginx-ip-hash.conf", import.meta.url));
-const page = fileURLToPath(new URL("../../../../config/manual/deploying.md", import.meta.url));
+const roundRobin = inCheckout("config/nginx-round-robin.conf");
+const ipHash = inCheckout("config/nginx-ip-hash.conf");
+const page = inCheckout("config/manual/deploying.md");
 const skip = withoutNginx();
 
 test("behind nginx with round robin no user notices that a node dies", { skip }, async (t) => {

@@ -3,11 +3,12 @@ import assert from "node:assert/strict";
 import { once } from "node:events";
 import { test } from "node:test";
 import { readVersion } from "../../../src/daemon/version.ts";
+import { ownCheckout } from "../../support/checkout.ts";
 import { blockIn, firstApp, replay, Users } from "../../support/frameworks/first-app.ts";
 import { withoutLongTests } from "../../support/long-tests.ts";
 import { codeIn, procedure } from "../../support/procedures.ts";
 import { freeTcpPort } from "../../support/processes/free-port.ts";
-import { checkout, Machine } from "../../support/processes/machine.ts";
+import { Machine } from "../../support/processes/machine.ts";
 import { RedisClient } from "../../support/redis/redis-client.ts";
 
 const install = procedure("config/manual/getting-started.md", "Install", [2, 0]);
@@ -26,8 +27,8 @@ const managers = [
 
 /** The repository has the files as they are now, even those that are not committed. */
 const makeRepository = `
-  git -C "${checkout}" ls-files -z --cached --others --exclude-standard |
-    tar -C "${checkout}" --null --files-from - --ignore-failed-read -c | tar -x
+  git -C "${ownCheckout}" ls-files -z --cached --others --exclude-standard |
+    tar -C "${ownCheckout}" --null --files-from - --ignore-failed-read -c | tar -x
   git init -q . && git add . && git -c user.name=test -c user.email=test@example.org commit -qm all`;
 
 /** It counts its starts in a session, through the Express store. */

@@ -8,6 +8,7 @@ import { after, type TestContext, test } from "node:test";
 import { promisify } from "node:util";
 import { runtimeFor } from "../../../src/cli/bundle/node-runtime.ts";
 import { readVersion } from "../../../src/daemon/version.ts";
+import { inBuild } from "../../support/checkout.ts";
 import { withoutLongTests } from "../../support/long-tests.ts";
 import { codeIn, procedure } from "../../support/procedures.ts";
 import { Rack, withoutServers } from "../../support/servers/booted-server.ts";
@@ -53,7 +54,7 @@ async function bundle(format: string, revision: string): Promise<string> {
     "--revision",
     revision,
   ];
-  return basename(await run(process.execPath, "dist/src/cli/bundle/main.js", ...words));
+  return basename(await run(process.execPath, inBuild("dist/src/cli/bundle/main.js"), ...words));
 }
 
 async function boot(t: TestContext) {

@@ -6,7 +6,7 @@ import { preStopMs } from "../../support/pods/kubernetes-manifest.ts";
 import type { Pod } from "../../support/pods/pod.ts";
 import { allFinished, PodCluster, withoutPods } from "../../support/pods/pod-cluster.ts";
 import { problemsOf } from "../../support/processes/host-warnings.ts";
-import { eventually } from "../../support/processes/sidecar-process.ts";
+import { eventually } from "../../support/until.ts";
 
 const users = 20;
 const neverMs = 3_600_000;

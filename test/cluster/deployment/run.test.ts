@@ -3,11 +3,11 @@ import { strict as assert } from "node:assert";
 import { type ChildProcess, execFileSync, spawn } from "node:child_process";
 import { once } from "node:events";
 import { type TestContext, test } from "node:test";
-import { fileURLToPath } from "node:url";
-import { binPath, eventually, ProcessCluster } from "../../support/processes/sidecar-process.ts";
+import { ownCheckout } from "../../support/checkout.ts";
+import { binPath, ProcessCluster } from "../../support/processes/sidecar-process.ts";
+import { eventually } from "../../support/until.ts";
 
 /** Here the name of this package leads an app to it. */
-const root = fileURLToPath(new URL("../../../../", import.meta.url));
 
 interface Run {
   readonly command: ChildProcess;
@@ -32,7 +32,10 @@ function run(
   const { socket } = cluster.add("app");
   const flags = ["--node", "app", "--socket", socket, "--cluster", cluster.name, ...more];
   const argv = [binPath, "run", ...flags, "--port", String(cluster.port), "--", ...app];
-  const command = spawn(process.execPath, argv, { cwd: root, stdio: ["ignore", "pipe", "pipe"] });
+  const command = spawn(process.execPath, argv, {
+    cwd: ownCheckout,
+    stdio: ["ignore", "pipe", "pipe"],
+  });
   context.after(() => command.kill("SIGKILL"));
   const said = { stdout: "", stderr: "" };
   command.stdout.setEncoding("utf8").on("data", (text: string) => {
@@ -157,5 +160,8 @@ test("without a configured cluster, run stays separate from a running sidecar", 
     'require("sessioncast").connect({ timeoutMs: 60_000 }).then(async (c) => console.log(await c.count()))';
   const flags = ["--socket", cluster.add("app").socket, "--port", `${cluster.port}`];
   const argv = [binPath, "run", ...flags, "--", process.execPath, "-e", script];
-  assert.equal(String(execFileSync(process.execPath, argv, { cwd: root, stdio: "pipe" })), "0\n");
+  assert.equal(
+    String(execFileSync(process.execPath, argv, { cwd: ownCheckout, stdio: "pipe" })),
+    "0\n",
+  );
 });

@@ -18,8 +18,9 @@ import { type Client, connect } from "../../../src/client/connect.ts";
 import { configurationKeys, schema } from "../../../src/configuration/configuration-schema.ts";
 import { environmentName } from "../../../src/configuration/configuration-sources.ts";
 import { memoryBudget } from "../../../src/daemon/memory/memory-budget.ts";
+import { inCheckout } from "../../support/checkout.ts";
 import { freeUdpPort } from "../../support/processes/free-port.ts";
-import { binPath, eventually } from "../../support/processes/sidecar-process.ts";
+import { binPath } from "../../support/processes/sidecar-process.ts";
 import { stateHome } from "../../support/processes/state-home.ts";
 import {
   bytesOf,
@@ -27,11 +28,9 @@ import {
   settingOf,
   settingsOf,
 } from "../../support/processes/unit-file.ts";
+import { eventually } from "../../support/until.ts";
 
-const unit = readFileSync(
-  new URL("../../../../config/sessioncast.service", import.meta.url),
-  "utf8",
-);
+const unit = readFileSync(inCheckout("config/sessioncast.service"), "utf8");
 const service = settingsOf(unit, "Service");
 const execStart = settingOf(service, "ExecStart");
 const runtimeDirectory = `/run/${settingOf(service, "RuntimeDirectory")}`;
@@ -52,7 +51,7 @@ const withoutSetpriv =
 test("systemd finds nothing wrong with the unit", { skip: withoutAnalyze }, () => {
   withUnit((path) => {
     const socketUnit = path.replace(/service$/, "socket");
-    copyFileSync(new URL("../../../../config/sessioncast.socket", import.meta.url), socketUnit);
+    copyFileSync(inCheckout("config/sessioncast.socket"), socketUnit);
     const { stdout, stderr } = run("systemd-analyze", "verify", path, socketUnit);
     // It also says what is wrong with units that this one refers to, and they are the host's.
     const own = (stdout + stderr).split("\n").filter((line) => line.includes("sessioncast"));

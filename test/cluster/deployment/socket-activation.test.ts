@@ -5,6 +5,7 @@ import { join } from "node:path";
 import { type TestContext, test } from "node:test";
 import { connect } from "../../../src/client/connect.ts";
 import { limits } from "../../../src/local/limits.ts";
+import { inCheckout } from "../../support/checkout.ts";
 import { runCommand } from "../../support/processes/command-line.ts";
 import { DiskSite } from "../../support/processes/disk-site.ts";
 import { freeTcpPort } from "../../support/processes/free-port.ts";
@@ -116,8 +117,7 @@ test("sockets that are meant for another process are left alone", async (t) => {
 });
 
 test("the socket unit holds the service's socket, for the service's group", () => {
-  const read = (name: string) =>
-    readFileSync(new URL(`../../../../config/sessioncast.${name}`, import.meta.url), "utf8");
+  const read = (name: string) => readFileSync(inCheckout(`config/sessioncast.${name}`), "utf8");
   const [socket, service] = [
     settingsOf(read("socket"), "Socket"),
     settingsOf(read("service"), "Service"),

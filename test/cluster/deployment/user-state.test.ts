@@ -9,8 +9,9 @@ import { runCommand } from "../../support/processes/command-line.ts";
 import { freeUdpPort } from "../../support/processes/free-port.ts";
 import { Machine, sessioncast } from "../../support/processes/machine.ts";
 import { releaseBin, withoutCommit } from "../../support/processes/old-release.ts";
-import { eventually, ProcessCluster } from "../../support/processes/sidecar-process.ts";
+import { ProcessCluster } from "../../support/processes/sidecar-process.ts";
 import { releaseOf } from "../../support/releases.ts";
+import { eventually } from "../../support/until.ts";
 
 const isRoot = process.getuid?.() === 0;
 /** The last release whose sidecars had no key by default. */

@@ -1,11 +1,11 @@
 /** An app moves from connect-redis on a real Redis to the stores, and back by the manual's script. */
 import assert from "node:assert/strict";
-import { join } from "node:path";
 import { type TestContext, test } from "node:test";
 import { RedisStore } from "connect-redis";
 import { createClient } from "redis";
 import type { SessioncastStore } from "../../../src/adapters/express.ts";
 import { importMarkIds } from "../../../src/base/import-marks.ts";
+import { ownCheckout } from "../../support/checkout.ts";
 import { CookieJar } from "../../support/frameworks/cookie-jar.ts";
 import {
   type Framework,
@@ -15,7 +15,7 @@ import {
   unwrappedFastifies,
 } from "../../support/frameworks/framework-sites.ts";
 import { examplesOf } from "../../support/manual-examples.ts";
-import { program, runCommand } from "../../support/processes/command-line.ts";
+import { runCommand } from "../../support/processes/command-line.ts";
 import { TestProcess } from "../../support/processes/test-process.ts";
 import { each, startRedis } from "../../support/redis/migration-site.ts";
 import { withoutRedis } from "../../support/redis/redis-process.ts";
@@ -110,7 +110,7 @@ test("logins and logouts survive the move and the way back", { skip }, async (t)
     const env = { SESSIONCAST_SOCKET: site.nodes[0]?.socket, REDIS_URL: `${url}/${database}` };
     const back = TestProcess.spawn([process.execPath, "--input-type=module", "-e", script], {
       env,
-      cwd: join(program, "../.."),
+      cwd: ownCheckout,
     });
     assert.equal(await back.ended, 0, back.output);
     await check(old);

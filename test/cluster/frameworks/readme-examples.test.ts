@@ -4,13 +4,12 @@ import { type ChildProcess, spawn } from "node:child_process";
 import { mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { type TestContext, test } from "node:test";
-import { fileURLToPath } from "node:url";
+import { inBuild, inCheckout } from "../../support/checkout.ts";
 import { serveFake } from "../../support/client/local-server.ts";
 import { CookieJar } from "../../support/frameworks/cookie-jar.ts";
 import { procedure } from "../../support/procedures.ts";
 import { freeTcpPort } from "../../support/processes/free-port.ts";
 
-const root = fileURLToPath(new URL("../../../../", import.meta.url));
 const cases = [
   ["README.md", "express"],
   ["config/manual/node-frameworks.md", "express"],
@@ -19,13 +18,13 @@ const cases = [
 ] as const;
 
 function examplesIn(page: string): string[] {
-  const text = readFileSync(join(root, page), "utf8");
+  const text = readFileSync(inCheckout(page), "utf8");
   return [...text.matchAll(/```js\n(.*?)```/gs)].map(([, code = ""]) => code);
 }
 
 /** Beside the compiled package, where its own name leads to it. */
 function writeExample(t: TestContext, code: string): string {
-  const directory = mkdtempSync(join(root, "dist/example-"));
+  const directory = mkdtempSync(inBuild("dist/example-"));
   t.after(() => rmSync(directory, { recursive: true, force: true }));
   const path = join(directory, "app.mjs");
   writeFileSync(path, code);

@@ -7,17 +7,16 @@ import { join } from "node:path";
 import { createInterface } from "node:readline";
 import { text } from "node:stream/consumers";
 import { after, test } from "node:test";
-import { fileURLToPath } from "node:url";
+import { inBuild, inCheckout } from "../../support/checkout.ts";
 import { ProcessCluster } from "../../support/processes/sidecar-process.ts";
 
-const root = fileURLToPath(new URL("../../../../", import.meta.url));
 /** Within the checkout, so that the app finds the other packages. */
-const home = mkdtempSync(join(root, "dist/runtimes-"));
+const home = mkdtempSync(inBuild("dist/runtimes-"));
 after(() => rmSync(home, { recursive: true }));
 for (const part of ["package.json", "dist/cjs", "dist/programs", "dist/src"]) {
-  cpSync(join(root, part), join(home, "node_modules/sessioncast", part), { recursive: true });
+  cpSync(inCheckout(part), join(home, "node_modules/sessioncast", part), { recursive: true });
 }
-cpSync(join(root, "test/cluster/frameworks/runtimes"), home, { recursive: true });
+cpSync(inCheckout("test/cluster/frameworks/runtimes"), home, { recursive: true });
 writeFileSync(join(home, "package.json"), "{}");
 
 const env = { PATH: process.env.PATH, HOME: home, DENO_NO_UPDATE_CHECK: "1", DO_NOT_TRACK: "1" };

@@ -1,7 +1,8 @@
 import { strict as assert } from "node:assert";
 import { test } from "node:test";
 import { Browser, ShopProcess } from "../../support/frameworks/shop-process.ts";
-import { eventually, ProcessCluster } from "../../support/processes/sidecar-process.ts";
+import { ProcessCluster } from "../../support/processes/sidecar-process.ts";
+import { eventually } from "../../support/until.ts";
 
 /** Share of arriving datagrams that each sidecar throws away. */
 for (const dropRate of ["0", "0.1"]) {

@@ -3,11 +3,8 @@ import { strict as assert } from "node:assert";
 import { type TestContext, test } from "node:test";
 import { CookieJar } from "../../support/frameworks/cookie-jar.ts";
 import { type Framework, frameworks, type Site } from "../../support/frameworks/framework-sites.ts";
-import {
-  eventually,
-  ProcessCluster,
-  type SidecarProcess,
-} from "../../support/processes/sidecar-process.ts";
+import { ProcessCluster, type SidecarProcess } from "../../support/processes/sidecar-process.ts";
+import { eventually } from "../../support/until.ts";
 
 /** The machine that runs tests may be busy with others for longer than users would wait. */
 const timeoutMs = 30_000;

@@ -4,13 +4,14 @@ import { createRequire } from "node:module";
 import { type TestContext, test } from "node:test";
 import { SessioncastStore } from "../../../src/adapters/web.ts";
 import { type ClientOptions, connect } from "../../../src/client/connect.ts";
+import { inBuild } from "../../support/checkout.ts";
 import { serveFake } from "../../support/client/local-server.ts";
-import { eventually } from "../../support/processes/sidecar-process.ts";
+import { eventually } from "../../support/until.ts";
 
 /** This is the other build, so it shares no module with the clients here. */
 const { startTestSidecar }: typeof import("../../../src/adapters/testing.ts") = createRequire(
   import.meta.url,
-)("../../../cjs/adapters/testing.js");
+)(inBuild("dist/cjs/adapters/testing.js"));
 const timeoutMs = 60_000;
 
 async function developersSidecar(t: TestContext) {

@@ -8,7 +8,7 @@ import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { dirname, join } from "node:path";
 import { createInterface } from "node:readline";
 import { after, before, test } from "node:test";
-import { fileURLToPath, pathToFileURL } from "node:url";
+import { pathToFileURL } from "node:url";
 import express from "express";
 import fastify from "fastify";
 import { Hono } from "hono";
@@ -17,13 +17,13 @@ import { createStaticHandler } from "react-router";
 import { createStorage, type Driver } from "unstorage";
 import { SessioncastStore } from "../../../src/adapters/web.ts";
 import { createClient } from "../../../src/client/connect.ts";
+import { inBuild, inCheckout } from "../../support/checkout.ts";
 import { CookieJar } from "../../support/frameworks/cookie-jar.ts";
 import { listen } from "../../support/frameworks/framework-sites.ts";
 import { examplesOf } from "../../support/manual-examples.ts";
 import { procedure } from "../../support/procedures.ts";
 import { ProcessCluster, type SidecarProcess } from "../../support/processes/sidecar-process.ts";
 
-const root = fileURLToPath(new URL("../../../../", import.meta.url));
 const recipes = examplesOf("node-recipes.md");
 const recipeNames = ["outages.js", "login.node.test.js", "devices.js"];
 // Node cannot import JSX. The test in web-apps/ builds and fetches that page with Next.js.
@@ -48,7 +48,7 @@ let sidecar: SidecarProcess;
 
 before(async () => {
   // Beside the compiled package, where its own name leads to it.
-  directory = mkdtempSync(join(root, "dist/example-"));
+  directory = mkdtempSync(inBuild("dist/example-"));
   for (const [path, code = ""] of Object.entries({ ...examples, ...standIns })) {
     mkdirSync(dirname(join(directory, path)), { recursive: true });
     writeFileSync(join(directory, path), code);
@@ -195,7 +195,7 @@ test("Better Auth logs in and out", async () => {
 });
 
 test("the shop logs in and out with Passport, and logs other devices out", async (t) => {
-  const app = spawn(process.execPath, [join(root, "config/examples/shop/app.mjs")], {
+  const app = spawn(process.execPath, [inCheckout("config/examples/shop/app.mjs")], {
     env: { ...process.env, PORT: "0", SESSION_SECRET: "of the test" },
     stdio: ["ignore", "pipe", "inherit"],
   });

@@ -2,6 +2,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { fileURLToPath } from "node:url";
+import { inBuild } from "../../support/checkout.ts";
 import { CookieJar } from "../../support/frameworks/cookie-jar.ts";
 import { runCommand } from "../../support/processes/command-line.ts";
 import { TestProcess } from "../../support/processes/test-process.ts";
@@ -15,7 +16,7 @@ const refusal = `
 const settings = { NODE_OPTIONS: `--import=data:text/javascript,${encodeURIComponent(refusal)}` };
 
 test("without multicast, a login shows on all servers of the shop", async (t) => {
-  const program = new URL("../../../../config/examples/shop/cluster.mjs", import.meta.url);
+  const program = inBuild("config/examples/shop/cluster.mjs");
   const env = { ...process.env, ...settings, PORT: "0" };
   const shop = TestProcess.spawn([process.execPath, fileURLToPath(program)], { env });
   t.after(() => shop.stop("SIGTERM"));

@@ -10,11 +10,8 @@ import { runCommand } from "../../support/processes/command-line.ts";
 import { KeyFiles, writeKeys } from "../../support/processes/key-files.ts";
 import { LoadWriter } from "../../support/processes/load-writer.ts";
 import { NetworkLab, withoutLab } from "../../support/processes/network-lab.ts";
-import {
-  eventually,
-  ProcessCluster,
-  type SidecarProcess,
-} from "../../support/processes/sidecar-process.ts";
+import { ProcessCluster, type SidecarProcess } from "../../support/processes/sidecar-process.ts";
+import { eventually } from "../../support/until.ts";
 
 const skip = withoutLab();
 const sessions = 50;

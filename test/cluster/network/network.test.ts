@@ -7,11 +7,11 @@ import { withoutLongTests } from "../../support/long-tests.ts";
 import { type Load, LoadWriter } from "../../support/processes/load-writer.ts";
 import { NetworkLab, withoutLab, withoutThrottle } from "../../support/processes/network-lab.ts";
 import {
-  eventually,
   ProcessCluster,
   type SidecarProcess,
   type Stats,
 } from "../../support/processes/sidecar-process.ts";
+import { eventually } from "../../support/until.ts";
 
 const skip = withoutLab();
 const sessions = 200;

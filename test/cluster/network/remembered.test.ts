@@ -6,7 +6,8 @@ import { type TestContext, test } from "node:test";
 import { runCommand } from "../../support/processes/command-line.ts";
 import { KeyFiles } from "../../support/processes/key-files.ts";
 import { type LabHost, NetworkLab, withoutLab } from "../../support/processes/network-lab.ts";
-import { eventually, ProcessCluster } from "../../support/processes/sidecar-process.ts";
+import { ProcessCluster } from "../../support/processes/sidecar-process.ts";
+import { eventually } from "../../support/until.ts";
 
 const skip = withoutLab();
 

@@ -2,11 +2,8 @@ import { strict as assert } from "node:assert";
 import { networkInterfaces } from "node:os";
 import { test } from "node:test";
 import { freeUdpPort } from "../../support/processes/free-port.ts";
-import {
-  eventually,
-  ProcessCluster,
-  type SidecarProcess,
-} from "../../support/processes/sidecar-process.ts";
+import { ProcessCluster, type SidecarProcess } from "../../support/processes/sidecar-process.ts";
+import { eventually } from "../../support/until.ts";
 
 interface Place {
   /** As in `gossip.interface`, and as the address of the sockets is shown. */

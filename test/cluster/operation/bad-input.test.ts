@@ -4,7 +4,8 @@ import { once } from "node:events";
 import { connect as connectSocket } from "node:net";
 import { test } from "node:test";
 import { noiseBytes } from "../../support/generators/noise.ts";
-import { eventually, ProcessCluster } from "../../support/processes/sidecar-process.ts";
+import { ProcessCluster } from "../../support/processes/sidecar-process.ts";
+import { eventually } from "../../support/until.ts";
 
 test("clients that send garbage do no harm and are counted", async () => {
   const cluster = await ProcessCluster.open();

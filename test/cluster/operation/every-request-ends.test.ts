@@ -3,11 +3,8 @@ import { strict as assert } from "node:assert";
 import { type TestContext, test } from "node:test";
 import { SessioncastStore } from "../../../src/adapters/express.ts";
 import { type Client, createClient } from "../../../src/client/connect.ts";
-import {
-  eventually,
-  ProcessCluster,
-  type SidecarProcess,
-} from "../../support/processes/sidecar-process.ts";
+import { ProcessCluster, type SidecarProcess } from "../../support/processes/sidecar-process.ts";
+import { eventually } from "../../support/until.ts";
 
 const workers = 4;
 const inFlight = 8;

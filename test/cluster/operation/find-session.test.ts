@@ -9,8 +9,9 @@ import { Connection } from "../../../src/client/connection.ts";
 import { askSurvey } from "../../../src/client/operator-reports.ts";
 import { textsOf } from "../../../src/monitor/report-fields.ts";
 import { runCommand } from "../../support/processes/command-line.ts";
-import { eventually, ProcessCluster } from "../../support/processes/sidecar-process.ts";
+import { ProcessCluster } from "../../support/processes/sidecar-process.ts";
 import { RedisClient } from "../../support/redis/redis-client.ts";
+import { eventually } from "../../support/until.ts";
 
 const hexOf = (name: string) => createHash("md5").update(name).digest("hex");
 const signature = "c".repeat(43);

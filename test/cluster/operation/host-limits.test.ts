@@ -5,11 +5,8 @@ import { test } from "node:test";
 import { type Client, connect } from "../../../src/client/connect.ts";
 import { pipelined } from "../../bench/measure.ts";
 import { withoutLongTests } from "../../support/long-tests.ts";
-import {
-  eventually,
-  ProcessCluster,
-  type SidecarProcess,
-} from "../../support/processes/sidecar-process.ts";
+import { ProcessCluster, type SidecarProcess } from "../../support/processes/sidecar-process.ts";
+import { eventually } from "../../support/until.ts";
 
 async function assertServes(node: SidecarProcess): Promise<void> {
   const client = await node.client();

@@ -7,15 +7,16 @@ import { type TestContext, test } from "node:test";
 import { askLogoutAll } from "../../../src/client/operator-reports.ts";
 import { procedure } from "../../support/procedures.ts";
 import { backedSite, patiently } from "../../support/processes/backed-site.ts";
-import { program, runCommand } from "../../support/processes/command-line.ts";
+import { runCommand } from "../../support/processes/command-line.ts";
 import { DiskSite } from "../../support/processes/disk-site.ts";
 import { releaseBin, withoutCommit } from "../../support/processes/old-release.ts";
-import { eventually, type SidecarProcess } from "../../support/processes/sidecar-process.ts";
+import { binPath, type SidecarProcess } from "../../support/processes/sidecar-process.ts";
 import { startRedis } from "../../support/redis/engine-server.ts";
 import { withoutRedis } from "../../support/redis/redis-process.ts";
 import { RedisSite, type SealedOptions } from "../../support/redis/redis-site.ts";
 import { sortedItems } from "../../support/redis/virtual-redis.ts";
 import { releaseOf } from "../../support/releases.ts";
+import { eventually } from "../../support/until.ts";
 
 const newId = () => randomBytes(16).toString("hex");
 const logOutAll = ({ socket }: SidecarProcess, ...more: string[]) =>
@@ -84,7 +85,7 @@ test("the manual's command ends sessions, tokens and caches, and spares locks an
   assert.notEqual(await other.ask("GET", php), null, "a slow request has read its session");
 
   const { shellBlocks } = procedure("config/manual/operating.md", "Log everybody out", [1, 0]);
-  const script = `sessioncast() { "${process.execPath}" "${program}" "$@"; }\n${shellBlocks[0]}`;
+  const script = `sessioncast() { "${process.execPath}" "${binPath}" "$@"; }\n${shellBlocks[0]}`;
   const env = { ...process.env, SESSIONCAST_SOCKET: first.socket };
   const printed = execFileSync("sh", ["-ec", script], { env, input: "yes\n", stdio: "pipe" });
   assert.equal(String(printed), "ended 9 sessions and 4 other keys on 2 nodes\n");

@@ -3,8 +3,9 @@ import { execFile } from "node:child_process";
 import { existsSync } from "node:fs";
 import { test } from "node:test";
 import { promisify } from "node:util";
-import { binPath, eventually, ProcessCluster } from "../../support/processes/sidecar-process.ts";
+import { binPath, ProcessCluster } from "../../support/processes/sidecar-process.ts";
 import { withoutTerminal } from "../../support/processes/terminal.ts";
+import { eventually } from "../../support/until.ts";
 
 const execute = promisify(execFile);
 

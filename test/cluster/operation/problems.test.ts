@@ -8,11 +8,8 @@ import { withoutLongTests } from "../../support/long-tests.ts";
 import { runCommand } from "../../support/processes/command-line.ts";
 import { problemsOf } from "../../support/processes/host-warnings.ts";
 import { type LabHost, NetworkLab, withoutLab } from "../../support/processes/network-lab.ts";
-import {
-  eventually,
-  ProcessCluster,
-  type SidecarProcess,
-} from "../../support/processes/sidecar-process.ts";
+import { ProcessCluster, type SidecarProcess } from "../../support/processes/sidecar-process.ts";
+import { eventually } from "../../support/until.ts";
 
 const skip = withoutLab();
 

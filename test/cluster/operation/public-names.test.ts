@@ -6,13 +6,14 @@ import { strict as assert } from "node:assert";
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
 import { test } from "node:test";
+import { inCheckout } from "../../support/checkout.ts";
 import { backedSite } from "../../support/processes/backed-site.ts";
 import { runCommand } from "../../support/processes/command-line.ts";
 import { freeTcpPort } from "../../support/processes/free-port.ts";
-import { eventually } from "../../support/processes/sidecar-process.ts";
 import { RedisProcess, withoutRedis } from "../../support/redis/redis-process.ts";
+import { eventually } from "../../support/until.ts";
 
-const golden = new URL("../../../../test/cluster/operation/public-names.json", import.meta.url);
+const golden = inCheckout("test/cluster/operation/public-names.json");
 /** These have a field for each thing that has happened. */
 const openGroups = ["datagrams.rejected", "local.redis.refusedCommands"];
 

@@ -4,8 +4,9 @@ import { createSocket } from "node:dgram";
 import { join } from "node:path";
 import { type TestContext, test } from "node:test";
 import { runCommand } from "../../support/processes/command-line.ts";
-import { eventually, ProcessCluster } from "../../support/processes/sidecar-process.ts";
+import { ProcessCluster } from "../../support/processes/sidecar-process.ts";
 import { RedisClient } from "../../support/redis/redis-client.ts";
+import { eventually } from "../../support/until.ts";
 
 async function clusterOf(t: TestContext) {
   const cluster = await ProcessCluster.open();

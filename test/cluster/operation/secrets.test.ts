@@ -10,10 +10,10 @@ import { connect, createClient } from "../../../src/client/connect.ts";
 import { limits } from "../../support/limits.ts";
 import {
   binPath,
-  eventually,
   ProcessCluster,
   type SidecarProcess,
 } from "../../support/processes/sidecar-process.ts";
+import { eventually } from "../../support/until.ts";
 
 /** No hexadecimal digit: what is found is no digest that happens to look alike. */
 const letters = "ghijklmnopqrstuvwxyzGHIJKLMNOPQRSTUVWXYZ";

@@ -10,8 +10,9 @@ import { runCommand } from "../../support/processes/command-line.ts";
 import { freeUdpPort } from "../../support/processes/free-port.ts";
 import { withoutHostWarnings } from "../../support/processes/host-warnings.ts";
 import { releaseBin, withoutCommit } from "../../support/processes/old-release.ts";
-import { eventually, ProcessCluster } from "../../support/processes/sidecar-process.ts";
+import { ProcessCluster } from "../../support/processes/sidecar-process.ts";
 import { releaseOf } from "../../support/releases.ts";
+import { eventually } from "../../support/until.ts";
 
 type Settings = { readonly [Key in ConfigurationKey]?: string };
 

@@ -9,8 +9,9 @@ import { SessioncastStore } from "../../../src/adapters/express.ts";
 import { importMarkOf, importMarksDatabase } from "../../../src/base/import-marks.ts";
 import { runCommand } from "../../support/processes/command-line.ts";
 import { problemsOf } from "../../support/processes/host-warnings.ts";
-import { eventually, ProcessCluster } from "../../support/processes/sidecar-process.ts";
+import { ProcessCluster } from "../../support/processes/sidecar-process.ts";
 import { RedisClient } from "../../support/redis/redis-client.ts";
+import { eventually } from "../../support/until.ts";
 
 const hex = (seed: unknown) => createHash("md5").update(String(seed)).digest("hex");
 const variable = "SESSIONCAST_LOCAL_REDIS_LOGOUT_RULES";

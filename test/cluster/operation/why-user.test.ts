@@ -16,13 +16,13 @@ import { runCommand } from "../../support/processes/command-line.ts";
 import { releaseBin, withoutCommit } from "../../support/processes/old-release.ts";
 import {
   binPath,
-  eventually,
   ProcessCluster,
   type SidecarProcess,
 } from "../../support/processes/sidecar-process.ts";
 import { startRedis } from "../../support/redis/engine-server.ts";
 import { withoutRedis } from "../../support/redis/redis-process.ts";
 import { releaseOf } from "../../support/releases.ts";
+import { eventually } from "../../support/until.ts";
 
 const passport = createRequire(import.meta.url)("passport");
 for (const step of ["serializeUser", "deserializeUser"]) {

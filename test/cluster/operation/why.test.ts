@@ -3,8 +3,9 @@ import { randomUUID } from "node:crypto";
 import { join } from "node:path";
 import { test } from "node:test";
 import { runCommand } from "../../support/processes/command-line.ts";
-import { eventually, ProcessCluster } from "../../support/processes/sidecar-process.ts";
+import { ProcessCluster } from "../../support/processes/sidecar-process.ts";
 import { RedisClient } from "../../support/redis/redis-client.ts";
+import { eventually } from "../../support/until.ts";
 
 test("any node reports what happened to a session, and which nodes hold it", async (t) => {
   const cluster = await ProcessCluster.open();

@@ -9,10 +9,11 @@ import { type TestContext, test } from "node:test";
 import { setTimeout as pause } from "node:timers/promises";
 import { freeTcpPort } from "../../support/processes/free-port.ts";
 import { holdSockets } from "../../support/processes/held-sockets.ts";
-import { eventually, ProcessCluster } from "../../support/processes/sidecar-process.ts";
+import { ProcessCluster } from "../../support/processes/sidecar-process.ts";
 import { TestProcess } from "../../support/processes/test-process.ts";
 import { RedisClient } from "../../support/redis/redis-client.ts";
 import { withoutRedis } from "../../support/redis/redis-process.ts";
+import { eventually } from "../../support/until.ts";
 import { RequestGate } from "./request-gate.ts";
 
 /** What an app connects to. Redis has a password on both or on neither, so it has to know. */

@@ -4,9 +4,10 @@ import { existsSync } from "node:fs";
 import { homedir } from "node:os";
 import { type TestContext, test } from "node:test";
 import { setTimeout as pause } from "node:timers/promises";
+import { ownCheckout } from "../../support/checkout.ts";
 import { procedure } from "../../support/procedures.ts";
 import { freeTcpPort, freeUdpPort } from "../../support/processes/free-port.ts";
-import { checkout, Machine } from "../../support/processes/machine.ts";
+import { Machine } from "../../support/processes/machine.ts";
 import type { TestProcess } from "../../support/processes/test-process.ts";
 import { eventually } from "../../support/until.ts";
 import { build } from "./app-builds.ts";
@@ -33,7 +34,7 @@ async function startExample(t: TestContext, ofSidecar = "", ofApp = "") {
   });
   await machine.run(
     "checkout",
-    `cp -r ${checkout}/config ${checkout}/package.json .; ln -s ${checkout}/bin .
+    `cp -r ${ownCheckout}/config ${ownCheckout}/package.json .; ln -s ${ownCheckout}/bin .
     grep -rlwIE '3000|6379' config/examples | xargs sed -i 's/3000/${port}/; s/6379/${redisPort}/'`,
   );
   const sidecar = machine.sh("checkout", withPorts(ofSidecar));

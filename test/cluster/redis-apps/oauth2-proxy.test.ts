@@ -1,6 +1,6 @@
 /** oauth2-proxy, which refreshes the tokens of a session under a lock made of Lua scripts. */
 import { strict as assert } from "node:assert";
-import { eventually } from "../../support/processes/sidecar-process.ts";
+import { eventually } from "../../support/until.ts";
 import { appTest } from "./app-site.ts";
 import { logInAtProxy, prepareProxy, startProvider, startProxy } from "./oauth2-proxy-app.ts";
 import { Visitor } from "./visitor.ts";

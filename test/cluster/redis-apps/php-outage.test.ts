@@ -6,12 +6,9 @@ import { type AddressInfo, createServer, type Socket } from "node:net";
 import { type TestContext, test } from "node:test";
 import { startRedisServer } from "../../../src/local/redis/server/redis-server.ts";
 import { freeTcpPort } from "../../support/processes/free-port.ts";
-import {
-  eventually,
-  ProcessCluster,
-  type SidecarProcess,
-} from "../../support/processes/sidecar-process.ts";
+import { ProcessCluster, type SidecarProcess } from "../../support/processes/sidecar-process.ts";
 import { serveRedis } from "../../support/redis/served-redis.ts";
+import { eventually } from "../../support/until.ts";
 import { sources } from "./app-builds.ts";
 import { AppSite, type Server, withSite } from "./app-site.ts";
 import { phpIni } from "./php-app.ts";

@@ -7,8 +7,9 @@ import { test } from "node:test";
 import { setTimeout as pause } from "node:timers/promises";
 import { Prng } from "../../../src/base/prng.ts";
 import { freeTcpPort } from "../../support/processes/free-port.ts";
-import { eventually, ProcessCluster } from "../../support/processes/sidecar-process.ts";
+import { ProcessCluster } from "../../support/processes/sidecar-process.ts";
 import { RedisProcess, withoutRedis } from "../../support/redis/redis-process.ts";
+import { eventually } from "../../support/until.ts";
 import { AppSite, unlessWanted } from "./app-site.ts";
 import { preparePhp, startPhp } from "./php-app.ts";
 

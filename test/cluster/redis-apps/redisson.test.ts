@@ -1,6 +1,6 @@
 /** Tomcat with Redisson's session manager, lock and rate limiter, all of which are Lua scripts. */
 import { strict as assert } from "node:assert";
-import { eventually } from "../../support/processes/sidecar-process.ts";
+import { eventually } from "../../support/until.ts";
 import { buildJava, startJava } from "./app-builds.ts";
 import { type AppSite, appTest } from "./app-site.ts";
 import { inParallel, Visitor } from "./visitor.ts";

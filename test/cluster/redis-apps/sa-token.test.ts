@@ -1,6 +1,6 @@
 /** Sa-Token in Spring Boot, whose keys are those of a user, and so are used again after a logout. */
 import { strict as assert } from "node:assert";
-import { eventually } from "../../support/processes/sidecar-process.ts";
+import { eventually } from "../../support/until.ts";
 import { buildJava, startJava } from "./app-builds.ts";
 import { appTest } from "./app-site.ts";
 import { Visitor } from "./visitor.ts";

@@ -1,7 +1,7 @@
 /** Spring Boot with Spring Security and Spring Session, set up by properties alone. */
 import { strict as assert } from "node:assert";
 import { runCommand } from "../../support/processes/command-line.ts";
-import { eventually } from "../../support/processes/sidecar-process.ts";
+import { eventually } from "../../support/until.ts";
 import { type AppSite, appTest } from "./app-site.ts";
 import {
   logIn,

@@ -4,7 +4,7 @@
  */
 import { strict as assert } from "node:assert";
 import { test } from "node:test";
-import { eventually } from "../../support/processes/sidecar-process.ts";
+import { eventually } from "../../support/until.ts";
 import { unlessWanted, withSite } from "./app-site.ts";
 import { logIn, prepareSpring, startSpring, submit, toLogin } from "./spring-app.ts";
 import { Visitor } from "./visitor.ts";

@@ -3,10 +3,10 @@ import assert from "node:assert/strict";
 import { mkdirSync } from "node:fs";
 import { dirname, join } from "node:path";
 import { test } from "node:test";
-import { eventually } from "../../support/processes/sidecar-process.ts";
 import { each, startRedis, startSidecar } from "../../support/redis/migration-site.ts";
 import type { RedisClient } from "../../support/redis/redis-client.ts";
 import { withoutRedis } from "../../support/redis/redis-process.ts";
+import { eventually } from "../../support/until.ts";
 
 const skip = withoutRedis();
 

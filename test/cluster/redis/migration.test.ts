@@ -7,23 +7,25 @@ import { type AddressInfo, connect } from "node:net";
 import { join } from "node:path";
 import { test } from "node:test";
 import { createSecureContext, createServer } from "node:tls";
+import { inCheckout } from "../../support/checkout.ts";
 import { limits } from "../../support/limits.ts";
 import { withoutLongTests } from "../../support/long-tests.ts";
 import { runCommand } from "../../support/processes/command-line.ts";
 import { freeTcpPort } from "../../support/processes/free-port.ts";
-import { checkout, Machine } from "../../support/processes/machine.ts";
-import { binPath, eventually } from "../../support/processes/sidecar-process.ts";
+import { Machine } from "../../support/processes/machine.ts";
+import { binPath } from "../../support/processes/sidecar-process.ts";
 import { each, startRedis, startSidecar } from "../../support/redis/migration-site.ts";
 import type { RedisClient } from "../../support/redis/redis-client.ts";
 import { withoutRedis } from "../../support/redis/redis-process.ts";
 import { RedisSite } from "../../support/redis/redis-site.ts";
 import { sortedItems } from "../../support/redis/virtual-redis.ts";
+import { eventually } from "../../support/until.ts";
 
 const skip = withoutRedis();
 
 /** Makes a user of this name, with the rights that the reference lists for an import and for this job. */
 async function grant(redis: RedisClient, job: "import" | "import --check" | "export") {
-  const page = new URL("../../../../config/manual/reference/redis-import.md", import.meta.url);
+  const page = inCheckout("config/manual/reference/redis-import.md");
   const rows = readFileSync(page, "utf8").matchAll(/^\| `([a-z -]+)` \| (.*) \|$/gm);
   const listed = [...rows]
     .filter(([, name]) => name === "import" || name === job)
@@ -467,7 +469,7 @@ test("a refused command does not keep a process with ioredis 5.8.2 alive", {
   machine.write("package.json", '{ "type": "module" }');
   if ((await machine.sh("", line, process.env).ended) !== 0)
     return t.skip(`this does not work here: ${line}`);
-  cpSync(join(checkout, "dist/src/redis-connector"), machine.home, { recursive: true });
+  cpSync(inCheckout("dist/src/redis-connector"), machine.home, { recursive: true });
   machine.write(
     "main.js",
     `import { Connector } from "./connector.js";

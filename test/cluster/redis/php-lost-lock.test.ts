@@ -4,9 +4,9 @@ import { execFile, spawn, spawnSync } from "node:child_process";
 import { test } from "node:test";
 import { promisify } from "node:util";
 import { idOf } from "../../support/generators/session-id.ts";
-import { eventually } from "../../support/processes/sidecar-process.ts";
 import { TestProcess } from "../../support/processes/test-process.ts";
 import { RedisSite } from "../../support/redis/redis-site.ts";
+import { eventually } from "../../support/until.ts";
 
 const skip = spawnSync("php", ["-r", "new Redis;"]).status !== 0 && "phpredis is not installed";
 

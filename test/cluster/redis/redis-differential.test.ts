@@ -9,12 +9,12 @@ import type { Client } from "../../../src/client/connect.ts";
 import { fc } from "../../support/generators/seeded-fast-check.ts";
 import { withoutLongTests } from "../../support/long-tests.ts";
 import { expectInReach, judgeRounds } from "../../support/processes/judged-rounds.ts";
-import { eventually } from "../../support/processes/sidecar-process.ts";
 import { StallWatch } from "../../support/processes/stall-watch.ts";
 import { RedisClient } from "../../support/redis/redis-client.ts";
 import { RedisProcess, withoutRedis } from "../../support/redis/redis-process.ts";
 import type { RedisReply } from "../../support/redis/redis-replies.ts";
 import { RedisSite } from "../../support/redis/redis-site.ts";
+import { eventually } from "../../support/until.ts";
 
 type Command = readonly string[];
 

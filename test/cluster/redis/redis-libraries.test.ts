@@ -6,13 +6,13 @@ import { cpSync, mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { after, before, describe, test } from "node:test";
-import { fileURLToPath } from "node:url";
 import { RedisStore } from "connect-redis";
 import { Cookie, type SessionData } from "express-session";
 import { createClient } from "redis";
-import { eventually } from "../../support/processes/sidecar-process.ts";
+import { inCheckout } from "../../support/checkout.ts";
 import { LibraryProcess, type SessionLibrary } from "../../support/redis/library-process.ts";
 import { RedisSite } from "../../support/redis/redis-site.ts";
+import { eventually } from "../../support/until.ts";
 import { unlessWanted } from "../redis-apps/app-site.ts";
 
 interface Opened extends SessionLibrary {
@@ -36,9 +36,7 @@ interface Subject {
   readonly more?: (site: RedisSite, both: Both) => Promise<void>;
 }
 
-const scripts = fileURLToPath(
-  new URL("../../../../test/cluster/redis/redis-libraries/", import.meta.url),
-);
+const scripts = inCheckout("test/cluster/redis/redis-libraries");
 const directory = mkdtempSync(join(tmpdir(), "sessioncast-libraries-"));
 const python = join(directory, "bin", "python");
 const scs = join(directory, "scs");

@@ -3,9 +3,9 @@ import { strict as assert } from "node:assert";
 import { connect } from "node:net";
 import { test } from "node:test";
 import { createClient } from "redis";
-import { eventually } from "../../support/processes/sidecar-process.ts";
 import { encodeCommand } from "../../support/redis/redis-replies.ts";
 import { RedisSite } from "../../support/redis/redis-site.ts";
+import { eventually } from "../../support/until.ts";
 
 test("an app survives the death of either sidecar, and regains its sessions automatically", async (t) => {
   const site = await RedisSite.start(2);

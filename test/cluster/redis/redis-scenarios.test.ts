@@ -6,10 +6,10 @@ import { strict as assert } from "node:assert";
 import { after, test } from "node:test";
 import { idOf } from "../../support/generators/session-id.ts";
 import { limits } from "../../support/limits.ts";
-import { eventually } from "../../support/processes/sidecar-process.ts";
 import type { RedisClient } from "../../support/redis/redis-client.ts";
 import type { RedisReply } from "../../support/redis/redis-replies.ts";
 import { RedisSite } from "../../support/redis/redis-site.ts";
+import { eventually } from "../../support/until.ts";
 
 const list = (...items: RedisReply[]): RedisReply => ({ type: "*", items });
 const none = [null, null];

@@ -3,11 +3,11 @@ import { strict as assert } from "node:assert";
 import { cpSync, mkdirSync, readFileSync, symlinkSync } from "node:fs";
 import { join } from "node:path";
 import { test } from "node:test";
-import { ownCheckout } from "../../support/pods/pod-image.ts";
+import { inCheckout, ownCheckout } from "../../support/checkout.ts";
 import { RedisSite } from "../../support/redis/redis-site.ts";
 
 const manifest: Record<"dependencies" | "peerDependencies", Record<string, string>> = JSON.parse(
-  readFileSync(join(ownCheckout, "package.json"), "utf8"),
+  readFileSync(inCheckout("package.json"), "utf8"),
 );
 const luaPackage = `wasmoon@${manifest.peerDependencies.wasmoon}`;
 
@@ -42,7 +42,7 @@ test("without the Lua package, known scripts run, and others name the package to
     symlinkSync(join(ownCheckout, "node_modules", name), join(copy, "node_modules", name));
   for (const part of ["bin", "dist/cjs", "dist/programs", "package.json"]) {
     const filter = (path: string) => !/\.(?:map|d\.ts)$/.test(path);
-    cpSync(join(ownCheckout, part), join(copy, part), { recursive: true, filter });
+    cpSync(inCheckout(part), join(copy, part), { recursive: true, filter });
   }
   mkdirSync(join(copy, "node_modules"));
   Object.keys(manifest.dependencies).forEach(link);
@@ -66,7 +66,7 @@ test("without the Lua package, known scripts run, and others name the package to
 
 test("the image and the manual install the version of Lua that the sidecar accepts", () => {
   for (const file of ["config/Dockerfile", "config/manual/reference/redis-commands.md"]) {
-    const named = readFileSync(join(ownCheckout, file), "utf8").match(/wasmoon@[\d.]*\d/g);
+    const named = readFileSync(inCheckout(file), "utf8").match(/wasmoon@[\d.]*\d/g);
     assert.deepEqual(new Set(named), new Set([luaPackage]), file);
   }
 });

@@ -1,6 +1,7 @@
 import { strict as assert } from "node:assert";
 import { test } from "node:test";
-import { eventually, ProcessCluster } from "../../support/processes/sidecar-process.ts";
+import { ProcessCluster } from "../../support/processes/sidecar-process.ts";
+import { eventually } from "../../support/until.ts";
 
 test("a write that a peer has confirmed outlives the node that took it", async (t) => {
   const cluster = await ProcessCluster.open();

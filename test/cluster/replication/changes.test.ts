@@ -2,7 +2,8 @@
 import { strict as assert } from "node:assert";
 import { type TestContext, test } from "node:test";
 import { connect, type SessionEvent } from "../../../src/client/connect.ts";
-import { eventually, ProcessCluster } from "../../support/processes/sidecar-process.ts";
+import { ProcessCluster } from "../../support/processes/sidecar-process.ts";
+import { eventually } from "../../support/until.ts";
 
 async function pair(t: TestContext) {
   const cluster = await ProcessCluster.open();

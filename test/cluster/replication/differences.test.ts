@@ -2,8 +2,9 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { noiseBytes } from "../../support/generators/noise.ts";
-import { eventually, type SidecarProcess } from "../../support/processes/sidecar-process.ts";
+import type { SidecarProcess } from "../../support/processes/sidecar-process.ts";
 import { RedisSite } from "../../support/redis/redis-site.ts";
+import { eventually } from "../../support/until.ts";
 
 const ids = Array.from({ length: 100 }, (_, index) => `sess:${index}`.padEnd(40, "x"));
 let secrets = 0;

@@ -2,7 +2,8 @@ import { strict as assert } from "node:assert";
 import { test } from "node:test";
 import { runCommand } from "../../support/processes/command-line.ts";
 import { LoadWriter } from "../../support/processes/load-writer.ts";
-import { eventually, ProcessCluster } from "../../support/processes/sidecar-process.ts";
+import { ProcessCluster } from "../../support/processes/sidecar-process.ts";
+import { eventually } from "../../support/until.ts";
 
 const sessions = 200;
 

@@ -10,12 +10,13 @@ import { withoutLongTests } from "../../support/long-tests.ts";
 import { backedSite, patiently } from "../../support/processes/backed-site.ts";
 import { runCommand } from "../../support/processes/command-line.ts";
 import { DiskSite } from "../../support/processes/disk-site.ts";
-import { eventually, type SidecarProcess } from "../../support/processes/sidecar-process.ts";
+import type { SidecarProcess } from "../../support/processes/sidecar-process.ts";
 import { startRedis as startEngine } from "../../support/redis/engine-server.ts";
 import { newPhpKey, saveAndReadBack, startBystanders } from "../../support/redis/large-sessions.ts";
 import { startRedis, startSidecar } from "../../support/redis/migration-site.ts";
 import { withoutRedis } from "../../support/redis/redis-process.ts";
 import { RedisSite } from "../../support/redis/redis-site.ts";
+import { eventually } from "../../support/until.ts";
 
 const large = randomBytes(limits.sessionBytesMax - 1_000);
 

@@ -9,7 +9,7 @@ import { connect } from "../../../src/client/connect.ts";
 import { runCommand } from "../../support/processes/command-line.ts";
 import { DiskSite } from "../../support/processes/disk-site.ts";
 import { freeUdpPort } from "../../support/processes/free-port.ts";
-import { eventually } from "../../support/processes/sidecar-process.ts";
+import { eventually } from "../../support/until.ts";
 
 const unavailable = { code: "SESSIONCAST_UNAVAILABLE" };
 /** A sidecar that waits for this time keeps its test from ending. */

@@ -1,11 +1,8 @@
 import { strict as assert } from "node:assert";
 import { test } from "node:test";
 import { setTimeout as pause } from "node:timers/promises";
-import {
-  eventually,
-  ProcessCluster,
-  type SidecarProcess,
-} from "../../support/processes/sidecar-process.ts";
+import { ProcessCluster, type SidecarProcess } from "../../support/processes/sidecar-process.ts";
+import { eventually } from "../../support/until.ts";
 
 async function started(names: readonly string[]): Promise<[ProcessCluster, SidecarProcess[]]> {
   const cluster = await ProcessCluster.open();

@@ -1,7 +1,8 @@
 /** A logout counts on whatever node it is made, also before the login has arrived there. */
 import { strict as assert } from "node:assert";
 import { test } from "node:test";
-import { eventually, ProcessCluster } from "../../support/processes/sidecar-process.ts";
+import { ProcessCluster } from "../../support/processes/sidecar-process.ts";
+import { eventually } from "../../support/until.ts";
 
 const tries = 200;
 

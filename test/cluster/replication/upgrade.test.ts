@@ -19,11 +19,7 @@ import {
   refusedOr,
 } from "../../support/processes/judged-rounds.ts";
 import { buildRelease, releaseBin, withoutCommit } from "../../support/processes/old-release.ts";
-import {
-  binPath,
-  eventually,
-  type SidecarProcess,
-} from "../../support/processes/sidecar-process.ts";
+import { binPath, type SidecarProcess } from "../../support/processes/sidecar-process.ts";
 import { StallWatch } from "../../support/processes/stall-watch.ts";
 import { startRedis } from "../../support/redis/engine-server.ts";
 import { RedisClient } from "../../support/redis/redis-client.ts";
@@ -31,6 +27,7 @@ import { withoutRedis } from "../../support/redis/redis-process.ts";
 import type { RedisReply } from "../../support/redis/redis-replies.ts";
 import { RedisSite } from "../../support/redis/redis-site.ts";
 import { previousRelease, type Release, releaseOf } from "../../support/releases.ts";
+import { eventually } from "../../support/until.ts";
 
 /** It is too old as a peer and as a sidecar, but its directories have to open. */
 const first = releaseOf("0.1.0");

@@ -1,7 +1,7 @@
 /** Browsers whose users log in, browse and log out, and who keep trying their ended cookies. */
 import { setTimeout as pause } from "node:timers/promises";
 import type { Prng } from "../../../src/base/prng.ts";
-import { eventually } from "../../support/processes/sidecar-process.ts";
+import { eventually } from "../../support/until.ts";
 import { User } from "./server-site.ts";
 
 /** Half of the users stay. The others log out after this many pages, on average. */

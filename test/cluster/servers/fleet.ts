@@ -1,8 +1,8 @@
 /** Three booted PHP servers with the package, of which an operator makes some members of a cluster. */
 import { strict as assert } from "node:assert";
 import { existsSync, readFileSync, writeFileSync } from "node:fs";
-import { eventually } from "../../support/processes/sidecar-process.ts";
 import { type BootedServer, Rack } from "../../support/servers/booted-server.ts";
+import { eventually } from "../../support/until.ts";
 import { recovered } from "./mishaps.ts";
 import { balance } from "./server-site.ts";
 import { fpm, php } from "./stacks.ts";

@@ -5,8 +5,9 @@ import { dirname, join } from "node:path";
 import { test } from "node:test";
 import { setTimeout as pause } from "node:timers/promises";
 import { readVersion } from "../../../src/daemon/version.ts";
+import { inCheckout, ownCheckout } from "../../support/checkout.ts";
 import { codeIn, procedure } from "../../support/procedures.ts";
-import { checkout, Machine } from "../../support/processes/machine.ts";
+import { Machine } from "../../support/processes/machine.ts";
 import { bootServers, onRequest, prints } from "./manual-site.ts";
 
 const linesOf = ({ shellBlocks }: { shellBlocks: readonly string[] }) =>
@@ -19,7 +20,7 @@ test("a fresh clone runs the shop, and makes packages that install", onRequest, 
     PORT: "0",
     PATH: `${dirname(process.execPath)}:${process.env.PATH}`,
   });
-  await machine.run("", `git clone --quiet '${checkout}' clone`);
+  await machine.run("", `git clone --quiet '${ownCheckout}' clone`);
   const clone = join(machine.home, "clone");
   const installing = procedure("config/manual/bundle.md", "Install it", [0, 0]).text;
 
@@ -34,7 +35,7 @@ test("a fresh clone runs the shop, and makes packages that install", onRequest, 
     );
     assert.equal((await fetch(address() ?? assert.fail(shop.output))).status, 200);
     await machine.signal(shop, "SIGINT");
-    const ci = readFileSync(join(checkout, ".ci/run"), "utf8").replaceAll(" --engine-strict", "");
+    const ci = readFileSync(inCheckout(".ci/run"), "utf8").replaceAll(" --engine-strict", "");
     assert(ci.includes(`(${testLine.replace(/ +#.*/, "")})`), ".ci/run begins with the other line");
   });
 

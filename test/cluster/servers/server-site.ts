@@ -5,8 +5,9 @@ import { request } from "node:http";
 import { join } from "node:path";
 import { text } from "node:stream/consumers";
 import type { TestContext } from "node:test";
-import { binPath, eventually } from "../../support/processes/sidecar-process.ts";
+import { binPath } from "../../support/processes/sidecar-process.ts";
 import { type BootedServer, Rack } from "../../support/servers/booted-server.ts";
+import { eventually } from "../../support/until.ts";
 import type { Stack } from "./stacks.ts";
 
 export interface ServerSite {

@@ -8,9 +8,9 @@ import { idOf } from "../../support/generators/session-id.ts";
 import { withoutLongTests } from "../../support/long-tests.ts";
 import { backedSite, patiently } from "../../support/processes/backed-site.ts";
 import { freeTcpPort, freeUdpPort } from "../../support/processes/free-port.ts";
-import { eventually } from "../../support/processes/sidecar-process.ts";
 import { startRedis } from "../../support/redis/engine-server.ts";
 import { withoutRedis } from "../../support/redis/redis-process.ts";
+import { eventually } from "../../support/until.ts";
 
 const skip = withoutRedis() || withoutLongTests;
 

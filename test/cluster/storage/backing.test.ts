@@ -10,10 +10,11 @@ import { backedSite, patiently } from "../../support/processes/backed-site.ts";
 import { runCommand } from "../../support/processes/command-line.ts";
 import { freeTcpPort } from "../../support/processes/free-port.ts";
 import { writeKeys, writePrivate } from "../../support/processes/key-files.ts";
-import { eventually, type SidecarProcess } from "../../support/processes/sidecar-process.ts";
+import type { SidecarProcess } from "../../support/processes/sidecar-process.ts";
 import { certificateFor, startRedis } from "../../support/redis/engine-server.ts";
 import { withoutRedis } from "../../support/redis/redis-process.ts";
 import { sortedItems } from "../../support/redis/virtual-redis.ts";
+import { eventually } from "../../support/until.ts";
 
 const skip = withoutRedis();
 

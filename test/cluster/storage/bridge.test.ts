@@ -13,10 +13,10 @@ import { slotOf } from "../../../src/redis-connector/hash-slot.ts";
 import { stampTimeOf } from "../../../src/session/stamp.ts";
 import { deltaCodec } from "../../../src/wire/delta-codec.ts";
 import { freeTcpPort } from "../../support/processes/free-port.ts";
-import { eventually } from "../../support/processes/sidecar-process.ts";
 import { certificateFor, startRedis } from "../../support/redis/engine-server.ts";
 import { RedisCluster } from "../../support/redis/redis-cluster.ts";
 import { withoutRedis } from "../../support/redis/redis-process.ts";
+import { eventually } from "../../support/until.ts";
 
 const skip = withoutRedis();
 const keyOf = (seed: number) => Buffer.alloc(32, seed);

@@ -16,7 +16,8 @@ import { join } from "node:path";
 import { type TestContext, test } from "node:test";
 import { addKey, retireKey, useKey } from "../../../src/keys/key-file-edit.ts";
 import { DiskSite, diskOf, withoutMounts } from "../../support/processes/disk-site.ts";
-import { eventually, type SidecarProcess } from "../../support/processes/sidecar-process.ts";
+import type { SidecarProcess } from "../../support/processes/sidecar-process.ts";
+import { eventually } from "../../support/until.ts";
 
 async function openSite(context: TestContext): Promise<DiskSite> {
   const site = await DiskSite.open();

@@ -8,12 +8,9 @@ import { limits } from "../../support/limits.ts";
 import { withoutLongTests } from "../../support/long-tests.ts";
 import { runCommand } from "../../support/processes/command-line.ts";
 import { DiskSite } from "../../support/processes/disk-site.ts";
-import {
-  eventually,
-  ProcessCluster,
-  type SidecarProcess,
-} from "../../support/processes/sidecar-process.ts";
+import { ProcessCluster, type SidecarProcess } from "../../support/processes/sidecar-process.ts";
 import { PowerCuts } from "../../support/replica/power-cuts.ts";
+import { eventually } from "../../support/until.ts";
 
 test("a lone node that is killed has its sessions again, and no destroyed ones", async () => {
   const site = await DiskSite.open();

@@ -11,15 +11,12 @@ import { backedSite, patiently } from "../../support/processes/backed-site.ts";
 import { runCommand } from "../../support/processes/command-line.ts";
 import { DiskSite } from "../../support/processes/disk-site.ts";
 import { releaseBin, withoutCommit } from "../../support/processes/old-release.ts";
-import {
-  binPath,
-  eventually,
-  type SidecarProcess,
-} from "../../support/processes/sidecar-process.ts";
+import { binPath, type SidecarProcess } from "../../support/processes/sidecar-process.ts";
 import { startRedis } from "../../support/redis/engine-server.ts";
 import { RedisClient } from "../../support/redis/redis-client.ts";
 import { withoutRedis } from "../../support/redis/redis-process.ts";
 import { previousRelease, releaseOf, releases, releasesFrom } from "../../support/releases.ts";
+import { eventually } from "../../support/until.ts";
 
 const users = Array.from({ length: 60 }, (_, user) => user);
 const isLoggedOut = (user: number) => user % 5 === 0;

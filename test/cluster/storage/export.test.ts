@@ -8,10 +8,10 @@ import { notePrefix } from "../../../src/base/stored-names.ts";
 import { backedSite } from "../../support/processes/backed-site.ts";
 import { runCommand } from "../../support/processes/command-line.ts";
 import { DiskSite } from "../../support/processes/disk-site.ts";
-import { eventually } from "../../support/processes/sidecar-process.ts";
 import { startRedis } from "../../support/redis/engine-server.ts";
 import { RedisClient } from "../../support/redis/redis-client.ts";
 import { withoutRedis } from "../../support/redis/redis-process.ts";
+import { eventually } from "../../support/until.ts";
 
 const inMemory = { SESSIONCAST_SESSIONS_DIRECTORY: "" };
 

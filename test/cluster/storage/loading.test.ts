@@ -5,7 +5,8 @@ import { closeSync, constants, openSync, rmSync } from "node:fs";
 import { join } from "node:path";
 import { type TestContext, test } from "node:test";
 import { DiskSite } from "../../support/processes/disk-site.ts";
-import { eventually, type SidecarProcess } from "../../support/processes/sidecar-process.ts";
+import type { SidecarProcess } from "../../support/processes/sidecar-process.ts";
+import { eventually } from "../../support/until.ts";
 
 const unavailable = { code: "SESSIONCAST_UNAVAILABLE" };
 

@@ -5,8 +5,9 @@ import { rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { type TestContext, test } from "node:test";
 import { DiskSite, diskOf, withoutMounts } from "../../support/processes/disk-site.ts";
-import { eventually, type SidecarProcess } from "../../support/processes/sidecar-process.ts";
+import type { SidecarProcess } from "../../support/processes/sidecar-process.ts";
 import { RedisClient } from "../../support/redis/redis-client.ts";
+import { eventually } from "../../support/until.ts";
 
 const withoutCompiler = spawnSync("cc", ["--version"]).status !== 0 && "there is no C compiler";
 

@@ -9,10 +9,11 @@ import { codeIn, procedure } from "../../support/procedures.ts";
 import { DiskSite } from "../../support/processes/disk-site.ts";
 import { freeTcpPort, freeUdpPort } from "../../support/processes/free-port.ts";
 import { writePrivate } from "../../support/processes/key-files.ts";
-import { eventually, type SidecarProcess } from "../../support/processes/sidecar-process.ts";
+import type { SidecarProcess } from "../../support/processes/sidecar-process.ts";
 import { certificateFor, startRedis } from "../../support/redis/engine-server.ts";
 import { withoutRedis } from "../../support/redis/redis-process.ts";
 import { RedisSite } from "../../support/redis/redis-site.ts";
+import { eventually } from "../../support/until.ts";
 
 const skip = withoutRedis() || withoutLongTests;
 const inMemory = { SESSIONCAST_SESSIONS_DIRECTORY: "" };

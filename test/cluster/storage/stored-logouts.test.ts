@@ -6,7 +6,7 @@ import { test } from "node:test";
 import { limits } from "../../support/limits.ts";
 import { DiskSite } from "../../support/processes/disk-site.ts";
 import { NetworkLab, withoutLab } from "../../support/processes/network-lab.ts";
-import { eventually } from "../../support/processes/sidecar-process.ts";
+import { eventually } from "../../support/until.ts";
 
 const sizeOf = (path: string) => statSync(path, { throwIfNoEntry: false })?.size ?? 0;
 

@@ -10,7 +10,7 @@ import { type TestContext, test } from "node:test";
 import type { Browser, Page } from "playwright-core";
 import { procedure } from "../../support/procedures.ts";
 import { openBrowser, withoutBrowser } from "../../support/processes/browser.ts";
-import { eventually } from "../../support/processes/sidecar-process.ts";
+import { eventually } from "../../support/until.ts";
 import { unlessWanted } from "../redis-apps/app-site.ts";
 
 const skip = unlessWanted || withoutBrowser();

@@ -17,7 +17,8 @@ import { listen } from "../../support/frameworks/framework-sites.ts";
 import { examplesOf } from "../../support/manual-examples.ts";
 import { openBrowser, withoutBrowser } from "../../support/processes/browser.ts";
 import { freeTcpPort } from "../../support/processes/free-port.ts";
-import { eventually, ProcessCluster } from "../../support/processes/sidecar-process.ts";
+import { ProcessCluster } from "../../support/processes/sidecar-process.ts";
+import { eventually } from "../../support/until.ts";
 import { unlessWanted } from "../redis-apps/app-site.ts";
 import { files } from "./files.ts";
 

@@ -18,7 +18,8 @@ import { serveFake } from "../../support/client/local-server.ts";
 import type { ScriptedService } from "../../support/client/scripted-service.ts";
 import { CookieJar } from "../../support/frameworks/cookie-jar.ts";
 import { frameworks, listen } from "../../support/frameworks/framework-sites.ts";
-import { binPath, eventually } from "../../support/processes/sidecar-process.ts";
+import { binPath } from "../../support/processes/sidecar-process.ts";
+import { eventually } from "../../support/until.ts";
 
 const timeoutMs = 60_000;
 const secret = "a secret of at least thirty-two characters";

@@ -15,7 +15,7 @@ import { CookieJar } from "../../support/frameworks/cookie-jar.ts";
 import { Gate, listen } from "../../support/frameworks/framework-sites.ts";
 import { deferringHead, headerListener } from "../../support/frameworks/generated-handlers.ts";
 import { HashingStore } from "../../support/frameworks/subclasses.ts";
-import { eventually } from "../../support/processes/sidecar-process.ts";
+import { eventually } from "../../support/until.ts";
 
 const require = createRequire(import.meta.url);
 const timeoutMs = 60_000;

@@ -9,7 +9,7 @@ import { createClient } from "../../../src/client/connect.ts";
 import { serveFake } from "../../support/client/local-server.ts";
 import { frameworks } from "../../support/frameworks/framework-sites.ts";
 import { webFrameworks } from "../../support/frameworks/web-sites.ts";
-import { eventually } from "../../support/processes/sidecar-process.ts";
+import { eventually } from "../../support/until.ts";
 
 setFlagsFromString("--expose-gc");
 const collectGarbage = runInNewContext("gc");

@@ -2,7 +2,7 @@
  * Three nodes serve a site for three days of virtual time, with the default limits. Each day has a
  * deploy and a crash. The third day must cost what the second did.
  *
- *     node --expose-gc dist/test/simulation/soak/soak.js [MINUTES_PER_DAY]
+ *     node --expose-gc test/simulation/soak/soak.ts [MINUTES_PER_DAY]
  */
 import assert from "node:assert/strict";
 import { createHash } from "node:crypto";

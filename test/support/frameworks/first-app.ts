@@ -3,8 +3,9 @@ import { strict as assert } from "node:assert";
 import { symlinkSync } from "node:fs";
 import { join } from "node:path";
 import { setTimeout as pause } from "node:timers/promises";
+import { ownCheckout } from "../checkout.ts";
 import { procedure } from "../procedures.ts";
-import { checkout, type Machine } from "../processes/machine.ts";
+import type { Machine } from "../processes/machine.ts";
 import { eventually } from "../until.ts";
 import { CookieJar } from "./cookie-jar.ts";
 
@@ -24,10 +25,10 @@ export function linkFirstApp(machine: Machine, directory: string, code: string):
   machine.write(`${directory}/app.mjs`, code);
   machine.write(`${directory}/node_modules/.bin/.keep`, "");
   const modules = join(machine.home, directory, "node_modules");
-  symlinkSync(checkout, join(modules, "sessioncast"));
+  symlinkSync(ownCheckout, join(modules, "sessioncast"));
   symlinkSync("../sessioncast/bin/sessioncast.js", join(modules, ".bin/sessioncast"));
   for (const name of ["express", "express-session"])
-    symlinkSync(join(checkout, "node_modules", name), join(modules, name));
+    symlinkSync(join(ownCheckout, "node_modules", name), join(modules, name));
 }
 
 /** Runs each command of a `console` block, and compares what it prints. `…` stands for further lines. */

@@ -3,7 +3,7 @@ import type { TestContext } from "node:test";
 import { type LocalServer, startServer } from "../../../src/local/native/server.ts";
 import { socketPathFor } from "../client/local-server.ts";
 import { type ScriptedService, scriptedService } from "../client/scripted-service.ts";
-import { eventually } from "../processes/sidecar-process.ts";
+import { eventually } from "../until.ts";
 import { CookieJar } from "./cookie-jar.ts";
 import type { Framework, FrameworkStore, Site, SiteOptions } from "./framework-sites.ts";
 

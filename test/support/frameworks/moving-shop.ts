@@ -3,10 +3,11 @@ import assert from "node:assert/strict";
 import { mkdirSync, symlinkSync } from "node:fs";
 import { join } from "node:path";
 import type { TestContext } from "node:test";
+import { ownCheckout } from "../checkout.ts";
 import { examplesOf } from "../manual-examples.ts";
 import type { Section } from "../procedures.ts";
 import { freeTcpPort } from "../processes/free-port.ts";
-import { checkout, Machine, sessioncast } from "../processes/machine.ts";
+import { Machine, sessioncast } from "../processes/machine.ts";
 import { binPath } from "../processes/sidecar-process.ts";
 import type { TestProcess } from "../processes/test-process.ts";
 import { startRedis } from "../redis/migration-site.ts";
@@ -40,8 +41,8 @@ export async function openShop(t: TestContext, last?: string) {
   const modules = join(machine.home, "shop/node_modules");
   mkdirSync(join(modules, ".bin"), { recursive: true });
   for (const name of ["connect-redis", "express", "express-session", "redis"])
-    symlinkSync(join(checkout, "node_modules", name), join(modules, name));
-  symlinkSync(checkout, join(modules, "sessioncast"));
+    symlinkSync(join(ownCheckout, "node_modules", name), join(modules, name));
+  symlinkSync(ownCheckout, join(modules, "sessioncast"));
   symlinkSync(binPath, join(modules, ".bin/sessioncast"));
   machine.write("shop/package.json", "{}");
   machine.write("shop/app.mjs", appText);

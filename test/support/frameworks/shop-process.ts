@@ -5,7 +5,7 @@ import { text } from "node:stream/consumers";
 import { fileURLToPath } from "node:url";
 import { NodeProcess } from "../processes/node-process.ts";
 
-const appPath = fileURLToPath(new URL("shop-app.js", import.meta.url));
+const appPath = fileURLToPath(new URL("shop-app.ts", import.meta.url));
 
 /** The shop, running in a process of its own beside one sidecar. */
 export class ShopProcess {

@@ -1,10 +1,9 @@
 import { strict as assert } from "node:assert";
 import { readFileSync } from "node:fs";
-import { join } from "node:path";
-import { ownCheckout } from "../pods/pod-image.ts";
+import { inCheckout } from "../checkout.ts";
 import { codeIn, procedure } from "../procedures.ts";
 
-const read = (name: string) => readFileSync(join(ownCheckout, name), "utf8");
+const read = (name: string) => readFileSync(inCheckout(name), "utf8");
 const page = ["kubernetes", "kubernetes-recipes", "kubernetes-operating"]
   .map((name) => read(`config/manual/${name}.md`))
   .join("\n");

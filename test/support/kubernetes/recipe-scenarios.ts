@@ -3,7 +3,7 @@ import { strict as assert } from "node:assert";
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
 import { parse, stringify } from "yaml";
-import { ownCheckout } from "../pods/pod-image.ts";
+import { ownCheckout } from "../checkout.ts";
 import { codeIn } from "../procedures.ts";
 import { TestProcess } from "../processes/test-process.ts";
 import {

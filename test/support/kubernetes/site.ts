@@ -5,8 +5,8 @@ import { tmpdir } from "node:os";
 import { dirname, join } from "node:path";
 import { setTimeout as pause } from "node:timers/promises";
 import { promisify } from "node:util";
+import { ownCheckout } from "../checkout.ts";
 import { manifestText } from "../pods/kubernetes-manifest.ts";
-import { ownCheckout } from "../pods/pod-image.ts";
 import { commands } from "./page.ts";
 import { Users } from "./users.ts";
 

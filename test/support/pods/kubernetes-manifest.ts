@@ -1,6 +1,7 @@
 /** The parts of config/kubernetes.yaml that tests take their settings from. */
 import { readFileSync } from "node:fs";
 import { parseAllDocuments } from "yaml";
+import { inCheckout } from "../checkout.ts";
 
 export interface Probe {
   readonly exec?: { readonly command: readonly string[] };
@@ -54,10 +55,7 @@ interface Service {
   readonly spec: { readonly selector: object; readonly publishNotReadyAddresses?: boolean };
 }
 
-export const manifestText = readFileSync(
-  new URL("../../../../config/kubernetes.yaml", import.meta.url),
-  "utf8",
-);
+export const manifestText = readFileSync(inCheckout("config/kubernetes.yaml"), "utf8");
 export const resources = parseAllDocuments(manifestText).map((document) => document.toJS());
 export const headlessService: Service = resources.find(({ spec }) => spec.clusterIP === "None");
 export const readyService: Service = resources.findLast(({ spec }) => spec.clusterIP === "None");

@@ -1,5 +1,5 @@
 /**
- * The Express app of a pod: `pod-app.js SOCKET [TIMEOUT [REDIS_URL]]`. Unlike shop-app.ts it has
+ * The Express app of a pod: `pod-app.ts SOCKET [TIMEOUT [REDIS_URL]]`. Unlike shop-app.ts it has
  * the store's default consistency, so that it hides nothing that a sidecar lacks.
  */
 import { setTimeout as pause } from "node:timers/promises";

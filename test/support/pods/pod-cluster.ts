@@ -3,17 +3,19 @@ import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { createKeyFile } from "../../../src/keys/key-file.ts";
+import { ownCheckout, requireBuild } from "../checkout.ts";
 import { NetworkLab, withoutLab } from "../processes/network-lab.ts";
 import { RedisProcess } from "../redis/redis-process.ts";
 import { sidecarSpec } from "./kubernetes-manifest.ts";
 import { Pod, type PodOptions, type Signalling } from "./pod.ts";
 import { Container, imagePath, type Sandbox } from "./pod-container.ts";
 import { PodDns } from "./pod-dns.ts";
-import { adaptKey, ownCheckout } from "./pod-image.ts";
+import { adaptKey } from "./pod-image.ts";
 import { makeVolumes } from "./pod-volumes.ts";
 
 /** Returns the reason why this machine cannot run pods, or false if it can. */
 export async function withoutPods(): Promise<string | false> {
+  requireBuild();
   const reason = withoutLab();
   if (reason) return reason;
   const cluster = new PodCluster({});

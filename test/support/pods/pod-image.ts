@@ -1,12 +1,10 @@
 /** Lets pods run the sidecar of an older checkout, which the manifest was not written for. */
 import { chmodSync, chownSync, readFileSync } from "node:fs";
 import { join } from "node:path";
-import { fileURLToPath } from "node:url";
 import type { ConfigurationKey } from "../../../src/configuration/configuration-schema.ts";
 import { environmentName } from "../../../src/configuration/configuration-sources.ts";
+import { ownCheckout } from "../checkout.ts";
 import { type ContainerSpec, sidecarSpec } from "./kubernetes-manifest.ts";
-
-export const ownCheckout = fileURLToPath(new URL("../../../../", import.meta.url));
 
 /** The sidecar's container without the settings that an older checkout would refuse as unknown. */
 export function sidecarSpecFor(checkout: string): ContainerSpec {

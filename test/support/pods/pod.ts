@@ -3,13 +3,15 @@ import { join } from "node:path";
 import { setTimeout as pause } from "node:timers/promises";
 import { isHealthy } from "../../../src/cli/health-probe.ts";
 import { connect } from "../../../src/client/connect.ts";
+import { ownCheckout } from "../checkout.ts";
 import type { Site } from "../frameworks/shop-process.ts";
 import type { LabHost } from "../processes/network-lab.ts";
-import { eventually, type Stats } from "../processes/sidecar-process.ts";
+import type { Stats } from "../processes/sidecar-process.ts";
 import type { TestProcess } from "../processes/test-process.ts";
+import { eventually } from "../until.ts";
 import { appSpec, graceMs, type Probe, preStopMs, sidecarSpec } from "./kubernetes-manifest.ts";
 import { Container, imagePath, type Sandbox } from "./pod-container.ts";
-import { ownCheckout, sidecarSpecFor } from "./pod-image.ts";
+import { sidecarSpecFor } from "./pod-image.ts";
 import { makeEmptyDir } from "./pod-volumes.ts";
 
 export interface PodOptions {
@@ -134,7 +136,7 @@ export class Pod implements Site {
   }
 
   async #startApp(): Promise<void> {
-    const script = `${imagePath}/dist/test/support/pods/pod-app.js`;
+    const script = `${imagePath}/test/support/pods/pod-app.ts`;
     const { storeTimeoutMs = "", redisUrl = "" } = this.#options;
     const socket = `${web.mountPath}/http`;
     const app = this.#appContainer.run(script, socket, String(storeTimeoutMs), redisUrl);

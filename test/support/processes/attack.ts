@@ -17,7 +17,7 @@ export interface AttackOptions {
 
 export type AttackMode = "garbage" | "headers" | "recorded";
 
-const program = fileURLToPath(new URL("segment-attacker.js", import.meta.url));
+const program = fileURLToPath(new URL("segment-attacker.ts", import.meta.url));
 /** What the configuration has by default. */
 const group = "239.255.83.67";
 

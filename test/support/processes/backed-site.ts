@@ -1,7 +1,8 @@
 import { strict as assert } from "node:assert";
 import type { TestContext } from "node:test";
+import { eventually } from "../until.ts";
 import { KeyFiles } from "./key-files.ts";
-import { eventually, ProcessCluster, type SidecarProcess } from "./sidecar-process.ts";
+import { ProcessCluster, type SidecarProcess } from "./sidecar-process.ts";
 
 /** Real sidecars with little room, in front of a real engine. */
 export async function backedSite(t: TestContext, url: string, more: Record<string, string> = {}) {

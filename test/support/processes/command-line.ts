@@ -1,8 +1,6 @@
 import { execFile } from "node:child_process";
-import { fileURLToPath } from "node:url";
 import "./state-home.ts";
-
-export const program = fileURLToPath(new URL("../../../../bin/sessioncast.js", import.meta.url));
+import { inBuild } from "../checkout.ts";
 
 export interface Ending {
   readonly code: number | null;
@@ -16,6 +14,7 @@ export function runCommand(
   settings: Record<string, string> = {},
   prefix: readonly string[] = [],
 ): Promise<Ending> {
+  const program = inBuild("bin/sessioncast.js");
   const inherited = Object.entries(process.env).filter(
     ([name]) => !name.startsWith("SESSIONCAST_") && name !== "COLUMNS",
   );

@@ -2,8 +2,9 @@ import { execFileSync } from "node:child_process";
 import { mkdirSync, mkdtempSync, readdirSync, rmdirSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
+import { eventually } from "../until.ts";
 import { KeyFiles } from "./key-files.ts";
-import { eventually, ProcessCluster, type SidecarProcess, type Stats } from "./sidecar-process.ts";
+import { ProcessCluster, type SidecarProcess, type Stats } from "./sidecar-process.ts";
 
 interface DiskStats {
   readonly isKeeping: boolean;

@@ -3,16 +3,16 @@ import assert from "node:assert/strict";
 import { mkdirSync, readFileSync, realpathSync, writeFileSync } from "node:fs";
 import { dirname, join } from "node:path";
 import type { TestContext } from "node:test";
+import { inCheckout } from "../checkout.ts";
 import { socketPathFor } from "../client/local-server.ts";
 import { binPath } from "./sidecar-process.ts";
 import { TestProcess } from "./test-process.ts";
 
-export const checkout = join(binPath, "../..");
 export const sessioncast = [process.execPath, binPath];
 
 /** Returns the shell blocks of a page from this heading up to the next one. */
 export function shellBlocks(page: string, heading: string): string[] {
-  const text = readFileSync(join(checkout, page), "utf8");
+  const text = readFileSync(inCheckout(page), "utf8");
   const section = text.split(`${heading}\n`)[1]?.split(/^#{2,} /m)[0];
   assert(section !== undefined, `${page} has ${heading}`);
   return Array.from(section.matchAll(/```sh\n(.*?)```/gs), ([, code = ""]) => code);

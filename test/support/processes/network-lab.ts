@@ -2,7 +2,7 @@ import { type ChildProcess, execFileSync, spawn, spawnSync } from "node:child_pr
 import { existsSync, mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { eventually } from "./sidecar-process.ts";
+import { eventually } from "../until.ts";
 
 /** Why this machine cannot have networks of the test's own; false: it can. */
 export function withoutLab(): string | false {

@@ -10,15 +10,15 @@ import {
   writeFileSync,
 } from "node:fs";
 import { join } from "node:path";
-import { fileURLToPath } from "node:url";
 import { type Client, connect } from "../../../src/client/connect.ts";
+import { ownCheckout } from "../checkout.ts";
 import { previousRelease, releases } from "../releases.ts";
-
-const root = fileURLToPath(new URL("../../../../", import.meta.url));
 
 /** Returns the reason why the commit cannot be built here, or false if it can. */
 export function withoutCommit(commit: string): string | false {
-  const { status } = spawnSync("git", ["cat-file", "-e", `${commit}^{commit}`], { cwd: root });
+  const { status } = spawnSync("git", ["cat-file", "-e", `${commit}^{commit}`], {
+    cwd: ownCheckout,
+  });
   return status === 0 ? false : `git is missing, or its history lacks commit ${commit}`;
 }
 
@@ -27,7 +27,7 @@ export function withoutCommit(commit: string): string | false {
  * in `dist/releases` for other test files and later runs, so a test must not change it.
  */
 export function buildRelease(commit: string): string {
-  const directory = join(root, "dist/releases", commit);
+  const directory = join(ownCheckout, "dist/releases", commit);
   if (existsSync(directory)) return directory;
   // Test files run in parallel, so the directory gets its name only when the build is complete.
   const draft = `${directory}.${randomUUID()}`;
@@ -51,7 +51,7 @@ export function releaseBin(commit: string): string {
 /** Connects to a sidecar that runs `bin`. One from before the last release gets its own client. */
 export async function connectTo(bin: string, socket: string, timeoutMs: number): Promise<Client> {
   const release = releases.find(({ commit }) =>
-    bin.startsWith(join(root, "dist/releases", commit)),
+    bin.startsWith(join(ownCheckout, "dist/releases", commit)),
   );
   if (release === undefined || release === previousRelease) return connect({ socket, timeoutMs });
   const library = await import(join(buildRelease(release.commit), "dist/src/client/connect.js"));
@@ -62,7 +62,9 @@ function build(commit: string, directory: string): void {
   mkdirSync(directory, { recursive: true });
   const archive = join(directory, "release.tar");
   // Its tests may need packages that this checkout no longer has.
-  execFileSync("git", ["archive", "--output", archive, commit, ":!test/*.ts"], { cwd: root });
+  execFileSync("git", ["archive", "--output", archive, commit, ":!test/*.ts"], {
+    cwd: ownCheckout,
+  });
   execFileSync("tar", ["-xf", archive], { cwd: directory });
   rmSync(archive);
   // A checkout keeps the last release's number until the next one, and tests must tell them apart.

@@ -3,7 +3,7 @@
  * is told "go" on its standard input, then sends datagrams to the group at a rate, or as fast as it
  * can if that is slower, and prints one line of JSON at the end.
  *
- *     segment-attacker.js --mode garbage|headers|recorded --group G --hear PORT --port PORT
+ *     segment-attacker.ts --mode garbage|headers|recorded --group G --hear PORT --port PORT
  *                         --address A --rate PER_SECOND --seconds S [--least N]
  *
  * `garbage`: random bytes; `headers`: headers of the cluster's own datagrams with random content

@@ -3,9 +3,9 @@ import { randomBytes } from "node:crypto";
 import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { fileURLToPath } from "node:url";
 import type { Client } from "../../../src/client/connect.ts";
 import { createKeyFile } from "../../../src/keys/key-file.ts";
+import { inBuild } from "../checkout.ts";
 import { eventually, patienceMs } from "../until.ts";
 import { freeUdpPort } from "./free-port.ts";
 import type { HeldSockets } from "./held-sockets.ts";
@@ -15,9 +15,8 @@ import { stateHome } from "./state-home.ts";
 import { TestProcess } from "./test-process.ts";
 import { memorySettingsOf } from "./unit-file.ts";
 
-export { eventually };
-
-export const binPath = fileURLToPath(new URL("../../../../bin/sessioncast.js", import.meta.url));
+/** Importing this file fails without a current build, before a test has started anything. */
+export const binPath = inBuild("bin/sessioncast.js");
 
 /** The part of `stats` that tests look at. */
 export interface Stats {

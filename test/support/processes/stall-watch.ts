@@ -1,7 +1,8 @@
 import { readFileSync } from "node:fs";
 import { connect, type Socket } from "node:net";
 import type { RedisSite } from "../redis/redis-site.ts";
-import { eventually, type SidecarProcess } from "./sidecar-process.ts";
+import { eventually } from "../until.ts";
+import type { SidecarProcess } from "./sidecar-process.ts";
 
 /** By config/manual/guarantees.md a node is out of reach if it reads no datagram for this long. */
 const stallMs = 150;

@@ -1,6 +1,6 @@
 import { strict as assert } from "node:assert";
 import { freeTcpPort } from "../processes/free-port.ts";
-import { eventually } from "../processes/sidecar-process.ts";
+import { eventually } from "../until.ts";
 import { RedisClient } from "./redis-client.ts";
 import { RedisProcess } from "./redis-process.ts";
 

@@ -1,7 +1,8 @@
 import { join } from "node:path";
 import { freeUdpPort } from "../processes/free-port.ts";
 import type { LabHost } from "../processes/network-lab.ts";
-import { eventually, ProcessCluster, type SidecarProcess } from "../processes/sidecar-process.ts";
+import { ProcessCluster, type SidecarProcess } from "../processes/sidecar-process.ts";
+import { eventually } from "../until.ts";
 import { RedisClient } from "./redis-client.ts";
 import type { RedisReply } from "./redis-replies.ts";
 

@@ -15,8 +15,9 @@ import {
   writeFileSync,
 } from "node:fs";
 import { tmpdir } from "node:os";
-import { basename, dirname, join, resolve } from "node:path";
-import { eventually } from "../processes/sidecar-process.ts";
+import { basename, dirname, join } from "node:path";
+import { ownCheckout, requireBuild } from "../checkout.ts";
+import { eventually } from "../until.ts";
 
 const env = { PATH: "/usr/local/bin:/usr/bin:/usr/sbin", HOME: "/root" };
 /** This only ends a command that hangs. */
@@ -59,6 +60,7 @@ export class Rack {
   }
 
   static async open(serverBytesMax?: number): Promise<Rack> {
+    requireBuild();
     const rack = new Rack(serverBytesMax);
     const holder =
       rack.spawn(`exec unshare -n sh -ec 'ip link add sw0 up type bridge mcast_snooping 0
@@ -75,7 +77,7 @@ export class Rack {
       encoding: "utf8",
     }).stdout;
     const all = {
-      checkout: resolve("."),
+      checkout: ownCheckout,
       node,
       ...(java && { java: dirname(dirname(java)) }),
       ...shared,

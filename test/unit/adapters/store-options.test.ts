@@ -8,6 +8,7 @@ import { SessionEngine } from "../../../src/adapters/engine/session-engine.ts";
 import { type StoreOptions, storeOptionNames } from "../../../src/adapters/engine/store-options.ts";
 import { limits as ofStores } from "../../../src/adapters/limits.ts";
 import { createClient } from "../../../src/client/connect.ts";
+import { inCheckout } from "../../support/checkout.ts";
 import { warningsOf } from "../../support/client/warnings-of.ts";
 import { limits } from "../../support/limits.ts";
 
@@ -77,7 +78,7 @@ test("the stores know the sidecar's limits", () => {
 });
 
 test("the API reference has every option, and the stores' limits", () => {
-  const page = new URL("../../../../config/manual/reference/node-api.md", import.meta.url);
+  const page = inCheckout("config/manual/reference/node-api.md");
   const text = readFileSync(page, "utf8");
   for (const name of storeOptionNames) assert.match(text, new RegExp(`^  ${name}\\?: `, "m"));
   for (const bytes of [limits.attributeNameBytesMax, limits.ownerBytesMax]) {

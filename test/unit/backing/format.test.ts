@@ -4,12 +4,11 @@ import { test } from "node:test";
 import { KeyChain } from "../../../src/backing/key-chain.ts";
 import { KeyNames } from "../../../src/backing/record-seal.ts";
 import { deltaCodec } from "../../../src/wire/delta-codec.ts";
+import { inCheckout } from "../../support/checkout.ts";
 import { testKey } from "../../support/generators/test-keys.ts";
 
 /** The record was sealed under key 2 of the tests, which key 3 has replaced. Never change this file. */
-const golden = JSON.parse(
-  readFileSync(new URL("../../../../test/unit/backing/format-1.json", import.meta.url), "utf8"),
-);
+const golden = JSON.parse(readFileSync(inCheckout("test/unit/backing/format-1.json"), "utf8"));
 const value = Buffer.from(golden.value, "hex");
 const fields = Object.fromEntries(
   Object.entries<string>(golden.fields).map(([name, hex]) => [name, Buffer.from(hex, "hex")]),

@@ -33,7 +33,7 @@ test("a trace has the error's type and stack frames, but not its message", () =>
     assert.doesNotMatch(trace, /3kQz|first line/);
     assert.match(
       trace,
-      /^\w*Error( [A-Z_]+)?\n( {4}at .*\n)*? {4}at .*error-trace\.test\.js:\d+:\d+/,
+      /^\w*Error( [A-Z_]+)?\n( {4}at .*\n)*? {4}at .*error-trace\.test\.ts:\d+:\d+/,
     );
   }
 });

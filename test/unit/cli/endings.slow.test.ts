@@ -4,12 +4,12 @@ import { once } from "node:events";
 import { text } from "node:stream/consumers";
 import { test } from "node:test";
 import { served } from "../../support/client/served-client.ts";
-import { program } from "../../support/processes/command-line.ts";
+import { binPath } from "../../support/processes/sidecar-process.ts";
 import { eventually, until } from "../../support/until.ts";
 
 /** A pipe and no socket, as Node would make for a process: a shell has to make it. */
 function inShell(script: string, socket: string) {
-  const words = ["-c", script, process.execPath, program, socket];
+  const words = ["-c", script, process.execPath, binPath, socket];
   return spawn("sh", words, { stdio: ["ignore", "pipe", "pipe"] });
 }
 
@@ -35,7 +35,7 @@ for (const [words, signal] of [
 ] as const) {
   test(`${signal} ends ${words.join(" ")} silently`, async (t) => {
     const { path, server } = await served(t);
-    const child = spawn(process.execPath, [program, ...words, "--socket", path]);
+    const child = spawn(process.execPath, [binPath, ...words, "--socket", path]);
     const [shown, errors] = [text(child.stdout), text(child.stderr)];
     if (words[0] === "watch") await until(() => server.watching === 1);
     else await once(child.stdout, "data");

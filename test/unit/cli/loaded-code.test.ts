@@ -3,6 +3,7 @@ import { readdirSync, readFileSync } from "node:fs";
 import { basename, dirname, join } from "node:path";
 import { test } from "node:test";
 import { programFile } from "../../../src/files/program-files.ts";
+import { requireBuild } from "../../support/checkout.ts";
 
 const folder = dirname(programFile("main"));
 /** Only the table of Redis commands has this text. */
@@ -22,6 +23,7 @@ function codeLoadedBy(name: string): string {
 }
 
 function fileOf(module: string): string {
+  requireBuild();
   const name = readdirSync(folder).find((each) => each.startsWith(`${module}-`));
   assert.ok(name, `${module} has no file of its own`);
   return name;

@@ -1,13 +1,11 @@
 /** The commands that the pages show, held against the commands that there are. */
 import assert from "node:assert/strict";
 import { readdirSync, readFileSync } from "node:fs";
-import { join } from "node:path";
 import { test } from "node:test";
-import { fileURLToPath } from "node:url";
 import { createParser } from "../../../src/cli/main.ts";
+import { inCheckout } from "../../support/checkout.ts";
 
-const root = fileURLToPath(new URL("../../../../", import.meta.url));
-const manual = readdirSync(join(root, "config"), { recursive: true, encoding: "utf8" }).filter(
+const manual = readdirSync(inCheckout("config"), { recursive: true, encoding: "utf8" }).filter(
   (name) => name.endsWith(".md"),
 );
 const pages = [
@@ -19,7 +17,7 @@ const pages = [
 
 /** `sessioncast` and its words, from blocks for a shell and from code within sentences. */
 function commandsOf(page: string): string[][] {
-  const text = readFileSync(join(root, page), "utf8");
+  const text = readFileSync(inCheckout(page), "utf8");
   const code = [...text.matchAll(/```(?:sh|console)\n(.*?)```|`([^`\n]+)`/gs)].map(
     (found) => found[1] ?? found[2],
   );

@@ -10,7 +10,7 @@ test("all in an archive belongs to root, whoever has made it", (t) => {
   t.after(() => rmSync(directory, { recursive: true }));
   chmodSync(directory, 0o777);
   // The first archive loads the modules, since the other user may be unable to read the checkout.
-  const script = `import { gzippedTarOf } from "${new URL("../../../src/cli/bundle/tar.js", import.meta.url)}";
+  const script = `import { gzippedTarOf } from "${new URL("../../../src/cli/bundle/tar.ts", import.meta.url)}";
     const entries = [{ path: "lib/a", content: Buffer.from("a") }, { path: "b", linkTo: "lib/a" }];
     const make = () => gzippedTarOf(entries, { directory: process.argv[1], prefix: "top", level: 1 });
     await make();

@@ -7,7 +7,7 @@ import type { Lease } from "../../../src/local/service.ts";
 import { serveFake, socketPathFor } from "../../support/client/local-server.ts";
 import { served } from "../../support/client/served-client.ts";
 import { limits } from "../../support/limits.ts";
-import { eventually } from "../../support/processes/sidecar-process.ts";
+import { eventually } from "../../support/until.ts";
 
 const invalid = { code: "SESSIONCAST_INVALID" };
 const notDone = { code: "SESSIONCAST_NOT_DONE" };

@@ -364,7 +364,7 @@ const endings: [string, string][] = [
 for (const [what, script] of endings) {
   test(`a process ends by itself ${what}`, async (t) => {
     const { path } = await serveFake(t);
-    const module = new URL("../../../src/client/connect.js", import.meta.url).href;
+    const module = new URL("../../../src/client/connect.ts", import.meta.url).href;
     const source = `
       import { connect, createClient } from ${JSON.stringify(module)};
       const socket = ${JSON.stringify(path)};
@@ -381,7 +381,7 @@ test("a process stays alive until its requests are answered", async (t) => {
   const service = scriptedService();
   const server = await startServer({ path, service });
   t.after(() => server.close());
-  const module = new URL("../../../src/client/connect.js", import.meta.url).href;
+  const module = new URL("../../../src/client/connect.ts", import.meta.url).href;
   const source = `
     import { createClient } from ${JSON.stringify(module)};
     void createClient({ socket: ${JSON.stringify(path)}, timeoutMs: 60_000 }).create("s-1", { a: 1 });`;

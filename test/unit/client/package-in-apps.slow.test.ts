@@ -5,12 +5,13 @@ import { cpSync, mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } f
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { describe, test } from "node:test";
-import { fileURLToPath } from "node:url";
 import { build } from "esbuild";
+import { inCheckout, ownCheckout, requireBuild } from "../../support/checkout.ts";
 
 /** Inside of a package its own name leads to what it exports, as in an app that installed it. */
-const root = fileURLToPath(new URL("../../../../", import.meta.url));
-const manifest = JSON.parse(readFileSync(join(root, "package.json"), "utf8")) as {
+requireBuild();
+
+const manifest = JSON.parse(readFileSync(inCheckout("package.json"), "utf8")) as {
   readonly exports: Readonly<Record<string, string | { readonly default: string }>>;
 };
 /** All that is code: `sessioncast`, `sessioncast/express` and the others. */
@@ -20,7 +21,7 @@ const entryPoints = Object.entries(manifest.exports)
 
 function runNode(...words: readonly string[]) {
   const { status, stdout, stderr } = spawnSync(process.execPath, words, {
-    cwd: root,
+    cwd: ownCheckout,
     encoding: "utf8",
   });
   return { status, stdout, stderr };
@@ -61,7 +62,7 @@ test("a bundled Express app runs without installed packages", async (context) =>
     console.log(new SessioncastStore() instanceof session.Store);
     process.exit();`;
   await build({
-    stdin: { contents, resolveDir: root },
+    stdin: { contents, resolveDir: ownCheckout },
     bundle: true,
     platform: "node",
     format: "cjs",
@@ -115,7 +116,7 @@ describe("an unsupported environment gets the reason and a remedy", () => {
   test("the command without its build, in a checkout and in an app", (context) => {
     const place = mkdtempSync(join(tmpdir(), "sessioncast-unbuilt-"));
     context.after(() => rmSync(place, { recursive: true }));
-    cpSync(join(root, "bin"), join(place, "bin"), { recursive: true });
+    cpSync(inCheckout("bin"), join(place, "bin"), { recursive: true });
     writeFileSync(join(place, "package.json"), '{ "type": "module" }');
     const program = join(place, "bin", "sessioncast.js");
     match(runNode(program).stderr, /^sessioncast: .*npm pack.* \(E_NOT_BUILT\)\n$/);

@@ -4,13 +4,12 @@ import { execFile } from "node:child_process";
 import { mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { test } from "node:test";
-import { fileURLToPath } from "node:url";
 import { promisify } from "node:util";
+import { inBuild, inCheckout } from "../../support/checkout.ts";
 import { serveFake } from "../../support/client/local-server.ts";
 import { limits } from "../../support/limits.ts";
 
-const root = fileURLToPath(new URL("../../../../", import.meta.url));
-const page = readFileSync(join(root, "config/manual/node-client.md"), "utf8");
+const page = readFileSync(inCheckout("config/manual/node-client.md"), "utf8");
 
 test("the examples on the page run, one after the other [slow]", async (t) => {
   const { path, service } = await serveFake(t);
@@ -27,7 +26,7 @@ test("the examples on the page run, one after the other [slow]", async (t) => {
     ...others.map((code) => `{\n${code?.replace(imports, "")}\n}`),
   ];
   // Beside the compiled package, where its own name leads to it.
-  const directory = mkdtempSync(join(root, "dist/example-"));
+  const directory = mkdtempSync(inBuild("dist/example-"));
   t.after(() => rmSync(directory, { recursive: true, force: true }));
   writeFileSync(join(directory, "app.mjs"), source.join("\n"));
   const { stderr } = await promisify(execFile)(process.execPath, [join(directory, "app.mjs")], {
@@ -42,7 +41,7 @@ test("the examples on the page run, one after the other [slow]", async (t) => {
 });
 
 test("the page and the API reference have the current limits", () => {
-  const pages = page + readFileSync(join(root, "config/manual/reference/node-api.md"), "utf8");
+  const pages = page + readFileSync(inCheckout("config/manual/reference/node-api.md"), "utf8");
   const spaced = (value: number) => value.toLocaleString("en").replaceAll(",", " ");
   const told = [
     `${spaced(limits.sessionBytesMax)} bytes, ${limits.attributesPerSessionMax} attributes`,

@@ -144,7 +144,7 @@ test("any number of events in one turn is split into frames that a client accept
 
 test("a watch keeps the process alive until it is closed, even without a sidecar", async (t) => {
   const { path, service, server } = await serveFake(t);
-  const module = new URL("../../../src/client/connect.js", import.meta.url).href;
+  const module = new URL("../../../src/client/connect.ts", import.meta.url).href;
   const source = `
     import { connect } from ${JSON.stringify(module)};
     const client = await connect({ socket: ${JSON.stringify(path)}, timeoutMs: 60_000 });

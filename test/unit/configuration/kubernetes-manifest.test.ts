@@ -3,6 +3,7 @@ import { deepEqual, equal, ok } from "node:assert/strict";
 import { readFileSync } from "node:fs";
 import { test } from "node:test";
 import { loadConfiguration } from "../../../src/configuration/configuration.ts";
+import { inCheckout } from "../../support/checkout.ts";
 import { blockWith } from "../../support/kubernetes/page.ts";
 import {
   deployment,
@@ -52,7 +53,7 @@ test("the page adds the sidecar in at most 12 lines, with the manifest's grace p
 });
 
 test("the sidecar container uses the image's user, and the exporter's port", () => {
-  const image = readFileSync(new URL("../../../../config/Dockerfile", import.meta.url), "utf8");
+  const image = readFileSync(inCheckout("config/Dockerfile"), "utf8");
   const { runAsUser, runAsGroup } = sidecarSpec.securityContext;
   ok(image.includes(`\nUSER ${runAsUser}:${runAsGroup}\n`));
   for (const { httpGet } of [readinessProbe, livenessProbe]) {

@@ -9,6 +9,7 @@ import { parseDuration } from "../../../src/base/duration.ts";
 import { parseSize } from "../../../src/base/size.ts";
 import { loadConfiguration } from "../../../src/configuration/configuration.ts";
 import { memoryBudget } from "../../../src/daemon/memory/memory-budget.ts";
+import { inCheckout } from "../../support/checkout.ts";
 
 interface Service {
   readonly image: string;
@@ -27,8 +28,7 @@ interface Compose {
   readonly volumes: Readonly<Record<string, object | null>>;
 }
 
-const root = new URL("../../../../", import.meta.url);
-const text = readFileSync(new URL("config/compose.yaml", root), "utf8");
+const text = readFileSync(inCheckout("config/compose.yaml"), "utf8");
 const { services, volumes } = parse(text, { merge: true, strict: true }) as Compose;
 const sidecars = Object.values(services).filter(({ image }) => image === "sessioncast");
 
@@ -67,13 +67,13 @@ test("the image is built once, and never pulled", () => {
 });
 
 test("all source files of the image exist", () => {
-  const lines = readFileSync(new URL("config/Dockerfile", root), "utf8").split("\n");
+  const lines = readFileSync(inCheckout("config/Dockerfile"), "utf8").split("\n");
   const copied = lines
     .filter((line) => /^COPY (?!--from)/.test(line))
     .flatMap((line) => line.split(" ").slice(1, -1));
   ok(copied.includes("src"));
   deepEqual(
-    copied.filter((name) => !existsSync(new URL(name, root))),
+    copied.filter((name) => !existsSync(inCheckout(name))),
     [],
   );
 });

@@ -11,7 +11,7 @@ test("a small heap gets fixed headroom, and a large one keeps V8's default", () 
 });
 
 test("this Node version accepts the flag without a warning in the log", () => {
-  const url = new URL("../../../src/daemon/memory/heap-headroom.js", import.meta.url);
+  const url = new URL("../../../src/daemon/memory/heap-headroom.ts", import.meta.url);
   // The tag is made of the flags of V8.
   const script = `
     import { cachedDataVersionTag } from "node:v8";

@@ -2,20 +2,19 @@
 import assert from "node:assert/strict";
 import { readFileSync } from "node:fs";
 import { test } from "node:test";
-import { fileURLToPath } from "node:url";
 import { parseSize } from "../../../src/base/size.ts";
 import { schema } from "../../../src/configuration/configuration-schema.ts";
 import { memoryBudget, memoryWarnings } from "../../../src/daemon/memory/memory-budget.ts";
 import { sizing } from "../../../src/daemon/memory/sizing.ts";
 import { KeyCost } from "../../../src/local/redis/key-facts.ts";
+import { inCheckout } from "../../support/checkout.ts";
 import { limits } from "../../support/limits.ts";
 import { environmentOf, sidecarSpec } from "../../support/pods/kubernetes-manifest.ts";
 import { procedure } from "../../support/procedures.ts";
 import { memorySettingsOf } from "../../support/processes/unit-file.ts";
 
 const mebi = 1_048_576;
-const config = new URL("../../../../config/", import.meta.url);
-const read = (path: string) => readFileSync(new URL(path, config), "utf8");
+const read = (path: string) => readFileSync(inCheckout(`config/${path}`), "utf8");
 const page = read("manual/sizing.md");
 const limitFor = (bytesMax: number) => sizing({ bytesMax }).memoryLimit;
 const sizeOf = (text = "") => parseSize(text.replace(/i$/, "iB")) ?? Number.NaN;
@@ -118,6 +117,6 @@ test("the manual's variables for Node are those of the unit, with which the test
   const lines = shellBlocks.join("").matchAll(/^(\w+)="?(.*?)"?$/gm);
   assert.deepEqual(
     Object.fromEntries(Array.from(lines, ([, name, value]) => [name, value])),
-    memorySettingsOf(fileURLToPath(new URL("../bin/sessioncast.js", config))),
+    memorySettingsOf(inCheckout("bin/sessioncast.js")),
   );
 });

@@ -6,7 +6,7 @@ import { text } from "node:stream/consumers";
 import { test } from "node:test";
 
 const skip = process.platform !== "linux" && "/proc is a thing of Linux";
-const module = new URL("../../../src/daemon/watchdog.js", import.meta.url).href;
+const module = new URL("../../../src/daemon/watchdog.ts", import.meta.url).href;
 const block = (ms: number) =>
   `Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, ${ms});`;
 

@@ -3,7 +3,6 @@ import { mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { test } from "node:test";
-import { fileURLToPath } from "node:url";
 import { connect } from "../../../src/client/connect.ts";
 import { loadConfiguration } from "../../../src/configuration/configuration.ts";
 import { createLog } from "../../../src/daemon/log/log.ts";
@@ -14,11 +13,12 @@ import { askStats } from "../../../src/monitor/ask-stats.ts";
 import { metricsOf } from "../../../src/monitor/metrics.ts";
 import { type Family, formatMetrics } from "../../../src/monitor/open-metrics.ts";
 import { askReport } from "../../../src/monitor/problems.ts";
+import { inCheckout } from "../../support/checkout.ts";
 import { freeUdpPort } from "../../support/processes/free-port.ts";
 import { promtool, withoutPromtool } from "../../support/processes/promtool.ts";
 import { peerWith, statsWith } from "../../support/sample-stats.ts";
 
-const config = fileURLToPath(new URL("../../../../config/", import.meta.url));
+const config = inCheckout("config");
 const skip = withoutPromtool();
 
 const families: readonly Family[] = [

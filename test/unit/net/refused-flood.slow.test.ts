@@ -42,7 +42,7 @@ test("all state left by a flood stays within its limits", () => {
 
 test("a second flood leaves no more memory in use than the first", () => {
   const program = fileURLToPath(
-    new URL("../../support/processes/refused-flood-memory.js", import.meta.url),
+    new URL("../../support/processes/refused-flood-memory.ts", import.meta.url),
   );
   const words = ["--expose-gc", program, String(floodMs)];
   const { first, second } = JSON.parse(execFileSync(process.execPath, words, { encoding: "utf8" }));

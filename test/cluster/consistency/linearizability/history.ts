@@ -1,13 +1,11 @@
 /** What clients asked and were told, and the two judges of it. */
 import assert from "node:assert/strict";
 import { execFileSync, spawnSync } from "node:child_process";
-import { fileURLToPath } from "node:url";
+import { inCheckout } from "../../../support/checkout.ts";
 import { judgedPerExcused } from "../../../support/processes/judged-rounds.ts";
 import { overlaps, type Span } from "../../../support/processes/stall-watch.ts";
 
-const checker = fileURLToPath(
-  new URL("../../../../../test/cluster/consistency/linearizability/", import.meta.url),
-);
+const checker = inCheckout("test/cluster/consistency/linearizability");
 
 /** These add or remove a key or a member, as the first word of the key says, and return the count. */
 export type Claim = "add" | "remove";

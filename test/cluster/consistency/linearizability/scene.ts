@@ -1,7 +1,8 @@
 import type { TestContext } from "node:test";
-import { eventually, type SidecarProcess } from "../../../support/processes/sidecar-process.ts";
+import type { SidecarProcess } from "../../../support/processes/sidecar-process.ts";
 import { StallWatch } from "../../../support/processes/stall-watch.ts";
 import type { RedisSite } from "../../../support/redis/redis-site.ts";
+import { eventually } from "../../../support/until.ts";
 import { libraryCalls, redisCalls } from "./calls.ts";
 import {
   assertHolds,

@@ -28,7 +28,7 @@ const passport: Stack = {
 const ownStore = (name: string): Stack => ({
   name: `the store for ${name}`,
   start: (site, server) =>
-    startNode(site, server, fileURLToPath(new URL("store-shop.js", import.meta.url)), name),
+    startNode(site, server, fileURLToPath(new URL("store-shop.ts", import.meta.url)), name),
   logIn: async (visitor, user) => assert.equal((await visitor.visit(`/login/${user}`)).status, 200),
   logOut: plainPages.logOut,
   isLoggedIn: async (visitor) => showsUser(await visitor.read("/show"), /"user-/, "{}"),

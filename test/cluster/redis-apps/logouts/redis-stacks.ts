@@ -1,7 +1,7 @@
 /** The stacks of config/manual/stacks that do not run on Node. */
 import { strict as assert } from "node:assert";
 import { procedure, type Section } from "../../../support/procedures.ts";
-import { eventually } from "../../../support/processes/sidecar-process.ts";
+import { eventually } from "../../../support/until.ts";
 import { buildJava, startJava } from "../app-builds.ts";
 import { preparePython, startDjango, submit as submitToDjango } from "../django-app.ts";
 import { logInAtProxy, prepareProxy, startProvider, startProxy } from "../oauth2-proxy-app.ts";

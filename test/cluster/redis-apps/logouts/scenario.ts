@@ -2,7 +2,8 @@
 import { strict as assert } from "node:assert";
 import type { TestContext } from "node:test";
 import { CookieJar } from "../../../support/frameworks/cookie-jar.ts";
-import { eventually, type SidecarProcess } from "../../../support/processes/sidecar-process.ts";
+import type { SidecarProcess } from "../../../support/processes/sidecar-process.ts";
+import { eventually } from "../../../support/until.ts";
 import type { AppSite, Server } from "../app-site.ts";
 import type { Shop } from "../shops/shop.ts";
 import { Visitor } from "../visitor.ts";

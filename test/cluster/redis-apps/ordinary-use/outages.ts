@@ -1,7 +1,8 @@
 /** What happens to the sidecar of a user who is logged in. */
 import { strict as assert } from "node:assert";
 import { setTimeout as pause } from "node:timers/promises";
-import { eventually, type SidecarProcess } from "../../../support/processes/sidecar-process.ts";
+import type { SidecarProcess } from "../../../support/processes/sidecar-process.ts";
+import { eventually } from "../../../support/until.ts";
 
 export interface Outage {
   /** Its sockets are held, as by systemd. */

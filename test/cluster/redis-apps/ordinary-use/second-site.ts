@@ -1,7 +1,8 @@
 /** Two apps share the sidecars, and the second follows its guide's advice for that. */
 import { strict as assert } from "node:assert";
 import { readFileSync } from "node:fs";
-import { eventually, type SidecarProcess } from "../../../support/processes/sidecar-process.ts";
+import type { SidecarProcess } from "../../../support/processes/sidecar-process.ts";
+import { eventually } from "../../../support/until.ts";
 import type { AppSite, Server } from "../app-site.ts";
 import { type Guide, manual, type Shop } from "../shops/shop.ts";
 import { Visitor } from "../visitor.ts";

@@ -3,6 +3,7 @@ import { strict as assert } from "node:assert";
 import { readFileSync } from "node:fs";
 import { test } from "node:test";
 import { zeroStamp } from "../../../../src/session/stamp.ts";
+import { inCheckout } from "../../../support/checkout.ts";
 import { limits } from "../../../support/limits.ts";
 import { excuses } from "../../judges/excuses.ts";
 import { Issued } from "../../judges/issued.ts";
@@ -17,10 +18,9 @@ import type { SimBacking } from "../../world/sim-backing.ts";
 import type { Life, SimNode } from "../../world/sim-node.ts";
 import { CalmCluster } from "../calm-cluster.ts";
 
-const sections = readFileSync(
-  new URL("../../../../../config/manual/reference/failure-cases.md", import.meta.url),
-  "utf8",
-).split(/^## /m);
+const sections = readFileSync(inCheckout("config/manual/reference/failure-cases.md"), "utf8").split(
+  /^## /m,
+);
 const names = sections
   .filter((section) => /^When an .* can be /.test(section))
   .flatMap((section) => section.match(/(?<=^\| )(?!name |---)\S+/gm) ?? []);

@@ -17,7 +17,7 @@ test("a record shows the attributes of an update that came after a touch and bef
 });
 
 test("records keep fast properties if the first ones are garbage collected [slow]", () => {
-  const source = new URL("../../../../src/core/store/stored-record.js", import.meta.url);
+  const source = new URL("../../../../src/core/store/stored-record.ts", import.meta.url);
   const program = `
     import { StoredRecord } from "${source}";
     const isFast = () => %HasFastProperties(new StoredRecord("s", { high: 0, low: 0 }));

@@ -125,7 +125,7 @@ test("a full ring reuses its pages", () => {
 });
 
 test("giving pages back does not make V8 discard the optimised code of a running node", () => {
-  const module = new URL("../../../../src/core/stream/repair-ring.js", import.meta.url);
+  const module = new URL("../../../../src/core/stream/repair-ring.ts", import.meta.url);
   const invalidatedBy = (work: string) => {
     const program = `import { RepairRing } from "${module}"; const ring = new RepairRing(); ${work}`;
     const flags = ["--trace-protector-invalidation", "--input-type=module"];

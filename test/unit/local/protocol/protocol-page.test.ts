@@ -1,18 +1,16 @@
 import assert from "node:assert/strict";
 import { execFileSync } from "node:child_process";
 import { readFileSync } from "node:fs";
-import { join } from "node:path";
 import { test } from "node:test";
-import { fileURLToPath } from "node:url";
 import { connect } from "../../../../src/client/connect.ts";
 import { ErrorCode, Verb } from "../../../../src/local/protocol/messages.ts";
+import { inCheckout } from "../../../support/checkout.ts";
 import { haveConversation } from "../../../support/client/conversation.ts";
 import { serveFake } from "../../../support/client/local-server.ts";
 import { limits } from "../../../support/limits.ts";
 
-const root = fileURLToPath(new URL("../../../../../", import.meta.url));
 /** Where its lines break does not matter here, except in the conversation. */
-const page = readFileSync(join(root, "src/local/protocol/PROTOCOL.md"), "utf8");
+const page = readFileSync(inCheckout("src/local/protocol/PROTOCOL.md"), "utf8");
 const words = page.replaceAll(/\s+/g, " ");
 
 test("the example exchange on the protocol page matches the server", async (t) => {
@@ -34,7 +32,7 @@ test("the protocol page names every verb, every code and the right limits", () =
 });
 
 /** The page on tokens is for clients in other languages, which have to do as this one does. */
-const tokensPage = readFileSync(join(root, "src/local/protocol/TOKENS.md"), "utf8");
+const tokensPage = readFileSync(inCheckout("src/local/protocol/TOKENS.md"), "utf8");
 const examples = [...tokensPage.matchAll(/^\| `(sct_\S+)` \| `(token:\S+)` \|$/gm)];
 
 test("the example exchange on the tokens page matches the server", async (t) => {

@@ -6,9 +6,9 @@ import { setImmediate as turn } from "node:timers/promises";
 import { RedisServer } from "../../../../src/local/redis/server/redis-server.ts";
 import type { SessionService } from "../../../../src/local/service.ts";
 import { FakeSocket } from "../../../support/client/fake-socket.ts";
-import { eventually } from "../../../support/processes/sidecar-process.ts";
 import { LoneReplica } from "../../../support/replica/lone-replica.ts";
 import { loneService } from "../../../support/replica/lone-service.ts";
+import { eventually } from "../../../support/until.ts";
 
 function connected(options: { isLocal?: boolean; unsentBytesMax?: number } = {}) {
   const lone = new LoneReplica();

@@ -7,10 +7,10 @@ import type { RedisPortOptions } from "../../../../src/local/redis/server/redis-
 import { socketPathFor } from "../../../support/client/local-server.ts";
 import { limits } from "../../../support/limits.ts";
 import { freeTcpPort } from "../../../support/processes/free-port.ts";
-import { eventually } from "../../../support/processes/sidecar-process.ts";
 import { RedisClient } from "../../../support/redis/redis-client.ts";
 import { encodeCommand } from "../../../support/redis/redis-replies.ts";
 import { serveRedis } from "../../../support/redis/served-redis.ts";
+import { eventually } from "../../../support/until.ts";
 
 const password = "grün wie die Wiese";
 const sent = Buffer.from(password).toString("latin1");

@@ -5,9 +5,9 @@ import { readFileSync } from "node:fs";
 import { connect } from "node:net";
 import { test } from "node:test";
 import { doubts, type Resolved } from "../../../../src/core/reads/doubts.ts";
+import { inCheckout } from "../../../support/checkout.ts";
 import { idOf } from "../../../support/generators/session-id.ts";
 import { limits } from "../../../support/limits.ts";
-import { eventually } from "../../../support/processes/sidecar-process.ts";
 import { RedisClient } from "../../../support/redis/redis-client.ts";
 import {
   encodeCommand,
@@ -15,6 +15,7 @@ import {
   ReplyReader,
 } from "../../../support/redis/redis-replies.ts";
 import { serveRedis } from "../../../support/redis/served-redis.ts";
+import { eventually } from "../../../support/until.ts";
 
 const list = (...items: RedisReply[]): RedisReply => ({ type: "*", items });
 
@@ -273,10 +274,7 @@ test("the manual lists all commands and no others", async (t) => {
     assert(item !== null && typeof item !== "string");
     return String(item.items[0]).toUpperCase();
   });
-  const page = readFileSync(
-    new URL("../../../../../config/manual/reference/redis-commands.md", import.meta.url),
-    "utf8",
-  );
+  const page = readFileSync(inCheckout("config/manual/reference/redis-commands.md"), "utf8");
   const [, list = ""] = /^## Supported commands\n(.*?)^## /ms.exec(page) ?? [];
   const listed = [...list.matchAll(/`([A-Z_ ]+)`/g)].flatMap(([, names = ""]) => names.split(" "));
   assert.deepEqual(listed.sort(), served.sort());

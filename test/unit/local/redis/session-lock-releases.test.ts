@@ -11,12 +11,12 @@ import { FakeSocket } from "../../../support/client/fake-socket.ts";
 import { socketPathFor } from "../../../support/client/local-server.ts";
 import { idOf } from "../../../support/generators/session-id.ts";
 import { freeTcpPort } from "../../../support/processes/free-port.ts";
-import { eventually } from "../../../support/processes/sidecar-process.ts";
 import { RedisClient } from "../../../support/redis/redis-client.ts";
 import { encodeCommand } from "../../../support/redis/redis-replies.ts";
 import { serveRedis } from "../../../support/redis/served-redis.ts";
 import { virtualRedis } from "../../../support/redis/virtual-redis.ts";
 import { MemoryBacking } from "../../../support/replica/memory-backing.ts";
+import { eventually } from "../../../support/until.ts";
 
 const session = `PHPREDIS_SESSION:${idOf(1)}`;
 const lock = `${session}_LOCK`;

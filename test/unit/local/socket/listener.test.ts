@@ -5,7 +5,7 @@ import { dirname, join } from "node:path";
 import { test } from "node:test";
 import { serveFake, socketPathFor } from "../../../support/client/local-server.ts";
 import { RawClient } from "../../../support/client/raw-client.ts";
-import { eventually } from "../../../support/processes/sidecar-process.ts";
+import { eventually } from "../../../support/until.ts";
 
 const socketCheckMs = 5;
 const ping = [2, 11];

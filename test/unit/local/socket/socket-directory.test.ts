@@ -19,6 +19,7 @@ import { type TestContext, test } from "node:test";
 import { OperatorError } from "../../../../src/base/operator-error.ts";
 import { ownerAndGroup, type SocketAccess } from "../../../../src/local/socket/socket-access.ts";
 import { prepareDirectory } from "../../../../src/local/socket/socket-directory.ts";
+import { inCheckout } from "../../../support/checkout.ts";
 
 const isRoot = process.getuid?.() === 0;
 const stranger = 54_321;
@@ -42,7 +43,7 @@ function isWritable(folder: string): boolean {
 }
 
 /** Below the temporary directory stricter rules hold, so these tests need a place elsewhere. */
-const privatePlace = [import.meta.dirname, homedir()].find(isPrivate);
+const privatePlace = [inCheckout("dist"), homedir()].find(isPrivate);
 const skip = privatePlace === undefined && "only shared directories can be written to here";
 
 function folder(t: TestContext): string {
