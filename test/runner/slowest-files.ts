@@ -35,7 +35,7 @@ export const slowestFiles: readonly string[] = [
   "property/store",
   "unit/disk/disk-log.slow",
   "unit/core/time/time-agreement.slow",
-  "unit/local/redis/collection.slow",
+  "unit/local/redis/collections/collection.slow",
 
   "conformance/stores/owner-changes.slow",
   "conformance/stores/login-model.slow",

@@ -171,7 +171,7 @@ const sockets: readonly PlantedBug[] = [
     find: 'command.name === "select"',
     replace: "false",
     why: "two nodes change a key of another database at once",
-    test: "unit/local/redis/claims",
+    test: "unit/local/redis/commands/claims",
   },
   {
     name: "sockets: the renewals of a script are undone oldest first",
@@ -179,7 +179,7 @@ const sockets: readonly PlantedBug[] = [
     find: "this.#undos.reverse()",
     replace: "this.#undos",
     why: "a renewal shows before its script has run",
-    test: "unit/local/redis/script-leases",
+    test: "unit/local/redis/lua/script-leases",
   },
   {
     name: "sockets: a script adds to a TTL without a lease",
@@ -187,7 +187,7 @@ const sockets: readonly PlantedBug[] = [
     find: "command.showsTtl === true",
     replace: "false",
     why: "one of two additions is lost",
-    test: "unit/local/redis/script-leases",
+    test: "unit/local/redis/lua/script-leases",
   },
   {
     name: "sockets: a script reads several keys that are being written without a lease",
@@ -195,7 +195,7 @@ const sockets: readonly PlantedBug[] = [
     find: "keys.length > 1 && !keyspace.keys.isOnAllPeers(held)",
     replace: "false",
     why: "it sees half of another script",
-    test: "unit/local/redis/script-leases",
+    test: "unit/local/redis/lua/script-leases",
   },
   {
     name: "sockets: an inherited port may be open to all of IPv4",
@@ -219,7 +219,7 @@ const sockets: readonly PlantedBug[] = [
     find: "if (count > 0)",
     replace: "if (count > 1)",
     why: "two workers claim one job",
-    test: "unit/local/redis/claims",
+    test: "unit/local/redis/commands/claims",
   },
   {
     name: "sockets: a save is answered before peers have it",
@@ -227,7 +227,7 @@ const sockets: readonly PlantedBug[] = [
     find: "saves.endBefore(client.connection.holdReplies(), startMs)",
     replace: "() => {}",
     why: "the next request misses it on another node",
-    test: "unit/local/redis/script-leases",
+    test: "unit/local/redis/lua/script-leases",
   },
   {
     name: "sockets: a shared lease covers any key",
@@ -235,7 +235,7 @@ const sockets: readonly PlantedBug[] = [
     find: "scopesOf(command, args, ids).every(isLeased)",
     replace: "true",
     why: "a command of a pipeline runs without its lease",
-    test: "unit/local/redis/shared-lease",
+    test: "unit/local/redis/execution/shared-lease",
   },
   {
     name: "sockets: a shared lease never expires",
@@ -243,7 +243,7 @@ const sockets: readonly PlantedBug[] = [
     find: " && lease.isValid()",
     replace: "",
     why: "a long pipeline goes on beside the next holder",
-    test: "unit/local/redis/shared-lease",
+    test: "unit/local/redis/execution/shared-lease",
   },
   {
     name: "sockets: EXEC ignores WATCH",
@@ -251,7 +251,7 @@ const sockets: readonly PlantedBug[] = [
     find: "const isStale = isChanged(call);",
     replace: "const isStale = false;",
     why: "a transaction overwrites a change that it has not seen",
-    test: "unit/local/redis/races",
+    test: "unit/local/redis/keyspace/races",
   },
   {
     name: "sockets: any password opens the port",
@@ -259,7 +259,7 @@ const sockets: readonly PlantedBug[] = [
     find: "!timingSafeEqual(given, this.#digest)",
     replace: "false",
     why: "every user of the host reads the sessions",
-    test: "unit/local/redis/redis-port",
+    test: "unit/local/redis/server/redis-port",
   },
   {
     name: "sockets: a request that has lost its lock saves anyway",
@@ -267,7 +267,7 @@ const sockets: readonly PlantedBug[] = [
     find: "isLost(lock) ? lock.seenVersion : undefined",
     replace: "undefined",
     why: "it undoes a logout after a stall",
-    test: "unit/local/redis/lost-locks.slow",
+    test: "unit/local/redis/sessions/lost-locks.slow",
   },
   {
     name: "sockets: the next holder of a lapsed lock leaves no note",
@@ -275,7 +275,7 @@ const sockets: readonly PlantedBug[] = [
     find: "isFirst && lock.isTakenOver",
     replace: "false",
     why: "a request that reconnects undoes a logout after a crash",
-    test: "unit/local/redis/lost-locks.slow",
+    test: "unit/local/redis/sessions/lost-locks.slow",
   },
   {
     name: "sockets: a Node app's session shows in every database",
@@ -283,7 +283,7 @@ const sockets: readonly PlantedBug[] = [
     find: " || this.isNodeSession(plain.held.record)",
     replace: "",
     why: "another app ends it",
-    test: "unit/local/redis/node-sessions",
+    test: "unit/local/redis/keyspace/node-sessions",
   },
   {
     name: "sockets: a lock has the logout rule of its session",
@@ -291,7 +291,7 @@ const sockets: readonly PlantedBug[] = [
     find: "lock.test(key) ? undefined :",
     replace: "false ? undefined :",
     why: "a released lock cannot be set again",
-    test: "unit/local/redis/redis-logout",
+    test: "unit/local/redis/sessions/late-saves",
   },
   {
     name: "sockets: anybody may release a lock",
@@ -916,7 +916,7 @@ const paths: readonly PlantedBug[] = [
     find: "this.#wide.set(record.row, record.totals);",
     replace: "",
     why: "a search reads the new attributes at the offsets of the old ones",
-    test: "unit/local/redis/collection-costs",
+    test: "unit/local/redis/collections/costs",
   },
   {
     name: "new pages: an index names its key in place of the missing pages",
@@ -924,7 +924,7 @@ const paths: readonly PlantedBug[] = [
     find: "new PageMissing(wanted, ids[0], index.id)",
     replace: "new PageMissing([index.id])",
     why: "each new page costs a walk through all, and a second one counts as evicted",
-    test: "unit/local/redis/indexes.slow",
+    test: "unit/local/redis/collections/indexes.slow",
   },
   {
     name: "new pages: a cache does not ask its peers for a page",
@@ -932,7 +932,7 @@ const paths: readonly PlantedBug[] = [
     find: "!store.knows(id) && loader.isUsable(id)",
     replace: "!store.knows(id) && !store.isCache",
     why: "a page that is not stored yet counts as evicted",
-    test: "unit/local/redis/indexes.slow",
+    test: "unit/local/redis/collections/indexes.slow",
   },
   {
     name: "nobody is greeted who may not know this node",
@@ -1754,7 +1754,7 @@ const tombstones: readonly PlantedBug[] = [
     find: "const stamp = { time: cutoff, tag: this.#options.tag };",
     replace: "const stamp = this.stamp(wallMs);",
     why: "a node that comes late ends a login that was made after the call",
-    test: "unit/local/redis/record-roles",
+    test: "unit/local/redis/sessions/record-roles",
   },
   {
     name: "logout --all: a tombstone's floor has its writer's tag",
@@ -1762,7 +1762,7 @@ const tombstones: readonly PlantedBug[] = [
     find: "floor: { time: cutoff, tag: 0 }",
     replace: "floor: stamp",
     why: "a node that comes late empties a key that was created again with NX",
-    test: "unit/local/redis/record-roles",
+    test: "unit/local/redis/sessions/record-roles",
   },
   {
     name: "ends: no write gets a keep mark",
@@ -1878,7 +1878,7 @@ const renewals: readonly PlantedBug[] = [
     find: "store.forgottenTime",
     replace: "0",
     why: "a lock has expired from its start on a node that still has the last one",
-    test: "unit/local/redis/races",
+    test: "unit/local/redis/keyspace/races",
   },
 ];
 
@@ -2220,7 +2220,7 @@ const absences: readonly PlantedBug[] = [
     find: "wasClosedByClient && isOfRequest(lock)",
     replace: "true",
     why: "phpredis reconnects and saves, while another request holds the lock",
-    test: "unit/local/redis/session-lock-releases",
+    test: "unit/local/redis/sessions/session-lock-releases",
   },
 ];
 

@@ -1,0 +1,112 @@
+/** Short lists in a cluster. Their replies are compared with those of Redis in other tests. */
+
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import { stringName } from "../../../../../src/base/stored-names.ts";
+import { listIn } from "../../../../../src/local/redis/keyspace/list-value.ts";
+import { limits } from "../../../../support/limits.ts";
+import { sortedItems, virtualRedis } from "../../../../support/redis/virtual-redis.ts";
+
+const list = (...items: string[]) => ({ type: "*", items });
+
+test("concurrent pushes on two nodes all stay, and each gets its own length", async (t) => {
+  const { sides, one, two } = virtualRedis(t);
+  const items = ["a", "b", "c", "d", "e", "f"];
+  const pushes = items.map((item, at) =>
+    sides[at % 2]?.connect()(at < 3 ? "RPUSH" : "LPUSH", "k", item),
+  );
+  assert.deepEqual((await Promise.all(pushes)).sort(), [":1", ":2", ":3", ":4", ":5", ":6"]);
+  const shown = await one("LRANGE", "k", 0, -1);
+  assert.deepEqual(sortedItems(shown), items);
+  assert.deepEqual(await two("LRANGE", "k", 0, -1), shown);
+});
+
+for (const removal of ["LREM k 1 a", "LTRIM k 1 -1"]) {
+  test(`${removal} loses no concurrent push`, async (t) => {
+    const { one, two } = virtualRedis(t);
+    await one("RPUSH", "k", "a", "b");
+    await Promise.all([one("RPUSH", "k", "c"), two(...removal.split(" "))]);
+    assert.deepEqual(await one("LRANGE", "k", 0, -1), list("b", "c"));
+  });
+}
+
+test("scripts that change a list on two nodes lose nothing", async (t) => {
+  const { one, two } = virtualRedis(t);
+  const script = (words: string) => ["EVAL", `return redis.call(${words})`, 1, "k"];
+  await one("RPUSH", "k", "a", "b");
+  await Promise.all([
+    one(...script("'rpush', KEYS[1], 'c'")),
+    two(...script("'lrem', KEYS[1], 1, 'a'")),
+  ]);
+  assert.deepEqual(await one("LRANGE", "k", 0, -1), list("b", "c"));
+});
+
+test("reads of a list, and removals that find nothing, take no lease", async (t) => {
+  const { one, two, sides } = virtualRedis(t);
+  await one("RPUSH", "k", "a");
+  const lines = ["LLEN k", "LINDEX k 0", "LREM k 0 b", "LTRIM k 0 9223372036854775807"];
+  const replies = await Promise.all(lines.map((line) => two(...line.split(" "))));
+  assert.deepEqual(replies, [":1", "a", ":0", "+OK"]);
+  assert.equal(sides[1].node.replica.counters.leases.acquired, 0);
+});
+
+test("a list holds what its limits say, and a push beyond them changes nothing [slow]", async (t) => {
+  const { one, two } = virtualRedis(t);
+  const { redisListItemsMax: count, redisListBytesMax: bytes, redisKeyBytesMax } = limits;
+  const items = Array.from({ length: count }, (_, at) => String(at).padEnd(bytes / count, "\xff"));
+  const key = "k".repeat(redisKeyBytesMax);
+  const tooLong = /^-ERR the list would exceed .*LTRIM/;
+  assert.match(String(await one("RPUSH", key, ...items, "")), tooLong);
+  assert.equal(await one("RPUSH", key, ...items.slice(1)), `:${count - 1}`);
+  assert.match(String(await two("LPUSH", key, `${items[0]}x`)), tooLong);
+  assert.equal(await two("LPUSH", key, items[0] as string), `:${count}`);
+  assert.deepEqual(await one("LRANGE", key, 0, -1), list(...items));
+  assert.match(String(await one("RPUSH", `${key}k`, "a")), /^-ERR the key exceeds/);
+});
+
+test("a list keeps its TTL until it is emptied, and ends with it", async (t) => {
+  const { cluster, one, two } = virtualRedis(t);
+  for (const key of ["kept", "emptied"]) {
+    await one("RPUSH", key, "a");
+    await one("PEXPIRE", key, 500);
+  }
+  await two("LREM", "emptied", 0, "a");
+  for (const key of ["kept", "emptied"]) await two("RPUSH", key, "b");
+  cluster.advance(600);
+  assert.deepEqual([await one("LLEN", "kept"), await one("LLEN", "emptied")], [":0", ":1"]);
+});
+
+test("the absolute lifetime of sessions ends a list, but no key ring", async (t) => {
+  const { cluster, one, two } = virtualRedis(t, {}, { replica: { absoluteMsDefault: 1_000 } });
+  await one("RPUSH", "recent", "a");
+  await one("RPUSH", "shop-keys", '<key id="1"/>');
+  cluster.advance(2_000);
+  assert.deepEqual(await two("KEYS", "*"), list("shop-keys"));
+});
+
+test("pops, and pushes to the queues of known libraries, are refused and reported", async (t) => {
+  const { one, sides } = virtualRedis(t);
+  await one("RPUSH", "k", "a");
+  for (const line of ["LPOP k", "BRPOP k 0", "LMOVE k l LEFT LEFT"]) {
+    assert.match(String(await one(...line.split(" "))), /^-ERR unknown command/);
+  }
+  for (const key of ["shop_database_queues:default", "queue:mail", "bull:mail:wait", "celery"]) {
+    assert.match(String(await one("LPUSH", key, "job")), /job queue.*keep it on Redis/);
+  }
+  const script = "return redis.call('rpush', KEYS[1], 'job')";
+  assert.match(String(await one("EVAL", script, 1, "queues:default")), /job queue/);
+  assert.deepEqual(await one("KEYS", "*"), list("k"));
+  assert.deepEqual(
+    sides[0].server.refused.all.map(({ command, cause }) => `${command} ${cause}`),
+    ["LPOP", "BRPOP", "LMOVE", "LPUSH", "RPUSH"].map((name) => `${name} unsupported`),
+  );
+});
+
+test("a damaged list shows its items up to the damage", () => {
+  const itemsIn = (value: string) =>
+    listIn({ peek: (name: string) => (name === stringName ? { value } : undefined) } as never);
+  for (const rest of ["\x01", "\xa5b", "\xda\x00", "\xdb\xff\xff\xff\xffb"]) {
+    assert.deepEqual(itemsIn(`\xdc\x00\x02\xa1a${rest}`), ["\xa1a"]);
+  }
+  assert.deepEqual(itemsIn("\xa4ab\xa1a"), []);
+});
