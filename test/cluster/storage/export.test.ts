@@ -51,6 +51,16 @@ test("sessions move between clusters through a file", async (context) => {
   assert.equal(again.code, 0);
   assert.equal(await newer.get("s-9"), undefined, "a logout since then stays one");
 
+  const importFrom = (name: string, shell: string) =>
+    runCommand(["import", name, "--socket", young.socket], {}, ["sh", "-c", shell, "sh"]);
+  const [ofPipe, ...ofDevices] = await Promise.all([
+    importFrom("/dev/stdin", `cat '${file}' | "$@"`),
+    importFrom("/dev/zero", '"$@"'),
+    importFrom("-", '"$@" </dev/zero'),
+  ]);
+  assert.deepEqual([ofPipe.code, ofPipe.stdout], [0, again.stdout]);
+  for (const { stderr } of ofDevices) assert.match(stderr, /is a device.*E_IMPORT_FILE/s);
+
   truncateSync(file, statSync(file).size - 512);
   const torn = await runCommand(["import", file, "--socket", young.socket]);
   assert.equal(torn.code, 1);

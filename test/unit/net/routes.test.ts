@@ -125,7 +125,7 @@ function resolving(t: TestContext, hosts: Record<string, string[]>, lookupMs = 0
     return Object.assign(socket, {
       connect: () => setImmediate(() => socket.emit("connect")),
       address: () => ({ address: (type === "udp4" ? byIpv4 : byIpv6).source }),
-      close: () => {},
+      [Symbol.asyncDispose]: async () => {},
     });
   });
   syncBuiltinESMExports();
