@@ -1,7 +1,6 @@
 /** The shop and the demo on a system that refuses to send multicast, as macOS may. */
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { fileURLToPath } from "node:url";
 import { inBuild } from "../../support/checkout.ts";
 import { CookieJar } from "../../support/frameworks/cookie-jar.ts";
 import { runCommand } from "../../support/processes/command-line.ts";
@@ -18,7 +17,7 @@ const settings = { NODE_OPTIONS: `--import=data:text/javascript,${encodeURICompo
 test("without multicast, a login shows on all servers of the shop", async (t) => {
   const program = inBuild("config/examples/shop/cluster.mjs");
   const env = { ...process.env, ...settings, PORT: "0" };
-  const shop = TestProcess.spawn([process.execPath, fileURLToPath(program)], { env });
+  const shop = TestProcess.spawn([process.execPath, program], { env });
   t.after(() => shop.stop("SIGTERM"));
   await shop.until(() => shop.output.includes("Status"), "the shop is up");
   const [, origin = ""] = /Shop +(\S+)/.exec(shop.output) ?? [];
