@@ -4,8 +4,6 @@ import { announcement } from "../protocol/features.ts";
 import {
   type Absent,
   type Commit,
-  type Confirm,
-  type Confirmed,
   type Credit,
   type DeltaFrame,
   type Evicted,
@@ -134,7 +132,9 @@ export class Dispatch {
         this.#onWithout(peer, frame);
         return;
       case Tag.confirm:
-        this.#onConfirm(peer, frame);
+        streamOf(peer).sync.confirmAsked(frame.last, monotonicMs);
+        return;
+      case Tag.confirmed:
         return;
       case Tag.publish:
       case Tag.published:
@@ -146,7 +146,6 @@ export class Dispatch {
         to.slowPeers.receive(peer, frame, monotonicMs);
         return;
       case Tag.missed:
-      case Tag.confirmed:
       case Tag.receipt:
       case Tag.commit:
       case Tag.claim:
@@ -298,15 +297,13 @@ export class Dispatch {
       incoming.markLost(frame.sequence);
   }
 
-  #onConsistency(peer: Peer, frame: Receipt | Commit | LeaseFrame | Confirmed): void {
+  #onConsistency(peer: Peer, frame: Receipt | Commit | LeaseFrame): void {
     const { monotonicMs } = this.#now;
     const { boot, barrier, receipts, leases } = this.#to;
     // A reply to an earlier boot of this node refers to that boot's sequence numbers.
     if ("boot" in frame && frame.boot !== boot) this.#count(false);
     else if (frame.tag === Tag.receipt) barrier.onReceipt(peer, frame, monotonicMs);
     else if (frame.tag === Tag.commit) receipts.onCommit(peer, frame, monotonicMs);
-    else if (frame.tag === Tag.confirmed)
-      this.#count(barrier.onConfirmed(peer, frame, monotonicMs));
     else leases.receive(peer.boot, frame);
   }
 
@@ -314,18 +311,6 @@ export class Dispatch {
     const { boot, messages } = this.#to;
     if (frame.boot === boot) messages.receive(peer, frame, this.#now.monotonicMs);
     else this.#count(false);
-  }
-
-  /** A peer gets RECEIPT frames once it has announced its features, and CONFIRMED until then. */
-  #onConfirm(peer: Peer, confirm: Confirm): void {
-    if (peer.hasAnnounced) {
-      streamOf(peer).sync.confirmAsked(confirm.last, this.#now.monotonicMs);
-      return;
-    }
-    const { first, last } = confirm;
-    if (first < streamOf(peer).heldFrom || last > streamOf(peer).incoming.contiguous) return;
-    this.#to.counters.confirmations.given += 1;
-    this.#to.outbox.unicast(peer.address, [{ tag: Tag.confirmed, boot: peer.boot, first, last }]);
   }
 
   #onFound(peer: Peer, found: Found): void {

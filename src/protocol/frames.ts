@@ -282,8 +282,7 @@ export interface Evicted {
 
 /**
  * "Tell me once you have applied the numbers from `first` to `last` of my stream." A node sends it
- * to the group while a client waits for confirmations. A peer answers with RECEIPT, or with
- * CONFIRMED if it has not received the sender's features yet.
+ * to the group while a client waits for confirmations. A peer answers with RECEIPT.
  */
 export interface Confirm {
   readonly tag: typeof Tag.confirm;
@@ -291,13 +290,13 @@ export interface Confirm {
   readonly last: number;
 }
 
-/** "I have applied them." This answers a CONFIRM if no frame in it was lost or refused. */
+/**
+ * A node of 0.11.0 may answer a CONFIRM with this frame until it has the sender's features. The sender
+ * ignores the frame, and repeats its CONFIRM.
+ */
 export interface Confirmed {
   readonly tag: typeof Tag.confirmed;
-  /** The stream's boot id, since sequence numbers restart with each boot. */
-  readonly boot: BootId;
-  readonly first: number;
-  readonly last: number;
+  readonly bytes: Uint8Array;
 }
 
 /**
@@ -528,10 +527,8 @@ export interface HistoryFrame extends Past {
   readonly isAsking: boolean;
   /** The length of the sender's own pause in the last `cautionMs`, or 0. */
   readonly pausedMs: number;
-  /** The layout has the next three fields, but no node reads them. */
-  readonly isCache: boolean;
-  readonly nodes: number;
-  readonly eldest: BootId;
+  /** Bytes of the layout that no node reads, in hex. They are zeros by default. */
+  readonly padding?: string;
 }
 
 export type LeaseFrame = Claim | Consent | Acquire | Grant | Missed;

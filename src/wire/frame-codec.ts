@@ -1,7 +1,6 @@
 import {
   type Chunk,
   type Confirm,
-  type Confirmed,
   type Credit,
   type Digest,
   type Fragment,
@@ -96,11 +95,11 @@ function writeBody(writer: ByteWriter, frame: Frame): void {
       writer.bytes(frame.block);
       return;
     case Tag.confirmed:
-      writer.hex(frame.boot);
-      writeSpan(writer, frame);
+      writer.bytes(frame.bytes);
       return;
     case Tag.confirm:
-      writeSpan(writer, frame);
+      writer.u48(frame.first);
+      writer.u48(frame.last);
       return;
     case Tag.leaves:
       writeLeaves(writer, frame);
@@ -148,7 +147,7 @@ function readBody(reader: ByteReader, tag: number, length: number): Frame | unde
     case Tag.confirm:
       return readConfirm(reader);
     case Tag.confirmed:
-      return readConfirmed(reader);
+      return { tag, bytes: reader.view(length) };
     case Tag.leaves:
       return readLeaves(reader);
     case Tag.publish:
@@ -185,21 +184,10 @@ function readFetch(reader: ByteReader): Frame | undefined {
   return id.length === 0 ? undefined : { tag: Tag.fetch, nonce, id };
 }
 
-function writeSpan(writer: ByteWriter, { first, last }: Confirm | Confirmed): void {
-  writer.u48(first);
-  writer.u48(last);
-}
-
 function readConfirm(reader: ByteReader): Confirm | undefined {
   const first = reader.u48();
   const last = reader.u48();
   return first === 0 || first > last ? undefined : { tag: Tag.confirm, first, last };
-}
-
-function readConfirmed(reader: ByteReader): Confirmed | undefined {
-  const boot = reader.hex(12);
-  const range = readConfirm(reader);
-  return range && { tag: Tag.confirmed, boot, first: range.first, last: range.last };
 }
 
 function writeFragment(writer: ByteWriter, frame: Fragment): void {

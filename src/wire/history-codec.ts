@@ -3,26 +3,25 @@ import { limits } from "../protocol/limits.ts";
 import type { ByteReader } from "./byte-reader.ts";
 import type { ByteWriter } from "./byte-writer.ts";
 
-const Flag = { isCache: 1, hasStorage: 2, all: 3 } as const;
+const hasStorageFlag = 2;
+const paddingBytes = 14;
 
 /** Writes the body of a history frame. PROTOCOL.md has the layout. */
 export function writeHistory(writer: ByteWriter, frame: HistoryFrame): void {
   writer.u8(Number(frame.isAsking));
-  writer.u8((frame.isCache ? Flag.isCache : 0) | (frame.storage ? Flag.hasStorage : 0));
+  writer.u8(frame.storage ? hasStorageFlag : 0);
   writer.u48(frame.pausedMs);
-  writer.u16(frame.nodes);
-  writer.hex(frame.eldest);
+  writer.hex(frame.padding ?? "00".repeat(paddingBytes));
   writePast(writer, frame);
 }
 
 /** A malformed body sets `reader.failed`. */
 export function readHistory(reader: ByteReader): HistoryFrame {
   const [isAsking, flags, pausedMs] = [reader.flag(), reader.u8(), reader.u48()];
-  if (flags > Flag.all) reader.fail();
-  const isCache = (flags & Flag.isCache) !== 0;
-  const [nodes, eldest] = [reader.u16(), reader.hex(12)];
-  const past = readPast(reader, () => (flags & Flag.hasStorage) !== 0);
-  return { tag: Tag.history, isAsking, isCache, pausedMs, nodes, eldest, ...past };
+  if (flags !== 0 && flags !== hasStorageFlag) reader.fail();
+  const padding = reader.hex(paddingBytes);
+  const past = readPast(reader, () => flags === hasStorageFlag);
+  return { tag: Tag.history, isAsking, pausedMs, padding, ...past };
 }
 
 /** Writes the part that a node also keeps on disk. */

@@ -1,5 +1,5 @@
 import { backOffMs } from "../../base/back-off.ts";
-import { type Commit, type Confirmed, type Receipt, Tag } from "../../protocol/frames.ts";
+import { type Commit, type Receipt, Tag } from "../../protocol/frames.ts";
 import { limits as protocolLimits } from "../../protocol/limits.ts";
 import type { HybridClock } from "../../session/hybrid-clock.ts";
 import type { Ack } from "../commands/commands.ts";
@@ -247,15 +247,6 @@ export class WriteBarrier {
     if (state === "left_out" && this.#hasWaited && peer.isActive && !isPolling) {
       this.#outbox.unicast(peer.address, [this.#commitFor(peer, 0, nowMs)]);
     }
-  }
-
-  /** Handles CONFIRMED, sent until the peer knows our features. Returns false if not new. */
-  onConfirmed(peer: Peer, { first, last }: Confirmed, nowMs: number): boolean {
-    const { confirmed } = progressOf(peer);
-    if (last <= confirmed || last > this.#stream.sequence) return false;
-    if (first <= Math.max(this.#settled(), confirmed) + 1) this.#advance(peer, last, nowMs);
-    this.holds(peer, first, last);
-    return true;
   }
 
   /** Records that the peer holds the writes with these sequence numbers, by default all. */

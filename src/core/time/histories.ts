@@ -147,8 +147,7 @@ export class Histories {
 
   #tell(peer: Peer, isAsking: boolean, { wallMs, monotonicMs }: Now): void {
     const pausedMs = monotonicMs < this.#pause.toldUntilMs ? this.#pause.ms : 0;
-    const side = { isCache: false, nodes: 0, eldest: this.#parts.boot };
-    const frame = { tag: Tag.history, isAsking, pausedMs, ...side, ...this.excerpt(wallMs, peer) };
+    const frame = { tag: Tag.history, isAsking, pausedMs, ...this.excerpt(wallMs, peer) };
     this.#parts.outbox.unicast(peer.address, [announcement(), frame]);
   }
 }

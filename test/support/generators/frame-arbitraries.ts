@@ -140,9 +140,7 @@ export const frames: fc.Arbitrary<Frame> = fc.oneof(
   fields({ tag: fc.constant(Tag.absent), nonce: u32 }),
   fields({ tag: fc.constant(Tag.evicted), nonce: u32 }),
   spans.map(([first, last]) => ({ tag: Tag.confirm, first, last })),
-  fc
-    .tuple(bootIds, spans)
-    .map(([boot, [first, last]]) => ({ tag: Tag.confirmed, boot, first, last })),
+  fields({ tag: fc.constant(Tag.confirmed), bytes: bytes(24) }),
   fields({ tag: fc.constant(Tag.copies), leaseMs: u32 }),
   fields({ tag: fc.constant(Tag.suspect), boot: bootIds }),
   fields({ tag: fc.constant(Tag.pingRequest), nonce: u32, boot: bootIds }),
@@ -202,10 +200,8 @@ export const frames: fc.Arbitrary<Frame> = fc.oneof(
   fields({
     tag: fc.constant(Tag.history),
     isAsking: fc.boolean(),
-    isCache: fc.boolean(),
     pausedMs: u48,
-    nodes: u16,
-    eldest: bootIds,
+    padding: bootIds.map((boot) => `0000${boot}`),
     contacts: fc.array(fields({ tag: u32, atMs: u48, isLost: fc.boolean() }), { minLength: 1 }),
     formerRuns: fc.array(fields({ atMs: u48, tag: u32 }), { maxLength: limits.historyRunsMax }),
   }).chain((frame) => {
@@ -278,8 +274,5 @@ export function damaged(bytes: Uint8Array, sequence: readonly Damage[]): Buffer 
 export function plain(frame: Frame): Frame {
   if (frame.tag === Tag.delta || frame.tag === Tag.found)
     return { ...frame, block: Uint8Array.from(frame.block) };
-  if (frame.tag === Tag.fragment || frame.tag === Tag.chunk || frame.tag === Tag.publish) {
-    return { ...frame, bytes: Uint8Array.from(frame.bytes) };
-  }
-  return frame;
+  return "bytes" in frame ? { ...frame, bytes: Uint8Array.from(frame.bytes) } : frame;
 }

@@ -51,8 +51,7 @@ test("each unsolicited reply is counted once [slow]", () => {
     () => ({ tag: Tag.ack, nonce: 0 }),
     () => ({ tag: Tag.vouch, nonce: 0, boot: otherBoot }),
     () => ({ tag: Tag.vouch, nonce: 0, boot: peerBoot }),
-    () => ({ tag: Tag.confirmed, boot: ownBoot, first: 1, last: 1 }),
-    () => ({ tag: Tag.confirmed, boot: otherBoot, first: 1, last: 1 }),
+    () => ({ tag: Tag.receipt, boot: otherBoot, first: 1, last: 1, nonce: 0, echoMs: 0 }),
     () => ({ tag: Tag.nakMiss, oldest: 9 }),
     () => chunkOf(7, 0, true),
     () => creditOf(7, 0, 0),
@@ -82,6 +81,7 @@ test("requests, deltas and announcements do not count as replies", () => {
     { tag: Tag.want, transfer: 1, ranges: [all] },
     { tag: Tag.fetch, nonce: 1, id: "none" },
     { tag: Tag.confirm, first: 1, last: 1 },
+    { tag: Tag.confirmed, bytes: new Uint8Array(24) },
     { tag: Tag.suspect, boot: otherBoot },
     { tag: Tag.pingRequest, nonce: 1, boot: otherBoot },
     { tag: Tag.copies, leaseMs: 10_000 },
@@ -121,18 +121,6 @@ test("a vouch is expected only while its peer is suspected", () => {
   assert.equal(unaskedOf(lone, vouch, { ...vouch, nonce: nonce + 1 }), 1);
   lone.receiveFrom(otherBoot, "other:1", "unicast", { tag: Tag.ping, nonce: 1 });
   assert.equal(unaskedOf(lone, vouch), 1);
-});
-
-test("a write confirmation is expected only while its client waits", () => {
-  const lone = withReadyPeer();
-  const { replica } = lone;
-  replica.sessions.create("s", [], { idleMs: undefined, absoluteMs: undefined }, lone.now);
-  lone.replicate({ peers: 1, timeoutMs: 100 });
-  lone.tick();
-  const { first, last } = onlyOf(lone.outbox.framesOf(Tag.confirm));
-  const confirmed = { tag: Tag.confirmed, boot: ownBoot, first, last };
-  assert.equal(unaskedOf(lone, { ...confirmed, boot: otherBoot }), 1, "of a former start");
-  answersOnce(lone, confirmed);
 });
 
 test("a NAK miss is expected only while frames are missing", () => {

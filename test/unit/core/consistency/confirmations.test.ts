@@ -1,7 +1,8 @@
 /** Writes that wait for a number of peers, and how peers are counted. */
 import { strict as assert } from "node:assert";
 import { test } from "node:test";
-import { type Confirm, type Frame, Tag } from "../../../../src/protocol/frames.ts";
+import { announcement } from "../../../../src/protocol/features.ts";
+import { type Confirm, type Frame, type Receipt, Tag } from "../../../../src/protocol/frames.ts";
 import { fragmentBytesMax } from "../../../../src/protocol/limits.ts";
 import { stampTimeOf } from "../../../../src/session/stamp.ts";
 import { limits } from "../../../support/limits.ts";
@@ -10,8 +11,6 @@ import {
   blockOf,
   created,
   LoneReplica,
-  peerAddress,
-  peerBoot,
   peerHeartbeat,
   startWallMs,
   withReadyPeer,
@@ -41,6 +40,10 @@ function question(lone: LoneReplica): Confirm {
   return onlyOf(lone.outbox.framesOf(Tag.confirm));
 }
 
+function receipt({ first, last }: Pick<Confirm, "first" | "last">, of = boot): Receipt {
+  return { tag: Tag.receipt, boot: of, first, last, nonce: 0, echoMs: 0 };
+}
+
 test("a flush requests confirmations from the group, and the reply ends the wait", () => {
   const lone = withReadyPeer();
   writeAndWait(lone);
@@ -48,7 +51,7 @@ test("a flush requests confirmations from the group, and the reply ends the wait
   const sent = onlyOf(lone.outbox.framesOf(Tag.delta)).sequence;
   assert.deepEqual([first, last], [sent, sent]);
   assert.deepEqual(holders(lone), []);
-  lone.receive({ tag: Tag.confirmed, boot, first, last });
+  lone.receive(receipt({ first, last }));
   assert.deepEqual(holders(lone), [1]);
   lone.outbox.takeSent();
   lone.pass(300);
@@ -92,17 +95,15 @@ test("a reply to another request is ignored", () => {
   const lone = withReadyPeer();
   writeAndWait(lone);
   const { first, last } = question(lone);
-  lone.receive({ tag: Tag.confirmed, boot, first: first + 1, last: last + 1 });
-  lone.receive({ tag: Tag.confirmed, boot, first: 1, last: last + 1 });
-  lone.receive({ tag: Tag.receipt, boot, first: first + 1, last, nonce: 0, echoMs: 0 });
+  lone.receive(receipt({ first: first + 1, last: last + 1 }));
+  lone.receive(receipt({ first: first + 1, last }));
   assert.deepEqual(holders(lone), []);
 });
 
 test("a reply to an earlier boot of this node is ignored", () => {
   const lone = withReadyPeer();
   writeAndWait(lone);
-  const { first, last } = question(lone);
-  lone.receive({ tag: Tag.confirmed, boot: "00000000aaaa000000000000", first, last });
+  lone.receive(receipt(question(lone), "00000000aaaa000000000000"));
   assert.deepEqual(holders(lone), []);
 });
 
@@ -110,7 +111,7 @@ test("a confirmation request is retried with backoff, and the result counts the 
   const lone = withReadyPeer();
   writeAndWait(lone, { peers: 2, timeoutMs: 500 });
   const { first, last } = question(lone);
-  lone.receive({ tag: Tag.confirmed, boot, first, last });
+  lone.receive(receipt({ first, last }));
   lone.pass(499);
   assert.equal(lone.outbox.framesOf(Tag.confirm).length, 7);
   assert.deepEqual(holders(lone), []);
@@ -123,7 +124,7 @@ test("a confirmation request is retried with backoff, and the result counts the 
 test("a peer that has left does not count", () => {
   const lone = withReadyPeer();
   writeAndWait(lone, { peers: 2, timeoutMs: 500 });
-  lone.receive({ tag: Tag.confirmed, boot, ...rangeOf(question(lone)) });
+  lone.receive(receipt(question(lone)));
   lone.receive({ tag: Tag.leave });
   lone.pass(500);
   assert.deepEqual(holders(lone), [0]);
@@ -150,28 +151,33 @@ test("the number of waiting writes is bounded", () => {
   assert(lone.replicate(ack));
 });
 
-function rangeOf({ first, last }: Confirm) {
-  return { first, last };
-}
-
 /** Whether this node says that it has applied the range. */
 function confirms(lone: LoneReplica, first: number, last: number): boolean {
   lone.outbox.takeSent();
   lone.receive({ tag: Tag.confirm, first, last });
-  const answers = lone.outbox.framesOf(Tag.confirmed);
-  if (answers.length === 0) return false;
-  assert.deepEqual(onlyOf(answers), { tag: Tag.confirmed, boot: peerBoot, first, last });
-  assert.equal(onlyOf(lone.outbox.sent).to, peerAddress);
-  return true;
+  lone.tick();
+  return lone.outbox.framesOf(Tag.receipt).some((each) => each.first <= first && each.last >= last);
 }
 
 /** A replica that hears a peer's stream from number 11 on. */
-function listening(): LoneReplica {
+function listening(hasFeatures = true): LoneReplica {
   const lone = new LoneReplica();
   lone.settle();
   lone.receive(peerHeartbeat({ sequence: 10 }));
+  if (hasFeatures) lone.receive(announcement());
   return lone;
 }
+
+test("a request that overtakes the writer's features is confirmed when they arrive", () => {
+  const lone = listening(false);
+  lone.receiveDeltas(11, created("a", lone.peerTime));
+  assert.equal(confirms(lone, 11, 11), false);
+  lone.receive(announcement());
+  lone.tick();
+  assert.equal(lone.replica.counters.confirmations.given, 1);
+  assert.equal(onlyOf(lone.outbox.framesOf(Tag.receipt)).last, 11);
+  assert.deepEqual(lone.outbox.framesOf(Tag.confirmed), []);
+});
 
 test("received sequence numbers are confirmed, but not missing or unknown ones", () => {
   const lone = listening();

@@ -4,6 +4,7 @@ import { framed } from "../../../../src/core/reconcile/block-assembler.ts";
 import { roundsOf } from "../../../../src/core/reconcile/rounds.ts";
 import { packStubs, readStubs } from "../../../../src/core/reconcile/stub-block.ts";
 import { slotOf } from "../../../../src/core/store/expiry/expiry-wheel.ts";
+import { announcement } from "../../../../src/protocol/features.ts";
 import { Tag } from "../../../../src/protocol/frames.ts";
 import { type Hash64, hashId } from "../../../../src/session/fingerprint.ts";
 import { tagOf } from "../../../../src/session/stamp.ts";
@@ -267,10 +268,11 @@ test("a partial update of a stubbed session is neither stored nor confirmed", ()
   assert.equal(lone.replica.store.has("old"), false);
   assert.notDeepEqual(rootOf(lone), before);
   assert.equal(lone.replica.counters.stream.stubDeltas, 1);
-  lone.receive({ tag: Tag.confirm, first: 3, last: 3 });
+  lone.receive(announcement(), { tag: Tag.confirm, first: 3, last: 3 });
   lone.receiveDeltas(4, { id: "b", ...patch });
   lone.receive({ tag: Tag.confirm, first: 4, last: 4 });
-  assert.equal(onlyOf(lone.outbox.framesOf(Tag.confirmed)).first, 4);
+  lone.tick();
+  assert.equal(onlyOf(lone.outbox.framesOf(Tag.receipt)).first, 4);
 });
 
 test("destroying a stubbed session leaves a tombstone", () => {

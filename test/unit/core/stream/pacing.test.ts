@@ -329,10 +329,12 @@ test("confirmation of a paced write is requested only after it is sent", () => {
   assert.equal(asked?.last, last);
   assert(asked !== undefined);
   lone.receive({
-    tag: Tag.confirmed,
+    tag: Tag.receipt,
     boot: "00000000aaaa000000000001",
     first: 1,
     last: asked.last,
+    nonce: 0,
+    echoMs: 0,
   });
   lone.tick();
   assert.deepEqual(lone.holders, [1]);
