@@ -1,6 +1,6 @@
 /**
  * The core's counters. They never decrease, and every refusal is counted. `stats` shows each under
- * its name here, so the names are a public interface.
+ * its name here. A name may change, unless the manual lists it under "Fields of `stats`".
  */
 export class Counters {
   readonly stream = {

@@ -44,8 +44,8 @@ export type Stats = ReturnType<typeof collectStats>;
 export type PeerStats = Stats["peers"][number];
 
 /**
- * Returns the plain data that `sessioncast stats` shows. Its counters never decrease. Programs read
- * the fields by name, so a test compares them with `public-names.json`.
+ * Returns the plain data that `sessioncast stats` shows. Its counters never decrease. Programs may
+ * rely on the fields that config/manual/reference/metrics.md lists, and on those of `peers`.
  */
 export function collectStats(sources: StatsSources) {
   const { driver } = sources;

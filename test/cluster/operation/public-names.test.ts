@@ -1,6 +1,6 @@
 /**
- * Programs read the fields of `stats --json` and the metrics by name. A new name is added to
- * public-names.json. A documented name is taken out only with a step in the changelog.
+ * Programs read the metrics, the fields of `peers --json` and the documented fields of `stats --json` by name.
+ * The manual lists the latter, and public-names.json the others. A name is taken out only with a step in the changelog.
  */
 import { strict as assert } from "node:assert";
 import { readFileSync } from "node:fs";
@@ -14,19 +14,20 @@ import { RedisProcess, withoutRedis } from "../../support/redis/redis-process.ts
 import { eventually } from "../../support/until.ts";
 
 const golden = inCheckout("test/cluster/operation/public-names.json");
-/** These have a field for each thing that has happened. */
-const openGroups = ["datagrams.rejected", "local.redis.refusedCommands"];
 
-/** The paths of all values. The records of a list count as one. */
-function pathsOf(value: unknown, path: string): string[] {
-  if (typeof value !== "object" || value === null || openGroups.includes(path)) return [path];
-  if (Array.isArray(value)) return [path, ...value.flatMap((item) => pathsOf(item, path))];
-  return Object.entries(value).flatMap(([key, field]) =>
-    pathsOf(field, path === "" ? key : `${path}.${key}`),
-  );
+/** The names in the first column of the manual's table. */
+function documentedFields(): string[] {
+  const page = readFileSync(inCheckout("config/manual/reference/metrics.md"), "utf8");
+  const cells = page.split("## Fields of `stats`")[1]?.match(/(?<=^\| )`[^|]+/gm);
+  assert(cells, "the manual has the table");
+  return cells.flatMap((cell) => cell.replaceAll("`", "").trim().split(", "));
 }
 
-test("stats and metrics keep their names", { skip: withoutRedis() }, async (t) => {
+function hasField(stats: unknown, path: string): boolean {
+  return path.split(".").reduce((group, name) => Object(group)[name], stats) !== undefined;
+}
+
+test("stats, peers and metrics keep their names", { skip: withoutRedis() }, async (t) => {
   const port = await freeTcpPort();
   const engine = await RedisProcess.start({ port });
   t.after(() => engine.close());
@@ -45,7 +46,10 @@ test("stats and metrics keep their names", { skip: withoutRedis() }, async (t) =
   }, "the peer has told all about itself");
   const output = async (...argv: string[]) =>
     (await runCommand([...argv, "--socket", node.socket])).stdout;
-  const stats = [...new Set(pathsOf(JSON.parse(await output("stats", "--json")), ""))].sort();
+  const stats: unknown = JSON.parse(await output("stats", "--json"));
+  const missing = documentedFields().filter((path) => !hasField(stats, path));
+  assert.deepEqual(missing, []);
+  const peers = Object.keys(JSON.parse(await output("peers", "--json"))[0]).sort();
   const metrics = (await output("metrics")).match(/(?<=^# TYPE ).*/gm)?.sort();
-  assert.deepEqual({ stats, metrics }, JSON.parse(readFileSync(golden, "utf8")));
+  assert.deepEqual({ peers, metrics }, JSON.parse(readFileSync(golden, "utf8")));
 });
