@@ -1,8 +1,8 @@
 import { OperatorError } from "../base/operator-error.ts";
 import type { Client, ListOptions, SessionList } from "../client/connect.ts";
 import { asOperator } from "../client/store-switches.ts";
+import type { Removal } from "../daemon/operator-calls.ts";
 import type { Stats } from "../daemon/stats/stats.ts";
-import type { Removal } from "../local/protocol/requests.ts";
 import { askStats } from "../monitor/ask-stats.ts";
 import { printError } from "./output/output.ts";
 import { shortId } from "./output/short-id.ts";
@@ -60,7 +60,7 @@ export async function listWithOwners(
   filter: ListOptions,
   limit: number,
 ): Promise<Listing> {
-  const { askPage } = await import("../client/operator-reports.ts");
+  const { askPage } = await import("./operator-requests.ts");
   const list = (options: ListOptions) => askPage(socket, options);
   return listSessions({ list }, filter, limit);
 }
@@ -83,10 +83,16 @@ export async function resolveId(client: Client, typed: string): Promise<string> 
   );
 }
 
+/** A command that makes a call after it has deleted sessions checks this first, so that it never stops halfway. */
+export async function requireCalls(socket: string | undefined): Promise<void> {
+  const { askSurvey } = await import("./operator-requests.ts");
+  await askSurvey(socket);
+}
+
 /** The sessions are already deleted, so a failure to log that does not fail the command. */
 export async function logRemoval(socket: string | undefined, removal: Removal): Promise<void> {
-  const { askToLog } = await import("../client/operator-reports.ts");
-  await askToLog(socket, removal).catch((error: Error) => {
+  const { callSidecar } = await import("./operator-requests.ts");
+  await callSidecar(socket, "logRemoval", removal).catch((error: Error) => {
     printError(`sessioncast: the sidecar has not logged this: ${error.message}`);
   });
 }

@@ -1,9 +1,15 @@
 /** The settings that a sidecar tells others, and whether two values mean the same. */
+import { isObject, isText, listOf } from "../base/shapes.ts";
 import type { ConfigurationEntry } from "./configuration.ts";
 import { type ConfigurationKey, configurationKeys, schema } from "./configuration-schema.ts";
 import type { SettingValue } from "./setting-kinds.ts";
 
 export type SettingValues = { readonly [Key in ConfigurationKey]?: SettingValue };
+
+export function isSettingValues(told: unknown): told is SettingValues {
+  const isValue = (value: unknown) => typeof value !== "object" || listOf(isText)(value);
+  return isObject(told) && Object.values(told).every(isValue);
+}
 
 /** The settings that should be the same on all nodes. Only these are told to peers. */
 export const comparedKeys: readonly ConfigurationKey[] = configurationKeys.filter(

@@ -5,7 +5,6 @@ import { Topic } from "../core/messages/questions.ts";
 import type { KeyService, Lease, SessionService } from "../local/service.ts";
 import type { Driver } from "../net/driver.ts";
 import { stampWallMs } from "../session/stamp.ts";
-import type { StoryTeller } from "./stats/session-story.ts";
 import { backingService } from "./storage/backing-service.ts";
 
 /** The host that runs the replica: the driver, or a node of the simulator. */
@@ -41,19 +40,9 @@ export class BatchClock {
 /** Exposes the replica's commands to the local servers, and wakes the driver after each write. */
 export function sessionService(
   driver: ServiceHost,
-  teller: Pick<StoryTeller, "observe" | "tell" | "tellOfOwner">,
   about: Pick<
     SessionService,
-    | "hello"
-    | "stats"
-    | "reloadKeys"
-    | "exportState"
-    | "importState"
-    | "preload"
-    | "logoutAll"
-    | "peerWarnings"
-    | "survey"
-    | "logRemoval"
+    "hello" | "stats" | "reloadKeys" | "exportState" | "importState" | "call" | "observe"
   >,
   clock: Clock = new BatchClock(driver),
 ): SessionService {
@@ -94,7 +83,6 @@ export function sessionService(
     rotate: (id, newId) => written(replica.sessions.rotate(id, newId, clock.now())),
     destroyAll: (owner, except) => written(replica.sessions.destroyAll(owner, except, clock.now())),
     because: (cause, run) => replica.sessions.because(cause, clock.now(), run),
-    observe: (observer) => teller.observe(observer),
     publish: (channel, text, done) => {
       if (isOfNodes(channel)) return done?.();
       replica.messages.publish(channel, text, clock.now().monotonicMs, done);
@@ -111,8 +99,6 @@ export function sessionService(
       const { evicted, expired } = replica.counters.store;
       return { bytes, sessionBytes: replica.store.bytes, bytesMax, evicted, expired };
     },
-    why: (id, done) => void teller.tell(id).then((story) => done({ ...story })),
-    whyOwner: (owner, done) => void teller.tellOfOwner(owner).then((story) => done({ ...story })),
     list: (query) => replica.sessions.list(query, clock.now()),
     count: (isNative) => (isNative ? replica.store.live.nativeSize : replica.store.live.size),
     countUnprefixed: () => replica.store.live.unprefixedSize,

@@ -6,11 +6,9 @@ import {
   type ConfigurationEntry,
   resolveNodeName,
 } from "../configuration/configuration.ts";
-import { valuesOf } from "../configuration/setting-values.ts";
 import type { Linger } from "../core/lifecycle/handover.ts";
 import type { CoreEvent } from "../core/outbox.ts";
 import type { Classifier } from "../core/store/eviction/eviction-class.ts";
-import type { Removal } from "../local/protocol/requests.ts";
 import {
   classifier,
   EvictedKeys,
@@ -19,6 +17,7 @@ import {
   LogoutRules,
   originOf,
 } from "../local/redis/key-facts.ts";
+import type { SessionService } from "../local/service.ts";
 import type { InheritedSockets } from "../local/socket/inherited-sockets.ts";
 import { StartHold } from "../local/start-hold.ts";
 import { Driver, type DriverOptions } from "../net/driver.ts";
@@ -47,10 +46,12 @@ import { boundMemory, memoryBudget, processMemory } from "./memory/memory-budget
 import { guardNetwork } from "./network-guard.ts";
 import { NetworkMemory } from "./network-memory.ts";
 import { NodeKeys, reloadNodeKeys } from "./node-keys.ts";
+import { type CallParts, runCall } from "./operator-calls.ts";
 import { sessionService } from "./session-service.ts";
 import { watchEventLoop } from "./stats/event-loop-delay.ts";
 import { StoryTeller } from "./stats/session-story.ts";
 import { collectStats, type StatsSources } from "./stats/stats.ts";
+import { surveyOf } from "./stats/survey.ts";
 import { BackingLink } from "./storage/backing-link.ts";
 import { LastCopy } from "./storage/last-copy.ts";
 import { Preload } from "./storage/preload.ts";
@@ -135,16 +136,14 @@ export async function startSidecar(options: SidecarOptions): Promise<Sidecar> {
   };
   const reloadKeys = () => reloadNodeKeys(lasting, log, (next) => rekey(sources, memory, next));
   const participant = new Participant({ driver, disk, rules });
-  const service = sessionService(driver, teller, {
+  const callParts = makeCallParts(sources, { survey, teller, participant }, options);
+  const service: SessionService = sessionService(driver, {
     hello: () => ({ ...about, state: driver.replica.state }),
     stats: () => collectStats(sources),
     reloadKeys,
     ...new StateJobs(driver, cluster, ofBackups),
-    preload: new Preload(driver, node, sessions.tombstonesMax).ask,
-    peerWarnings: watchApps(warnings, driver, node, sockets, survey, options),
-    survey: () => surveyReport(survey, teller, driver, options),
-    logoutAll: clusterLogouts({ driver, node, participant, log }),
-    logRemoval: (removal) => logRemoval(log, removal),
+    observe: (observer) => teller.observe(observer),
+    call: (name, json, done) => void runCall({ ...callParts, service }, name, json).then(done),
   });
   const hold = new StartHold(service.knowsAll);
   const opening = disk && hold.until(() => hasPeerToAsk(driver));
@@ -247,21 +246,25 @@ function makeSurvey(driver: Driver, sockets: LocalSockets, rules: readonly strin
   return new KeySurvey({ peek, uses: () => sockets.redis?.parts.sessions.uses }, rules);
 }
 
-function surveyReport(
-  survey: KeySurvey,
-  { lastFlush: flush }: StoryTeller,
-  driver: Driver,
-  { entries }: SidecarOptions,
-): Record<string, unknown> {
-  const { store, backing } = driver.replica;
-  const lacksOwners =
-    !store.live.hasSeenNamedOwner && (store.live.size > 0 || backing !== undefined);
-  const findings = survey.findings(driver.now().monotonicMs);
-  return { ...findings, lacksOwners, settings: valuesOf(entries), ...(flush && { flush }) };
-}
-
-function logRemoval(log: Log, { isOfOwner, count, complete }: Removal): void {
-  log.info(isOfOwner ? "operator_logout" : "operator_destroy", { sessions: count, complete });
+/** From now on, these parts also answer the questions of peers. */
+function makeCallParts(
+  { driver, node, warnings, sockets }: StatsSources,
+  {
+    survey,
+    teller,
+    participant,
+  }: { survey: KeySurvey; teller: StoryTeller; participant: Participant },
+  options: SidecarOptions,
+): Omit<CallParts, "service"> {
+  const { configuration, entries, log } = options;
+  return {
+    teller,
+    log,
+    preload: new Preload(driver, node, configuration.sessions.tombstonesMax),
+    askPeerWarnings: watchApps(warnings, driver, node, sockets, survey, options),
+    survey: () => surveyOf(survey, teller, driver, entries),
+    logOutAll: clusterLogouts({ driver, node, participant, log }),
+  };
 }
 
 function eventHandler(

@@ -25,8 +25,8 @@ import type { Observer } from "../core/store/change.ts";
 import type { InUseMarks } from "../core/store/eviction/records-in-use.ts";
 import type { Value } from "../session/record.ts";
 import type { Stamp } from "../session/stamp.ts";
+import type { RefusalReason } from "./protocol/messages.ts";
 import type { ImportOutcomes, KeyNames, StatePiece } from "./protocol/reply-codec.ts";
-import type { Removal } from "./protocol/requests.ts";
 
 /**
  * The commands that the local socket offers. The `daemon` folder implements them with the replica. No
@@ -139,11 +139,13 @@ export interface SessionService {
   readonly keys: KeyService;
   /** With a backing store, `list`, `count` and `destroyAll` concern only what is in memory. */
   readonly backing?: BackingService;
-  stats(): Record<string, unknown>;
-  /** Calls back later with what all nodes know of the life of a session. */
-  why(id: string, done: (story: Record<string, unknown>) => void): void;
-  /** Calls back later with what all nodes remember of how an owner's sessions have ended. */
-  whyOwner(owner: Value, done: (story: Record<string, unknown>) => void): void;
+  stats(): object;
+  /** Runs an operator's call, and calls back later with its report, if it has one, or with why it is refused. */
+  call(
+    name: string,
+    json: string,
+    done: (outcome: object | undefined | RefusalReason) => void,
+  ): void;
   /**
    * Reads the key file again. A returned text says why it cannot be used and what to do about it;
    * the keys then stay as they were.
@@ -161,16 +163,6 @@ export interface SessionService {
     bytes: Buffer,
     done: (report: StateReport | string) => void,
   ): void;
-  /** Calls back, at once or later, with the peers' warnings about the commands of their apps. */
-  peerWarnings(done: (report: Record<string, unknown>) => void): void;
-  /** Returns what this node has learned of how apps keep their sessions; see key-survey.ts. */
-  survey(): Record<string, unknown>;
-  /** Writes a line about an operator's command to the log. */
-  logRemoval(removal: Removal): void;
-  /** Logs everybody out if `job` is 0, and calls back with how far the job has come. */
-  logoutAll(job: number, done: (report: Record<string, unknown>) => void): void;
-  /** Begins or goes on with loading the backing store onto all nodes, and calls back with their state. */
-  preload(job: number, mayLoad: boolean, done: (report: Record<string, unknown>) => void): void;
 }
 
 /** The memory of sessions and tombstones, and how many sessions have left it. */

@@ -6,7 +6,6 @@ import type { PeerStats, Stats } from "../daemon/stats/stats.ts";
 import type { Family, Sample } from "./open-metrics.ts";
 import { hasSameSessions, isUp, memberKey, presentPeers } from "./present-peers.ts";
 import { type Report, remarksIn } from "./problems.ts";
-import { recordOf } from "./report-fields.ts";
 
 /** The section of the reference that lists a metric. */
 export type Topic = "health" | "requests" | "sessions" | "peers" | "replication" | "storage";
@@ -287,7 +286,7 @@ function ofField(type: Family["type"], [name, path, topic, help]: Row): Metric {
     topic,
     help,
     samples: ({ stats }) => {
-      const value = path.split(".").reduce<unknown>((at, key) => recordOf(at)[key], stats);
+      const value = path.split(".").reduce<unknown>((at, key) => Object(at)[key], stats);
       if (typeof value !== "number" && typeof value !== "boolean") return undefined;
       // Prometheus expects times in seconds.
       return [{ value: Number(value) * (path.endsWith("Ms") ? 1e-3 : 1) }];

@@ -8,6 +8,7 @@ import { MsgpackReader } from "../../src/local/protocol/msgpack-reader.ts";
 import { MsgpackWriter } from "../../src/local/protocol/msgpack-writer.ts";
 import { decodeRequest } from "../../src/local/protocol/request-decoder.ts";
 import {
+  encodeCall,
   encodeDestroy,
   encodeDestroyAll,
   encodeExport,
@@ -17,11 +18,8 @@ import {
   encodeIncrement,
   encodeList,
   encodeLock,
-  encodeLogoutAll,
-  encodeLogRemoval,
   encodePatch,
   encodePlain,
-  encodePreload,
   encodeRotate,
   encodeStore,
   encodeTake,
@@ -30,8 +28,6 @@ import {
   encodeTrack,
   encodeUnwatch,
   encodeWatch,
-  encodeWhy,
-  encodeWhyOwner,
 } from "../../src/local/protocol/request-encoder.ts";
 import type { BadRequest, Request } from "../../src/local/protocol/requests.ts";
 import { limits } from "../support/limits.ts";
@@ -137,12 +133,8 @@ export const requests: readonly Write[] = [
   (writer) => encodeDestroy(writer, 17, { id: "s-2" }),
   (writer) => encodeUnwatch(writer, 18, 3),
   (writer) => encodePlain(writer, 19, Verb.reloadKeys),
-  (writer) => encodePlain(writer, 41, Verb.peerWarnings),
-  (writer) => encodePlain(writer, 42, Verb.survey),
-  (writer) => encodeLogoutAll(writer, 46, 0),
-  (writer) => encodeWhy(writer, 20, "s-1"),
-  (writer) => encodeLogRemoval(writer, 40, { isOfOwner: true, count: 2, complete: false }),
-  (writer) => encodePreload(writer, 20, { job: 7, mayLoad: true }),
+  (writer) => encodeCall(writer, 41, { name: "survey", json: "" }),
+  (writer) => encodeCall(writer, 20, { name: "preload", json: '{"job":7,"mayLoad":true}' }),
   (writer) => encodeExport(writer, 21, 0),
   (writer) => encodeImport(writer, 22, { job: 1, evenOld: true, bytes: Buffer.alloc(9) }),
   (writer) => encodeIncrement(writer, 23, { id: "s-1", name: "cart", by: -3, lifetime }),
@@ -156,7 +148,6 @@ export const requests: readonly Write[] = [
   },
   (writer) => encodeTake(writer, 27, "s-1"),
   (writer) => encodeDestroy(writer, 28, { id: "__proto__", ack: ackAll }),
-  (writer) => encodeWhyOwner(writer, 40, "ada"),
   (writer) => encodeDestroyAll(writer, 29, { owner: "ada", except: undefined, ack: ackAll }),
 ];
 
@@ -222,17 +213,8 @@ function rewrite(request: Request): Write {
       return (writer) => encodeUnwatch(writer, requestId, request.watch);
     case Verb.track:
       return (writer) => encodeTrack(writer, requestId, request.countMax);
-    case Verb.preload:
-      return (writer) => encodePreload(writer, requestId, request);
-    case Verb.logoutAll:
-      return (writer) => encodeLogoutAll(writer, requestId, request.job);
-    case Verb.logRemoval:
-      return (writer) => encodeLogRemoval(writer, requestId, request);
-    case Verb.why:
-      return (writer) => encodeWhy(writer, requestId, request.about);
-    case Verb.whyOwner:
-      return (writer) =>
-        encodeWhyOwner(writer, requestId, Buffer.from(request.owner, "latin1").toString());
+    case Verb.call:
+      return (writer) => encodeCall(writer, requestId, request);
     case Verb.exportState:
       return (writer) => encodeExport(writer, requestId, request.job);
     case Verb.importState: {
@@ -254,7 +236,6 @@ function decoded(body: Buffer): Request | BadRequest {
 function checkLimits(read: Request): void {
   const ids = [
     ...("id" in read ? [read.id] : []),
-    ...("about" in read ? [read.about] : []),
     ...("newId" in read ? [read.newId] : []),
     ...("unset" in read ? read.unset.filter((name) => name !== ownerName) : []),
   ];

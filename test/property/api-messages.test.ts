@@ -32,6 +32,7 @@ import {
 } from "../../src/local/protocol/reply-codec.ts";
 import { decodeRequest } from "../../src/local/protocol/request-decoder.ts";
 import {
+  encodeCall,
   encodeDestroy,
   encodeDestroyAll,
   encodeExport,
@@ -50,7 +51,6 @@ import {
   encodeTrack,
   encodeUnwatch,
   encodeWatch,
-  encodeWhy,
 } from "../../src/local/protocol/request-encoder.ts";
 import { commonVersion, type Versions } from "../../src/local/protocol/versions.ts";
 import { limits } from "../../src/protocol/limits.ts";
@@ -146,7 +146,12 @@ test("all other requests round-trip", async () => {
         newId,
         ack,
       });
-      both((writer) => encodeWhy(writer, requestId, id), { requestId, verb: Verb.why, about: id });
+      const call = { name: "why", json: JSON.stringify(id) };
+      both((writer) => encodeCall(writer, requestId, call), {
+        requestId,
+        verb: Verb.call,
+        ...call,
+      });
       both((writer) => encodeExport(writer, requestId, 7), {
         requestId,
         verb: Verb.exportState,
@@ -160,14 +165,7 @@ test("all other requests round-trip", async () => {
         ...piece,
         bytes: bytes.toString("latin1"),
       });
-      for (const verb of [
-        Verb.count,
-        Verb.stats,
-        Verb.ping,
-        Verb.reloadKeys,
-        Verb.peerWarnings,
-        Verb.survey,
-      ]) {
+      for (const verb of [Verb.count, Verb.stats, Verb.ping, Verb.reloadKeys]) {
         both((writer) => encodePlain(writer, requestId, verb), { requestId, verb });
       }
       both((writer) => encodeTouch(writer, requestId, { id, idleMs, ack }), {

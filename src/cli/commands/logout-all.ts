@@ -1,12 +1,11 @@
 import { once } from "node:events";
 import { createInterface } from "node:readline";
-import { codeOf } from "../../base/error-code.ts";
 import { OperatorError } from "../../base/operator-error.ts";
 import { printable } from "../../base/shown-text.ts";
 import type { LogoutReport } from "../../daemon/logout-all/cluster-logout.ts";
 import { count } from "../output/format.ts";
 import { Progress, print, printError, printJson } from "../output/output.ts";
-import { readStats } from "../sidecar-client.ts";
+import { readStats, requireCalls } from "../sidecar-client.ts";
 
 interface Given {
   readonly socket: string | undefined;
@@ -23,6 +22,7 @@ const evictedAdvice =
   "them: repeat the command when that server is back.";
 
 export async function logOutAll({ socket, json, yes }: Given): Promise<void> {
+  await requireCalls(socket);
   printError(await describeLoss(socket));
   if (!yes && !(await isConfirmed())) {
     throw failure("nothing was ended", "Answer yes, or pass --yes");
@@ -61,14 +61,14 @@ async function isConfirmed(): Promise<boolean> {
 }
 
 async function follow(socket: string | undefined): Promise<LogoutReport> {
-  const { askLogoutAll } = await import("../../client/operator-reports.ts");
+  const { callSidecar } = await import("../operator-requests.ts");
   const progress = new Progress();
   try {
     for (let job = 0; ;) {
-      const report = (await askLogoutAll(socket, job).catch((error) => {
-        throw explained(error, job);
-      })) as Partial<LogoutReport> as LogoutReport;
-      if (report.job === undefined) throw interrupted("the sidecar has restarted");
+      const report = await callSidecar(socket, "logoutAll", job).catch((error: Error) => {
+        throw interrupted(error.message);
+      });
+      if (!report) throw interrupted("the sidecar has restarted");
       if (report.isOver) return report;
       job = report.job;
       progress.show(`ended ${amountOf(report)}`);
@@ -76,17 +76,6 @@ async function follow(socket: string | undefined): Promise<LogoutReport> {
   } finally {
     progress.end();
   }
-}
-
-function explained(error: Error, job: number): Error {
-  if (job !== 0) return interrupted(error.message);
-  if (codeOf(error) === "SESSIONCAST_PROTOCOL") {
-    return failure(
-      "nothing was ended: the running sidecar is older than this command",
-      "Restart it with the installed release, or run the command on an upgraded server",
-    );
-  }
-  return interrupted(error.message);
 }
 
 function interrupted(cause: string): OperatorError {

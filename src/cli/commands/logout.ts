@@ -1,10 +1,11 @@
 import { connectRedisPrefix, importMarkIds, importMarksDatabase } from "../../base/import-marks.ts";
 import { type Command, UsageError } from "../arguments/command.ts";
 import { jsonOption, socketOption, stringOption } from "../arguments/shared-options.ts";
+import type { Survey } from "../operator-requests.ts";
 import { count } from "../output/format.ts";
 import { print, printError, printJson } from "../output/output.ts";
 import { ownerAdvice, ownerOptionAdvice } from "../session-ids/owner-advice.ts";
-import { logRemoval, readStats, withClient } from "../sidecar-client.ts";
+import { logRemoval, readStats, requireCalls, withClient } from "../sidecar-client.ts";
 import { logOutAll } from "./logout-all.ts";
 
 const options = {
@@ -49,6 +50,7 @@ export const logoutCommand: Command<typeof options, { owner?: string }> = {
     const { ownerNamesOf } = await import("../session-ids/owner-names.ts");
     const { adviceOnPrefix, findKept } = await import("../session-ids/prefixes.ts");
     const outcome = await withClient(socket, async (client) => {
+      await requireCalls(socket);
       const stays =
         except === undefined ? undefined : await findKept(client, { id: except, prefix, socket });
       const end = (name: string) => client.destroyAll({ owner: name, except: stays, ack: "all" });
@@ -58,17 +60,16 @@ export const logoutCommand: Command<typeof options, { owner?: string }> = {
       const ofOther = await end(other);
       return { ...ofOther, complete: own.complete && ofOther.complete };
     });
-    const { askSurvey } = await import("../../client/operator-reports.ts");
+    const { askSurvey } = await import("../operator-requests.ts");
     const survey = await askSurvey(socket);
     const hasNone = outcome.count === 0 && outcome.complete;
     const unowned =
       (hasNone && (await adviceOnPrefix({ owner, prefix, socket }, survey))) ||
       ((await hasImport(socket, prefix)) ? importAdvice : await adviceOnUnowned(socket, survey));
     // Ended sessions show that the user's app sets owners, unless their owners were only guesses of 0.11.0.
-    const ownersUnknown =
-      unowned !== undefined && (outcome.count === 0 || survey.lacksOwners === true);
+    const ownersUnknown = unowned !== undefined && (outcome.count === 0 || survey.lacksOwners);
     await logRemoval(socket, {
-      ...outcome,
+      count: outcome.count,
       complete: outcome.complete && !ownersUnknown,
       isOfOwner: true,
     });
@@ -103,10 +104,10 @@ function hasImport(socket: string | undefined, prefix = connectRedisPrefix): Pro
 /** Says what to do if an app keeps sessions whose users the sidecar does not know. */
 async function adviceOnUnowned(
   socket: string | undefined,
-  survey: Readonly<Record<string, unknown>>,
+  survey: Survey,
 ): Promise<string | undefined> {
-  if (survey.hasRedisSessions === true) return redisAdvice;
-  if (survey.lacksOwners === false) return undefined;
+  if (survey.hasRedisSessions) return redisAdvice;
+  if (!survey.lacksOwners) return undefined;
   const servesRedis = (await readStats(socket)).local.redis !== undefined;
   return servesRedis ? `${noOwnerAdvice}. ${redisAdvice}` : noOwnerAdvice;
 }

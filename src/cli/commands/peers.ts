@@ -1,5 +1,4 @@
 import { presentPeers } from "../../monitor/present-peers.ts";
-import { listOf } from "../../monitor/report-fields.ts";
 import type { Command } from "../arguments/command.ts";
 import { jsonOption, socketOption } from "../arguments/shared-options.ts";
 import { formatCounters } from "../output/counters.ts";
@@ -28,9 +27,9 @@ export const peersCommand: Command<typeof options> = {
   handler: async ({ socket, json, all }) => {
     const stats = await readStats(socket);
     const peers = presentPeers(stats);
-    if (json) printJson(listOf(stats.peers));
+    if (json) printJson(stats.peers);
     else if (peers.length === 0) print("no peers");
-    else if (all) print(formatCounters({ peers: listOf(stats.peers) }));
+    else if (all) print(formatCounters({ peers: stats.peers }));
     else {
       print(formatPeers(peers, { digest: stats.digest, columnsMax, addresses: true }));
       for (const line of peerTroubles(peers, terminalColumns())) print(line);

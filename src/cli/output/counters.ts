@@ -1,8 +1,10 @@
+import { isObject } from "../../base/shapes.ts";
 import { printable } from "../../base/shown-text.ts";
 import { formatBytes } from "../../base/size.ts";
-import type { Fields } from "../../monitor/report-fields.ts";
 import { formatDuration } from "./format.ts";
 import { formatPairs } from "./table.ts";
+
+type Fields = Readonly<Record<string, unknown>>;
 
 /**
  * Prints single values first, then one sorted block for each group and each record of a list. It
@@ -13,7 +15,7 @@ export function formatCounters(counters: Fields): string {
   const pairs = pairsOf(counters);
   if (pairs.length > 0) blocks.push(formatPairs(pairs));
   for (const [name, value] of sortedEntries(counters)) {
-    if (isGroup(value)) blocks.push(formatGroup(name, value));
+    if (isObject(value)) blocks.push(formatGroup(name, value));
   }
   for (const [name, value] of sortedEntries(counters)) {
     if (!isRecordList(value)) continue;
@@ -31,7 +33,7 @@ function formatGroup(name: string, group: Fields): string {
 function pairsOf(counters: Fields, group?: string): (readonly [string, string])[] {
   const pairs: (readonly [string, string])[] = [];
   for (const [name, value] of sortedEntries(counters)) {
-    if (isGroup(value)) {
+    if (isObject(value)) {
       if (group === undefined) continue;
       for (const [inner, text] of pairsOf(value, name))
         pairs.push([`${printable(name)}.${inner}`, text]);
@@ -61,10 +63,6 @@ function sortedEntries(counters: Fields): [string, unknown][] {
   return Object.entries(counters).sort(([left], [right]) => (left < right ? -1 : 1));
 }
 
-function isGroup(value: unknown): value is Fields {
-  return typeof value === "object" && value !== null && !Array.isArray(value);
-}
-
 function isRecordList(value: unknown): value is readonly Fields[] {
-  return Array.isArray(value) && value.length > 0 && value.every(isGroup);
+  return Array.isArray(value) && value.length > 0 && value.every(isObject);
 }

@@ -8,7 +8,7 @@ import {
   parseId,
   randomIdAt,
 } from "../../local/redis/key-facts.ts";
-import { type Fields, textsOf } from "../../monitor/report-fields.ts";
+import type { Survey } from "../operator-requests.ts";
 import type { CookieId } from "./cookie-ids.ts";
 
 export interface Candidate {
@@ -30,10 +30,10 @@ export interface Candidates {
   endingOf(id: string): Candidate | undefined;
 }
 
-/** `survey` is the sidecar's report; see local/redis/sessions/key-survey.ts. */
-export function candidatesOf(ids: readonly CookieId[], survey: Fields = {}): Candidates {
-  const rules = new LogoutRules(textsOf(survey.logoutRules));
-  const sessionPrefixes = textsOf(survey.sessionPrefixes);
+/** Without a survey, only the libraries' own prefixes and rules count. */
+export function candidatesOf(ids: readonly CookieId[], survey?: Survey): Candidates {
+  const rules = new LogoutRules(survey?.logoutRules);
+  const { prefixes = [], sessionPrefixes = [] } = survey ?? {};
   const under = (prefix: string, { id: own, isCertain }: CookieId): Candidate => {
     const id = prefix + own;
     const key = parseId(id)?.key ?? id;
@@ -44,7 +44,7 @@ export function candidatesOf(ids: readonly CookieId[], survey: Fields = {}): Can
   };
   const seen = ids
     .filter(({ id }) => randomIdAt(id) >= 0)
-    .flatMap((each) => textsOf(survey.prefixes).map((prefix) => under(prefix, each)));
+    .flatMap((each) => prefixes.map((prefix) => under(prefix, each)));
   const endingOf = (id: string) => {
     const ending = ids.find((each) => each.isCertain && id.endsWith(each.id));
     return ending && under(id.slice(0, -ending.id.length), ending);

@@ -1,6 +1,5 @@
 import { parseJson } from "../../base/parse-json.ts";
 import { libraries, randomIdAt, type SessionLibrary } from "../../local/redis/key-facts.ts";
-import { recordOf } from "../../monitor/report-fields.ts";
 
 /** A session id that a text may contain. */
 export interface CookieId {
@@ -63,8 +62,8 @@ function withoutName(cookie: string): string {
 /** A JSON Web Token may carry the id of its session, under a name that the app chooses. */
 function randomClaimsOf(value: string): string[] {
   const [, payload = ""] = /^eyJ[\w-]*\.([\w-]+)\.[\w-]*$/.exec(value) ?? [];
-  const claims = recordOf(parseJson(Buffer.from(payload, "base64url").toString()));
-  return Object.values(claims).filter(
+  const claims = parseJson(Buffer.from(payload, "base64url").toString());
+  return Object.values(claims ?? {}).filter(
     (claim): claim is string => typeof claim === "string" && randomIdAt(claim) >= 0,
   );
 }

@@ -7,9 +7,8 @@
 import { OperatorError } from "../../base/operator-error.ts";
 import { printable } from "../../base/shown-text.ts";
 import type { Client } from "../../client/connect.ts";
-import { askStories, askSurvey } from "../../client/operator-reports.ts";
 import { libraries } from "../../local/redis/key-facts.ts";
-import { type Fields, recordOf, textsOf } from "../../monitor/report-fields.ts";
+import { askSurvey, type Story, withStories } from "../operator-requests.ts";
 import { shortId } from "../output/short-id.ts";
 import { resolveId } from "../sidecar-client.ts";
 import { type Candidate, type Candidates, candidatesOf } from "./candidates.ts";
@@ -31,8 +30,13 @@ export interface Found {
   readonly choices?: readonly string[];
 }
 
+/** A story with the session lock, if a request holds that. */
+export type LockedStory = Story & {
+  readonly lock?: Partial<Story["created"]> & Pick<Story, "endsMs">;
+};
+
 interface Match extends Candidate {
-  readonly story: Fields;
+  readonly story: Story;
 }
 
 interface Sources extends Candidates {
@@ -94,7 +98,7 @@ export async function findSession(client: Client, sought: Sought): Promise<Found
 export async function findStory(
   client: Client,
   sought: Sought,
-): Promise<Found & { story: Fields; isHidden?: boolean }> {
+): Promise<Found & { story: LockedStory; isHidden?: boolean }> {
   const matches = await search(sought, await literalOf(client, sought), () =>
     candidatesFor(client, sought),
   );
@@ -118,7 +122,7 @@ export async function findStory(
     suffixes.map((suffix) => exactly(best.id + suffix)),
   );
   const held = locks.find(isLive)?.story;
-  const lock = held && { lock: { ...recordOf(held.created), endsMs: held.endsMs } };
+  const lock = held && { lock: { ...held.created, endsMs: held.endsMs } };
   return { ...best, story: { ...story, ...lock }, advice: isClear ? undefined : choiceOf(live) };
 }
 
@@ -127,9 +131,9 @@ function meantOf(matches: readonly Match[]): Match | undefined {
   // A store for Node renames an imported key, which so ends just when the same session begins.
   const starts: unknown[] = matches
     .filter(isLive)
-    .flatMap(({ story }) => recordOf(story.created).atMs ?? []);
+    .flatMap(({ story }) => story.created?.atMs ?? []);
   const known = matches.filter(
-    (match) => isKnown(match) && !starts.includes(recordOf(match.story.ended).atMs),
+    (match) => isKnown(match) && !starts.includes(match.story.ended?.atMs),
   );
   const certain = known.filter(({ isCertain }) => isCertain);
   const [meant, rival] = certain.length > 0 ? certain : known.filter(({ isLikely }) => isLikely);
@@ -218,13 +222,11 @@ async function listEndingWith(
   return found;
 }
 
-async function ask({ socket }: Sought, candidates: readonly Candidate[]): Promise<Match[]> {
+function ask({ socket }: Sought, candidates: readonly Candidate[]): Promise<Match[]> {
   const valid = candidates.filter(
     ({ id, prefix }) => fits(id) && (prefix === "" || withoutMarker(id) === id),
   );
-  const ids = valid.map(({ id }) => id);
-  const stories = await askStories(socket, ids, parallelAsksMax);
-  return valid.map((candidate, at) => ({ ...candidate, story: stories[at] ?? {} }));
+  return withStories(socket, valid, parallelAsksMax);
 }
 
 function choiceOf(live: readonly Match[]): string {
@@ -241,7 +243,7 @@ function fits(id: string): boolean {
 
 /** A session that all nodes have evicted has no story, but it did exist. */
 function isKnown({ story }: Match): boolean {
-  return story.state !== "unknown" || textsOf(recordOf(story.nodes).evicted).length > 0;
+  return story.state !== "unknown" || story.nodes.evicted.length > 0;
 }
 
 function isLive({ story }: Match): boolean {

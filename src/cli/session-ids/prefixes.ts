@@ -8,7 +8,7 @@ import { printable } from "../../base/shown-text.ts";
 import { storeMarkName } from "../../base/stored-names.ts";
 import type { Client } from "../../client/connect.ts";
 import { LogoutRules, randomIdAt } from "../../local/redis/key-facts.ts";
-import { type Fields, textsOf } from "../../monitor/report-fields.ts";
+import type { Survey } from "../operator-requests.ts";
 import { shortId } from "../output/short-id.ts";
 import { listWithOwners } from "../sidecar-client.ts";
 import { findSession, findStory, type Sought } from "./find-session.ts";
@@ -59,7 +59,7 @@ export async function checkNewId(client: Client, id: string, newId: string): Pro
  * Says which `--prefix` leads to sessions of this user, if it was left out or lacks its colon. It tries
  * the prefixes of recent writes, and those of the first owners in the list.
  */
-export async function adviceOnPrefix(user: User, survey: Fields): Promise<string | undefined> {
+export async function adviceOnPrefix(user: User, survey: Survey): Promise<string | undefined> {
   const { owner, socket, prefix: given } = user;
   // The logout has found nothing and is complete, so a list that fails only costs this advice.
   const list = async (filter: { owner?: string }, limit: number) =>
@@ -70,7 +70,7 @@ export async function adviceOnPrefix(user: User, survey: Fields): Promise<string
       .map(({ index }) => owner.slice(0, index))
       .filter((start) => id.startsWith(start)),
   );
-  const tried = given === undefined ? [...ofOwners, ...textsOf(survey.prefixes)] : [`${given}:`];
+  const tried = given === undefined ? [...ofOwners, ...survey.prefixes] : [`${given}:`];
   for (const prefix of new Set(given === "" ? [] : tried)) {
     const [name = owner] = ownerNamesOf({ owner, prefix });
     if (ownerNamesOf(user).includes(name) || (await list({ owner: name }, 1)).length === 0)

@@ -4,10 +4,9 @@
  * the user's index, so Spring keeps the hash of an ended session for five minutes.
  */
 import { setTimeout as delay } from "node:timers/promises";
-import type { Client } from "../../client/connect.ts";
-import { askStories } from "../../client/operator-reports.ts";
+import type { Client, Session } from "../../client/connect.ts";
 import { javaNumberOf, springKeys } from "../../local/redis/key-facts.ts";
-import type { Fields } from "../../monitor/report-fields.ts";
+import { callSidecar, type Story } from "../operator-requests.ts";
 
 /** How long `destroy` lets the apps read the hash. A later app leaves a dead id in the index, which Spring skips. */
 const cleanUpMs = 1_000;
@@ -19,7 +18,10 @@ export function withoutMarker(id: string): string {
 }
 
 /** Returns the fields of a live hash of Spring. Another app may have keys with the same names. */
-export async function springFieldsOf(client: Client, id: string): Promise<Fields | undefined> {
+export async function springFieldsOf(
+  client: Client,
+  id: string,
+): Promise<Session["attributes"] | undefined> {
   const session = markerOf(id) && (await client.get(id).catch(() => undefined));
   return session && "creationTime" in session.attributes ? session.attributes : undefined;
 }
@@ -34,7 +36,7 @@ export async function springEndOf(
   client: Client,
   socket: string | undefined,
   id: string,
-): Promise<Fields | undefined> {
+): Promise<Story | undefined> {
   const [marker, fields] = [markerOf(id), await springFieldsOf(client, id)];
   if (!marker || !fields) return undefined;
   const { maxInactiveInterval, lastAccessedTime } = fields;
@@ -42,12 +44,12 @@ export async function springEndOf(
   const endMs = numberOf(lastAccessedTime) + idleMs;
   // Spring decides by these two fields. A slow request can make the marker again, so that proves nothing.
   if (idleMs < 0 || (idleMs > 0 && Date.now() < endMs)) return undefined;
-  const [story = {}] = await askStories(socket, [marker], 1);
+  const story = await callSidecar(socket, "why", marker);
   if (story.state === "destroyed" || story.state === "expired") return story;
   const { nodes, node, sinceMs } = story;
   if (idleMs === 0) return { state: "destroyed", cause: "app", nodes, node, sinceMs };
   if (Number.isNaN(endMs)) return undefined;
-  return { state: "expired", ended: { atMs: endMs }, nodes, node, sinceMs };
+  return { state: "expired", ended: { atMs: endMs, by: undefined }, nodes, node, sinceMs };
 }
 
 function numberOf(value: unknown): number {

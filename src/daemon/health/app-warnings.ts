@@ -4,18 +4,39 @@
  * only the node concerned logs and alerts. The answer also has what speaks against a proposed rule,
  * and the settings that `doctor` compares.
  */
-import { parseJson } from "../../base/parse-json.ts";
+import { isBoolean, isText, listOf, objectWith, optional } from "../../base/shapes.ts";
 import type { Configuration, ConfigurationEntry } from "../../configuration/configuration.ts";
-import { comparedKeys, valuesOf } from "../../configuration/setting-values.ts";
+import {
+  comparedKeys,
+  isSettingValues,
+  type SettingValues,
+  valuesOf,
+} from "../../configuration/setting-values.ts";
 import { Topic } from "../../core/messages/questions.ts";
 import type { KeySurvey } from "../../local/redis/key-facts.ts";
-import type { SessionService } from "../../local/service.ts";
 import type { Driver } from "../../net/driver.ts";
 import type { LocalSockets } from "../local-sockets.ts";
+import { answerPeers, askPeers } from "../stats/peer-questions.ts";
 import { DroppedWriteWarnings } from "./dropped-write-warnings.ts";
 import { LimitWarnings } from "./limit-warnings.ts";
 import { RefusalWarnings } from "./refusal-warnings.ts";
 import type { Condition, Warnings } from "./warnings.ts";
+
+/** One node's answer. Its codes and doubts are texts, since a later release may have others. */
+export interface AppWarnings {
+  readonly node: string;
+  readonly warnings: readonly { code: string; text: string; isRemark?: boolean | undefined }[];
+  /** The forms of keys for which this node objects to a logout rule. */
+  readonly doubted: readonly { pattern: string; doubt?: string | undefined }[];
+  readonly settings: SettingValues;
+}
+
+const isAnswer = objectWith<AppWarnings>({
+  node: isText,
+  warnings: listOf(objectWith({ code: isText, text: isText, isRemark: optional(isBoolean) })),
+  doubted: listOf(objectWith({ pattern: isText, doubt: isText })),
+  settings: isSettingValues,
+});
 
 /** Watches this node and answers its peers from now on. Returns the function that asks them. */
 export function watchApps(
@@ -28,7 +49,7 @@ export function watchApps(
     configuration,
     entries,
   }: { configuration: Configuration; entries: readonly ConfigurationEntry[] },
-): SessionService["peerWarnings"] {
+): () => Promise<AppWarnings[]> {
   const [refusals, drops] = [new RefusalWarnings(), new DroppedWriteWarnings(survey.rules)];
   const limits = new LimitWarnings(configuration.sessions.sessionBytesMax);
   const settings = valuesOf(entries, comparedKeys);
@@ -42,17 +63,11 @@ export function watchApps(
     ...drops.look(sockets.redis?.parts.sessions.dropped.all ?? [], nowMs),
   ];
   warnings.watch(look);
-  const { questions } = driver.replica.messages;
-  questions.answerWith(Topic.warnings, () => {
+  answerPeers(driver, Topic.warnings, (): AppWarnings => {
     const { monotonicMs } = driver.now();
     const present = look(monotonicMs).map(({ about, ...told }) => told);
     const doubted = survey.findings(monotonicMs).forms.filter(({ doubt }) => doubt !== undefined);
-    return Buffer.from(JSON.stringify({ node, warnings: present, doubted, settings }));
+    return { node, warnings: present, doubted, settings };
   });
-  return (done) => {
-    questions.ask(Topic.warnings, new Uint8Array(0), driver.now().monotonicMs, (answers) =>
-      done({ answers: answers.flatMap((each) => parseJson(Buffer.from(each).toString()) ?? []) }),
-    );
-    driver.wake();
-  };
+  return async () => [...(await askPeers(driver, Topic.warnings, undefined, isAnswer)).values()];
 }

@@ -1,21 +1,20 @@
 import { setTimeout as delay } from "node:timers/promises";
 import { lru } from "../../base/lru.ts";
-import { parseJson } from "../../base/parse-json.ts";
 import type { Peer } from "../../core/membership/peer.ts";
 import { Topic } from "../../core/messages/questions.ts";
-import type { SessionService } from "../../local/service.ts";
 import type { Driver } from "../../net/driver.ts";
 import type { BootId } from "../../protocol/frames.ts";
 import { stampsPerMs } from "../../session/stamp.ts";
 import type { Log } from "../log/log.ts";
+import { askPeers } from "../stats/peer-questions.ts";
 import { limits } from "./limits.ts";
 import type { Ended, Place } from "./local-logout.ts";
-import type { NodeState, Order, Participant } from "./participant.ts";
+import { isNodeState, type NodeState, type Order, type Participant } from "./participant.ts";
 
 /** The names of the nodes that may still have sessions, by the reason. */
 export interface Missed {
   readonly unreachable: readonly string[];
-  /** Their release does not know the command, or does not keep all its promises. */
+  /** They run 0.11.0, which does not keep all promises of the command. */
   readonly outdated: readonly string[];
   /** They answer, but are joining, have heard of the cutoff too late, or have a disk that fails. */
   readonly unfinished: readonly string[];
@@ -41,14 +40,14 @@ interface Parts {
 }
 
 /** Runs the calls of `logout --all` that this node gets. A run goes on if its caller is gone. */
-export function clusterLogouts(parts: Parts): SessionService["logoutAll"] {
+export function clusterLogouts(parts: Parts): (job: number) => Promise<LogoutReport | undefined> {
   const runs = lru<number, ClusterLogout>(limits.logoutAllJobsMax);
-  return (job, done) => {
+  return async (job) => {
     const run = job === 0 ? new ClusterLogout(parts) : runs.peek(job);
-    if (run === undefined) return done({});
+    if (run === undefined) return undefined;
     runs.set(run.job, run);
-    const pause = delay(limits.logoutAllReportMs, undefined, { ref: false });
-    void Promise.race([run.finished, pause]).then(() => done({ ...run.report() }));
+    await Promise.race([run.finished, delay(limits.logoutAllReportMs, undefined, { ref: false })]);
+    return run.report();
   };
 }
 
@@ -63,8 +62,8 @@ class ClusterLogout {
   readonly job: number;
   readonly finished: Promise<void>;
   readonly #parts: Parts;
-  /** The last answer of each node. That of a release before 0.11.0 is empty. */
-  readonly #states = new Map<BootId, NodeState | "outdated">();
+  /** The last answer of each node. */
+  readonly #states = new Map<BootId, NodeState>();
   /** All nodes that were up during the run. */
   readonly #names = new Map<BootId, string>();
   #cutoff = 0;
@@ -79,7 +78,7 @@ class ClusterLogout {
   }
 
   report(): LogoutReport {
-    const states = [...this.#states.values()].filter((state) => state !== "outdated");
+    const states = [...this.#states.values()];
     const sumOf = (name: keyof Ended) =>
       states.reduce((sum, state) => sum + state[name], this.#earlier[name]);
     const missed = this.#missed ?? { unreachable: [], outdated: [], unfinished: [] };
@@ -127,17 +126,19 @@ class ClusterLogout {
   async #letAllWalk(): Promise<void> {
     // The iteration includes the nodes that come up meanwhile.
     for (const boot of this.#names.keys()) await this.#letWalk(boot, "memory");
-    const walked = [...this.#names.keys()].filter((boot) => this.#stateOf(boot)?.memory === "done");
-    const walker = walked.find((boot) => this.#stateOf(boot)?.hasStore);
+    const walked = [...this.#names.keys()].filter(
+      (boot) => this.#states.get(boot)?.memory === "done",
+    );
+    const walker = walked.find((boot) => this.#states.get(boot)?.hasStore);
     if (walker !== undefined) await this.#letWalk(walker, "store");
     for (const boot of walked) {
-      const { disk = "done" } = this.#stateOf(boot) ?? {};
+      const { disk = "done" } = this.#states.get(boot) ?? {};
       if (disk !== "done") await this.#letWalk(boot, "disk");
     }
   }
 
   #isAnyLate(): boolean {
-    return this.#states.values().some((state) => state !== "outdated" && state.isLate);
+    return this.#states.values().some((state) => state.isLate);
   }
 
   #stampTime(): number {
@@ -148,9 +149,9 @@ class ClusterLogout {
   /** Returns when the walk is over, or the node is gone or makes no progress. */
   async #letWalk(walker: BootId, place: Place): Promise<void> {
     let [steps, progressMs] = [0, performance.now()];
-    while (this.#isUp(walker) && this.#states.get(walker) !== "outdated") {
+    while (this.#isUp(walker)) {
       await this.#order({ cutoff: this.#cutoff, walker, place });
-      const state = this.#stateOf(walker);
+      const state = this.#states.get(walker);
       if (state?.[place] === "done" || state?.[place] === "failed") return;
       if (state !== undefined && state.steps !== steps)
         [steps, progressMs] = [state.steps, performance.now()];
@@ -162,31 +163,17 @@ class ClusterLogout {
   async #order(order: Order): Promise<void> {
     const { driver, participant } = this.#parts;
     this.#states.set(driver.replica.boot, participant.follow(order));
-    for (const [peer, answer] of await this.#ask(order))
-      this.#states.set(peer.boot, isState(answer) ? answer : "outdated");
+    for (const [peer, answer] of await this.#ask(order)) this.#states.set(peer.boot, answer);
   }
 
-  #ask(question: Order | { readonly next: number }): Promise<Map<Peer, Partial<NodeState>>> {
+  #ask(question: Order | { readonly next: number }): Promise<Map<Peer, NodeState>> {
     const { driver } = this.#parts;
-    const { peers, messages } = driver.replica;
-    for (const peer of peers.up()) this.#names.set(peer.boot, peer.name);
-    const text = Buffer.from(JSON.stringify(question));
-    return new Promise((resolve) => {
-      messages.questions.ask(Topic.logoutAll, text, driver.now().monotonicMs, (answers, from) => {
-        const parsed = answers.map((answer) => Object(parseJson(Buffer.from(answer).toString())));
-        resolve(new Map(from.map((peer, at) => [peer, parsed[at]])));
-      });
-      driver.wake();
-    });
-  }
-
-  #stateOf(boot: BootId): NodeState | undefined {
-    const state = this.#states.get(boot);
-    return state === "outdated" ? undefined : state;
+    for (const peer of driver.replica.peers.up()) this.#names.set(peer.boot, peer.name);
+    return askPeers(driver, Topic.logoutAll, question, isNodeState);
   }
 
   #hasEvicted(): boolean {
-    return this.#states.values().every((state) => state !== "outdated" && state.hasEvicted);
+    return this.#states.values().every((state) => state.hasEvicted);
   }
 
   /** The nodes that have lately been stopped, and are not back at their address. The peer table soon forgets them. */
@@ -219,7 +206,7 @@ class ClusterLogout {
     for (const peer of peers.up()) this.#names.set(peer.boot, peer.name);
     for (const [boot, name] of this.#names) {
       const state = this.#states.get(boot);
-      if (state === "outdated" || (state && state.disk === undefined)) outdated.push(name);
+      if (state !== undefined && state.disk === undefined) outdated.push(name);
       else if (state?.memory === "done" && state.disk === "done" && !state.isLate) continue;
       else if (state !== undefined && this.#isUp(boot)) unfinished.push(name);
       else unreachable.add(name);
@@ -227,8 +214,4 @@ class ClusterLogout {
     if (this.#hasEvicted()) for (const name of this.#stopped()) unreachable.add(name);
     return { unreachable: [...unreachable], outdated, unfinished };
   }
-}
-
-function isState(answer: Partial<NodeState>): answer is NodeState {
-  return [answer.sessions, answer.otherKeys, answer.steps].every(Number.isSafeInteger);
 }

@@ -1,8 +1,9 @@
-import { parseJson } from "../../base/parse-json.ts";
+import { isBoolean, isCount, objectWith, oneOf, optional } from "../../base/shapes.ts";
 import { Topic } from "../../core/messages/questions.ts";
 import type { SessionService } from "../../local/service.ts";
 import type { BootId } from "../../protocol/frames.ts";
 import { stampWallMs } from "../../session/stamp.ts";
+import { answerPeers } from "../stats/peer-questions.ts";
 import { limits } from "./limits.ts";
 import {
   type Ended,
@@ -21,13 +22,27 @@ export interface Order {
 
 export interface NodeState extends Ended, Record<Exclude<Place, "disk">, WalkState> {
   /** A node of 0.11.0 reports neither this nor `isLate`. */
-  readonly disk?: WalkState;
-  readonly isLate?: boolean;
+  readonly disk?: WalkState | undefined;
+  readonly isLate?: boolean | undefined;
   readonly steps: number;
   readonly hasStore: boolean;
   /** Whether it has evicted records that no tombstone has ended. */
   readonly hasEvicted: boolean;
 }
+
+const isWalkState = oneOf<WalkState>(["due", "walking", "done", "failed"]);
+
+export const isNodeState = objectWith<NodeState>({
+  sessions: isCount,
+  otherKeys: isCount,
+  memory: isWalkState,
+  store: isWalkState,
+  disk: optional(isWalkState),
+  isLate: optional(isBoolean),
+  steps: isCount,
+  hasStore: isBoolean,
+  hasEvicted: isBoolean,
+});
 
 const idle = {
   sessions: 0,
@@ -55,12 +70,12 @@ export class Participant {
 
   constructor(parts: LogoutParts) {
     this.#parts = parts;
-    parts.driver.replica.messages.questions.answerWith(Topic.logoutAll, (question) => {
-      const { next, cutoff, walker, place } = Object(parseJson(Buffer.from(question).toString()));
+    answerPeers(parts.driver, Topic.logoutAll, (question) => {
+      const { next, cutoff, walker, place } = Object(question);
       if (Number.isSafeInteger(next)) this.expect(next);
-      if (!Number.isSafeInteger(cutoff)) return new Uint8Array(0);
+      if (!Number.isSafeInteger(cutoff)) return undefined;
       const known = place === "store" || place === "disk" ? place : "memory";
-      return Buffer.from(JSON.stringify(this.follow({ cutoff, walker, place: known })));
+      return this.follow({ cutoff, walker, place: known });
     });
   }
 

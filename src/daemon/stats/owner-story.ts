@@ -1,3 +1,4 @@
+import { isCount, isNumber, listOf, objectWith, oneOf } from "../../base/shapes.ts";
 import { ownerName } from "../../base/stored-names.ts";
 import type { Cause } from "../../core/commands/causes.ts";
 import { Topic } from "../../core/messages/questions.ts";
@@ -35,9 +36,8 @@ export interface OwnerStory {
   readonly hidesLapses?: true | undefined;
   /** The nodes that have answered, each with the time since which it has forgotten nothing. */
   readonly nodes: readonly { readonly node: string; readonly sinceMs: number }[];
-  /** The nodes that have not answered, and those whose release remembers no owners. */
+  /** The nodes that have not answered. */
   readonly silent: readonly string[];
-  readonly older: readonly string[];
   /** If so, no node sees the expiry of a session that only the backing store holds. */
   readonly hasBackingStore: boolean;
 }
@@ -48,6 +48,18 @@ interface Memory {
   readonly live: readonly number[];
   readonly sinceMs: number;
 }
+
+const isLogin = objectWith<EndedLogin>({
+  state: oneOf(loginEnds),
+  createdTime: isCount,
+  ownedTime: isCount,
+  end: objectWith<Stamp>({ time: isCount, tag: isCount }),
+});
+const isMemory = objectWith<Memory>({
+  logins: listOf(isLogin),
+  live: listOf(isCount),
+  sinceMs: isNumber,
+});
 
 /** Remembers whose sessions have ended, and asks all nodes for those of one owner. */
 export class OwnerStories {
@@ -93,14 +105,15 @@ export class OwnerStories {
   }
 
   async tell(owner: string): Promise<OwnerStory> {
-    const answers = await askPeers(this.#driver, Topic.endings, owner);
+    const answers = await askPeers(this.#driver, Topic.endings, owner, isMemory);
     const memories = [{ node: this.#node, ...this.#memoryOf(owner) }];
-    const older: string[] = [];
-    for (const [{ name }, answer] of answers) {
-      const memory = readMemory(answer);
-      if (memory === undefined) older.push(name);
-      else memories.push({ node: name, ...memory });
-    }
+    for (const [{ name }, { logins, live, sinceMs }] of answers)
+      memories.push({
+        node: name,
+        logins: logins.slice(0, limits.endingsToldMax + 1),
+        live,
+        sinceMs,
+      });
     const seen = memories.flatMap(({ logins }) => logins);
     const live = new Set(memories.flatMap((memory) => memory.live));
     // An expiry or an eviction on one node is an ending only if no other node has the session.
@@ -132,7 +145,6 @@ export class OwnerStories {
       ...(isLiveCut && !seen.every(isWritten) && { hidesLapses: true }),
       nodes: memories.map(({ node, sinceMs }) => ({ node, sinceMs })),
       silent: silentNodes(this.#driver, (peer) => answers.has(peer)),
-      older,
       hasBackingStore: this.#driver.replica.backing !== undefined,
     };
   }
@@ -152,17 +164,4 @@ export class OwnerStories {
     const logins = this.#logins.of(owner, limits.endingsToldMax + 1);
     return { logins, live, sinceMs: Math.max(this.#startedMs, this.#logins.sinceMs) };
   }
-}
-
-/** Returns undefined unless a peer's answer is a `Memory`. */
-function readMemory(answer: unknown): Memory | undefined {
-  const { logins, live, sinceMs } = Object(answer);
-  if (!Array.isArray(logins) || !Array.isArray(live) || !Number.isFinite(sinceMs)) return undefined;
-  return { logins: logins.slice(0, limits.endingsToldMax + 1).filter(isLogin), live, sinceMs };
-}
-
-function isLogin(told: unknown): boolean {
-  const { state, createdTime, ownedTime, end } = Object(told);
-  const numbers = [createdTime, ownedTime, end?.time, end?.tag];
-  return loginEnds.includes(state) && numbers.every(Number.isSafeInteger);
 }

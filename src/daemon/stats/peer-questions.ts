@@ -1,12 +1,14 @@
 /** Questions to peers whose texts and answers are JSON. */
 import { parseJson } from "../../base/parse-json.ts";
+import type { Shape } from "../../base/shapes.ts";
 import type { Peer } from "../../core/membership/peer.ts";
 import type { Topic } from "../../core/messages/questions.ts";
 import type { Driver } from "../../net/driver.ts";
 
 export type Asker = Pick<Driver, "replica" | "now" | "wake">;
 
-const encode = (value: unknown): Uint8Array => Buffer.from(JSON.stringify(value));
+/** Undefined is the empty text. */
+const encode = (value: unknown): Uint8Array => Buffer.from(JSON.stringify(value) ?? "");
 const decode = (bytes: Uint8Array | undefined): unknown =>
   parseJson(Buffer.from(bytes ?? []).toString());
 
@@ -20,19 +22,26 @@ export function answerPeers(
 }
 
 /**
- * Resolves to the answers, and waits only for the peers that `isAwaited` chooses. The answer of a
- * release that does not know the topic is undefined.
+ * Resolves to the answers, and waits only for the peers that `isAwaited` chooses. A peer whose answer
+ * has another shape counts as silent.
  */
-export function askPeers(
+export function askPeers<Answer>(
   driver: Asker,
   topic: Topic,
   question: unknown,
+  isAnswer: Shape<Answer>,
   isAwaited?: (peer: Peer) => boolean,
-): Promise<Map<Peer, unknown>> {
+): Promise<Map<Peer, Answer>> {
   return new Promise((resolve) => {
     const { questions } = driver.replica.messages;
-    const done = (answers: readonly Uint8Array[], from: readonly Peer[]) =>
-      resolve(new Map(from.map((peer, at) => [peer, decode(answers[at])])));
+    const done = (texts: readonly Uint8Array[], from: readonly Peer[]) => {
+      const answers = new Map<Peer, Answer>();
+      for (const [at, peer] of from.entries()) {
+        const answer = decode(texts[at]);
+        if (isAnswer(answer)) answers.set(peer, answer);
+      }
+      resolve(answers);
+    };
     questions.ask(topic, encode(question), driver.now().monotonicMs, done, isAwaited);
     driver.wake();
   });

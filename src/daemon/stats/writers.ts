@@ -1,4 +1,5 @@
 import { lru } from "../../base/lru.ts";
+import { isNumber, isText, listOf } from "../../base/shapes.ts";
 import { type Cause, causes } from "../../core/commands/causes.ts";
 import type { Peer } from "../../core/membership/peer.ts";
 import { Topic } from "../../core/messages/questions.ts";
@@ -71,11 +72,11 @@ export class Writers {
   async causesOf(stamps: readonly Stamp[]): Promise<Cause[]> {
     const isWriter = ({ tag }: Peer) => stamps.some((stamp) => stamp.tag === tag);
     const answers = this.#driver.replica.peers.up().some(isWriter)
-      ? [...(await askPeers(this.#driver, Topic.causes, stamps, isWriter))]
+      ? [...(await askPeers(this.#driver, Topic.causes, stamps, listOf(isText), isWriter))]
       : [];
     return stamps.map((stamp, at) => {
       const [, told] = answers.find(([{ tag }]) => tag === stamp.tag) ?? [];
-      return causes.find((cause) => cause === Object(told)[at]) ?? this.#ownCauseOf(stamp);
+      return causes.find((cause) => cause === told?.[at]) ?? this.#ownCauseOf(stamp);
     });
   }
 
@@ -99,20 +100,30 @@ export class Writers {
       this.#isInheriting = eldest !== undefined;
       if (eldest === undefined) return;
       const isEldest = (peer: Peer) => peer === eldest;
-      const answers = await askPeers(this.#driver, Topic.writers, eldest.tag, isEldest);
-      if (answers.has(eldest)) return this.#learn(answers.get(eldest));
+      const answers = await askPeers(
+        this.#driver,
+        Topic.writers,
+        eldest.tag,
+        listOf(isWriterName),
+        isEldest,
+      );
+      const told = answers.get(eldest);
+      if (told !== undefined) return this.#learn(told);
     }
     // The next peer that comes up is a reason to try again.
     this.#isInheriting = false;
   }
 
   /** `told` lists tags with their names, the oldest first. Those of running boots are kept longest. */
-  #learn(told: unknown): void {
-    for (const pair of Array.isArray(told) ? told : []) {
-      const [tag, name]: unknown[] = Array.isArray(pair) ? pair : [];
-      if (typeof tag === "number" && typeof name === "string")
-        this.#names.set(tag, name.slice(0, protocolLimits.nodeNameBytesMax));
-    }
+  #learn(told: readonly WriterName[]): void {
+    for (const [tag, name] of told)
+      this.#names.set(tag, name.slice(0, protocolLimits.nodeNameBytesMax));
     for (const node of [...this.#driver.replica.peers.up(), this.#self]) this.#met(node);
   }
+}
+
+type WriterName = readonly [tag: number, name: string];
+
+function isWriterName(told: unknown): told is WriterName {
+  return Array.isArray(told) && isNumber(told[0]) && isText(told[1]);
 }

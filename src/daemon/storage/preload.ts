@@ -1,12 +1,27 @@
-import { parseJson } from "../../base/parse-json.ts";
+import { isCount, isNumber, isText, objectWith, oneOf } from "../../base/shapes.ts";
 import { limits as backingLimits } from "../../core/backing/limits.ts";
 import type { ScanPage } from "../../core/backing/scans.ts";
 import { Topic } from "../../core/messages/questions.ts";
 import { forgetAtMs, isVisible } from "../../core/store/expiry/lifetime.ts";
 import { measureBytes } from "../../core/store/stored-record.ts";
-import type { SessionService } from "../../local/service.ts";
 import type { Driver } from "../../net/driver.ts";
 import { limits } from "../limits.ts";
+import { askPeers } from "../stats/peer-questions.ts";
+
+/** A new `job` begins anew. Without `mayLoad`, only the asked node scans, and it only measures the size. */
+export interface PreloadOrder {
+  readonly job: number;
+  readonly mayLoad: boolean;
+}
+
+export interface PreloadReport {
+  readonly own: PreloadState;
+  /** The number of peers that were asked, and the states of those that have answered. */
+  readonly peers: number;
+  readonly answers: readonly PreloadState[];
+}
+
+const jobStates = ["none", "scanning", "waiting", "done", "full"] as const;
 
 export interface Amounts {
   bytes: number;
@@ -18,7 +33,7 @@ export interface PreloadState {
   readonly node: string;
   readonly room: Amounts;
   /** `none` means that it has no backing store, and `full` that it evicts what it loads. */
-  readonly state: "none" | "scanning" | "waiting" | "done" | "full";
+  readonly state: (typeof jobStates)[number];
   /** The first pass loads, and the others verify. */
   readonly pass: number;
   /** The fraction of the backing store that this pass has scanned, and what it has found. */
@@ -26,6 +41,21 @@ export interface PreloadState {
   readonly found: Amounts;
   readonly unreadable: number;
 }
+
+const isAmounts = objectWith<Amounts>({
+  bytes: isNumber,
+  sessions: isNumber,
+  tombstones: isNumber,
+});
+const isState = objectWith<PreloadState>({
+  node: isText,
+  room: isAmounts,
+  state: oneOf(jobStates),
+  pass: isCount,
+  share: isNumber,
+  found: isAmounts,
+  unreadable: isCount,
+});
 
 interface Job {
   readonly name: string;
@@ -59,6 +89,7 @@ export class Preload {
     this.#driver = driver;
     this.#node = node;
     this.#tombstonesMax = tombstonesMax;
+    // A job's name is only compared, so the question need not be JSON. That of 0.11.0 is not.
     driver.replica.messages.questions.answerWith(Topic.preload, (question) => {
       const name = Buffer.from(question).toString("latin1");
       if (name !== "") this.#advance(name, true);
@@ -66,19 +97,20 @@ export class Preload {
     });
   }
 
-  /** Without `mayLoad`, only this node scans, and it only measures the size. */
-  readonly ask: SessionService["preload"] = (job, mayLoad, done) => {
+  async ask({ job, mayLoad }: PreloadOrder): Promise<PreloadReport> {
     const { replica } = this.#driver;
     const name = `${replica.boot} ${job}`;
     this.#advance(name, mayLoad);
     const peers = [...replica.peers.up()].length;
-    const report = (answers: readonly Uint8Array[]) =>
-      done({ own: this.#state(), peers, answers: answers.flatMap(parsed) });
-    const question = Buffer.from(mayLoad ? name : "", "latin1");
-    const nowMs = this.#driver.now().monotonicMs;
-    replica.messages.questions.ask(Topic.preload, question, nowMs, report);
-    this.#driver.wake();
-  };
+    // Any question but the empty one makes the peers load.
+    const answers = await askPeers(
+      this.#driver,
+      Topic.preload,
+      mayLoad ? name : undefined,
+      isState,
+    );
+    return { own: this.#state(), peers, answers: [...answers.values()] };
+  }
 
   #state(): PreloadState {
     const { store, backing } = this.#driver.replica;
@@ -152,9 +184,4 @@ export class Preload {
     const none = { bytes: 0, sessions: 0, tombstones: 0, share: 0, unreadable: 0, missing: 0 };
     return { ...none, number, evicted, cursor: "" };
   }
-}
-
-function parsed(answer: Uint8Array): unknown[] {
-  const state = parseJson(Buffer.from(answer).toString());
-  return state === undefined ? [] : [state];
 }

@@ -48,17 +48,6 @@ export class Replies {
     return knows;
   }
 
-  /** Runs a request about all sessions now, or if the join ends while a read would still wait. */
-  afterJoin(requestId: number, caller: Caller, run: () => void): void {
-    if (this.#service.knowsAll()) {
-      run();
-      return;
-    }
-    const answer = defer(caller, 0);
-    const ended = () => answer(() => this.knowsAll(requestId) && run());
-    this.#service.searchOwner({ owner: undefined }, () => {}, ended);
-  }
-
   /** Writes a reply when the peers have the writes so far. */
   replicate(
     requestId: number,

@@ -26,6 +26,7 @@ import {
 } from "../protocol/reply-codec.ts";
 import type {
   AtomicRequest,
+  CallRequest,
   ExportRequest,
   FeedRequest,
   GetRequest,
@@ -222,23 +223,14 @@ export class RequestHandler {
       case Verb.track:
         this.#feed(request, caller.subscription);
         break;
-      case Verb.why:
-      case Verb.whyOwner:
-      case Verb.peerWarnings:
-      case Verb.preload:
-        this.#reportOfPeers(request, caller);
-        break;
-      case Verb.logoutAll:
-        this.#replies.afterJoin(requestId, caller, () => this.#reportOfPeers(request, caller));
-        break;
-      case Verb.logRemoval:
-        service.logRemoval({ ...request, complete: request.complete && service.reachesAll() });
-        encodeNilReply(writer, requestId);
+      case Verb.call:
+        this.#call(request, caller);
         break;
       case Verb.stats:
-      case Verb.survey:
+        encodeReportReply(writer, requestId, service.stats());
+        break;
       case Verb.reloadKeys:
-        this.#reportOfNode(request);
+        this.#reloadKeys(requestId);
         break;
       case Verb.exportState:
       case Verb.importState:
@@ -285,29 +277,21 @@ export class RequestHandler {
     else encodeBooleanReply(writer, requestId, result);
   }
 
-  #reportOfPeers(request: ServiceRequest, { connection }: Caller): void {
-    const service = this.#service;
-    const done = (report: Record<string, unknown>) =>
-      connection.reply(() => encodeReportReply(this.#writer, request.requestId, report));
-    connection.defer();
-    if (request.verb === Verb.why) service.why(request.about, done);
-    else if (request.verb === Verb.whyOwner) service.whyOwner(request.owner, done);
-    else if (request.verb === Verb.preload) service.preload(request.job, request.mayLoad, done);
-    else if (request.verb === Verb.logoutAll) service.logoutAll(request.job, done);
-    else service.peerWarnings(done);
-  }
-
-  #reportOfNode({ requestId, verb }: ServiceRequest): void {
-    if (verb === Verb.stats) encodeReportReply(this.#writer, requestId, this.#service.stats());
-    else if (verb === Verb.survey)
-      encodeReportReply(this.#writer, requestId, this.#service.survey());
-    else this.#reloadKeys(requestId);
+  #call({ requestId, name, json }: CallRequest, caller: Caller): void {
+    const answer = defer(caller, json.length);
+    this.#service.call(name, json, (outcome) =>
+      answer(() => {
+        if (typeof outcome === "string") this.refuse(requestId, outcome);
+        else if (outcome === undefined) encodeNilReply(this.#writer, requestId);
+        else encodeReportReply(this.#writer, requestId, outcome);
+      }),
+    );
   }
 
   #reloadKeys(requestId: number): void {
     const outcome = this.#service.reloadKeys();
     if (typeof outcome === "string") this.refuse(requestId, "keysRefused", outcome);
-    else encodeReportReply(this.#writer, requestId, { ...outcome });
+    else encodeReportReply(this.#writer, requestId, outcome);
   }
 
   #moveState(request: ExportRequest | ImportRequest, caller: Caller): void {
@@ -323,7 +307,7 @@ export class RequestHandler {
     this.#service.importState(job, request.evenOld, bytes, (report) =>
       answer(() => {
         if (typeof report === "string") this.refuse(requestId, "stateRefused", report);
-        else encodeReportReply(this.#writer, requestId, { ...report });
+        else encodeReportReply(this.#writer, requestId, report);
       }),
     );
   }

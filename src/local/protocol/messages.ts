@@ -26,25 +26,19 @@ export const Verb = {
   unwatch: 15,
   track: 16,
   reloadKeys: 17,
-  why: 18,
   exportState: 19,
   importState: 20,
   increment: 21,
   take: 22,
   lock: 23,
   extendLock: 24,
-  preload: 25,
-  logRemoval: 26,
   listWithOwners: 27,
-  peerWarnings: 28,
-  survey: 29,
   listWithKinds: 30,
   countNative: 31,
   countUnprefixed: 32,
   touchLate: 33,
   operator: 34,
-  whyOwner: 35,
-  logoutAll: 36,
+  call: 37,
 } as const;
 
 export type Verb = (typeof Verb)[keyof typeof Verb];
@@ -106,6 +100,10 @@ export const refusals = {
   helloMissing: [ErrorCode.protocol, "the first request of a connection must be hello"],
   versionUnknown: [ErrorCode.protocol, "client and sidecar have no version in common"],
   verbUnknown: [ErrorCode.protocol, "this sidecar does not support the verb of the request"],
+  callUnknown: [
+    ErrorCode.protocol,
+    "this sidecar knows no call with this name and argument: upgrade the older of the sidecar and the command",
+  ],
   verbForbidden: [ErrorCode.forbidden, "not allowed on the stats socket"],
   idInvalid: [
     ErrorCode.invalid,

@@ -192,12 +192,8 @@ export function encodeNilReply(writer: MsgpackWriter, requestId: number): void {
   writer.endFrame(body);
 }
 
-/** Encodes the reply to hello, stats and reloadKeys as a map in a `bin`, which can grow. */
-export function encodeReportReply(
-  writer: MsgpackWriter,
-  requestId: number,
-  report: Readonly<Record<string, unknown>>,
-): void {
+/** Encodes a report, such as `stats`, as a map in a `bin`, so that a release can add keys. */
+export function encodeReportReply(writer: MsgpackWriter, requestId: number, report: object): void {
   const frame = begin(writer, requestId);
   writer.nested(() => writeReport(writer, report, 0));
   endFrame(writer, requestId, frame);

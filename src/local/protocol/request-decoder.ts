@@ -14,6 +14,7 @@ import {
   isWithin,
 } from "./request-rules.ts";
 import type { BadRequest, FeedRequest, LockRequest, Request, WriteRequest } from "./requests.ts";
+import { decodeSeparateCall } from "./separate-calls.ts";
 import { isWrite, withAckAll, withOptions } from "./write-options.ts";
 
 /**
@@ -70,23 +71,15 @@ function decodeArguments(
     case Verb.destroyAll:
       if (!isWrite(count, 2)) break;
       return decodeDestroyAll(reader, requestId, count > 2);
-    case Verb.why:
-    case Verb.whyOwner:
-      if (count !== 1) break;
-      return (verb === Verb.why ? decodeWhy : decodeWhyOwner)(reader, requestId);
+    case Verb.call:
+      if (count !== 2) break;
+      return { requestId, verb, name: reader.text(), json: reader.text() };
     case Verb.exportState:
-    case Verb.logoutAll:
       if (count !== 1) break;
       return { requestId, verb, job: reader.number() };
     case Verb.importState:
       if (count !== 3) break;
       return decodeImport(reader, requestId);
-    case Verb.preload:
-      if (count !== 2) break;
-      return { requestId, verb, job: reader.number(), mayLoad: reader.boolean() };
-    case Verb.logRemoval:
-      if (count !== 3) break;
-      return decodeLogRemoval(reader, requestId);
     case Verb.watch:
     case Verb.unwatch:
     case Verb.track:
@@ -98,8 +91,6 @@ function decodeArguments(
     case Verb.stats:
     case Verb.ping:
     case Verb.reloadKeys:
-    case Verb.peerWarnings:
-    case Verb.survey:
     case Verb.operator:
       if (count !== 0) break;
       return { requestId, verb };
@@ -127,9 +118,10 @@ function decodeAtomic(
       if (count !== 3) break;
       return decodeLock(reader, requestId, verb);
     default:
-      // The verb is of a later version: its arguments are not understood, but the frame's end is
-      // known.
-      return bad(requestId, "verbUnknown", reader);
+      // The end of the frame is known, even if the verb is of a later release.
+      return (
+        decodeSeparateCall(reader, requestId, verb, count) ?? bad(requestId, "verbUnknown", reader)
+      );
   }
   return bad(requestId, "malformedFrame", reader);
 }
@@ -290,12 +282,6 @@ function decodeList(
   return { requestId, verb: Verb.list, query };
 }
 
-function decodeLogRemoval(reader: MsgpackReader, requestId: number): Request | BadRequest {
-  const [isOfOwner, count, complete] = [reader.boolean(), reader.number(), reader.boolean()];
-  if (!Number.isSafeInteger(count) || count < 0) return bad(requestId, "malformedFrame", reader);
-  return { requestId, verb: Verb.logRemoval, isOfOwner, count, complete };
-}
-
 function decodeDestroyAll(
   reader: MsgpackReader,
   requestId: number,
@@ -312,20 +298,6 @@ function decodeDestroyAll(
 function decodeImport(reader: MsgpackReader, requestId: number): Request {
   const [job, evenOld, bytes] = [reader.number(), reader.boolean(), reader.value()];
   return { requestId, verb: Verb.importState, job, evenOld, bytes };
-}
-
-function decodeWhy(reader: MsgpackReader, requestId: number): Request | BadRequest {
-  const about = reader.text();
-  return isName(reader)
-    ? { requestId, verb: Verb.why, about }
-    : bad(requestId, "idInvalid", reader);
-}
-
-function decodeWhyOwner(reader: MsgpackReader, requestId: number): Request | BadRequest {
-  const owner = reader.textAsBytes();
-  return isOwner(reader)
-    ? { requestId, verb: Verb.whyOwner, owner }
-    : bad(requestId, "ownerInvalid", reader);
 }
 
 function decodeFeed(

@@ -3,12 +3,11 @@ import type { Stamp } from "../../session/stamp.ts";
 import { Option, Verb } from "./messages.ts";
 import type { MsgpackWriter } from "./msgpack-writer.ts";
 import type {
+  CallRequest,
   ImportRequest,
   IncrementRequest,
   LockRequest,
   PlainVerb,
-  PreloadRequest,
-  Removal,
 } from "./requests.ts";
 import { clientVersions, type Versions } from "./versions.ts";
 
@@ -198,15 +197,14 @@ export function encodeLock(
   writer.endFrame(body);
 }
 
-export function encodeWhy(writer: MsgpackWriter, requestId: number, id: string): void {
-  const body = begin(writer, requestId, Verb.why, 1);
-  writer.text(id);
-  writer.endFrame(body);
-}
-
-export function encodeWhyOwner(writer: MsgpackWriter, requestId: number, owner: string): void {
-  const body = begin(writer, requestId, Verb.whyOwner, 1);
-  writer.text(owner);
+export function encodeCall(
+  writer: MsgpackWriter,
+  requestId: number,
+  { name, json }: Pick<CallRequest, "name" | "json">,
+): void {
+  const body = begin(writer, requestId, Verb.call, 2);
+  writer.text(name);
+  writer.text(json);
   writer.endFrame(body);
 }
 
@@ -227,31 +225,6 @@ export function encodeImport(
   writer.number(job);
   writer.boolean(evenOld);
   writer.bytes(bytes);
-  writer.endFrame(body);
-}
-
-export function encodePreload(
-  writer: MsgpackWriter,
-  requestId: number,
-  { job, mayLoad }: Pick<PreloadRequest, "job" | "mayLoad">,
-): void {
-  const body = begin(writer, requestId, Verb.preload, 2);
-  writer.number(job);
-  writer.boolean(mayLoad);
-  writer.endFrame(body);
-}
-
-export function encodeLogoutAll(writer: MsgpackWriter, requestId: number, job: number): void {
-  const body = begin(writer, requestId, Verb.logoutAll, 1);
-  writer.number(job);
-  writer.endFrame(body);
-}
-
-export function encodeLogRemoval(writer: MsgpackWriter, requestId: number, removal: Removal): void {
-  const body = begin(writer, requestId, Verb.logRemoval, 3);
-  writer.boolean(removal.isOfOwner);
-  writer.number(removal.count);
-  writer.boolean(removal.complete);
   writer.endFrame(body);
 }
 

@@ -98,15 +98,12 @@ export interface DestroyAllRequest extends Numbered {
   readonly ack?: Ack;
 }
 
-/** Not an `Addressed`: a session that is not here must not be fetched to answer it. */
-export interface WhyRequest extends Numbered {
-  readonly verb: typeof Verb.why;
-  readonly about: string;
-}
-
-export interface WhyOwnerRequest extends Numbered {
-  readonly verb: typeof Verb.whyOwner;
-  readonly owner: Value;
+/** An operator's call; see daemon/operator-calls.ts. */
+export interface CallRequest extends Numbered {
+  readonly verb: typeof Verb.call;
+  readonly name: string;
+  /** The argument in JSON. It is empty if the call has none. */
+  readonly json: string;
 }
 
 /** Asks for the next piece of a file with all sessions. `job` 0: the first. */
@@ -124,31 +121,6 @@ export interface ImportRequest extends Numbered {
   readonly bytes: Value;
 }
 
-/** Measures the backing store, or loads it onto all nodes. A new `job` begins anew. */
-export interface PreloadRequest extends Numbered {
-  readonly verb: typeof Verb.preload;
-  readonly job: number;
-  readonly mayLoad: boolean;
-}
-
-/** Logs everybody out if `job` is 0, and otherwise asks how far that job has come. */
-export interface LogoutAllRequest extends Numbered {
-  readonly verb: typeof Verb.logoutAll;
-  readonly job: number;
-}
-
-/** What an operator's command has deleted. It has no text, since it goes into the log. */
-export interface Removal {
-  /** Whether it was meant for all sessions of an owner, and not for one id. */
-  readonly isOfOwner: boolean;
-  readonly count: number;
-  readonly complete: boolean;
-}
-
-export interface LogRemovalRequest extends Removal, Numbered {
-  readonly verb: typeof Verb.logRemoval;
-}
-
 /** Requests that change what a connection is told of. */
 export type FeedRequest =
   | { readonly requestId: number; readonly verb: typeof Verb.watch; readonly prefix: string }
@@ -163,9 +135,7 @@ export type PlainVerb =
   | typeof Verb.stats
   | typeof Verb.ping
   | typeof Verb.reloadKeys
-  | typeof Verb.peerWarnings
-  | typeof Verb.operator
-  | typeof Verb.survey;
+  | typeof Verb.operator;
 
 export type WriteRequest =
   StoreRequest | PatchRequest | TouchRequest | DestroyRequest | RotateRequest;
@@ -177,13 +147,9 @@ export type ServiceRequest =
   | AtomicRequest
   | ListRequest
   | DestroyAllRequest
-  | WhyRequest
-  | WhyOwnerRequest
+  | CallRequest
   | ExportRequest
   | ImportRequest
-  | PreloadRequest
-  | LogoutAllRequest
-  | LogRemovalRequest
   | FeedRequest
   | (Numbered & { readonly verb: PlainVerb });
 

@@ -23,7 +23,7 @@ export { EvictedKeys, type EvictedPattern } from "./sessions/evicted-keys.ts";
 export { classifier, keyOfRecord } from "./sessions/eviction-classes.ts";
 export { javaNumberOf } from "./sessions/java-numbers.ts";
 export { importNotePrefix, patternOf, prefixOf, randomIdAt } from "./sessions/key-patterns.ts";
-export { KeySurvey } from "./sessions/key-survey.ts";
+export { type KeyFindings, KeySurvey } from "./sessions/key-survey.ts";
 export {
   betterAuthPrefix,
   libraries,

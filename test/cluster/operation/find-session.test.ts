@@ -3,11 +3,10 @@ import assert from "node:assert/strict";
 import { createHash, randomUUID } from "node:crypto";
 import { join } from "node:path";
 import { after, test } from "node:test";
+import { askSurvey } from "../../../src/cli/operator-requests.ts";
 import { shortId } from "../../../src/cli/output/short-id.ts";
 import { findSession, findStory } from "../../../src/cli/session-ids/find-session.ts";
 import { Connection } from "../../../src/client/connection.ts";
-import { askSurvey } from "../../../src/client/operator-reports.ts";
-import { textsOf } from "../../../src/monitor/report-fields.ts";
 import { runCommand } from "../../support/processes/command-line.ts";
 import { ProcessCluster } from "../../support/processes/sidecar-process.ts";
 import { RedisClient } from "../../support/redis/redis-client.ts";
@@ -41,8 +40,8 @@ const use = (key: string, database = 0) =>
   eventually(async () => {
     await redis.ask("SELECT", String(database));
     await redis.ask("SETEX", key, "1800", `ada ${Date.now()}`);
-    const { sessionPrefixes } = (await askSurvey(socket)) ?? {};
-    return textsOf(sessionPrefixes).some((each) => each.endsWith(key.replace(/\w+$/, "")));
+    const { sessionPrefixes } = await askSurvey(socket);
+    return sessionPrefixes.some((each) => each.endsWith(key.replace(/\w+$/, "")));
   }, key);
 
 test("why, get and destroy take a cookie, and why tells of its end", async () => {

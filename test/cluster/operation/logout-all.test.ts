@@ -4,7 +4,7 @@ import { execFileSync } from "node:child_process";
 import { randomBytes } from "node:crypto";
 import { cpSync, rmSync } from "node:fs";
 import { type TestContext, test } from "node:test";
-import { askLogoutAll } from "../../../src/client/operator-reports.ts";
+import { callSidecar } from "../../../src/cli/operator-requests.ts";
 import { procedure } from "../../support/procedures.ts";
 import { backedSite, patiently } from "../../support/processes/backed-site.ts";
 import { runCommand } from "../../support/processes/command-line.ts";
@@ -150,7 +150,7 @@ test("no session escapes the walk by a new id, and what is written meanwhile sta
   // The walk waits for the peer to confirm its first batch.
   second.signal("SIGSTOP");
   const { sessions } = await first.stats();
-  const begun = askLogoutAll(first.socket, 0);
+  const begun = callSidecar(first.socket, "logoutAll", 0);
   await eventually(async () => (await first.stats()).sessions.count < sessions.count, "it begins");
   const [moved] = await Promise.all([
     client.rotate("z-session", "z-successor"),
@@ -159,8 +159,11 @@ test("no session escapes the walk by a new id, and what is written meanwhile sta
   ]);
   second.signal("SIGCONT");
   assert.equal(moved.applied, false);
-  const job = Number((await begun).job);
-  await eventually(async () => (await askLogoutAll(first.socket, job)).isOver === true, "it ends");
+  const job = Number((await begun)?.job);
+  await eventually(
+    async () => (await callSidecar(first.socket, "logoutAll", job))?.isOver === true,
+    "it ends",
+  );
   await (await site.connect(1)).ask("SET", unruled, "user=ada");
   assert.equal(await redis.ask("EXISTS", unruled), ":0", "a slow request saves nothing back");
   await site.cluster.converged(2);
@@ -246,7 +249,7 @@ test("while a member is away, it ends what it can and says when to repeat it", a
 test("a peer finishes by itself if the commanding node dies", async (t) => {
   const { first, second } = await openPair(t);
   await logIn(first, 10_000);
-  const begun = askLogoutAll(first.socket, 0).catch(() => {});
+  const begun = callSidecar(first.socket, "logoutAll", 0).catch(() => {});
   await eventually(async () => (await second.stats()).sessions.count < 9_000, "the peer follows");
   await first.kill("SIGKILL");
   await begun;

@@ -2,16 +2,14 @@
 import assert from "node:assert/strict";
 import { readFileSync } from "node:fs";
 import { type TestContext, test } from "node:test";
-import { askPeerWarnings, askSurvey } from "../../../src/client/operator-reports.ts";
+import { askSurvey, callSidecar } from "../../../src/cli/operator-requests.ts";
 import type { ConfigurationKey } from "../../../src/configuration/configuration-schema.ts";
 import { environmentName } from "../../../src/configuration/configuration-sources.ts";
 import { newKeyFile } from "../../../src/keys/key-file-edit.ts";
 import { runCommand } from "../../support/processes/command-line.ts";
 import { freeUdpPort } from "../../support/processes/free-port.ts";
 import { withoutHostWarnings } from "../../support/processes/host-warnings.ts";
-import { releaseBin, withoutCommit } from "../../support/processes/old-release.ts";
 import { ProcessCluster } from "../../support/processes/sidecar-process.ts";
-import { releaseOf } from "../../support/releases.ts";
 import { eventually } from "../../support/until.ts";
 
 type Settings = { readonly [Key in ConfigurationKey]?: string };
@@ -31,16 +29,15 @@ function variablesOf(settings: Settings): Record<string, string> {
   );
 }
 
-/** Repeats `doctor` until it has compared all but these nodes, since it leaves out a slow peer. */
-async function examine({ socket }: { socket: string }, peers: number, untold?: string) {
+/** Repeats `doctor` until it has compared all nodes, since it leaves out a slow peer. */
+async function examine({ socket }: { socket: string }, peers: number) {
   let found = { problems: [] as { code: string; text: string }[], remarks: [] as string[] };
   await eventually(async () => {
     const { code, stdout } = await runCommand(["doctor", "--json", "--socket", socket]);
     found = JSON.parse(stdout);
     assert.equal(code, found.problems.length > 0 ? 1 : 0);
     const remarks = found.remarks.join("\n");
-    const [, names] = /settings of (.*) were not compared/.exec(remarks) ?? [];
-    return remarks.includes(`It has ${peers} peer`) && names === untold;
+    return remarks.includes(`It has ${peers} peer`) && !remarks.includes("were not compared");
   }, "doctor has the peers' settings");
   return found.problems.filter(({ code }) => withoutHostWarnings([code]).length > 0);
 }
@@ -109,7 +106,7 @@ test("doctor names each setting that should be the same and is not, with nodes a
   );
   assert.match(texts, /evictLast is a:\*,b:\* on one, two, but "" on three/);
 
-  const { answers } = (await askPeerWarnings(one.socket)) as { answers: { settings: object }[] };
+  const { answers } = await callSidecar(one.socket, "peerWarnings", undefined);
   for (const { settings } of answers) assert.deepEqual(Object.keys(settings), marked);
 });
 
@@ -146,19 +143,4 @@ test("config shows where the running sidecar differs, and no secret", async (t) 
   assert.match((await config(next)).stdout, /were not compared/);
   await node.kill("SIGKILL");
   assert.doesNotMatch((await config(next)).stdout, /sidecar/);
-});
-
-const { commit } = releaseOf("0.10.0");
-
-test("a node of release 0.10.0 is named as not compared, which is no problem", {
-  skip: withoutCommit(commit),
-}, async (t) => {
-  const cluster = await clusterOf(t);
-  const old = cluster.add("old", variablesOf({ "sessions.idleMs": "1h" }));
-  old.bin = releaseBin(commit);
-  const [fresh] = await Promise.all([cluster.add("new", variablesOf({})).start(), old.start()]);
-  for (const node of [fresh, old]) assert.deepEqual(await examine(node, 1, "old"), []);
-  const { code, stdout } = await runCommand(["config", "--socket", old.socket]);
-  assert.equal(code, 0);
-  assert.match(stdout, /not compared: it is older than release 0.11.0/);
 });

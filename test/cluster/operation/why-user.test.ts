@@ -13,15 +13,9 @@ import { limits } from "../../support/limits.ts";
 import { codeIn, procedure } from "../../support/procedures.ts";
 import { backedSite, patiently } from "../../support/processes/backed-site.ts";
 import { runCommand } from "../../support/processes/command-line.ts";
-import { releaseBin, withoutCommit } from "../../support/processes/old-release.ts";
-import {
-  binPath,
-  ProcessCluster,
-  type SidecarProcess,
-} from "../../support/processes/sidecar-process.ts";
+import { ProcessCluster, type SidecarProcess } from "../../support/processes/sidecar-process.ts";
 import { startRedis } from "../../support/redis/engine-server.ts";
 import { withoutRedis } from "../../support/redis/redis-process.ts";
-import { releaseOf } from "../../support/releases.ts";
 import { eventually } from "../../support/until.ts";
 
 const passport = createRequire(import.meta.url)("passport");
@@ -264,35 +258,4 @@ test("why --owner finds what only a backing store holds", { skip: withoutRedis()
   assert.deepEqual(idsOf(await json(node, "why", "--owner", "ada")), ["laptop"]);
   assert.deepEqual(await endingsOf(node, "ada"), [`destroyed ${node.node} operator`]);
   assert.match(await run(node, "why", "--owner", "ada"), /only the backing store held them/);
-});
-
-const { commit } = releaseOf("0.10.0");
-
-test("beside 0.10.0, why tells what the upgraded nodes know", {
-  skip: withoutCommit(commit),
-}, async (t) => {
-  const cluster = await open(t);
-  const old = cluster.add("old");
-  old.bin = releaseBin(commit);
-  await old.start();
-  const fresh = await cluster.add("fresh").start();
-  const client = await old.client();
-  for (const id of ["a", "b", "c"]) await client.create(id, {}, { owner: "ada" });
-  await run(old, "destroy", "a");
-  await run(fresh, "destroy", "b");
-  assert.deepEqual(await endingsOf(fresh, "ada"), [
-    "destroyed old unknown",
-    "destroyed fresh operator",
-  ]);
-  assert.match(await run(fresh, "why", "--owner", "ada"), /^An earlier release runs on old,/m);
-  assert.deepEqual(idsOf(await json(old, "list", "--owner", "ada")), ["c"]);
-  assert.match(await run(old, "why", "b"), /was destroyed .* on fresh: /);
-  const refused = await runCommand(["why", "--owner", "ada", "--socket", old.socket]);
-  assert.equal(refused.code, 1);
-  assert.match(refused.stderr, /runs an earlier release, which remembers no owners/);
-
-  await old.kill();
-  old.bin = binPath;
-  await old.start();
-  assert.match(await run(old, "why", "a"), /was destroyed .* on old: /);
 });

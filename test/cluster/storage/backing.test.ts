@@ -3,7 +3,7 @@ import { strict as assert } from "node:assert";
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
 import { test } from "node:test";
-import { askPage } from "../../../src/client/operator-reports.ts";
+import { askPage } from "../../../src/cli/operator-requests.ts";
 import { addKey, retireKey, useKey } from "../../../src/keys/key-file-edit.ts";
 import { withoutLongTests } from "../../support/long-tests.ts";
 import { backedSite, patiently } from "../../support/processes/backed-site.ts";

@@ -15,18 +15,14 @@ export function nodeService(node: SimNode, driver: NodeDriver): SessionService {
     wake: () => driver.wake(),
     wakeForWrites: () => driver.wake(true),
   };
-  const teller = { observe: notSimulated, tell: notSimulated, tellOfOwner: notSimulated };
   const about = {
     hello: notSimulated,
     stats: notSimulated,
     reloadKeys: notSimulated,
     exportState: notSimulated,
     importState: notSimulated,
-    preload: notSimulated,
-    peerWarnings: notSimulated,
-    survey: notSimulated,
-    logoutAll: notSimulated,
-    logRemoval: notSimulated,
+    call: notSimulated,
+    observe: notSimulated,
   };
-  return sessionService(host, teller, about, { beginBatch: () => {}, now: host.now });
+  return sessionService(host, about, { beginBatch: () => {}, now: host.now });
 }

@@ -1,11 +1,15 @@
+import { strict as assert } from "node:assert";
 import type { Doubt } from "../../../src/core/reads/doubts.ts";
 import type { ReplicaOptions } from "../../../src/core/replica.ts";
 import type { Change, Observer } from "../../../src/core/store/change.ts";
 import { touchMarginMs } from "../../../src/core/store/expiry/lifetime.ts";
+import { createLog } from "../../../src/daemon/log/log.ts";
+import { type CallParts, runCall } from "../../../src/daemon/operator-calls.ts";
 import { originOf } from "../../../src/local/redis/sessions/record-origins.ts";
 import type { SessionService } from "../../../src/local/service.ts";
 import { LoneReplica, settleMs, startWallMs } from "../replica/lone-replica.ts";
 import { loneService } from "../replica/lone-service.ts";
+import { storyWith, surveyWith } from "../sample-reports.ts";
 
 interface Script {
   /** The commands so far. */
@@ -15,6 +19,8 @@ interface Script {
   /** The writes that wait for peers. The test says how many have confirmed. */
   readonly confirming: ((peers: number) => void)[];
   confirmationsMax: number;
+  /** What answers the calls of operators. A test replaces the part that it needs. */
+  readonly callParts: { -readonly [Name in Exclude<keyof CallParts, "service">]: CallParts[Name] };
   state: string;
   /** The wall clock, which only the test moves. */
   nowMs: number;
@@ -39,10 +45,6 @@ const commands = [
   "destroy",
   "destroyAll",
   "rotate",
-  "why",
-  "peerWarnings",
-  "survey",
-  "logRemoval",
   "reloadKeys",
 ] as const;
 
@@ -82,7 +84,16 @@ export function scriptedService(
     needsOwnerSearch: () => !service.knowsAll() || real.needsOwnerSearch(),
     searchOwner: (query, visit, done) =>
       service.knowsAll() ? real.searchOwner(query, visit, done) : done("unknown"),
-    why: (_id, done) => void setImmediate(done, { state: "unknown" }),
+    callParts: {
+      teller: { tell: async () => storyWith({}), tellOfOwner: () => assert.fail() },
+      preload: { ask: () => assert.fail() },
+      log: createLog({ level: "error", write: () => {}, now: Date.now }),
+      survey: () => surveyWith({}),
+      askPeerWarnings: async () => [],
+      logOutAll: async () => undefined,
+    },
+    call: (name, json, done) =>
+      void runCall({ ...service.callParts, service }, name, json).then(done),
     check: (id, need) => (service.unknown.has(id) ? "joining" : real.check(id, need)),
     resolve: (ids, _need, done) => fetch(service.unknown, ids, done),
     replicate(ack, done) {

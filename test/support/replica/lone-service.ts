@@ -1,4 +1,3 @@
-import { strict as assert } from "node:assert";
 import { type ServiceHost, sessionService } from "../../../src/daemon/session-service.ts";
 import type { SessionService } from "../../../src/local/service.ts";
 import { statsWith } from "../sample-stats.ts";
@@ -11,10 +10,6 @@ export function serviceOf(host: ServiceHost): SessionService {
     host,
     {
       observe: (observer) => replica.announcer.observe(observer),
-      tell: assert.fail,
-      tellOfOwner: assert.fail,
-    },
-    {
       hello: () => ({
         version: "0.1.0-test",
         node: "app-1",
@@ -25,11 +20,7 @@ export function serviceOf(host: ServiceHost): SessionService {
       reloadKeys: () => "this sidecar was started without a key file",
       exportState: () => "this sidecar has no key",
       importState: (_job, _evenOld, _bytes, done) => done("this sidecar has no key"),
-      logoutAll: (_job, done) => done({}),
-      preload: (_job, _mayLoad, done) => done({}),
-      peerWarnings: (done) => done({}),
-      survey: () => ({}),
-      logRemoval: () => {},
+      call: (_name, _json, done) => done("callUnknown"),
     },
     { beginBatch: () => {}, now },
   );
@@ -65,7 +56,6 @@ export function loneService(lone: LoneReplica): LoneService {
       return true;
     },
     lease: (_scopes, done) => done({ isValid: () => true, release: (then) => then(true, 0) }),
-    whyOwner: (_owner, done) => done({}),
-    why: (_id, done) => void waiting.push(() => done({ state: "unknown" })),
+    call: (_name, _json, done) => void waiting.push(() => done({ state: "unknown" })),
   };
 }

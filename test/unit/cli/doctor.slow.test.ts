@@ -7,6 +7,7 @@ import { type TestContext, test } from "node:test";
 import { serveFake } from "../../support/client/local-server.ts";
 import { runCommand } from "../../support/processes/command-line.ts";
 import { freeUdpPort } from "../../support/processes/free-port.ts";
+import { surveyWith } from "../../support/sample-reports.ts";
 import { statsWith } from "../../support/sample-stats.ts";
 
 function folder(t: TestContext): string {
@@ -19,8 +20,9 @@ function folder(t: TestContext): string {
 async function sidecarWith(t: TestContext, stats: Record<string, unknown>): Promise<string> {
   const { path, service } = await serveFake(t);
   service.stats = () => statsWith(stats);
-  service.survey = () => ({ settings: {} });
-  service.peerWarnings = (done) => done({ answers: [{ node: "app-2", settings: {} }] });
+  service.callParts.askPeerWarnings = async () => [
+    { node: "app-2", warnings: [], doubted: [], settings: {} },
+  ];
   return path;
 }
 
@@ -110,7 +112,7 @@ test("if the systemd service is down, doctor points to its journal and does not 
 test("doctor says so if the running node does not have the options that it is given", async (t) => {
   const { path, service } = await serveFake(t);
   service.stats = () => statsWith({});
-  service.survey = () => ({ settings: { "gossip.port": 7, cluster: "shop" } });
+  service.callParts.survey = () => surveyWith({ settings: { "gossip.port": 7, cluster: "shop" } });
   const { stdout } = await runCommand(["doctor", "--socket", path, "--port", "8"]);
   assert.match(stdout, /gossip\.port is 7 in the running sidecar, and 8 at the next start/);
   assert.doesNotMatch(stdout, /cluster is/);

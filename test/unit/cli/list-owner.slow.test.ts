@@ -12,8 +12,13 @@ test("without its peers, a full node shows the sessions that it holds, and says 
   await client.create("held", {}, { owner: "ada" });
   service.needsOwnerSearch = () => true;
   service.searchOwner = (_query, _visit, done) => done("failed");
-  service.whyOwner = (_owner, done) =>
-    void setImmediate(done, { endings: [], nodes: [], silent: ["two"], older: [] });
+  service.callParts.teller.tellOfOwner = async () => ({
+    endings: [],
+    more: false,
+    nodes: [],
+    silent: ["two"],
+    hasBackingStore: false,
+  });
   const run = (...words: string[]) => runCommand([...words, "--owner", "ada", "--socket", path]);
 
   const listed = await run("list", "--json", "--full");

@@ -10,6 +10,7 @@ import { isolated } from "../../../src/cli/process/isolation.ts";
 import { connect } from "../../../src/client/connect.ts";
 import { serveFake } from "../../support/client/local-server.ts";
 import { runCommand } from "../../support/processes/command-line.ts";
+import { storyWith, surveyWith } from "../../support/sample-reports.ts";
 
 const settings =
   "config node cluster socket mode peers group port interface key-file insecure-plaintext backing-url log-level";
@@ -88,8 +89,9 @@ test("an id or an owner that lacks its prefix is completed or refused", async (t
   const { path, service } = await serveFake(t);
   const client = await connect({ socket: path, timeoutMs: 60_000 });
   t.after(() => client.close());
-  service.survey = () => ({ lacksOwners: false });
-  service.why = (id, done) => done({ state: service.get(id) ? "alive" : "unknown" });
+  service.callParts.survey = () => surveyWith({ lacksOwners: false });
+  service.callParts.teller.tell = async (id) =>
+    storyWith({ state: service.get(id) ? "alive" : "unknown" });
   const store = new SessioncastStore({ client, prefix: "shop:", owner: () => "ada" });
   const [kept, other] = ["3kQzT0aXv2Lm9PqR7sWd4YbN", "8fHjK1cVb5Nm2ZxQ6tYu3WeR"];
   for (const id of [kept, other]) await store.set(id, { cookie: {} });

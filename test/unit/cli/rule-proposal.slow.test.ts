@@ -48,7 +48,8 @@ async function run(t: TestContext, traffic: Traffic, logoutRules: readonly strin
     }
   }
   const [own, peer] = surveys.map((survey) => survey.findings(0));
-  const said = proposeRules({ ...own }, [{ doubted: peer?.forms }]).join("\n");
+  assert(own && peer);
+  const said = proposeRules(own, [{ doubted: peer.forms }], false).join("\n");
   const drops = new DroppedWriteWarnings(new LogoutRules(logoutRules));
   return { replies, said, warning: drops.look(sides[0].server.parts.sessions.dropped.all, 0)[0] };
 }
@@ -178,14 +179,18 @@ for (const [what, reason, unfit, sessions = [token, logout] as const] of doubts)
 }
 
 test("doctor prints no line while a peer has not said what it has seen", () => {
-  const said = proposeRules({ forms: [{ pattern: "token:??" }] }, [{ doubted: [] }, {}]).join();
-  assert.match(said, /It is unsure.*earlier release/);
+  const said = proposeRules(
+    { forms: [{ pattern: "token:??" }], logoutRules: [] },
+    [{ doubted: [] }],
+    true,
+  ).join();
+  assert.match(said, /It is unsure.*a peer did not say/);
   assert.equal(rulesIn(said), undefined);
 });
 
 test("doctor gives each doubt once", () => {
-  const forms = ["*:a:?", "*:a:??"].map((pattern) => ({ pattern, doubt: "vague" }));
-  assert.equal(proposeRules({ forms }, []).length, 1);
+  const forms = ["*:a:?", "*:a:??"].map((pattern) => ({ pattern, doubt: "vague" as const }));
+  assert.equal(proposeRules({ forms, logoutRules: [] }, [], false).length, 1);
 });
 
 test("keys that begin with one hash for the whole site are no sessions", async (t) => {

@@ -4,6 +4,7 @@ import { formatStory, storyJson } from "../../../src/cli/commands/why/story.ts";
 import { idsOfCookie } from "../../../src/cli/session-ids/cookie-ids.ts";
 import { serveFake } from "../../support/client/local-server.ts";
 import { runCommand } from "../../support/processes/command-line.ts";
+import { storyWith } from "../../support/sample-reports.ts";
 
 const nowMs = Date.UTC(2026, 0, 2, 3, 4, 5);
 const hourAgo = nowMs - 3_600_000;
@@ -11,14 +12,14 @@ const shown = { id: "s-1", isFull: true, nowMs };
 const nodes = { held: ["app-1", "app-2"], evicted: ["app-3"], absent: [], silent: [] };
 
 test("a live session is shown with the nodes that hold it", () => {
-  const story = {
+  const story = storyWith({
     state: "alive",
     created: { atMs: hourAgo, by: "app-1" },
-    written: { atMs: nowMs - 1_000 },
+    written: { atMs: nowMs - 1_000, by: undefined },
     usedMs: nowMs,
     endsMs: nowMs + 60_000,
     nodes,
-  };
+  });
   assert.equal(
     formatStory(story, shown),
     [
@@ -42,7 +43,10 @@ const endings = [
   [{ state: "destroyed", ended, cause: "operator_all" }, /on app-1: by an operator's .* --all$/],
   [{ state: "destroyed", ended }, /on app-1: the cause is no longer known/],
   [{ state: "destroyed", ended, movedTo: "s-2" }, /^s-1 got a new id .* on app-1.*: s-2$/],
-  [{ state: "expired", ended: { atMs: hourAgo } }, /^s-1 expired 2026-01-02T02:04:05Z \(1h ago\)$/],
+  [
+    { state: "expired", ended: { atMs: hourAgo, by: undefined } },
+    /^s-1 expired 2026-01-02T02:04:05Z \(1h ago\)$/,
+  ],
   [
     { state: "unknown", sinceMs: hourAgo, node: "app-1" },
     /^no node has heard of s-1 since 2026-01-02T02:04:05Z \(1h ago\): .* app-1 remembers$/,
@@ -50,12 +54,12 @@ const endings = [
 ] as const;
 for (const [story, words] of endings) {
   test(`the fate of a session is explained: ${words.source}`, () => {
-    assert.match(formatStory(story, shown), words);
+    assert.match(formatStory(storyWith(story), shown), words);
   });
 }
 
 test("ids are shortened unless full ids are requested", () => {
-  const moved = { state: "destroyed", ended, movedTo: "secret-second-id" };
+  const moved = storyWith({ state: "destroyed", ended, movedTo: "secret-second-id" });
   assert.doesNotMatch(formatStory(moved, { ...shown, isFull: false }), /secret-second-id|s-1/);
   assert.doesNotMatch(JSON.stringify(storyJson(moved, "secret-first-id", false)), /-id"/);
 });
@@ -100,8 +104,8 @@ test("the cookies of Spring, PHP and connect-redis lead to their Redis keys", ()
 
 test("the command asks the sidecar [slow]", async (t) => {
   const { path, service } = await serveFake(t);
-  const why = t.mock.method(service, "why", (_id: string, done: (story: object) => void) =>
-    done({ state: "expired", ended: { atMs: hourAgo } }),
+  const why = t.mock.method(service.callParts.teller, "tell", async (_id: string) =>
+    storyWith({ state: "expired", ended: { atMs: hourAgo, by: undefined } }),
   );
   const { stdout, code } = await runCommand(["why", "s-1", "--full", "--socket", path]);
   assert.match(stdout, /^s-1 expired 2026-01-02T02:04:05Z/);

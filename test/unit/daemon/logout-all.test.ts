@@ -47,13 +47,12 @@ function site(t: TestContext, diskOf?: (driver: Driver) => SessionDisk) {
   const [first, second] = [partsOf(sides[0]), partsOf(sides[1], diskOf?.(driverOf(sides[1].node)))];
   const ask = clusterLogouts({ ...first, node: "node-1", log });
   async function logOutAll(): Promise<LogoutReport> {
-    let report: Record<string, unknown> = { job: 0 };
-    const next = (last: typeof report): void => {
-      report = last;
-      if (!report.isOver) ask(Number(report.job), next);
+    let report: LogoutReport | undefined;
+    const follow = async (): Promise<void> => {
+      while (!report?.isOver) report = await ask(report?.job ?? 0);
     };
-    for (next(report); !report.isOver; await turn()) cluster.advance(0.05);
-    return report as unknown as LogoutReport;
+    for (void follow(); !report?.isOver; await turn()) cluster.advance(0.05);
+    return report;
   }
   /** A cutoff that both nodes have passed, without the wait of a whole run. */
   function cutOff(...ids: string[]): void {
@@ -149,7 +148,15 @@ test("a node that answers as 0.11.0 does is told to walk, and is named", async (
   second.node.replica.messages.questions.answerWith(Topic.logoutAll, (question) => {
     const { cutoff, walker } = JSON.parse(Buffer.from(question).toString());
     walkers.push(walker);
-    const state = { sessions: 0, otherKeys: 0, memory: "done", store: "due", steps: 1 };
+    const state = {
+      sessions: 0,
+      otherKeys: 0,
+      memory: "done",
+      store: "due",
+      steps: 1,
+      hasStore: false,
+      hasEvicted: false,
+    };
     return Buffer.from(cutoff === undefined ? "" : JSON.stringify(state));
   });
   const { complete, outdated, nodes } = await logOutAll();

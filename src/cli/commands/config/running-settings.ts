@@ -1,13 +1,12 @@
 /** Compares the settings of the next start with those of the sidecar that runs now. */
 import { existsSync } from "node:fs";
 import { codeOf } from "../../../base/error-code.ts";
-import { askSurvey } from "../../../client/operator-reports.ts";
 import type { LoadedConfiguration } from "../../../configuration/configuration.ts";
 import type { ConfigurationKey } from "../../../configuration/configuration-schema.ts";
 import { normalForm } from "../../../configuration/setting-values.ts";
 import { clientSocketPath } from "../../../local/socket/socket-path.ts";
 import { problemOfError } from "../../../monitor/problems.ts";
-import { type Fields, recordOf } from "../../../monitor/report-fields.ts";
+import { askSurvey, type Survey } from "../../operator-requests.ts";
 import { isTransient } from "../../output/report-error.ts";
 import { formatSetting } from "../../output/setting-value.ts";
 import { mayStartService } from "../../service/socket-activation.ts";
@@ -36,9 +35,7 @@ export async function compareWithRunning(
   const notCompared = (reason: string) =>
     withoutValues(`The running sidecar's settings were not compared: ${reason}.`);
   try {
-    const { settings } = await askSurvey(socket, timeoutMs);
-    if (settings === undefined) return notCompared("it is older than release 0.11.0");
-    return compare(next, recordOf(settings), socket);
+    return compare(next, await askSurvey(socket, timeoutMs), socket);
   } catch (error) {
     // A sidecar that was killed leaves its socket behind.
     if (isTransient(error) && codeOf(error.cause) === "ECONNREFUSED") return withoutValues();
@@ -46,7 +43,11 @@ export async function compareWithRunning(
   }
 }
 
-function compare({ entries }: LoadedConfiguration, settings: Fields, socket: string): Comparison {
+function compare(
+  { entries }: LoadedConfiguration,
+  { settings }: Survey,
+  socket: string,
+): Comparison {
   const differing = entries.filter(({ key, value }) => {
     // The default socket may be named by its path, or by an empty text.
     const formOf = (each: unknown) =>

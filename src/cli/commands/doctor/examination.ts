@@ -1,6 +1,5 @@
 import { codeOf } from "../../../base/error-code.ts";
 import { printable } from "../../../base/shown-text.ts";
-import { askSurvey } from "../../../client/operator-reports.ts";
 import type { LoadedConfiguration } from "../../../configuration/configuration.ts";
 import type { Stats } from "../../../daemon/stats/stats.ts";
 import { describeBacking } from "../../../monitor/backing-figures.ts";
@@ -13,6 +12,7 @@ import {
   remarksIn,
 } from "../../../monitor/problems.ts";
 import { isHeldWithoutAnswer, isServiceDown } from "../../../monitor/remedies.ts";
+import { askSurvey, OlderSidecar } from "../../operator-requests.ts";
 import { count } from "../../output/format.ts";
 import { formatHeading } from "../../output/overview.ts";
 import { isTransient } from "../../output/report-error.ts";
@@ -88,14 +88,20 @@ export async function examine(
       : [];
     if (stats.backing !== undefined)
       remarks.push(`Its backing store is ${describeBacking(stats.backing)}.`);
-    // The stats socket refuses the request.
-    const survey = (await askSurvey(socket || undefined).catch(() => undefined)) ?? {};
-    const ofSettings = compareSettings(stats, survey, ofPeers.answers);
+    // The stats socket refuses the request, and is meant to show less. An older sidecar is not.
+    const survey = await askSurvey(socket || undefined).catch((error: unknown) => {
+      if (error instanceof OlderSidecar) problems.push(problemOfError(error));
+      return undefined;
+    });
+    const ofSettings = compareSettings(stats, survey, ofPeers);
     problems.push(...ofSettings.problems);
-    remarks.push(...ofSettings.remarks, ...flushRemarks(survey));
+    remarks.push(...ofSettings.remarks, ...flushRemarks(survey?.flush));
     // A proposal keeps all configured rules, and so would contradict the line that removes one.
-    if (!problems.some(({ code, severity }) => code === "writes_dropped" && severity !== "remark"))
-      remarks.push(...proposeRules(survey, ofPeers.answers));
+    const dropsWrites = problems.some(
+      ({ code, severity }) => code === "writes_dropped" && severity !== "remark",
+    );
+    if (survey !== undefined && !dropsWrites)
+      remarks.push(...proposeRules(survey, ofPeers.answers, ofPeers.silent.length > 0));
     return withRemarksApart({
       state,
       node,

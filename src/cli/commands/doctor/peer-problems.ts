@@ -1,48 +1,59 @@
-import { askPeerWarnings } from "../../../client/operator-reports.ts";
+import type { ReportOf } from "../../../daemon/operator-calls.ts";
 import type { Stats } from "../../../daemon/stats/stats.ts";
 import { isUp, presentPeers } from "../../../monitor/present-peers.ts";
 import { type Problem, problemOf } from "../../../monitor/problems.ts";
-import { type Fields, listOf, recordOf } from "../../../monitor/report-fields.ts";
+import { callSidecar } from "../../operator-requests.ts";
 
-/** Asks what the peers have refused or dropped, and names those that did not say. Their answer is empty. */
+export type PeerAnswer = ReportOf<"peerWarnings">["answers"][number];
+
+export interface PeerAnswers {
+  readonly answers: readonly PeerAnswer[];
+  /** The names of the peers that are up, and have not answered. */
+  readonly silent: readonly string[];
+}
+
+/** Asks what the peers have refused or dropped. */
 export async function examinePeers(
   socket: string | undefined,
   stats: Stats,
-): Promise<{ problems: Problem[]; remarks: string[]; answers: Fields[] }> {
+): Promise<PeerAnswers & { problems: Problem[]; remarks: string[] }> {
   const up = presentPeers(stats).filter(isUp);
   // The stats socket refuses the request, which leaves all peers unasked.
-  const report = up.length === 0 ? {} : await askPeerWarnings(socket).catch(() => ({}));
-  const answers = listOf(recordOf(report).answers).map(recordOf);
+  const report =
+    up.length === 0
+      ? undefined
+      : await callSidecar(socket, "peerWarnings", undefined).catch(() => undefined);
+  const answers = report?.answers ?? [];
   // Peers may share a name, so an answer counts for only one of them.
-  const silent = [...up];
+  const silent = up.map(({ node }) => node);
   for (const { node } of answers) {
-    const at = silent.findIndex((peer) => peer.node === node);
+    const at = silent.indexOf(node);
     if (at >= 0) silent.splice(at, 1);
   }
-  const names = silent.map(({ node }) => node).join(", ");
-  const remark = `It could not learn which Redis commands were refused on ${names}: run doctor there too.`;
+  const remark = `It could not learn which Redis commands were refused on ${silent.join(", ")}: run doctor there too.`;
   const hasRedis = stats.local.redis !== undefined;
   return {
     problems: problemsOf(answers),
     remarks: hasRedis && silent.length > 0 ? [remark] : [],
-    answers: [...answers, ...silent.map(({ node }) => ({ node }))],
+    answers,
+    silent,
   };
 }
 
 /** All servers run the same app, so warnings that differ only in counts and sizes are shown once. */
-export function problemsOf(answers: readonly Fields[]): Problem[] {
+export function problemsOf(answers: readonly Pick<PeerAnswer, "node" | "warnings">[]): Problem[] {
   const kinds = new Map<
     string,
-    { code: string; text: string; isRemark: boolean; others: unknown[] }
+    { code: string; text: string; isRemark: boolean; others: string[] }
   >();
   for (const { node, warnings } of answers) {
-    for (const { code, text, isRemark } of listOf(warnings).map(recordOf)) {
-      const kind = String(text).replace(/( with \d+ \w+)? \(\d+\)/g, "");
+    for (const { code, text, isRemark } of warnings) {
+      const kind = text.replace(/( with \d+ \w+)? \(\d+\)/g, "");
       const first = kinds.get(kind);
       if (first !== undefined) first.others.push(node);
       else
         kinds.set(kind, {
-          code: String(code),
+          code,
           text: `on ${node}, ${text}`,
           isRemark: isRemark === true,
           others: [],

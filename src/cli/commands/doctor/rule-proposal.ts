@@ -1,7 +1,8 @@
 import { limits } from "../../../configuration/limits.ts";
 import type { Exclusion } from "../../../local/redis/key-facts.ts";
 import { settingOf } from "../../../local/redis/key-facts.ts";
-import { type Fields, listOf, recordOf, textsOf } from "../../../monitor/report-fields.ts";
+import type { Survey } from "../../operator-requests.ts";
+import type { PeerAnswer } from "./peer-problems.ts";
 
 const reasons: Readonly<Record<string, string>> = {
   ruled: "cover keys that have a rule already",
@@ -17,29 +18,31 @@ const reasons: Readonly<Record<string, string>> = {
  * rule is always `pool`: it accepts the write of any app that has looked for the key first, and no
  * traffic proves that a library will never reuse an id. Each peer's answer lists the forms that it objects to.
  */
-export function proposeRules(survey: Fields, answers: readonly Fields[]): string[] {
-  const doubted = answers.flatMap((each) => listOf(each.doubted).map(recordOf));
-  const unheard = answers.some((each) => each.doubted === undefined) ? "unheard" : undefined;
-  const forms = listOf(survey.forms)
-    .map(recordOf)
-    .map(({ pattern, doubt }) => ({
-      pattern: String(pattern),
-      doubt: doubt ?? doubted.find((each) => each.pattern === pattern)?.doubt ?? unheard,
-    }));
+export function proposeRules(
+  survey: Pick<Survey, "forms" | "logoutRules">,
+  answers: readonly Pick<PeerAnswer, "doubted">[],
+  isAnySilent: boolean,
+): string[] {
+  const doubted = answers.flatMap((each) => each.doubted);
+  const unheard = isAnySilent ? "unheard" : undefined;
+  const forms = survey.forms.map(({ pattern, doubt }) => ({
+    pattern,
+    doubt: doubt ?? doubted.find((each) => each.pattern === pattern)?.doubt ?? unheard,
+  }));
   const doubts = new Set(forms.flatMap(({ doubt }) => doubt ?? []));
   const unsure = [...doubts].map((doubt) => {
     const patterns = forms.flatMap((each) => (each.doubt === doubt ? each.pattern : []));
     const reason =
       doubt === unheard
-        ? "a peer did not say how its clients use them, since it is slow or of an earlier release"
-        : `the pattern would ${reasons[String(doubt)] ?? "cover other keys"}`;
+        ? "a peer did not say how its clients use them, since it is slow"
+        : `the pattern would ${reasons[doubt] ?? "cover other keys"}`;
     return (
       `${lackOfRule(patterns)} It is unsure which rule is safe, and proposes none: ${reason}. ` +
       'See "Sessions without a logout rule" in the manual.'
     );
   });
   // The variable replaces the whole setting, and the first match wins.
-  const configured = textsOf(survey.logoutRules);
+  const configured = survey.logoutRules;
   const safe = forms
     .flatMap(({ pattern, doubt }) => (doubt === undefined ? pattern : []))
     .slice(0, limits.redisLogoutRulesMax - configured.length);

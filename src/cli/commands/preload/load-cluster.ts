@@ -3,17 +3,16 @@ import { setTimeout as delay } from "node:timers/promises";
 import { OperatorError } from "../../../base/operator-error.ts";
 import { printable } from "../../../base/shown-text.ts";
 import { formatSize } from "../../../base/size.ts";
-import { askPreload } from "../../../client/operator-reports.ts";
 import { limits } from "../../../daemon/limits.ts";
-import type { Amounts, PreloadState } from "../../../daemon/storage/preload.ts";
+import type {
+  Amounts,
+  PreloadOrder,
+  PreloadReport,
+  PreloadState,
+} from "../../../daemon/storage/preload.ts";
+import { callSidecar } from "../../operator-requests.ts";
 import { count, formatDuration } from "../../output/format.ts";
 import { Progress, print } from "../../output/output.ts";
-
-interface Report {
-  readonly own: PreloadState;
-  readonly answers: readonly PreloadState[];
-  readonly peers: number;
-}
 
 const pollEveryMs = 200;
 const settings: readonly (readonly [keyof Amounts, string, (amount: number) => string])[] = [
@@ -25,11 +24,9 @@ const settings: readonly (readonly [keyof Amounts, string, (amount: number) => s
 /** Measures the backing store, loads it onto all nodes if it fits, and waits for their verification. */
 export async function preload(socket: string | undefined, isCheck: boolean, timeoutMs: number) {
   const job = randomInt(1, 2 ** 32);
-  const measured = await follow(() => askPreload(socket, job, false), false, timeoutMs);
+  const measured = await follow(socket, { job, mayLoad: false }, timeoutMs);
   checkFit(measured);
-  const nodes = isCheck
-    ? measured
-    : await follow(() => askPreload(socket, job, true), true, timeoutMs);
+  const nodes = isCheck ? measured : await follow(socket, { job, mayLoad: true }, timeoutMs);
   const [{ found, unreadable }] = nodes;
   const what = `${count(found.sessions, "session")} (${formatSize(found.bytes)})`;
   print(
@@ -46,12 +43,13 @@ export async function preload(socket: string | undefined, isCheck: boolean, time
 
 type Nodes = readonly [own: PreloadState, ...peers: PreloadState[]];
 
-async function follow(ask: () => Promise<unknown>, isLoading: boolean, timeoutMs: number) {
+async function follow(socket: string | undefined, order: PreloadOrder, timeoutMs: number) {
+  const isLoading = order.mayLoad;
   const progress = new Progress();
   let [last, progressMs] = ["", performance.now()];
   try {
     for (; ; await delay(pollEveryMs)) {
-      const report = (await ask()) as Report;
+      const report = await callSidecar(socket, "preload", order);
       const nodes = nodesIn(report, isLoading);
       const working = (isLoading ? nodes : [report.own]).filter(isWorking);
       const silent = report.peers - report.answers.length;
@@ -70,7 +68,7 @@ async function follow(ask: () => Promise<unknown>, isLoading: boolean, timeoutMs
   }
 }
 
-function nodesIn({ own, answers }: Report, isLoading: boolean): Nodes {
+function nodesIn({ own, answers }: PreloadReport, isLoading: boolean): Nodes {
   if (own.state === "none") {
     throw failure(`${own.node} has no backing store`, "Run the command on a node that has it");
   }

@@ -1,10 +1,10 @@
 import { printable } from "../../../base/shown-text.ts";
-import type { ToldEnding } from "../../../daemon/stats/owner-story.ts";
-import { type Fields, numberOf, recordOf, textsOf } from "../../../monitor/report-fields.ts";
+import type { Story } from "../../operator-requests.ts";
 import { formatDuration } from "../../output/format.ts";
 import { formatEnd } from "../../output/session-output.ts";
 import { idField, shownId } from "../../output/short-id.ts";
 import { formatPairs } from "../../output/table.ts";
+import type { LockedStory } from "../../session-ids/find-session.ts";
 
 export interface ShownStory {
   readonly id: string;
@@ -13,18 +13,23 @@ export interface ShownStory {
 }
 
 /** The id in `movedTo` is shortened too, because it is as secret as the session's own. */
-export function storyJson({ movedTo, ...story }: Fields, id: string, isFull: boolean): object {
+export function storyJson({ movedTo, ...story }: Story, id: string, isFull: boolean): object {
   const moved = typeof movedTo === "string" ? { movedTo: idField(movedTo, isFull) } : {};
   return { ...idField(id, isFull), ...story, ...moved };
 }
 
-const storedWords: Readonly<Record<string, string>> = {
+const storedWords: Readonly<Record<NonNullable<Story["stored"]>, string>> = {
   held: "has it",
   absent: "does not have it",
   silent: "has not answered",
 };
 
-type Cause = NonNullable<ToldEnding["cause"]>;
+type Cause = NonNullable<Story["cause"]>;
+
+/** The end of a session, or one of an owner's endings. */
+type Ending = Pick<Story, "ended" | "cause" | "isFlushed" | "isRenamed" | "movedTo"> & {
+  readonly state: Story["state"] | "evicted" | "disowned";
+};
 
 const causeWords: Readonly<Record<Cause, string>> = {
   app: "by the app, at a logout or a new login",
@@ -34,23 +39,21 @@ const causeWords: Readonly<Record<Cause, string>> = {
   unknown: "the cause is no longer known, or that node does not tell it",
 };
 
-export function formatStory(story: Fields, shown: ShownStory): string {
+export function formatStory(story: LockedStory, shown: ShownStory): string {
   const { created, written, usedMs, endsMs, state, nodes } = story;
-  const time = (atMs: unknown) => formatTime(numberOf(atMs), shown.nowMs);
-  const mark = (of: unknown) => {
-    const { atMs, by } = recordOf(of);
-    return atMs === undefined ? undefined : `${time(atMs)}, on ${by ?? "an unknown node"}`;
-  };
-  const names = (having: string) => textsOf(recordOf(nodes)[having]).join(", ") || undefined;
-  const end = state === "alive" ? formatEnd(numberOf(endsMs), shown.nowMs) : undefined;
+  const time = (atMs: number) => formatTime(atMs, shown.nowMs);
+  const mark = (of: LockedStory["lock"] | Story["created"]) =>
+    of?.atMs ? `${time(of.atMs)}, on ${of.by ?? "an unknown node"}` : undefined;
+  const names = (having: keyof Story["nodes"]) => nodes[having].join(", ") || undefined;
+  const end = state === "alive" ? formatEnd(endsMs ?? 0, shown.nowMs) : undefined;
   const lines: readonly (readonly [string, string | undefined])[] = [
     ["created", mark(created)],
     ["written", mark(written)],
-    ["used", numberOf(usedMs) === 0 ? undefined : time(usedMs)],
+    ["used", usedMs ? time(usedMs) : undefined],
     ["ends", created === undefined ? undefined : end],
     ["locked", story.lock ? `${mark(story.lock)}: other requests of this session wait` : undefined],
     ["held by", state === "alive" ? names("held") : undefined],
-    ["backing store", storedWords[String(story.stored)]],
+    ["backing store", story.stored ? storedWords[story.stored] : undefined],
     ["evicted on", names("evicted")],
     ["no reply from", names("silent")],
   ];
@@ -62,9 +65,9 @@ export function formatStory(story: Fields, shown: ShownStory): string {
   return [printable(headingOf(story, shown)), ...table].join("\n");
 }
 
-function headingOf(story: Fields, { id: own, isFull, nowMs }: ShownStory): string {
+function headingOf(story: Story, { id: own, isFull, nowMs }: ShownStory): string {
   const { state, movedTo, node, nodes, sinceMs } = story;
-  const silent = textsOf(recordOf(nodes).silent).join(", ");
+  const silent = nodes.silent.join(", ");
   const id = shownId(own, isFull);
   if (state === "alive") return `${id} is active`;
   if (state === "expired" || state === "destroyed") {
@@ -74,18 +77,17 @@ function headingOf(story: Fields, { id: own, isFull, nowMs }: ShownStory): strin
   if (story.stored === "silent") return `no node knows ${id}: it may be in the backing store`;
   if (silent !== "") return `no reachable node knows ${id}: it may be on ${silent}`;
   return (
-    `no node has heard of ${id} since ${formatTime(numberOf(sinceMs), nowMs)}: it ended ` +
+    `no node has heard of ${id} since ${formatTime(sinceMs, nowMs)}: it ended ` +
     `earlier or never existed. That is as far back as ${node} remembers`
   );
 }
 
 /** Says how a session has ended. `session` is the subject of the sentence. */
-export function endingText(story: Fields, session: string, nowMs: number): string {
-  const { atMs, by } = recordOf(story.ended);
-  const when = formatTime(numberOf(atMs), nowMs);
+export function endingText(story: Ending, session: string, nowMs: number): string {
+  const { atMs, by } = story.ended ?? {};
+  const when = formatTime(atMs ?? 0, nowMs);
   const whenAndWhere = `${when} on ${by ?? "an unknown node"}`;
-  // A sidecar of an earlier release reports no cause.
-  const cause = causeWords[story.cause as Cause] ?? causeWords.unknown;
+  const cause = causeWords[story.cause ?? "unknown"];
   switch (story.state) {
     case "expired":
       return atMs === undefined ? `${session} has expired just now` : `${session} expired ${when}`;

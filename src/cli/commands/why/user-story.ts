@@ -1,10 +1,7 @@
 /** `why --owner`: a user's live sessions, and how the recent ones have ended. */
-import { codeOf } from "../../../base/error-code.ts";
 import { printable } from "../../../base/shown-text.ts";
-import { SessioncastError } from "../../../client/errors.ts";
-import { askOwnerStory, askStories } from "../../../client/operator-reports.ts";
-import type { OwnerStory } from "../../../daemon/stats/owner-story.ts";
-import type { Fields } from "../../../monitor/report-fields.ts";
+import type { ReportOf } from "../../../daemon/operator-calls.ts";
+import { callSidecar, type Story, withStories } from "../../operator-requests.ts";
 import { count } from "../../output/format.ts";
 import { parallelAsksMax } from "../../session-ids/find-session.ts";
 import { ownerAdvice } from "../../session-ids/owner-advice.ts";
@@ -19,8 +16,8 @@ import { endingText, formatStory, formatTime, isoTime, storyJson } from "./story
 /** The story of each live session wakes every peer. */
 const sessionsMax = 16;
 
-export interface UserStory extends OwnerStory {
-  readonly sessions: readonly { readonly id: string; readonly story: Fields }[];
+export interface UserStory extends ReportOf<"whyOwner"> {
+  readonly sessions: readonly { readonly id: string; readonly story: Story }[];
   readonly moreSessions: boolean;
   readonly localOnly?: true | undefined;
 }
@@ -28,12 +25,10 @@ export interface UserStory extends OwnerStory {
 export async function askUserStory(user: User): Promise<UserStory> {
   const [{ sessions, more, localOnly }, told] = await Promise.all([
     listOfUser(user, sessionsMax),
-    Promise.all(ownerNamesOf(user).map((name) => endingsOf(name, user))),
+    Promise.all(ownerNamesOf(user).map((name) => callSidecar(user.socket, "whyOwner", name))),
   ]);
-  const ids = sessions.map(({ id }) => id);
-  const stories = await askStories(user.socket, ids, parallelAsksMax);
   return {
-    sessions: ids.map((id, at) => ({ id, story: stories[at] ?? {} })),
+    sessions: await withStories(user.socket, sessions, parallelAsksMax),
     moreSessions: more,
     localOnly,
     endings: told
@@ -43,24 +38,14 @@ export async function askUserStory(user: User): Promise<UserStory> {
     hidesLapses: told.some((each) => each.hidesLapses) || undefined,
     nodes: told[0]?.nodes ?? [],
     silent: [...new Set(told.flatMap(({ silent }) => silent))],
-    older: told[0]?.older ?? [],
     hasBackingStore: told.some((each) => each.hasBackingStore),
   };
 }
 
-async function endingsOf(owner: string, { socket }: User): Promise<OwnerStory> {
-  const report: unknown = await askOwnerStory(socket, owner).catch((error) => {
-    if (codeOf(error) !== "SESSIONCAST_PROTOCOL") throw error;
-    const message =
-      "this sidecar runs an earlier release, which remembers no owners: ask on an upgraded node";
-    throw new SessioncastError("SESSIONCAST_PROTOCOL", message);
-  });
-  return report as OwnerStory;
-}
-
+/** `older` is always empty now. It stays because scripts may read it. */
 export function userStoryJson({ sessions, more, ...rest }: UserStory, isFull: boolean): object {
   const live = sessions.map(({ id, story }) => storyJson(story, id, isFull));
-  return { sessions: live, ...rest, moreEndings: more };
+  return { sessions: live, ...rest, older: [], moreEndings: more };
 }
 
 export function formatUserStory(
@@ -74,7 +59,7 @@ export function formatUserStory(
   const ofEndings = `${told.more ? "more than " : ""}${count(endings.length, "recent ending")}`;
   const ended = endings.map((ending) => {
     const session = `a session created ${isoTime(ending.createdMs)}`;
-    return printable(endingText({ ...ending }, session, nowMs));
+    return printable(endingText(ending, session, nowMs));
   });
   const paragraphs = [
     printable(`${user.owner} has ${ofSessions} and ${ofEndings}`),
@@ -87,14 +72,13 @@ export function formatUserStory(
 
 /** Says what the answer may lack. */
 function remarksOn(told: UserStory, nowMs: number): string[] {
-  const { sessions, endings, nodes, silent, older } = told;
+  const { sessions, endings, nodes, silent } = told;
   const [longest] = nodes.toSorted((one, other) => one.sinceMs - other.sinceMs);
   const remarks = [
     longest &&
       `The nodes remember the endings since ${formatTime(longest.sinceMs, nowMs)}, as far back as ${longest.node} does.`,
     told.localOnly && `${localOnlyAdvice}.`,
     silent.length > 0 && `No reply from ${silent.join(", ")}, which may know more.`,
-    older.length > 0 && `An earlier release runs on ${older.join(", ")}, and remembers no owners.`,
     told.hidesLapses &&
       "Expiries and evictions are not shown, since this user has too many active sessions to check them.",
     told.hasBackingStore &&

@@ -1,8 +1,8 @@
 /** "Log out everywhere" and a user's list of sessions, on nodes that do not hold all sessions. */
 import assert from "node:assert/strict";
 import { type TestContext, test } from "node:test";
+import { askPage } from "../../../../src/cli/operator-requests.ts";
 import { connect } from "../../../../src/client/connect.ts";
-import { askPage } from "../../../../src/client/operator-reports.ts";
 import { Topic } from "../../../../src/core/messages/questions.ts";
 import type { ReplicaOptions } from "../../../../src/core/replica.ts";
 import { clusterLogouts } from "../../../../src/daemon/logout-all/cluster-logout.ts";
@@ -368,7 +368,8 @@ test("logout --all names a member that peers list and that the node has not met"
   assert.ok(cluster.advanceUntil(() => started.replica.state === "ready", 10_000));
   logoutPartsOf(cluster, cluster.node(1));
   const logOutAll = clusterLogouts(logoutPartsOf(cluster, started));
-  let report: Record<string, unknown> = { job: 0 };
-  while (!report.isOver) report = await new Promise((done) => logOutAll(Number(report.job), done));
+  let report = await logOutAll(0);
+  while (report?.isOver === false) report = await logOutAll(report.job);
+  assert.ok(report);
   assert.deepEqual([report.nodes, report.unreachable, report.complete], [2, ["node-2"], false]);
 });
