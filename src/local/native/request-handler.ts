@@ -128,7 +128,7 @@ export class RequestHandler {
     const { request, caller, startMs, lease } = open;
     if (failure !== undefined) this.#refuseAfterWait(open, failure);
     else if (lease !== undefined) this.#runLeased(open, lease);
-    else if ("id" in request && isPlain(request)) this.#runPlain(request, caller, startMs);
+    else if (isPlain(request)) this.#runPlain(request, caller, startMs);
     else this.#run(request, caller);
     if (open.hasLargeTurn) caller.connection.large.replyWritten();
   }
@@ -142,7 +142,8 @@ export class RequestHandler {
   #refuseAfterWait({ request, startMs }: OpenRequest, failure: Failure): void {
     const { requestId } = request;
     const isLeased = "id" in request && !isPlain(request);
-    if ("id" in request) this.#histogramOf(request).end(startMs);
+    if (isPlain(request)) this.#histogramOf(request).end(startMs);
+    else if (isLeased) this.#histograms.leases.end(startMs);
     if (failure === "still_joining") this.refuse(requestId, "stillJoining");
     else if (failure === "no_lease") this.refuse(requestId, "leaseMissing");
     else if (isLeased && failure !== "cache_stale") {
@@ -161,11 +162,9 @@ export class RequestHandler {
     this.#histogramOf(request).end(startMs);
   }
 
-  #histogramOf(request: PlainRequest | AtomicRequest): WaitHistogram {
-    const { reads, saves, leases } = this.#histograms;
-    if (request.verb === Verb.get) return reads;
-    if (!isPlain(request)) return leases;
-    return request.verb === Verb.touch && request.ack === undefined ? reads : saves;
+  #histogramOf(request: PlainRequest): WaitHistogram {
+    const isTouch = request.verb === Verb.touch && request.ack === undefined;
+    return request.verb === Verb.get || isTouch ? this.#histograms.reads : this.#histograms.saves;
   }
 
   /** Runs a request, and keeps its reply until it is certain that the next holder sees the write. */

@@ -11,8 +11,6 @@ import { limits } from "./limits.ts";
 /** A request about one session that needs no lease. */
 export type PlainRequest = GetRequest | WriteRequest;
 
-type LeasedRequest = Extract<ServiceRequest, Addressed>;
-
 /** A request from its arrival until it runs or is refused. */
 export interface OpenRequest {
   readonly request: ServiceRequest;
@@ -40,10 +38,12 @@ export class RequestWaits {
 
   /** The ordered list of waits. It returns the first that the request needs, and allocates nothing if it needs none. */
   first({ request, lease, isLoaded, hasLargeTurn }: OpenRequest): Wait | undefined {
-    if (!("id" in request)) return this.#needsJoin(request) ? this.#forJoin : undefined;
     // Other nodes may be waiting for the lease, so nothing else is waited for while it is held.
     if (lease !== undefined) return undefined;
-    if (!isPlain(request)) return this.#forLease(request);
+    if (!isPlain(request)) {
+      if ("id" in request) return this.#forLease(request);
+      return this.#needsJoin(request) ? this.#forJoin : undefined;
+    }
     // A large session may have arrived in the last wait, so this holds for a loaded request too.
     if (!hasLargeTurn && this.#isLargeRead(request)) return forLargeTurn;
     if (!isLoaded && this.#hasDoubt(request)) return this.#forRecords(request);
@@ -76,7 +76,7 @@ export class RequestWaits {
     service.searchOwner({ owner: undefined }, () => {}, ended);
   };
 
-  #forLease(request: LeasedRequest): Wait {
+  #forLease(request: ServiceRequest & Addressed): Wait {
     return (open, resume) => {
       const { caller } = open;
       const bytes = limits.localWaitingBytes + valueBytesOf(request);
@@ -118,13 +118,16 @@ const forLargeTurn: Wait = (open, resume) => {
   );
 };
 
-export function isPlain(request: LeasedRequest): request is PlainRequest {
+/** This goes by the verb, since the operator `in` is slow on objects of many shapes. */
+export function isPlain(request: ServiceRequest): request is PlainRequest {
   const { verb } = request;
-  return !(
-    verb === Verb.increment ||
-    verb === Verb.take ||
-    "holder" in request ||
-    "atomic" in request
+  if (verb === Verb.create || verb === Verb.patch) return request.atomic !== true;
+  return (
+    verb === Verb.get ||
+    verb === Verb.set ||
+    verb === Verb.touch ||
+    verb === Verb.destroy ||
+    verb === Verb.rotate
   );
 }
 
