@@ -4,7 +4,12 @@ import { showValue } from "../base/shown-text.ts";
 import { expandPath, pathFault } from "../files/typed-path.ts";
 import { FrameSplitter } from "../local/protocol/framing.ts";
 import { limits as frameLimits } from "../local/protocol/limits.ts";
-import { operatorFeature, updateFeature, Verb } from "../local/protocol/messages.ts";
+import {
+  lateTouchFeature,
+  operatorFeature,
+  updateFeature,
+  Verb,
+} from "../local/protocol/messages.ts";
 import { MsgpackReader } from "../local/protocol/msgpack-reader.ts";
 import { MsgpackWriter } from "../local/protocol/msgpack-writer.ts";
 import {
@@ -480,12 +485,12 @@ export class Connection {
   #greeted(link: Link): void {
     if (link.stage === "ready") return;
     const greeting = unpackReport(decodeReportReply(this.#reader));
-    const mismatch = this.#mismatchOf(greeting);
+    const features: unknown[] = Array.isArray(greeting?.features) ? greeting.features : [];
+    const mismatch = this.#mismatchOf(greeting) ?? tooOldError(features);
     if (mismatch !== undefined) {
       this.#fail(link, () => mismatch);
       return;
     }
-    const features: unknown[] = Array.isArray(greeting?.features) ? greeting.features : [];
     this.hasUpdate = features.includes(updateFeature);
     if (this.#options.isOperator && features.includes(operatorFeature)) {
       // This precedes the requests that wait. Its reply is ignored, like that to tracking.
@@ -584,4 +589,12 @@ function socketOption(socket: string | undefined): string | undefined {
   if (fault === undefined) return socket ? path : undefined;
   const name = socket ? "socket" : "SESSIONCAST_SOCKET";
   throw invalid(`${name} is ${showValue(path)}, which ${fault}: write the whole path as it is`);
+}
+
+/** A sidecar before 0.11.0 has the same version of the protocol, but lacks verbs and fields of `stats`. */
+function tooOldError(features: readonly unknown[]): SessioncastError | undefined {
+  if (features.includes(lateTouchFeature)) return undefined;
+  const message =
+    "the sidecar is older than 0.11.0, and so too old for this client: upgrade the sidecar";
+  return new SessioncastError("SESSIONCAST_PROTOCOL", message);
 }

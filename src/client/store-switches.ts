@@ -18,7 +18,7 @@ export const asUpdate = Symbol.for("sessioncast.asUpdate");
 /** This property of a client is true unless its sidecar, or the client itself, is of 0.11.0. */
 export const canUpdate = Symbol.for("sessioncast.canUpdate");
 
-/** With this argument, `count` covers the stores without a prefix. A sidecar of 0.10.0 refuses that. */
+/** With this argument, `count` covers the stores without a prefix. */
 export const onlyUnprefixed = Symbol.for("sessioncast.onlyUnprefixed");
 
 /**

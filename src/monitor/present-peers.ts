@@ -6,7 +6,7 @@ import type { PeerStats, Stats } from "../daemon/stats/stats.ts";
  */
 export function presentPeers(stats: Stats): readonly PeerStats[] {
   const { peers } = stats;
-  const missed = new Set(stats.unreachable?.map(memberKey));
+  const missed = new Set(stats.unreachable.map(memberKey));
   const isRetired = (peer: PeerStats) => peer.state === "down" && !missed.has(memberKey(peer));
   const isBack = (peer: PeerStats) => (up: PeerStats) =>
     up.address === peer.address || (up.node === peer.node && isRetired(peer));
@@ -22,7 +22,7 @@ export function isUp({ state }: PeerStats): boolean {
 
 /** `digest` is that of the node. Equal digests prove it, but under load they are rarely equal. */
 export function hasSameSessions(peer: PeerStats, digest: unknown): boolean {
-  return peer.digest === digest || peer.hasSameSessions === true;
+  return peer.digest === digest || peer.hasSameSessions;
 }
 
 /** Identifies a node across `peers` and `unreachable`; a new pod may reuse a name or an address. */

@@ -40,7 +40,7 @@ export async function askReport(ask: () => Promise<Stats>): Promise<Report> {
 function problemsIn({
   warnings,
   warningCodes,
-  harmCodes = [],
+  harmCodes,
 }: Pick<Stats, "warnings" | "warningCodes" | "harmCodes">): Problem[] {
   return warnings.map((text, at) => {
     const problem = problemOf({ code: warningCodes[at] ?? "warning", text });
@@ -51,7 +51,7 @@ function problemsIn({
 
 /** Returns what a node reports although it needs no action. */
 export function remarksIn({ remarks, remarkCodes }: Stats): Problem[] {
-  const found = problemsIn({ warnings: remarks, warningCodes: remarkCodes });
+  const found = problemsIn({ warnings: remarks, warningCodes: remarkCodes, harmCodes: [] });
   return found.map((each) => ({ ...each, severity: "remark" }));
 }
 

@@ -24,7 +24,6 @@ import {
   encodeStore,
   encodeTake,
   encodeTouch,
-  encodeTouchLate,
   encodeTrack,
   encodeUnwatch,
   encodeWatch,
@@ -151,6 +150,22 @@ export const requests: readonly Write[] = [
   (writer) => encodeDestroyAll(writer, 29, { owner: "ada", except: undefined, ack: ackAll }),
 ];
 
+/** Only other clients send this verb, so the source has no encoder for it. */
+function encodeTouchLate(
+  writer: MsgpackWriter,
+  requestId: number,
+  id: string,
+  agoMs: number,
+): void {
+  const body = writer.beginFrame();
+  writer.arrayHeader(4);
+  writer.number(requestId);
+  writer.number(Verb.touchLate);
+  writer.text(id);
+  writer.number(agoMs);
+  writer.endFrame(body);
+}
+
 function asPacked(values: readonly NamedValue[]) {
   return values
     .filter(({ name }) => name !== ownerName)
@@ -184,7 +199,7 @@ function rewrite(request: Request): Write {
     }
     case Verb.touch: {
       const { id, agoMs } = request;
-      if (agoMs !== undefined) return (writer) => encodeTouchLate(writer, requestId, { id, agoMs });
+      if (agoMs !== undefined) return (writer) => encodeTouchLate(writer, requestId, id, agoMs);
       return (writer) => encodeTouch(writer, requestId, request);
     }
     case Verb.destroy:

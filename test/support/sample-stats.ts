@@ -16,6 +16,7 @@ const idle: StatsPart = {
   unreachable: [],
   warnings: [],
   warningCodes: [],
+  harmCodes: [],
   remarks: [],
   remarkCodes: [],
   datagrams: { rejected: {} },

@@ -1,4 +1,3 @@
-import { codeOf } from "../../base/error-code.ts";
 import { storeMarkName } from "../../base/stored-names.ts";
 import {
   type AckOptions,
@@ -82,10 +81,7 @@ export class Namespace {
   async count(): Promise<number> {
     if (this.prefix !== "") return this.#countByReading();
     const client: { count(only?: symbol): Promise<number> } = this.#client;
-    return client.count(onlyUnprefixed).catch((error) => {
-      if (codeOf(error) !== "SESSIONCAST_PROTOCOL") throw error;
-      return this.#countByReading();
-    });
+    return client.count(onlyUnprefixed);
   }
 
   async #countByReading(): Promise<number> {

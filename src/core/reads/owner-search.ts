@@ -229,7 +229,6 @@ export class OwnerSearch {
     const pages: OwnerPage[] = [];
     const trusted: OwnerPage[] = [];
     for (const [at, peer] of from.entries()) {
-      // Releases before 0.11.0 give an empty answer.
       const page = decodeOwnerPage(answers[at] ?? new Uint8Array(0), isWanted);
       if (page === undefined) continue;
       pages.push(page);

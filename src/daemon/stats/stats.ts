@@ -38,7 +38,7 @@ export interface StatsSources {
 
 /**
  * What this release reports. The functions below declare no return types, so that each field is
- * written once. Commands also read the stats of the last release, so a new field is optional.
+ * written once. Commands also read the stats of the last release, so they must not rely on a new field.
  */
 export type Stats = ReturnType<typeof collectStats>;
 export type PeerStats = Stats["peers"][number];
@@ -66,7 +66,7 @@ export function collectStats(sources: StatsSources) {
     sessions: describeSessions(store),
     peers: [...replica.peers.all()].map((peer) => ({
       ...describePeer(peer, now),
-      ...optional({ hasSameSessions: replica.hasSameSessions(peer, now.monotonicMs) }),
+      hasSameSessions: replica.hasSameSessions(peer, now.monotonicMs),
       ...(replica.mode === "multicast" && describeReachability(peer, now.monotonicMs)),
     })),
     unreachable: replica.discovery
@@ -122,11 +122,6 @@ export function collectStats(sources: StatsSources) {
   };
 }
 
-/** Marks fields that the stats of the last release lack. */
-function optional<Fields>(fields: Fields): Partial<Fields> {
-  return fields;
-}
-
 /** `warningCodes` and `remarkCodes` are in the order of their texts. */
 function describeWarnings(present: readonly Warning[]) {
   const warnings = present.filter(({ isRemark }) => !isRemark);
@@ -136,7 +131,7 @@ function describeWarnings(present: readonly Warning[]) {
     warnings: warnings.map(({ text }) => text),
     warningCodes: warnings.map(({ code }) => code),
     /** The codes of the lesser warnings that affect users now. */
-    ...optional({ harmCodes: [...new Set(harmful.map(({ code }) => code))] }),
+    harmCodes: [...new Set(harmful.map(({ code }) => code))],
     remarks: remarks.map(({ text }) => text),
     remarkCodes: remarks.map(({ code }) => code),
   };

@@ -119,17 +119,6 @@ export function encodeTouch(
   endWrite(writer, body, request);
 }
 
-export function encodeTouchLate(
-  writer: MsgpackWriter,
-  requestId: number,
-  request: WriteExtras & { readonly id: string; readonly agoMs: number },
-): void {
-  const body = begin(writer, requestId, Verb.touchLate, 2);
-  writer.text(request.id);
-  writer.number(request.agoMs);
-  writer.endFrame(body);
-}
-
 export function encodeList(
   writer: MsgpackWriter,
   requestId: number,

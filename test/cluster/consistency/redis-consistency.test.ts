@@ -114,7 +114,7 @@ async function writeBesideDead(site: RedisSite, stalls: StallWatch): Promise<voi
   const client = await site.connect(0);
   const save = async (value: string) => {
     await expectInReach(stalls, () => client.ask("SET", "sess:ada", value), "+OK", isRefusal);
-    return (await survivor.stats()).consistency ?? {};
+    return (await survivor.stats()).consistency;
   };
   const count = async () => {
     await victim.kill("SIGKILL");

@@ -251,26 +251,3 @@ test("the guide to Kubernetes puts the image into a registry", { skip }, async (
   const answer = await fetch(`http://${address}/v2/sessioncast/tags/list`);
   assert.deepEqual(await answer.json(), { name: "sessioncast", tags: ["1"] });
 });
-
-test("the Compose file of 0.6.0, which mounts its key, works with the new image", {
-  skip,
-}, async (t) => {
-  const file = join(work, "key");
-  rmSync(file, { force: true });
-  createKeyFile(file);
-  const secrets = { "sessioncast-key": { file } };
-  const project = new ComposeProject(join(work, "old/config/mounted-key.yaml"), [], { secrets });
-  t.after(() => project.run(remove));
-  const asRoot = `run --rm -T --user 0 --cap-add CHOWN --volume ${file}:/mnt/key`;
-  await project.run(`${asRoot} --entrypoint chown sidecar-1 1000 /mnt/key`);
-  project.image = "old";
-  await project.run(`${up} ${sidecars.join(" ")}`);
-  await project.sessioncast("sidecar-1", "set visitor name=ada");
-  project.image = "new";
-  for (const each of sidecars) {
-    await project.run(`${up} ${each}`);
-    assert.match(await project.sessioncast(each, "get visitor"), /ada/);
-  }
-  rmSync(file);
-  await assert.rejects(project.sessioncast("sidecar-1", "keys reload"), /still mounted/);
-});

@@ -87,3 +87,11 @@ test("a secret that all may read has to be mounted, and writable for nobody", { 
     assert.doesNotMatch(output, /chmod/);
   }
 });
+
+test("a reload is refused while a replaced key file is still mounted", { skip }, () => {
+  const output = inImage(`echo "$KEY" >/run/secret; chmod 444 /run/secret; touch /run/key
+    mount --bind /run/secret /run/key; chmod 1777 /run/data; ${socketVolume}
+    sessioncast start --key-file /run/key & until sessioncast health --ready; do kill -0 $!; done
+    sessioncast keys reload; echo reloaded; rm /run/secret; sessioncast keys reload`);
+  assert.match(output, /^reloaded$.*still mounted at \/run\/key/ms);
+});

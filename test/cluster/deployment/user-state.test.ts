@@ -8,14 +8,10 @@ import { readKeyFile } from "../../../src/keys/key-file.ts";
 import { runCommand } from "../../support/processes/command-line.ts";
 import { freeUdpPort } from "../../support/processes/free-port.ts";
 import { Machine, sessioncast } from "../../support/processes/machine.ts";
-import { releaseBin, withoutCommit } from "../../support/processes/old-release.ts";
 import { ProcessCluster } from "../../support/processes/sidecar-process.ts";
-import { releaseOf } from "../../support/releases.ts";
 import { eventually } from "../../support/until.ts";
 
 const isRoot = process.getuid?.() === 0;
-/** The last release whose sidecars had no key by default. */
-const keyless = releaseOf("0.10.0");
 
 async function openCluster(t: TestContext): Promise<ProcessCluster> {
   const cluster = await ProcessCluster.open();
@@ -66,24 +62,17 @@ test("root leaves the home of another user alone", {
   assert.deepEqual(readdirSync(home), []);
 });
 
-test("plaintext and a backup take the sessions of an earlier release to the key of the user", {
-  skip: withoutCommit(keyless.commit),
-}, async (t) => {
+test("a backup takes the sessions of a plaintext node to the key of the user", async (t) => {
   const cluster = await openCluster(t);
-  const older = cluster.add("older");
-  older.bin = releaseBin(keyless.commit);
-  await (await (await older.start()).client()).create("kept", {});
   const settings = { SESSIONCAST_GOSSIP_INSECURE_PLAINTEXT: "true" };
-  const newer = await cluster
-    .add("newer", { ...settings, XDG_STATE_HOME: cluster.directory })
+  const plain = await cluster
+    .add("plain", { ...settings, XDG_STATE_HOME: cluster.directory })
     .start();
-  await cluster.converged(1);
-  assert.equal(await older.kill(), 0);
-  assert.notEqual(await (await newer.client()).get("kept"), undefined);
+  await (await plain.client()).create("kept", {});
   assert(!existsSync(join(cluster.directory, "sessioncast")));
   const backup = join(cluster.directory, "backup");
-  assert.equal((await runCommand(["export", backup, "--socket", newer.socket])).code, 0);
-  await newer.kill();
+  assert.equal((await runCommand(["export", backup, "--socket", plain.socket])).code, 0);
+  await plain.kill();
   const keyed = await cluster.add("keyed", { XDG_STATE_HOME: cluster.directory }).start();
   assert.equal((await runCommand(["import", backup, "--socket", keyed.socket])).code, 0);
   assert.notEqual(await (await keyed.client()).get("kept"), undefined);
@@ -95,14 +84,9 @@ const ownRun = isRoot
   : [];
 
 /** Runs `start` without a socket, and then `act` on its socket. Resolves with all output. */
-async function withPlainStart(
-  machine: Machine,
-  act: string[],
-  settings = {},
-  program = sessioncast,
-): Promise<string> {
+async function withPlainStart(machine: Machine, act: string[], settings = {}): Promise<string> {
   const env = { SESSIONCAST_GOSSIP_PORT: String(await freeUdpPort()), ...settings };
-  const sidecar = machine.spawn("", [...ownRun, ...program, "start"], env);
+  const sidecar = machine.spawn("", [...ownRun, ...sessioncast, "start"], env);
   await sidecar.until(() => /\bready\b/.test(sidecar.output), "it is ready");
   const socket = join(machine.home, "sessioncast/sessioncast.sock");
   const said = await machine.ask("", ...act, "--socket", socket);
@@ -127,21 +111,6 @@ test("a start without settings keeps its sessions, for each cluster apart", { sk
   assert.match(ofOther, /^1 /);
   assert.doesNotMatch(ofOther, /disk_unread/);
   assert.match(await withPlainStart(machine, lookUp), /^0 .*\bada\b/s);
-});
-
-test("the key and the disk of a start without settings survive a rollback and an upgrade", {
-  skip: skip || withoutCommit(keyless.commit),
-}, async (t) => {
-  const machine = new Machine(t);
-  await withPlainStart(machine, logIn);
-  const named = {
-    SESSIONCAST_GOSSIP_KEY_FILE: "~/sessioncast/key",
-    SESSIONCAST_SESSIONS_DIRECTORY: "~/sessioncast/disk-default",
-  };
-  const older = [process.execPath, releaseBin(keyless.commit)];
-  assert.match(await withPlainStart(machine, ["rotate", "s", "next"], named, older), /^0 /);
-  const listed = await withPlainStart(machine, ["list", "--full"]);
-  assert.match(listed, /^next +in .*\n1 shown of 1 /m);
 });
 
 test("one setting, or a key of the operator, turns the default disk off", { skip }, async (t) => {

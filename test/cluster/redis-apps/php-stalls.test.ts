@@ -95,7 +95,7 @@ for (const [way, backing] of [
       }
       const prng = new Prng(seed);
       for (let round = 0; round < stalls; round++) {
-        const coordinator = (await nodes[0]?.stats())?.leases?.coordinator;
+        const coordinator = (await nodes[0]?.stats())?.leases.coordinator;
         const node = round % 2 === 0 ? nodes.find((each) => each.node === coordinator) : undefined;
         const stalled = node ?? nodes[prng.below(nodes.length)] ?? assert.fail();
         const stallMs = Math.round(300 * 60 ** prng.fraction());

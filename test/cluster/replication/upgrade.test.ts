@@ -4,7 +4,6 @@ import { join } from "node:path";
 import { before, test } from "node:test";
 import { setTimeout as pause } from "node:timers/promises";
 import { type Client, createClient } from "../../../src/client/connect.ts";
-import { touchWindowMs } from "../../../src/core/store/expiry/lifetime.ts";
 import { readVersion } from "../../../src/daemon/version.ts";
 import { withoutLongTests } from "../../support/long-tests.ts";
 import { backedSite, patiently } from "../../support/processes/backed-site.ts";
@@ -31,11 +30,13 @@ import { eventually } from "../../support/until.ts";
 
 /** It is too old as a peer and as a sidecar, but its directories have to open. */
 const first = releaseOf("0.1.0");
+/** It has the same features and the same version of the local protocol as this checkout. */
+const lastTooOld = releaseOf("0.10.0");
 const skip = withoutCommit(first.commit) || withoutCommit(previousRelease.commit);
 
 // A build blocks this process, so all are made before a test starts its nodes.
 before(() => {
-  if (!skip) for (const { commit } of [first, previousRelease]) buildRelease(commit);
+  if (!skip) for (const { commit } of [first, lastTooOld, previousRelease]) buildRelease(commit);
 });
 
 async function connectAs({ commit }: Release, { socket }: SidecarProcess): Promise<Client> {
@@ -156,23 +157,27 @@ async function allGossip(nodes: readonly SidecarProcess[]): Promise<void> {
   }
 }
 
-test("the client and the commands refuse a sidecar that is too old", { skip }, async (context) => {
-  const site = await DiskSite.open();
-  context.after(() => site.close());
-  const older = Object.assign(site.add("old"), { bin: releaseBin(first.commit) });
-  await older.launch();
-  const client = createClient({ socket: older.socket, timeoutMs: 60_000 });
-  context.after(() => client.close());
-  const message = /the sidecar speaks version 2 .* version 3: upgrade the sidecar/;
-  const refusal = { code: "SESSIONCAST_PROTOCOL", message };
-  await assert.rejects(client.create("s", { a: 1 }), refusal);
-  await assert.rejects(client.increment("c", "n"), refusal);
-  for (const words of [["stats"], ["list"], ["logout", "ada"], ["drain"]]) {
-    const { code, stderr } = await runCommand([...words, "--socket", older.socket]);
-    assert.notEqual(code, 0);
-    assert.match(stderr, message);
-  }
-});
+for (const [{ version, commit }, message] of [
+  [first, /the sidecar speaks version 2 .* version 3: upgrade the sidecar/],
+  [lastTooOld, /the sidecar is older than 0\.11\.0.*: upgrade the sidecar/],
+] as const) {
+  test(`the client and the commands refuse a sidecar of ${version}`, { skip }, async (context) => {
+    const site = await DiskSite.open();
+    context.after(() => site.close());
+    const older = Object.assign(site.add("old"), { bin: releaseBin(commit) });
+    await older.launch();
+    const client = createClient({ socket: older.socket, timeoutMs: 60_000 });
+    context.after(() => client.close());
+    const refusal = { code: "SESSIONCAST_PROTOCOL", message };
+    await assert.rejects(client.create("s", { a: 1 }), refusal);
+    await assert.rejects(client.increment("c", "n"), refusal);
+    for (const words of [["stats"], ["list"], ["logout", "ada"], ["drain"]]) {
+      const { code, stderr } = await runCommand([...words, "--socket", older.socket]);
+      assert.notEqual(code, 0);
+      assert.match(stderr, message);
+    }
+  });
+}
 
 // The nodes have disks in unicast mode only.
 for (const mode of ["unicast", "multicast"]) {
@@ -245,34 +250,6 @@ for (const olderNodes of [1, 2]) {
     }
   });
 }
-
-test("0.10.0 ends a session when this release does, whoever has renewed it", {
-  skip,
-}, async (context) => {
-  const site = await RedisSite.sealed(2, { bins: [releaseBin(releaseOf("0.10.0").commit)] });
-  context.after(() => site.close());
-  const clients = await Promise.all(site.nodes.map((node) => node.client()));
-  const [older, newer] = clients as [Client, Client];
-  const [idleMs, startMs] = [8_000, Date.now()];
-  const options = { idleMs, ack: "all" } as const;
-  await older.create("of the older", {}, options);
-  await newer.create("of the newer", {}, options);
-  await newer.create("renewed by the older", {}, { ack: "all" });
-  await older.touch("renewed by the older", options);
-  const watch = async (id: string, leastMs: number, first: Client, second: Client) => {
-    await eventually(async () => !(await first.get(id)), `the session ${id} has ended`);
-    assert(Date.now() >= startMs + leastMs, `the session ${id} has not ended early`);
-    assert.equal(await second.get(id), undefined, id);
-  };
-  const windowMs = touchWindowMs(idleMs);
-  const lives = { "of the newer": 0, "of the older": windowMs, "renewed by the older": windowMs };
-  await Promise.all(
-    Object.entries(lives).flatMap(([id, extraMs]) => [
-      watch(id, idleMs + extraMs, older, newer),
-      watch(id, idleMs + extraMs, newer, older),
-    ]),
-  );
-});
 
 test("Redis keys in 0.1.0 directories are found through their database", {
   skip,
@@ -359,4 +336,24 @@ test("a node warns of a peer that is too old, until that is upgraded", {
   await older.kill("SIGKILL");
   await Object.assign(older, { bin: releaseBin(previousRelease.commit) }).start();
   await eventually(async () => !(await warns()), "the warning is over");
+});
+
+test(`a node that starts warns of each peer of ${lastTooOld.version}`, {
+  skip,
+}, async (context) => {
+  const bins = [lastTooOld, previousRelease].map(({ commit }) => releaseBin(commit));
+  const site = await DiskSite.open();
+  context.after(() => site.close());
+  const nodes = await addNodes(site, "multicast");
+  const [tooOld, previous, own] = nodes as [SidecarProcess, SidecarProcess, SidecarProcess];
+  // The node waits only for the answer of its eldest peer, which is not the one that is too old.
+  await Object.assign(previous, { bin: bins[1] }).start();
+  await Object.assign(tooOld, { bin: bins[0] }).start();
+  await own.start();
+  const warning = async () => {
+    const { warningCodes, warnings } = await own.stats();
+    return warnings[warningCodes.indexOf("peer_too_old")];
+  };
+  await eventually(async () => (await warning()) !== undefined, "the node warns");
+  assert.match(String(await warning()), new RegExp(`^${tooOld.node} \\([^)]+\\): runs a release`));
 });

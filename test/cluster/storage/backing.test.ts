@@ -71,7 +71,7 @@ test("new sidecars serve everything that earlier ones stored", { skip }, async (
   const ended = await client.destroyAll({ owner: "owner-1", except: "user-1", ack: "all" });
   // Only a peer that was left out or suspected, as on a busy machine, makes the call incomplete.
   const { consistency, membership } = await node.stats();
-  const wasPeerLate = Number(consistency?.unconfirmed) + Number(membership.suspicions) > 0;
+  const wasPeerLate = Number(consistency.unconfirmed) + Number(membership.suspicions) > 0;
   assert.deepEqual([ended.count, ended.complete || wasPeerLate], [149, true]);
   const owned = await client.list({ owner: "owner-1" });
   assert.deepEqual(

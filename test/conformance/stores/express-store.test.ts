@@ -10,7 +10,6 @@ import {
   type StoredSession,
 } from "../../../src/adapters/express.ts";
 import { createClient } from "../../../src/client/connect.ts";
-import { SessioncastError } from "../../../src/client/errors.ts";
 import { startServer } from "../../../src/local/native/server.ts";
 import { serveFake, socketPathFor } from "../../support/client/local-server.ts";
 import {
@@ -513,9 +512,6 @@ test("a store without a prefix covers only the sessions of such stores", async (
   assert.equal(await length(), 3);
   // A read would let the sessions of a crawler count as those of returning users.
   assert.deepEqual(service.calls, markReads);
-  const refusal = new SessioncastError("SESSIONCAST_PROTOCOL", "the verb is unknown");
-  t.mock.method(client, "count").mock.mockImplementationOnce(() => Promise.reject(refusal));
-  assert.equal(await length(), 3);
   await clear();
   assert.deepEqual([await length(), service.count()], [0, 4]);
 });

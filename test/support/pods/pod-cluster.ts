@@ -10,7 +10,6 @@ import { sidecarSpec } from "./kubernetes-manifest.ts";
 import { Pod, type PodOptions, type Signalling } from "./pod.ts";
 import { Container, imagePath, type Sandbox } from "./pod-container.ts";
 import { PodDns } from "./pod-dns.ts";
-import { adaptKey } from "./pod-image.ts";
 import { makeVolumes } from "./pod-volumes.ts";
 
 /** Returns the reason why this machine cannot run pods, or false if it can. */
@@ -75,7 +74,6 @@ export class PodCluster {
     const name = `shop-${randomBytes(5).toString("hex")}-${number}`;
     const directory = join(this.#directory, number);
     makeVolumes(directory, this.#keyFile);
-    if (this.#options.checkout) adaptKey(join(directory, "sessioncast-key/key"));
     return { name, host, directory, dnsDirectory: this.#directory };
   }
 

@@ -1,5 +1,5 @@
 /** Lets pods run the sidecar of an older checkout, which the manifest was not written for. */
-import { chmodSync, chownSync, readFileSync } from "node:fs";
+import { readFileSync } from "node:fs";
 import { join } from "node:path";
 import type { ConfigurationKey } from "../../../src/configuration/configuration-schema.ts";
 import { environmentName } from "../../../src/configuration/configuration-sources.ts";
@@ -15,11 +15,4 @@ export function sidecarSpecFor(checkout: string): ContainerSpec {
   );
   const known = ["SESSIONCAST_SOCKET", ...(keys as ConfigurationKey[]).map(environmentName)];
   return { ...sidecarSpec, env: sidecarSpec.env.filter(({ name }) => known.includes(name)) };
-}
-
-/** Release 0.1.0 refuses a key that its group may read, and so would not start at all. */
-export function adaptKey(keyFile: string): void {
-  const { runAsUser, runAsGroup } = sidecarSpec.securityContext;
-  chownSync(keyFile, runAsUser, runAsGroup);
-  chmodSync(keyFile, 0o400);
 }

@@ -51,9 +51,8 @@ export interface Stats {
   readonly memory: Readonly<Record<`${"resident" | "heapUsed" | "external"}Bytes`, number>>;
   readonly eventLoopDelayMs: Readonly<Record<"p50" | "p99" | "p999" | "max", number>>;
   readonly confirmations: Record<string, number>;
-  /** The previous release has neither. */
-  readonly consistency?: Record<string, number>;
-  readonly leases?: { readonly coordinator?: string };
+  readonly consistency: Record<string, number>;
+  readonly leases: { readonly coordinator?: string };
   readonly membership: Record<string, number> & { readonly ownPauses: number };
   readonly stream: Record<string, number>;
   readonly reconcile: Record<string, number>;

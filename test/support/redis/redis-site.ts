@@ -114,7 +114,7 @@ export class RedisSite {
   /** The node that all follow, once they agree. */
   async coordinator(nodes = this.nodes): Promise<SidecarProcess | undefined> {
     const all = await Promise.all(nodes.map((node) => node.stats()));
-    return this.nodes.find(({ node }) => all.every(({ leases }) => leases?.coordinator === node));
+    return this.nodes.find(({ node }) => all.every(({ leases }) => leases.coordinator === node));
   }
 
   socketOf(index: number): string {

@@ -2,6 +2,7 @@ import assert from "node:assert/strict";
 import { type TestContext, test } from "node:test";
 import { drain } from "../../../src/cli/commands/drain.ts";
 import { serveFake } from "../../support/client/local-server.ts";
+import { statsWith } from "../../support/sample-stats.ts";
 
 const minuteMs = 60_000;
 const successor = { node: "app-2", state: "up", phase: "ready", hasAll: true };
@@ -11,7 +12,7 @@ async function sidecarOf(t: TestContext, ...looks: readonly (readonly object[])[
   const { path, service } = await serveFake(t);
   const rest = [...looks];
   t.mock.method(service, "stats", () => {
-    return { node: "app-1", sessions: { count: 3 }, peers: rest.shift() ?? looks.at(-1) };
+    return { ...statsWith({ sessions: { count: 3 } }), peers: rest.shift() ?? looks.at(-1) };
   });
   return path;
 }
@@ -41,6 +42,6 @@ for (const [peers, reason] of obstacles) {
 
 test("a node without sessions may stop alone", async (t) => {
   const { path, service } = await serveFake(t);
-  t.mock.method(service, "stats", () => ({ node: "app-1", sessions: { count: 0 }, peers: [] }));
+  t.mock.method(service, "stats", () => statsWith({ sessions: { count: 0 }, peers: [] }));
   assert.equal(await drain(path, 0), "app-1 may stop: it has no sessions");
 });
