@@ -1,6 +1,6 @@
 /** Decides which test files run, in which order, and which of them share a process. */
 import { existsSync, readdirSync, readFileSync, writeFileSync } from "node:fs";
-import { dirname, join, sep } from "node:path";
+import { join, sep } from "node:path";
 import { pathToFileURL } from "node:url";
 import { slowestFiles } from "./slowest-files.ts";
 
@@ -15,6 +15,9 @@ const processState = [
   /\(process,|\b(?:warningsOf|catchThrown)\b/,
   /^(?:before|after)(?:Each)?\(/m,
 ];
+
+/** More would save further starts, but leave the cores of a large machine without work. */
+const filesPerProcessMax = 15;
 
 /** `quick` is what `npm test` runs, and `rest` is what it leaves out. */
 export type Share = "quick" | "rest" | "all";
@@ -70,19 +73,28 @@ function rankOf({ files }: Job): number {
   return rank === -1 ? slowestFiles.length : rank;
 }
 
-/** Loading modules takes longer than most tests, so the quick files of a folder share a process. */
+function mayShareProcess(file: string): boolean {
+  const source = sourceOf(file);
+  return isQuick(file) && !processState.some((pattern) => pattern.test(source));
+}
+
+/** Loading modules takes longer than most tests, so neighbouring quick files share a process. */
 export function jobsOf(files: readonly string[]): Job[] {
-  const jobs = new Map<string, string[]>();
-  for (const file of files) {
-    const source = sourceOf(file);
-    const isShared = isQuick(file) && !processState.some((pattern) => pattern.test(source));
-    const name = isShared ? `${dirname(file)}/` : file;
-    jobs.set(name, [...(jobs.get(name) ?? []), file]);
+  const shared = files.filter(mayShareProcess);
+  const jobs = files
+    .filter((file) => !shared.includes(file))
+    .map((file) => ({ name: file, files: [file] }));
+  for (const waiting of Map.groupBy(shared, layerOf).values()) {
+    while (waiting.length > 0) {
+      const taken = waiting.splice(0, filesPerProcessMax);
+      const name = taken.length === 1 ? `${taken[0]}` : `${taken[0]} to ${taken.at(-1)}`;
+      jobs.push({ name, files: taken });
+    }
   }
   // The slowest jobs start first, and then those with most files, so that the cores finish together.
-  return [...jobs]
-    .map(([name, files]) => ({ name, files }))
-    .sort((one, other) => rankOf(one) - rankOf(other) || other.files.length - one.files.length);
+  return jobs.sort(
+    (one, other) => rankOf(one) - rankOf(other) || other.files.length - one.files.length,
+  );
 }
 
 /** Returns one shard, such as "1/2". The shards take jobs in turns, so each gets some slow ones. */
@@ -96,7 +108,7 @@ export function shardOf(jobs: readonly Job[], shard: string): Job[] {
 export function scriptOf({ name, files }: Job, scratch: string): string {
   const paths = files.map((file) => join(testFolder, `${file}.test.ts`));
   if (paths.length === 1) return paths[0] as string;
-  const script = join(scratch, `${name.replaceAll("/", "-")}tests.mjs`);
+  const script = join(scratch, `${name.replaceAll("/", "-")}.mjs`);
   const imports = paths.map((path) => `import ${JSON.stringify(pathToFileURL(path).href)};\n`);
   writeFileSync(script, imports.join(""));
   return script;

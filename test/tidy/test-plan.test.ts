@@ -1,7 +1,7 @@
 /** The runner's order and shards save time, and must never leave a test file out. */
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { allLayers, jobsOf, shardOf, testFilesIn } from "../runner/plan.ts";
+import { allLayers, jobsOf, layerOf, shardOf, testFilesIn } from "../runner/plan.ts";
 import { slowestFiles } from "../runner/slowest-files.ts";
 
 const files = testFilesIn("cluster");
@@ -21,6 +21,12 @@ test("the slowest files start first", () => {
     jobs.slice(0, slowest.length).map(({ name }) => name),
     slowest,
   );
+});
+
+test("files that share processes each run once, in a job of their own layer", () => {
+  const all = allLayers.flatMap(testFilesIn);
+  const planned = jobsOf(all).flatMap((job) => job.files.map((file) => [layerOf(job.name), file]));
+  assert.deepEqual(planned.sort(), all.map((file) => [layerOf(file), file]).sort());
 });
 
 test("two shards have each file once, and share the slowest ones", () => {
