@@ -1,5 +1,5 @@
 import type { BootId } from "../../protocol/frames.ts";
-import { type Peer, perPeer } from "../membership/peer.ts";
+import type { Peer } from "../membership/peer.ts";
 import type { Uses } from "../membership/uses.ts";
 import { limits } from "./limits.ts";
 
@@ -24,9 +24,6 @@ const answerKind = 2;
 const headBytes = 29;
 const bootAt = 5;
 
-/** Releases before 0.11.0 announce all features, but answer a starting node's question for writers with nothing. */
-export const releaseOf = perPeer(() => ({ isTooOld: false }));
-
 interface Open {
   readonly awaited: Set<Peer>;
   readonly answers: Uint8Array[];
@@ -49,8 +46,6 @@ export class Questions {
   readonly #parts: Parts;
   readonly #open = new Map<number, Open>();
   #last = 0;
-  /** The number of the last question for writers, which ends before most peers have answered. */
-  #lastForWriters: number | undefined;
   readonly #answerers = new Map<number, Answerer>();
 
   constructor(parts: Parts) {
@@ -77,7 +72,6 @@ export class Questions {
     if (awaited.size === 0) done([], []);
     else {
       this.#last = (this.#last + 1) >>> 0;
-      if (topic === Topic.writers) this.#lastForWriters = this.#last;
       const untilMs = nowMs + limits.questionMsMax;
       this.#open.set(this.#last, { awaited, answers: [], from: [], untilMs, done, mayAnswer });
       this.#parts.send(textOf(topic, this.#last, boot, question), followsWrites(topic), nowMs);
@@ -94,7 +88,6 @@ export class Questions {
       const answer = this.#answerers.get(topic)?.(content, peer) ?? new Uint8Array(0);
       this.#parts.send(textOf(answerKind, number, peer.boot, answer), followsWrites(topic), nowMs);
     } else if (asker === this.#parts.boot) {
-      if (number === this.#lastForWriters) releaseOf(peer).isTooOld = content.length === 0;
       const open = this.#open.get(number);
       if (!open?.awaited.delete(peer)) return;
       open.answers.push(content);

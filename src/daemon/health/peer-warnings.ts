@@ -1,6 +1,5 @@
 import type { Now } from "../../base/now.ts";
 import type { Peer } from "../../core/membership/peer.ts";
-import { releaseOf } from "../../core/messages/questions.ts";
 import { linkTo } from "../../core/peer-view.ts";
 import { roundsOf } from "../../core/reconcile/rounds.ts";
 import { isTooOld } from "../../protocol/features.ts";
@@ -20,7 +19,7 @@ interface Trouble {
 const troubles: readonly Trouble[] = [
   {
     code: "peer_too_old",
-    has: (peer) => peer.state === "up" && (lacksFeatures(peer) || releaseOf(peer).isTooOld),
+    has: ({ state, features }) => state === "up" && features !== undefined && isTooOld(features),
     text: (peers) =>
       `${peers}: runs a release that is too old to share a cluster with this one, so sessions and ` +
       "logouts may be lost: upgrade it now, one release at a time",
@@ -95,8 +94,4 @@ function isUnreached(peer: Peer, now: Now): boolean {
 
 function nameAndSource({ name, source }: Peer): string {
   return `${name} (${source})`;
-}
-
-function lacksFeatures({ features }: Peer): boolean {
-  return features !== undefined && isTooOld(features);
 }

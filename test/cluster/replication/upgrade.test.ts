@@ -337,23 +337,3 @@ test("a node warns of a peer that is too old, until that is upgraded", {
   await Object.assign(older, { bin: releaseBin(previousRelease.commit) }).start();
   await eventually(async () => !(await warns()), "the warning is over");
 });
-
-test(`a node that starts warns of each peer of ${lastTooOld.version}`, {
-  skip,
-}, async (context) => {
-  const bins = [lastTooOld, previousRelease].map(({ commit }) => releaseBin(commit));
-  const site = await DiskSite.open();
-  context.after(() => site.close());
-  const nodes = await addNodes(site, "multicast");
-  const [tooOld, previous, own] = nodes as [SidecarProcess, SidecarProcess, SidecarProcess];
-  // The node waits only for the answer of its eldest peer, which is not the one that is too old.
-  await Object.assign(previous, { bin: bins[1] }).start();
-  await Object.assign(tooOld, { bin: bins[0] }).start();
-  await own.start();
-  const warning = async () => {
-    const { warningCodes, warnings } = await own.stats();
-    return warnings[warningCodes.indexOf("peer_too_old")];
-  };
-  await eventually(async () => (await warning()) !== undefined, "the node warns");
-  assert.match(String(await warning()), new RegExp(`^${tooOld.node} \\([^)]+\\): runs a release`));
-});
