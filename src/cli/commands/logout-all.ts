@@ -62,19 +62,15 @@ async function isConfirmed(): Promise<boolean> {
 
 async function follow(socket: string | undefined): Promise<LogoutReport> {
   const { callSidecar } = await import("../operator-requests.ts");
-  const progress = new Progress();
-  try {
-    for (let job = 0; ;) {
-      const report = await callSidecar(socket, "logoutAll", job).catch((error: Error) => {
-        throw interrupted(error.message);
-      });
-      if (!report) throw interrupted("the sidecar has restarted");
-      if (report.isOver) return report;
-      job = report.job;
-      progress.show(`ended ${amountOf(report)}`);
-    }
-  } finally {
-    progress.end();
+  using progress = new Progress();
+  for (let job = 0; ;) {
+    const report = await callSidecar(socket, "logoutAll", job).catch((error: Error) => {
+      throw interrupted(error.message);
+    });
+    if (!report) throw interrupted("the sidecar has restarted");
+    if (report.isOver) return report;
+    job = report.job;
+    progress.show(`ended ${amountOf(report)}`);
   }
 }
 

@@ -71,7 +71,7 @@ export class Histories {
   /** Whether a peer that has just come up has yet to tell of its storage. */
   isAwaited(nowMs: number): boolean {
     const isNew = (peer: Peer) => nowMs < peer.upSinceMs + protocolLimits.cautionMs;
-    return [...this.#parts.peers.up()].some((peer) => isNew(peer) && !hasTold(peer));
+    return this.#parts.peers.up().some((peer) => isNew(peer) && !hasTold(peer));
   }
 
   receive(peer: Peer, frame: HistoryFrame, now: Now): void {

@@ -45,26 +45,22 @@ type Nodes = readonly [own: PreloadState, ...peers: PreloadState[]];
 
 async function follow(socket: string | undefined, order: PreloadOrder, timeoutMs: number) {
   const isLoading = order.mayLoad;
-  const progress = new Progress();
+  using progress = new Progress();
   let [last, progressMs] = ["", performance.now()];
-  try {
-    for (; ; await delay(pollEveryMs)) {
-      const report = await callSidecar(socket, "preload", order);
-      const nodes = nodesIn(report, isLoading);
-      const working = (isLoading ? nodes : [report.own]).filter(isWorking);
-      const silent = report.peers - report.answers.length;
-      if (working.length === 0 && silent <= 0) return nodes;
-      const steps = working.map((node) => describe(node, isLoading));
-      const text = printable(steps.join("; ") || `no answer from ${count(silent, "node")}`);
-      progress.show(text);
-      const state = JSON.stringify(working);
-      if (state !== last) [last, progressMs] = [state, performance.now()];
-      if (performance.now() < progressMs + timeoutMs) continue;
-      const fact = `no node has made progress for ${formatDuration(timeoutMs)} (${text})`;
-      throw failure(fact, "Keep the backing store, and see sessioncast doctor");
-    }
-  } finally {
-    progress.end();
+  for (; ; await delay(pollEveryMs)) {
+    const report = await callSidecar(socket, "preload", order);
+    const nodes = nodesIn(report, isLoading);
+    const working = (isLoading ? nodes : [report.own]).filter(isWorking);
+    const silent = report.peers - report.answers.length;
+    if (working.length === 0 && silent <= 0) return nodes;
+    const steps = working.map((node) => describe(node, isLoading));
+    const text = printable(steps.join("; ") || `no answer from ${count(silent, "node")}`);
+    progress.show(text);
+    const state = JSON.stringify(working);
+    if (state !== last) [last, progressMs] = [state, performance.now()];
+    if (performance.now() < progressMs + timeoutMs) continue;
+    const fact = `no node has made progress for ${formatDuration(timeoutMs)} (${text})`;
+    throw failure(fact, "Keep the backing store, and see sessioncast doctor");
   }
 }
 
