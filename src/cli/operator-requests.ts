@@ -1,5 +1,4 @@
 /** Requests of the command line, for which apps have no use. */
-import { OperatorError } from "../base/operator-error.ts";
 import { decodeReport } from "../client/client.ts";
 import { Connection, type Encode } from "../client/connection.ts";
 import type { ListOptions } from "../client/options.ts";
@@ -9,23 +8,13 @@ import { refusals } from "../local/protocol/messages.ts";
 import type { MsgpackReader } from "../local/protocol/msgpack-reader.ts";
 import { decodeListReply } from "../local/protocol/reply-codec.ts";
 import { encodeCall, encodeList } from "../local/protocol/request-encoder.ts";
+import { encodeSeparateCall } from "../local/protocol/separate-calls.ts";
 
 export type Story = ReportOf<"why">;
 export type Survey = ReportOf<"survey">;
 
 /** The sidecar may look through all sessions. */
 const timeoutMs = 30_000;
-
-/** The sidecar is of a release without the verb `call`, and has done nothing. */
-export class OlderSidecar extends OperatorError {
-  constructor() {
-    super(
-      "SESSIONCAST_PROTOCOL",
-      "the running sidecar is older than this command",
-      "Upgrade the sidecar, or restart it if the new release is installed",
-    );
-  }
-}
 
 /** Makes a call of daemon/operator-calls.ts. */
 export function callSidecar<Name extends CallName>(
@@ -78,13 +67,16 @@ async function call<Name extends CallName>(
   const json = JSON.stringify(argument) ?? "";
   const encode: Encode = (writer, requestId) => encodeCall(writer, requestId, { name, json });
   const decode = (reader: MsgpackReader) => (reader.nil() ? undefined : decodeReport(reader));
-  try {
-    return (await connection.request(encode, decode)) as ReportOf<Name>;
-  } catch (error) {
+  const report = await connection.request(encode, decode).catch((error: Error) => {
     // Other refusals have the same code, so only the text tells this one.
     const [, verbUnknown] = refusals.verbUnknown;
-    throw error instanceof Error && error.message === verbUnknown ? new OlderSidecar() : error;
-  }
+    if (error.message !== verbUnknown) throw error;
+    return connection.request(
+      (writer, id) => encodeSeparateCall(writer, id, name, argument),
+      decode,
+    );
+  });
+  return report as ReportOf<Name>;
 }
 
 async function withConnection<T>(

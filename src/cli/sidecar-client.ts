@@ -83,12 +83,6 @@ export async function resolveId(client: Client, typed: string): Promise<string> 
   );
 }
 
-/** A command that makes a call after it has deleted sessions checks this first, so that it never stops halfway. */
-export async function requireCalls(socket: string | undefined): Promise<void> {
-  const { askSurvey } = await import("./operator-requests.ts");
-  await askSurvey(socket);
-}
-
 /** The sessions are already deleted, so a failure to log that does not fail the command. */
 export async function logRemoval(socket: string | undefined, removal: Removal): Promise<void> {
   const { callSidecar } = await import("./operator-requests.ts");

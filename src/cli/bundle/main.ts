@@ -1,6 +1,6 @@
 /** `npm run bundle`: writes one archive or package that runs on a server without Node, npm or a network. */
 import { spawnSync } from "node:child_process";
-import { mkdtempDisposableSync, renameSync, writeFileSync } from "node:fs";
+import { mkdtempSync, renameSync, rmSync, writeFileSync } from "node:fs";
 import { join, resolve } from "node:path";
 import { parseArgs } from "node:util";
 import { OperatorError } from "../../base/operator-error.ts";
@@ -70,11 +70,16 @@ async function main(): Promise<void> {
     level: values.fast ? 1 : 6,
   };
   const write = { tar: writeArchive, deb: writeDeb, rpm: writeRpm }[format];
-  // The file appears in `out` only when it is complete.
-  using stage = mkdtempDisposableSync(resolve(out, ".sessioncast-"));
-  const name = await write(format === "tar" ? contents : filesOf(contents), stage.path, options);
-  renameSync(join(stage.path, name), resolve(out, name));
-  print(resolve(out, name));
+  // The file appears in `out` only when it is complete. `using` would not load on an older Node,
+  // on which this program has to explain how to get a newer one.
+  const stage = mkdtempSync(resolve(out, ".sessioncast-"));
+  try {
+    const name = await write(format === "tar" ? contents : filesOf(contents), stage, options);
+    renameSync(join(stage, name), resolve(out, name));
+    print(resolve(out, name));
+  } finally {
+    rmSync(stage, { recursive: true, force: true });
+  }
   if (format === "tar" && runtime.needsLibatomic) {
     const remedy = "Install libatomic1 (Debian, Ubuntu) or libatomic (Red Hat) on each server";
     printError(`sessioncast: Node ${runtime.version} does not start without libatomic. ${remedy}`);

@@ -3,7 +3,7 @@ import { soughtOptions, soughtPositional } from "../arguments/shared-options.ts"
 import { print, printJson } from "../output/output.ts";
 import { printNoSession } from "../output/session-output.ts";
 import { idField, shownId } from "../output/short-id.ts";
-import { logRemoval, requireCalls, withClient } from "../sidecar-client.ts";
+import { logRemoval, withClient } from "../sidecar-client.ts";
 
 export const destroyCommand: Command<typeof soughtOptions, { id: string }> = {
   command: "destroy <id>",
@@ -19,7 +19,6 @@ export const destroyCommand: Command<typeof soughtOptions, { id: string }> = {
     const { findSession } = await import("../session-ids/find-session.ts");
     const { endMarkerOf, springEndOf } = await import("../session-ids/spring-keys.ts");
     const { id, advice, destroyed } = await withClient(socket, async (client) => {
-      await requireCalls(socket);
       const found = await findSession(client, argv);
       const hasEnded = await springEndOf(client, socket, found.id);
       await endMarkerOf(client, found.id);

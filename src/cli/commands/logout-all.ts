@@ -5,7 +5,7 @@ import { printable } from "../../base/shown-text.ts";
 import type { LogoutReport } from "../../daemon/logout-all/cluster-logout.ts";
 import { count } from "../output/format.ts";
 import { Progress, print, printError, printJson } from "../output/output.ts";
-import { readStats, requireCalls } from "../sidecar-client.ts";
+import { readStats } from "../sidecar-client.ts";
 
 interface Given {
   readonly socket: string | undefined;
@@ -22,7 +22,6 @@ const evictedAdvice =
   "them: repeat the command when that server is back.";
 
 export async function logOutAll({ socket, json, yes }: Given): Promise<void> {
-  await requireCalls(socket);
   printError(await describeLoss(socket));
   if (!yes && !(await isConfirmed())) {
     throw failure("nothing was ended", "Answer yes, or pass --yes");
@@ -67,7 +66,7 @@ async function follow(socket: string | undefined): Promise<LogoutReport> {
     const report = await callSidecar(socket, "logoutAll", job).catch((error: Error) => {
       throw interrupted(error.message);
     });
-    if (!report) throw interrupted("the sidecar has restarted");
+    if (report?.job === undefined) throw interrupted("the sidecar has restarted");
     if (report.isOver) return report;
     job = report.job;
     progress.show(`ended ${amountOf(report)}`);

@@ -5,7 +5,7 @@ import type { Survey } from "../operator-requests.ts";
 import { count } from "../output/format.ts";
 import { print, printError, printJson } from "../output/output.ts";
 import { ownerAdvice, ownerOptionAdvice } from "../session-ids/owner-advice.ts";
-import { logRemoval, readStats, requireCalls, withClient } from "../sidecar-client.ts";
+import { logRemoval, readStats, withClient } from "../sidecar-client.ts";
 import { logOutAll } from "./logout-all.ts";
 
 const options = {
@@ -50,7 +50,6 @@ export const logoutCommand: Command<typeof options, { owner?: string }> = {
     const { ownerNamesOf } = await import("../session-ids/owner-names.ts");
     const { adviceOnPrefix, findKept } = await import("../session-ids/prefixes.ts");
     const outcome = await withClient(socket, async (client) => {
-      await requireCalls(socket);
       const stays =
         except === undefined ? undefined : await findKept(client, { id: except, prefix, socket });
       const end = (name: string) => client.destroyAll({ owner: name, except: stays, ack: "all" });

@@ -291,7 +291,12 @@ function writePair(writer: MsgpackWriter, option: number, first: number, second:
   writer.number(second);
 }
 
-function begin(writer: MsgpackWriter, requestId: number, verb: number, count: number): number {
+export function begin(
+  writer: MsgpackWriter,
+  requestId: number,
+  verb: number,
+  count: number,
+): number {
   const body = writer.beginFrame();
   writer.arrayHeader(2 + count);
   writer.number(requestId);

@@ -1,40 +1,28 @@
 /**
- * The command line of 0.11.0 has a separate verb for each call, and apps keep that command until all
- * sidecars are upgraded. A refusal would not do: its `logout` would stop halfway, and its `doctor` would
- * exit with 0 on half an examination. The release after 0.12.0 needs this file no more.
+ * Release 0.11.0 has a separate verb for each call. Its command meets this sidecar, since apps keep that
+ * command until all sidecars are upgraded. This command meets its sidecar, since a package does not
+ * restart one that has the only copy of a session. An operator must be able to end sessions in both
+ * cases. The release after 0.12.0 needs this file no more.
  */
 
 import { Verb } from "./messages.ts";
 import type { MsgpackReader } from "./msgpack-reader.ts";
+import type { MsgpackWriter } from "./msgpack-writer.ts";
+import { begin } from "./request-encoder.ts";
 import { bad } from "./request-rules.ts";
 import type { BadRequest, CallRequest } from "./requests.ts";
 
-/** The call's name, the number of the verb's arguments, and how to read them. */
-type SeparateCall = readonly [
-  name: string,
-  count: number,
-  read?: (reader: MsgpackReader) => unknown,
-];
+type Type = "text" | "number" | "boolean";
 
-const separateCalls = new Map<number, SeparateCall>([
-  [18, ["why", 1, (reader) => reader.text()]],
-  [25, ["preload", 2, (reader) => ({ job: reader.number(), mayLoad: reader.boolean() })]],
-  [
-    26,
-    [
-      "logRemoval",
-      3,
-      (reader) => ({
-        isOfOwner: reader.boolean(),
-        count: reader.number(),
-        complete: reader.boolean(),
-      }),
-    ],
-  ],
-  [28, ["peerWarnings", 0]],
-  [29, ["survey", 0]],
-  [35, ["whyOwner", 1, (reader) => reader.text()]],
-  [36, ["logoutAll", 1, (reader) => reader.number()]],
+/** The call's name, and the verb's arguments. Those with a name are the fields of the call's argument. */
+const separateCalls = new Map<number, readonly [string, Readonly<Record<string, Type>>]>([
+  [18, ["why", { "": "text" }]],
+  [25, ["preload", { job: "number", mayLoad: "boolean" }]],
+  [26, ["logRemoval", { isOfOwner: "boolean", count: "number", complete: "boolean" }]],
+  [28, ["peerWarnings", {}]],
+  [29, ["survey", {}]],
+  [35, ["whyOwner", { "": "text" }]],
+  [36, ["logoutAll", { "": "number" }]],
 ]);
 
 /** Returns undefined if the verb is none of those. */
@@ -44,8 +32,28 @@ export function decodeSeparateCall(
   verb: number,
   count: number,
 ): CallRequest | BadRequest | undefined {
-  const [name, expected, read] = separateCalls.get(verb) ?? [];
+  const [name, types = {}] = separateCalls.get(verb) ?? [];
   if (name === undefined) return undefined;
-  if (count !== expected) return bad(requestId, "malformedFrame", reader);
-  return { requestId, verb: Verb.call, name, json: read ? JSON.stringify(read(reader)) : "" };
+  if (count !== Object.keys(types).length) return bad(requestId, "malformedFrame", reader);
+  const fields = Object.fromEntries(
+    Object.entries(types).map(([field, type]) => [field, reader[type]()]),
+  );
+  const json = count === 0 ? "" : JSON.stringify(fields[""] ?? fields);
+  return { requestId, verb: Verb.call, name, json };
+}
+
+export function encodeSeparateCall(
+  writer: MsgpackWriter,
+  requestId: number,
+  name: string,
+  argument: unknown,
+): void {
+  const [verb, [, types]] = separateCalls.entries().find(([, [each]]) => each === name) ?? [
+    Verb.call,
+    [name, {}],
+  ];
+  const body = begin(writer, requestId, verb, Object.keys(types).length);
+  for (const [field, type] of Object.entries(types))
+    writer[type]((field === "" ? argument : Object(argument)[field]) as never);
+  writer.endFrame(body);
 }

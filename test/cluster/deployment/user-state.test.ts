@@ -8,7 +8,9 @@ import { readKeyFile } from "../../../src/keys/key-file.ts";
 import { runCommand } from "../../support/processes/command-line.ts";
 import { freeUdpPort } from "../../support/processes/free-port.ts";
 import { Machine, sessioncast } from "../../support/processes/machine.ts";
+import { releaseBin, withoutCommit } from "../../support/processes/old-release.ts";
 import { ProcessCluster } from "../../support/processes/sidecar-process.ts";
+import { previousRelease } from "../../support/releases.ts";
 import { eventually } from "../../support/until.ts";
 
 const isRoot = process.getuid?.() === 0;
@@ -84,9 +86,14 @@ const ownRun = isRoot
   : [];
 
 /** Runs `start` without a socket, and then `act` on its socket. Resolves with all output. */
-async function withPlainStart(machine: Machine, act: string[], settings = {}): Promise<string> {
+async function withPlainStart(
+  machine: Machine,
+  act: string[],
+  settings = {},
+  program = sessioncast,
+): Promise<string> {
   const env = { SESSIONCAST_GOSSIP_PORT: String(await freeUdpPort()), ...settings };
-  const sidecar = machine.spawn("", [...ownRun, ...sessioncast, "start"], env);
+  const sidecar = machine.spawn("", [...ownRun, ...program, "start"], env);
   await sidecar.until(() => /\bready\b/.test(sidecar.output), "it is ready");
   const socket = join(machine.home, "sessioncast/sessioncast.sock");
   const said = await machine.ask("", ...act, "--socket", socket);
@@ -111,6 +118,17 @@ test("a start without settings keeps its sessions, for each cluster apart", { sk
   assert.match(ofOther, /^1 /);
   assert.doesNotMatch(ofOther, /disk_unread/);
   assert.match(await withPlainStart(machine, lookUp), /^0 .*\bada\b/s);
+});
+
+test("the key and the disk of a start without settings survive a rollback and an upgrade", {
+  skip: skip || withoutCommit(previousRelease.commit),
+}, async (t) => {
+  const machine = new Machine(t);
+  await withPlainStart(machine, logIn);
+  const older = [process.execPath, releaseBin(previousRelease.commit)];
+  assert.match(await withPlainStart(machine, ["rotate", "s", "next"], {}, older), /^0 /);
+  const listed = await withPlainStart(machine, ["list", "--full"]);
+  assert.match(listed, /^next +in .*\n1 shown of 1 /m);
 });
 
 test("one setting, or a key of the operator, turns the default disk off", { skip }, async (t) => {

@@ -3,11 +3,7 @@ import assert from "node:assert/strict";
 import { type TestContext, test } from "node:test";
 import { runCommand } from "../../support/processes/command-line.ts";
 import { releaseBin, withoutCommit } from "../../support/processes/old-release.ts";
-import {
-  binPath,
-  ProcessCluster,
-  type SidecarProcess,
-} from "../../support/processes/sidecar-process.ts";
+import { ProcessCluster, type SidecarProcess } from "../../support/processes/sidecar-process.ts";
 import { previousRelease } from "../../support/releases.ts";
 import { eventually } from "../../support/until.ts";
 
@@ -26,7 +22,7 @@ async function mixedPair(t: TestContext) {
   const client = await fresh.client();
   for (const id of ["s-1", "s-2"]) await client.create(id, {}, { owner: "ada", ack: "all" });
   await cluster.converged(2);
-  return { old, fresh, client };
+  return { old, fresh };
 }
 
 function commandOf(bin: string, { socket }: SidecarProcess) {
@@ -37,39 +33,32 @@ function commandOf(bin: string, { socket }: SidecarProcess) {
   };
 }
 
-test("with an older sidecar, a command works, or changes nothing and says what to upgrade", {
-  skip,
-}, async (t) => {
-  const { old, client } = await mixedPair(t);
-  const run = commandOf(binPath, old);
-  for (const line of ofUpgrade) assert.equal((await run(line)).code, 0, line);
-  const withCalls = ["why s-1", "why --owner ada", "get gone", "doctor", "preload"];
-  for (const line of [...withCalls, "destroy s-1", "logout ada", "logout --all --yes"]) {
-    const { code, text } = await run(line);
-    assert.match(text, /sidecar is older than this command\. Upgrade the sidecar/, line);
-    assert.equal(code, 1, line);
-  }
-  assert.match((await run("config")).text, /not compared: the running sidecar is older/);
-  assert.equal(await client.count(), 2);
-});
-
-test("the last release's command works with this sidecar, which asks an older peer", {
-  skip,
-}, async (t) => {
-  const { old, fresh } = await mixedPair(t);
-  const run = commandOf(old.bin, fresh);
-  for (const line of ofUpgrade) assert.equal((await run(line)).code, 0, line);
-  const differs = /sessions\.idleMs is .* on fresh, but .* on old/;
-  await eventually(async () => differs.test((await run("doctor")).text), "doctor asks the peer");
-  assert.match((await run("destroy s-1")).text, /^destroyed \S+ $/);
-  assert.match((await run("why s-1")).text, / was destroyed .* by an operator/);
-  assert.match((await run("logout ada")).text, /^destroyed 1 session $/);
-  await eventually(() => /operator_destroy .*operator_logout /s.test(fresh.log), "both are logged");
-  const hasBoth = async () => {
-    const { nodes, endings } = JSON.parse((await run("why --owner ada --json")).text);
-    return nodes.length === 2 && endings.length === 2;
-  };
-  await eventually(hasBoth, "both nodes tell of the endings");
-  assert.match((await run("preload")).text, /fresh has no backing store/);
-  assert.match((await run("logout --all --yes")).text, / on 2 nodes .*may remain.*: old\./);
-});
+for (const asked of ["fresh", "old"]) {
+  test(`the command of the other release works with the ${asked} sidecar, which asks its peer`, {
+    skip,
+  }, async (t) => {
+    const { old, fresh } = await mixedPair(t);
+    const [sidecar, other] = asked === "old" ? [old, fresh] : [fresh, old];
+    const run = commandOf(other.bin, sidecar);
+    for (const line of ofUpgrade) assert.equal((await run(line)).code, 0, line);
+    const differs = new RegExp(`sessions\\.idleMs is .* on ${asked}, but .* on ${other.node}`);
+    await eventually(async () => differs.test((await run("doctor")).text), "doctor asks the peer");
+    assert.match((await run("destroy s-1")).text, /^destroyed \S+ $/);
+    assert.match((await run("why s-1")).text, / was destroyed .* by an operator/);
+    assert.match((await run("logout ada")).text, /^destroyed 1 session $/);
+    await eventually(
+      () => /operator_destroy .*operator_logout /s.test(sidecar.log),
+      "both are logged",
+    );
+    const hasBoth = async () => {
+      const { nodes, endings } = JSON.parse((await run("why --owner ada --json")).text);
+      return nodes.length === 2 && endings.length === 2;
+    };
+    await eventually(hasBoth, "both nodes tell of the endings");
+    assert.match((await run("preload")).text, new RegExp(`${asked} has no backing store`));
+    assert.match((await run("get gone")).text, /no session/);
+    assert.match((await run("config")).text, /sessions\.idleMs/);
+    const ofAll = asked === "old" ? / on 2 nodes / : / on 2 nodes .*may remain.*: old\./;
+    assert.match((await run("logout --all --yes")).text, ofAll);
+  });
+}

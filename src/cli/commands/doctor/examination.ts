@@ -12,7 +12,7 @@ import {
   remarksIn,
 } from "../../../monitor/problems.ts";
 import { isHeldWithoutAnswer, isServiceDown } from "../../../monitor/remedies.ts";
-import { askSurvey, OlderSidecar } from "../../operator-requests.ts";
+import { askSurvey } from "../../operator-requests.ts";
 import { count } from "../../output/format.ts";
 import { formatHeading } from "../../output/overview.ts";
 import { isTransient } from "../../output/report-error.ts";
@@ -88,11 +88,8 @@ export async function examine(
       : [];
     if (stats.backing !== undefined)
       remarks.push(`Its backing store is ${describeBacking(stats.backing)}.`);
-    // The stats socket refuses the request, and is meant to show less. An older sidecar is not.
-    const survey = await askSurvey(socket || undefined).catch((error: unknown) => {
-      if (error instanceof OlderSidecar) problems.push(problemOfError(error));
-      return undefined;
-    });
+    // The stats socket refuses the request, and is meant to show less.
+    const survey = await askSurvey(socket || undefined).catch(() => undefined);
     const ofSettings = compareSettings(stats, survey, ofPeers);
     problems.push(...ofSettings.problems);
     remarks.push(...ofSettings.remarks, ...flushRemarks(survey?.flush));

@@ -60,7 +60,7 @@ export const importCommand: Command<typeof options, { file: string }> = {
     }
     const { StateStream } = await import("../../../client/state-stream.ts");
     const found = statOf(file);
-    const isFolder = found.isDirectory();
+    const isFolder = file !== "-" && found.isDirectory();
     const size = found.isFile() ? found.size : undefined;
     using stream = new StateStream(socket);
     using progress = new Progress();
