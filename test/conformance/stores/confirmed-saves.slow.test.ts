@@ -19,6 +19,7 @@ import type { ScriptedService } from "../../support/client/scripted-service.ts";
 import { CookieJar } from "../../support/frameworks/cookie-jar.ts";
 import { frameworks, listen } from "../../support/frameworks/framework-sites.ts";
 import { binPath } from "../../support/processes/sidecar-process.ts";
+import { surveyWith } from "../../support/sample-reports.ts";
 import { eventually } from "../../support/until.ts";
 
 const timeoutMs = 60_000;
@@ -291,6 +292,7 @@ test("write commands wait for all nodes", async (t) => {
   const client = new Client({ socket: path, timeoutMs });
   t.after(() => client.close());
   await client.create("of-ada", {}, { owner: "ada" });
+  service.callParts.survey = () => surveyWith({ lacksOwners: false });
   const { mock } = t.mock.method(service, "replicate");
   for (const command of ["set s-1 a=1", "rotate s-1 s-2", "destroy s-2", "logout ada"]) {
     mock.resetCalls();
