@@ -115,7 +115,7 @@ export async function startSidecar(options: SidecarOptions): Promise<Sidecar> {
   const disk = makeSessionDisk(configuration, driver, keys, log);
   const sockets: LocalSockets = { apps: undefined, stats: undefined, redis: undefined };
   const rules = new LogoutRules(local.redisLogoutRules);
-  const survey = makeSurvey(driver, sockets, local.redisLogoutRules);
+  const survey = makeSurvey(driver, local.redisLogoutRules);
   const teller = new StoryTeller(driver, { name: node, boot }, survey);
   const lastCopy = disk && new LastCopy(disk, driver.replica);
   const onEvent = eventHandler({ teller, disk, link, lastCopy }, memory, log);
@@ -241,9 +241,9 @@ function watchHealth(
   return setInterval(look, limits.warningsEveryMs).unref();
 }
 
-function makeSurvey(driver: Driver, sockets: LocalSockets, rules: readonly string[]): KeySurvey {
+function makeSurvey(driver: Driver, rules: readonly string[]): KeySurvey {
   const peek = (id: string) => driver.replica.store.peek(id);
-  return new KeySurvey({ peek, uses: () => sockets.redis?.parts.sessions.uses }, rules);
+  return new KeySurvey({ peek }, rules);
 }
 
 /** From now on, these parts also answer the questions of peers. */

@@ -149,12 +149,6 @@ export const limits = {
   redisReadSetMax: 64,
   /** All connections together remember this many missing sessions. */
   redisMissesMax: 16_384,
-  /** How many keys of each use a node keeps between two surveys for `doctor`; see `KeyUses`. */
-  redisKeyUsesMax: 256,
-  /** How many deleted keys a node remembers that its clients have looked for. */
-  redisMissedDeletionsMax: 4_096,
-  /** How many reads and writes a connection remembers. Each takes one bit of a small integer. */
-  redisLastUsesMax: 16,
   /** A longer key is not taken for that of a known session library. */
   redisLibraryKeyCharsMax: 1_024,
   /** A random id has at least this many characters, and changes of character class. */

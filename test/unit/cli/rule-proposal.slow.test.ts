@@ -24,10 +24,9 @@ type Traffic = readonly (readonly [keyOf: (user: string) => string, steps: strin
 async function run(t: TestContext, traffic: Traffic, logoutRules: readonly string[] = []) {
   const { cluster, sides, one, two } = virtualRedis(t, { logoutRules });
   const connections = { a: one, b: two, c: sides[0].connect() };
-  const surveys = sides.map(({ node: { replica }, server }) => {
+  const surveys = sides.map(({ node: { replica } }) => {
     const sources = {
       peek: (id: string) => replica.store.peek(id),
-      uses: () => server.parts.sessions.uses,
     };
     const survey = new KeySurvey(sources, logoutRules);
     replica.store.observe((id) => survey.note(id));
@@ -136,26 +135,6 @@ test("doctor says that its line misses a library that reads again before it save
 });
 
 const doubts: readonly (readonly [string, RegExp, Traffic[number], Traffic[number]?])[] = [
-  ["a login writes without a read", /written again/, [other(token), `${logout}; a SETEX 3600 ada`]],
-  ["only a peer sees such a write", /written again/, [other(token), `${logout}; b SETEX 3600 ada`]],
-  [
-    "a request replaces its key",
-    /written again/,
-    [other(token), `${visits}; a GET; a DEL; a SETEX 3600 ada`],
-  ],
-  [
-    "a write comes minutes after its read",
-    /written again/,
-    [other(token), `${visits}; a GET; b DEL; wait 61; a SETEX 3600 ada`],
-  ],
-  ["a counter has the same form", /counters/, [other(token), "b INCR; b DEL"]],
-  [
-    "the app counts by itself",
-    /counters/,
-    [other(token), "b SETEX 3600 1; wait 1; b SETEX 3600 2; wait 1"],
-  ],
-  ["a brief lock has the same form", /locks/, [other(token), "b SET me NX EX 600; b DEL"]],
-  ["a held lock has the same form", /locks/, [other(token), "b SET me NX EX 30; wait 1"]],
   [
     "PHP's keys have the same length",
     /have a rule/,

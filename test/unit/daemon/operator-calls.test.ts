@@ -67,7 +67,7 @@ function besidePeer(t: TestContext, topic: Topic, answer: string) {
   return { driver: host as unknown as Driver, questions, settled };
 }
 
-const survey = new KeySurvey({ peek: () => undefined, uses: () => undefined }, []);
+const survey = new KeySurvey({ peek: () => undefined }, []);
 const log = createLog({ level: "error", write: assert.fail, now: Date.now });
 const wrongAnswers = [
   "",

@@ -6,9 +6,6 @@ import type { PeerAnswer } from "./peer-problems.ts";
 
 const reasons: Readonly<Record<string, string>> = {
   ruled: "cover keys that have a rule already",
-  counted: "cover counters, sets or lists",
-  locked: "cover locks",
-  rewritten: "cover keys that were written again after their deletion, perhaps on purpose",
   vague: "have neither a prefix nor an exact length",
   prefixed: "lack the prefix that these keys share, and so cover other keys of their length",
 } satisfies Record<Exclusion, string>;

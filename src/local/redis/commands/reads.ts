@@ -18,10 +18,7 @@ export function findFor(call: Call, key: string, kind?: Kind): Entry | undefined
 function noteRead({ client, sessions }: Call, slot: Slot, exists: boolean, kind?: Kind): void {
   const { key } = slot;
   const record = slot.held?.record;
-  if (record?.place === "tombstones") {
-    sessions.uses.missed(key);
-    sessions.endedByOperator.missed(slot);
-  }
+  if (record?.place === "tombstones") sessions.endedByOperator.missed(slot);
   if (record === undefined || !exists) client.readSet.missed(key);
   else if (slot.kind !== kind) client.readSet.found(key, record);
   else client.readSet.read(key, record.life.stamp.time, record.floor.time);

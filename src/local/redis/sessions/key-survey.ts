@@ -14,11 +14,10 @@ import { isPlain, parseId } from "../keyspace/key-ids.ts";
 import { isNative, kindOf } from "../keyspace/record-layout.ts";
 import { isKey } from "./eviction-classes.ts";
 import { randomIdAt } from "./key-patterns.ts";
-import type { KeyUses } from "./key-uses.ts";
 import { springKeys } from "./libraries.ts";
 import { LogoutRules } from "./logout-rules.ts";
 import { type Exclusion, type FoundForm, SessionForms } from "./session-forms.ts";
-import { isProbableSession, useOf } from "./session-signs.ts";
+import { isProbableSession } from "./session-signs.ts";
 
 export interface KeyFindings {
   /** The entries of `local.redisLogoutRules`. */
@@ -35,8 +34,6 @@ export interface KeyFindings {
 
 export interface SurveySources {
   peek(id: string): StoredRecord | undefined;
-  /** It returns undefined if the node serves no Redis clients. */
-  uses(): KeyUses | undefined;
 }
 
 /** Whether a key with the prefix has behaved like a session. A library has other keys too. */
@@ -81,7 +78,6 @@ export class KeySurvey {
       this.#forms.deleted(key, at);
     }
     for (const id of new Set(this.#changed.take())) this.#examine(id, nowMs);
-    for (const [key, use] of this.#sources.uses()?.take() ?? []) this.#exclude(key, use, nowMs);
   }
 
   findings(nowMs: number): KeyFindings {
@@ -132,7 +128,7 @@ export class KeySurvey {
     const { rules } = this;
     const isRuled =
       rules.ruleOf(key) !== "off" || (rules.isProtected(key) && kindOf(record) === "hash");
-    return isRuled ? "ruled" : useOf(record);
+    return isRuled ? "ruled" : undefined;
   }
 
   /** A library's row may give a key no rule on purpose. Any app may use a prefix such as `session:`. */

@@ -12,9 +12,7 @@ import type { Value } from "../../../session/record.ts";
 import { stampWallMs } from "../../../session/stamp.ts";
 import type { Keyspace } from "../keyspace/keyspace.ts";
 import { type Change, isTombstone, type Slot } from "../keyspace/record-layout.ts";
-import { limits } from "../limits.ts";
 import type { DroppedWrites } from "./dropped-writes.ts";
-import type { KeyUses } from "./key-uses.ts";
 import { phpLockSuffix } from "./lock-keys.ts";
 import { isPartialSpringSave, type LogoutRules } from "./logout-rules.ts";
 import type { ReadSet } from "./read-set.ts";
@@ -29,12 +27,10 @@ export interface Writer {
 export class LateSaves {
   readonly #rules: LogoutRules;
   readonly #dropped: DroppedWrites;
-  readonly #uses: KeyUses;
 
-  constructor(rules: LogoutRules, dropped: DroppedWrites, uses: KeyUses) {
+  constructor(rules: LogoutRules, dropped: DroppedWrites) {
     this.#rules = rules;
     this.#dropped = dropped;
-    this.#uses = uses;
   }
 
   /**
@@ -63,11 +59,6 @@ export class LateSaves {
       if (!readSet.holdsOldSession(key)) sinceLogoutMs = keys.nowMs() - stampWallMs(logoutTime);
     }
     if (isLate) this.#dropped.note(rules.matchOf(key), key, sinceLogoutMs);
-    else if (isTombstone(held)) {
-      const sinceMs = keys.nowMs() - stampWallMs(held.record.life.stamp.time);
-      const isRecent = sinceMs <= limits.redisSlowRequestMsMax;
-      this.#uses.revived(key, isRecent && readSet.lastUses.isUnsaved(key));
-    }
     return isLate;
   }
 

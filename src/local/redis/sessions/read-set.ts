@@ -2,7 +2,6 @@ import { type Lru, lru } from "../../../base/lru.ts";
 import type { SessionState } from "../../../session/record.ts";
 import { limits } from "../limits.ts";
 import type { DroppedWrites } from "./dropped-writes.ts";
-import { LastUses } from "./key-uses.ts";
 import type { LogoutRule } from "./libraries.ts";
 import type { LogoutRules } from "./logout-rules.ts";
 import { Succession } from "./succession.ts";
@@ -28,26 +27,21 @@ export interface SharedReads {
  */
 export class ReadSet {
   readonly succession = new Succession();
-  readonly lastUses = new LastUses();
+  /** Whether the client has read, saved or deleted any key. */
+  hasUsedKeys = false;
   /** Most clients need none, and PHP connects for each request. */
   #own: Lru<string, Version | "missing"> | undefined;
   readonly #shared: SharedReads;
   /** The keys that the running transaction or script has deleted. It is undefined if none is running. */
   #deletedAtOnce: Set<string> | undefined;
-  #hasMissedAny = false;
 
   constructor(shared: SharedReads) {
     this.#shared = shared;
   }
 
-  /** Whether the client has read, saved or deleted any key. */
-  get hasUsedKeys(): boolean {
-    return this.#hasMissedAny || !this.lastUses.isEmpty;
-  }
-
   /** Records that the client was told that the key does not exist. */
   missed(key: string): void {
-    this.#hasMissedAny = true;
+    this.hasUsedKeys = true;
     const { rules, misses, dropped } = this.#shared;
     dropped.missed(key);
     const rule = rules.reuseOf(key);
@@ -73,7 +67,7 @@ export class ReadSet {
 
   deleted(key: string): void {
     this.#deletedAtOnce?.add(key);
-    this.lastUses.note(key, false);
+    this.hasUsedKeys = true;
     const rule = this.#shared.rules.reuseOf(key);
     if (rule !== undefined && rule !== "pool") this.#note(key, "missing");
   }
@@ -81,7 +75,7 @@ export class ReadSet {
   /** Records that the client has read the content of a key, which it may save again. */
   read(key: string, lifeTime: number, floorTime: number): void {
     this.succession.found(key);
-    this.lastUses.note(key, true);
+    this.hasUsedKeys = true;
     const rule = this.#shared.rules.reuseOf(key);
     if (rule === undefined || (rule === "request" && this.hasRead(key))) return;
     this.#knows(key, rule, { lifeTime, floorTime });
@@ -96,7 +90,7 @@ export class ReadSet {
 
   /** Records that the client has saved a whole session, and so knows it up to that write. */
   wrote(key: string, time: number): void {
-    this.lastUses.note(key, false);
+    this.hasUsedKeys = true;
     const rule = this.#shared.rules.reuseOf(key);
     if (rule !== undefined) this.#knows(key, rule, { lifeTime: time, floorTime: time });
   }
@@ -104,7 +98,7 @@ export class ReadSet {
   /** Records a write of items to this life of a key. A client that never reads holds no old content. */
   wroteItems(key: string, lifeTime: number): void {
     const { misses } = this.#shared;
-    this.lastUses.note(key, false);
+    this.hasUsedKeys = true;
     if (this.#own?.has(key)) this.#note(key, { lifeTime, floorTime: 0 });
     if (misses.size > 0) misses.delete(key);
   }

@@ -8,13 +8,12 @@ import { limits } from "../../limits.ts";
 import { Glob } from "../keyspace/glob.ts";
 import { limits as redisLimits } from "../limits.ts";
 import { afterName, patternOf, patternOfHead, prefixOf } from "./key-patterns.ts";
-import type { KeyUse } from "./key-uses.ts";
 
 /**
  * A `ruled` key has a default rule. A `vague` pattern has neither a literal prefix nor one length.
  * `prefixed` keys share a start that the pattern lacks, because its end is not known.
  */
-export type Exclusion = KeyUse | "ruled" | "vague" | "prefixed";
+export type Exclusion = "ruled" | "vague" | "prefixed";
 
 export interface FoundForm {
   /** It reveals no id. */

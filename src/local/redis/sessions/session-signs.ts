@@ -4,13 +4,7 @@
  * on the operator's word; see ended-by-operator.ts.
  */
 
-import {
-  keyName,
-  kindNames,
-  memberPrefix,
-  reservedPrefix,
-  stringName,
-} from "../../../base/stored-names.ts";
+import { keyName, memberPrefix, reservedPrefix, stringName } from "../../../base/stored-names.ts";
 import { returnedMark } from "../../../core/store/eviction/returning.ts";
 import type { StoredRecord } from "../../../core/store/stored-record.ts";
 import { type Attribute, isFixed, valueBytesOf } from "../../../session/record.ts";
@@ -20,7 +14,6 @@ import { type Change, databaseMark, isSet, lockMark } from "../keyspace/record-l
 import { limits } from "../limits.ts";
 import { emptyText, rawOf } from "../resp/stored-value.ts";
 import { afterName, importNotePrefix, longIdAt, randomIdAt } from "./key-patterns.ts";
-import type { KeyUse } from "./key-uses.ts";
 import { noWords, phpId, phpIdCharsMin } from "./libraries.ts";
 import { isLock } from "./lock-keys.ts";
 import type { LogoutRules } from "./logout-rules.ts";
@@ -105,17 +98,6 @@ export function isProbableSession(key: string, record: StoredRecord, rules: Logo
   if (!isRenewed && !record.has(returnedMark.name)) return false;
   if (isLockKey(key, record, rules) || isSet(record)) return false;
   return mayNameSession(key) && !isCounter(record) && !rules.isOff(key);
-}
-
-/**
- * Returns the use that a live key's record shows. A new session may be created with NX, or hold only a
- * user's id, so it takes a short TTL or a later write to tell a lock or a counter.
- */
-export function useOf(record: StoredRecord): KeyUse | undefined {
-  const { life, newest } = record;
-  if (isSet(record) || record.has(kindNames.list)) return "counted";
-  if (isLock(record) && ttlMsOf(record) < limits.redisSessionTtlMsMin) return "locked";
-  return isAfterVisit(newest, life.stamp) && isCounter(record) ? "counted" : undefined;
 }
 
 /** A rate limiter changes its numbers at each renewal. A session that holds only a user's id does not. */

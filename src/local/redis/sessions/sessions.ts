@@ -6,7 +6,6 @@ import { limits } from "../limits.ts";
 import { DroppedWrites } from "./dropped-writes.ts";
 import { EndedByOperator } from "./ended-by-operator.ts";
 import { HeldLocks } from "./held-locks.ts";
-import { KeyUses } from "./key-uses.ts";
 import { LateSaves } from "./late-saves.ts";
 import { LogoutRules } from "./logout-rules.ts";
 import { LostLocks } from "./lost-locks.ts";
@@ -31,7 +30,6 @@ export class Sessions {
   readonly endedByOperator: EndedByOperator;
   readonly locks: HeldLocks;
   readonly lostLocks: LostLocks;
-  readonly uses = new KeyUses();
 
   constructor(options: SessionOptions, counters: { lateWrites: number }) {
     const { service, isLocal = false } = options;
@@ -45,9 +43,8 @@ export class Sessions {
     this.endedByOperator = new EndedByOperator(service.keys, dropped);
     this.judge = new WriteJudge(
       rules,
-      new LateSaves(rules, dropped, this.uses),
+      new LateSaves(rules, dropped),
       this.endedByOperator,
-      this.uses,
       isLocal,
     );
     this.locks = new HeldLocks(service);

@@ -26,17 +26,10 @@ import { emptyText } from "../resp/stored-value.ts";
 import { accessNamesOf } from "./access-times.ts";
 import type { EndedByOperator } from "./ended-by-operator.ts";
 import { randomIdAt } from "./key-patterns.ts";
-import type { KeyUses } from "./key-uses.ts";
 import type { LateSaves, Writer } from "./late-saves.ts";
 import { isLockLike, isRenewedLock } from "./lock-keys.ts";
 import { isLockField, type LogoutRules } from "./logout-rules.ts";
-import {
-  isCreatedSession,
-  isIndexName,
-  isLockKey,
-  isNewSession,
-  isProbableSession,
-} from "./session-signs.ts";
+import { isCreatedSession, isIndexName, isNewSession, isProbableSession } from "./session-signs.ts";
 import { hasUserReturned, mayBeMarked } from "./succession.ts";
 
 /** What a command wants to write to a string. */
@@ -60,21 +53,13 @@ export class WriteJudge {
   readonly #rules: LogoutRules;
   readonly #lateSaves: LateSaves;
   readonly #ended: EndedByOperator;
-  readonly #uses: KeyUses;
   /** Whether writes do not wait for peers. */
   readonly #isLocal: boolean;
 
-  constructor(
-    rules: LogoutRules,
-    lateSaves: LateSaves,
-    ended: EndedByOperator,
-    uses: KeyUses,
-    isLocal: boolean,
-  ) {
+  constructor(rules: LogoutRules, lateSaves: LateSaves, ended: EndedByOperator, isLocal: boolean) {
     this.#rules = rules;
     this.#lateSaves = lateSaves;
     this.#ended = ended;
-    this.#uses = uses;
     this.#isLocal = isLocal;
   }
 
@@ -94,7 +79,6 @@ export class WriteJudge {
     const marks: Change[] = [];
     if (this.#hasLockMark(author, slot, begins, write)) marks.push(lockMark);
     if (write.hasKeepAlive) marks.push(keepAliveMark);
-    if (write.isNew && write.expiresAtMs === undefined) this.#uses.note(key, "counted");
     const isHeir = begins
       ? author.client.readSet.succession.begins(key, author.keyspace.keys)
       : held?.record.has(returnedMark.name);
@@ -179,8 +163,6 @@ export class WriteJudge {
    * successor inherits the protection from eviction; see succession.ts.
    */
   deleting({ keyspace, client }: Writer, ending: Entry, isRenamed: boolean): void {
-    if (isLockKey(ending.key, ending.held.record, this.#rules))
-      this.#uses.note(ending.key, "locked");
     if (isRenamed || !this.#isSession(ending) || !hasUserReturned(ending, keyspace.keys)) return;
     const key = client.readSet.succession.ends(ending.key, keyspace.keys);
     const heir = key === undefined ? undefined : keyspace.locate(key, false);

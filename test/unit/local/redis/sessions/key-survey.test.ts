@@ -19,10 +19,7 @@ async function surveyed(t: TestContext, keys: string[], requests: readonly strin
   const logoutRules = ["off=off:*", "never=ruled:*"];
   const { cluster, sides } = virtualRedis(t, { logoutRules });
   const { store } = sides[1].node.replica;
-  const survey = new KeySurvey(
-    { peek: (id) => store.peek(id), uses: () => undefined },
-    logoutRules,
-  );
+  const survey = new KeySurvey({ peek: (id) => store.peek(id) }, logoutRules);
   store.observe(survey.note.bind(survey));
   for (const request of requests) {
     const commands = request.split("; ").map((text) => text.split(" "));
@@ -165,7 +162,7 @@ test("ids with punctuation are random, and an escaped URL is not", () => {
 
 test("a flood of prefixes costs bounded work, and displaces no prefix of sessions", (t) => {
   const peek = t.mock.fn(() => undefined);
-  const survey = new KeySurvey({ peek, uses: () => undefined }, ["never=*:sess:*"]);
+  const survey = new KeySurvey({ peek }, ["never=*:sess:*"]);
   survey.note(`shop:sess:${hex(0)}`);
   survey.look(0);
   for (let at = 0; at < 10 * limits.surveySampleMax; at++) survey.note(`page:${at}:${hex(at)}`);
