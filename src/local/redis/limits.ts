@@ -175,15 +175,14 @@ export const limits = {
   /** A lock that is taken for less is never extended. PHP's default time limit is 30 s. */
   redisLockTtlMsMin: 25_000,
   redisLockTtlMsMax: 600_000,
+  /** A lock without a TTL lasts so long if its holder's own process waits for it. */
+  redisLockTtlMsDefault: 30_000,
   /** A lock without a keep-alive for so long has lapsed, and goes to the next request. */
   redisLockKeepAliveTimeoutMs: 6_000,
   /** The time between two rounds of keep-alives. */
   redisLockRenewMs: 1_500,
   /** A younger keep-alive is not repeated, so that short requests cost no further write. */
   redisLockYoungMs: 500,
-  /** A process in a container waits so long for its own lock, which one of its threads may hold. */
-  redisLockSelfWaitMs: 30_000,
-  redisLockThreadedTokensMax: 256,
   /** A locked session up to this size is hashed, to tell a later save from a renewal. */
   redisLockHashedBytesMax: 65_536,
   /** The `lock_retries` of php-sessions.ini must outlast this. */

@@ -1,4 +1,4 @@
-/** A real request of phpredis loses its session lock on a real sidecar, and saves after a logout. */
+/** A real request of phpredis loses its session lock on a real sidecar, to a logout or to itself. */
 import { strict as assert } from "node:assert";
 import { execFile, spawn, spawnSync } from "node:child_process";
 import { test } from "node:test";
@@ -10,14 +10,14 @@ import { eventually } from "../../support/until.ts";
 
 const skip = spawnSync("php", ["-r", "new Redis;"]).status !== 0 && "phpredis is not installed";
 
-function argumentsOf(socket: string, code: string): string[] {
+function argumentsOf(socket: string, code: string, limitSeconds = 300): string[] {
   const settings = [
     "session.save_handler=redis",
     `session.save_path="unix://${socket}?read_timeout=60"`,
     "redis.session.locking_enabled=1",
     "redis.session.lock_retries=12000",
     "redis.session.lock_wait_time=20000",
-    "max_execution_time=300",
+    `max_execution_time=${limitSeconds}`,
     "display_errors=stderr",
   ];
   const page = `session_id("${idOf("ada")}"); session_start() or exit(1); ${code}`;
@@ -49,3 +49,19 @@ for (const fault of ["stalls", "crashes"]) {
     await eventually(() => node.log.includes("save_refused"), "the sidecar logs the refusal");
   });
 }
+
+test("session_reset() gets the lock after its TTL, and then saves", { skip }, async (t) => {
+  const site = await RedisSite.sealed(1);
+  t.after(() => site.close());
+  const socket = site.socketOf(0);
+  // A lock with a shorter TTL is never extended, and would simply expire.
+  const page = async (code: string) =>
+    (await promisify(execFile)("php", argumentsOf(socket, code, 25))).stdout;
+  await page('$_SESSION["cart"] = "a book";');
+  // The witness expires before the lock does, so it is left only if the lock has lapsed early.
+  const resets = `$redis = new Redis; $redis->connect("${socket}"); $redis->setex("witness", 15, 1);
+    $_SESSION["cart"] = "a mistake"; session_reset(); $_SESSION["undone"] = 1;
+    echo $redis->exists("witness");`;
+  assert.equal(await page(resets), "0");
+  assert.equal(await page("echo json_encode($_SESSION);"), '{"cart":"a book","undone":1}');
+});

@@ -2222,6 +2222,24 @@ const absences: readonly PlantedBug[] = [
     why: "phpredis reconnects and saves, while another request holds the lock",
     test: "unit/local/redis/sessions/session-lock-releases",
   },
+  {
+    name: "a waiter with the holder's token ends the keep-alives at once",
+    file: "local/redis/sessions/held-locks.ts",
+    find: "return lapsesAtMs <",
+    replace: "return !lock.hasWaiterWithItsToken && lapsesAtMs <",
+    why: "a slow request loses its lock and its save to another thread of its process",
+    test: "unit/local/redis/sessions/session-lock-keep-alive.slow",
+    named: "for its own lock",
+  },
+  {
+    name: "a waiter with the holder's token goes unnoticed",
+    file: "local/redis/sessions/held-locks.ts",
+    find: "lock.hasWaiterWithItsToken = true;",
+    replace: "return;",
+    why: "session_reset() hangs for ten minutes",
+    test: "unit/local/redis/sessions/session-lock-keep-alive.slow",
+    named: "for its own lock",
+  },
 ];
 
 export const plantedBugs: readonly PlantedBug[] = [

@@ -28,6 +28,7 @@ import { limits } from "../limits.ts";
 import type { Arguments } from "../resp/arguments.ts";
 import type { Refusal } from "../resp/refusals.ts";
 import type { ReplyWriter } from "../resp/reply-writer.ts";
+import { advance } from "../sessions/lock-state.ts";
 import { Admission } from "./admission.ts";
 import {
   CallWaits,
@@ -314,7 +315,7 @@ function noteArrival(call: Call): void {
   const lock = client.takenLock;
   if (lock === undefined) return;
   if (key !== undefined && key === lock.sessionKey) sessions.locks.sessionUsed(lock);
-  if (deletedOwnLock(call)) sessions.locks.releaseSent(lock);
+  if (deletedOwnLock(call)) advance(lock, "releaseSent");
 }
 
 /** `stepItems` counts the keys and items of the script so far, with those of this command. */

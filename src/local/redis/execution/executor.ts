@@ -8,6 +8,7 @@ import { IndexPending, KeyTooLarge } from "../collections/indexes.ts";
 import { flushesId } from "../keyspace/key-ids.ts";
 import { PageMissing } from "../keyspace/pages.ts";
 import { limits } from "../limits.ts";
+import { advance } from "../sessions/lock-state.ts";
 import { deletedOwnLock } from "./lock-releases.ts";
 
 /** A command throws one of these before its first write, and then runs again or is refused. */
@@ -72,7 +73,7 @@ export class Executor {
     const startMs = calls.begin();
     // A DEL in a transaction or a script is first seen here.
     const lock = deletedOwnLock(call);
-    if (lock !== undefined) call.sessions.locks.releaseSent(lock);
+    if (lock !== undefined) advance(lock, "releaseSent");
     try {
       if (command.isAboutAll && !service.knowsAll()) reply.refuse("stillJoining");
       else if (backing && !this.#admits(backing, call)) reply.refuse("backlogFull");

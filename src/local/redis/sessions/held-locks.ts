@@ -31,16 +31,12 @@
  * 2. If the token names a process that the sidecar could see, the next round finds that process gone.
  * 3. The keep-alives stop, and B takes the lock when it has lapsed.
  *
- * A calls `session_reset()`, and so waits for itself:
- * 1. PHP opens a second connection, and asks for the lock with the token that already holds it.
- * 2. The sidecar denies that, and the lock yields: its keep-alives stop, at once if the sidecar can
- *    see the process, and otherwise after 24 s. The second connection takes the lock when it has lapsed.
- * 3. PHP closes the first connection. That releases nothing, since the lock now belongs to the second.
- * 4. Two threads of one process also share a token, and look the same in step 1. But a thread goes on
- *    to release its lock, which a request that waits for itself cannot do. From then on, the locks with
- *    that token no longer yield.
+ * B has the same token as A:
+ * 1. B is another thread of A's process, or the second connection that A opens in `session_reset()`.
+ *    The sidecar cannot tell which.
+ * 2. So the lock lasts the TTL that A has asked for, as on Redis, and B takes it when it has lapsed.
+ * 3. A's connection closes. That releases nothing, since the lock now belongs to B.
  */
-import { lru } from "../../../base/lru.ts";
 import type { Held } from "../../../core/commands/key-commands.ts";
 import { ackOfAll } from "../../../core/consistency/write-barrier.ts";
 import type { SessionService } from "../../service.ts";
@@ -64,8 +60,6 @@ export class HeldLocks {
   readonly #service: SessionService;
   /** The latest lock of each key, by record id. A worker uses one token on all its connections. */
   readonly #byId = new Map<string, TakenLock>();
-  /** The tokens of processes that run requests in threads, where one rightly waits for another. */
-  readonly #threaded = lru<string, true>(limits.redisLockThreadedTokensMax);
   #timer: NodeJS.Timeout | undefined;
 
   constructor(service: SessionService) {
@@ -90,28 +84,7 @@ export class HeldLocks {
   /** Notes that a client with this token has asked in vain for the lock in this record. */
   denied(id: string, token: string): void {
     const lock = this.#byId.get(id);
-    // A client with another token is another request, which has to wait.
-    if (lock?.token !== token) return;
-    // Equal tokens that name no process do not show that the holder itself is asking.
-    if (!namesWorker(token)) return;
-    // The holder has finished, so the same worker is asking for its next request.
-    if (isGivenUp(lock)) return;
-    // This process is known to have threads, so the holder is another thread, and will finish.
-    if (this.#threaded.get(token)) return;
-    // Threaded servers mostly run in containers, so a process that is out of sight gets time to finish.
-    const { redisLockSelfWaitMs, redisLockKeepAliveTimeoutMs } = limits;
-    const graceMs = lock.isWorkerVisible ? 0 : redisLockSelfWaitMs - redisLockKeepAliveTimeoutMs;
-    lock.yieldsAtMs ??= this.#service.keys.nowMs() + graceMs;
-  }
-
-  /**
-   * Notes that the client has sent the release. The keep-alives stop even if the release is refused,
-   * since a persistent connection outlives its request.
-   */
-  releaseSent(lock: TakenLock): void {
-    // The holder has finished while its own process waited, so that process has threads.
-    if (lock.yieldsAtMs !== undefined) this.#threaded.set(lock.token, true);
-    advance(lock, "releaseSent");
+    if (lock?.token === token) lock.hasWaiterWithItsToken = true;
   }
 
   closed(lock: TakenLock, { wasClosedByClient, mayHaveLostGrant }: Close): void {
@@ -193,18 +166,12 @@ export class HeldLocks {
   }
 
   #getsKeepAlive(lock: TakenLock): boolean {
-    // The holder's own process waits for the lock to lapse.
-    if (this.#hasYielded(lock)) return false;
     // If this holder began to wait for itself, `denied` would notice.
-    if (namesWorker(lock.token)) return true;
-    // Any other holder may be waiting for itself unnoticed. So its lock has to lapse within one round
-    // of the end of the TTL that it has asked for.
+    if (namesWorker(lock.token) && !lock.hasWaiterWithItsToken) return true;
+    // Any other holder may be waiting for itself. So its lock has to lapse within one round of the end
+    // of the TTL that it has asked for.
     const lapsesAtMs = this.#service.keys.nowMs() + limits.redisLockKeepAliveTimeoutMs;
     return lapsesAtMs < lock.terms.askedUntilMs + limits.redisLockRenewMs;
-  }
-
-  #hasYielded({ yieldsAtMs }: TakenLock): boolean {
-    return yieldsAtMs !== undefined && this.#service.keys.nowMs() >= yieldsAtMs;
   }
 
   /** Only a client's last lock is kept alive, so the one before falls back on its TTL. */
@@ -220,8 +187,6 @@ export class HeldLocks {
   #endKeepAlive(lock: TakenLock): void {
     const held = this.#renewable(lock);
     if (held === undefined) return;
-    // A lock that has yielded must lapse. Otherwise the holder's process would wait for the whole TTL.
-    if (this.#hasYielded(lock)) return;
     // Another request may have taken the lock, unknown to this node.
     if (hasLapsed(held.record, this.#service.keys)) return;
     lock.keyspace.mark(held, [keepAliveEndMark], lock.terms.ttlMs);

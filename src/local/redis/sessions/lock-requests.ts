@@ -34,7 +34,7 @@ export function lockRequestOf(
   if (php === undefined && !rules.isSessionLock(key)) return undefined;
   const nowMs = keyspace.keys.nowMs();
   const isOfRequest = php === "certain" || isCodeIgniterLock(rules, key);
-  const terms = termsOf(asked.expiresAtMs ?? 0, nowMs, php !== undefined);
+  const terms = termsOf(asked.expiresAtMs ?? 0, nowMs, php !== undefined, token);
   const expiresAtMs = isOfRequest && terms.ttlMs ? nowMs + terms.ttlMs : asked.expiresAtMs;
   const isTakenOver = held?.record.life.alive === true;
   return {
@@ -49,7 +49,7 @@ export function lockRequestOf(
       isTakenOver,
       isWorkerVisible: isRunningHere(token),
       state: isOfRequest ? "held" : "unconfirmed",
-      yieldsAtMs: undefined,
+      hasWaiterWithItsToken: false,
       keptAliveMs: keyspace.keys.nowMs(),
       hasEverLapsed: false,
       seenVersion: undefined,

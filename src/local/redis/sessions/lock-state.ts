@@ -19,7 +19,8 @@ export type LockState = "unconfirmed" | "withdrawn" | "held" | "lapsed" | "orpha
 
 /**
  * - `sessionUsed`: the client has sent a command for the session that the lock is named after.
- * - `releaseSent`: the client has sent a command that deletes the lock.
+ * - `releaseSent`: the client has sent a command that deletes the lock. The keep-alives stop even if
+ *   that command is refused, since a persistent connection outlives its request.
  * - `foundLapsed`, `foundFresh`, `foundWorkerDead`: what a round of keep-alives has found.
  */
 type LockEvent = "sessionUsed" | "releaseSent" | "foundLapsed" | "foundFresh" | "foundWorkerDead";
@@ -50,8 +51,8 @@ export interface TakenLock {
   readonly isWorkerVisible: boolean;
   /** It begins as `held` or `unconfirmed`, and only `advance` changes it. */
   state: LockState;
-  /** When the keep-alives stop because the holder's own process has asked for the lock. */
-  yieldsAtMs: number | undefined;
+  /** Whether a client with the holder's token has asked for the lock in vain. */
+  hasWaiterWithItsToken: boolean;
   /** When the lock was taken or got its last keep-alive, by the host's clock. */
   keptAliveMs: number;
   /** Whether a round has found that the lock may have lapsed, so that another request may have had it. */

@@ -186,32 +186,51 @@ test("a request that has lost its lock and its connection does not undo a logout
   assert.equal(await one("GET", key), "bob");
 });
 
-test("a worker that asks for its own lock again, as in session_reset(), gets it", async (t) => {
-  const { connect, pass, one } = siteOf(t);
-  const first = await connect(take(lock, visibleWorker));
-  const second = await connect(take(lock, visibleWorker));
+// The waiter is another thread of the holder's process, or the holder itself in session_reset().
+for (const [place, token] of [
+  ["on the sidecar's host", visibleWorker],
+  ["in a container", containedWorker],
+] as const) {
+  for (const [ttlMs, seconds] of [
+    [10_000, 10],
+    [30_000, 30],
+    [300_000, 300],
+    [0, 30],
+  ] as const) {
+    test(`a process ${place} waits ${seconds} s for its own lock with a TTL of ${ttlMs} ms`, async (t) => {
+      const { connect, pass, isFree, one } = siteOf(t);
+      const command = take(lock, token, ttlMs);
+      const first = await connect(command);
+      const second = await connect(command);
+      pass(seconds - 0.5);
+      assert.equal(await second.send(command), "$-1");
+      assert.equal(await isFree(), false);
+      pass(2);
+      assert.equal(await second.send(command), "+OK");
+      await first.close();
+      assert.equal(await one("GET", lock), token);
+    });
+  }
+}
+
+test("a lock that has outlasted its TTL lapses once its own process waits for it", async (t) => {
+  const { connect, pass } = siteOf(t);
+  const command = take(lock, visibleWorker);
+  await connect(command);
+  pass(60);
+  const second = await connect();
+  assert.equal(await second.send(command), "$-1");
   pass(6);
-  assert.equal(await second.send(take(lock, visibleWorker)), "+OK");
-  await first.close();
-  assert.equal(await one("GET", lock), visibleWorker);
+  assert.equal(await second.send(command), "+OK");
 });
 
-for (const [place, token] of [
-  ["a container", containedWorker],
-  ["the sidecar's pod", `${hostname()}|1`],
-] as const) {
-  test(`a process in ${place} may have threads, so it waits 30 s for its own lock`, async (t) => {
-    const { connect, pass, isFree } = siteOf(t);
-    const command = take(lock, token, 300_000);
-    await connect(command);
-    const second = await connect(command);
-    pass(28);
-    assert.equal(await second.send(command), "$-1");
-    assert.equal(await isFree(), false);
-    pass(2);
-    assert.equal(await second.send(command), "+OK");
-  });
-}
+test("a lock outlasts its TTL while another process waits for it", async (t) => {
+  const { connect, pass, isFree } = siteOf(t);
+  await connect(take(lock, visibleWorker));
+  await connect(take(lock, containedWorker));
+  pass(60);
+  assert.equal(await isFree(), false);
+});
 
 test("a lock that another thread waits for outlasts a sidecar that stops as planned", async (t) => {
   const { connect, server, node, cluster, isFree } = siteOf(t);
@@ -223,24 +242,12 @@ test("a lock that another thread waits for outlasts a sidecar that stops as plan
   assert.equal(await isFree(), false);
 });
 
-test("the threads of one process wait for each other, once one has released a lock for another", async (t) => {
-  const { connect, pass } = siteOf(t);
-  const first = await connect(take(lock, visibleWorker));
-  const second = await connect(take(lock, visibleWorker));
-  await first.send(["DEL", lock]);
-  assert.equal(await second.send(take(lock, visibleWorker)), "+OK");
-  const third = await connect(take(lock, visibleWorker));
-  pass(20);
-  assert.equal(await third.send(take(lock, visibleWorker)), "$-1");
-});
-
-test("an equal token that names no process is another request's", async (t) => {
-  const { connect, pass } = siteOf(t);
-  const command = take(lock, "1");
-  await connect(command);
-  const second = await connect(command);
-  pass(20);
-  assert.equal(await second.send(command), "$-1");
+test("a lock without a TTL outlasts 30 s if a waiter's equal token names no process", async (t) => {
+  const { connect, pass, isFree } = siteOf(t);
+  await connect(take(lock, "1", 0));
+  await connect(take(lock, "1", 0));
+  pass(60);
+  assert.equal(await isFree(), false);
 });
 
 for (const isRenewed of [true, false]) {
