@@ -14,7 +14,6 @@ import {
   EvictedKeys,
   isPageId,
   KeySurvey,
-  LogoutRules,
   originOf,
 } from "../local/redis/key-facts.ts";
 import type { SessionService } from "../local/service.ts";
@@ -114,8 +113,7 @@ export async function startSidecar(options: SidecarOptions): Promise<Sidecar> {
   const driver: Driver = new Driver(driverOptions(settled, log, hooks));
   const disk = makeSessionDisk(configuration, driver, keys, log);
   const sockets: LocalSockets = { apps: undefined, stats: undefined, redis: undefined };
-  const rules = new LogoutRules(local.redisLogoutRules);
-  const survey = makeSurvey(driver, local.redisLogoutRules);
+  const survey = new KeySurvey(driver.replica.store, local.redisLogoutRules);
   const teller = new StoryTeller(driver, { name: node, boot }, survey);
   const lastCopy = disk && new LastCopy(disk, driver.replica);
   const onEvent = eventHandler({ teller, disk, link, lastCopy }, memory, log);
@@ -135,7 +133,7 @@ export async function startSidecar(options: SidecarOptions): Promise<Sidecar> {
     link,
   };
   const reloadKeys = () => reloadNodeKeys(lasting, log, (next) => rekey(sources, memory, next));
-  const participant = new Participant({ driver, disk, rules });
+  const participant = new Participant({ driver, disk, rules: survey.rules });
   const callParts = makeCallParts(sources, { survey, teller, participant }, options);
   const service: SessionService = sessionService(driver, {
     hello: () => ({ ...about, state: driver.replica.state }),
@@ -241,11 +239,6 @@ function watchHealth(
   return setInterval(look, limits.warningsEveryMs).unref();
 }
 
-function makeSurvey(driver: Driver, rules: readonly string[]): KeySurvey {
-  const peek = (id: string) => driver.replica.store.peek(id);
-  return new KeySurvey({ peek }, rules);
-}
-
 /** From now on, these parts also answer the questions of peers. */
 function makeCallParts(
   { driver, node, warnings, sockets }: StatsSources,
@@ -261,7 +254,7 @@ function makeCallParts(
     teller,
     log,
     preload: new Preload(driver, node, configuration.sessions.tombstonesMax),
-    askPeerWarnings: watchApps(warnings, driver, node, sockets, survey, options),
+    askPeerWarnings: watchApps(warnings, driver, node, sockets, survey.rules, options),
     survey: () => surveyOf(survey, teller, driver, entries),
     logOutAll: clusterLogouts({ driver, node, participant, log }),
   };

@@ -18,15 +18,11 @@ export const limits = {
   limitRefusalKeyCharsMax: 256,
   /** Evicted keys are counted for so many patterns. */
   evictedPatternsMax: 64,
-  /** How many of the latest changes a survey examines each time it looks; see `KeySurvey`. */
+  /** How many changed ids a survey examines each time it looks; see `KeySurvey`. */
   surveySampleMax: 256,
   /** The size of each of its tables. */
   surveyPrefixesMax: 64,
-  /** How many key lengths the survey tells apart for one prefix. */
-  surveyLengthsMax: 8,
-  /** How many kinds of keys the survey remembers that no proposed rule may cover. */
-  surveyUnfitMax: 256,
-  /** How many keys of one form must behave like sessions before the survey proposes a rule. */
+  /** How many keys of one pattern must behave like sessions before the survey reports it. */
   surveyKeysMin: 3,
   /** It reports a kind of session for this long after it has last seen one. */
   surveyMemoryMs: 86_400_000,

@@ -66,7 +66,7 @@ plant(
     ["src/loose.ts", ""],
   ],
   [
-    ["src/base/ring.ts", 'import { assert } from "./assert.ts";'],
+    ["src/base/lru.ts", 'import { assert } from "./assert.ts";'],
     ["src/core/store/store.ts", 'import { stampOrder } from "../../session/stamp.ts";'],
     ["src/core/replica.ts", '// from "../wire/seal.ts"\nconst text = Array.from("../wire/a.ts");'],
     ["src/core/replica.ts", "const text = 'import \"node:net\"';"],

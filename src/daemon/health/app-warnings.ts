@@ -1,8 +1,7 @@
 /**
  * Warns of the commands of apps that were refused or dropped. A load balancer sends the one request
  * with such a command to any server, so `doctor` asks all of them. Nothing is sent until it does, and
- * only the node concerned logs and alerts. The answer also has what speaks against a proposed rule,
- * and the settings that `doctor` compares.
+ * only the node concerned logs and alerts. The answer also has the settings that `doctor` compares.
  */
 import { isBoolean, isText, listOf, objectWith, optional } from "../../base/shapes.ts";
 import type { Configuration, ConfigurationEntry } from "../../configuration/configuration.ts";
@@ -13,7 +12,7 @@ import {
   valuesOf,
 } from "../../configuration/setting-values.ts";
 import { Topic } from "../../core/messages/questions.ts";
-import type { KeySurvey } from "../../local/redis/key-facts.ts";
+import type { LogoutRules } from "../../local/redis/key-facts.ts";
 import type { Driver } from "../../net/driver.ts";
 import type { LocalSockets } from "../local-sockets.ts";
 import { answerPeers, askPeers } from "../stats/peer-questions.ts";
@@ -22,19 +21,16 @@ import { LimitWarnings } from "./limit-warnings.ts";
 import { RefusalWarnings } from "./refusal-warnings.ts";
 import type { Condition, Warnings } from "./warnings.ts";
 
-/** One node's answer. Its codes and doubts are texts, since a later release may have others. */
+/** One node's answer. Its codes are texts, since a later release may have others. */
 export interface AppWarnings {
   readonly node: string;
   readonly warnings: readonly { code: string; text: string; isRemark?: boolean | undefined }[];
-  /** The forms of keys for which this node objects to a logout rule. */
-  readonly doubted: readonly { pattern: string; doubt?: string | undefined }[];
   readonly settings: SettingValues;
 }
 
 const isAnswer = objectWith<AppWarnings>({
   node: isText,
   warnings: listOf(objectWith({ code: isText, text: isText, isRemark: optional(isBoolean) })),
-  doubted: listOf(objectWith({ pattern: isText, doubt: isText })),
   settings: isSettingValues,
 });
 
@@ -44,13 +40,13 @@ export function watchApps(
   driver: Driver,
   node: string,
   sockets: LocalSockets,
-  survey: KeySurvey,
+  rules: LogoutRules,
   {
     configuration,
     entries,
   }: { configuration: Configuration; entries: readonly ConfigurationEntry[] },
 ): () => Promise<AppWarnings[]> {
-  const [refusals, drops] = [new RefusalWarnings(), new DroppedWriteWarnings(survey.rules)];
+  const [refusals, drops] = [new RefusalWarnings(), new DroppedWriteWarnings(rules)];
   const limits = new LimitWarnings(configuration.sessions.sessionBytesMax);
   const settings = valuesOf(entries, comparedKeys);
   const crowdedOut = ({ apps, redis }: LocalSockets) =>
@@ -63,11 +59,10 @@ export function watchApps(
     ...drops.look(sockets.redis?.parts.sessions.dropped.all ?? [], nowMs),
   ];
   warnings.watch(look);
-  answerPeers(driver, Topic.warnings, (): AppWarnings => {
-    const { monotonicMs } = driver.now();
-    const present = look(monotonicMs).map(({ about, ...told }) => told);
-    const doubted = survey.findings(monotonicMs).forms.filter(({ doubt }) => doubt !== undefined);
-    return { node, warnings: present, doubted, settings };
+  answerPeers(driver, Topic.warnings, () => {
+    const present = look(driver.now().monotonicMs).map(({ about, ...told }) => told);
+    // A node of 0.11.0 discards an answer without `doubted`.
+    return { ...({ node, warnings: present, settings } satisfies AppWarnings), doubted: [] };
   });
   return async () => [...(await askPeers(driver, Topic.warnings, undefined, isAnswer)).values()];
 }

@@ -89,7 +89,7 @@ export class StoryTeller {
         this.#owners.lapsed("expired", state, expiredMsOf(state, wallMs));
         if (flush !== undefined && survey.isSession(id)) this.#flushed.countSession(flush);
       } else if (end && state) this.#owners.destroyed(state, end.stamp);
-      survey.note(id, change, state);
+      survey.note(id);
       this.#observer?.(id, change, state, end);
     });
   }

@@ -33,7 +33,6 @@ export {
 export { isKeyRing, isQueueName } from "./sessions/list-uses.ts";
 export { LogoutRules, settingOf } from "./sessions/logout-rules.ts";
 export { isOfImport, originOf } from "./sessions/record-origins.ts";
-export type { Exclusion } from "./sessions/session-forms.ts";
 export { mayNameSession } from "./sessions/session-signs.ts";
 
 const defaultRules = new LogoutRules();

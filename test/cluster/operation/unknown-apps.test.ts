@@ -1,6 +1,5 @@
 /** The commands of an operator whose app is not in the table of libraries. */
 import assert from "node:assert/strict";
-import { execFileSync } from "node:child_process";
 import { createHash } from "node:crypto";
 import { join } from "node:path";
 import { type TestContext, test } from "node:test";
@@ -30,43 +29,23 @@ async function site(t: TestContext, rules = "") {
   return { cluster, settings, one, redis, run };
 }
 
-test("doctor proposes a line that keeps the configured rules, and makes the logout hold", async (t) => {
-  const keys = [1, 2, 3].map((seed) => `login_tokens:${hex(seed)}`);
-  const afterLateSave = async ({ redis }: { redis: RedisClient }) => {
-    const key = `login_tokens:${hex("slow")}`;
-    await redis.ask("SETEX", key, "1800", "ada");
-    await redis.ask("DEL", key);
-    await redis.ask("SETEX", key, "1800", "late");
-    return redis.ask("GET", key);
-  };
-  const before = await site(t, "off=ada's:$x:*,pool=shop:*");
+test("doctor names sessions without a rule on any node, until they have one", async (t) => {
+  const keys = ["login_tokens:", "shop:"].flatMap((start) =>
+    [1, 2, 3].map((at) => start + hex(at)),
+  );
+  const { cluster, settings, redis } = await site(t, "never=shop:*");
+  const { socket } = await cluster.add("two", settings).start();
+  const doctor = (...words: string[]) => runCommand(["doctor", ...words, "--socket", socket]);
+  let said = "";
   await eventually(async () => {
-    for (const key of keys) await before.redis.ask("SETEX", key, "1800", `ada ${Date.now()}`);
-    return (await before.run("doctor")).stdout.includes("login_tokens:<32");
+    for (const key of keys) await redis.ask("SETEX", key, "1800", `ada ${Date.now()}`);
+    said = (await doctor()).stdout.replace(/\s+/g, " ");
+    return said.includes("no logout rule");
   }, "doctor names the sessions");
-  const verdict = await before.run("doctor", "--json");
+  assert.match(said, /Keys like login_tokens:\* behave.*take a new id, or reuse that one\?/);
+  assert.doesNotMatch(said, /LOGOUT_RULES|pool|login_tokens:\w/);
+  const verdict = await doctor("--json");
   assert.deepEqual(problemsOf(verdict.code, verdict.stdout), []);
-  const { stdout } = await before.run("doctor");
-  assert.doesNotMatch(stdout, /login_tokens:\w/);
-  assert.equal(await afterLateSave(before), "late");
-  const line = stdout.split("\n").find((each) => each.startsWith(variable));
-  const pasted = execFileSync("sh", ["-c", `${line}; printf %s "$${variable}"`]).toString();
-  assert.equal(pasted, `off=ada's:$x:*,pool=shop:*,pool=login_tokens:${"?".repeat(32)}`);
-  assert.equal(await afterLateSave(await site(t, pasted)), null);
-});
-
-test("doctor prints no line for keys that an app on another node counts", async (t) => {
-  const { cluster, redis } = await site(t);
-  const { socket } = await cluster.add("two").start();
-  const said = async () => (await runCommand(["doctor", "--socket", socket])).stdout;
-  await eventually(async () => {
-    for (const seed of [1, 2, 3])
-      await redis.ask("SETEX", `token:${hex(seed)}`, "1800", `ada ${Date.now()}`);
-    return (await said()).includes(variable);
-  }, "doctor proposes a rule");
-  await redis.ask("INCR", `token:${hex("counter")}`);
-  await eventually(async () => /unsure.*counters/s.test(await said()), "doctor is unsure");
-  assert(!(await said()).includes(variable));
 });
 
 test("why and doctor name a flush on every node, and only for what it has ended", async (t) => {

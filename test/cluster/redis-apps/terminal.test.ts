@@ -135,23 +135,17 @@ test("the example of logout rules gives each prefix its rule", { skip }, async (
   assert.deepEqual(await keptBy(shellBlocks[0]), ["predis: after a read", "sess:cache: always"]);
 });
 
-test("doctor prints the page's rule, but none for keys that are rewritten", { skip }, async (t) => {
+test("the page's rule for the keys that doctor names makes a logout hold", { skip }, async (t) => {
   const [line = ""] = procedure(
     "config/manual/reference/logout-rules.md",
     "Sessions without a logout rule",
-    [1, 0],
+    [1, 3],
   ).shellBlocks;
   const key = () => `login_tokens:${randomUUID()}`;
   const bare = await startWith(t);
-  const proposal = await bare.doctorSays(/_LOGOUT_RULES=/, "login_tokens:");
-  assert(proposal.includes(`\n${line}`), proposal);
+  await bare.doctorSays(/Keys like login_tokens:\* /, "login_tokens:");
   assert(await bare.keepsRewrite(key()));
-  assert.doesNotMatch(await bare.doctorSays(/unsure/), /_LOGOUT_RULES=/);
-
-  // The rule cannot tell a slow request from an app that rewrites a key on purpose.
-  const pooled = await startWith(t, line);
-  assert.equal(await pooled.keepsRewrite(key()), false);
-  assert.equal(await pooled.keepsRewrite(key(), true), true);
+  assert.equal(await (await startWith(t, line)).keepsRewrite(key(), true), false);
 });
 
 test("doctor's line undoes a rule that blocks a login, and no other", { skip }, async (t) => {

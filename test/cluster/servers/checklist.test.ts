@@ -319,20 +319,20 @@ const lines: Readonly<Record<string, (line: Line) => Promise<void>>> = {
       for (let round = 0; round < 3; round++) await site.browse();
       await site.sendUsersHome();
     };
-    const proposal = /SESSIONCAST_LOCAL_REDIS_LOGOUT_RULES=/;
+    const remark = /no\s+logout\s+rule/;
     await visit();
-    assert.doesNotMatch(await outputOf(server, code("doctor")), proposal);
+    assert.doesNotMatch(await outputOf(server, code("doctor")), remark);
     const [prefix = "", rule = ""] = secondSite.steps;
     const blog = `<?php session_save_path(session_save_path() . "${codeIn(prefix, "&")}"); ?>`;
     for (const each of site.servers) each.write("/srv/index.php", blog + crowdPage);
     await visit();
-    await prints(server, code("doctor"), proposal);
+    await prints(server, code("doctor"), remark);
     for (const each of site.servers) {
       await writeSetting(each, "LOCAL_REDIS_LOGOUT_RULES", codeIn(rule, "="));
       await each.run(applySettings);
     }
     await visit();
-    assert.doesNotMatch(await outputOf(server, code("doctor")), proposal);
+    assert.doesNotMatch(await outputOf(server, code("doctor")), remark);
   },
 
   async NTP({ server, code }) {

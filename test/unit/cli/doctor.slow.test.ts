@@ -20,9 +20,7 @@ function folder(t: TestContext): string {
 async function sidecarWith(t: TestContext, stats: Record<string, unknown>): Promise<string> {
   const { path, service } = await serveFake(t);
   service.stats = () => statsWith(stats);
-  service.callParts.askPeerWarnings = async () => [
-    { node: "app-2", warnings: [], doubted: [], settings: {} },
-  ];
+  service.callParts.askPeerWarnings = async () => [{ node: "app-2", warnings: [], settings: {} }];
   return path;
 }
 

@@ -83,7 +83,7 @@ test("a peer whose answer has another shape counts as silent", async (t) => {
   const loaded = loadConfiguration({ environment: {}, flags: {} });
   for (const answer of wrongAnswers) {
     const ofApps = besidePeer(t, Topic.warnings, answer);
-    const ask = watchApps(new Warnings(log), ofApps.driver, "a", sockets, survey, loaded);
+    const ask = watchApps(new Warnings(log), ofApps.driver, "a", sockets, survey.rules, loaded);
     assert.deepEqual(await ofApps.settled(ask()), [], answer);
 
     const ofLoad = besidePeer(t, Topic.preload, answer);

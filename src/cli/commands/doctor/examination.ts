@@ -21,9 +21,8 @@ import { terminalColumns } from "../../output/terminal.ts";
 import type { NextStart } from "../../service/next-start.ts";
 import { readStats } from "../../sidecar-client.ts";
 import { compareSettings } from "./differing-settings.ts";
-import { flushRemarks } from "./flush-remark.ts";
+import { flushRemarks, unruledRemarks } from "./key-remarks.ts";
 import { examinePeers } from "./peer-problems.ts";
-import { proposeRules } from "./rule-proposal.ts";
 
 export interface Examination {
   /** The sidecar's state, or "unknown" if it does not respond. */
@@ -93,12 +92,7 @@ export async function examine(
     const ofSettings = compareSettings(stats, survey, ofPeers);
     problems.push(...ofSettings.problems);
     remarks.push(...ofSettings.remarks, ...flushRemarks(survey?.flush));
-    // A proposal keeps all configured rules, and so would contradict the line that removes one.
-    const dropsWrites = problems.some(
-      ({ code, severity }) => code === "writes_dropped" && severity !== "remark",
-    );
-    if (survey !== undefined && !dropsWrites)
-      remarks.push(...proposeRules(survey, ofPeers.answers, ofPeers.silent.length > 0));
+    remarks.push(...unruledRemarks(survey?.forms));
     return withRemarksApart({
       state,
       node,

@@ -12,44 +12,45 @@ const alphabet = "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789
 const punctuated = (seed: number) =>
   [...bytesOf(seed)].map((byte) => alphabet[byte % alphabet.length]).join("");
 const keysOf = (prefix: string) => [1, 2, 3].map((seed) => prefix + hex(seed));
-const anyId = "?".repeat(32);
 
 /** Sends each request for all keys to one node, and surveys the other. */
-async function surveyed(t: TestContext, keys: string[], requests: readonly string[], looks = true) {
+async function surveyed(t: TestContext, keys: string[], requests: readonly string[]) {
   const logoutRules = ["off=off:*", "never=ruled:*"];
   const { cluster, sides } = virtualRedis(t, { logoutRules });
   const { store } = sides[1].node.replica;
-  const survey = new KeySurvey({ peek: (id) => store.peek(id) }, logoutRules);
-  store.observe(survey.note.bind(survey));
+  const survey = new KeySurvey(store, logoutRules);
+  store.observe((id) => survey.note(id));
   for (const request of requests) {
     const commands = request.split("; ").map((text) => text.split(" "));
     await sides[0].pipeline(
       keys.flatMap((key) => commands.map((words) => words.toSpliced(1, 0, key))),
     );
     cluster.advance(2_000);
-    if (looks) survey.look(0);
+    survey.look(0);
   }
   return survey;
 }
+
+const patternsOf = (survey: KeySurvey) => survey.findings(0).forms.map(({ pattern }) => pattern);
 
 const saved = ["SETEX 3600 v", "GET; SETEX 3600 w"];
 const ended = [...saved, "DEL"];
 const hashed = ["HSET f v; EXPIRE 3600", "HSET f w; EXPIRE 3600", "DEL"];
 
-for (const [prefix, requests, head] of [
-  ["my_wiki:MWSession:", saved, "my_wiki:MWSession:"],
-  ["session:", saved, "session:"],
-  ["shop:sessions:", saved, "shop:sessions:"],
-  ["visitor:", hashed, "visitor:"],
-  ["login:42:", saved, "login:*:"],
+for (const [prefix, requests, pattern] of [
+  ["my_wiki:MWSession:", saved, "my_wiki:MWSession:*"],
+  ["session:", saved, "session:*"],
+  ["shop:sessions:", saved, "shop:sessions:*"],
+  ["visitor:", hashed.slice(0, -1), "visitor:*"],
+  ["login:42:", saved, "login:*:*"],
   ["login:ada@example.com:", saved, "login:*"],
-  ["app:k3Jd8sLq0Zx7:token:", saved, "app:*:token:"],
-  ["ShopSession-", saved, "ShopSession-"],
-  ["app:Visitor_", ended, "app:Visitor_"],
+  ["app:k3Jd8sLq0Zx7:token:", saved, "app:*:token:*"],
+  ["", saved, "?".repeat(32)],
 ] as const) {
-  test(`a rule is proposed for ${prefix}<id> [slow]`, async (t) => {
+  test(`${prefix}<id> is named as sessions without a rule, for a day [slow]`, async (t) => {
     const survey = await surveyed(t, keysOf(prefix), requests);
-    assert.deepEqual(survey.findings(0).forms, [{ pattern: head + anyId }]);
+    assert.deepEqual(patternsOf(survey), [pattern]);
+    assert.deepEqual([survey.isSession(prefix + hex(4)), survey.isSession("page")], [true, false]);
     const { forms, hasRedisSessions } = survey.findings(limits.surveyMemoryMs + 1);
     assert.deepEqual([forms, hasRedisSessions], [[], false]);
   });
@@ -63,8 +64,7 @@ for (const [what, prefixes, requests] of [
   ],
   ["known hashes", ["shop:sessions:", "redisson:tomcat_session:"], hashed],
   ["configured keys", ["off:", "ruled:"], ended],
-  ["named caches and limits", ["cache:", "UserCache#find#", "throttle_login_", "rl:login:"], ended],
-  ["a refreshed cache", ["page:", "author:"], saved],
+  ["named caches and limits", ["cache:", "UserCache#find#", "throttle_login_"], ended],
   [
     "codes and an invalidated cache",
     ["token:", "product:"],
@@ -73,85 +73,32 @@ for (const [what, prefixes, requests] of [
   ["counters", ["login:"], ["INCR; EXPIRE 3600", "INCR; EXPIRE 3600", "DEL"]],
   ["locks", ["job:"], ["SET me NX EX 600", "EXPIRE 600", "DEL"]],
 ] as const) {
-  test(`no rule is proposed for ${what} [slow]`, async (t) => {
+  test(`${what} are not named [slow]`, async (t) => {
     const survey = await surveyed(t, prefixes.flatMap(keysOf), requests);
     assert.deepEqual(survey.findings(0).forms, []);
   });
 }
 
-test("a logout counts even if a late save undoes it before the next look", async (t) => {
-  const survey = await surveyed(t, keysOf(""), [...ended, "SETEX 3600 late"], false);
-  assert.deepEqual(survey.findings(0).forms, [{ pattern: "[0-9a-f]".repeat(32) }]);
-});
-
-test("without a prefix, a pattern has the exact length, and hex digits if the ids do", async (t) => {
-  const keys = [...keysOf(""), ...[1, 2, 3].map((seed) => `X${hex(seed)}`)];
-  const { forms } = (await surveyed(t, keys, ended)).findings(0);
-  assert.deepEqual(forms.map(({ pattern }) => pattern).sort(), [
-    "?".repeat(33),
-    "[0-9a-f]".repeat(32),
-  ]);
+test("keys that begin with one hash for the whole site are not named", async (t) => {
+  const keys = ["ada", "bob", "eve"].map((user) => `${hex(0)}/setup/${user}`);
+  assert.deepEqual(patternsOf(await surveyed(t, keys, saved)), []);
 });
 
 const guidsOf = (prefix: string) =>
   [1, 2, 3].map((seed) => prefix + hex(seed).replace(/(.{8})(.{4})(.{4})(.{4})/, "$1-$2-$3-$4-"));
 
-test("no rule is proposed for the tickets of ASP.NET Core, under any instance name", async (t) => {
+test("the tickets of ASP.NET Core are not named, under any instance name", async (t) => {
   const keys = ["", "shop:", "Shop"].flatMap((name) => guidsOf(`${name}AuthSessionStore-`));
   assert.deepEqual((await surveyed(t, keys, hashed)).findings(0).forms, []);
 });
 
-test("a name before a GUID stays in the pattern, even without a separator", async (t) => {
-  const names = ["SampleInstance", "app1-", "blog", "shop"];
-  const { forms } = (await surveyed(t, names.flatMap(guidsOf), ended)).findings(0);
-  assert.deepEqual(
-    forms.toSorted((a, b) => (a.pattern < b.pattern ? -1 : 1)),
-    names.map((name) => ({ pattern: name + "?".repeat(36) })),
-  );
-});
-
-for (const prefix of ["PHPSESSID", "v2-", "42_", "app:sess"]) {
-  test(`a pattern that lacks the shared prefix ${prefix} is doubtful [slow]`, async (t) => {
-    const { forms } = (await surveyed(t, keysOf(prefix), ended)).findings(0);
-    assert.deepEqual(
-      forms.map(({ doubt }) => doubt),
-      ["prefixed"],
-    );
-  });
-}
-
-test("a name that is as long as an id does not become a wildcard", async (t) => {
-  const survey = await surveyed(t, guidsOf("app:MyWebApplicationSession-"), ended);
-  assert.deepEqual(survey.findings(0).forms, []);
-});
-
-test("the time at the start of an id is no prefix", async (t) => {
-  const { forms } = (await surveyed(t, keysOf("token:019b"), saved)).findings(0);
-  assert.deepEqual(forms, [{ pattern: `token:????${anyId}` }]);
-});
-
-test("a pattern with neither a prefix nor an exact length is doubtful", async (t) => {
-  const { forms } = (await surveyed(t, keysOf("42:token:"), ended)).findings(0);
-  assert.deepEqual(forms, [{ pattern: `*:token:${anyId}`, doubt: "vague" }]);
-});
-
-test("ids that begin like a word make no pattern of their own", async (t) => {
-  const ids = [1, 2, 3].flatMap((seed) => [`ab-${punctuated(seed).slice(3)}`, punctuated(seed)]);
-  const survey = await surveyed(
-    t,
-    ids.map((id) => `authelia-session:${id}`),
-    ended,
-  );
-  assert.deepEqual(survey.findings(0).forms, [{ pattern: `authelia-session:${anyId}` }]);
-});
-
-test("a cache with keys of many lengths does not displace the form of sessions", async (t) => {
+test("a cache with keys of many lengths does not displace the pattern of sessions", async (t) => {
   const pages = Array.from(
     { length: 2 * limits.surveyPrefixesMax },
     (_, at) => `page:${hex(at)}:/${"x".repeat(at)}`,
   );
   const survey = await surveyed(t, [...keysOf("token:"), ...pages], saved);
-  assert.deepEqual(survey.findings(0).forms, [{ pattern: `token:${anyId}` }]);
+  assert.deepEqual(patternsOf(survey).sort(), ["page:*", "token:*"]);
 });
 
 test("ids with punctuation are random, and an escaped URL is not", () => {
