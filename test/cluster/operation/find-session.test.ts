@@ -221,7 +221,7 @@ test("doctor names the commands that a peer has refused or dropped", async () =>
   await redis.ask("XADD", "events", "*", "kind", "login");
   // One dropped write is only a remark. This user finds no session, and tries again.
   for (const words of [["SET", "ada"], ["DEL"], ["SET", "late"], ["GET"], ["SET", "again"]]) {
-    await redis.ask(...words.toSpliced(1, 0, `sess:${hexOf("late")}`));
+    await redis.ask(...words.toSpliced(1, 0, `scs:session:${hexOf("late")}`));
   }
   // A peer that takes two seconds to answer is left out of the report.
   await eventually(async () => {

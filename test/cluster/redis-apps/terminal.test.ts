@@ -42,8 +42,9 @@ async function startWith(t: TestContext, setting = "") {
     await save(key);
     await other.ask("DEL", key);
     if (reads) await redis.ask("GET", key);
-    await save(key, "again");
-    return (await redis.ask("GET", key)) === "again";
+    const again = '{"cookie":{"originalMaxAge":null}}';
+    await save(key, again);
+    return (await redis.ask("GET", key)) === again;
   };
   /** Keeps three sessions in use until `doctor` says this. */
   const doctorSays = async (pattern: RegExp, prefix?: string) => {

@@ -58,7 +58,7 @@ test("parallel writes to one session on two nodes are all kept", async () => {
 test("a user stays logged out, though slow requests save the session afterwards", async () => {
   const php = `PHPREDIS_SESSION:${idOf("logout")}`;
   const saves = [
-    ["SET", `sess:${idOf("logout")}`, "ada", "EX", "1800"],
+    ["SET", `sess:${idOf("logout")}`, '{"cookie":{"originalMaxAge":null}}', "EX", "1800"],
     ["SETEX", php, "1440", "ada"],
     ["HMSET", springKey("logout"), "creationTime", "1", "sessionAttr:user", "ada"],
   ] as const;

@@ -35,7 +35,7 @@ export class LateSaves {
 
   /**
    * Whether the write of a string or hash has to be dropped, which it counts for the operator.
-   * `content` is the value of a string, or the fields of a new hash.
+   * `content` is the value of a string, or the fields written to a hash.
    */
   drops(writer: Writer, slot: Slot, content?: Value | readonly Change[]): boolean {
     const { id, key, held, kind } = slot;
@@ -54,10 +54,11 @@ export class LateSaves {
     }
     let sinceLogoutMs: number | undefined;
     if (!isLate && logoutTime !== undefined && this.#isBeforeLogout(writer, key, logoutTime)) {
-      isLate = content === undefined || !rules.isOtherUse(key, content);
+      isLate = true;
       // A write long after the logout is probably a new login, of which `DroppedWrites` warns.
       if (!readSet.holdsOldSession(key)) sinceLogoutMs = keys.nowMs() - stampWallMs(logoutTime);
     }
+    isLate &&= !rules.isOtherUse(key, content);
     if (isLate) this.#dropped.note(rules.matchOf(key), key, sinceLogoutMs);
     return isLate;
   }

@@ -31,10 +31,11 @@ export interface SessionLibrary {
     readonly rule: LogoutRule;
   };
   /**
-   * Apps use the library's prefix for other values too, which the default rule must not drop. The
-   * library saves no web token. With `jsonFields`, it saves a string of JSON that has one of them.
+   * Apps use such keys for other things too, so the default rule drops only what plainly is the
+   * library's: a string that matches one of `strings`, or a write to a hash with one of `fields`.
+   * A string is matched as bytes. It may be large, so each pattern must take linear time.
    */
-  readonly sharesPrefix?: { readonly jsonFields?: readonly string[] };
+  readonly signature?: { readonly strings: readonly RegExp[]; readonly fields?: readonly string[] };
   /** Deleting such a key is a logout, whatever its id. It must match every key of the form `key`. */
   readonly logins?: RegExp;
   /** Eviction treats all of these keys as sessions. */
@@ -68,14 +69,22 @@ interface CookieForm {
 
 /** Names such as `shopping_cart_of_user_42` and `activeProductsPage2` are not random. */
 export const noWords = /(?![a-z_-]*(?:[A-Z][a-z]{2,}[_-]?)*\d*$|[A-Z_-]*\d*$)/.source;
-const uuid = /[\dA-Fa-f]{8}(?:-[\dA-Fa-f]{4}){3}-[\dA-Fa-f]{12}/.source;
+export const uuid = /[\dA-Fa-f]{8}(?:-[\dA-Fa-f]{4}){3}-[\dA-Fa-f]{12}/.source;
 /** Some libraries let the app make ids. Fewer than 32 hex digits are a user's id, as in MongoDB. */
 const randomId = `${uuid}|[\\da-f]{32,}|(?![\\da-f]*$)${noWords}[\\w+/=.-]{20,}`;
 export const phpIdCharsMin = 22;
 export const phpId = `[A-Za-z\\d,-]{${phpIdCharsMin},}`;
 /** Laravel keeps its sessions in its cache, where an SHA-1 is not a session's id. */
 const laravelId = `(?![\\dA-Fa-f]*$)${noWords}[A-Za-z\\d]{40}`;
-const sha256Base64 = `${noWords}[\\w-]{42}[AEIMQUYcgkosw048]`;
+/** These are 32 random bytes. A word and a UUID may be as long, but have no capital. */
+const bytes32Base64 = `${noWords}(?=[^A-Z]*[A-Z])[\\w-]{42}[AEIMQUYcgkosw048]`;
+
+/** Each session of express-session and @fastify/session has this field in its `cookie`. */
+const expressSession = /originalMaxAge/;
+/** PHP's own format starts with a variable's name and type. phpredis saves it under any prefix. */
+const phpSession = /^[^|]+\|(?:[abdisCEO]:-?\d|N;)/;
+/** Go's gob starts by declaring the type, which for gorilla is a map from anything to anything. */
+const gorillaSession = new RegExp(`^[^]{0,16}${RegExp.escape("\x00\x01\x10\x01\x10\x00\x00")}`);
 
 export const betterAuthPrefix = "better-auth:";
 
@@ -105,21 +114,34 @@ export const libraries: readonly SessionLibrary[] = [
       id: randomId,
       rule: "never",
     },
-    sharesPrefix: { jsonFields: ["cookie", "_expire", "_maxAge", "_session"] },
+    signature: {
+      strings: [
+        expressSession,
+        // These are koa-session and koa-generic-session. A store such as Keyv may quote them again.
+        /"_maxAge\\*":|"_session\\*":\s*true/,
+        /"cookie\\*":\s*\{[^{}]*"overwrite\\*":/,
+      ],
+    },
     logins: /^(?:koa:)?sess:/,
     cookie: { prefixes: ["sess:", "koa:sess:"] },
   },
   // Flask-Session shares its prefix with gorilla's stores. A UUID there is often a user's id.
   {
     name: "Flask-Session",
-    key: { prefix: "session:", id: `${noWords}[\\w-]{43}`, rule: "never" },
-    sharesPrefix: {},
+    key: { prefix: "session:", id: bytes32Base64, rule: "never" },
+    // Its id is proof enough for all but a web token, which an app may keep under a user's hash.
+    signature: { strings: [/^(?!eyJ)/] },
   },
   {
     name: "gorilla/sessions",
-    key: { prefix: /^session[:_]/, id: `[A-Z2-7]{52,}|${noWords}[\\w-]{40,}`, rule: "pool" },
-    sharesPrefix: {},
+    key: { prefix: /^session[:_]/, id: "[A-Z2-7]{52,}", rule: "pool" },
     logins: /^session[:_]/,
+    hidesId: true,
+  },
+  {
+    name: "gorilla/sessions, Flask-Session with other ids",
+    key: { prefix: /^session[:_]/, id: `${noWords}[\\w-]{40,}`, rule: "pool" },
+    signature: { strings: [gorillaSession, /\b_permanent/, expressSession, phpSession] },
     hidesId: true,
   },
   {
@@ -155,7 +177,11 @@ export const libraries: readonly SessionLibrary[] = [
     retriesLockSoon: true,
     cookie: { prefixes: ["PHPREDIS_SESSION:"] },
   },
-  { name: "Symfony", key: { prefix: "sf_s", id: phpId, rule: "connection" } },
+  {
+    name: "Symfony",
+    key: { prefix: "sf_s", id: phpId, rule: "connection" },
+    signature: { strings: [/_sf2_meta/, phpSession] },
+  },
   {
     name: "CodeIgniter",
     // The cookie's name and the client's address may come before the id.
@@ -183,6 +209,8 @@ export const libraries: readonly SessionLibrary[] = [
       id: laravelId,
       rule: "connection",
     },
+    // Each save adds `_flash`. The cache wraps an encrypted session in a short header.
+    signature: { strings: [/"_flash\\*"[;:]/, /^.{0,24}eyJpdiI6/s] },
     hidesId: true,
     encryptedStart: "eyJpdiI6",
   },
@@ -198,21 +226,25 @@ export const libraries: readonly SessionLibrary[] = [
   },
   {
     name: "Moodle",
-    // Only PHP's ids of 26 characters count. After this prefix, 32 hex digits or a ULID may name a user.
-    key: { prefix: "session_", id: `(?!01[^ilou]*$)${noWords}[\\da-v]{26}`, rule: "connection" },
+    // PHP's ids have 26 characters up to 8.3, and 32 hex digits from 8.4 on.
+    key: { prefix: "session_", id: `${noWords}[\\da-v]{26}|[\\da-f]{32}`, rule: "connection" },
+    signature: { strings: [phpSession], fields: ["sessdata", "timemodified"] },
   },
   {
     name: "Magento",
     // A logout changes the id, but the response of a slow request sets the old cookie again.
     key: { prefix: "sess_", id: phpId, rule: "connection" },
+    signature: { strings: [phpSession], fields: ["lock", "writes"] },
     lockFields: ["lock", "wait", "pid"],
   },
   { name: "starsessions", key: { prefix: "starsessions.", id: "[\\da-f]{32,}", rule: "pool" } },
   {
     name: "mod_auth_openidc",
     // It hashes its keys by default. The prefix is too common to take other ids for sessions.
-    key: { prefix: "s:", id: sha256Base64, rule: "never" },
-    indexes: new RegExp(`^d:${sha256Base64}$`),
+    key: { prefix: "s:", id: bytes32Base64, rule: "never" },
+    // It encrypts its values with AES-GCM, whose tag comes last. The header before them is optional.
+    signature: { strings: [/^[\w.-]+\.[\w-]{22}$/] },
+    indexes: new RegExp(`^d:${bytes32Base64}$`),
     hidesId: true,
   },
   // Roundcube needs `request`. That would harm a cache, and a key without a prefix may be anything.

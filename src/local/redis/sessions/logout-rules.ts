@@ -7,16 +7,17 @@
  *
  * Locks, caches and all other keys can be recreated at any time. A prefix alone does not identify a
  * library, because apps keep one login per user under keys such as `session:42`. So a default rule
- * also requires a random id. A user's id may be random too, so the value counts where its form is known.
+ * also requires a random id. A user's id may be random too, so under a prefix that apps use too, it
+ * also requires the library's signature in the value.
  */
 import type { Value } from "../../../session/record.ts";
 import { Glob } from "../keyspace/glob.ts";
 import type { Change } from "../keyspace/record-layout.ts";
 import { limits } from "../limits.ts";
 import type { Arguments } from "../resp/arguments.ts";
+import { rawOf } from "../resp/stored-value.ts";
 import { importNotePrefix } from "./key-patterns.ts";
 import { type LogoutRule, libraries, type SessionLibrary, springKeys } from "./libraries.ts";
-import { isNoSession } from "./session-values.ts";
 
 /** A rule, and a pattern for the keys that it covers. The pattern reveals no session id. */
 export interface RuleMatch {
@@ -43,9 +44,6 @@ const suffixesRetriedSoon = libraries.flatMap(({ lockSuffix, retriesLockSoon }) 
 const lockedByFields = libraries.flatMap((each) =>
   each.lockFields ? [{ fields: each.lockFields, keys: anyOf([formOf(each)]) }] : [],
 );
-const sharingPrefix = libraries.flatMap((each) =>
-  each.sharesPrefix ? [{ fields: each.sharesPrefix.jsonFields, keys: anyOf([formOf(each)]) }] : [],
-);
 
 /**
  * This has one group per rule, in the table's order. One expression costs a process that has just
@@ -57,17 +55,23 @@ const firstRule = new RegExp(
     .join("|")})`,
 );
 
-/** The rule of each group of `firstRule`, from the first on. A row's own groups follow that of the row. */
-const ruleOfGroup = ruled.flatMap(({ source, rule }) =>
-  Array.from(new RegExp(`${source}|`).exec("") ?? [], () => rule),
+/** The form of each group of `firstRule`, from the first on. A row's own groups follow that of the row. */
+const formOfGroup = ruled.flatMap((form) =>
+  Array.from(new RegExp(`${form.source}|`).exec("") ?? [], () => form),
 );
 
-/** The source matches the prefix of the library's session keys, if a valid id follows it. */
-function formOf({ key }: SessionLibrary): { source: string; rule: LogoutRule } | undefined {
+interface Form {
+  /** It matches the prefix of the library's session keys, if a valid id follows it. */
+  readonly source: string;
+  readonly rule: LogoutRule;
+  readonly signature: SessionLibrary["signature"];
+}
+
+function formOf({ key, signature }: SessionLibrary): Form | undefined {
   if (key === undefined) return undefined;
   const prefix =
     typeof key.prefix === "string" ? `^${RegExp.escape(key.prefix)}` : key.prefix.source;
-  return { source: `${prefix}(?=(?:${key.id})$)`, rule: key.rule };
+  return { source: `${prefix}(?=(?:${key.id})$)`, rule: key.rule, signature };
 }
 
 /** Anchored patterns share one `^`, so that they are not tried at every position of a key. */
@@ -86,12 +90,14 @@ function mayBeOfLibrary(key: string): boolean {
   return key.length <= limits.redisLibraryKeyCharsMax;
 }
 
-function defaultMatchOf(key: string): RuleMatch | undefined {
+function defaultMatchOf(key: string): (RuleMatch & Pick<Form, "signature">) | undefined {
   const groups = (mayBeOfLibrary(key) && firstRule.exec(key)) || [];
   for (let at = 1; at < groups.length; at++) {
     const prefix = groups[at];
-    if (prefix === undefined) continue;
-    return lock.test(key) ? undefined : { rule: ruleOfGroup[at - 1] ?? "off", keys: `${prefix}*` };
+    const form = formOfGroup[at - 1];
+    if (prefix === undefined || form === undefined) continue;
+    const { rule, signature } = form;
+    return lock.test(key) ? undefined : { rule, keys: `${prefix}*`, signature };
   }
   return undefined;
 }
@@ -176,10 +182,17 @@ export class LogoutRules {
     return this.ruleOf(key) !== "off" || this.dropsPartialSave(key, true);
   }
 
-  /** Whether the key has a default rule whose library cannot have written this string or hash. */
-  isOtherUse(key: string, content: Value | readonly Change[]): boolean {
-    if (this.isConfigured(key)) return false;
-    return sharingPrefix.some(({ fields, keys }) => keys.test(key) && isNoSession(content, fields));
+  /**
+   * Whether the key's default rule asks for a signature that this write lacks. `content` is a string,
+   * or the fields written to a hash. A set or a list has none.
+   */
+  isOtherUse(key: string, content?: Value | readonly Change[]): boolean {
+    const signature = this.#configuredFor(key) ? undefined : defaultMatchOf(key)?.signature;
+    if (signature === undefined) return false;
+    if (typeof content !== "string")
+      return !content?.some(({ name }) => signature.fields?.includes(name));
+    const text = rawOf(content);
+    return !signature.strings.some((pattern) => pattern.test(text));
   }
 
   /** Whether deleting the key is a logout, even if its user may log in again under the same key. */

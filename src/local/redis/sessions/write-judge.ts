@@ -99,7 +99,7 @@ export class WriteJudge {
     const maybeSession = kind === "hash";
     if (!isNew && !isLocking(write)) {
       const isLate = maybeSession
-        ? this.#lateSaves.drops(author, slot, begins ? changes : undefined)
+        ? this.#lateSaves.drops(author, slot, changes)
         : this.#lateSaves.dropsItems(author, slot);
       if (isLate || (begins && this.#isOfEndedSession(author, write))) return "dropped";
     }
@@ -189,6 +189,7 @@ export class WriteJudge {
   #isBlank({ client }: Writer, { key, held }: Slot, write: StringRequest): boolean {
     if (write.value !== emptyText || write.isNew) return false;
     if (!client.readSet.hasMissed(key) || client.readSet.isReplacing(key)) return false;
+    if (this.#rules.isOtherUse(key, write.value)) return false;
     return !(isTombstone(held) && this.#rules.ruleOf(key) === "pool");
   }
 

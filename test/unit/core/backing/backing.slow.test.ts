@@ -15,7 +15,7 @@ import { type Ask, sortedItems, virtualRedis } from "../../../support/redis/virt
 import { MemoryBacking } from "../../../support/replica/memory-backing.ts";
 import type { ClusterOptions } from "../../../support/virtual-cluster.ts";
 
-const login = `sess:${idOf(1)}`;
+const login = `scs:session:${idOf(1)}`;
 
 const [ok, unavailable] = ["+OK", /^-TRYAGAIN .*backing store/];
 const room = 50;
@@ -673,7 +673,7 @@ test("a node that joins during an outage, and meets a peer late, serves what it 
 
 test("a logout that is older than all tombstones of a full node stays in its backlog", async (t) => {
   const { one, two, backing, cluster } = backed(t, { each: [{}, { tombstonesMax: 2 }] });
-  const ids = [1, 2, 3].map((index) => `sess:${idOf(index)}`);
+  const ids = [1, 2, 3].map((index) => `scs:session:${idOf(index)}`);
   for (const id of ids) await one("SET", id, "1");
   cluster.advance(limits.backingTakeoverMs);
   backing.reaches = () => false;

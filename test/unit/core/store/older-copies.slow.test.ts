@@ -91,7 +91,7 @@ test("a lock that has replaced a lasting value leaves a tombstone that outlasts 
 });
 
 test("an expiry is no logout, so the session can be saved again", async (t) => {
-  const key = `sess:${idOf(1)}`;
+  const key = `scs:session:${idOf(1)}`;
   const { run, two, store } = site(t, key);
   await run("SET k 1 EX 3600; GET k; EXPIRE k 1; 5");
   assert(store.hasExpired(key));
@@ -100,7 +100,7 @@ test("an expiry is no logout, so the session can be saved again", async (t) => {
 });
 
 for (const [key, count] of [
-  [`sess:${idOf(1)}`, 2],
+  [`scs:session:${idOf(1)}`, 2],
   ["small", 2],
   ["large", 400],
 ] as const) {
@@ -216,7 +216,7 @@ test("counters that are repeated out of order after a partition do not lose thei
 });
 
 test("deleting an expired session is no logout either", async (t) => {
-  const key = `sess:${idOf(1)}`;
+  const key = `scs:session:${idOf(1)}`;
   const { run, two } = site(t, key);
   await run("SET k 1 EX 3600; EXPIRE k 1; 5; DEL k; 5");
   await two("SET", key, 2);

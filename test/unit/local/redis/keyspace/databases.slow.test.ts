@@ -56,12 +56,12 @@ test("a flush empties its database on all nodes, is logged, and spares native se
   const log = (event: string, fields: object) => void logged.push({ event, ...fields });
   const { sides, one, two, collect } = virtualRedis(t, { log });
   sides[0].service.create("native", [{ name: "user", value: "\x01" }], forever);
-  await one("SET", `sess:${idOf("a")}`, "ada");
+  await one("SET", `scs:session:${idOf("a")}`, "ada");
   await two("SELECT", 1);
   for (let index = 0; index < 600; index++) await two("HSET", `cache:${index}`, "f", 1);
   assert.equal(await two("FLUSHDB"), "+OK");
   await two("HSET", "cache:599", "g", 2);
-  assert.equal(await one("GET", `sess:${idOf("a")}`), "ada");
+  assert.equal(await one("GET", `scs:session:${idOf("a")}`), "ada");
   await one("SELECT", 1);
   assert.deepEqual(sortedItems(await one("KEYS", "*")), ["cache:599"]);
   collect();
@@ -69,15 +69,15 @@ test("a flush empties its database on all nodes, is logged, and spares native se
   assert.equal(await one("FLUSHALL", "ASYNC"), "+OK");
   await two("SELECT", 0);
   assert.deepEqual(
-    [await two("GET", `sess:${idOf("a")}`), await two("EXISTS", "native")],
+    [await two("GET", `scs:session:${idOf("a")}`), await two("EXISTS", "native")],
     [null, ":1"],
   );
   collect();
   for (const { service } of sides) {
     assert.deepEqual(service.keys.ids("", "", 9), ["native", "sessioncast.flushes"]);
   }
-  await two("SET", `sess:${idOf("a")}`, "again");
-  assert.equal(await two("GET", `sess:${idOf("a")}`), "again");
+  await two("SET", `scs:session:${idOf("a")}`, "again");
+  assert.equal(await two("GET", `scs:session:${idOf("a")}`), "again");
   assert.deepEqual(logged, [
     { event: "redis_flushed", database: 1, client: "" },
     { event: "redis_flushed", database: "all", client: "" },
@@ -99,27 +99,28 @@ test("a flush also hides a key on the other side of a partition", async (t) => {
 
 test("a key from the previous release is visible in each database until that database is flushed", async (t) => {
   const { sides, one, two, collect } = virtualRedis(t);
-  for (const key of [`sess:${idOf("old")}`, "kept"]) storeAsBefore(sides[0].service, key, "ada");
+  for (const key of [`scs:session:${idOf("old")}`, "kept"])
+    storeAsBefore(sides[0].service, key, "ada");
   await one("SELECT", 2);
-  assert.equal(await one("SET", `sess:${idOf("old")}`, "ada, saved", "XX"), "+OK");
+  assert.equal(await one("SET", `scs:session:${idOf("old")}`, "ada, saved", "XX"), "+OK");
   await two("SELECT", 1);
   await two("FLUSHDB");
   collect();
   assert.deepEqual([await two("GET", "kept"), await one("GET", "kept")], [null, "ada"]);
   await two("SELECT", 2);
-  assert.equal(await two("GET", `sess:${idOf("old")}`), "ada, saved");
-  assert.equal(await two("DEL", `sess:${idOf("old")}`), ":1");
-  await one("SET", `sess:${idOf("old")}`, "ada, late");
-  assert.equal(await one("GET", `sess:${idOf("old")}`), null);
+  assert.equal(await two("GET", `scs:session:${idOf("old")}`), "ada, saved");
+  assert.equal(await two("DEL", `scs:session:${idOf("old")}`), ":1");
+  await one("SET", `scs:session:${idOf("old")}`, "ada, late");
+  assert.equal(await one("GET", `scs:session:${idOf("old")}`), null);
 });
 
 test("a logout in one database does not block the same key in another", async (t) => {
   const { one } = virtualRedis(t);
-  await one("SET", `sess:${idOf("a")}`, "ada");
-  await one("DEL", `sess:${idOf("a")}`);
+  await one("SET", `scs:session:${idOf("a")}`, "ada");
+  await one("DEL", `scs:session:${idOf("a")}`);
   await one("SELECT", 1);
-  await one("SET", `sess:${idOf("a")}`, "grace");
-  assert.equal(await one("GET", `sess:${idOf("a")}`), "grace");
+  await one("SET", `scs:session:${idOf("a")}`, "grace");
+  assert.equal(await one("GET", `scs:session:${idOf("a")}`), "grace");
 });
 
 test("with shared databases, every number selects the same database", async (t) => {

@@ -43,7 +43,7 @@ function site(t: TestContext) {
   return { cluster, leased, plain, run, stateOn, race };
 }
 
-const session = "sess:";
+const session = "scs:session:";
 for (const [before, write, command, prefix = "key"] of [
   ["SET k 1", "SET k 100", "INCR k"],
   ["SET k 1", "SET k 100", Array(20).fill("INCR k").join("; ")],

@@ -206,7 +206,7 @@ test("after a logout a plain write is applied only if the id may be reused", asy
   };
   const ids = (prefix: string, end = "") =>
     [prefix + idOf(1) + end, prefix + idOf(2) + end] as [string, string];
-  const [a, b] = ids("sess:");
+  const [a, b] = ids("scs:session:");
   assert.deepEqual([await afterLogout(a, false), await afterLogout(b, true)], [false, false]);
   const [c, d] = ids("PHPREDIS_SESSION:");
   assert.deepEqual([await afterLogout(c, false), await afterLogout(d, true)], [false, true]);

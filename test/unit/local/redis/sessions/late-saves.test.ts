@@ -20,18 +20,22 @@ async function loggedIn(t: test.TestContext, key: string) {
   return { ...served, slow, quick };
 }
 
+/** This is a session of PHP that also has the signature of Laravel. */
+const lateSave = 'user|a:1:{s:6:"_flash";a:0:{}}';
+
 for (const key of [
   `PHPREDIS_SESSION:${idOf("a")}`,
   `sf_s${"a".repeat(26)}`,
   `app_cache_:${"aZ".repeat(20)}`,
 ]) {
-  for (const page of ["", "token"]) {
+  // Symfony and Laravel save no empty session.
+  for (const page of key.startsWith("PHP") ? ["", "token"] : ["token"]) {
     test(`${key}: the login page saves "${page}" under the old id`, async (t) => {
       const { server, slow, quick } = await loggedIn(t, key);
       await quick.ask("DEL", key);
       assert.equal(await quick.ask("GET", key), null);
       await quick.ask("SETEX", key, "3600", page);
-      assert.equal(await slow.ask("SETEX", key, "3600", "ada, late"), "+OK");
+      assert.equal(await slow.ask("SETEX", key, "3600", lateSave), "+OK");
       assert.equal(await quick.ask("GET", key), page || null);
       assert.equal(server.counters.lateWrites, 1);
       // The next request on the same connection reads first.
@@ -94,7 +98,7 @@ test("keys that only resemble Laravel and Symfony sessions can be recreated", as
 });
 
 test("a Flask session stays destroyed, even if another request has looked for it", async (t) => {
-  const key = `session:${"a-_Z9".repeat(9).slice(0, 43)}`;
+  const key = `session:${"a-_Z9".repeat(9).slice(0, 42)}A`;
   const { slow, quick } = await loggedIn(t, key);
   await quick.ask("DEL", key);
   assert.equal(await quick.ask("GET", key), null);
@@ -112,7 +116,7 @@ for (const prefix of laravel) {
     const key = prefix + "Zq7K".repeat(10);
     const { slow, quick } = await loggedIn(t, key);
     await quick.ask("DEL", key);
-    await slow.ask("SETEX", key, "9", "ada, late");
+    await slow.ask("SETEX", key, "9", lateSave);
     assert.equal(await quick.ask("GET", key), null);
   });
 }
@@ -175,7 +179,7 @@ for (const [logoutRules, expected] of [
     const { server } = await serveRedis(t, { logoutRules });
     const client = await RedisClient.connect(server.path);
     t.after(() => client.close());
-    const keys = [`sess:${idOf("1")}`, "shop:1", "shop:x"];
+    const keys = [`scs:session:${idOf("1")}`, "shop:1", "shop:x"];
     for (const value of ["ada", "late"]) {
       await client.ask("DEL", ...keys);
       await client.ask("MSET", ...keys.flatMap((key) => [key, value]));
@@ -192,7 +196,7 @@ test("a default rule requires both a library's prefix and its id format", () => 
   const expected = {
     never: [
       ...[`sess:${mixed(32)}`, `sess:${uuid}`, `sess:${mixed(21)}`, `koa:sess:${mixed(32)}`],
-      ...[`scs:session:${mixed(43)}`, `shiro:session:${uuid}`, `session:${mixed(43)}`],
+      ...[`scs:session:${mixed(43)}`, `shiro:session:${uuid}`, `session:${mixed(42)}A`],
       ...[`rack:session:2::${idOf(1)}${idOf(2)}`, `:1:django.contrib.sessions.cache${idOf(1)}`],
       `shop:1:django.contrib.sessions.cached_db${idOf(1)}`,
       ...[`sess::sess:${uuid}`, `sess:shop:${mixed(32)}`],
@@ -225,73 +229,8 @@ test("a default rule requires both a library's prefix and its id format", () => 
   assert(rules.isSession("session:1000") && rules.belongsToSessions("session:1000"));
 });
 
-const base64 = (json: object) => Buffer.from(JSON.stringify(json)).toString("base64url");
-const tokenOf = (claims: object) => `${base64({ alg: "HS256" })}.${base64(claims)}.c2lnbmF0dXJl`;
-
-test("the default rule of sess: drops only what its libraries could have saved", async (t) => {
-  const { one, two } = virtualRedis(t);
-  const session = { cookie: { originalMaxAge: null }, user: "ada" };
-  const stored = [
-    tokenOf({ sub: "ada" }),
-    `${base64({ alg: "dir", enc: "A256GCM" })}..aXY.Y2lwaGVy.dGFn`,
-    '{"user":"ada","likes":"cookie"}',
-    '["ada"]',
-    "42",
-  ];
-  const dropped = [
-    JSON.stringify(session),
-    JSON.stringify(session, undefined, 2),
-    JSON.stringify({ json: session }),
-    JSON.stringify(JSON.stringify(session)),
-    tokenOf(session),
-    '{"user":"ada","_expire":1900000000000,"_maxAge":86400000}',
-    '{"user":"ada","_session":true}',
-    "\x82\xa4user\xa3ada",
-    base64(session),
-  ];
-  for (const prefix of ["sess:", "koa:sess:", "sess:shop:"]) {
-    for (const value of [...stored, ...dropped]) {
-      const key = prefix + idOf(value);
-      await one("SET", key, value, "EX", 3600);
-      await two("DEL", key);
-      assert.equal(await one("SET", key, value, "EX", 3600), "+OK");
-      assert.equal(await two("GET", key), stored.includes(value) ? value : null, value);
-    }
-  }
-  for (const [field, exists] of Object.entries({ user: ":1", cookie: ":0" })) {
-    const key = `sess:${idOf(field)}`;
-    await one("HSET", key, field, "ada");
-    await two("DEL", key);
-    await one("HSET", key, field, "ada");
-    assert.equal(await two("EXISTS", key), exists);
-  }
-});
-
-test("the default rules of session: let a web token through, but not JSON", async (t) => {
-  const { one, two } = virtualRedis(t);
-  const [token, digest] = [tokenOf({ sub: "ada" }), idOf("a") + idOf("b")];
-  for (const key of [`session:${digest}`, `session:${digest.slice(0, 43)}`]) {
-    for (const value of [token, '{"user":"ada"}']) {
-      await one("SET", key, value, "NX");
-      await two("DEL", key);
-      await one("SET", key, value);
-      assert.equal(await two("GET", key), value === token ? token : null);
-    }
-  }
-});
-
-test("an operator's rule, and the default rules of other libraries, go by the key alone", async (t) => {
-  const { one } = virtualRedis(t, { logoutRules: ["never=sess:*"] });
-  for (const key of [`sess:${idOf("a")}`, `scs:session:${idOf("a")}`]) {
-    await one("SET", key, tokenOf({ sub: "ada" }));
-    await one("DEL", key);
-    await one("SET", key, tokenOf({ sub: "ada" }));
-    assert.equal(await one("GET", key), null);
-  }
-});
-
 test("a transaction or script that deletes a session may write it again", async (t) => {
-  const key = `sess:${uuid}`;
+  const key = `scs:session:${uuid}`;
   const { quick, slow } = await loggedIn(t, key);
   for (const line of ["MULTI", `DEL ${key}`, `SET ${key} queued`, "EXEC"]) {
     await quick.ask(...line.split(" "));

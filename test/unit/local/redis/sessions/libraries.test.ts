@@ -42,8 +42,9 @@ const examples: Readonly<Record<string, Example>> = {
     cookie: `connect.sid=s%3A${mixed(32)}.${signature}`,
     login: "koa:sess:42",
   },
-  "Flask-Session": { key: `session:${mixed(43)}`, rule: "never", cookie: `session=${mixed(43)}` },
+  "Flask-Session": { key: `session:${mixed(42)}A`, rule: "never", cookie: `session=${mixed(42)}A` },
   "gorilla/sessions": { key: `session_${"A7B2".repeat(13)}`, rule: "pool", login: "session:42" },
+  "gorilla/sessions, Flask-Session with other ids": { key: `session:${hex}${hex}`, rule: "pool" },
   "scs, Shiro": {
     key: `shiro:session:${uuid}`,
     rule: "never",
@@ -116,8 +117,7 @@ test("keys that only resemble those of Laravel 13 and Moodle get no rule", () =>
   for (const key of [
     `shop-database-shop-cache-cart-session-${mixed(40)}`,
     `shop-database-cart-session-${mixed(40)}`,
-    `session_${hex}`,
-    "session_01hq3k5v7m9b2c4d6e8f0g1h2j",
+    `session_${uuid}`,
     "session_christopherandersonsmith12",
     `session_${php}.lock`,
     `cart_session_${php}`,
