@@ -1,10 +1,13 @@
 import { parseJson } from "./parse-json.ts";
 
+/** An import records each key that it has copied under this prefix; see migration/notes.ts. */
+export const importNotePrefix = "sessioncast:moved:";
+
 /**
  * An import that copies sessions of connect-redis leaves marks, which are keys beside its notes. They
  * tell the stores for Node that those sessions have moved in, and are not another app's.
  */
-export const importMarkPrefix = "sessioncast:moved:sessions:";
+export const importMarkPrefix = `${importNotePrefix}sessions:`;
 export const importMarksDatabase = 15;
 export const connectRedisPrefix = "sess:";
 

@@ -1,15 +1,15 @@
-import { KeyCost, type Kind, redisLimits } from "../local/redis/key-facts.ts";
+import { KeyCost, type KeyType, redisLimits } from "../local/redis/key-facts.ts";
 import { limits } from "./limits.ts";
 
 /** The cost of a key that an import writes in one transaction, which has a limit of its own. */
 export class ImportCost extends KeyCost {
-  readonly #kind: Kind;
+  readonly #kind: KeyType;
   readonly #keyBytes: number;
   #items = 0;
   /** The size of the items when they are sent as command arguments. */
   #sentBytes = 0;
 
-  constructor(database: number, key: string, kind: Kind) {
+  constructor(database: number, key: string, kind: KeyType) {
     super(database, key, kind);
     this.#kind = kind;
     this.#keyBytes = key.length;

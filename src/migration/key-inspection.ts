@@ -1,7 +1,13 @@
 /** Finds the type of each key in a database, and the memory that it would take in a sidecar. */
 import type { Redis } from "ioredis";
-import type { Kind } from "../local/redis/key-facts.ts";
-import { isKeyRing, isQueueName, mayBeLargeByName, prefixOf } from "../local/redis/key-facts.ts";
+import type { KeyType } from "../local/redis/key-facts.ts";
+import {
+  defaultKindOf,
+  isKeyRing,
+  isQueueName,
+  prefixOf,
+  treatments,
+} from "../local/redis/key-facts.ts";
 import { expiringFields, hasExpiringFields } from "./field-ttls.ts";
 import { ImportCost } from "./key-cost.ts";
 import { limits } from "./limits.ts";
@@ -67,14 +73,13 @@ async function inspectKey(place: Place, key: Buffer): Promise<InspectedKey[]> {
   }
 }
 
-function isKind(type: string): type is Kind {
+function isKind(type: string): type is KeyType {
   return type === "string" || type === "list" || Object.hasOwn(scans, type);
 }
 
 /** Adds the key's items to `cost`, up to the first obstacle, which it returns. */
-async function measure(connection: Redis, key: Buffer, type: Kind, cost: ImportCost) {
-  // A check asks no sidecar, so it knows only the sessions that need no setting.
-  const isSession = mayBeLargeByName(key.toString());
+async function measure(connection: Redis, key: Buffer, type: KeyType, cost: ImportCost) {
+  const isSession = treatments[defaultKindOf(key.toString())].mayBeLarge;
   if (type === "string") {
     return cost.add("", await connection.strlen(key)).isTooLarge(isSession) ? tooLarge : undefined;
   }

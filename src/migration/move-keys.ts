@@ -4,7 +4,8 @@
  */
 import { hash } from "node:crypto";
 import { setTimeout as pause } from "node:timers/promises";
-import { importNotePrefix, nodeSessionType } from "../local/redis/key-facts.ts";
+import { importNotePrefix } from "../base/import-marks.ts";
+import { nodeSessionType } from "../local/redis/key-facts.ts";
 import type { Endpoint } from "./endpoint.ts";
 import { KeyAccess } from "./key-access.ts";
 import { limits } from "./limits.ts";

@@ -1,6 +1,11 @@
 import { hash, randomUUID } from "node:crypto";
-import { importMarkOf, importMarksDatabase, parseSession } from "../base/import-marks.ts";
-import { importNotePrefix, KeyCost } from "../local/redis/key-facts.ts";
+import {
+  importMarkOf,
+  importMarksDatabase,
+  importNotePrefix,
+  parseSession,
+} from "../base/import-marks.ts";
+import { KeyCost } from "../local/redis/key-facts.ts";
 import { limits as protocolLimits } from "../protocol/limits.ts";
 import type { Endpoint } from "./endpoint.ts";
 import { type Change, type Command, KeyAccess } from "./key-access.ts";

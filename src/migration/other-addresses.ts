@@ -3,8 +3,9 @@
  * or are not. A run under a second address would count as a first run, and so miss logouts on both
  * sides. The sign of that is a key which this Redis has, and which has a note only under another address.
  */
+
+import { importNotePrefix } from "../base/import-marks.ts";
 import { OperatorError } from "../base/operator-error.ts";
-import { importNotePrefix } from "../local/redis/key-facts.ts";
 import type { Endpoint } from "./endpoint.ts";
 import { KeyAccess } from "./key-access.ts";
 import {

@@ -1,4 +1,4 @@
-import { isKeptByName, type Kind, mayNameSession, patternOf } from "../local/redis/key-facts.ts";
+import { defaultKindOf, type KeyType, patternOf, treatments } from "../local/redis/key-facts.ts";
 import type { InspectedKey } from "./key-inspection.ts";
 
 export interface UnprotectedPattern {
@@ -15,11 +15,12 @@ export class UnprotectedKeys {
 
   add(keys: readonly InspectedKey[]): void {
     for (const { key, type, obstacle } of keys) {
-      if (obstacle !== undefined || isKeptByName(key, type as Kind)) continue;
+      const kind = defaultKindOf(key, type as KeyType);
+      if (obstacle !== undefined || treatments[kind].evicted !== "first") continue;
       const pattern = patternOf(key);
       const counted = this.#all.getOrInsert(pattern, { pattern, keys: 0, hasRandomIds: false });
       counted.keys += 1;
-      counted.hasRandomIds ||= mayNameSession(key);
+      counted.hasRandomIds ||= kind === "possibleSession";
     }
   }
 

@@ -43,7 +43,7 @@ async function describeLoss(socket: string | undefined): Promise<string> {
   return (
     `This logs out every user of every app in the cluster ${printable(cluster)}, ${places}.\n` +
     `It also deletes all tokens, caches and other keys; ${printable(node)} holds ${sessions.count} sessions and keys.\n` +
-    "Held locks and the data-protection keys of ASP.NET Core stay."
+    "Locks with 'lock' or 'mutex' in their name, and the data-protection keys of ASP.NET Core stay."
   );
 }
 

@@ -4,6 +4,7 @@ import {
   Glob,
   idOf,
   isPlain,
+  kindOfName,
   LogoutRules,
   parseId,
   randomIdAt,
@@ -38,7 +39,7 @@ export function candidatesOf(ids: readonly CookieId[], survey?: Survey): Candida
     const id = prefix + own;
     const key = parseId(id)?.key ?? id;
     // Under any other prefix the id may name a lock, a user's data, or the revocation of a token.
-    const isSession = rules.isSession(key) || sessionPrefixes.includes(prefix);
+    const isSession = kindOfName(key, rules) === "session" || sessionPrefixes.includes(prefix);
     const isLikely = isCertain && isSession && !rules.isOff(key);
     return { id, prefix, isCertain: isLikely && rules.isProtected(key), isLikely };
   };

@@ -7,7 +7,7 @@ import { OperatorError } from "../../base/operator-error.ts";
 import { printable } from "../../base/shown-text.ts";
 import { storeMarkName } from "../../base/stored-names.ts";
 import type { Client } from "../../client/connect.ts";
-import { LogoutRules, randomIdAt } from "../../local/redis/key-facts.ts";
+import { defaultKindOf, randomIdAt } from "../../local/redis/key-facts.ts";
 import type { Survey } from "../operator-requests.ts";
 import { shortId } from "../output/short-id.ts";
 import { listWithOwners } from "../sidecar-client.ts";
@@ -49,7 +49,7 @@ export async function checkSet(client: Client, sought: Sought, owner?: string): 
 
 /** Throws if the app could not find the session under its new id. */
 export async function checkNewId(client: Client, id: string, newId: string): Promise<void> {
-  const ofLibrary = new LogoutRules().isSession(id) ? id.slice(0, Math.max(0, randomIdAt(id))) : "";
+  const ofLibrary = defaultKindOf(id) === "session" ? id.slice(0, Math.max(0, randomIdAt(id))) : "";
   const prefix = String((await client.get(id))?.attributes[storeMarkName] ?? ofLibrary);
   if (!newId.startsWith(prefix))
     throw refusal(`the new id lacks the prefix ${printable(prefix)}`, "Put that in front of it");

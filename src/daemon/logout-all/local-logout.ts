@@ -6,10 +6,9 @@ import { ackOfAll } from "../../core/consistency/write-barrier.ts";
 import { isLeftOut } from "../../core/peer-view.ts";
 import { isVisible } from "../../core/store/expiry/lifetime.ts";
 import { MsgpackWriter } from "../../local/protocol/msgpack-writer.ts";
-import { type LogoutRules, type Role, roleOf } from "../../local/redis/key-facts.ts";
+import { isPageId, kindOf, type LogoutRules, treatments } from "../../local/redis/key-facts.ts";
 import type { Driver } from "../../net/driver.ts";
 import { isNote } from "../../session/record.ts";
-import type { EndKind } from "../../session/tombstone.ts";
 import type { SessionDisk } from "../storage/session-disk.ts";
 import { limits } from "./limits.ts";
 
@@ -29,13 +28,6 @@ export interface LogoutParts {
   readonly rules: LogoutRules;
   readonly disk: Pick<SessionDisk, "renew" | "sync"> | undefined;
 }
-
-/** A guess must not displace real logouts, so only the tombstones of sessions are no minor ones. */
-const endKinds: Record<Exclude<Role, "kept">, EndKind> = {
-  session: {},
-  probable: { isMinor: true },
-  other: { isMinor: true, isReusable: true },
-};
 
 /**
  * One node's part in logging everybody out: it ends the records that began before a cutoff. The
@@ -83,12 +75,15 @@ export class LocalLogout {
     const { driver, rules } = this.#parts;
     const { store, sessions } = driver.replica;
     const record = store.peek(id);
-    if (!record?.life.alive || record.life.stamp.time >= this.cutoff || isNote(id)) return false;
-    const role = roleOf(record, rules);
-    if (role === "kept") return false;
+    if (!record?.life.alive || record.life.stamp.time >= this.cutoff) return false;
+    // The pages of a large key are collected once the key has ended.
+    if (isNote(id) || isPageId(id)) return false;
+    const { endsAtLogoutAll, isSession, tombstone } = treatments[kindOf(record, rules)];
+    if (!endsAtLogoutAll) return false;
     const now = driver.now();
-    if (isVisible(record, now.wallMs)) this.ended[role === "other" ? "otherKeys" : "sessions"] += 1;
-    sessions.destroyAsOf(record, this.cutoff, endKinds[role], now);
+    if (isVisible(record, now.wallMs)) this.ended[isSession ? "sessions" : "otherKeys"] += 1;
+    const end = { isMinor: tombstone !== "logout", isReusable: !isSession };
+    sessions.destroyAsOf(record, this.cutoff, end, now);
     driver.wakeForWrites();
     return true;
   }

@@ -164,8 +164,6 @@ export const limits = {
   redisMarkerBytesMax: 24,
   /** A key with a shorter TTL is not taken for a session by its behaviour. */
   redisSessionTtlMsMin: 240_000,
-  /** With a longer TTL, `logout --all` takes a key that may be a token for one, even if it was set like a lock. */
-  redisHeldLockTtlMsMax: 43_200_000,
   /** A longer value is not taken for the number of a rate limiter. */
   redisCounterBytesMax: 32,
   /** A connection's new session takes the place of one that it has deleted at most so long ago. */

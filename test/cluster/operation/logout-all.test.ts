@@ -60,14 +60,15 @@ test("the manual's command ends sessions, tokens and caches, and spares locks an
     ["SET", express, '{"cookie":{}}'],
     ["HSET", `spring:session:sessions:${newId()}`, "creationTime", "1"],
     ["SET", `unknown:${newId()}`, '{"user":"ada"}', "NX", "EX", "3600"],
-    ["SET", `token:${newId()}`, "42", "NX", "EX", "3600"],
+    ["SET", `reset:${newId()}`, "ada@example.com", "NX", "EX", "900"],
+    ["SET", "nightly-report", newId(), "NX", "EX", "3600"],
     ["SET", "cache:home", "old"],
     ["SADD", "visitors", ...Array.from({ length: 2_000 }, newId)],
   ];
   const kept = [
     ["SET", `${php}_LOCK`, "host|1", "NX", "EX", "3600"],
-    ["SET", "nightly-report", newId(), "NX", "EX", "3600"],
-    ["SET", `job:${newId()}`, newId(), "NX", "EX", "3600"],
+    ["SET", "nightly-report-lock", newId(), "NX", "EX", "3600"],
+    ["SET", `jobMutex:${newId()}`, newId(), "NX", "EX", "3600"],
     ["RPUSH", "DataProtection-Keys", '<key id="1"/>'],
     ["SET", "sessioncast:moved:sessions:0:sess", "1"],
   ];
@@ -88,7 +89,7 @@ test("the manual's command ends sessions, tokens and caches, and spares locks an
   const script = `sessioncast() { "${process.execPath}" "${binPath}" "$@"; }\n${shellBlocks[0]}`;
   const env = { ...process.env, SESSIONCAST_SOCKET: first.socket };
   const printed = execFileSync("sh", ["-ec", script], { env, input: "yes\n", stdio: "pipe" });
-  assert.equal(String(printed), "ended 9 sessions and 4 other keys on 2 nodes\n");
+  assert.equal(String(printed), "ended 9 sessions and 5 other keys on 2 nodes\n");
 
   for (const [, key = ""] of ended)
     assert.deepEqual(await site.settled("EXISTS", key), [":0", ":0"], key);

@@ -1778,7 +1778,7 @@ const tombstones: readonly PlantedBug[] = [
     find: "const stamp = { time: cutoff, tag: this.#options.tag };",
     replace: "const stamp = this.stamp(wallMs);",
     why: "a node that comes late ends a login that was made after the call",
-    test: "unit/local/redis/sessions/record-roles",
+    test: "unit/local/redis/sessions/record-kinds",
   },
   {
     name: "logout --all: a tombstone's floor has its writer's tag",
@@ -1786,7 +1786,7 @@ const tombstones: readonly PlantedBug[] = [
     find: "floor: { time: cutoff, tag: 0 }",
     replace: "floor: stamp",
     why: "a node that comes late empties a key that was created again with NX",
-    test: "unit/local/redis/sessions/record-roles",
+    test: "unit/local/redis/sessions/record-kinds",
   },
   {
     name: "ends: no write gets a keep mark",

@@ -2,10 +2,10 @@
 
 import assert from "node:assert/strict";
 import { type TestContext, test } from "node:test";
+import { importNotePrefix } from "../../../src/base/import-marks.ts";
 import { notePrefix } from "../../../src/base/stored-names.ts";
 import { connect } from "../../../src/client/connect.ts";
 import { startServer } from "../../../src/local/native/server.ts";
-import { importNotePrefix } from "../../../src/local/redis/key-facts.ts";
 import { observedBySeveral } from "../../../src/local/shared-observer.ts";
 import { socketPathFor } from "../../support/client/local-server.ts";
 import { served } from "../../support/client/served-client.ts";

@@ -15,7 +15,7 @@ import { fitsList, lengthOfList, listIn } from "../keyspace/list-value.ts";
 import type { Slot } from "../keyspace/record-layout.ts";
 import { integerOf } from "../resp/numbers.ts";
 import { rawOf } from "../resp/stored-value.ts";
-import { isQueueName } from "../sessions/list-uses.ts";
+import { isQueueName } from "../sessions/kinds/key-words.ts";
 import { findFor } from "./reads.ts";
 import { replyValue } from "./strings.ts";
 import { writeList } from "./writes.ts";

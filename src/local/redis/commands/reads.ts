@@ -1,21 +1,21 @@
 /** Finds the key of a command, and notes what its client is told of it. */
 import { type Call, keyOf, mayWait, type Run } from "../call/command.ts";
 import { Collection } from "../collections/collection.ts";
-import type { CollectionKind, Entry, Kind, Slot } from "../keyspace/record-layout.ts";
+import type { CollectionKind, Entry, KeyType, Slot } from "../keyspace/record-layout.ts";
 import { isLockField } from "../sessions/logout-rules.ts";
 
 /**
  * Looks up a key for a command that reads. `kind` is the type whose content the reply shows, if it
  * shows any. Reads have to come here, since logout rules judge a write by what its client was told.
  */
-export function findFor(call: Call, key: string, kind?: Kind): Entry | undefined {
+export function findFor(call: Call, key: string, kind?: KeyType): Entry | undefined {
   const slot = call.keyspace.locate(key);
   const found = call.keyspace.exists(slot) ? slot : undefined;
   noteRead(call, slot, found !== undefined, kind);
   return found;
 }
 
-function noteRead({ client, sessions }: Call, slot: Slot, exists: boolean, kind?: Kind): void {
+function noteRead({ client, sessions }: Call, slot: Slot, exists: boolean, kind?: KeyType): void {
   const { key } = slot;
   const record = slot.held?.record;
   if (record?.place === "tombstones") sessions.endedByOperator.missed(slot);

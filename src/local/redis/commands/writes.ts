@@ -10,7 +10,7 @@ import { refusalOfKey } from "../keyspace/keyspace.ts";
 import type { Entry, Slot } from "../keyspace/record-layout.ts";
 import type { Oversize, Refusal } from "../resp/refusals.ts";
 import { rawOf } from "../resp/stored-value.ts";
-import { isKeyRing } from "../sessions/list-uses.ts";
+import { isKeyRing } from "../sessions/kinds/key-words.ts";
 import { lockRequestOf, mayAskForLock } from "../sessions/lock-requests.ts";
 import { noteSeen } from "../sessions/lost-locks.ts";
 import type { StringRequest } from "../sessions/write-judge.ts";

@@ -4,7 +4,7 @@ import type { SessionState } from "../../../session/record.ts";
 import type { KeyService } from "../../service.ts";
 import { emptyText } from "../resp/stored-value.ts";
 import { databaseCount, flushesId, isPlain, parseId } from "./key-ids.ts";
-import { isMarked, kindOf, valueIn } from "./record-layout.ts";
+import { isMarked, typeOf, valueIn } from "./record-layout.ts";
 
 /**
  * Tracks when each database was last flushed. A flush is one replicated write, whose stamp hides
@@ -60,7 +60,7 @@ export function flushTimeOf(
 ): number {
   const database = isMarked(record) ? 0 : parseId(record.id)?.database;
   if (database !== undefined) return timeOf(database) ?? 0;
-  const isKey = /set/.test(kindOf(record)) || valueIn(record, stringName) !== undefined;
+  const isKey = /set/.test(typeOf(record)) || valueIn(record, stringName) !== undefined;
   if (!isKey || !isPlain(record.id)) return 0;
   return Math.min(...Array.from({ length: databaseCount }, (_, at) => timeOf(at) ?? 0));
 }

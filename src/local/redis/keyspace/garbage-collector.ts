@@ -9,7 +9,7 @@ import { type Flushes, flushTimeOf } from "./flushes.ts";
 import { flushesId, pagePrefix, treePrefix } from "./key-ids.ts";
 import type { ItemFinder } from "./keyspace.ts";
 import { chainOf, linksOf, pagesPrefixOf } from "./pages.ts";
-import { isCollection, kindOf, valueIn } from "./record-layout.ts";
+import { isCollection, typeOf, valueIn } from "./record-layout.ts";
 
 const stepMax = limits.redisCollectedPerStepMax;
 
@@ -140,7 +140,7 @@ export class GarbageCollector {
       this.#emptied.delete(id);
       const held = this.#keys.lookUp(id, false);
       if (!held?.isVisible) continue;
-      const kind = kindOf(held.record);
+      const kind = typeOf(held.record);
       if (!isCollection(kind) || this.#items.hasItems(this.#keys, held, kind)) continue;
       // A tombstone counts from the last write to this record, which may be long before that to a page.
       this.#discard(held, linksOf(held.record).length > 0 ? "expiry" : by);

@@ -6,7 +6,7 @@ import { limits } from "../limits.ts";
 import { headerBytesOf, textTag } from "../resp/stored-value.ts";
 import { idOf, keyOfBytes, prefixesOf } from "./key-ids.ts";
 import { fitsList, listHeaderBytes } from "./list-value.ts";
-import { databaseMark, type Kind, nameOfItem } from "./record-layout.ts";
+import { databaseMark, type KeyType, nameOfItem } from "./record-layout.ts";
 
 /** A page has one child for each hex digit. */
 const pageFanOut = 16;
@@ -15,7 +15,7 @@ const emptyRecordBytes = chargeOf("", 0, 0);
 /** Adds up the cost of one key, item by item. Keys and names are latin1 strings. */
 export class KeyCost {
   readonly #id: string;
-  readonly #kind: Kind;
+  readonly #kind: KeyType;
   #items = 0;
   /** The size of names and values, as the limits of a record count it. */
   #itemBytes = 0;
@@ -23,7 +23,7 @@ export class KeyCost {
   #largest = 0;
   #attributes = 0;
 
-  constructor(database: number, key: string, kind: Kind) {
+  constructor(database: number, key: string, kind: KeyType) {
     this.#id = idOf(database, keyOfBytes(key));
     this.#kind = kind;
     if (this.#id.startsWith(prefixesOf(database)[1])) this.#addAttribute(keyName, key.length);

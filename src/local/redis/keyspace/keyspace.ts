@@ -22,8 +22,8 @@ import {
   isCollection,
   isMarked,
   isNodeSession,
-  kindOf,
   type Slot,
+  typeOf,
 } from "./record-layout.ts";
 
 /** Tells whether a collection has any field or member, in its own record or in a page. */
@@ -280,7 +280,7 @@ export class Keyspace {
     const isThere =
       held?.isVisible === true &&
       (held.record.life.stamp.time >= flushTime || this.isNodeSession(held.record));
-    return { key, id, held, kind: isThere ? kindOf(held.record) : undefined };
+    return { key, id, held, kind: isThere ? typeOf(held.record) : undefined };
   }
 
   /** Adds the attribute that identifies the database or the key of a new or replaced record. */

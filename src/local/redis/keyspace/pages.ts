@@ -17,7 +17,7 @@ import type { Value } from "../../../session/record.ts";
 import type { KeyService } from "../../service.ts";
 import { storedValue } from "../resp/stored-value.ts";
 import { chainMark, isPageId, pagePrefix, treePrefix } from "./key-ids.ts";
-import { isMarked, isSet, kindOf } from "./record-layout.ts";
+import { isMarked, isSet, typeOf } from "./record-layout.ts";
 
 export function ownerIdValue(id: string): Value {
   return storedValue(Buffer.from(id).toString("latin1"));
@@ -100,7 +100,7 @@ function chainId(id: string, index: number): string {
 export function chainOf(keys: KeyService, { record }: Held): string[] {
   const ids: string[] = [];
   if (!isSet(record) || record.id.startsWith(reservedPrefix)) return ids;
-  const kind = kindOf(record);
+  const kind = typeOf(record);
   if ((kind !== "set" && kind !== "zset") || isMarked(record)) return ids;
   for (;;) {
     const id = chainId(record.id, ids.length + 1);

@@ -21,7 +21,7 @@ import { emptyText, headerBytesOf, rawOf, storedValue } from "../resp/stored-val
 import { bytesOfKey, hashOf, isShortText, keyOfBytes } from "./key-ids.ts";
 
 export type CollectionKind = "hash" | "set" | "zset";
-export type Kind = "string" | "list" | CollectionKind;
+export type KeyType = "string" | "list" | CollectionKind;
 
 export interface Change {
   readonly name: string;
@@ -44,13 +44,13 @@ export interface Slot {
   readonly id: string;
   readonly held: Held | undefined;
   /** The type of the record, even of an empty collection, or undefined if it is not live. */
-  readonly kind: Kind | undefined;
+  readonly kind: KeyType | undefined;
 }
 
 /** A key that exists. */
 export interface Entry extends Slot {
   readonly held: Held;
-  readonly kind: Kind;
+  readonly kind: KeyType;
 }
 
 export function isTombstone(held: Held | undefined): held is Held {
@@ -67,12 +67,12 @@ export const keepAliveEndMark: Change = { name: keepAliveEndMarkName, value: und
  * A record that never had attributes is an empty string. Two nodes may concurrently create a key
  * with different types. So that all agree, the precedence is fixed: list, string, set, sorted set, hash.
  */
-export function kindOf(record: StoredRecord): Kind {
-  return record.memoized(readKind);
+export function typeOf(record: StoredRecord): KeyType {
+  return record.memoized(readType);
 }
 
-function readKind(record: StoredRecord): Kind {
-  let kind: Kind | undefined;
+function readType(record: StoredRecord): KeyType {
+  let kind: KeyType | undefined;
   let others = record.count;
   for (const attribute of record.peekAll(reservedPrefix)) {
     const { name } = attribute;
@@ -87,7 +87,7 @@ function readKind(record: StoredRecord): Kind {
 }
 
 /** Whether a key of this type has fields or members, which may lie in pages. */
-export function isCollection(kind: Kind | undefined): kind is CollectionKind {
+export function isCollection(kind: KeyType | undefined): kind is CollectionKind {
   return kind === "hash" || kind === "set" || kind === "zset";
 }
 
@@ -146,7 +146,7 @@ export function nameOfItem(kind: CollectionKind, item: string): string {
     : name;
 }
 
-export function isItem(kind: Kind, attribute: Change): boolean {
+export function isItem(kind: KeyType, attribute: Change): boolean {
   if (valueBytesOf(attribute) < 0) return false;
   const { name } = attribute;
   if (name === ownerName) return false;
@@ -154,7 +154,7 @@ export function isItem(kind: Kind, attribute: Change): boolean {
   return kind === "hash" || name.startsWith(memberPrefix);
 }
 
-export function holdsItems(kind: Kind, record: StoredRecord): boolean {
+export function holdsItems(kind: KeyType, record: StoredRecord): boolean {
   return record.countValues((attribute) => isItem(kind, attribute), 1) > 0;
 }
 

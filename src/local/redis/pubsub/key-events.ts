@@ -9,7 +9,7 @@ import {
   isCollection,
   isMarked,
   isNodeSession,
-  kindOf,
+  typeOf,
   valueIn,
 } from "../keyspace/record-layout.ts";
 import { rawOf } from "../resp/stored-value.ts";
@@ -71,7 +71,7 @@ export class KeyEvents {
 /** A collection without pages ends with its last item, and any other with its record. */
 function eventOf(change: Change, state: StoredRecord): "del" | "expired" | undefined {
   if (change !== "changed" && change !== "destroyed" && change !== "expired") return undefined;
-  const kind = kindOf(state);
+  const kind = typeOf(state);
   const isEmptied = isCollection(kind) && !holdsItems(kind, state) && linksOf(state).length === 0;
   if (change === "changed") return isEmptied ? "del" : undefined;
   if (isEmptied) return undefined;

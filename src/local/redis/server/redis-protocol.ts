@@ -13,10 +13,10 @@ import type { Arguments } from "../resp/arguments.ts";
 import { CommandStream } from "../resp/command-stream.ts";
 import type { Refusal } from "../resp/refusals.ts";
 import type { ReplyWriter } from "../resp/reply-writer.ts";
+import { kindOfName, treatments } from "../sessions/kinds/record-kinds.ts";
 import { isReleaseSent } from "../sessions/lock-state.ts";
 import { LockWait } from "../sessions/lock-waits.ts";
 import { ReadSet } from "../sessions/read-set.ts";
-import { mayNameSession } from "../sessions/session-signs.ts";
 import { isHttp, type Logins } from "./logins.ts";
 import type { RefusedCommands } from "./refused-commands.ts";
 
@@ -167,7 +167,7 @@ export class RedisProtocol implements Protocol, ClientState {
     const { databases } = this.#context;
     const { rules } = this.#context.sessions;
     const kinds = {
-      isSession: (key: string) => rules.isSession(key) || mayNameSession(key),
+      isSession: (key: string) => treatments[kindOfName(key, rules)].isSession,
       isHeldLock: (key: string) =>
         rules.isSessionLock(key) && databases.get(this.database).locate(key).kind !== undefined,
     };

@@ -4,8 +4,8 @@ import { limits } from "../../../protocol/limits.ts";
 import type { KeyService } from "../../service.ts";
 import type { Change } from "../keyspace/record-layout.ts";
 import type { Oversize } from "../resp/refusals.ts";
+import { kindOfName, treatments } from "./kinds/record-kinds.ts";
 import type { LogoutRules } from "./logout-rules.ts";
-import { hasSessionSizeLimit } from "./session-signs.ts";
 
 /** Decides how much memory a key may take. A session may take more than other keys, and keeps it longer. */
 export class KeyLimits {
@@ -19,11 +19,11 @@ export class KeyLimits {
 
   /** Whether the pages of the key may be evicted as early as a cache. */
   mayBeCache(key: string): boolean {
-    return !this.#rules.belongsToSessions(key);
+    return kindOfName(key, this.#rules) !== "session";
   }
 
   mayBeLarge(key: string): boolean {
-    return hasSessionSizeLimit(key, this.#rules);
+    return treatments[kindOfName(key, this.#rules)].mayBeLarge;
   }
 
   /** Checks the size of a string, or of one record of a collection. */

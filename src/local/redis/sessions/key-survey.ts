@@ -9,13 +9,15 @@ import { lru } from "../../../base/lru.ts";
 import type { StoredRecord } from "../../../core/store/stored-record.ts";
 import { limits } from "../../limits.ts";
 import { isPlain, parseId } from "../keyspace/key-ids.ts";
-import { isNative, kindOf } from "../keyspace/record-layout.ts";
+import { isNative, typeOf } from "../keyspace/record-layout.ts";
 import { limits as redisLimits } from "../limits.ts";
-import { isKey } from "./eviction-classes.ts";
-import { patternOf, randomIdAt } from "./key-patterns.ts";
+import { patternOf } from "./key-patterns.ts";
+import { randomIdAt } from "./kinds/random-ids.ts";
+import { kindOf, kindOfName, treatments } from "./kinds/record-kinds.ts";
+import { isRenewedLikeSession } from "./kinds/record-signs.ts";
 import { springKeys } from "./libraries.ts";
 import { LogoutRules } from "./logout-rules.ts";
-import { isProbableSession } from "./session-signs.ts";
+import { isOfNodeApp } from "./record-origins.ts";
 
 export interface KeyFindings {
   /** The entries of `local.redisLogoutRules`. */
@@ -83,23 +85,23 @@ export class KeySurvey {
     const key = keyOf(id);
     if (key === undefined) return false;
     const unruled = this.#unruled.size > 0 ? this.#unruled.peek(patternOf(key)) : undefined;
-    return unruled?.ids.size === limits.surveyKeysMin || this.rules.isSession(key);
+    return unruled?.ids.size === limits.surveyKeysMin || kindOfName(key, this.rules) === "session";
   }
 
   #examine(id: string, nowMs: number): void {
     const key = keyOf(id);
     if (key === undefined) return;
     const record = this.#store.peek(id);
-    const isLiveKey = record?.life.alive === true && (key !== id || isKey(record));
-    const isKnown = this.rules.belongsToSessions(key);
+    const isLiveKey = record?.life.alive === true && !isOfNodeApp(record);
+    const isKnown = kindOfName(key, this.rules) === "session";
     if (isKnown && isLiveKey && !isNative(record)) this.#knownSeenMs = nowMs;
     const at = randomIdAt(key);
     if (at < 0) return;
-    const isProbable = isLiveKey && isProbableSession(key, record, this.rules);
+    const isProbable = isLiveKey && this.#behavesLikeSession(record);
     const prefixes = isKnown || isProbable ? this.#sessionPrefixes : this.#otherPrefixes;
     const prefix = id.slice(0, at - key.length);
     prefixes.set(prefix, isProbable || prefixes.peek(prefix) === true);
-    const pattern = isProbable && this.#lacksRule(key, at, record) ? patternOf(key) : "";
+    const pattern = isProbable && this.#lacksRule(key, record) ? patternOf(key) : "";
     if (pattern === "") return;
     const ids = this.#unruled.peek(pattern)?.ids ?? new Set();
     if (ids.size < limits.surveyKeysMin)
@@ -107,12 +109,17 @@ export class KeySurvey {
     this.#unruled.set(pattern, { ids, seenMs: nowMs });
   }
 
+  #behavesLikeSession(record: StoredRecord): boolean {
+    const { isSession, tombstone } = treatments[kindOf(record, this.rules)];
+    return isSession && tombstone !== "brief" && isRenewedLikeSession(record);
+  }
+
   /** A library's row may give a key no rule on purpose. Any app may use a prefix such as `session:`. */
-  #lacksRule(key: string, at: number, record: StoredRecord): boolean {
+  #lacksRule(key: string, record: StoredRecord): boolean {
     const { rules } = this;
     if (rules.ruleOf(key) !== "off" || key.includes(springKeys.expiresInfix)) return false;
-    if (rules.isProtected(key) && kindOf(record) === "hash") return false;
-    return !rules.belongsToSessions(key) || (at > 0 && rules.isSession(key));
+    if (rules.isProtected(key) && typeOf(record) === "hash") return false;
+    return kindOfName(key, rules) !== "session" || rules.isLogin(key);
   }
 }
 

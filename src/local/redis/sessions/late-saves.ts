@@ -13,10 +13,10 @@ import { stampWallMs } from "../../../session/stamp.ts";
 import type { Keyspace } from "../keyspace/keyspace.ts";
 import { type Change, isTombstone, type Slot } from "../keyspace/record-layout.ts";
 import type { DroppedWrites } from "./dropped-writes.ts";
+import { namesIndex } from "./kinds/key-words.ts";
 import { phpLockSuffix } from "./lock-keys.ts";
 import { isPartialSpringSave, type LogoutRules } from "./logout-rules.ts";
 import type { ReadSet } from "./read-set.ts";
-import { isIndexName } from "./session-signs.ts";
 
 /** The database that is written to, and the client that writes. Every `Call` has both. */
 export interface Writer {
@@ -70,7 +70,7 @@ export class LateSaves {
   dropsItems(writer: Writer, slot: Slot): boolean {
     const { key } = slot;
     return (
-      writer.client.readSet.hasRead(key) && !isIndexName(key, true) && this.drops(writer, slot)
+      writer.client.readSet.hasRead(key) && !namesIndex(key, false) && this.drops(writer, slot)
     );
   }
 

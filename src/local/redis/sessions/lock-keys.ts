@@ -15,16 +15,10 @@ import {
   valueIn,
 } from "../keyspace/record-layout.ts";
 import { limits } from "../limits.ts";
-import type { LogoutRules } from "./logout-rules.ts";
 
-/** Django also creates sessions with NX, and some libraries name a lock after its session. */
-export function isLockLike(
-  { id, key }: Slot,
-  content: readonly Change[],
-  rules: LogoutRules,
-): boolean {
-  if (measureBytes({ id, attributes: content }) > localLimits.lockBytesMax) return false;
-  return !rules.belongsToSessions(key) || /lock/i.test(key);
+/** Whether a new key would be small enough for a lock. */
+export function fitsLock({ id }: Slot, content: readonly Change[]): boolean {
+  return measureBytes({ id, attributes: content }) <= localLimits.lockBytesMax;
 }
 
 export function isLock(record: StoredRecord): boolean {

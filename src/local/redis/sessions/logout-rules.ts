@@ -10,13 +10,13 @@
  * also requires a random id. A user's id may be random too, so under a prefix that apps use too, it
  * also requires the library's signature in the value.
  */
+import { importNotePrefix } from "../../../base/import-marks.ts";
 import type { Value } from "../../../session/record.ts";
 import { Glob } from "../keyspace/glob.ts";
 import type { Change } from "../keyspace/record-layout.ts";
 import { limits } from "../limits.ts";
 import type { Arguments } from "../resp/arguments.ts";
 import { rawOf } from "../resp/stored-value.ts";
-import { importNotePrefix } from "./key-patterns.ts";
 import { type LogoutRule, libraries, type SessionLibrary, springKeys } from "./libraries.ts";
 
 /** A rule, and a pattern for the keys that it covers. The pattern reveals no session id. */
@@ -30,7 +30,6 @@ const ruled = forms.filter(({ rule }) => rule !== "off");
 
 /** Every read runs this test, and most keys fail it. */
 const reused = anyOf(forms.filter(({ rule }) => isReusing(rule)));
-const unruled = anyOf(forms.filter(({ rule }) => rule === "off"));
 const logins = anyOf(libraries.map((each) => each.logins));
 /** Every write runs this test. A library's `logins` include all keys of its form. */
 const known = anyOf(
@@ -195,11 +194,6 @@ export class LogoutRules {
     return !signature.strings.some((pattern) => pattern.test(text));
   }
 
-  /** Whether deleting the key is a logout, even if its user may log in again under the same key. */
-  isSession(key: string): boolean {
-    return this.#isLogin(key) || (unruled.test(key) && !this.isOff(key));
-  }
-
   /** Whether the operator has configured the key as not being a session. */
   isOff(key: string): boolean {
     return this.#configuredFor(key)?.rule === "off";
@@ -209,7 +203,8 @@ export class LogoutRules {
     return this.#configuredFor(key) !== undefined;
   }
 
-  #isLogin(key: string): boolean {
+  /** Whether the key has a rule, or the prefix of a library's sessions before any id. */
+  isLogin(key: string): boolean {
     if (this.isProtected(key)) return true;
     const isLogin = logins.test(key) || key.includes(springKeys.infix);
     if (!isLogin || lock.test(key) || key.startsWith(importNotePrefix)) return false;
@@ -218,7 +213,7 @@ export class LogoutRules {
 
   /** Whether the key is the lock that a request holds on its session. */
   isSessionLock(key: string): boolean {
-    return lock.test(key) && this.#isLogin(this.sessionOfLock(key));
+    return lock.test(key) && this.isLogin(this.sessionOfLock(key));
   }
 
   /** The key of the session whose lock this is. */
@@ -229,7 +224,8 @@ export class LogoutRules {
   /** Whether the key is a session or a related key of its library, such as an index. */
   belongsToSessions(key: string): boolean {
     const rule = this.#configured.length > 0 ? this.#configuredFor(key)?.rule : undefined;
-    return rule === undefined ? known.test(key) : rule !== "off";
+    if (rule !== undefined) return rule !== "off";
+    return known.test(key) || (key.includes(springKeys.infix) && this.isProtected(key));
   }
 
   /** Under an unconfigured namespace, only a deleted key is certain to be a Spring session. */

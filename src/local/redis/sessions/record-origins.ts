@@ -1,9 +1,40 @@
-import { storeMarkName, stringName } from "../../../base/stored-names.ts";
+/** Tells which socket has written a record, from its layout; see redis/LAYOUT.md. */
+import { importNotePrefix } from "../../../base/import-marks.ts";
+import { keyName, reservedPrefix, storeMarkName, stringName } from "../../../base/stored-names.ts";
 import { Origin } from "../../../core/store/packed/live-sessions.ts";
 import type { StoredRecord } from "../../../core/store/stored-record.ts";
-import { isPlain, parseId } from "../keyspace/key-ids.ts";
-import { isKey, keyOfRecord } from "./eviction-classes.ts";
-import { importNotePrefix } from "./key-patterns.ts";
+import { isFixed } from "../../../session/record.ts";
+import { isPlain, keyOfBytes, parseId } from "../keyspace/key-ids.ts";
+import { databaseMark, isSet, valueIn } from "../keyspace/record-layout.ts";
+import { rawOf } from "../resp/stored-value.ts";
+
+/** Returns the Redis key that a record holds, or undefined if the record is a page. */
+export function keyOfRecord(record: StoredRecord): string | undefined {
+  const { id } = record;
+  const own = parseId(id);
+  if (own !== undefined) return own.key ?? textIn(record, keyName);
+  return isPlain(id) ? id : undefined;
+}
+
+export function textIn(record: StoredRecord, name: string): string | undefined {
+  const value = valueIn(record, name);
+  return value && keyOfBytes(rawOf(value));
+}
+
+/** If the databases are shared, a hash without a TTL cannot be told from a native session. */
+function isKey(record: StoredRecord): boolean {
+  const { expiry } = record;
+  if (expiry.idleMs > 0) return false;
+  return (
+    isFixed(expiry) || record.has(databaseMark.name) || record.has(stringName) || isSet(record)
+  );
+}
+
+/** Whether a store for Node has written the record, or the Node client has given it its lifetime. */
+export function isOfNodeApp(record: StoredRecord): boolean {
+  if (record.id.startsWith(reservedPrefix) && parseId(record.id) !== undefined) return false;
+  return !isKey(record) || record.has(storeMarkName);
+}
 
 /** Whether a record is a key of a Redis client, or a part of one. */
 export function isOfRedisClient(record: StoredRecord): boolean {

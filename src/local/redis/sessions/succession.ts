@@ -61,7 +61,7 @@ export function hasUserReturned({ held: { record } }: Entry, clock: Clock): bool
   return record.hasReturned || ageMs >= sessionLimits.oneVisitMs;
 }
 
-/** A mark would turn a string without attributes into an empty hash; see `kindOf`. */
+/** A mark would turn a string without attributes into an empty hash; see `typeOf`. */
 export function mayBeMarked({ kind, held }: Entry): boolean {
   return kind !== "string" || held.record.has(stringName);
 }

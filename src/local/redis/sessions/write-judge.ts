@@ -25,11 +25,13 @@ import {
 import { emptyText } from "../resp/stored-value.ts";
 import { accessNamesOf } from "./access-times.ts";
 import type { EndedByOperator } from "./ended-by-operator.ts";
-import { randomIdAt } from "./key-patterns.ts";
+import { namesIndex, namesLock } from "./kinds/key-words.ts";
+import { randomIdAt } from "./kinds/random-ids.ts";
+import { kindOf, kindOfName, type RecordKind, treatments } from "./kinds/record-kinds.ts";
+import { isBareSession } from "./kinds/record-signs.ts";
 import type { LateSaves, Writer } from "./late-saves.ts";
-import { isLockLike, isRenewedLock } from "./lock-keys.ts";
+import { fitsLock, isRenewedLock } from "./lock-keys.ts";
 import { isLockField, type LogoutRules } from "./logout-rules.ts";
-import { isCreatedSession, isIndexName, isNewSession, isProbableSession } from "./session-signs.ts";
 import { hasUserReturned, mayBeMarked } from "./succession.ts";
 
 /** What a command wants to write to a string. */
@@ -149,12 +151,10 @@ export class WriteJudge {
 
   /** Says how long the end of the record is remembered, and whether its reply waits for peers. */
   ofDeletion(slot: Slot, isRenamed: boolean): Ending {
-    const rules = this.#rules;
-    // A guess must not displace real logouts.
-    const isMinor = !rules.isSession(slot.key);
-    const isConfirmed = !this.#isLocal || !rules.isProtected(slot.key);
-    const isLasting = this.#isSession(slot);
-    const mayYield = isRevivable(slot) && !isLasting && !rules.isSessionLock(slot.key);
+    const { tombstone } = treatments[this.#kindOf(slot)];
+    const [isMinor, isLasting] = [tombstone !== "logout", tombstone !== "brief"];
+    const isConfirmed = !this.#isLocal || !this.#rules.isProtected(slot.key);
+    const mayYield = isRevivable(slot) && !isLasting && !this.#rules.isSessionLock(slot.key);
     return { isConfirmed, isMinor, isLasting, isRenamed, mayYield };
   }
 
@@ -163,7 +163,9 @@ export class WriteJudge {
    * successor inherits the protection from eviction; see succession.ts.
    */
   deleting({ keyspace, client }: Writer, ending: Entry, isRenamed: boolean): void {
-    if (isRenamed || !this.#isSession(ending) || !hasUserReturned(ending, keyspace.keys)) return;
+    if (isRenamed || !hasUserReturned(ending, keyspace.keys)) return;
+    const kind = this.#kindOf(ending);
+    if (kind === "index" || treatments[kind].tombstone === "brief") return;
     const key = client.readSet.succession.ends(ending.key, keyspace.keys);
     const heir = key === undefined ? undefined : keyspace.locate(key, false);
     if (heir !== undefined && keyspace.exists(heir) && mayBeMarked(heir))
@@ -177,7 +179,7 @@ export class WriteJudge {
   #isOfEndedSession({ command }: Author, { slot, changes }: CollectionWrite): boolean {
     if (command.isWholeSave === undefined || !isTombstone(slot.held)) return false;
     const isIndex =
-      isIndexName(slot.key, false) || changes.every(({ name }) => randomIdAt(name) >= 0);
+      namesIndex(slot.key, true) || changes.every(({ name }) => randomIdAt(name) >= 0);
     return !isIndex && this.#ended.drops(slot);
   }
 
@@ -199,27 +201,26 @@ export class WriteJudge {
     const { value, expiresAtMs, isNew = false } = write;
     if (!begins) {
       if (isRenewedLock(slot, value)) return true;
-      return held !== undefined && isCreatedSession(key, held.record, this.#rules);
+      return held?.record.has(lockMark.name) === true && this.#kindOf(slot) === "bareSession";
     }
     // A counter leaves the TTL as it is.
     if (expiresAtMs === undefined) return false;
     const string = { name: stringName, value };
     if (this.#takesLock(author, slot, [string], isNew)) return true;
     if (!isNew || expiresAtMs === 0) return false;
-    return isNewSession(key, string, expiresAtMs - author.keyspace.keys.nowMs(), this.#rules);
+    const ttlMs = expiresAtMs - author.keyspace.keys.nowMs();
+    return isBareSession(key, string, ttlMs) && kindOfName(key, this.#rules) === "possibleSession";
   }
 
-  /** Libraries create a lock with NX or in a script. */
+  /** Libraries create a lock with NX or in a script. So does Django create a session. */
   #takesLock(author: Author, slot: Slot, content: readonly Change[], isNew: boolean): boolean {
-    return (isNew || author.isScripted) && isLockLike(slot, content, this.#rules);
+    if (!(isNew || author.isScripted) || !fitsLock(slot, content)) return false;
+    return kindOfName(slot.key, this.#rules) !== "session" || namesLock(slot.key);
   }
 
-  /** Whether the key is a session by its name, or probably one by its behaviour. */
-  #isSession({ key, held, kind }: Slot): boolean {
-    const rules = this.#rules;
-    if (rules.isSession(key)) return true;
-    if (kind === undefined || held === undefined) return false;
-    return isCreatedSession(key, held.record, rules) || isProbableSession(key, held.record, rules);
+  #kindOf({ key, held, kind }: Slot): RecordKind {
+    const isLive = kind !== undefined && held !== undefined;
+    return isLive ? kindOf(held.record, this.#rules) : kindOfName(key, this.#rules);
   }
 }
 

@@ -2,8 +2,8 @@ import assert from "node:assert/strict";
 import { createHash } from "node:crypto";
 import { type TestContext, test } from "node:test";
 import { limits } from "../../../../../src/local/limits.ts";
-import { randomIdAt } from "../../../../../src/local/redis/sessions/key-patterns.ts";
 import { KeySurvey } from "../../../../../src/local/redis/sessions/key-survey.ts";
+import { randomIdAt } from "../../../../../src/local/redis/sessions/kinds/random-ids.ts";
 import { virtualRedis } from "../../../../support/redis/virtual-redis.ts";
 
 const bytesOf = (seed: number) => createHash("sha256").update(String(seed)).digest();

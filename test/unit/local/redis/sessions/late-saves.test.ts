@@ -226,7 +226,7 @@ test("a default rule requires both a library's prefix and its id format", () => 
   for (const [rule, keys] of Object.entries(expected)) {
     for (const key of keys) assert.equal(rules.ruleOf(key), rule, key);
   }
-  assert(rules.isSession("session:1000") && rules.belongsToSessions("session:1000"));
+  assert(rules.isLogin("session:1000") && rules.belongsToSessions("session:1000"));
 });
 
 test("a transaction or script that deletes a session may write it again", async (t) => {

@@ -3,6 +3,7 @@ import { strict as assert } from "node:assert";
 import { test } from "node:test";
 import { idsOfCookie } from "../../../../../src/cli/session-ids/cookie-ids.ts";
 import { classifier } from "../../../../../src/local/redis/sessions/eviction-classes.ts";
+import { kindOfName } from "../../../../../src/local/redis/sessions/kinds/record-kinds.ts";
 import { type LogoutRule, libraries } from "../../../../../src/local/redis/sessions/libraries.ts";
 import { LogoutRules } from "../../../../../src/local/redis/sessions/logout-rules.ts";
 import { UnprotectedKeys } from "../../../../../src/migration/unprotected-keys.ts";
@@ -130,9 +131,9 @@ for (const library of libraries) {
     const { key, rule, cookie, login, index, lock } = examples[library.name] ?? assert.fail();
     assert.equal(library.key?.rule, rule);
     assert.equal(rules.ruleOf(key), rule ?? "off");
-    assert.equal(rules.isSession(key), rule !== undefined);
-    if (library.logins) assert(login && rules.isSession(login) && !rules.isProtected(login));
-    if (library.lockSuffix) assert(lock && rules.isSessionLock(lock) && !rules.isSession(lock));
+    assert.equal(kindOfName(key, rules) === "session", Boolean(library.key ?? library.namespace));
+    if (library.logins) assert(login && rules.isLogin(login) && !rules.isProtected(login));
+    if (library.lockSuffix) assert(lock && rules.isSessionLock(lock) && !rules.isLogin(lock));
     if (!library.hidesId) {
       const ids = idsOfCookie(cookie ?? assert.fail("no cookie"), undefined);
       assert(ids.some(({ id, prefixes }) => prefixes.some((prefix) => prefix + id === key)));

@@ -9,7 +9,9 @@ import { limits } from "../../../../../src/local/limits.ts";
 import { Glob } from "../../../../../src/local/redis/keyspace/glob.ts";
 import { EvictedKeys } from "../../../../../src/local/redis/sessions/evicted-keys.ts";
 import { classifier } from "../../../../../src/local/redis/sessions/eviction-classes.ts";
-import { patternOf, randomIdAt } from "../../../../../src/local/redis/sessions/key-patterns.ts";
+import { patternOf } from "../../../../../src/local/redis/sessions/key-patterns.ts";
+import { randomIdAt } from "../../../../../src/local/redis/sessions/kinds/random-ids.ts";
+import { kindOfName } from "../../../../../src/local/redis/sessions/kinds/record-kinds.ts";
 import { LogoutRules } from "../../../../../src/local/redis/sessions/logout-rules.ts";
 import { briefTermOf, isMinorEnd } from "../../../../../src/session/tombstone.ts";
 import { virtualRedis } from "../../../../support/redis/virtual-redis.ts";
@@ -68,10 +70,11 @@ test("of these session formats only the bare id has no logout rule, and they mat
   );
   assert(!rules.isSessionLock(`${phpId(2)}_LOCK`));
   for (const key of forms) {
-    assert(rules.isSession(key) && !new LogoutRules(["off=*"]).isSession(key), key);
+    assert.equal(kindOfName(key, rules), "session", key);
+    assert.equal(kindOfName(key, new LogoutRules(["off=*"])), "other", key);
   }
   for (const key of [hex(1), "sess_count", "starsessions.stats", "1".repeat(26), `a:${phpId(1)}`]) {
-    assert(!rules.belongsToSessions(key) && !rules.isSession(key), key);
+    assert.notEqual(kindOfName(key, rules), "session", key);
   }
 });
 
@@ -178,6 +181,7 @@ test("a pattern matches its key, and reveals nothing of the id", () => {
     [`my_app-${uuid}`, "my_app-*"],
     [`login:42:${hex(1)}`, "login:*:*"],
     [`login:ada@example.com:${hex(1)}`, "login:*"],
+    [`ShopSession-${hex(1)}`, "ShopSession-*"],
     [hex(1), "?".repeat(32)],
     ["page:/shoes/red-sneakers-size-42", "page:*"],
   ] as const) {

@@ -1,0 +1,154 @@
+/**
+ * Says what a record is, and what each kind gets. A consumer reads its column of `treatments`, and has
+ * no pattern of its own. Only the record and the settings count, so all nodes agree.
+ *
+ * What is declared may change an answer: a library's own form, an operator's rule, a Node app's calls.
+ * A guess may only change an order or a limit, and say what the operator's `logout --all` has meant.
+ */
+import { importMarkPrefix, importNotePrefix } from "../../../../base/import-marks.ts";
+import type { EvictionClass } from "../../../../core/store/eviction/eviction-class.ts";
+import type { StoredRecord } from "../../../../core/store/stored-record.ts";
+import { isFixed } from "../../../../session/record.ts";
+import { flushesId } from "../../keyspace/key-ids.ts";
+import { listIn } from "../../keyspace/list-value.ts";
+import { type KeyType, typeOf } from "../../keyspace/record-layout.ts";
+import { rawOf } from "../../resp/stored-value.ts";
+import { isLock } from "../lock-keys.ts";
+import type { LogoutRules } from "../logout-rules.ts";
+import { isOfNodeApp, keyOfRecord } from "../record-origins.ts";
+import { isKeyRing, mayNameSession, namesIndex, namesLock } from "./key-words.ts";
+import {
+  firstMemberOf,
+  holdsBareSession,
+  isDeclaredSession,
+  isNodeLock,
+  isOfThing,
+  isRenewedLikeSession,
+} from "./record-signs.ts";
+
+export type RecordKind =
+  /** A key of a known library or under a logout rule, or a session of a Node app. */
+  | "session"
+  /** A set with the name of a session. It may never be read until its user logs out everywhere. */
+  | "index"
+  /** Any other record of a Node app, such as `settings` or `product:<id>`. */
+  | "nodeRecord"
+  /** It was created like a lock, with NX or in a script, and is named like one. */
+  | "lock"
+  /** A key ring, an import's mark, or the times of flushes. */
+  | "vital"
+  /** It keeps a later import from bringing a session back. */
+  | "importNote"
+  // The other kinds are guesses.
+  /** It was created with NX under a bare random id, as by tower-sessions. */
+  | "bareSession"
+  /** It has a random id, and its TTL is renewed. */
+  | "probableSession"
+  /** It has a random id, and nothing else shows yet that it is a session. */
+  | "possibleSession"
+  /** A collection whose name or members suggest an index of sessions, or a list without a TTL. */
+  | "probableIndex"
+  /** It was created like a lock and has a random id, as `SET reset:<id> … NX` does. */
+  | "token"
+  /** Any other key that was created like a lock. */
+  | "claim"
+  | "other";
+
+export interface Treatment {
+  /** `first` means among the other keys of its database. */
+  readonly evicted: Exclude<EvictionClass, number> | "first";
+  /** Whether it may be as large as a session. The size is checked before the write, so by `kindOfName`. */
+  readonly mayBeLarge: boolean;
+  /**
+   * What a Redis client's deletion leaves. A `lasting` tombstone stays as long as that of a `logout`, but
+   * is dropped first if memory is short, because a guess must not displace real logouts.
+   */
+  readonly tombstone: "logout" | "lasting" | "brief";
+  /**
+   * Whether a running request may be about to save it. A drain waits for that save. `logout --all` counts
+   * the record as a session and drops that save; see ended-by-operator.ts.
+   */
+  readonly isSession: boolean;
+  readonly endsAtLogoutAll: boolean;
+}
+
+// biome-ignore format: a table is easier to read in columns.
+export const treatments: Readonly<Record<RecordKind, Treatment>> = {
+  session:         { evicted: "session",  mayBeLarge: true,  tombstone: "logout",  isSession: true,  endsAtLogoutAll: true },
+  index:           { evicted: "kept",     mayBeLarge: true,  tombstone: "lasting", isSession: false, endsAtLogoutAll: true },
+  nodeRecord:      { evicted: "session",  mayBeLarge: true,  tombstone: "brief",   isSession: false, endsAtLogoutAll: true },
+  lock:            { evicted: "lock",     mayBeLarge: false, tombstone: "brief",   isSession: false, endsAtLogoutAll: false },
+  vital:           { evicted: "kept",     mayBeLarge: false, tombstone: "brief",   isSession: false, endsAtLogoutAll: false },
+  importNote:      { evicted: "first",    mayBeLarge: false, tombstone: "brief",   isSession: false, endsAtLogoutAll: false },
+  bareSession:     { evicted: "session",  mayBeLarge: true,  tombstone: "lasting", isSession: true,  endsAtLogoutAll: true },
+  probableSession: { evicted: "probable", mayBeLarge: true,  tombstone: "lasting", isSession: true,  endsAtLogoutAll: true },
+  possibleSession: { evicted: "first",    mayBeLarge: true,  tombstone: "brief",   isSession: true,  endsAtLogoutAll: true },
+  probableIndex:   { evicted: "probable", mayBeLarge: false, tombstone: "brief",   isSession: false, endsAtLogoutAll: true },
+  token:           { evicted: "lock",     mayBeLarge: true,  tombstone: "brief",   isSession: true,  endsAtLogoutAll: true },
+  claim:           { evicted: "lock",     mayBeLarge: false, tombstone: "brief",   isSession: false, endsAtLogoutAll: true },
+  other:           { evicted: "first",    mayBeLarge: false, tombstone: "brief",   isSession: false, endsAtLogoutAll: true },
+};
+
+/** Says what a Redis key is, as far as its name and type show. */
+export function kindOfName(key: string, rules: LogoutRules, type: KeyType = "string"): RecordKind {
+  if (key.startsWith(importNotePrefix))
+    return key.startsWith(importMarkPrefix) ? "vital" : "importNote";
+  if (type === "list" && isKeyRing(key, "")) return "vital";
+  if (rules.isSessionLock(key)) return "lock";
+  if (rules.belongsToSessions(key)) return type === "set" || type === "zset" ? "index" : "session";
+  if (rules.isOff(key)) return "other";
+  if (type !== "string" && namesIndex(key, type === "hash")) return "probableIndex";
+  return mayNameSession(key) ? "possibleSession" : "other";
+}
+
+/** Says what a live record is, unless it is the page of a large key. */
+export function kindOf(record: StoredRecord, rules: LogoutRules): RecordKind {
+  if (record.id === flushesId) return "vital";
+  if (isOfNodeApp(record)) return kindOfNodeRecord(record, rules);
+  const [key, type] = [keyOfRecord(record) ?? "", typeOf(record)];
+  if (type === "list" && isKeyRing(key, rawOf(listIn(record, 1)[0] ?? ""))) return "vital";
+  const named = kindOfName(key, rules, type);
+  if (named === "vital" || named === "importNote") return named;
+  const isPossible = named === "possibleSession";
+  if (isPossible && holdsBareSession(key, record)) return "bareSession";
+  if (isLock(record)) {
+    if (named === "lock" || namesLock(key)) return "lock";
+    if (named !== "session") return isPossible ? "token" : "claim";
+  }
+  if (named === "lock") return "claim";
+  if (!isPossible && named !== "other") return named;
+  const isValue = type === "string" || type === "hash";
+  if (isPossible && isValue && isRenewedLikeSession(record)) return "probableSession";
+  if (type === "string" || rules.isOff(key)) return named;
+  // A list without a TTL is no cache entry.
+  const isIndex =
+    type === "list" ? !isFixed(record.expiry) : isSessionKey(firstMemberOf(record), rules);
+  return isIndex ? "probableIndex" : named;
+}
+
+/** Says what a page of this key is. A page may reach a node before its key does. */
+export function kindOfPage(page: StoredRecord, key: string, rules: LogoutRules): RecordKind {
+  const member = firstMemberOf(page);
+  const named = kindOfName(key, rules, member === "" ? "hash" : "set");
+  if (named === "session" || named === "index") return "index";
+  const isIndex = named === "probableIndex" || (isSessionKey(member, rules) && !rules.isOff(key));
+  return isIndex ? "probableIndex" : "other";
+}
+
+function kindOfNodeRecord(record: StoredRecord, rules: LogoutRules): RecordKind {
+  const { id } = record;
+  if (isNodeLock(record)) {
+    if (namesLock(id)) return "lock";
+    // A token has the form of a lock if its one attribute happens to have that name.
+    return mayNameSession(id) ? "token" : "claim";
+  }
+  if (isDeclaredSession(record)) return "session";
+  const named = kindOfName(id, rules);
+  const isSession = named === "session" || (named === "possibleSession" && !isOfThing(record));
+  return isSession ? "session" : "nodeRecord";
+}
+
+/** A member without a prefix could be the id of anything. */
+function isSessionKey(member: string, rules: LogoutRules): boolean {
+  return /[:._]/.test(member) && rules.belongsToSessions(member);
+}
