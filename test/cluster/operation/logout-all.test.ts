@@ -57,7 +57,7 @@ test("the manual's command ends sessions, tokens and caches, and spares locks an
   const [php, express, native] = [`PHPREDIS_SESSION:${newId()}`, `sess:${newId()}`, newId()];
   const ended = [
     ["SET", php, "user|s:3:ada;", "EX", "3600"],
-    ["SET", express, '{"cookie":{}}'],
+    ["SET", express, '{"cookie":{"originalMaxAge":null}}'],
     ["HSET", `spring:session:sessions:${newId()}`, "creationTime", "1"],
     ["SET", `unknown:${newId()}`, '{"user":"ada"}', "NX", "EX", "3600"],
     ["SET", `reset:${newId()}`, "ada@example.com", "NX", "EX", "900"],
@@ -100,7 +100,7 @@ test("the manual's command ends sessions, tokens and caches, and spares locks an
   assert.equal(await lock?.extend(), true);
 
   await other.ask("SET", php, "user|s:3:ada;", "EX", "3600");
-  await other.ask("SET", express, '{"cookie":{}}');
+  await other.ask("SET", express, '{"cookie":{"originalMaxAge":null}}');
   assert.equal(await other.ask("EXISTS", php, express), ":0", "slow requests undo nothing");
   for (const id of [native, "of-ada"]) assert.equal((await client.set(id, {})).applied, false);
 
