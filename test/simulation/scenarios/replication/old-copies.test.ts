@@ -11,7 +11,7 @@ import { type ClusterOptions, VirtualCluster } from "../../../support/virtual-cl
 import { SoakHost } from "../../soak/soak-host.ts";
 
 const [retentionMs, hourMs] = [10_000, 3_600_000];
-const keyOf = (user: number) => `sess:${idOf(user)}`;
+const keyOf = (user: number) => `scs:session:${idOf(user)}`;
 const key = keyOf(0);
 const ask = async (host: SoakHost, line: string) => (await host.send([line.split(" ")]))[0];
 const storeOf = ({ node }: SoakHost) => node.replica.store;
