@@ -5,9 +5,9 @@ import type { Classifier, EvictionClass } from "../../../core/store/eviction/evi
 import type { StoredRecord } from "../../../core/store/stored-record.ts";
 import { Glob } from "../keyspace/glob.ts";
 import { chainMark, databaseCount, isPageId, parseId } from "../keyspace/key-ids.ts";
-import { kindOf, kindOfPage, type RecordKind, treatments } from "./kinds/record-kinds.ts";
+import { evidentKindOf, kindOfPage, type RecordKind, treatments } from "./kinds/record-kinds.ts";
 import { LogoutRules } from "./logout-rules.ts";
-import { keyOfRecord, textIn } from "./record-origins.ts";
+import { isOfNodeApp, keyOfRecord, textIn } from "./record-origins.ts";
 
 /** `evictLast` has patterns of keys and ids in the syntax of `KEYS`. */
 export function classifier(options: {
@@ -31,7 +31,10 @@ export function classifier(options: {
     const chainAt = id.indexOf(chainMark);
     if (chainAt >= 0) return ofPage(record, id.slice(0, chainAt));
     if (globs.length > 0 && isNamed(keyOfRecord(record))) return "kept";
-    return classOf(kindOf(record, rules), id);
+    // With an idle timeout, a Node app's record is no lock. Whether it is a session takes time to tell,
+    // and makes no difference here.
+    const isOfNode = record.expiry.idleMs > 0 && isOfNodeApp(record);
+    return classOf(isOfNode ? "nodeRecord" : (evidentKindOf(record, rules) ?? "other"), id);
   };
 }
 

@@ -20,10 +20,11 @@ const words = {
 
 /** Whether the key has a random id, and no word before it says that it is no session. */
 export function mayNameSession(key: string): boolean {
+  if (!words.hashed.test(key)) return randomRunOf(key) !== undefined;
+  // An id may contain such a word by chance.
   const at = randomIdAt(key);
-  if (at < 0) return false;
   const head = key.slice(0, at);
-  return !words.hashed.test(head) || words.sessionInCache.test(head);
+  return at >= 0 && (!words.hashed.test(head) || words.sessionInCache.test(head));
 }
 
 /** Whether the key has `lock` or `mutex` as a whole word. An id may contain any word by chance. */

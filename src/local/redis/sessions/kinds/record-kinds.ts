@@ -89,41 +89,53 @@ export const treatments: Readonly<Record<RecordKind, Treatment>> = {
   other:           { evicted: "first",    mayBeLarge: false, tombstone: "brief",   isSession: false, endsAtLogoutAll: true },
 };
 
-/** Says what a Redis key is, as far as its name and type show. */
+/** Says what a live record is, unless it is the page of a large key. */
+export function kindOf(record: StoredRecord, rules: LogoutRules): RecordKind {
+  return evidentKindOf(record, rules) ?? kindOfId(keyOfRecord(record) ?? "");
+}
+
+/** Says what a Redis key is before it is written, as far as its name and type show. */
 export function kindOfName(key: string, rules: LogoutRules, type: KeyType = "string"): RecordKind {
+  return kindOfForm(key, rules, type) ?? kindOfId(key);
+}
+
+/**
+ * Returns undefined if only the key's id is left to decide. Eviction stops there, because it runs for
+ * every write, and treats a `possibleSession` like any `other` key.
+ */
+export function evidentKindOf(record: StoredRecord, rules: LogoutRules): RecordKind | undefined {
+  if (record.id === flushesId) return "vital";
+  if (isOfNodeApp(record)) return kindOfNodeRecord(record, rules);
+  const [key, type] = [keyOfRecord(record) ?? "", typeOf(record)];
+  if (type === "list" && isKeyRing(key, rawOf(listIn(record, 1)[0] ?? ""))) return "vital";
+  const form = kindOfForm(key, rules, type);
+  if (form === "vital" || form === "importNote") return form;
+  if (form === undefined && holdsBareSession(key, record)) return "bareSession";
+  if (isLock(record)) {
+    if (form === "lock" || namesLock(key)) return "lock";
+    if (form !== "session") return form === undefined && mayNameSession(key) ? "token" : "claim";
+  }
+  if (form !== undefined) return form === "lock" ? "claim" : form;
+  const isValue = type === "string" || type === "hash";
+  if (isValue && isRenewedLikeSession(record) && mayNameSession(key)) return "probableSession";
+  // A list without a TTL is no cache entry.
+  if (type === "list") return isFixed(record.expiry) ? undefined : "probableIndex";
+  return !isValue && isSessionKey(firstMemberOf(record), rules) ? "probableIndex" : undefined;
+}
+
+/** The forms are our own, those of the libraries, the operator's patterns, and the names of indexes. */
+function kindOfForm(key: string, rules: LogoutRules, type: KeyType): RecordKind | undefined {
   if (key.startsWith(importNotePrefix))
     return key.startsWith(importMarkPrefix) ? "vital" : "importNote";
   if (type === "list" && isKeyRing(key, "")) return "vital";
   if (rules.isSessionLock(key)) return "lock";
   if (rules.belongsToSessions(key)) return type === "set" || type === "zset" ? "index" : "session";
   if (rules.isOff(key)) return "other";
-  if (type !== "string" && namesIndex(key, type === "hash")) return "probableIndex";
-  return mayNameSession(key) ? "possibleSession" : "other";
+  return type !== "string" && namesIndex(key, type === "hash") ? "probableIndex" : undefined;
 }
 
-/** Says what a live record is, unless it is the page of a large key. */
-export function kindOf(record: StoredRecord, rules: LogoutRules): RecordKind {
-  if (record.id === flushesId) return "vital";
-  if (isOfNodeApp(record)) return kindOfNodeRecord(record, rules);
-  const [key, type] = [keyOfRecord(record) ?? "", typeOf(record)];
-  if (type === "list" && isKeyRing(key, rawOf(listIn(record, 1)[0] ?? ""))) return "vital";
-  const named = kindOfName(key, rules, type);
-  if (named === "vital" || named === "importNote") return named;
-  const isPossible = named === "possibleSession";
-  if (isPossible && holdsBareSession(key, record)) return "bareSession";
-  if (isLock(record)) {
-    if (named === "lock" || namesLock(key)) return "lock";
-    if (named !== "session") return isPossible ? "token" : "claim";
-  }
-  if (named === "lock") return "claim";
-  if (!isPossible && named !== "other") return named;
-  const isValue = type === "string" || type === "hash";
-  if (isPossible && isValue && isRenewedLikeSession(record)) return "probableSession";
-  if (type === "string" || rules.isOff(key)) return named;
-  // A list without a TTL is no cache entry.
-  const isIndex =
-    type === "list" ? !isFixed(record.expiry) : isSessionKey(firstMemberOf(record), rules);
-  return isIndex ? "probableIndex" : named;
+function kindOfId(key: string): RecordKind {
+  return mayNameSession(key) ? "possibleSession" : "other";
 }
 
 /** Says what a page of this key is. A page may reach a node before its key does. */
