@@ -3,7 +3,8 @@
  * no pattern of its own. Only the record and the settings count, so all nodes agree.
  *
  * What is declared may change an answer: a library's own form, an operator's rule, a Node app's calls.
- * A guess may only change an order or a limit, and say what the operator's `logout --all` has meant.
+ * A guess only decides the order of eviction, a size limit, how long a tombstone stays, and which keys
+ * the operator's `logout --all` takes for sessions.
  */
 import { importMarkPrefix, importNotePrefix } from "../../../../base/import-marks.ts";
 import type { EvictionClass } from "../../../../core/store/eviction/eviction-class.ts";
@@ -55,18 +56,22 @@ export type RecordKind =
   | "other";
 
 export interface Treatment {
-  /** `first` means among the other keys of its database. */
+  /** The eviction class; see eviction-class.ts. `first` is the class of caches, and `lock` goes last. */
   readonly evicted: Exclude<EvictionClass, number> | "first";
-  /** Whether it may be as large as a session. The size is checked before the write, so by `kindOfName`. */
+  /**
+   * Whether it may be as large as a session, or else 1 MiB. The size is checked before the write, so
+   * `kindOfName` decides.
+   */
   readonly mayBeLarge: boolean;
   /**
-   * What a Redis client's deletion leaves. A `lasting` tombstone stays as long as that of a `logout`, but
-   * is dropped first if memory is short, because a guess must not displace real logouts.
+   * What a Redis client's deletion leaves. The tombstone of a `logout` stays for the whole retention. So
+   * does a `lasting` one, but it is dropped first if memory is short, because a guess must not displace
+   * real logouts. A `brief` one stays until soon after the value would have expired.
    */
   readonly tombstone: "logout" | "lasting" | "brief";
   /**
    * Whether a running request may be about to save it. A drain waits for that save. `logout --all` counts
-   * the record as a session and drops that save; see ended-by-operator.ts.
+   * the record as a session, and drops that save for a minute; see ended-by-operator.ts.
    */
   readonly isSession: boolean;
   readonly endsAtLogoutAll: boolean;
