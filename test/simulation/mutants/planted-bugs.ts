@@ -312,8 +312,8 @@ const sockets: readonly PlantedBug[] = [
   {
     name: "sockets: an app's empty string is taken for a session of PHP",
     file: "local/redis/sessions/write-judge.ts",
-    find: "if (this.#rules.isOtherUse(key, write.value)) return false;",
-    replace: "",
+    find: " && !this.#rules.isOtherUse(key, write.value);",
+    replace: ";",
     why: "the write is dropped",
     test: "unit/local/redis/sessions/shared-prefixes",
   },

@@ -34,7 +34,7 @@ export function classifier(options: {
     // With an idle timeout, a Node app's record is no lock. Whether it is a session takes time to tell,
     // and makes no difference here.
     const isOfNode = record.expiry.idleMs > 0 && isOfNodeApp(record);
-    return classOf(isOfNode ? "nodeRecord" : (evidentKindOf(record, rules) ?? "other"), id);
+    return classOf(isOfNode ? "companion" : (evidentKindOf(record, rules) ?? "other"), id);
   };
 }
 

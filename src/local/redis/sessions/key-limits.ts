@@ -19,7 +19,7 @@ export class KeyLimits {
 
   /** Whether the pages of the key may be evicted as early as a cache. */
   mayBeCache(key: string): boolean {
-    return kindOfName(key, this.#rules) !== "session";
+    return treatments[kindOfName(key, this.#rules)].evicted !== "session";
   }
 
   mayBeLarge(key: string): boolean {

@@ -6,12 +6,15 @@
  * with the load. Changes from peers count too, so any node can tell.
  */
 import { lru } from "../../../base/lru.ts";
+import { stringName } from "../../../base/stored-names.ts";
 import type { StoredRecord } from "../../../core/store/stored-record.ts";
 import { limits } from "../../limits.ts";
 import { isPlain, parseId } from "../keyspace/key-ids.ts";
-import { isNative, typeOf } from "../keyspace/record-layout.ts";
+import { isNative, typeOf, valueIn } from "../keyspace/record-layout.ts";
 import { limits as redisLimits } from "../limits.ts";
+import { emptyText } from "../resp/stored-value.ts";
 import { patternOf } from "./key-patterns.ts";
+import { namesLogin } from "./kinds/key-words.ts";
 import { randomIdAt } from "./kinds/random-ids.ts";
 import { kindOf, kindOfName, treatments } from "./kinds/record-kinds.ts";
 import { isRenewedLikeSession } from "./kinds/record-signs.ts";
@@ -85,7 +88,9 @@ export class KeySurvey {
     const key = keyOf(id);
     if (key === undefined) return false;
     const unruled = this.#unruled.size > 0 ? this.#unruled.peek(patternOf(key)) : undefined;
-    return unruled?.ids.size === limits.surveyKeysMin || kindOfName(key, this.rules) === "session";
+    // A cache may be renewed too, so the pattern also has to name a login.
+    if (unruled?.ids.size === limits.surveyKeysMin && namesLogin(patternOf(key))) return true;
+    return kindOfName(key, this.rules) === "session";
   }
 
   #examine(id: string, nowMs: number): void {
@@ -93,7 +98,7 @@ export class KeySurvey {
     if (key === undefined) return;
     const record = this.#store.peek(id);
     const isLiveKey = record?.life.alive === true && !isOfNodeApp(record);
-    const isKnown = kindOfName(key, this.rules) === "session";
+    const isKnown = this.rules.belongsToSessions(key);
     if (isKnown && isLiveKey && !isNative(record)) this.#knownSeenMs = nowMs;
     const at = randomIdAt(key);
     if (at < 0) return;
@@ -117,9 +122,14 @@ export class KeySurvey {
   /** A library's row may give a key no rule on purpose. Any app may use a prefix such as `session:`. */
   #lacksRule(key: string, record: StoredRecord): boolean {
     const { rules } = this;
-    if (rules.ruleOf(key) !== "off" || key.includes(springKeys.expiresInfix)) return false;
+    if (rules.ruleOf(key) !== "off") {
+      // A default rule may leave this value out. An empty session of PHP shows nothing.
+      const content = typeOf(record) === "hash" ? record.inPlace() : valueIn(record, stringName);
+      return content !== undefined && content !== emptyText && rules.isOtherUse(key, content);
+    }
+    if (key.includes(springKeys.expiresInfix)) return false;
     if (rules.isProtected(key) && typeOf(record) === "hash") return false;
-    return kindOfName(key, rules) !== "session" || rules.isLogin(key);
+    return !rules.belongsToSessions(key) || rules.isLogin(key);
   }
 }
 

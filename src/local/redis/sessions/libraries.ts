@@ -79,8 +79,11 @@ const laravelId = `(?![\\dA-Fa-f]*$)${noWords}[A-Za-z\\d]{40}`;
 /** These are 32 random bytes. A word and a UUID may be as long, but have no capital. */
 const bytes32Base64 = `${noWords}(?=[^A-Z]*[A-Z])[\\w-]{42}[AEIMQUYcgkosw048]`;
 
-/** Each session of express-session and @fastify/session has this field in its `cookie`. */
-const expressSession = /originalMaxAge/;
+/**
+ * A session of express-session or @fastify/session has these fields in its `cookie`. JSON leaves the
+ * first out if the app has set `maxAge` to undefined. A store such as Keyv may quote the JSON again.
+ */
+const expressSession = /originalMaxAge|"cookie\\*":\s*\{[^{}]*"httpOnly\\*":/;
 /** PHP's own format starts with a variable's name and type. phpredis saves it under any prefix. */
 const phpSession = /^[^|]+\|(?:[abdisCEO]:-?\d|N;)/;
 /** Go's gob starts by declaring the type, which for gorilla is a map from anything to anything. */

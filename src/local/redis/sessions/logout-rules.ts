@@ -35,6 +35,7 @@ const logins = anyOf(libraries.map((each) => each.logins));
 const known = anyOf(
   libraries.flatMap((each) => [each.logins ?? formOf(each), each.namespace, each.indexes]),
 );
+const related = anyOf(libraries.flatMap((each) => [each.namespace, each.indexes]));
 const lockSuffixes = libraries.flatMap(({ lockSuffix }) => lockSuffix ?? []);
 const lock = new RegExp(`(?:${lockSuffixes.map(RegExp.escape).join("|")})$`);
 const suffixesRetriedSoon = libraries.flatMap(({ lockSuffix, retriesLockSoon }) =>
@@ -226,6 +227,11 @@ export class LogoutRules {
     const rule = this.#configured.length > 0 ? this.#configuredFor(key)?.rule : undefined;
     if (rule !== undefined) return rule !== "off";
     return known.test(key) || (key.includes(springKeys.infix) && this.isProtected(key));
+  }
+
+  /** Whether the key is in a library's namespace, but has no form that is known to hold a login. */
+  isOnlyRelated(key: string): boolean {
+    return related.test(key) && !this.isLogin(key);
   }
 
   /** Under an unconfigured namespace, only a deleted key is certain to be a Spring session. */

@@ -25,7 +25,7 @@ import {
 import { emptyText } from "../resp/stored-value.ts";
 import { accessNamesOf } from "./access-times.ts";
 import type { EndedByOperator } from "./ended-by-operator.ts";
-import { namesIndex, namesLock } from "./kinds/key-words.ts";
+import { mayNameLock, namesIndex } from "./kinds/key-words.ts";
 import { randomIdAt } from "./kinds/random-ids.ts";
 import { kindOf, kindOfName, type RecordKind, treatments } from "./kinds/record-kinds.ts";
 import { isBareSession } from "./kinds/record-signs.ts";
@@ -191,8 +191,8 @@ export class WriteJudge {
   #isBlank({ client }: Writer, { key, held }: Slot, write: StringRequest): boolean {
     if (write.value !== emptyText || write.isNew) return false;
     if (!client.readSet.hasMissed(key) || client.readSet.isReplacing(key)) return false;
-    if (this.#rules.isOtherUse(key, write.value)) return false;
-    return !(isTombstone(held) && this.#rules.ruleOf(key) === "pool");
+    if (!isTombstone(held)) return true;
+    return this.#rules.ruleOf(key) !== "pool" && !this.#rules.isOtherUse(key, write.value);
   }
 
   /** A lock has the mark, and so has a session that was created with NX, also after later saves. */
@@ -201,7 +201,7 @@ export class WriteJudge {
     const { value, expiresAtMs, isNew = false } = write;
     if (!begins) {
       if (isRenewedLock(slot, value)) return true;
-      return held?.record.has(lockMark.name) === true && this.#kindOf(slot) === "bareSession";
+      return held?.record.has(lockMark.name) === true && this.#kindOf(slot) === "unruledSession";
     }
     // A counter leaves the TTL as it is.
     if (expiresAtMs === undefined) return false;
@@ -215,7 +215,7 @@ export class WriteJudge {
   /** Libraries create a lock with NX or in a script. So does Django create a session. */
   #takesLock(author: Author, slot: Slot, content: readonly Change[], isNew: boolean): boolean {
     if (!(isNew || author.isScripted) || !fitsLock(slot, content)) return false;
-    return kindOfName(slot.key, this.#rules) !== "session" || namesLock(slot.key);
+    return !this.#rules.belongsToSessions(slot.key) || mayNameLock(slot.key);
   }
 
   #kindOf({ key, held, kind }: Slot): RecordKind {

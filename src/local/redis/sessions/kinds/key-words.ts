@@ -5,8 +5,10 @@ import { isWords, randomIdAt, randomRunOf } from "./random-ids.ts";
 const words = {
   /** A whole word, also in camel case, so that `block`, `unlock` and `Sherlock` are none. */
   lock: /(?<![A-Za-z\d])(?:locks?|mutex|LOCKS?|MUTEX)(?![a-z\d]|(?<=[A-Z])[A-Z])|(?:Locks?|Mutex)(?![a-z\d])/g,
+  /** Part of a word, as in `writelock`. In doubt, a key that is created like a lock is evicted last. */
+  maybeLock: /lock|mutex/i,
   /** Caches and rate limiters hash their keys, which then look like the ids of sessions. */
-  hashed: /cache|throttl|limit(?!ed|less)/i,
+  hashed: /cache|throttl|limit(?!ed|less)|(?<![a-z\d])rl:/i,
   /** Some frameworks keep their sessions in their cache, as `cache:_session_id:<id>`. */
   sessionInCache: /(?:cache|throttl|limit).{0,64}sess/i,
   index: /sessions|session[_:.-]?(?:ids|index|keys)|user[_:.-]?sess|(?<![a-z])sids\b/i,
@@ -35,6 +37,10 @@ export function namesLock(key: string): boolean {
     if (index <= at || index >= end) return true;
     return isWords(key.slice(at, index)) || isWords(key.slice(index, end));
   });
+}
+
+export function mayNameLock(key: string): boolean {
+  return words.maybeLock.test(key);
 }
 
 /**

@@ -32,8 +32,8 @@ export type RecordKind =
   | "session"
   /** A set with the name of a session. It may never be read until its user logs out everywhere. */
   | "index"
-  /** Any other record of a Node app, such as `settings` or `product:<id>`. */
-  | "nodeRecord"
+  /** Any other record of a Node app or in a library's namespace, such as `settings` or `product:<id>`. */
+  | "companion"
   /** It was created like a lock, with NX or in a script, and is named like one. */
   | "lock"
   /** A key ring, an import's mark, or the times of flushes. */
@@ -41,15 +41,15 @@ export type RecordKind =
   /** It keeps a later import from bringing a session back. */
   | "importNote"
   // The other kinds are guesses.
-  /** It was created with NX under a bare random id, as by tower-sessions. */
-  | "bareSession"
+  /** It has a random id in a library's namespace, or was created with NX under a bare one, as by tower-sessions. */
+  | "unruledSession"
   /** It has a random id, and its TTL is renewed. */
   | "probableSession"
   /** It has a random id, and nothing else shows yet that it is a session. */
   | "possibleSession"
   /** A collection whose name or members suggest an index of sessions, or a list without a TTL. */
   | "probableIndex"
-  /** It was created like a lock and has a random id, as `SET reset:<id> … NX` does. */
+  /** It was created like a lock and is named like a session, as `SET reset:<id> … NX` does. */
   | "token"
   /** Any other key that was created like a lock. */
   | "claim"
@@ -81,11 +81,11 @@ export interface Treatment {
 export const treatments: Readonly<Record<RecordKind, Treatment>> = {
   session:         { evicted: "session",  mayBeLarge: true,  tombstone: "logout",  isSession: true,  endsAtLogoutAll: true },
   index:           { evicted: "kept",     mayBeLarge: true,  tombstone: "lasting", isSession: false, endsAtLogoutAll: true },
-  nodeRecord:      { evicted: "session",  mayBeLarge: true,  tombstone: "brief",   isSession: false, endsAtLogoutAll: true },
+  companion:      { evicted: "session",  mayBeLarge: true,  tombstone: "brief",   isSession: false, endsAtLogoutAll: true },
   lock:            { evicted: "lock",     mayBeLarge: false, tombstone: "brief",   isSession: false, endsAtLogoutAll: false },
   vital:           { evicted: "kept",     mayBeLarge: false, tombstone: "brief",   isSession: false, endsAtLogoutAll: false },
   importNote:      { evicted: "first",    mayBeLarge: false, tombstone: "brief",   isSession: false, endsAtLogoutAll: false },
-  bareSession:     { evicted: "session",  mayBeLarge: true,  tombstone: "lasting", isSession: true,  endsAtLogoutAll: true },
+  unruledSession:     { evicted: "session",  mayBeLarge: true,  tombstone: "lasting", isSession: true,  endsAtLogoutAll: true },
   probableSession: { evicted: "probable", mayBeLarge: true,  tombstone: "lasting", isSession: true,  endsAtLogoutAll: true },
   possibleSession: { evicted: "first",    mayBeLarge: true,  tombstone: "brief",   isSession: true,  endsAtLogoutAll: true },
   probableIndex:   { evicted: "probable", mayBeLarge: false, tombstone: "brief",   isSession: false, endsAtLogoutAll: true },
@@ -115,10 +115,10 @@ export function evidentKindOf(record: StoredRecord, rules: LogoutRules): RecordK
   if (type === "list" && isKeyRing(key, rawOf(listIn(record, 1)[0] ?? ""))) return "vital";
   const form = kindOfForm(key, rules, type);
   if (form === "vital" || form === "importNote") return form;
-  if (form === undefined && holdsBareSession(key, record)) return "bareSession";
+  if (form === undefined && holdsBareSession(key, record)) return "unruledSession";
   if (isLock(record)) {
     if (form === "lock" || namesLock(key)) return "lock";
-    if (form !== "session") return form === undefined && mayNameSession(key) ? "token" : "claim";
+    return treatments[form ?? kindOfId(key)].isSession ? "token" : "claim";
   }
   if (form !== undefined) return form === "lock" ? "claim" : form;
   const isValue = type === "string" || type === "hash";
@@ -134,7 +134,11 @@ function kindOfForm(key: string, rules: LogoutRules, type: KeyType): RecordKind 
     return key.startsWith(importMarkPrefix) ? "vital" : "importNote";
   if (type === "list" && isKeyRing(key, "")) return "vital";
   if (rules.isSessionLock(key)) return "lock";
-  if (rules.belongsToSessions(key)) return type === "set" || type === "zset" ? "index" : "session";
+  if (rules.belongsToSessions(key)) {
+    if (type === "set" || type === "zset") return "index";
+    if (!rules.isOnlyRelated(key)) return "session";
+    return mayNameSession(key) ? "unruledSession" : "companion";
+  }
   if (rules.isOff(key)) return "other";
   return type !== "string" && namesIndex(key, type === "hash") ? "probableIndex" : undefined;
 }
@@ -147,7 +151,7 @@ function kindOfId(key: string): RecordKind {
 export function kindOfPage(page: StoredRecord, key: string, rules: LogoutRules): RecordKind {
   const member = firstMemberOf(page);
   const named = kindOfName(key, rules, member === "" ? "hash" : "set");
-  if (named === "session" || named === "index") return "index";
+  if (named === "index" || treatments[named].evicted === "session") return "index";
   const isIndex = named === "probableIndex" || (isSessionKey(member, rules) && !rules.isOff(key));
   return isIndex ? "probableIndex" : "other";
 }
@@ -161,8 +165,8 @@ function kindOfNodeRecord(record: StoredRecord, rules: LogoutRules): RecordKind 
   }
   if (isDeclaredSession(record)) return "session";
   const named = kindOfName(id, rules);
-  const isSession = named === "session" || (named === "possibleSession" && !isOfThing(record));
-  return isSession ? "session" : "nodeRecord";
+  const isSession = treatments[named].isSession && (named === "session" || !isOfThing(record));
+  return isSession ? "session" : "companion";
 }
 
 /** A member without a prefix could be the id of anything. */

@@ -40,6 +40,8 @@ const hashed = ["HSET f v; EXPIRE 3600", "HSET f w; EXPIRE 3600", "DEL"];
 for (const [prefix, requests, pattern] of [
   ["my_wiki:MWSession:", saved, "my_wiki:MWSession:*"],
   ["session:", saved, "session:*"],
+  ["sess:", saved, "sess:*"],
+  ["session_", saved, "session_*"],
   ["shop:sessions:", saved, "shop:sessions:*"],
   ["visitor:", hashed.slice(0, -1), "visitor:*"],
   ["login:42:", saved, "login:*:*"],
@@ -50,7 +52,12 @@ for (const [prefix, requests, pattern] of [
   test(`${prefix}<id> is named as sessions without a rule, for a day [slow]`, async (t) => {
     const survey = await surveyed(t, keysOf(prefix), requests);
     assert.deepEqual(patternsOf(survey), [pattern]);
-    assert.deepEqual([survey.isSession(prefix + hex(4)), survey.isSession("page")], [true, false]);
+    // A flush counts them as sessions only if they cannot well be a cache.
+    const isCounted = prefix !== "visitor:" && prefix !== "";
+    assert.deepEqual(
+      [survey.isSession(prefix + hex(4)), survey.isSession("page")],
+      [isCounted, false],
+    );
     const { forms, hasRedisSessions } = survey.findings(limits.surveyMemoryMs + 1);
     assert.deepEqual([forms, hasRedisSessions], [[], false]);
   });
@@ -59,12 +66,13 @@ for (const [prefix, requests, pattern] of [
 for (const [what, prefixes, requests] of [
   [
     "known libraries",
-    ["sess:", "satoken:login:token:", "_oauth2_proxy-", "a:sessions:expires:"],
+    ["scs:session:", "satoken:login:token:", "_oauth2_proxy-", "a:sessions:expires:"],
     ended,
   ],
+  ["sessions with a library's signature", ["sess:"], saved.map((text) => `${text}originalMaxAge`)],
   ["known hashes", ["shop:sessions:", "redisson:tomcat_session:"], hashed],
   ["configured keys", ["off:", "ruled:"], ended],
-  ["named caches and limits", ["cache:", "UserCache#find#", "throttle_login_"], ended],
+  ["named caches and limits", ["cache:", "UserCache#find#", "throttle_login_", "rl:login:"], ended],
   [
     "codes and an invalidated cache",
     ["token:", "product:"],

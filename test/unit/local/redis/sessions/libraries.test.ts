@@ -131,7 +131,7 @@ for (const library of libraries) {
     const { key, rule, cookie, login, index, lock } = examples[library.name] ?? assert.fail();
     assert.equal(library.key?.rule, rule);
     assert.equal(rules.ruleOf(key), rule ?? "off");
-    assert.equal(kindOfName(key, rules) === "session", Boolean(library.key ?? library.namespace));
+    assert.equal(kindOfName(key, rules) === "session", rule !== undefined);
     if (library.logins) assert(login && rules.isLogin(login) && !rules.isProtected(login));
     if (library.lockSuffix) assert(lock && rules.isSessionLock(lock) && !rules.isLogin(lock));
     if (!library.hidesId) {

@@ -19,12 +19,11 @@ const commandsOfKinds = {
   session: [
     `SET PHPREDIS_SESSION:${id} data`,
     "SET shop:7 data",
-    `SET ${django}a1lockb2c3d4e5f6g7h8i9j0k1l2m3n4 data NX EX 3600`,
-    `SET AuthSessionStore-a1lock${id} {"user":7} NX EX 3600`,
-    `SET satoken:login:token:${uuid} 7`,
+    `SET ${django}${id} data NX EX 3600`,
     `HSET app:sessions:${id} creationTime 1`,
   ],
   index: ["SADD spring:session:expirations:1 a"],
+  companion: ["SET satoken:disable:login:10001 1", "SET better-auth:verification:otp-ada 1"],
   lock: [
     `SET PHPREDIS_SESSION:${id}_LOCK host|7 NX EX 3600`,
     "SET session:lock:7 holder NX EX 3600",
@@ -38,10 +37,17 @@ const commandsOfKinds = {
     `SET sessioncast:moved:1a2b3c4d:0:sess:${id} note`,
     `SET sessioncast:moved:1a2b3c4d:0:${django}${id} note`,
   ],
-  bareSession: [`SET ${uuid} {"id":1,"user":7,"expiry":2027} NX EX 3600`],
+  unruledSession: [
+    `SET ${uuid} {"id":1,"user":7,"expiry":2027} NX EX 3600`,
+    `SET satoken:login:token:${uuid} 7`,
+    `SET better-auth:verification:${id} 7`,
+  ],
   possibleSession: [`SET visitor:${id} data`, `SET unlimited:${id} data`, `SET lock:${id} data`],
   probableIndex: ["RPUSH recent 7", `SADD user:${id}:sessions a`, `SADD devices sess:${id}`],
   token: [
+    `SET ${django}a1lockb2c3d4e5f6g7h8i9j0k1l2m3n4 data NX EX 3600`,
+    `SET AuthSessionStore-a1lock${id} {"user":7} NX EX 3600`,
+    "SET session:writelock:42 holder NX EX 30",
     `SET reset:${id} ada@example.com NX EX 900`,
     `SET unlock:${id} 7 NX EX 900`,
     `SET visitor:${id}1 {"user":7} NX EX 3600`,
@@ -60,6 +66,7 @@ const commandsOfKinds = {
   other: [
     `SET cache:${id} page`,
     `SET ratelimit:${id} 7`,
+    `SET rl:${id} 7`,
     `SET etag:${id} page`,
     "SET user:sessions:count 7",
     "SET lock:7 flag",
@@ -107,7 +114,7 @@ test("a record of the Node client is a session by its owner, its store or its id
     ["featureFlagsOfShop", "on"],
     [`cache:${id}`, "page"],
   ] as const)
-    assert.equal(kindOfNew(key, name), "nodeRecord", key);
+    assert.equal(kindOfNew(key, name), "companion", key);
   assert.equal(kindOfNew(`${id}2`, "holder", 60_000), "token");
   assert.equal(kindOfNew(`lock:${id}`, "holder", 60_000), "lock");
 });
@@ -129,7 +136,7 @@ test("the manual's table says what each kind gets", () => {
   const page = new URL("../../../../../config/manual/reference/kinds.md", import.meta.url);
   const rows = [...readFileSync(page, "utf8").matchAll(/^\| \*\*(.+?)\*\* \|.*?\|(.*)\|$/gm)];
   const shown = rows.map(([, kind = "", cells = ""]) => [
-    kind.replace(/ (\w)/, (_, letter) => letter.toUpperCase()).replace(/^Node/, "node"),
+    kind.replace(/ (\w)/, (_, letter) => letter.toUpperCase()),
     cells.split("|").map((cell) => cell.trim()),
   ]);
   const evictions = { first: "1", session: "2 or 4", probable: "3", kept: "4", lock: "5" };

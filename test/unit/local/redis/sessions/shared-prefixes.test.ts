@@ -15,6 +15,8 @@ const express = '{"cookie":{"originalMaxAge":null,"expires":null,"path":"/"},"us
 const node = [
   express,
   JSON.stringify({ value: express }),
+  // The app has set `maxAge` to undefined.
+  '{"cookie":{"expires":null,"httpOnly":true,"path":"/"},"user":"ada"}',
   '{"user":"ada","_expire":1900000000000,"_maxAge":86400000}',
   '{"user":"ada","_session":true}',
   '{"cookie":{"httpOnly":true,"path":"/","overwrite":true,"signed":true},"user":"ada"}',
@@ -119,4 +121,13 @@ test("an app's set, and its empty string after a miss, are stored under a shared
   assert.equal(await one("GET", key), null);
   await one("SET", key, "");
   assert.equal(await two("GET", key), "");
+});
+
+test("PHP's empty session does not wipe a login that came after its miss", async (t) => {
+  const { one, two } = virtualRedis(t);
+  const key = `sess_${php}`;
+  assert.equal(await one("GET", key), null);
+  await two("SET", key, phpSession);
+  await one("SET", key, "");
+  assert.equal(await two("GET", key), phpSession);
 });
