@@ -1,5 +1,4 @@
 import { existsSync } from "node:fs";
-import { networkInterfaces } from "node:os";
 import { join } from "node:path";
 import { setTimeout as delay } from "node:timers/promises";
 import type { Configuration } from "../configuration/configuration.ts";
@@ -10,6 +9,7 @@ import { isIpv6, parseAddress } from "../net/address.ts";
 import type { Driver } from "../net/driver.ts";
 import { choicesOf, isNetwork, linkAt, type Preference } from "../net/interface-choice.ts";
 import { type ClusterIdentity, clusterIdentity, Keyring } from "../wire/keyring.ts";
+import { interfacesOrNone } from "./host-interfaces.ts";
 import { limits } from "./limits.ts";
 import type { NodeKeys } from "./node-keys.ts";
 
@@ -77,7 +77,7 @@ export class NetworkMemory {
       driver.wake();
     }
     // Among several networks, `auto` has only guessed by the routes, until a peer confirms it.
-    const networks = choicesOf(listInterfaces(), isIpv6(this.#host()) ? "IPv6" : "IPv4");
+    const networks = choicesOf(interfacesOrNone(), isIpv6(this.#host()) ? "IPv6" : "IPv4");
     if (this.preference === undefined && !(this.#isAuto && networks.length > 1)) this.met();
   }
 
@@ -87,7 +87,7 @@ export class NetworkMemory {
    */
   met(): void {
     const host = this.#host();
-    const interfaces = listInterfaces();
+    const interfaces = interfacesOrNone();
     if (this.#isAuto && this.preference && isNetwork(this.preference, interfaces)) return;
     const link = linkAt(host, interfaces);
     if (link !== undefined) this.preference = { link, host };
@@ -131,13 +131,4 @@ function seal(content: Buffer, keys: NodeKeys, cluster: ClusterIdentity): Buffer
   const { use } = new Keyring(keys.material);
   const sealer = new BlockSealer(use, cluster, newSalt(), { machineAheadMs: 0 });
   return sealer.seal(content, Date.now(), true);
-}
-
-/** The system refuses that while the process has no file descriptor left. */
-function listInterfaces(): ReturnType<typeof networkInterfaces> {
-  try {
-    return networkInterfaces();
-  } catch {
-    return {};
-  }
 }

@@ -1,4 +1,3 @@
-import { networkInterfaces } from "node:os";
 import { setTimeout as delay } from "node:timers/promises";
 import { OperatorError } from "../base/operator-error.ts";
 import type { Configuration } from "../configuration/configuration.ts";
@@ -23,19 +22,28 @@ import {
 import { limits } from "../net/limits.ts";
 import { routesTo } from "../net/routes.ts";
 import type { Warning } from "./health/warnings.ts";
+import { interfaceLister } from "./host-interfaces.ts";
 import { guardNetwork } from "./network-guard.ts";
 
 type Gossip = Configuration["gossip"];
 type Memory = { readonly preference: Preference | undefined };
 type Sockets = Pick<Driver, "transport" | "networkTrouble">;
 
-const thisHost = { interfaces: networkInterfaces, routesTo, nowMs: () => performance.now() };
+interface Host {
+  interfaces(): Interfaces;
+  routesTo: typeof routesTo;
+  nowMs(): number;
+}
 
 /** Returns the driver's network options, or throws an OperatorError if no interface fits. */
 export async function chooseUplink(
   gossip: Gossip,
   memory: Memory,
-  host = thisHost,
+  host: Host = {
+    interfaces: interfaceLister(gossip.interface),
+    routesTo,
+    nowMs: () => performance.now(),
+  },
 ): Promise<DriverOptions["uplink"]> {
   const choice = new UplinkChoice(gossip, memory, host);
   return {
@@ -53,7 +61,7 @@ export async function chooseUplink(
 class UplinkChoice {
   readonly #gossip: Gossip;
   readonly #memory: Memory;
-  readonly #host: typeof thisHost;
+  readonly #host: Host;
   /** It is fixed at the start, so that a node which loses its address stays with its peers. */
   readonly #usualFamily: Family;
   #family: Family;
@@ -61,7 +69,7 @@ class UplinkChoice {
   #lookDueMs = Number.NEGATIVE_INFINITY;
   #isSettled = false;
 
-  constructor(gossip: Gossip, memory: Memory, host: typeof thisHost) {
+  constructor(gossip: Gossip, memory: Memory, host: Host) {
     this.#gossip = gossip;
     this.#memory = memory;
     this.#host = host;

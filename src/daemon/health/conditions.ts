@@ -1,4 +1,3 @@
-import { networkInterfaces } from "node:os";
 import type { Configuration } from "../../configuration/configuration.ts";
 import type { EvictedKeys } from "../../local/redis/key-facts.ts";
 import type { Waits } from "../../local/waits.ts";
@@ -6,6 +5,7 @@ import { parseAddress } from "../../net/address.ts";
 import type { Driver } from "../../net/driver.ts";
 import { limits } from "../../net/limits.ts";
 import { limits as protocolLimits } from "../../protocol/limits.ts";
+import { interfacesOrNone } from "../host-interfaces.ts";
 import type { BackingLink } from "../storage/backing-link.ts";
 import { uplinkWarnings } from "../uplink.ts";
 import { BackingWarnings } from "./backing-warnings.ts";
@@ -63,7 +63,7 @@ export function watchConditions(
   conditions.push((nowMs) => {
     const address = driver.transport?.address ?? "";
     const peers = [...replica.peers.all()].filter((peer) => !replica.discovery.isRetired(peer));
-    const there = { gossip, peers, address, interfaces: networkInterfaces };
+    const there = { gossip, peers, address, interfaces: interfacesOrNone };
     return missing.look(there, nowMs);
   });
   const consistency = new ConsistencyWarnings(waits);
