@@ -1,5 +1,6 @@
 // Session libraries use these one-key scripts for locks and counters. They are ported here, so that
 // they need no Lua.
+import { floatOf } from "../resp/numbers.ts";
 import { isError, type Reply } from "./replies.ts";
 import type { RunCommand } from "./script-commands.ts";
 
@@ -16,20 +17,26 @@ function ifOwner(script: KnownScript): KnownScript {
 
 export const release = ifOwner((run, key) => run(["del", key]));
 
-const refresh = ifOwner((run, key, [, seconds = ""]) => run(["expire", key, seconds]));
+/** A text that is no number goes on to the command, which fails as the script would. */
+const isUsedUp = (time: string): boolean => (floatOf(time) ?? 1) <= 0;
+
+const refresh = ifOwner((run, key, [, seconds = ""]) => {
+  const reply = run(isUsedUp(seconds) ? ["persist", key] : ["expire", key, seconds]);
+  return isError(reply) ? reply : 1n;
+});
 
 const reacquire = ifOwner((run, key, [, ms = ""]) => run(["pexpire", key, ms]));
 
 const reacquireIfPositive = ifOwner((run, key, [, ms = ""]) =>
-  Number(ms) <= 0 ? 1n : run(["pexpire", key, ms]),
+  isUsedUp(ms) ? 1n : run(["pexpire", key, ms]),
 );
 
 function extend(keepsLock: boolean): KnownScript {
   return ifOwner((run, key, [, ms = "", replaces]) => {
     const leftMs = Number(run(["pttl", key]));
     if (leftMs < 0) return 0n;
-    const newMs = Number(ms) + (replaces === "0" ? leftMs : 0);
-    return keepsLock && newMs <= 0 ? 1n : run(["pexpire", key, String(newMs)]);
+    const newMs = replaces === "0" ? String((floatOf(ms) ?? Number.NaN) + leftMs) : ms;
+    return keepsLock && isUsedUp(newMs) ? 1n : run(["pexpire", key, newMs]);
   });
 }
 
