@@ -104,6 +104,59 @@ test("the block keeps a site's database and prefix, and the script of an include
   assert.match(read(`${fpm}/sessioncast-shop.php`), /require '.srv.own.php'/);
 });
 
+const cluster = "prefix=PHPREDIS_CLUSTER_SESSION:&";
+
+for (const [handler, path, kept, losesSome = false] of [
+  ["redis", "one:6379", ""],
+  ["redis", "tcp://one?weight=1, tcp://two?weight=2&timeout=2.5", ""],
+  ["redis", "unix:///run/redis.sock?persistent=1&database=2", "database=2&"],
+  ["redis", "tls://one?auth[]=me&auth[]=a;b'c&prefix=a:&stream[verify_peer]=0", "prefix=a:&"],
+  ["redis", "tcp://one?prefix=a:,tcp://two?prefix=a:", "prefix=a:&"],
+  [
+    "redis",
+    "tcp://one?prefix=a:&database=2, tcp://two?database=2&prefix=a%3A",
+    "database=2&prefix=a:&",
+  ],
+  ["redis", "tcp://one tcp://two?database=0&prefix=PHPREDIS_SESSION:", ""],
+  ["redis", "tcp://one?prefix=a:&prefix=b%26;", "prefix=b%26;&"],
+  ["redis", "tcp://one?prefix=", "prefix=&"],
+  ["redis", "tcp://one?prefix=a:, tcp://two?prefix=b:", "prefix=a:&", true],
+  ["redis", "tcp://one, tcp://two?database=1", "", true],
+  ["rediscluster", "seed[]=one:7000&seed[]=two:7000&failover=error", cluster],
+  ["RedisCluster", "seed[]=one:7000&database=2", cluster],
+  ["rediscluster", "prefix=a, b:&seed[]=one:7000", "prefix=a%2C%20b:&"],
+] as const) {
+  test(`the block keeps the keys' names, and no server, of ${handler} at ${path}`, (t) => {
+    const own = `php_value[session.save_handler] = ${handler}\nphp_value[session.save_path] = "${path}" ; ours`;
+    const { read, remarks } = paste(t, pools(own));
+    assert.equal(savePathIn(read), `unix:///run/own.sock?${kept}read_timeout=7`);
+    assert.equal(remarks.includes("log in again"), losesSome);
+  });
+}
+
+test("the block keeps the names of an earlier block, and drops an old server from it", (t) => {
+  const { read, remarks } = paste(t, {
+    ...pools("php_value[session.save_handler] = rediscluster"),
+    [`${fpm}/sessioncast-shop.conf`]:
+      'php_value[session.save_path] = "unix:///run/own.sock?database=2,tcp://two?database=2&read_timeout=7"',
+  });
+  assert.equal(savePathIn(read), "unix:///run/own.sock?database=2&read_timeout=7");
+  assert.equal(remarks, "This site has used Redis, so its lock settings stay as they are.");
+});
+
+test("the block for Apache keeps a prefix that the operator has added to it", (t) => {
+  const file = "etc/php/8.2/apache2/sessioncast-shop.conf";
+  const edited = `# php_value session.save_path "/old?prefix=a:"\nphp_value session.save_path '/new?prefix=b:'`;
+  assert.match(
+    paste(t, { ...apache, [file]: edited }).read(file),
+    /sock\?prefix=b:&read_timeout=7"/,
+  );
+});
+
+function savePathIn(read: (path: string) => string): string | undefined {
+  return /save_path\] = "(.*)"/.exec(read(`${fpm}/sessioncast-shop.conf`))?.[1];
+}
+
 const fromRedis = "php_value[session.save_handler] = redis";
 const ourLock = 'php_value[redis.session.locking_enabled] = "1"';
 

@@ -17,9 +17,7 @@ export function phpBlock(site: PhpSite, config: string, socket: string): PhpBloc
   const shipped = readFileSync(join(config, "php-sessions.ini"), "utf8");
   const earlier = textOf(`${stem}.conf`);
   const forAll = textOf(join(directory, "conf.d/90-sessioncast.ini"));
-  // Another database or prefix would log the site's users out.
-  const before = earlier || (site.settings.get("session.save_path") ?? "");
-  const kept = before.match(/(?<=[?&])(?:database|prefix)=[^&"'\s]*/g) ?? [];
+  const [kept = [], ...others] = keyOptionsOf(site, earlier, forAll);
   const address = `${socket}?${[...kept, ""].join("&")}`;
   const getsLock = needsOurLock(site, earlier || forAll);
   const settings = pairsIn(shipped.replace("/run/sessioncast/redis.sock?", () => address)).filter(
@@ -28,6 +26,12 @@ export function phpBlock(site: PhpSite, config: string, socket: string): PhpBloc
   const commands = [`apt-get install -y php-redis php${version}-redis`];
   const remarks: string[] = [];
   if (!getsLock) remarks.push("This site has used Redis, so its lock settings stay as they are.");
+  if (others.some((options) => namesOf(options) !== namesOf(kept))) {
+    remarks.push(
+      "The servers in this site's session.save_path differ in their prefix or database. " +
+        "The block keeps those of the first, so users of the others must log in again.",
+    );
+  }
 
   const ours = join(config, "php-prepend.php");
   const own = site.settings.get("auto_prepend_file") ?? "";
@@ -61,6 +65,33 @@ export function phpBlock(site: PhpSite, config: string, socket: string): PhpBloc
     `systemctl restart ${unit}`,
   );
   return { remarks, commands };
+}
+
+/**
+ * Returns the options that say where the keys are, for each server in the site's save path. Another
+ * database or prefix would log the site's users out.
+ */
+function keyOptionsOf({ settings }: PhpSite, earlier: string, forAll: string): string[][] {
+  const ours = /^\s*php_\w+\W+session\.save_path[\]\s=]+(["']?)(\S*?)(?:,|\1(?!\S))/m.exec(
+    earlier,
+  )?.[2];
+  const path = ours ?? settings.get("session.save_path") ?? "";
+  // Of two values, PHP takes the last.
+  const last = (name: string, query: string) =>
+    query.split("&").findLast((option) => option.startsWith(`${name}=`));
+  if (!earlier && !forAll && /^rediscluster$/i.test(settings.get("session.save_handler") ?? "")) {
+    // This handler's path is one query, and may have the characters that end a server for `redis`.
+    const prefix = last("prefix", path) ?? "prefix=PHPREDIS_CLUSTER_SESSION:";
+    return [[prefix.replace(/[\s,]/g, encodeURIComponent)]];
+  }
+  return (path.match(/[^\s,]+/g) ?? []).map((server) =>
+    ["database", "prefix"].flatMap((name) => last(name, server.replace("?", "&")) ?? []),
+  );
+}
+
+function namesOf(options: readonly string[]): string {
+  const query = new URLSearchParams(options.join("&"));
+  return `${query.get("database") ?? 0} ${query.get("prefix") ?? "PHPREDIS_SESSION:"}`;
 }
 
 /**

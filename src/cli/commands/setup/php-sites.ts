@@ -23,10 +23,11 @@ export interface PhpSite {
   readonly hasScopedPrepend?: boolean;
 }
 
-const iniLines = /^[ \t]*([\w.[\]]+)[ \t]*=[ \t]*["']?([^"';\r\n]*)/gm;
+const iniLines =
+  /^[ \t]*([\w.[\]]+)[ \t]*=[ \t]*["']?((?<=")[^"\r\n]*|(?<=')[^'\r\n]*|[^"';\r\n]*)/gm;
 const passedLines = /^[^#\n]*open_basedir[ \t]*=[ \t]*([^"';\s\\]*)/gm;
 const includeLines = /^[ \t]*include(?:optional)?[ \t=]+["']?([^"';\s]+).*/gim;
-const apacheLines = /^[ \t]*(php_\w+[ \t]+[\w.]+)[ \t]+["']?([^"'\r\n]*)/gm;
+const apacheLines = /^[ \t]*(php_\w+[ \t]+[\w.]+)[ \t]+["']?((?<=")[^"\r\n]*|[^"'\r\n]*)/gm;
 
 export function phpSites(root = "/"): PhpSite[] {
   return pathsIn(join(root, "etc/php")).flatMap((home) => {
