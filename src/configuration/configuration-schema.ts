@@ -414,7 +414,8 @@ export const schema = {
       '"redis+sentinel://one,two,three/master"',
     accept: (url) => {
       const address = readEngineUrl(url);
-      return url === "" || (typeof address !== "string" && address.password === undefined);
+      if (typeof address === "string") return url === "";
+      return (address.password ?? address.sentinelPassword) === undefined;
     },
     emptyMeans: "no backing store",
     sameOnAllNodes: "must",

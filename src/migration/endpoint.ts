@@ -7,6 +7,14 @@ import { shardsBehind } from "./hidden-shards.ts";
 import { limits } from "./limits.ts";
 
 const remedies: readonly (readonly [RegExp, string])[] = [
+  [
+    /requires a client certificate/,
+    "If so, set its tls-auth-clients to optional, or connect through a proxy that has a certificate",
+  ],
+  [
+    /^its Sentinels refuse/,
+    "End the URL with ?sentinelUsername=…&sentinelPassword=…, or name the primary in place of its Sentinels",
+  ],
   [/certificate/, "Use the host name in the certificate, and pass a private CA with --ca-file"],
   [
     /^(?:WRONGPASS|NOAUTH)/,

@@ -8,6 +8,8 @@ export interface EngineOptions extends EngineAddress {
   readonly ca: string | undefined;
 }
 
+type Login = Pick<EngineAddress, "username" | "password">;
+
 /** A server that holds keys. */
 export interface Primary extends Host {
   /** The first and the last slot of each range that it has. */
@@ -34,8 +36,9 @@ export class Connector {
   }
 
   /** `to` may be the path of a Unix socket. */
-  async connect(to: Host | string, database = 0): Promise<Redis> {
-    const { username, password, hasTls } = this.#options;
+  async connect(to: Host | string, database = 0, login: Login = this.#options): Promise<Redis> {
+    const { username, password } = login;
+    const { hasTls } = this.#options;
     const redis = new (await import("ioredis")).Redis({
       ...(typeof to === "string" ? { path: to } : { host: to.host, port: to.port, family: 0 }),
       ...(typeof to !== "string" && hasTls && { tls: this.#tlsFor(to) }),
@@ -57,7 +60,7 @@ export class Connector {
       return redis;
     } catch (error) {
       redis.disconnect();
-      throw cause ?? error;
+      throw (hasTls && certificateDemandIn(cause)) || (cause ?? error);
     }
   }
 
@@ -67,7 +70,9 @@ export class Connector {
     for (const host of this.#options.hosts) {
       let seed: Redis | undefined;
       try {
-        seed = await this.connect(host);
+        seed = await (this.#options.master === undefined
+          ? this.connect(host)
+          : this.#connectToSentinel(host));
         return { seed, layout: await this.layoutFrom(seed) };
       } catch (error) {
         seed?.disconnect();
@@ -96,6 +101,24 @@ export class Connector {
       primaries.set(name, { ...at, slots: [...(primaries.get(name)?.slots ?? []), [first, last]] });
     }
     return { primaries: [...primaries.values()], isCluster: true };
+  }
+
+  /**
+   * Sentinels have their own users, and often only `default`, which takes any password if it has
+   * none. So that user is tried after the one of the URL.
+   */
+  async #connectToSentinel(host: Host): Promise<Redis> {
+    const { sentinelUsername, sentinelPassword, username } = this.#options;
+    const password = sentinelPassword ?? this.#options.password;
+    const isLoginRefused = (error: unknown) => /^(?:WRONGPASS|NOAUTH)/.test(reasonOf(error));
+    try {
+      return await this.connect(host, 0, { username: sentinelUsername ?? username, password });
+    } catch (error) {
+      if (!isLoginRefused(error)) throw error;
+      return await this.connect(host, 0, { username: "default", password }).catch(() => {
+        throw new Error(`its Sentinels refuse the login: ${reasonOf(error)}`);
+      });
+    }
   }
 
   /** A certificate may be for the host that was announced, or for one that the URL names. */
@@ -142,6 +165,20 @@ export function reasonOf(error: unknown): string {
   const [cause = error] = error instanceof AggregateError ? error.errors : [];
   const text = cause instanceof Error ? cause.message : String(cause);
   return text.replace(/(?:, with args | script: ).*/s, "").replace(/\.$/, "");
+}
+
+/**
+ * Only TLS 1.3 has an alert for a missing client certificate, and the first write may fail before
+ * that alert is read.
+ */
+function certificateDemandIn(error: unknown): Error | undefined {
+  const [sign] =
+    /alert certificate required|alert handshake failure|^write E(?:CONNRESET|PIPE)/.exec(
+      reasonOf(error),
+    ) ?? [];
+  if (sign === undefined) return undefined;
+  const who = sign.endsWith("required") ? "it" : `${sign}, as from a server that`;
+  return new Error(`${who} requires a client certificate, which sessioncast cannot send`);
 }
 
 /** A Redis that cannot write its files refuses PING as it refuses writes, and still serves reads. */

@@ -13,6 +13,8 @@ export interface EngineAddress {
   readonly database: number | undefined;
   readonly username: string | undefined;
   readonly password: string | undefined;
+  readonly sentinelUsername: string | undefined;
+  readonly sentinelPassword: string | undefined;
   readonly hasTls: boolean;
 }
 
@@ -53,6 +55,8 @@ export function readEngineUrl(url: string): EngineAddress | string {
     database: database === undefined ? undefined : Number(database),
     username: decoded(user) ?? parameter("username"),
     password: decoded(password) ?? parameter("password|auth"),
+    sentinelUsername: parameter("sentinelUsername"),
+    sentinelPassword: parameter("sentinelPassword"),
     hasTls: tls !== "" || /^(?:true|1|yes)$/i.test(parameter("ssl|tls") ?? ""),
   };
 }

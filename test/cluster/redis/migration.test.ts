@@ -372,6 +372,13 @@ test("rediss:// checks the certificate, and names the expected host", {
   const url = `rediss://localhost:${(proxy.address() as AddressInfo).port}/0`;
   assert.match(await run("export", url, "--fresh"), /^0 copied 1 key/);
   assert.equal(await redis.ask("GET", "sess:b"), "2");
+
+  await redis.ask("CONFIG", "SET", "tls-ca-cert-file", cert, "tls-auth-clients", "yes");
+  for (const version of ["TLSv1.3", "TLSv1.2"]) {
+    assert.equal(await redis.ask("CONFIG", "SET", "tls-protocols", version), "+OK");
+    const refusal = await run("import", `rediss://localhost:${port}`);
+    assert.match(refusal, /^1 .*requires a client certificate.*tls-auth-clients/s);
+  }
 });
 
 test("a check says what would move and what must stay, and changes nothing", {

@@ -251,6 +251,32 @@ test("a certificate may be for the announced host, or for the name in the URL", 
   }
 });
 
+test("Sentinels may have other users than the primary", { skip }, async (t) => {
+  const primary = await startRedis(t);
+  await primary.redis.ask(..."ACL SETUSER shop on >secret ~* +@all -@dangerous".split(" "));
+  await primary.redis.ask(..."ACL SETUSER default off".split(" "));
+  for (const [users, query, refusal] of [
+    [[], ""],
+    [["default >secret"], ""],
+    [["default off", "shop on >secret +@all"], ""],
+    [["default off", "watcher on >secret +@all"], "?sentinelUsername=watcher"],
+    [["default off", "watcher on >own +@all"], "?sentinelUsername=watcher&sentinelPassword=own"],
+    [["default >own"], "?sentinelPassword=own"],
+    [["default >own"], "", /^its Sentinels refuse the login: WRONGPASS/],
+  ] as const) {
+    const { redis, port } = await startRedis(t, { isSentinel: true });
+    await redis.ask("SENTINEL", "MONITOR", "main", "127.0.0.1", `${primary.port}`, "1");
+    for (const user of users)
+      assert.equal(await redis.ask("ACL", "SETUSER", ...user.split(" ")), "+OK");
+    const { bridge, until } = bridgeTo(
+      t,
+      `redis+sentinel://shop:secret@127.0.0.1:${port}/main${query}`,
+    );
+    await until("it has tried", ({ storeId, error }) => storeId || error);
+    assert.match(bridge.status.error ?? "", refusal ?? /^$/, users.join());
+  }
+});
+
 for (const [fault, begin, end] of [
   ["pauses writes", "CLIENT PAUSE 600000 WRITE", "CLIENT UNPAUSE"],
   ["has failed to save", "BGSAVE", "CONFIG SET stop-writes-on-bgsave-error no"],

@@ -6,6 +6,7 @@ import { slotOf, tagOf } from "../../../src/redis-connector/hash-slot.ts";
 const plain = {
   hosts: [{ host: "a", port: 6_379 }],
   ...{ master: undefined, database: undefined, username: undefined, password: undefined },
+  ...{ sentinelUsername: undefined, sentinelPassword: undefined },
   hasTls: false,
 };
 const sentinels = { hosts: [{ host: "a", port: 26_379 }], master: "main" };
