@@ -19,7 +19,7 @@ export interface ClientOptions {
 
 /**
  * 0 means no limit. If omitted, a new session gets the sidecar's default, and an existing one keeps
- * its value.
+ * its value. A new session with a positive `absoluteMs` gets no default idle timeout.
  */
 export interface LifetimeOptions {
   /** The idle timeout: the session expires after this long without a write or `touch`. */

@@ -341,7 +341,7 @@ export const schema = {
     default: 1_800_000,
     sameOnAllNodes: "should",
     meaning:
-      "The default idle timeout of sessions that the Node client or `sessioncast set` creates. It [does not apply](#which-sessions-the-timeouts-apply-to) to the session stores for Node, or to Redis clients. 0 means no idle timeout. A higher value keeps more sessions in memory.",
+      "The default idle timeout of sessions that the Node client or `sessioncast set` creates. It [does not apply](#which-sessions-the-timeouts-apply-to) to the session stores for Node, to Redis clients, or to a call with a positive `absoluteMs`. 0 means no idle timeout. A higher value keeps more sessions in memory.",
   }),
   "sessions.absoluteMs": duration({
     default: 0,

@@ -584,7 +584,8 @@ export class Sessions {
     const attributes = stamped(values, stamp);
     const refusal = this.#refusalOf(id, sizeOf(attributes));
     if (refusal !== undefined) return refusal;
-    const idleMs = lifetime.idleMs ?? this.#options.idleMsDefault;
+    // A link or a quota that is given a lifetime has to last that long, even if nobody uses it.
+    const idleMs = lifetime.idleMs ?? (lifetime.absoluteMs ? 0 : this.#options.idleMsDefault);
     const absoluteMs = lifetime.absoluteMs ?? this.#options.absoluteMsDefault;
     const absoluteDeadlineMs = absoluteMs === 0 ? 0 : Math.floor(wallMs) + absoluteMs;
     const delta: SessionDelta = {

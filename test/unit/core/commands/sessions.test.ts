@@ -447,6 +447,20 @@ test("the absolute deadline ends a session however much it is used", () => {
   assert.equal(node.get("s"), undefined);
 });
 
+test("a new session with its own maximum lifetime gets no default idle timeout", () => {
+  const node = new Node();
+  const day = { idleMs: undefined, absoluteMs: 86_400_000 };
+  node.create("link", {}, day);
+  node.sessions.set("quota", [], day, node.now);
+  node.create("unlimited", {}, { idleMs: undefined, absoluteMs: 0 });
+  node.create("live", {});
+  node.sessions.set("live", [], day, node.now);
+  assert.deepEqual(
+    ["link", "quota", "unlimited", "live"].map((id) => node.get(id)?.expiresAtMs),
+    [day.absoluteMs, day.absoluteMs, idleMs, idleMs].map((ms) => startMs + ms),
+  );
+});
+
 test("a session without limits never expires", () => {
   const node = new Node();
   node.create("s", {}, { idleMs: 0, absoluteMs: 0 });
