@@ -52,7 +52,8 @@ export async function startTestSidecar(test?: TestContext): Promise<TestSidecar>
   testSidecars().running.set(socket, process.env.SESSIONCAST_SOCKET);
   pointClientsTo(socket);
   child.unref();
-  child.channel?.unref();
+  // Bun's channel lacks this method.
+  child.channel?.unref?.();
   const stop = async () => {
     withdraw(socket);
     child.ref();

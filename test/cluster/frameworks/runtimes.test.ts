@@ -54,4 +54,14 @@ for (const [name, program, ...words] of [
     const [errors, [code]] = await ended;
     assert.deepEqual({ errors, code, lines }, { errors: "", code: 0, lines: ["restart", "done"] });
   });
+
+  // The sidecar does not run on Deno.
+  if (name === "Deno") continue;
+  test(`a test sidecar on ${name} serves, stops, and lets the process end`, { skip }, async (t) => {
+    const app = spawn(program, [...words, "test-sidecar.mjs"], { cwd: home, env });
+    t.after(() => app.kill("SIGKILL"));
+    // The sidecars inherit stderr, so it closes only when they have ended too.
+    const [errors, [code]] = await Promise.all([text(app.stderr), once(app, "exit")]);
+    assert.deepEqual({ errors, code }, { errors: "", code: 0 });
+  });
 }
