@@ -31,7 +31,7 @@ import type { LockRequest, PlainVerb } from "../local/protocol/requests.ts";
 import { requestAtomically, requestLikePlain } from "./atomic-request.ts";
 import { type Channel, type ConnectionEvent, openChannel, shareChannel } from "./channel.ts";
 import { Connection, type Encode } from "./connection.ts";
-import { malformedReply } from "./errors.ts";
+import { closedError, malformedReply } from "./errors.ts";
 import { limits } from "./limits.ts";
 import { acquireLock, type Lock, runLocked } from "./locks.ts";
 import type { NearCache, NearCacheStats } from "./near-cache.ts";
@@ -301,14 +301,13 @@ export class Client extends EventEmitter<{ connect: []; disconnect: [] }> {
   }
 
   /**
-   * Reports changes to sessions, made on any node, until the watch or the client is closed. After a
-   * reconnect the watch resumes, and first reports `missed`.
+   * Reports changes to sessions, made on any node, until the watch or the client is closed. It
+   * outwaits an outage, also at its start, and then first reports `missed`.
    */
   async watch(options: WatchOptions, listener: (event: SessionEvent) => void): Promise<Watch> {
     const prefix = watchedPrefix(options, listener);
-    const watch = await this.#channel.watches.add(this.#connection, this, prefix, listener);
-    if (this.#closing !== undefined) await watch.close();
-    return watch;
+    if (this.#closing !== undefined) throw closedError();
+    return this.#channel.watches.add(this.#connection, this, prefix, listener);
   }
 
   /**

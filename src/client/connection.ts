@@ -24,6 +24,7 @@ import { isProjectSocket } from "../local/socket/project-files.ts";
 import { clientSocketPath } from "../local/socket/socket-path.ts";
 import { limits as protocolLimits } from "../protocol/limits.ts";
 import {
+  closedError,
   errorOfReply,
   invalid,
   malformedReply,
@@ -574,10 +575,6 @@ export class Connection {
 }
 
 const encodePing: Encode = (writer, requestId) => encodePlain(writer, requestId, Verb.ping);
-
-function closedError(): SessioncastError {
-  return new SessioncastError("SESSIONCAST_CLOSED", "the client was closed");
-}
 
 /**
  * Returns the path that the option names. Without one, each attempt to connect looks for the

@@ -21,7 +21,8 @@ import { ErrorCode } from "../local/protocol/messages.ts";
 export type SessioncastErrorCode = ErrorCode | "SESSIONCAST_TIMEOUT" | "SESSIONCAST_CLOSED";
 
 const codesOfSidecar: readonly string[] = Object.values(ErrorCode);
-const outageCodes = [ErrorCode.unavailable, "SESSIONCAST_TIMEOUT", "SESSIONCAST_CLOSED"];
+/** An uncertain call is no outage, since a load balancer would repeat it after a 503. */
+const outageCodes = [ErrorCode.unavailable, ErrorCode.notDone, "SESSIONCAST_TIMEOUT"];
 /** The fields of the package http-errors. NestJS takes the status only if it finds all three. */
 const httpError = { status: 503, statusCode: 503, expose: false };
 
@@ -36,7 +37,7 @@ export class SessioncastError extends Error {
   constructor(code: SessioncastErrorCode, message: string, options?: { cause?: unknown }) {
     super(message, options);
     this.code = code;
-    if (outageCodes.includes(code)) Object.assign(this, httpError);
+    if (outageCodes.includes(code) || code === "SESSIONCAST_CLOSED") Object.assign(this, httpError);
   }
 
   /** Bundlers make several copies of this class, and the copies may share one client. */
@@ -49,8 +50,7 @@ export class SessioncastError extends Error {
  * Returns true if the sidecar, or a service that it needs, did not answer. Respond with 503 then.
  */
 export function isUnavailable(error: unknown): error is SessioncastError {
-  const code = error instanceof SessioncastError ? error.code : undefined;
-  return code === "SESSIONCAST_UNAVAILABLE" || code === "SESSIONCAST_TIMEOUT";
+  return error instanceof SessioncastError && outageCodes.includes(error.code);
 }
 
 /** From a reply. A later sidecar may know codes that this client does not. */
@@ -70,6 +70,10 @@ export function invalid(message: string, cause?: unknown): SessioncastError {
 
 export function unavailable(message: string, cause?: unknown): SessioncastError {
   return new SessioncastError(ErrorCode.unavailable, message, { cause });
+}
+
+export function closedError(): SessioncastError {
+  return new SessioncastError("SESSIONCAST_CLOSED", "the client was closed");
 }
 
 export function timedOut(timeoutMs: number): SessioncastError {

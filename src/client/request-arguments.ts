@@ -148,6 +148,9 @@ export function watchedPrefix(options: WatchOptions, listener: unknown): string 
   if (typeof listener !== "function") throw wrongOption("listener", listener, "a function");
   const { prefix = "" } = options;
   requireText("prefix", prefix);
+  // The sidecar checks this too, but may not run yet.
+  if (Buffer.byteLength(prefix) > limits.sessionIdBytesMax)
+    throw invalid(`prefix is longer than ${limits.sessionIdBytesMax} bytes`);
   return prefix;
 }
 

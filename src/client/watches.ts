@@ -1,15 +1,17 @@
+import { codeOf } from "../base/error-code.ts";
 import { decodeWatchEvents } from "../local/protocol/event-codec.ts";
+import { limits as frameLimits } from "../local/protocol/limits.ts";
 import { EventKind } from "../local/protocol/messages.ts";
 import type { MsgpackReader } from "../local/protocol/msgpack-reader.ts";
 import { decodeBooleanReply, decodeNilReply } from "../local/protocol/reply-codec.ts";
 import { encodeUnwatch, encodeWatch } from "../local/protocol/request-encoder.ts";
 import type { Connection } from "./connection.ts";
-import { SessioncastError } from "./errors.ts";
+import { invalid, isUnavailable } from "./errors.ts";
 import { limits } from "./limits.ts";
 
 /**
  * A change to a session on any node. The type `missed`, with an empty `id`, means that events were
- * lost because the connection broke or this process was too slow.
+ * lost because there was no connection or this process was too slow.
  */
 export interface SessionEvent {
   readonly type: "created" | "changed" | "destroyed" | "expired" | "missed";
@@ -33,19 +35,26 @@ const typeOf: Readonly<Record<number, SessionEvent["type"]>> = {
 interface Watcher {
   /** The client that has started the watch. */
   readonly client: object;
-  readonly prefix: string;
   readonly listener: (event: SessionEvent) => void;
+}
+
+/**
+ * One watch in the sidecar. It serves all watchers of its prefix, so that a module which a development
+ * server loads again and again does not use up the connection's watches.
+ */
+interface Feed {
+  readonly prefix: string;
+  readonly watchers: Set<Watcher>;
   /** The id under which its events arrive on the present connection. */
-  requestId: number;
-  closed: boolean;
+  requestId?: number | undefined;
+  /** The request that sets it up, while that waits for its answer. */
+  starting?: Promise<void> | undefined;
+  retryTimer?: NodeJS.Timeout;
 }
 
 /** The watches of all clients of one connection, set up again after each reconnect. */
 export class Watches {
-  readonly #watchers = new Set<Watcher>();
-  readonly #byRequest = new Map<number, Watcher>();
-  /** The number of connections so far. */
-  #connections = 0;
+  readonly #feeds = new Map<string, Feed>();
 
   async add(
     connection: Connection,
@@ -53,85 +62,105 @@ export class Watches {
     prefix: string,
     listener: (event: SessionEvent) => void,
   ): Promise<Watch> {
-    const watcher: Watcher = { client, prefix, listener, requestId: 0, closed: false };
-    await this.#start(connection, watcher);
-    this.#watchers.add(watcher);
+    const feed = this.#feeds.get(prefix) ?? this.#open(connection, prefix);
+    const watcher = { client, listener };
+    const close = () => this.#close(connection, feed, watcher);
+    feed.watchers.add(watcher);
     connection.hold();
-    return { close: () => this.#close(connection, watcher) };
+    await feed.starting?.catch((error) => {
+      if (isUnavailable(error)) return;
+      void close();
+      throw error;
+    });
+    return { close };
   }
 
   closeAll(connection: Connection, client: object): void {
-    for (const watcher of this.#watchers)
-      if (watcher.client === client) void this.#close(connection, watcher);
+    for (const feed of this.#feeds.values())
+      for (const watcher of feed.watchers)
+        if (watcher.client === client) void this.#close(connection, feed, watcher);
   }
 
   /** Sets up all watches on a new connection, and tells each that it may have missed events. */
   restart(connection: Connection): void {
-    this.#connections += 1;
-    for (const { requestId } of this.#watchers) this.#byRequest.delete(requestId);
-    for (const watcher of this.#watchers) void this.#again(connection, watcher, this.#connections);
-  }
-
-  async #again(connection: Connection, watcher: Watcher, connections: number): Promise<void> {
-    if (watcher.closed || connections !== this.#connections) return;
-    try {
-      await this.#start(connection, watcher);
-      this.#tell(watcher, { type: "missed", id: "" });
-    } catch {
-      // The retry is for a timeout or a refusal. A new connection sets up all watches anyway.
-      const retry = () => void this.#again(connection, watcher, connections);
-      setTimeout(retry, limits.clientReconnectMsMax).unref();
-    }
+    for (const feed of this.#feeds.values()) this.#resume(connection, feed);
   }
 
   onEvents(requestId: number, reader: MsgpackReader): void {
-    const watcher = this.#byRequest.get(requestId);
+    const feed = this.#feeds.values().find((each) => each.requestId === requestId);
     for (const { kind, id } of decodeWatchEvents(reader)) {
       const type = typeOf[kind];
-      if (type !== undefined && watcher !== undefined) this.#tell(watcher, { type, id });
+      if (type !== undefined && feed !== undefined) tell(feed, type, id);
     }
   }
 
-  async #start(connection: Connection, watcher: Watcher): Promise<void> {
+  #open(connection: Connection, prefix: string): Feed {
+    const countMax = frameLimits.watchesPerClientMax;
+    if (this.#feeds.size >= countMax)
+      throw invalid(`a connection can watch at most ${countMax} different prefixes`);
+    const feed: Feed = { prefix, watchers: new Set() };
+    this.#feeds.set(prefix, feed);
+    feed.starting = this.#start(connection, feed);
+    return feed;
+  }
+
+  #resume(connection: Connection, feed: Feed): void {
+    // A request that still waits goes to the new connection.
+    if (feed.starting !== undefined || feed.watchers.size === 0) return;
+    clearTimeout(feed.retryTimer);
+    feed.starting = this.#start(connection, feed);
+    feed.starting.then(
+      () => tell(feed, "missed", ""),
+      () => {},
+    );
+  }
+
+  async #start(connection: Connection, feed: Feed): Promise<void> {
     try {
       await connection.request((writer, requestId) => {
-        // The watcher is registered now, since events may follow the reply in the same read.
-        watcher.requestId = requestId;
-        this.#byRequest.set(requestId, watcher);
-        encodeWatch(writer, requestId, watcher.prefix);
+        // The id is noted now, since events may follow the reply in the same read.
+        feed.requestId = requestId;
+        encodeWatch(writer, requestId, feed.prefix);
       }, decodeNilReply);
+      if (feed.watchers.size === 0) void end(connection, feed);
     } catch (error) {
-      this.#byRequest.delete(watcher.requestId);
       // The sidecar may still set up a watch whose request has timed out.
-      const isLate = error instanceof SessioncastError && error.code === "SESSIONCAST_TIMEOUT";
-      if (isLate) void this.#end(connection, watcher.requestId);
+      if (codeOf(error) === "SESSIONCAST_TIMEOUT") void end(connection, feed);
+      feed.requestId = undefined;
+      // The retry is for a timeout or a refusal. A new connection sets up all watches anyway.
+      const retry = () => this.#resume(connection, feed);
+      feed.retryTimer = setTimeout(retry, limits.clientReconnectMsMax).unref();
       throw error;
+    } finally {
+      feed.starting = undefined;
     }
   }
 
-  async #close(connection: Connection, watcher: Watcher): Promise<void> {
-    if (watcher.closed) return;
-    watcher.closed = true;
-    const { requestId } = watcher;
-    this.#watchers.delete(watcher);
+  async #close(connection: Connection, feed: Feed, watcher: Watcher): Promise<void> {
+    if (!feed.watchers.delete(watcher)) return;
     connection.release();
-    this.#byRequest.delete(requestId);
-    await this.#end(connection, requestId);
+    if (feed.watchers.size > 0) return;
+    this.#feeds.delete(feed.prefix);
+    await end(connection, feed);
   }
+}
 
-  /** Without a connection there is nothing to end. */
-  async #end(connection: Connection, watch: number): Promise<void> {
-    const ended = connection.request(
-      (writer, requestId) => encodeUnwatch(writer, requestId, watch),
-      decodeBooleanReply,
-    );
-    await ended.catch(() => false);
-  }
+/** Ends the watch in the sidecar. Without a connection there is nothing to end. */
+async function end(connection: Connection, feed: Feed): Promise<void> {
+  const watch = feed.requestId;
+  // A watch that waits for the greeting is ended after its answer.
+  if (watch === undefined || !connection.isReady) return;
+  feed.requestId = undefined;
+  await connection
+    .request((writer, requestId) => encodeUnwatch(writer, requestId, watch), decodeBooleanReply)
+    .catch(() => false);
+}
 
-  /** Calls the listener after the socket's read has finished, so that its exception reaches the app. */
-  #tell(watcher: Watcher, event: SessionEvent): void {
+/** Calls the listeners after the socket's read has finished, so that their exceptions reach the app. */
+function tell({ watchers }: Feed, type: SessionEvent["type"], id: string): void {
+  for (const watcher of watchers) {
     process.nextTick(() => {
-      if (!watcher.closed) watcher.listener(event);
+      if (watchers.has(watcher)) watcher.listener({ type, id });
     });
   }
 }

@@ -18,6 +18,7 @@ import { createStorage, type Driver } from "unstorage";
 import { SessioncastStore } from "../../../src/adapters/web.ts";
 import { createClient } from "../../../src/client/connect.ts";
 import { inBuild, inCheckout } from "../../support/checkout.ts";
+import { serveFake } from "../../support/client/local-server.ts";
 import { CookieJar } from "../../support/frameworks/cookie-jar.ts";
 import { listen } from "../../support/frameworks/framework-sites.ts";
 import { examplesOf } from "../../support/manual-examples.ts";
@@ -25,7 +26,7 @@ import { procedure } from "../../support/procedures.ts";
 import { ProcessCluster, type SidecarProcess } from "../../support/processes/sidecar-process.ts";
 
 const recipes = examplesOf("node-recipes.md");
-const recipeNames = ["outages.js", "login.node.test.js", "devices.js"];
+const recipeNames = ["outages.js", "health.js", "login.node.test.js", "devices.js"];
 // Node cannot import JSX. The test in web-apps/ builds and fetches that page with Next.js.
 const { "app/account/page.js": _, ...ofFrameworks } = examplesOf("web-frameworks.md");
 const examples = {
@@ -241,29 +242,43 @@ test("devices are listed without their ids, logged out, and limited", async () =
   }
 });
 
-test("each framework answers 503 without a sidecar", async (t) => {
-  const { onHono, as503 } = await load("outages.js");
-  const absent = createClient({ socket: join(directory, "none") });
-  t.after(() => absent.close());
-  const ask = () => absent.get("id").then(() => new Response());
-  const [hono, quick] = [onHono(new Hono().get("/", ask)), fastify().get("/", ask)];
-  const koa = Object.assign(new Koa(), { silent: true }).use(ask);
-  const origins = [
-    await listen(t, express().set("env", "test").use(ask)),
-    await listen(t, koa.callback()),
-  ];
-  const { queryRoute } = createStaticHandler([{ path: "/", loader: () => ask().catch(as503) }]);
-  const responses = await Promise.all([
-    ...origins.map((origin) => fetch(origin)),
-    hono.request("/"),
-    quick.inject("/").then(({ statusCode }: { statusCode: number }) => ({ status: statusCode })),
-    queryRoute(new Request("http://localhost/")).catch((thrown) => thrown),
-  ]);
-  assert.deepEqual(
-    responses.map(({ status }) => status),
-    [503, 503, 503, 503, 503],
-  );
+test("the health check asks the sidecar", async (t) => {
+  const { healthStatus } = await load("health.js");
+  const { path, server } = await serveFake(t);
+  const store = new SessioncastStore({ socket: path, prefix: "shop:", timeoutMs: 60_000 });
+  t.after(() => store.client.close());
+  assert.equal(await healthStatus(store), 200);
+  await server.close();
+  assert.equal(await healthStatus(store), 503);
 });
+
+for (const call of ["get", "increment"] as const)
+  test(`each framework answers 503 if ${call} finds no sidecar`, async (t) => {
+    const { onHono, as503 } = await load("outages.js");
+    const absent = createClient({ socket: join(directory, "none") });
+    t.after(() => absent.close());
+    const ask = () =>
+      (call === "get" ? absent.get("id") : absent.increment("id", "count")).then(
+        () => new Response(),
+      );
+    const [hono, quick] = [onHono(new Hono().get("/", ask)), fastify().get("/", ask)];
+    const koa = Object.assign(new Koa(), { silent: true }).use(ask);
+    const origins = [
+      await listen(t, express().set("env", "test").use(ask)),
+      await listen(t, koa.callback()),
+    ];
+    const { queryRoute } = createStaticHandler([{ path: "/", loader: () => ask().catch(as503) }]);
+    const responses = await Promise.all([
+      ...origins.map((origin) => fetch(origin)),
+      hono.request("/"),
+      quick.inject("/").then(({ statusCode }: { statusCode: number }) => ({ status: statusCode })),
+      queryRoute(new Request("http://localhost/")).catch((thrown) => thrown),
+    ]);
+    assert.deepEqual(
+      responses.map(({ status }) => status),
+      [503, 503, 503, 503, 503],
+    );
+  });
 
 test("a test gets its own sidecar, even if the environment names another", async () => {
   loaded.add("login.node.test.js");

@@ -156,7 +156,7 @@ for (const name of ["nest", "h3", "h3-next"]) {
   });
 }
 
-test("socket.io admits a user, and ends the connection at a logout elsewhere", {
+test("socket.io admits a user, and ends the connection at a logout elsewhere, also during a restart", {
   skip,
 }, async (t) => {
   const need = createRequire(join(cwd, "package.json"));
@@ -172,19 +172,29 @@ test("socket.io admits a user, and ends the connection at a logout elsewhere", {
     Promise.all([io.close(), here?.client.close(), there.client.close(), cluster.close()]),
   );
   await (await import(pathToFileURL(join(cwd, "socket-sessions.js")).href)).useSessions(io, here);
-  const jar = new Map<string, string>();
-  const connect = () => {
+  const connect = (jar: Map<string, string>) => {
     const extraHeaders = { cookie: `sessioncast.id=${jar.get("sessioncast.id")}` };
     return need("socket.io-client").io(`http://127.0.0.1:${port}`, {
       extraHeaders,
       forceNew: true,
     });
   };
-  await once(connect(), "connect_error");
-  await (await there.open(jar as never)).login({ user: "ada" });
-  const socket = connect();
-  await once(socket, "connect");
-  await Promise.all([once(socket, "disconnect"), (await there.open(jar as never)).logout()]);
+  await once(connect(new Map()), "connect_error");
+  const visit = async (user: string) => {
+    const jar = new Map<string, string>();
+    await (await there.open(jar as never)).login({ user });
+    const socket = connect(jar);
+    t.after(() => socket.close());
+    await once(socket, "connect");
+    return { socket, logout: async () => (await there.open(jar as never)).logout() };
+  };
+  const [ada, bob] = [await visit("ada"), await visit("bob")];
+  for (const socket of io.sockets.sockets.values()) socket.on("echo", (done: () => void) => done());
+  await nodes[0]?.kill("SIGINT");
+  await bob.logout();
+  await Promise.all([once(bob.socket, "disconnect"), nodes[0]?.start()]);
+  await ada.socket.timeout(60_000).emitWithAck("echo");
+  await Promise.all([once(ada.socket, "disconnect"), ada.logout()]);
 });
 
 test("the helper for tests works in Vitest and Jest", { skip }, () => {

@@ -68,6 +68,20 @@ test("closing one store's client ends its watches, and leaves the other stores a
   assert.deepEqual(seen, ["closed disconnect", "kept first"]);
 });
 
+test("a module with a watch may be loaded again and again, but a closed store cannot watch", async (t) => {
+  const { open } = await openSidecar(t);
+  const [loads, seen] = [25, new Set<number>()];
+  for (let load = 0; load < loads; load++) await open().client.watch({}, () => seen.add(load));
+  await open().set("id", { cookie: {} });
+  await eventually(() => seen.size === loads, "each watch reports");
+  const { client } = open();
+  await client.close();
+  await assert.rejects(
+    client.watch({}, () => {}),
+    { code: "SESSIONCAST_CLOSED" },
+  );
+});
+
 test("a store that joins an open connection emits its events too", async (t) => {
   const { open, server } = await openSidecar(t);
   await open().client.ping();

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { once } from "node:events";
 import { type TestContext, test } from "node:test";
-import { type ClientOptions, createClient } from "../../../src/client/connect.ts";
+import { type ClientOptions, createClient, isUnavailable } from "../../../src/client/connect.ts";
 import { ackRequest } from "../../../src/client/request-arguments.ts";
 import type { Lease } from "../../../src/local/service.ts";
 import { serveFake, socketPathFor } from "../../support/client/local-server.ts";
@@ -10,7 +10,7 @@ import { limits } from "../../support/limits.ts";
 import { eventually } from "../../support/until.ts";
 
 const invalid = { code: "SESSIONCAST_INVALID" };
-const notDone = { code: "SESSIONCAST_NOT_DONE" };
+const notDone = { code: "SESSIONCAST_NOT_DONE", status: 503 };
 const uncertain = { code: "SESSIONCAST_UNCERTAIN" };
 
 function clientOf(t: TestContext, socket: string, options: ClientOptions = {}) {
@@ -108,6 +108,17 @@ test("errors distinguish a call that did nothing from one with an uncertain outc
   service.lease = leaseWith((done) => done(false, 0));
   await assert.rejects(client.take("c"), notDone);
   await assert.rejects(client.increment("c", "n"), uncertain);
+});
+
+test("a call that did nothing is an outage, but no balancer is asked to repeat an uncertain one", async (t) => {
+  await assert.rejects(clientOf(t, socketPathFor(t)).take("c"), isUnavailable);
+  const { client, service } = await faked(t);
+  service.lease = leaseWith((done) => done(false, 0));
+  const error = await client.increment("c", "n").catch((thrown) => thrown);
+  assert.deepEqual(
+    [error.code, error.status, isUnavailable(error)],
+    [uncertain.code, undefined, false],
+  );
 });
 
 test("a call whose connection breaks is uncertain, and is not sent again", async (t) => {

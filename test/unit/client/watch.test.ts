@@ -1,15 +1,10 @@
 import assert from "node:assert/strict";
 import { type TestContext, test } from "node:test";
-import {
-  connect,
-  createClient,
-  SessioncastError,
-  type SessionEvent,
-} from "../../../src/client/connect.ts";
+import { connect, createClient, type SessionEvent } from "../../../src/client/connect.ts";
 import { startServer } from "../../../src/local/native/server.ts";
 import { EventKind } from "../../../src/local/protocol/messages.ts";
 import { catchThrown } from "../../support/catch-thrown.ts";
-import { serveFake } from "../../support/client/local-server.ts";
+import { serveFake, socketPathFor } from "../../support/client/local-server.ts";
 import { frameOf, RawClient } from "../../support/client/raw-client.ts";
 import { limits } from "../../support/limits.ts";
 import { TestProcess } from "../../support/processes/test-process.ts";
@@ -61,12 +56,46 @@ test("several watches of one client are independent", async (t) => {
   );
 });
 
-test("a connection has a bounded number of watches", async (t) => {
-  const { client, listener } = await connected(t);
-  for (let count = 0; count < limits.watchesPerClientMax; count++) await client.watch({}, listener);
-  await assert.rejects(client.watch({}, listener), (error: unknown) => {
-    return error instanceof SessioncastError && error.code === "SESSIONCAST_INVALID";
-  });
+test("a connection watches a bounded number of valid prefixes, with or without a sidecar", async (t) => {
+  const absent = createClient({ socket: socketPathFor(t) });
+  t.after(() => absent.close());
+  const invalid = { code: "SESSIONCAST_INVALID" };
+  for (const client of [(await connected(t)).client, absent]) {
+    const watch = (prefix: string) => client.watch({ prefix }, () => {});
+    await assert.rejects(watch("x".repeat(limits.sessionIdBytesMax + 1)), invalid);
+    const first = await watch("0");
+    for (let count = 1; count < limits.watchesPerClientMax; count++) await watch(`${count}`);
+    await assert.rejects(watch("more"), invalid);
+    await first.close();
+    await watch("more");
+  }
+});
+
+test("any number of watches may have one prefix, and each ends by itself", async (t) => {
+  const { client, service, events, listener } = await connected(t);
+  const count = 2 * limits.watchesPerClientMax;
+  const start = () => client.watch({ prefix: "app:" }, listener);
+  const [first, ...others] = await Promise.all(Array.from({ length: count }, start));
+  await first?.close();
+  await client.create("app:1", {});
+  await client.ping();
+  assert.equal(events.length, count - 1);
+  await Promise.all(others.map((watch) => watch.close()));
+  assert.equal(service.isObserved, false);
+});
+
+test("a watch may begin before the sidecar runs, and first reports that events may be missing", async (t) => {
+  const path = socketPathFor(t);
+  const client = createClient({ socket: path, timeoutMs: 60_000 });
+  t.after(() => client.close());
+  const types: string[] = [];
+  await client.watch({}, ({ type }) => types.push(type));
+  await (await client.watch({ prefix: "s" }, () => types.push("of a closed watch"))).close();
+  await serveFake(t, { path });
+  await until(() => types.length > 0);
+  await client.create("s", {});
+  await client.ping();
+  assert.deepEqual(types, ["missed", "created"]);
 });
 
 test("a watch resumes after a disconnect, and reports that events may be missing", async (t) => {
