@@ -82,6 +82,8 @@ export interface ReplicaOptions extends Omit<StoreOptions, "isCache">, Membershi
   readonly rateBytesPerSecondMax?: number;
   /** If set, this node acts as a cache of the backing store. */
   readonly backingStore?: BackingStore | undefined;
+  /** How many ids such a node remembers as missing from the backing store. */
+  readonly missesMax?: number;
   /** Whether an id is that of a page: a record that is made only while nothing links to it. */
   readonly isPage?: (id: string) => boolean;
   /** If false, this node sends only whole values. */
@@ -419,6 +421,7 @@ function wireReads(context: Context, earlier: ReturnType<typeof wireLifecycle>) 
         join,
         messages,
         stream: outgoing,
+        missesMax: options.missesMax,
         isPage: (id) => options.isPage?.(id) === true,
         isFresh: () => reads.isFresh,
         awaitsTime: () => agreement.hasJustWoken(now()) && freshness.awaitsPeers,

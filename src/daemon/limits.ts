@@ -104,6 +104,11 @@ export const limits = {
   heapBytesMin: 134_217_728,
   /** The heap that tracking one cached session takes. */
   trackedBytes: 120,
+  /** The heap that one id takes which is missing from a backing store, if it has up to 100 bytes. */
+  missBytes: 256,
+  /** Such ids get this share of `sessions.bytesMax`, but at most that of the heap for tracking. */
+  missesShare: 0.125,
+  missesSpareShareMax: 0.5,
   /** The share of the heap for the indexes of large Redis collections. */
   indexHeapShare: 0.25,
   /** How much garbage may build up between full collections, if the heap has `heapBytesMin`. */

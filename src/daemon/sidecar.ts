@@ -41,7 +41,7 @@ import type { Log } from "./log/log.ts";
 import { clusterLogouts } from "./logout-all/cluster-logout.ts";
 import { Participant } from "./logout-all/participant.ts";
 import { keepHeapHeadroom } from "./memory/heap-headroom.ts";
-import { boundMemory, memoryBudget, processMemory } from "./memory/memory-budget.ts";
+import { backedBudget, boundMemory, memoryBudget, processMemory } from "./memory/memory-budget.ts";
 import { guardNetwork } from "./network-guard.ts";
 import { NetworkMemory } from "./network-memory.ts";
 import { NodeKeys, reloadNodeKeys } from "./node-keys.ts";
@@ -361,6 +361,7 @@ function driverOptions(
       idleMsDefault: sessions.idleMs,
       absoluteMsDefault: sessions.absoluteMs,
       backingStore: link,
+      missesMax: backedBudget(processMemory(), sessions).missesMax,
       isOnDisk,
     },
     uplink,

@@ -392,7 +392,7 @@ function withBacking(options: SimulationOptions): SimulationOptions {
       ...options.limits,
       backingAuditPerRound: integer(prng, 1, 4),
       ...small("backingBatchMax", 1, 4),
-      ...small("backingMissesMax", 4, 40),
+      ...small("backingMissesMin", 4, 40),
       ...small("repairRingDatagramsMax", 4, 100),
     },
   };

@@ -31,6 +31,7 @@ export interface BackingParts extends CacheParts {
   readonly join: Join;
   readonly messages: Messages;
   readonly stream: { readonly sequence: number };
+  readonly missesMax: number | undefined;
   isPage(id: string): boolean;
   /** Whether this node has all writes that its peers have acknowledged. */
   isFresh(): boolean;
@@ -83,7 +84,7 @@ export class Backing implements BackingSeam, BacklogOwner {
     const { backlog } = this;
     this.#parts = parts;
     this.#requests = new Requests(backingStore, parts);
-    this.#validity = new Validity(parts.store);
+    this.#validity = new Validity(parts.store, parts.missesMax);
     this.audit = new Audit(parts.store);
     const [requests, validity, audit] = [this.#requests, this.#validity, this.audit];
     this.#cache = new Cache({ ...parts, backlog, validity, audit });

@@ -19,9 +19,10 @@ export const limits = {
   backingLargeRetryMsMax: 8_000,
   /** The tries of a read whose record is evicted while the request is in flight. */
   backingReadTriesMax: 4,
-  /** The most commands waiting for reads, and the most validated misses and tombstones. */
+  /** The most commands waiting for reads. */
   backingWaitersMax: 16_384,
-  backingMissesMax: 16_384,
+  /** The validated misses and tombstones that a node keeps, however little memory it has. */
+  backingMissesMin: 16_384,
   /** How long a validation lasts: normally, and while writes may have been missed. */
   backingValidMs: 300_000,
   backingUnsureMs: 9_000,

@@ -1,4 +1,4 @@
-import { lru } from "../../base/lru.ts";
+import { type Lru, lru } from "../../base/lru.ts";
 import type { Now } from "../../base/now.ts";
 import { limits as protocolLimits } from "../../protocol/limits.ts";
 import type { SessionDelta } from "../../session/record.ts";
@@ -23,7 +23,7 @@ export class Validity {
   readonly #store: Store;
   /** Validation times: by row for sessions, and by id for tombstones and misses. */
   #ofRows = new Float64Array(1_024);
-  readonly #ofOthers = lru<string, number>(limits.backingMissesMax);
+  readonly #ofOthers: Lru<string, number>;
   /** Records validated up to `#staleMs` are stale, and those up to `#dueMs` are only usable. */
   #staleMs = 0;
   #dueMs = 0;
@@ -38,8 +38,9 @@ export class Validity {
   #left = 0;
   readonly #leftCounts = new Float64Array(leafCount);
 
-  constructor(store: Store) {
+  constructor(store: Store, missesMax = 0) {
     this.#store = store;
+    this.#ofOthers = lru(Math.max(missesMax, limits.backingMissesMin));
   }
 
   isValid(id: string): boolean {

@@ -26,6 +26,8 @@ export interface MemoryBudget {
   readonly stubsMax: number;
   /** The most sessions that are tracked for the near caches of clients. */
   readonly trackedMax: number;
+  /** The most ids that are remembered as missing from a backing store. */
+  readonly missesMax: number;
   /** The bytes for the indexes of large Redis collections. */
   readonly indexBytesMax: number;
   /** Whether the heap may keep more garbage than V8 would; see heap-headroom.ts. */
@@ -48,21 +50,33 @@ export function boundMemory(
   hasBridge = false,
 ): MemoryBudget & { readonly warnings: readonly Warning[] } {
   const memory = processMemory();
-  // The bridge to a backing store runs in the same container, and such a node has no stubs.
-  const left = { ...memory, totalBytes: memory.totalBytes - limits.bridgeBytes };
-  const budget = hasBridge ? memoryBudget(left, { stubsMax: 0 }) : memoryBudget(memory, sessions);
+  const budget = hasBridge ? backedBudget(memory, sessions) : memoryBudget(memory, sessions);
   store.memoryMax = budget.storeBytes;
   return { ...budget, warnings: memoryWarnings(memory, budget, sessions, hasBridge) };
 }
 
-/** Only near-cache tracking and indexes use the heap. Records and stubs are off-heap. */
+/**
+ * The bridge to a backing store runs in the same container. Such a node has no stubs, and remembers
+ * missing ids instead: some libraries look for one at each page, such as the user's revocation.
+ */
+export function backedBudget(
+  memory: ProcessMemory,
+  { bytesMax }: Pick<Configuration["sessions"], "bytesMax">,
+): MemoryBudget {
+  const left = { ...memory, totalBytes: memory.totalBytes - limits.bridgeBytes };
+  return memoryBudget(left, { stubsMax: 0 }, bytesMax * limits.missesShare);
+}
+
+/** Only near-cache tracking, misses and indexes use the heap. Records and stubs are off-heap. */
 export function memoryBudget(
   { heapBytes, totalBytes }: ProcessMemory,
   { stubsMax }: Pick<Configuration["sessions"], "stubsMax">,
+  missesBytesWanted = 0,
 ): MemoryBudget {
   const heap = Math.min(heapBytes, limits.heapBytesMax, heapBudget(totalBytes));
   const spare = (heap - limits.heapBytesMin) * (1 - limits.indexHeapShare);
-  const tracked = Math.floor(spare / limits.trackedBytes);
+  const missesBytes = Math.max(0, Math.min(missesBytesWanted, spare * limits.missesSpareShareMax));
+  const tracked = Math.floor((spare - missesBytes) / limits.trackedBytes);
   const outside = totalBytes - heap - limits.memoryOutsideHeapBytes;
   // Sessions are worth more than stubs, so they get the first share of the memory.
   const shared = outside - limits.storeBytesBeforeStubs;
@@ -73,6 +87,7 @@ export function memoryBudget(
     storeBytes: Math.min(limits.storeBytesMax, Math.max(limits.storeBytesMin, storeBytes)),
     stubsMax: stubsKept,
     trackedMax: Math.min(nativeLimits.trackedMax, Math.max(limits.trackedMaxMin, tracked)),
+    missesMax: Math.floor(missesBytes / limits.missBytes),
     indexBytesMax: Math.floor(heap * limits.indexHeapShare),
     hasHeadroom: heap >= limits.heapBytesMin,
   };

@@ -3,8 +3,10 @@ import { strict as assert } from "node:assert";
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
 import { test } from "node:test";
+import { sessioncastStorage } from "../../../src/adapters/better-auth.ts";
 import { askPage } from "../../../src/cli/operator-requests.ts";
 import { addKey, retireKey, useKey } from "../../../src/keys/key-file-edit.ts";
+import { limits } from "../../support/limits.ts";
 import { withoutLongTests } from "../../support/long-tests.ts";
 import { backedSite, patiently } from "../../support/processes/backed-site.ts";
 import { runCommand } from "../../support/processes/command-line.ts";
@@ -95,6 +97,25 @@ test("new sidecars serve everything that earlier ones stored", { skip }, async (
   );
   const metrics = await runCommand(["metrics", "--socket", node.socket]);
   assert.match(metrics.stdout, /^sessioncast_backing_up 1$/m);
+});
+
+test("in an outage, a node knows of many users that nothing revoked them, and guesses for no other", {
+  skip,
+}, async (t) => {
+  const { url, redis } = await startRedis(t);
+  const site = await backedSite(t, url);
+  const node = await site.start();
+  const storage = sessioncastStorage({ socket: node.socket, timeoutMs: 60_000 });
+  t.after(() => storage.client.close());
+  const revocationOf = (user: number) => storage.get(`revoked-sessions-before-${user}`);
+  let users = 0;
+  for (; users <= 1.1 * limits.backingMissesMin; users += 512)
+    await patiently(() =>
+      Promise.all(Array.from({ length: 512 }, (_, at) => revocationOf(users + at))),
+    );
+  await redis.ask("CLIENT", "PAUSE", "600000", "ALL");
+  await assert.rejects(revocationOf(users), { code: "SESSIONCAST_UNAVAILABLE" });
+  assert.equal(await revocationOf(0), null);
 });
 
 test("an outage is reported, and neither a stop nor a new bridge loses data", {

@@ -2,6 +2,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { schema } from "../../../src/configuration/configuration-schema.ts";
 import {
+  backedBudget,
   memoryBudget,
   memoryWarnings,
   processMemory,
@@ -65,6 +66,20 @@ test("the parts of the memory budget never exceed the total", () => {
       assert(outside + Math.min(heap * mebi, limits.heapBytesMax) <= total * mebi);
     }
   }
+});
+
+test("a node with a backing store remembers misses by its memory, within the same heap", () => {
+  const budgetOf = (bytesMax: number, total: number) => {
+    const memory = { heapBytes: 304 * mebi, totalBytes: total * mebi, freeBytes: total * mebi };
+    return backedBudget(memory, { bytesMax: bytesMax * mebi });
+  };
+  const missesOf = (bytesMax: number, total: number) => budgetOf(bytesMax, total).missesMax;
+  assert.deepEqual([missesOf(128, 2_048), missesOf(256, 2_048)], [65_536, 131_072]);
+  assert.equal(missesOf(256, 256), 0);
+  const { missesMax, trackedMax, indexBytesMax } = budgetOf(4_096, 8_192);
+  assert.equal(missesMax, 270_336);
+  const taken = missesMax * limits.missBytes + trackedMax * limits.trackedBytes + indexBytesMax;
+  assert(taken <= 304 * mebi - limits.heapBytesMin * (1 - limits.indexHeapShare));
 });
 
 test("the smallest container has some room", () => {

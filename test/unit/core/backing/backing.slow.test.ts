@@ -834,7 +834,7 @@ test("the keys of other shards are served while the shard with the flushes is do
   await one("SET", login, "ada", "EX", 600);
   backing.fails = (id) => id === flushesId;
   // These misses would displace the node's knowledge that nothing was ever flushed.
-  for (let first = 0; first <= limits.backingMissesMax; first += 512)
+  for (let first = 0; first <= limits.backingMissesMin; first += 512)
     await one("MGET", ...Array.from({ length: 512 }, (_, at) => `absent:${first + at}`));
   assert.equal(await one("GET", login), "ada");
   assert.equal(await one("SET", "other", "bob"), ok);

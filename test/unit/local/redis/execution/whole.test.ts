@@ -114,7 +114,7 @@ test("a script builds no index on a node that holds all records", async (t) => {
 });
 
 test("a script may use its key again after it has deleted or flushed it", async (t) => {
-  useLimits({ backingMissesMax: 4 });
+  useLimits({ backingMissesMin: 4 });
   const { one } = backed(t);
   await one("SELECT", 1);
   for (const [key, end] of Object.entries({ a: "'del', KEYS[1]", b: "'flushdb'" })) {
