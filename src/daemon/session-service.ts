@@ -4,6 +4,7 @@ import { isOfNodes } from "../core/messages/messages.ts";
 import { Topic } from "../core/messages/questions.ts";
 import type { KeyService, Lease, SessionService } from "../local/service.ts";
 import type { Driver } from "../net/driver.ts";
+import { longListsFeature } from "../protocol/features.ts";
 import { stampWallMs } from "../session/stamp.ts";
 import { backingService } from "./storage/backing-service.ts";
 
@@ -165,6 +166,7 @@ export function keyService(
     isRoomy: () => store.canRefill,
     isCache: backing !== undefined,
     mayBeBehind,
+    longLists: () => replica.membership.supportOf(longListsFeature),
   };
 }
 

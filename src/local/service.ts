@@ -17,6 +17,7 @@ import type { Discard, Edit, Held } from "../core/commands/key-commands.ts";
 import type { Condition } from "../core/commands/sessions.ts";
 import type { Mark } from "../core/consistency/write-barrier.ts";
 import type { LeaseScope } from "../core/leases/lease-scope.ts";
+import type { Support } from "../core/membership/membership.ts";
 import type { MessageListener } from "../core/messages/incoming-messages.ts";
 import type { Doubt, Need, Resolved } from "../core/reads/doubts.ts";
 import type { OwnerOutcome, OwnerQuery } from "../core/reads/owner-search.ts";
@@ -242,6 +243,8 @@ export interface KeyService {
   /** Whether there is a backing store, so that this is true of every id that was not read. */
   readonly isCache: boolean;
   mayBeBehind(): boolean;
+  /** Whether the members read lists beyond `redisListItemsMaxOfLastRelease`. */
+  longLists(): Support;
 }
 
 /** The right to run one conditional command, which no other node has for the same sessions. */

@@ -15,8 +15,7 @@ const kinds = {
   hash: { read: ["HGETALL"], add: "HSET", remove: "HDEL" },
   set: { read: ["SMEMBERS"], add: "SADD", remove: "SREM" },
   zset: { read: ["ZRANGE", "0", "-1", "WITHSCORES"], add: "ZADD", remove: "ZREM" },
-  // One item more than fits shows that a list is too long, without reading a whole queue.
-  list: { read: ["LRANGE", "0", String(redisLimits.redisListItemsMax)], add: "RPUSH" },
+  list: { read: ["LRANGE", "0"], add: "RPUSH" },
 } as const;
 
 export type Command = [name: string, ...words: (string | Buffer)[]];
@@ -75,7 +74,11 @@ export class KeyAccess {
     await this.ask([["UNWATCH"], ["WATCH", ...keys]]);
   }
 
-  async read(keys: readonly Buffer[]): Promise<(Content | NotMoved | undefined)[]> {
+  /** A list with over `listItems` items is read again with more, so that no long queue is read whole. */
+  async read(
+    keys: readonly Buffer[],
+    listItems: number = limits.migrationListItemsFirst,
+  ): Promise<(Content | NotMoved | undefined)[]> {
     // At the first import, a sidecar has none of the keys.
     if (this.#endpoint.isSidecar && (await this.ask([["EXISTS", ...keys]]))[0] === 0)
       return keys.map(() => undefined);
@@ -86,13 +89,14 @@ export class KeyAccess {
       const type = types[at] as string;
       if (!isMovable(type)) return [];
       const [name, ...words] = type === "string" ? ["GET"] : kinds[type].read;
+      const last = type === "list" ? [String(listItems)] : [];
       return [
-        [name, key, ...words],
+        [name, key, ...words, ...last],
         ["PTTL", key],
       ];
     });
     const replies = await this.#endpoint.serialized(() => this.ask(commands, wasExpected));
-    /** The positions of the keys that were expected to be strings, and are not. */
+    /** The positions of the keys that were expected to be strings and are not, or are longer lists. */
     const others: number[] = [];
     const contents = types.map((type, at): Content | NotMoved | undefined => {
       if (type === "msgpack")
@@ -105,15 +109,17 @@ export class KeyAccess {
       if (texts.length === 0 || leftMs === -2) throw new Conflict();
       const obstacle = type === "list" ? this.#listObstacle(keys[at] as Buffer, texts) : undefined;
       if (obstacle !== undefined) return obstacle;
+      if (type === "list" && texts.length > listItems) return void others.push(at);
       for (const { length } of texts) this.bytesRead += length;
       const items = itemsOf(type, texts);
       const endMs = leftMs < 0 ? Number.POSITIVE_INFINITY : Date.now() + leftMs;
       return { type, items, endMs, digest: digestOf(type, items) };
     });
     if (others.length > 0) {
-      const rest = await this.read(others.map((at) => keys[at] as Buffer));
+      const again = others.map((at) => keys[at] as Buffer);
+      const rest = await this.read(again, wasExpected ? listItems : 2 * listItems);
       for (const [index, at] of others.entries()) contents[at] = rest[index];
-      return contents;
+      if (wasExpected) return contents;
     }
     this.#expectsStrings = keys.length > 1 && types.every((type) => type === "string");
     if (wasExpected) return contents;
@@ -305,10 +311,9 @@ function changesOf(key: Buffer, before: Content | undefined, after: Content): Co
     const expiry = Number.isFinite(endMs) ? ["PX", leftMs] : [];
     if (changed[0] !== undefined) return [["SET", key, bytes(changed[0][1]), ...expiry]];
   } else if (type === "list") {
-    inParts(
-      kinds.list.add,
-      changed.map(([, value]) => [value]),
-    );
+    // One command, so that a sidecar that refuses the list keeps no part of it.
+    const values = changed.map(([, value]) => bytes(value));
+    if (values.length > 0) commands.push([kinds.list.add, key, ...values]);
   } else {
     const entry = ([name, value]: [string, string]) =>
       type === "hash" ? [name, value] : type === "zset" ? [value, name] : [name];

@@ -10,8 +10,10 @@ export const limits = {
   /** A key that changes while it is copied is tried this many times. */
   migrationTriesMax: 5,
   migrationItemsPerCommandMax: 1_000,
-  /** A transaction in a sidecar changes at most so many items. A whole list is below that. */
+  /** A transaction in a sidecar changes at most so many items, or one list. */
   migrationItemsPerTransactionMax: 4_000,
+  /** The items of a list that the first read asks for. */
+  migrationListItemsFirst: 1_024,
   /** A sidecar accepts every key whose names and values have at most so many bytes in all. */
   migrationAcceptedBytesMax: 1_000_000,
   migrationReplyMsMax: 60_000,

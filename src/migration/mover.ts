@@ -1,4 +1,5 @@
 /** Merges batches of keys into the target, in such a way that the run may end at any moment. */
+import { redisLimits } from "../local/redis/key-facts.ts";
 import type { Endpoint } from "./endpoint.ts";
 import {
   type Change,
@@ -204,8 +205,11 @@ export class Mover {
     const beside = { database: notesDatabase, commands: isOneTransaction ? commands : [] };
     const refused = await to.write(changes, { beside, watched });
     const open = changes.filter((step) => apart.has(step) || refused.has(step.key));
+    // A list is deleted before it is written, which the next run must not take for a logout.
+    const leftOf = ({ base, after, outcome }: Step) =>
+      after?.type === "list" && outcome === "copied" ? undefined : base;
     await notes.run(
-      open.map(({ key, base, after }) => notes.toSet(key, refused.has(key) ? base : after)),
+      open.map((step) => notes.toSet(step.key, refused.has(step.key) ? leftOf(step) : step.after)),
     );
     return refused;
   }
@@ -222,6 +226,7 @@ export class Mover {
     if (items <= limits.migrationItemsPerTransactionMax || step?.after === undefined)
       return undefined;
     if (steps.length > 1) throw new Conflict();
+    if (step.after.type === "list") return undefined;
     if (costOf(database, step.key, step.after).isTooLarge(true)) throw new NotMoved("too large");
     return { ...step, after: partlyChanged(step, limits.migrationItemsPerTransactionMax) };
   }
@@ -277,6 +282,8 @@ function transactionsOf(found: readonly Found[]): Found[][] {
 
 /** A sidecar takes a large value only for a key that it knows as a session, which its settings decide. */
 function mayBeRefused(content: Content | undefined): boolean {
+  if (content?.type === "list")
+    return content.items.size > redisLimits.redisListItemsMaxOfLastRelease;
   let bytes = 0;
   for (const [name, value] of content?.items ?? []) bytes += name.length + value.length;
   return bytes > limits.migrationAcceptedBytesMax;

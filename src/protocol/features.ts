@@ -5,7 +5,10 @@ import { type Chunk, paddingTransfer, Tag } from "./frames.ts";
  * datagram invalid, so a new frame gets a new bit, and goes only to peers that have announced it.
  * The bits are the protocol: ONLY APPEND, never reuse one.
  */
-const ownFeatures = 0x7ff;
+const ownFeatures = 0xfff;
+
+/** A node without it reads only the start of a long list, and would save the list without the rest. */
+export const longListsFeature = 0x800;
 
 /** The last release has all of these, so a node has no fallback for a peer that lacks one. */
 const requiredFeatures = 0x7ff;

@@ -123,7 +123,7 @@ const fixtures: readonly Fixture[] = [
     key: "list",
     fill: "RPUSH",
     count: 1,
-    item: () => list(limits.redisListItemsMax, () => largeValue.slice(0, 700)),
+    item: () => list(limits.redisListItemsMax, () => largeValue.slice(0, 11)),
   },
   ...collections("tenfold", 10 * limits.attributesPerSessionMax),
   ...collections("indexed", indexedMax),

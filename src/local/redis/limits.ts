@@ -122,9 +122,11 @@ export const limits = {
   redisPageTextBytes: 95,
   /** Items spread unevenly, so pages begin to have children when they are this full on average. */
   redisPageFullShare: 0.85,
-  /** A list is one value, so its items and their headers have to fit one record. */
-  redisListItemsMax: 1_024,
+  /** A list is one value, so its items and their headers have to fit one record. Two bytes count them. */
+  redisListItemsMax: 65_535,
   redisListBytesMax: 786_432,
+  /** The items that a node without the feature `longLists` reads. */
+  redisListItemsMaxOfLastRelease: 1_024,
   /** How often one command waits for evicted pages, and for indexes. */
   redisPageFetchesMax: 32,
   redisIndexWaitsMax: 8,

@@ -129,8 +129,8 @@ test("lists move in and back in their order, and follow changes", { skip }, asyn
   await each(redis, "DEL long large", "LREM grant 1 b", "LPUSH grant c", "EXPIRE ring 600");
   assert.match(await run("import", url), /^0 copied 1 key, .* shortened 1; 1 unchanged/);
   await assertEqual();
-  await each(ours, "LTRIM grant 1 -1", "RPUSH ring 3");
-  assert.match(await run("export", `${url}/0`), /^0 copied 2 keys, .* 1 unchanged/);
+  await each(ours, "LTRIM grant 1 -1", "RPUSH ring 3", "LREM full 1 7");
+  assert.match(await run("export", `${url}/0`), /^0 copied 3 keys/);
   await assertEqual();
   assert.match(String(await redis.ask("TTL", "grant")), /^:[1-6]\d\d$/);
 });

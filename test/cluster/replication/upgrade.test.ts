@@ -251,6 +251,51 @@ for (const olderNodes of [1, 2]) {
   });
 }
 
+test(`a list stays short while a known member runs ${previousRelease.version}, also while that is down`, {
+  skip,
+}, async (context) => {
+  const site = await DiskSite.open();
+  context.after(() => site.close());
+  const socketOf = (name: string) => join(site.cluster.directory, `${name}.redis`);
+  const [older, newer] = ["old", "new"].map((name) =>
+    site.add(name, {
+      SESSIONCAST_LOCAL_REDIS_SOCKET: socketOf(name),
+      SESSIONCAST_GOSSIP_DISCOVERY_MS: "3s",
+    }),
+  ) as [SidecarProcess, SidecarProcess];
+  const ask = async ({ node }: SidecarProcess, ...command: string[]) => {
+    const client = await RedisClient.connect(socketOf(node));
+    return String(await client.ask(...command).finally(() => client.close()));
+  };
+  const push = async () => {
+    let reply = "";
+    await eventually(async () => {
+      reply = await ask(newer, "RPUSH", "grant", "last");
+      return !reply.startsWith("-TRYAGAIN");
+    }, "the node takes writes");
+    return reply;
+  };
+  const refusal = /^-ERR the list would exceed the limit of 1024 items/;
+  older.bin = releaseBin(previousRelease.commit);
+  await Promise.all([older.start(), newer.start()]);
+  await site.cluster.converged();
+  const items = Array.from({ length: 1024 }, (_, at) => String(at));
+  assert.equal(await ask(newer, "RPUSH", "grant", ...items), ":1024");
+  assert.match(await push(), refusal);
+
+  await older.kill("SIGKILL");
+  await eventually(() => newer.log.includes("peer_down"), "the older node is down");
+  assert.match(await push(), refusal);
+  // Now only its disk tells the node of the other one.
+  await newer.kill();
+  await newer.start();
+  assert.match(await push(), refusal);
+
+  await Object.assign(older, { bin: binPath }).start();
+  await eventually(async () => (await push()) === ":1025", "the list grows");
+  assert.equal(await ask(older, "LINDEX", "grant", "1024"), "last");
+});
+
 test("Redis keys in 0.1.0 directories are found through their database", {
   skip,
 }, async (context) => {

@@ -1,4 +1,4 @@
-/** Short lists; see list-value.ts. Nothing pops, since a queue must not lose or repeat a job. */
+/** Lists; see list-value.ts. Nothing pops, since a queue must not lose or repeat a job. */
 import type { StoredRecord } from "../../../core/store/stored-record.ts";
 import type { Value } from "../../../session/record.ts";
 import {
@@ -13,6 +13,7 @@ import {
 import { LeaseNeeded } from "../call/lease-needed.ts";
 import { fitsList, lengthOfList, listIn } from "../keyspace/list-value.ts";
 import type { Slot } from "../keyspace/record-layout.ts";
+import { limits } from "../limits.ts";
 import { integerOf } from "../resp/numbers.ts";
 import { rawOf } from "../resp/stored-value.ts";
 import { isQueueName } from "../sessions/kinds/key-words.ts";
@@ -60,6 +61,17 @@ function onRange(run: (call: Call, range: readonly Value[], list: List) => void)
   };
 }
 
+/**
+ * Whether a member may drop the end of this list. A list that is long already has grown while all
+ * members could read it, so only a member that is known to be older stops it.
+ */
+function mayBeCut({ service }: Call, countBefore: number, count: number): boolean {
+  const countMax = limits.redisListItemsMaxOfLastRelease;
+  if (count <= countMax) return false;
+  const support = service.keys.longLists();
+  return support === "lacking" || (support === "unknown" && countBefore <= countMax);
+}
+
 function push(end: "head" | "tail", mayCreate: boolean): Run {
   return (call) => {
     const { args, reply } = call;
@@ -72,6 +84,7 @@ function push(end: "head" | "tail", mayCreate: boolean): Run {
     let bytes = items.reduce((sum, item) => sum + rawOf(item).length, 0);
     for (let index = 2; index < args.count; index++) bytes += args.bytesOf(index);
     if (!fitsList(count, bytes)) return reply.refuse("listTooLong");
+    if (mayBeCut(call, items.length, count)) return reply.refuse("listTooLongForMember");
     const added = Array.from({ length: args.count - 2 }, (_, at) => args.value(at + 2));
     const all = end === "head" ? [...added.reverse(), ...items] : [...items, ...added];
     const refusal = writeList(call, slot, all);

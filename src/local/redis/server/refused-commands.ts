@@ -17,6 +17,7 @@ const limitRefusals = [
   "keysDoNotFit",
   "replyTooLarge",
   "listTooLong",
+  "listTooLongForMember",
   "messageTooLarge",
   "keysTooMany",
   "channelsTooMany",

@@ -1,10 +1,10 @@
-/** Short lists in a cluster. Their replies are compared with those of Redis in other tests. */
+/** Lists in a cluster. Their replies are compared with those of Redis in other tests. */
 
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { stringName } from "../../../../../src/base/stored-names.ts";
 import { listIn } from "../../../../../src/local/redis/keyspace/list-value.ts";
-import { limits } from "../../../../support/limits.ts";
+import { limits, useLimits } from "../../../../support/limits.ts";
 import { sortedItems, virtualRedis } from "../../../../support/redis/virtual-redis.ts";
 
 const list = (...items: string[]) => ({ type: "*", items });
@@ -53,7 +53,10 @@ test("reads of a list, and removals that find nothing, take no lease", async (t)
 test("a list holds what its limits say, and a push beyond them changes nothing [slow]", async (t) => {
   const { one, two } = virtualRedis(t);
   const { redisListItemsMax: count, redisListBytesMax: bytes, redisKeyBytesMax } = limits;
-  const items = Array.from({ length: count }, (_, at) => String(at).padEnd(bytes / count, "\xff"));
+  const items = Array.from({ length: count }, (_, at) =>
+    String(at).padEnd(Math.floor(bytes / count), "\xff"),
+  );
+  items[0] = "\xff".repeat(bytes - items.slice(1).join("").length);
   const key = "k".repeat(redisKeyBytesMax);
   const tooLong = /^-ERR the list would exceed .*LTRIM/;
   assert.match(String(await one("RPUSH", key, ...items, "")), tooLong);
@@ -62,6 +65,29 @@ test("a list holds what its limits say, and a push beyond them changes nothing [
   assert.equal(await two("LPUSH", key, items[0] as string), `:${count}`);
   assert.deepEqual(await one("LRANGE", key, 0, -1), list(...items));
   assert.match(String(await one("RPUSH", `${key}k`, "a")), /^-ERR the key exceeds/);
+});
+
+test("a list has more items than the last release reads, and keeps them at each change", async (t) => {
+  const { one, two } = virtualRedis(t);
+  const items = Array.from({ length: 1_100 }, (_, at) => String(at));
+  assert.equal(await one("RPUSH", "grant", ...items), ":1100");
+  assert.equal(await two("LPUSH", "grant", "b", "a"), ":1102");
+  assert.equal(await one("LREM", "grant", 1, "b"), ":1");
+  assert.deepEqual(await two("LRANGE", "grant", 0, -1), list("a", ...items));
+});
+
+test("a member of unknown release keeps short lists short, and lets long ones grow", async (t) => {
+  const { one, sides, cluster } = virtualRedis(t);
+  const items = Array.from({ length: limits.redisListItemsMaxOfLastRelease }, () => "token");
+  await one("RPUSH", "short", ...items);
+  await one("RPUSH", "long", ...items, "token");
+  const away = { name: "away", address: cluster.add().address, isLeftRunning: false };
+  sides[0].node.replica.roster.recall([away]);
+  assert.match(String(await one("RPUSH", "short", "token")), /^-ERR .* limit of 1024 items/);
+  assert.equal(await one("RPUSH", "long", "token"), ":1026");
+  useLimits({ peerForgetMs: 2_000 });
+  cluster.advance(4_000);
+  assert.equal(await one("RPUSH", "short", "token"), ":1025");
 });
 
 test("a list keeps its TTL until it is emptied, and ends with it", async (t) => {
