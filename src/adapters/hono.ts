@@ -20,8 +20,13 @@ interface Context {
 export class SessioncastStore<
   Data extends object = Record<string, unknown>,
 > extends WebStore<Data> {
+  readonly #served = new WeakSet<Context>();
+
   /** Sets `c.var.session`, and saves the session before the response is sent. */
   readonly middleware = async (context: Context, next: () => Promise<void>): Promise<void> => {
+    // An app and its sub-app may both use the middleware.
+    if (this.#served.has(context)) return next();
+    this.#served.add(context);
     const cookies: string[] = [];
     const session = await this.open(context.req.raw, { append: (_, line) => cookies.push(line) });
     context.set("session", session);

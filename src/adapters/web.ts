@@ -12,8 +12,7 @@ import { type CookieOptions, choiceOf, SessionCookie } from "./cookies/web-cooki
 import {
   type Exchange,
   exchangeOf,
-  type NodeResponse,
-  type ResponseHeaders,
+  type ResponseTarget,
   type SessionSource,
 } from "./cookies/web-exchange.ts";
 import { StoreBase } from "./engine/store-base.ts";
@@ -76,10 +75,10 @@ export class SessioncastStore<Data extends object = Record<string, unknown>> ext
 
   /**
    * Returns the session of a request. Pass a framework's cookies object, a SvelteKit or h3 event,
-   * or a request. With a request, also pass the response or its `Headers`, so that a cookie can be
-   * set. A second call for the same request and response returns the same session.
+   * or a request. With a request, also pass the response, its `Headers` or a function that sets
+   * a cookie. A second call for the same request and response returns the same session.
    */
-  async open(from: SessionSource, to?: ResponseHeaders | NodeResponse): Promise<WebSession<Data>> {
+  async open(from: SessionSource, to?: ResponseTarget): Promise<WebSession<Data>> {
     const exchange = exchangeOf(from, to);
     const { request, response } = exchange;
     const known = response && this.#opened.get(response);

@@ -43,6 +43,10 @@ export interface NodeResponse {
   setHeader(name: string, value: string[]): unknown;
 }
 
+/** Where the cookie is set: a response, its headers, or a function such as TanStack's `setCookie`. */
+export type ResponseTarget =
+  ResponseHeaders | NodeResponse | { readonly cookies: Pick<Cookies, "set"> } | Cookies["set"];
+
 /** The event of SvelteKit or h3, or `Astro`. */
 export type RequestEvent =
   | { readonly request: WebRequest; readonly cookies: Cookies }
@@ -67,15 +71,25 @@ export interface Exchange {
   readonly response?: object;
 }
 
-export function exchangeOf(from: SessionSource, to?: ResponseHeaders | NodeResponse): Exchange {
+export function exchangeOf(from: SessionSource, to?: ResponseTarget): Exchange {
   const given = Object(from);
-  if (isWebRequest(given.req) && given.res?.headers) return ofRequest(given.req, given.res.headers);
+  // Nuxt renders an error page by an inner request, which runs the middlewares again with the
+  // browser's old cookie. The cookie of a session begun there would overwrite that of the real request.
+  if (given.req && /^\/__nuxt_error\b/.test(given.path)) {
+    return ofRequest(given.node?.req ?? given.req, () => {});
+  }
+  if (isWebRequest(given.req) && given.res?.headers) {
+    // h3 2 sends only `errHeaders` with an error.
+    return ofRequest(given.req, given.res.headers, given.res.errHeaders);
+  }
   if (given.node?.req) return ofRequest(given.node.req, given.node.res);
   // This check comes first, since the request in Next.js's proxy.js throws if `request` is read.
   if (given.headers && typeof given.headers === "object") return ofRequest(given, to);
   if (isWebRequest(given.request) && typeof given.cookies?.set === "function") {
     const { read, isPlainHttp } = ofRequest(given.request, undefined);
-    const { request, cookies: response } = given;
+    const { request, cookies } = given;
+    // Of the frameworks, only Astro has this method.
+    const response = "merge" in cookies ? AstroCookies.of(request, cookies) : cookies;
     return { ...ofCookies(response), request, response, read, ...(isPlainHttp && { isPlainHttp }) };
   }
   if (typeof given.get === "function") return ofCookies(given);
@@ -88,18 +102,54 @@ function isWebRequest(request: Partial<WebRequest> | undefined): request is WebR
   return typeof request?.headers?.get === "function";
 }
 
+/**
+ * The cookies of one request in Astro, which renders an error page with a new cookies object, and
+ * drops the old one after an exception. What was set before is set again in the new one.
+ */
+class AstroCookies implements Cookies {
+  static readonly #ofRequests = new WeakMap<WebRequest, AstroCookies>();
+  readonly #written: Parameters<Cookies["set"]>[] = [];
+  #current: Cookies;
+
+  private constructor(cookies: Cookies) {
+    this.#current = cookies;
+  }
+
+  static of(request: WebRequest, cookies: Cookies): AstroCookies {
+    const known = AstroCookies.#ofRequests.get(request) ?? new AstroCookies(cookies);
+    AstroCookies.#ofRequests.set(request, known);
+    if (known.#current !== cookies) for (const cookie of known.#written) cookies.set(...cookie);
+    known.#current = cookies;
+    return known;
+  }
+
+  get(name: string) {
+    return this.#current.get(name);
+  }
+
+  set(...cookie: Parameters<Cookies["set"]>): void {
+    this.#current.set(...cookie);
+    this.#written.push(cookie);
+  }
+}
+
+const nextCookiesMark = Symbol.for("edge-runtime.inspect.custom");
+
 function ofCookies(cookies: Cookies): Exchange {
   return {
     read: (name) => [cookies.get(name)].map((one) => (typeof one === "object" ? one?.value : one)),
     write: (name, value, attributes) => cookies.set(name, value, attributes),
     // Of the frameworks, only Next.js has both methods.
     isNextAction: "getAll" in cookies && "has" in cookies,
+    // Next.js makes its object for one request. An app's own may serve all users.
+    ...(nextCookiesMark in cookies && { response: cookies }),
   };
 }
 
 function ofRequest(
   request: WebRequest | NodeRequest,
-  to?: ResponseHeaders | NodeResponse,
+  to?: ResponseTarget,
+  errorHeaders?: ResponseHeaders,
 ): Exchange {
   const { headers } = request;
   const header = (name: string): string =>
@@ -116,32 +166,42 @@ function ofRequest(
   };
   const read = (name: string) => cookiesIn(header("cookie"), name);
   if (to === undefined) return { read, isPlainHttp, write: undefined };
-  const { append, checkWritable } = cookieWriterOf(to);
-  const write: Cookies["set"] = (name, value, attributes) =>
-    append(lineOf(name, value, attributes));
-  return { read, isPlainHttp, write, checkWritable, request, response: to };
+  // One function may serve all requests.
+  if (typeof to === "function") return { read, isPlainHttp, write: to, response: request };
+  return { read, isPlainHttp, ...cookieWriterOf(to, errorHeaders), request, response: to };
 }
 
-function cookieWriterOf(to: ResponseHeaders | NodeResponse) {
+function cookieWriterOf(
+  to: ResponseTarget,
+  errorHeaders?: ResponseHeaders,
+): Pick<Exchange, "write" | "checkWritable"> {
   if (typeof (to as NodeResponse | null)?.setHeader === "function") {
     const response = to as NodeResponse;
     const lines = () => [response.getHeader("set-cookie") ?? []].flat().map(String);
     return {
-      append: (line: string) => response.setHeader("Set-Cookie", [...lines(), line]),
+      write: (...cookie) => response.setHeader("Set-Cookie", [...lines(), lineOf(...cookie)]),
       checkWritable: () => void (response.headersSent && response.setHeader("Set-Cookie", lines())),
     };
   }
+  // A NextResponse rewrites its Set-Cookie headers from its own list whenever the app sets a cookie.
+  const { cookies } = Object(to);
+  if (typeof cookies?.set === "function") {
+    return { write: (...cookie) => cookies.set(...cookie), checkWritable() {} };
+  }
   const headers = to as ResponseHeaders;
   if (typeof headers?.append !== "function") {
-    const meant = "the Headers of the response, or a response of node:http";
+    const meant =
+      "the Headers of the response, a NextResponse, a response of node:http, or setCookie";
     throw wrongOption("the second argument of open()", to, meant);
   }
   // A cookie set in Next.js's proxy.js reaches the page of the same request only by this header.
   const isOfProxy = ["next", "rewrite"].some((kind) => headers.has?.(`x-middleware-${kind}`));
   const names = isOfProxy ? ["Set-Cookie", "x-middleware-set-cookie"] : ["Set-Cookie"];
   return {
-    append(line: string) {
+    write(...cookie) {
+      const line = lineOf(...cookie);
       for (const name of names) headers.append(name, line);
+      errorHeaders?.append("Set-Cookie", line);
     },
     checkWritable: () => void headers.delete?.("x-sessioncast"),
   };

@@ -27,8 +27,12 @@ import { ProcessCluster, type SidecarProcess } from "../../support/processes/sid
 
 const recipes = examplesOf("node-recipes.md");
 const recipeNames = ["outages.js", "health.js", "login.node.test.js", "devices.js"];
-// Node cannot import JSX. The test in web-apps/ builds and fetches that page with Next.js.
-const { "app/account/page.js": _, ...ofFrameworks } = examplesOf("web-frameworks.md");
+// These two need a build, which the test in web-apps/ makes with Next.js and TanStack Start.
+const {
+  "app/account/page.js": _,
+  "src/session.server.js": __,
+  ...ofFrameworks
+} = examplesOf("web-frameworks.md");
 const examples = {
   ...ofFrameworks,
   ...Object.fromEntries(recipeNames.map((name) => [name, recipes[name]])),

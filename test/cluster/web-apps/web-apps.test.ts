@@ -20,23 +20,38 @@ import { freeTcpPort } from "../../support/processes/free-port.ts";
 import { ProcessCluster } from "../../support/processes/sidecar-process.ts";
 import { eventually } from "../../support/until.ts";
 import { unlessWanted } from "../redis-apps/app-site.ts";
+import { cookieApps } from "./cookie-apps.ts";
 import { files } from "./files.ts";
 
 const skip = unlessWanted || withoutBrowser();
 const cwd = join(tmpdir(), `sessioncast-web-${randomUUID()}`);
 const { NODE_TEST_CONTEXT: _, ...inherited } = process.env;
-const env = { ...inherited, NEXT_TELEMETRY_DISABLED: "1" };
+const env = {
+  ...inherited,
+  NEXT_TELEMETRY_DISABLED: "1",
+  DO_NOT_TRACK: "1",
+  ASTRO_TELEMETRY_DISABLED: "1",
+  NUXT_TELEMETRY_DISABLED: "1",
+};
 const run = (...argv: string[]) =>
   execFileSync(process.execPath, argv, { cwd, env, stdio: "pipe" });
 const next = "node_modules/next/dist/bin/next";
+/** The examples of the frameworks that need a folder of their own. */
+const folders: Readonly<Record<string, string>> = {
+  "app/routes/account.js": "router",
+  "app/sessions.server.js": "router",
+  "astro.config.js": "astro",
+  "nuxt.config.js": "nuxt",
+  "src/session.server.js": "tanstack",
+};
 
 before(() => {
   if (skip) return;
   const examples = { ...examplesOf("web-frameworks.md"), ...examplesOf("node-recipes.md") };
   const ofVitest = examples["login.node.test.js"]?.replace('"node:test"', '"vitest"');
-  const all = { ...examples, ...files, "login.vitest.test.js": ofVitest };
-  for (const [path, text = ""] of Object.entries(all)) {
-    if (/^app\/(?:routes|sessions.server)/.test(path)) continue;
+  const all = { ...examples, ...files, ...cookieApps, "login.vitest.test.js": ofVitest };
+  for (const [name, text = ""] of Object.entries(all)) {
+    const path = join(folders[name] ?? "", name);
     mkdirSync(dirname(join(cwd, path)), { recursive: true });
     writeFileSync(join(cwd, path), text);
   }
@@ -98,7 +113,7 @@ async function serve(t: TestContext, ...argv: string[]) {
 async function browse(t: TestContext, origin: string): Promise<Page> {
   const browser = await openBrowser();
   t.after(() => browser.close());
-  const page = await browser.newPage();
+  const page = await (await browser.newContext()).newPage();
   page.setDefaultTimeout(120_000);
   await page.goto(origin, { waitUntil: "networkidle" });
   return page;
@@ -115,6 +130,41 @@ async function countVisits(url: string): Promise<CookieJar> {
   return jar;
 }
 
+/** The statuses of a site of cookie-apps.ts, by the way in which its page ends. */
+const endings = { page: /200/, redirect: /30\d/, refusal: /401/, crash: /500/ };
+
+/** The session has what the middleware, the login and the second call of `open` have saved. */
+function assertLoggedIn(data: unknown): void {
+  const { csrf, ...rest } = Object(data);
+  assert.deepEqual(rest, { user: "ada", needsCode: true, csrfAtLogin: csrf });
+}
+
+/**
+ * A new visitor and a guest log in, and have to be logged in however that page ends. With the endings
+ * in `bare`, the framework itself drops the app's own cookies.
+ */
+async function keepsCookie(
+  t: TestContext,
+  origin: string,
+  { path = "/step", bare = [] as string[], visitors = ["a new visitor", "a guest"] } = {},
+): Promise<void> {
+  const headers = { accept: "text/html" };
+  for (const [end, status] of Object.entries(endings)) {
+    for (const visitor of visitors) {
+      await t.test(`${path} ends with a ${end} for ${visitor}`, async () => {
+        const jar = new CookieJar();
+        if (visitor === "a guest") await jar.visit(`${origin}/me`);
+        const answer = await jar.visitText(`${origin}${path}?end=${end}`, { headers });
+        assert.match(String(answer.status), status);
+        const { body } = await jar.visit(`${origin}/me`);
+        assertLoggedIn(body);
+        const own = bare.includes(end) ? undefined : "1";
+        assert.deepEqual([jar.value("before"), jar.value("after")], [own, own]);
+      });
+    }
+  }
+}
+
 test("Next.js shows each change at once, and answers 503 without a sidecar", {
   skip,
 }, async (t) => {
@@ -129,6 +179,23 @@ test("Next.js shows each change at once, and answers 503 without a sidecar", {
   assert.match(await (await fetch(`${site.origin}/account`)).text(), /<p>nobody<\/p>/);
   await countVisits(`${site.origin}/api/visits`);
   assert.doesNotMatch(site.log, /Error/);
+  // Next.js shows a Route Handler no cookie that proxy.js has set in the same request.
+  for (const path of ["/step", "/response/step"]) {
+    await keepsCookie(t, site.origin, { path, visitors: ["a guest"] });
+    const jar = new CookieJar();
+    await jar.visitText(site.origin + path);
+    assert.partialDeepStrictEqual((await jar.visit(`${site.origin}/me`)).body, { user: "ada" });
+  }
+  for (const end of ["redirect", "crash"]) {
+    await t.test(`a Server Action ends with a ${end}`, async () => {
+      await page.context().clearCookies();
+      await page.goto(`${site.origin}/action`, { waitUntil: "networkidle" });
+      const answered = page.waitForResponse((answer) => answer.request().method() === "POST");
+      await Promise.all([answered, page.click(`#${end}`)]);
+      const other = await page.context().newPage();
+      assertLoggedIn(await (await other.goto(`${site.origin}/me`))?.json());
+    });
+  }
   await site.stopSidecars();
   assert.equal((await fetch(site.origin)).status, 503);
 });
@@ -143,6 +210,7 @@ test("SvelteKit logs in and out, and answers 503 without a sidecar", { skip }, a
   const cookie = (await page.context().cookies())
     .map(({ name, value }) => `${name}=${value}`)
     .join("; ");
+  await keepsCookie(t, site.origin);
   await site.stopSidecars();
   assert.equal((await fetch(site.origin, { headers: { cookie } })).status, 503);
 });
@@ -153,6 +221,40 @@ for (const name of ["nest", "h3", "h3-next"]) {
     const jar = await countVisits(`${site.origin}/visits`);
     await site.stopSidecars();
     assert.equal((await jar.visit(`${site.origin}/visits`)).status, 503);
+  });
+}
+
+const sites: Readonly<
+  Record<string, { folder?: string; build?: string; start: string[]; bare?: string[] }>
+> = {
+  "h3 1": { start: ["h3-steps.js"] },
+  "h3 2": { start: ["h3-next-steps.js"], bare: ["refusal", "crash"] },
+  Hono: { start: ["hono-steps.js"] },
+  Nuxt: { folder: "nuxt", build: "nuxt", start: ["nuxt/.output/server/index.mjs"] },
+  Astro: {
+    folder: "astro",
+    build: "astro",
+    start: ["astro/dist/server/entry.mjs"],
+    bare: ["crash"],
+  },
+  "TanStack Start": { folder: "tanstack", build: "vite", start: ["tanstack/serve.js"] },
+  "React Router": {
+    folder: "router",
+    build: "react-router",
+    start: ["node_modules/.bin/react-router-serve", "router/build/server/index.js"],
+  },
+};
+
+for (const [name, { folder = "", build, start, bare = [] }] of Object.entries(sites)) {
+  test(`${name} sends the session's cookie with each response`, { skip }, async (t) => {
+    if (build !== undefined) {
+      const argv = [join(cwd, "node_modules/.bin", build), "build"];
+      execFileSync(process.execPath, argv, { cwd: join(cwd, folder), env, stdio: "pipe" });
+    }
+    const { origin } = await serve(t, ...start);
+    await keepsCookie(t, origin, { bare });
+    // These two count in the unstorage driver that their configuration names.
+    if (name === "Nuxt" || name === "Astro") await countVisits(`${origin}/visits`);
   });
 }
 

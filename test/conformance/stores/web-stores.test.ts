@@ -385,3 +385,71 @@ test("Node's request and response get a session, also inside an h3 event", async
     assert.deepEqual([body, cookies.length], [{ visits: at + 1 }, 2]);
   }
 });
+
+test("the cookie is set in the list of a NextResponse, and in h3's headers for an error", async (t) => {
+  const { client } = await openFakeClient(t);
+  const store = new SessioncastStore({ client, prefix });
+  const cookies = new Map<string, string>();
+  const session = await store.open(requestWith(""), Object.assign(new Response(), { cookies }));
+  await session.login({ user: "ada" });
+  await session.rotate();
+  assert.deepEqual([...cookies], [["sessioncast.id", session.id]]);
+
+  const res = { headers: new Headers(), errHeaders: new Headers() };
+  await (await store.open({ req: requestWith(""), res })).login({ user: "ada" });
+  assert.equal(res.headers.getSetCookie().length, 1);
+  assert.deepEqual(res.errHeaders.getSetCookie(), res.headers.getSetCookie());
+});
+
+test("a request has one session, although a function or an app's object may serve all requests", async (t) => {
+  const { client } = await openFakeClient(t);
+  const store = new SessioncastStore({ client, prefix });
+  const [request, set] = [requestWith(""), t.mock.fn()];
+  const session = await store.open(request, set);
+  await session.login({ user: "ada" });
+  assert.deepEqual(set.mock.calls[0]?.arguments.slice(0, 2), ["sessioncast.id", session.id]);
+  assert.equal(await store.open(request, set), session);
+  assert.deepEqual((await store.open(requestWith(""), set)).data, {});
+
+  const own = { get: () => undefined, set, has: () => false, getAll: () => [] };
+  assert.notEqual(await store.open(own), await store.open(own));
+  const ofNext = { ...own, [Symbol.for("edge-runtime.inspect.custom")]: () => "" };
+  assert.equal(await store.open(ofNext), await store.open(ofNext));
+});
+
+test("Hono: a request that passes the middleware twice has one session", async (t) => {
+  const { client } = await openFakeClient(t);
+  const { middleware } = new HonoStore({ client, prefix });
+  const app = new Hono<SessionEnv>().use(middleware, (c, next) => {
+    c.var.session.data.csrf = "token";
+    return next();
+  });
+  app.get("/", middleware, (c) => c.json(c.var.session.data));
+  const response = await app.request("/");
+  assert.deepEqual(await response.json(), { csrf: "token" });
+  assert.equal(response.headers.getSetCookie().length, 1);
+});
+
+test("Astro's error page gets the session and the cookie of the page that failed", async (t) => {
+  const { client } = await openFakeClient(t);
+  const store = new SessioncastStore({ client, prefix });
+  const request = requestWith("");
+  const render = () => ({ request, cookies: Object.assign(new Map(), { merge() {} }) });
+  const [page, errorPage] = [render(), render()];
+  const session = await store.open(page);
+  await session.login({ user: "ada" });
+  assert.equal(await store.open(errorPage), session);
+  assert.equal(errorPage.cookies.get("sessioncast.id"), session.id);
+  await session.logout();
+  assert.equal(errorPage.cookies.get("sessioncast.id"), "");
+});
+
+test("the inner request for Nuxt's error page sets no cookie", async (t) => {
+  const { client } = await openFakeClient(t);
+  const res = { headers: new Headers() };
+  const event = { req: requestWith(""), res, path: "/__nuxt_error?status=401" };
+  const session = await new SessioncastStore({ client, prefix }).open(event);
+  session.data.csrf = "token";
+  await session.save();
+  assert.deepEqual(res.headers.getSetCookie(), []);
+});
