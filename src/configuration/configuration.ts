@@ -147,5 +147,8 @@ function readCandidate(key: ConfigurationKey, candidate: Candidate): SettingValu
 }
 
 function withoutPassword(value: unknown): unknown {
-  return typeof value === "string" ? value.replace(/(:\/\/[^:@/]*:).*@/s, "$1***@") : value;
+  if (typeof value !== "string") return value;
+  return value
+    .replace(/([?&]\w*(?:password|auth)=).*/is, "$1***")
+    .replace(/(:\/\/[^:@/]*:).*@/s, "$1***@");
 }

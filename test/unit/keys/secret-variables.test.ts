@@ -49,3 +49,11 @@ test("an error about a damaged or misplaced key names the variable, and not the 
     );
   }
 });
+
+test("a refused URL shows none of its passwords", () => {
+  for (const rest of ["ada:hunter2@a/main", "a/main?sentinelPassword=hunter2&db=1"]) {
+    const environment = { SESSIONCAST_BACKING_URL: `redis+sentinel://${rest}` };
+    const isMasked = ({ message }: Error) => message.includes("***") && !/hunter2/.test(message);
+    assert.throws(() => loadConfiguration({ environment, flags: {} }), isMasked);
+  }
+});
