@@ -113,14 +113,22 @@ class HeldLock implements Lock {
     const lengthMs = durationOption("ttlMs", ttlMs, ttlBounds);
     if (this.signal.aborted) return false;
     const endMs = performance.now() + lengthMs;
-    if (await this.#ask(Verb.extendLock, lengthMs)) this.#endAt(endMs);
+    if (await this.#setTtl(lengthMs)) this.#endAt(endMs);
     else this.#abort();
     return !this.signal.aborted;
   }
 
   release(): Promise<boolean> {
     this.#abort();
-    return this.#ask(Verb.extendLock, 0);
+    return this.#setTtl(0);
+  }
+
+  /** The holder has begun its work, which a load balancer would repeat after a 503. */
+  #setTtl(ttlMs: number): Promise<boolean> {
+    return this.#ask(Verb.extendLock, ttlMs).catch((error) => {
+      if (error?.code !== ErrorCode.notDone) throw error;
+      throw Object.assign(error, { status: undefined, statusCode: undefined });
+    });
   }
 
   #ask(verb: LockRequest["verb"], ttlMs: number): Promise<boolean> {

@@ -121,6 +121,16 @@ test("a call that did nothing is an outage, but no balancer is asked to repeat a
   );
 });
 
+test("no balancer is asked to repeat the work that was done under a lock", async (t) => {
+  const { client, service } = await faked(t);
+  const lock = (await client.lock("job")) ?? assert.fail();
+  service.lease = (_ids, done) => done(undefined);
+  for (const call of [() => lock.extend(), () => lock.release()]) {
+    const { code, status, statusCode } = await call().then(assert.fail, (thrown) => thrown);
+    assert.deepEqual([code, status, statusCode], [notDone.code, undefined, undefined]);
+  }
+});
+
 test("a call whose connection breaks is uncertain, and is not sent again", async (t) => {
   const { client, service, server, path } = await faked(t);
   service.lease = leaseWith(() => {});
