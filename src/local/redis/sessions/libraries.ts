@@ -174,11 +174,11 @@ export const libraries: readonly SessionLibrary[] = [
   },
   {
     name: "phpredis",
-    key: { prefix: "PHPREDIS_SESSION:", id: phpId, rule: "connection" },
-    logins: /^PHPREDIS_SESSION:/,
+    key: { prefix: /^PHPREDIS_(?:CLUSTER_)?SESSION:/, id: phpId, rule: "connection" },
+    logins: /^PHPREDIS_(?:CLUSTER_)?SESSION:/,
     lockSuffix: "_LOCK",
     retriesLockSoon: true,
-    cookie: { prefixes: ["PHPREDIS_SESSION:"] },
+    cookie: { prefixes: ["PHPREDIS_SESSION:", "PHPREDIS_CLUSTER_SESSION:"] },
   },
   {
     name: "Symfony",

@@ -88,6 +88,7 @@ test("a library's own prefix, an exact id and an operator's rule go by the key",
   const site = virtualRedis(t, { logoutRules: ["never=sess:*"] });
   const exact = [`session:${mixed(42)}A`, `session_${"A7B2".repeat(13)}`];
   const others = [`sess:${uuid}`, `scs:session:${hex}`, `PHPREDIS_SESSION:${hex}`];
+  others.push(`PHPREDIS_CLUSTER_SESSION:${hex}`);
   for (const key of [...exact, ...others, `shop-database-shop-session-${mixed(40)}`]) {
     assert(!(await comesBack(site, key, '{"user":"ada"}')), key);
     // Flask's ids look like the hash of a user's name.
