@@ -20,15 +20,18 @@ interface Context {
 export class SessioncastStore<
   Data extends object = Record<string, unknown>,
 > extends WebStore<Data> {
-  readonly #served = new WeakSet<Context>();
+  readonly #served = new WeakMap<Context, WebSession<Data>>();
 
   /** Sets `c.var.session`, and saves the session before the response is sent. */
   readonly middleware = async (context: Context, next: () => Promise<void>): Promise<void> => {
-    // An app and its sub-app may both use the middleware.
-    if (this.#served.has(context)) return next();
-    this.#served.add(context);
+    // An app and its sub-app may both use the middleware, with that of another store in between.
+    if (this.#served.has(context)) {
+      context.set("session", this.#served.get(context));
+      return next();
+    }
     const cookies: string[] = [];
     const session = await this.open(context.req.raw, { append: (_, line) => cookies.push(line) });
+    this.#served.set(context, session);
     context.set("session", session);
     try {
       await next();

@@ -73,16 +73,14 @@ export interface Exchange {
 
 export function exchangeOf(from: SessionSource, to?: ResponseTarget): Exchange {
   const given = Object(from);
-  // Nuxt renders an error page by an inner request, which runs the middlewares again with the
-  // browser's old cookie. The cookie of a session begun there would overwrite that of the real request.
-  if (given.req && /^\/__nuxt_error\b/.test(given.path)) {
-    return ofRequest(given.node?.req ?? given.req, () => {});
-  }
   if (isWebRequest(given.req) && given.res?.headers) {
     // h3 2 sends only `errHeaders` with an error.
     return ofRequest(given.req, given.res.headers, given.res.errHeaders);
   }
-  if (given.node?.req) return ofRequest(given.node.req, given.node.res);
+  if (given.node?.req) {
+    const exchange = ofRequest(given.node.req, given.node.res);
+    return given.context?.nitro ? ofNitro(given, exchange) : exchange;
+  }
   // This check comes first, since the request in Next.js's proxy.js throws if `request` is read.
   if (given.headers && typeof given.headers === "object") return ofRequest(given, to);
   if (isWebRequest(given.request) && typeof given.cookies?.set === "function") {
@@ -100,6 +98,26 @@ export function exchangeOf(from: SessionSource, to?: ResponseTarget): Exchange {
 
 function isWebRequest(request: Partial<WebRequest> | undefined): request is WebRequest {
   return typeof request?.headers?.get === "function";
+}
+
+/**
+ * Nuxt renders an error page by an inner request with a copy of the request's headers, and runs the
+ * middlewares again. With the browser's old cookie they would begin a second session in place of this one.
+ */
+function ofNitro(
+  event: { headers: Headers; node: { req: { headers: { cookie?: string } } } },
+  exchange: Exchange,
+): Exchange {
+  const { headers } = event.node.req;
+  const write: Cookies["set"] = (name, value, attributes) => {
+    exchange.write?.(name, value, attributes);
+    const pairs = (headers.cookie ?? "").split(";").map((pair) => pair.trim());
+    const others = pairs.filter((pair) => pair && !pair.startsWith(`${name}=`));
+    headers.cookie = (value ? [...others, `${name}=${value}`] : others).join("; ");
+    // h3 keeps a second copy of the headers.
+    event.headers.set("cookie", headers.cookie);
+  };
+  return { ...exchange, write };
 }
 
 /**
@@ -183,10 +201,21 @@ function cookieWriterOf(
       checkWritable: () => void (response.headersSent && response.setHeader("Set-Cookie", lines())),
     };
   }
-  // A NextResponse rewrites its Set-Cookie headers from its own list whenever the app sets a cookie.
-  const { cookies } = Object(to);
+  // A NextResponse rewrites its Set-Cookie headers from its own list whenever a cookie is set. So the
+  // session's cookie has to be in that list, and the lines that the app has appended are put back.
+  const { cookies, headers: sent }: { cookies?: Cookies; headers?: Headers } = Object(to);
   if (typeof cookies?.set === "function") {
-    return { write: (...cookie) => cookies.set(...cookie), checkWritable() {} };
+    const write: Cookies["set"] = (name, value, attributes) => {
+      const isOwn = (line: string) => line.startsWith(`${name}=`);
+      const lines = () => sent?.getSetCookie?.() ?? [];
+      const others = lines().filter((line) => !isOwn(line));
+      cookies.set(name, value, attributes);
+      if (others.length === 0) return;
+      const own = lines().filter(isOwn);
+      sent?.delete("Set-Cookie");
+      for (const line of [...others, ...own]) sent?.append("Set-Cookie", line);
+    };
+    return { write, checkWritable() {} };
   }
   const headers = to as ResponseHeaders;
   if (typeof headers?.append !== "function") {

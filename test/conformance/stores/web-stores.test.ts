@@ -1,5 +1,7 @@
 /** What only the stores for standard requests, Hono and React Router do. */
 import assert from "node:assert/strict";
+import { IncomingMessage, ServerResponse } from "node:http";
+import { Socket } from "node:net";
 import { type TestContext, test } from "node:test";
 import { Hono } from "hono";
 import { createCookie, createSession, isSession, type SessionStorage } from "react-router";
@@ -444,12 +446,54 @@ test("Astro's error page gets the session and the cookie of the page that failed
   assert.equal(errorPage.cookies.get("sessioncast.id"), "");
 });
 
-test("the inner request for Nuxt's error page sets no cookie", async (t) => {
+test("Hono: the middleware that a request has passed last gives it its session", async (t) => {
   const { client } = await openFakeClient(t);
-  const res = { headers: new Headers() };
-  const event = { req: requestWith(""), res, path: "/__nuxt_error?status=401" };
-  const session = await new SessioncastStore({ client, prefix }).open(event);
+  const shop = new HonoStore({ client, prefix: "shop:", cookie: { name: "shop" } });
+  const admin = new HonoStore({ client, prefix: "admin:", cookie: { name: "admin" } });
+  const app = new Hono<SessionEnv>().use(shop.middleware, admin.middleware, shop.middleware);
+  app.get("/", async (c) => c.json(await c.var.session.login({ user: "ada" }).then(() => "in")));
+  const lines = (await app.request("/")).headers.getSetCookie();
+  assert.deepEqual(
+    lines.map((line) => line.split("=")[0]),
+    ["shop"],
+  );
+});
+
+test("a NextResponse keeps the cookies that the app has appended to its headers", async (t) => {
+  const { client } = await openFakeClient(t);
+  const headers = new Headers({ "set-cookie": "theme=dark; Path=/" });
+  // Next.js replaces all these headers by the cookies of its own list.
+  const cookies = { set: (name: string, id: string) => headers.set("set-cookie", `${name}=${id}`) };
+  const response = { headers, cookies };
+  const session = await new SessioncastStore({ client, prefix }).open(requestWith(""), response);
+  await session.login({ user: "ada" });
+  await session.rotate();
+  assert.deepEqual(headers.getSetCookie(), ["theme=dark; Path=/", `sessioncast.id=${session.id}`]);
+});
+
+test("Nuxt's error page has the session whose cookie the browser gets", async (t) => {
+  const { client } = await openFakeClient(t);
+  const store = new SessioncastStore({ client, prefix });
+  const eventOf = (path: string, cookie: string) => {
+    const req = Object.assign(new IncomingMessage(new Socket()), { headers: { cookie } });
+    const node = { req, res: new ServerResponse(req) };
+    return { path, req, node, headers: new Headers({ cookie }), context: { nitro: {} } };
+  };
+  const page = eventOf("/missing", "theme=dark; sessioncast.id=ended");
+  const errorPage = () => eventOf("/__nuxt_error", page.headers.get("cookie") ?? "");
+  const session = await store.open(page);
   session.data.csrf = "token";
   await session.save();
-  assert.deepEqual(res.headers.getSetCookie(), []);
+  assert.deepEqual((await store.open(errorPage())).data, { csrf: "token" });
+  await session.login({ user: "ada" });
+  assert.equal((await store.open(errorPage())).id, session.id);
+  assert.equal(page.node.req.headers.cookie, `theme=dark; sessioncast.id=${session.id}`);
+
+  await session.logout();
+  const inner = errorPage();
+  assert.equal(inner.headers.get("cookie"), "theme=dark");
+  const begun = await store.open(inner);
+  begun.data.csrf = "other";
+  await begun.save();
+  assert.ok(String(inner.node.res.getHeader("set-cookie")).includes(`=${begun.id};`));
 });
