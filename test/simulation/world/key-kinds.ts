@@ -1,7 +1,9 @@
 /** How the local sockets create, change, read and delete a key of each type. */
+
 import { kindNames, memberPrefix, stringName } from "../../../src/base/stored-names.ts";
 import { Flushes } from "../../../src/local/redis/keyspace/flushes.ts";
 import { Keyspace } from "../../../src/local/redis/keyspace/keyspace.ts";
+import { listValue, pack } from "../../../src/local/redis/keyspace/list-value.ts";
 import type { CollectionKind } from "../../../src/local/redis/keyspace/record-layout.ts";
 import { emptyText } from "../../../src/local/redis/resp/stored-value.ts";
 import type { SessionService } from "../../../src/local/service.ts";
@@ -96,7 +98,7 @@ const list: KeyType = {
   },
   change(service, id, value) {
     const keyspace = keyspaceOf(service);
-    keyspace.setList(keyspace.locate(id), [value], false);
+    keyspace.setList(keyspace.locate(id), listValue(pack([value])), false);
   },
   read: (service, id) => string.read(service, id)?.match(/\d+-\w+$/)?.[0],
   destroy: destroyKey,

@@ -1,6 +1,4 @@
 /** Lists; see list-value.ts. Nothing pops, since a queue must not lose or repeat a job. */
-import type { StoredRecord } from "../../../core/store/stored-record.ts";
-import type { Value } from "../../../session/record.ts";
 import {
   type Call,
   type Command,
@@ -11,7 +9,16 @@ import {
   updatesKey,
 } from "../call/command.ts";
 import { LeaseNeeded } from "../call/lease-needed.ts";
-import { fitsList, lengthOfList, listIn } from "../keyspace/list-value.ts";
+import {
+  hasRoom,
+  type Items,
+  joined,
+  listIn,
+  noItems,
+  pack,
+  rangeOf,
+  unpack,
+} from "../keyspace/list-value.ts";
 import type { Slot } from "../keyspace/record-layout.ts";
 import { limits } from "../limits.ts";
 import { integerOf } from "../resp/numbers.ts";
@@ -24,22 +31,16 @@ import { writeList } from "./writes.ts";
 interface List {
   readonly slot: Slot;
   /** A missing key has no items. */
-  readonly items: readonly Value[];
+  readonly items: Items;
 }
 
-/** Returns undefined after a refusal. A missing key has no record. */
-function findList(call: Call): { slot: Slot; record: StoredRecord | undefined } | undefined {
+/** Returns undefined after a refusal. */
+function listOf(call: Call): List | undefined {
   const found = call.command.access === "read" ? findFor(call, keyOf(call), "list") : undefined;
   const slot = found ?? call.keyspace.locate(keyOf(call));
-  if (!call.keyspace.exists(slot)) return { slot, record: undefined };
+  if (!call.keyspace.exists(slot)) return { slot, items: noItems };
   if (slot.kind !== "list") return void call.reply.refuse("wrongType");
-  return { slot, record: slot.held.record };
-}
-
-/** Like `findList`, with the first `count` items. Only a read may leave out the others. */
-function listOf(call: Call, count?: number): List | undefined {
-  const found = findList(call);
-  return found && { slot: found.slot, items: found.record ? listIn(found.record, count) : [] };
+  return { slot, items: listIn(slot.held.record) };
 }
 
 /** Returns undefined after a refusal. Clients send the largest 64-bit integer to mean "the end". */
@@ -48,16 +49,14 @@ function integerAt({ args, reply }: Call, index: number): number | undefined {
   return value === undefined ? void reply.refuse("notInteger") : Number(value);
 }
 
-/** Both ends of the range are inclusive, and a negative one counts from the end of the list. */
-function onRange(run: (call: Call, range: readonly Value[], list: List) => void): Run {
+function onRange(run: (call: Call, range: Items, list: List) => void): Run {
   return (call) => {
     const first = integerAt(call, 2);
     const last = first === undefined ? undefined : integerAt(call, 3);
     if (first === undefined || last === undefined) return;
-    const isHead = call.command.access === "read" && first >= 0 && last >= 0;
-    const list = listOf(call, isHead ? last + 1 : undefined);
+    const list = listOf(call);
     if (list === undefined) return;
-    run(call, list.items.slice(first, last === -1 ? undefined : last + 1), list);
+    run(call, rangeOf(list.items, first, last), list);
   };
 }
 
@@ -78,15 +77,15 @@ function push(end: "head" | "tail", mayCreate: boolean): Run {
     const list = listOf(call);
     if (list === undefined) return;
     const { slot, items } = list;
-    if (items.length === 0 && !mayCreate) return reply.integer(0);
+    if (items.count === 0 && !mayCreate) return reply.integer(0);
     if (isQueueName(slot.key)) return reply.refuse("listIsQueue");
-    const count = items.length + args.count - 2;
-    let bytes = items.reduce((sum, item) => sum + rawOf(item).length, 0);
+    const count = items.count + args.count - 2;
+    let bytes = 0;
     for (let index = 2; index < args.count; index++) bytes += args.bytesOf(index);
-    if (!fitsList(count, bytes)) return reply.refuse("listTooLong");
-    if (mayBeCut(call, items.length, count)) return reply.refuse("listTooLongForMember");
+    if (!hasRoom(items, args.count - 2, bytes)) return reply.refuse("listTooLong");
+    if (mayBeCut(call, items.count, count)) return reply.refuse("listTooLongForMember");
     const added = Array.from({ length: args.count - 2 }, (_, at) => args.value(at + 2));
-    const all = end === "head" ? [...added.reverse(), ...items] : [...items, ...added];
+    const all = end === "head" ? joined(pack(added.reverse()), items) : joined(items, pack(added));
     const refusal = writeList(call, slot, all);
     if (refusal === undefined) reply.integer(count);
     else reply.refuse(refusal);
@@ -94,8 +93,8 @@ function push(end: "head" | "tail", mayCreate: boolean): Run {
 }
 
 /** Keeps only these items. If that is all of them, the command is a read and needs no lease. */
-function keep(call: Call, { slot, items }: List, kept: readonly Value[]): void {
-  if (kept.length === items.length) return;
+function keep(call: Call, { slot, items }: List, kept: Items): void {
+  if (kept.count === items.count) return;
   if (!call.mayClaim) throw new LeaseNeeded();
   writeList(call, slot, kept);
 }
@@ -111,30 +110,30 @@ const remove: Run = (call) => {
   const list = count === undefined ? undefined : listOf(call);
   if (count === undefined || list === undefined) return;
   const unwanted = call.args.raw(3);
-  const equal = list.items.flatMap((item, at) => (rawOf(item) === unwanted ? at : []));
+  const values = unpack(list.items);
+  const equal = values.flatMap((item, at) => (rawOf(item) === unwanted ? at : []));
   const removed = new Set(count > 0 ? equal.slice(0, count) : equal.slice(count));
-  const kept = list.items.filter((_, at) => !removed.has(at));
-  keep(call, list, kept);
+  if (removed.size > 0) keep(call, list, pack(values.filter((_, at) => !removed.has(at))));
   call.reply.integer(removed.size);
 };
 
 const getRange = onRange(({ reply }, range) => {
-  reply.array(range.length);
-  for (const item of range) reply.value(item);
+  const values = unpack(range);
+  reply.array(values.length);
+  for (const item of values) reply.value(item);
 });
 
 /** Redis looks at the key first, so a missing one hides a bad index. */
 const getItem: Run = (call) => {
-  const wanted = call.args.integer(2) ?? -1;
-  const list = listOf(call, wanted >= 0 ? wanted + 1 : undefined);
+  const list = listOf(call);
   if (list === undefined) return;
-  const index = list.items.length === 0 ? 0 : integerAt(call, 2);
-  if (index !== undefined) replyValue(call, list.items.at(index));
+  const index = list.items.count === 0 ? 0 : integerAt(call, 2);
+  if (index !== undefined) replyValue(call, unpack(rangeOf(list.items, index, index))[0]);
 };
 
 const getLength: Run = (call) => {
-  const found = findList(call);
-  if (found !== undefined) call.reply.integer(found.record ? lengthOfList(found.record) : 0);
+  const list = listOf(call);
+  if (list !== undefined) call.reply.integer(list.items.count);
 };
 
 export const listCommands: readonly Command[] = [

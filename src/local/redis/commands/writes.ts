@@ -7,9 +7,9 @@ import type { Value } from "../../../session/record.ts";
 import type { Call } from "../call/command.ts";
 import type { Collection } from "../collections/collection.ts";
 import { refusalOfKey } from "../keyspace/keyspace.ts";
+import { firstItemOf, type Items, listValue } from "../keyspace/list-value.ts";
 import type { Entry, Slot } from "../keyspace/record-layout.ts";
 import type { Oversize, Refusal } from "../resp/refusals.ts";
-import { rawOf } from "../resp/stored-value.ts";
 import { isKeyRing } from "../sessions/kinds/key-words.ts";
 import { lockRequestOf, mayAskForLock } from "../sessions/lock-requests.ts";
 import { noteSeen } from "../sessions/lost-locks.ts";
@@ -66,14 +66,15 @@ function takeLock(call: Call, slot: Slot, asked: StringRequest): Outcome {
 }
 
 /** Creates a list, or replaces its items. Without items it is deleted. */
-export function writeList(call: Call, slot: Slot, items: readonly Value[]): Refusal | undefined {
+export function writeList(call: Call, slot: Slot, items: Items): Refusal | undefined {
   const { client, keyspace, sessions } = call;
   const { key } = slot;
   if (sessions.judge.dropsList(call, slot)) return undefined;
-  if (items.length === 0) return void deleteKey(call, key);
+  if (items.count === 0) return void deleteKey(call, key);
   const refusal = keyspace.exists(slot) ? undefined : refusalOfKey(key);
   if (refusal !== undefined) return refusal;
-  const lifeTime = keyspace.setList(slot, items, isKeyRing(key, rawOf(items[0] ?? "")));
+  const value = listValue(items);
+  const lifeTime = keyspace.setList(slot, value, isKeyRing(key, firstItemOf({ value })));
   client.readSet.wroteItems(key, lifeTime);
   return undefined;
 }

@@ -11,7 +11,6 @@ import type { Refusal } from "../resp/refusals.ts";
 import { emptyText, headerBytesOf, storedValue } from "../resp/stored-value.ts";
 import type { Flushes } from "./flushes.ts";
 import { bytesOfKey, idOf, isPlain, parseId, treePrefix } from "./key-ids.ts";
-import { listValue } from "./list-value.ts";
 import { chainOf, linksOf, ownerIdValue } from "./pages.ts";
 import {
   attributesOf,
@@ -184,13 +183,13 @@ export class Keyspace {
    * Creates a list, or replaces its items and keeps its TTL. Returns the stamp time at which the list
    * was created. `isUnlimited` exempts it from the node's limits on the lifetime of sessions.
    */
-  setList(slot: Slot, items: readonly Value[], isUnlimited: boolean): number {
+  setList(slot: Slot, value: Value, isUnlimited: boolean): number {
     const lifeTime = this.exists(slot) ? slot.held.record.life.stamp.time : undefined;
     const begins = lifeTime === undefined;
     this.#destroyChain(slot);
     const attributes = [
       { name: kindNames.list, value: emptyText },
-      { name: stringName, value: listValue(items) },
+      { name: stringName, value },
     ];
     const stamp = this.keys.edit(slot.id, slot.held, {
       begins,

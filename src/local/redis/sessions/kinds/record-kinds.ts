@@ -7,13 +7,13 @@
  * the operator's `logout --all` takes for sessions.
  */
 import { importMarkPrefix, importNotePrefix } from "../../../../base/import-marks.ts";
+import { stringName } from "../../../../base/stored-names.ts";
 import type { EvictionClass } from "../../../../core/store/eviction/eviction-class.ts";
 import type { StoredRecord } from "../../../../core/store/stored-record.ts";
 import { isFixed } from "../../../../session/record.ts";
 import { flushesId } from "../../keyspace/key-ids.ts";
-import { listIn } from "../../keyspace/list-value.ts";
+import { firstItemOf } from "../../keyspace/list-value.ts";
 import { type KeyType, typeOf } from "../../keyspace/record-layout.ts";
-import { rawOf } from "../../resp/stored-value.ts";
 import { isLock } from "../lock-keys.ts";
 import type { LogoutRules } from "../logout-rules.ts";
 import { isOfNodeApp, keyOfRecord } from "../record-origins.ts";
@@ -112,7 +112,7 @@ export function evidentKindOf(record: StoredRecord, rules: LogoutRules): RecordK
   if (record.id === flushesId) return "vital";
   if (isOfNodeApp(record)) return kindOfNodeRecord(record, rules);
   const [key, type] = [keyOfRecord(record) ?? "", typeOf(record)];
-  if (type === "list" && isKeyRing(key, rawOf(listIn(record, 1)[0] ?? ""))) return "vital";
+  if (type === "list" && isKeyRing(key, firstItemOf(record.peek(stringName)))) return "vital";
   const form = kindOfForm(key, rules, type);
   if (form === "vital" || form === "importNote") return form;
   if (form === undefined && holdsBareSession(key, record)) return "unruledSession";

@@ -3,7 +3,14 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { stringName } from "../../../../../src/base/stored-names.ts";
-import { listIn } from "../../../../../src/local/redis/keyspace/list-value.ts";
+import {
+  firstItemOf,
+  listIn,
+  listValue,
+  pack,
+  unpack,
+} from "../../../../../src/local/redis/keyspace/list-value.ts";
+import { storedValue } from "../../../../../src/local/redis/resp/stored-value.ts";
 import { limits, useLimits } from "../../../../support/limits.ts";
 import { sortedItems, virtualRedis } from "../../../../support/redis/virtual-redis.ts";
 
@@ -128,9 +135,20 @@ test("pops, and pushes to the queues of known libraries, are refused and reporte
   );
 });
 
+test("the first item of a stored list is read without the others", () => {
+  for (const first of ["", "<key", "\xff", "a".repeat(300), "a".repeat(70_000)]) {
+    const value = listValue(pack([first, ""].map(storedValue)));
+    const bytes = Buffer.from(`before${value}after`, "latin1");
+    const view = { value: undefined, bytes, valueAt: 6, valueBytes: value.length };
+    assert.deepEqual([firstItemOf(view), firstItemOf({ value })], [first, first]);
+  }
+});
+
 test("a damaged list shows its items up to the damage", () => {
   const itemsIn = (value: string) =>
-    listIn({ peek: (name: string) => (name === stringName ? { value } : undefined) } as never);
+    unpack(
+      listIn({ peek: (name: string) => (name === stringName ? { value } : undefined) } as never),
+    );
   for (const rest of ["\x01", "\xa5b", "\xda\x00", "\xdb\xff\xff\xff\xffb"]) {
     assert.deepEqual(itemsIn(`\xdc\x00\x02\xa1a${rest}`), ["\xa1a"]);
   }
