@@ -126,7 +126,7 @@ test("no balancer is asked to repeat the work that was done under a lock", async
   const lock = (await client.lock("job")) ?? assert.fail();
   service.lease = (_ids, done) => done(undefined);
   for (const call of [() => lock.extend(), () => lock.release()]) {
-    const { code, status, statusCode } = await call().then(assert.fail, (thrown) => thrown);
+    const { code, status, statusCode } = await call().catch((thrown) => thrown);
     assert.deepEqual([code, status, statusCode], [notDone.code, undefined, undefined]);
   }
 });
