@@ -277,7 +277,9 @@ test(`a list stays short while a known member runs ${previousRelease.version}, a
   };
   const refusal = /^-ERR the list would exceed the limit of 1024 items/;
   older.bin = releaseBin(previousRelease.commit);
-  await Promise.all([older.start(), newer.start()]);
+  // The first node gets the cluster's port. Otherwise it would take the other's address at its restart.
+  await newer.start();
+  await older.start();
   await site.cluster.converged();
   const items = Array.from({ length: 1024 }, (_, at) => String(at));
   assert.equal(await ask(newer, "RPUSH", "grant", ...items), ":1024");
