@@ -218,8 +218,8 @@ function judgeStoreImport(path: string, target: string): string | undefined {
   return `only ${importers.join(", ")} may import adapters/${place}`;
 }
 
-/** These files only check addresses, and open no socket. */
-const addressCheckers = ["src/configuration/numeric-address.ts", "src/net/subnet.ts"];
+/** This file only checks the syntax of settings, and opens no socket. */
+const addressChecker = "src/configuration/numeric-address.ts";
 
 const packageOwners: ReadonlyMap<string, string> = new Map([
   // A general decoder builds what bytes name: nothing reaches it but by the file that guards it.
@@ -274,7 +274,7 @@ function judge(
   specifier: string,
 ): string | undefined {
   if (specifier.startsWith(".")) return judgeRelative(path, folder, allowed, specifier);
-  if (specifier === "node:net" && addressCheckers.includes(path)) return undefined;
+  if (specifier === "node:net" && path === addressChecker) return undefined;
   if (specifier.startsWith("node:") || builtinModules.includes(specifier)) {
     return judgeBuiltin(folder, allowed, specifier);
   }

@@ -1,6 +1,8 @@
 import assert from "node:assert/strict";
+import { BlockList } from "node:net";
 import { test } from "node:test";
 import { isInSubnet } from "../../../src/net/subnet.ts";
+import { fc, tries } from "../../support/generators/seeded-fast-check.ts";
 
 test("a subnet has the addresses of its own family that share its prefix", () => {
   for (const [host, subnet, isIn] of [
@@ -22,5 +24,27 @@ test("a subnet has the addresses of its own family that share its prefix", () =>
     ["app-1", "eth0/24", false],
   ] as const) {
     assert.equal(isInSubnet(host, subnet), isIn, `${host} in ${subnet}`);
+  }
+});
+
+test("Node's BlockList finds the same addresses in a subnet, at every length [slow]", async () => {
+  const families = [
+    ["ipv4", 32, fc.ipV4()],
+    ["ipv6", 128, fc.ipV6()],
+  ] as const;
+  for (const [family, bitsMax, addresses] of families) {
+    const law = fc.property(addresses, addresses, (base, other) => {
+      // Random addresses differ in their first bits, so one host differs only near its end.
+      const near = base.replace(/\w$/, "0");
+      for (let length = 0; length <= bitsMax; length++) {
+        const list = new BlockList();
+        list.addSubnet(base, length, family);
+        for (const host of [base, near, other]) {
+          const subnet = `${base}/${length}`;
+          assert.equal(isInSubnet(host, subnet), list.check(host, family), `${host} in ${subnet}`);
+        }
+      }
+    });
+    await fc.assert(law, tries(200));
   }
 });
