@@ -85,6 +85,7 @@ import {
   withKinds,
 } from "./store-switches.ts";
 import { Tokens } from "./tokens.ts";
+import { traced } from "./tracing.ts";
 import { unpackReport, withLargest } from "./values.ts";
 import type { SessionEvent, Watch } from "./watches.ts";
 
@@ -182,7 +183,7 @@ export class Client extends EventEmitter<{ connect: []; disconnect: [] }> {
   /** Changes some attributes of a session and leaves the others. */
   async patch(id: string, changes: PatchOptions): Promise<WriteResult> {
     const patch = patchRequest(id, changes, this.#timeoutMs);
-    return this.#write([id], encodePatch, patch, patch.set);
+    return this.#write("patch", [id], encodePatch, patch, patch.set);
   }
 
   /** Resets the session's idle timeout, and changes it if `idleMs` is given. */
@@ -190,7 +191,7 @@ export class Client extends EventEmitter<{ connect: []; disconnect: [] }> {
     const touch = touchRequest(id, options, this.#timeoutMs);
     // A plain touch keeps the cached copy. That then expires too early, which only costs a read.
     const changed = touch.idleMs === undefined ? [] : [id];
-    return this.#write(changed, encodeTouch, touch);
+    return this.#write("touch", changed, encodeTouch, touch);
   }
 
   /**
@@ -200,7 +201,7 @@ export class Client extends EventEmitter<{ connect: []; disconnect: [] }> {
   async destroy(id: string, options: AckOptions = {}): Promise<WriteResult> {
     requireId(id);
     const destroy = { id, ack: ackRequest("destroy()", options, this.#timeoutMs) };
-    return this.#write([id], encodeDestroy, destroy);
+    return this.#write("destroy", [id], encodeDestroy, destroy);
   }
 
   /**
@@ -212,7 +213,7 @@ export class Client extends EventEmitter<{ connect: []; disconnect: [] }> {
     requireId(id);
     requireId(newId);
     const rotate = { id, newId, ack: ackRequest("rotate()", options, this.#timeoutMs) };
-    return this.#write([id, newId], encodeRotate, rotate);
+    return this.#write("rotate", [id, newId], encodeRotate, rotate);
   }
 
   /**
@@ -223,9 +224,11 @@ export class Client extends EventEmitter<{ connect: []; disconnect: [] }> {
   async destroyAll(options: DestroyAllOptions): Promise<DestroyAllResult> {
     const request = destroyAllRequest(options, this.#timeoutMs);
     this.#near?.clear();
-    const { count, stamp, complete } = await this.#connection.requestConfirmed(
-      (writer, requestId) => encodeDestroyAll(writer, requestId, request),
-      decodeDestroyAllReply,
+    const { count, stamp, complete } = await traced("destroyAll", () =>
+      this.#connection.requestConfirmed(
+        (writer, requestId) => encodeDestroyAll(writer, requestId, request),
+        decodeDestroyAllReply,
+      ),
     );
     this.#near?.clear();
     return { count, stamp: stamp && stampText(stamp), complete };
@@ -238,7 +241,7 @@ export class Client extends EventEmitter<{ connect: []; disconnect: [] }> {
   async increment(id: string, name: string, options: IncrementOptions = {}): Promise<number> {
     const request = incrementRequest(id, name, options);
     const encode: Encode = (writer, requestId) => encodeIncrement(writer, requestId, request);
-    return this.#atomically(id, encode, decodeCountReply);
+    return this.#atomically("increment", id, encode, decodeCountReply);
   }
 
   /**
@@ -250,7 +253,12 @@ export class Client extends EventEmitter<{ connect: []; disconnect: [] }> {
   ): Promise<Session<T> | undefined> {
     requireId(id);
     const encode: Encode = (writer, requestId) => encodeTake(writer, requestId, id);
-    return this.#atomically(id, encode, (reader) => decodeSession(id, reader) as Session<T>);
+    return this.#atomically(
+      "take",
+      id,
+      encode,
+      (reader) => decodeSession(id, reader) as Session<T>,
+    );
   }
 
   /** Acquires a cluster-wide lock and returns it, or returns undefined if it is already held. */
@@ -317,9 +325,11 @@ export class Client extends EventEmitter<{ connect: []; disconnect: [] }> {
   async list(options: ListOptions = {}): Promise<SessionList> {
     const request = { ...listRequest(options), withKinds: Object(options)[withKinds] };
     // A list by owner may wait for its turn.
-    const page = await this.#connection[request.owner ? "requestConfirmed" : "request"](
-      (writer, requestId) => encodeList(writer, requestId, request),
-      (reader) => decodeListReply(reader, request),
+    const page = await traced("list", () =>
+      this.#connection[request.owner ? "requestConfirmed" : "request"](
+        (writer, requestId) => encodeList(writer, requestId, request),
+        (reader) => decodeListReply(reader, request),
+      ),
     );
     const sessions = page.sessions.map(({ expiresAtMs, ...listed }) => ({
       ...listed,
@@ -331,12 +341,13 @@ export class Client extends EventEmitter<{ connect: []; disconnect: [] }> {
   /** Returns the number of live sessions. Rejects in the same cases as `list`. */
   count(): Promise<number>;
   count(only?: symbol): Promise<number> {
-    return this.#ask(only === onlyUnprefixed ? Verb.countUnprefixed : Verb.count, decodeCountReply);
+    const verb = only === onlyUnprefixed ? Verb.countUnprefixed : Verb.count;
+    return this.#ask("count", verb, decodeCountReply);
   }
 
   /** Returns the sidecar's statistics. The keys depend on its version. */
   stats(): Promise<Record<string, unknown>> {
-    return this.#ask(Verb.stats, decodeReport);
+    return this.#ask("stats", Verb.stats, decodeReport);
   }
 
   /**
@@ -344,18 +355,18 @@ export class Client extends EventEmitter<{ connect: []; disconnect: [] }> {
    * the file is unusable, it rejects with SESSIONCAST_KEYS and the sidecar keeps its previous keys.
    */
   async reloadKeys(): Promise<KeyNames> {
-    const { uses, opens } = await this.#ask(Verb.reloadKeys, decodeReport);
+    const { uses, opens } = await this.#ask("reloadKeys", Verb.reloadKeys, decodeReport);
     return { uses: String(uses), opens: Array.isArray(opens) ? opens.map(String) : [] };
   }
 
   /** Resolves when the sidecar has answered an empty request. */
   ping(): Promise<void> {
-    return this.#ask(Verb.ping, decodeNilReply);
+    return this.#ask("ping", Verb.ping, decodeNilReply);
   }
 
   /** Returns the sidecar's identity, version and current state. */
   async hello(): Promise<SidecarInfo> {
-    const report = await this.#connection.request(encodeHello, decodeReport);
+    const report = await traced("hello", () => this.#connection.request(encodeHello, decodeReport));
     return {
       protocol: Number(report.protocol),
       version: String(report.version),
@@ -382,9 +393,9 @@ export class Client extends EventEmitter<{ connect: []; disconnect: [] }> {
     return this.#closing;
   }
 
-  #ask<T>(verb: PlainVerb, decode: (reader: MsgpackReader) => T): Promise<T> {
+  #ask<T>(operation: string, verb: PlainVerb, decode: (reader: MsgpackReader) => T): Promise<T> {
     const encode: Encode = (writer, requestId) => encodePlain(writer, requestId, verb);
-    return this.#connection.request(encode, decode);
+    return traced(operation, () => this.#connection.request(encode, decode));
   }
 
   #store(
@@ -392,7 +403,8 @@ export class Client extends EventEmitter<{ connect: []; disconnect: [] }> {
     session: { readonly id: string; readonly attributes: object; readonly options: CreateOptions },
   ): Promise<WriteResult> {
     const store = storeRequest(verb, session, this.#timeoutMs);
-    return this.#write([store.id], encodeStore, store, store.attributes);
+    const operation = verb === Verb.create ? "create" : "set";
+    return this.#write(operation, [store.id], encodeStore, store, store.attributes);
   }
 
   /**
@@ -400,6 +412,7 @@ export class Client extends EventEmitter<{ connect: []; disconnect: [] }> {
    * have cached a state from before the write.
    */
   async #write<R extends Write>(
+    operation: string,
     changed: readonly string[],
     encode: EncodeWrite<R>,
     request: R,
@@ -408,12 +421,13 @@ export class Client extends EventEmitter<{ connect: []; disconnect: [] }> {
     const drop = () => {
       for (const id of changed) this.#near?.drop(id);
     };
+    const decode = (reader: MsgpackReader): WriteResult => {
+      drop();
+      return decodeResult(reader);
+    };
     drop();
     try {
-      return await this.#send(encode, request, (reader) => {
-        drop();
-        return decodeResult(reader);
-      });
+      return await traced(operation, () => this.#send(encode, request, decode));
     } catch (error) {
       throw withLargest(error, attributes);
     }
@@ -432,9 +446,14 @@ export class Client extends EventEmitter<{ connect: []; disconnect: [] }> {
     return this.#connection.request(write, decode);
   }
 
-  async #atomically<T>(id: string, encode: Encode, decode: (reader: MsgpackReader) => T) {
+  async #atomically<T>(
+    operation: string,
+    id: string,
+    encode: Encode,
+    decode: (reader: MsgpackReader) => T,
+  ) {
     try {
-      return await requestAtomically(this.#connection, encode, decode);
+      return await traced(operation, () => requestAtomically(this.#connection, encode, decode));
     } finally {
       this.#near?.drop(id);
     }
@@ -442,7 +461,7 @@ export class Client extends EventEmitter<{ connect: []; disconnect: [] }> {
 
   readonly #sendLock = (request: Omit<LockRequest, "requestId">): Promise<boolean> => {
     const encode: Encode = (writer, requestId) => encodeLock(writer, requestId, request);
-    return this.#atomically(request.id, encode, decodeBooleanReply);
+    return this.#atomically("lock", request.id, encode, decodeBooleanReply);
   };
 
   #fetch(id: string, options: GetOptions): Promise<Session | undefined> {
@@ -450,12 +469,14 @@ export class Client extends EventEmitter<{ connect: []; disconnect: [] }> {
     const { atLeast: stamp, mutable = false } = options;
     const request = { id, atLeast: stamp === undefined ? undefined : parseStamp("atLeast", stamp) };
     const near = this.#near;
-    return this.#connection.request(
-      (writer, requestId) => encodeGet(writer, requestId, request),
-      (reader) =>
-        near
-          ? near.keep(id, reader, mutable)
-          : decodeSession(id, reader, Object(options)[attributesApart]),
+    return traced("get", () =>
+      this.#connection.request(
+        (writer, requestId) => encodeGet(writer, requestId, request),
+        (reader) =>
+          near
+            ? near.keep(id, reader, mutable)
+            : decodeSession(id, reader, Object(options)[attributesApart]),
+      ),
     );
   }
 
