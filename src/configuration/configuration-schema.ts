@@ -167,7 +167,7 @@ export const schema = {
     emptyMeans: "the defaults",
     sameOnAllNodes: "should",
     meaning:
-      "Your own [logout rules](logout-rules.md), each written as `rule=pattern`. The pattern says which Redis keys are sessions. The rule says which writes to such a key the sidecar drops after a logout, so that a slow request cannot undo the logout.",
+      "Your own [logout rules](logout-rules.md), each written as `rule=pattern`. They keep a slow request from undoing a logout.",
   }),
   "local.busyPollMicros": integer({
     default: 50,
@@ -175,13 +175,13 @@ export const schema = {
     max: 10_000,
     sameOnAllNodes: "no",
     meaning:
-      "How many microseconds the sidecar [polls for the next request](resource-use.md#busy-polling) before it sleeps, while an app sends requests back to back. A higher value costs CPU. 0 turns polling off.",
+      "How many microseconds the sidecar [polls for the next request](resource-use.md#busy-polling) before it sleeps, while an app sends requests back to back. 0 turns polling off.",
   }),
   "local.lingerMs": duration({
     default: limits.lingerMsDefault,
     sameOnAllNodes: "no",
     meaning:
-      "How long the sidecar waits at most, [after SIGTERM](lifecycle.md#shutdown), for its apps to disconnect. The last node with sessions also waits this long for a new node to appear. A higher value can delay a stop, and may need a longer grace period in the supervisor.",
+      "How long the sidecar waits at most, [after SIGTERM](lifecycle.md#shutdown), for its apps to disconnect. The last node with sessions also waits this long for a new node to appear. The [grace period](../operating.md#the-grace-period) must cover it.",
   }),
   "gossip.mode": choice({
     default: "multicast",
@@ -222,7 +222,7 @@ export const schema = {
     default: membershipLimits.discoveryMsDefault,
     sameOnAllNodes: "no",
     meaning:
-      "How long a [starting node](lifecycle.md#startup) waits at most for other nodes that may have sessions but do not answer. The node then serves without their sessions, and warns with `discovery_timeout`. A higher value delays the start when those nodes are really gone. A sidecar with [its user's disk](files.md#the-users-files) has a shorter default.",
+      "How long a [starting node](lifecycle.md#startup) waits at most for other nodes that may have sessions but do not answer. A sidecar with [its user's disk](files.md#the-users-files) has a shorter default.",
   }),
   "gossip.group": text({
     default: "239.255.83.67",
@@ -264,7 +264,7 @@ export const schema = {
     max: 1_073_741_824,
     sameOnAllNodes: "no",
     meaning:
-      "The size of the UDP receive buffer that the node asks the kernel for. A larger buffer loses fewer datagrams in a burst, and uses more memory. If the kernel grants less, `doctor` reports `receive_buffer_small`.",
+      "The size of the UDP receive buffer that the node asks the kernel for. A larger buffer loses fewer datagrams in a burst, and uses more memory.",
   }),
   "gossip.rateBytesPerSecondMax": size({
     default: streamLimits.rateBytesPerSecondDefault,
@@ -284,7 +284,7 @@ export const schema = {
     default: lifecycleLimits.handoverMsDefault,
     sameOnAllNodes: "no",
     meaning:
-      "How long a [stopping node](lifecycle.md#shutdown) waits at most until another node has all its sessions and logouts. A higher value can delay a stop, and needs a longer grace period in the supervisor.",
+      "How long a [stopping node](lifecycle.md#shutdown) waits at most until another node has all its sessions and logouts. The [grace period](../operating.md#the-grace-period) must cover it.",
   }),
   "gossip.keyFile": path({
     emptyMeans: "the user's own key",
@@ -335,13 +335,13 @@ export const schema = {
     max: protocolLimits.sessionBytesMax,
     sameOnAllNodes: "should",
     meaning:
-      "The size limit of one session, or of one field if the session is a Redis hash. Lower it if [large sessions](large-sessions.md) hold up other users. The node then refuses each save that leaves a session above the limit, unless the save shrinks that session. Such a session can still be read, renewed and deleted.",
+      "The size limit of one session, or of one field if the session is a Redis hash. [Lower it](large-sessions.md#lowering-the-limit) if large sessions hold up other users.",
   }),
   "sessions.idleMs": duration({
     default: 1_800_000,
     sameOnAllNodes: "should",
     meaning:
-      "The default idle timeout of sessions that the Node client or `sessioncast set` creates. It [does not apply](#which-sessions-the-timeouts-apply-to) to the session stores for Node, to Redis clients, or to a call with a positive `absoluteMs`. 0 means no idle timeout. A higher value keeps more sessions in memory.",
+      "The default idle timeout of sessions that the Node client or `sessioncast set` creates. It [does not apply](#which-sessions-the-timeouts-apply-to) to stores or Redis clients. 0 means no idle timeout.",
   }),
   "sessions.absoluteMs": duration({
     default: 0,
@@ -362,7 +362,7 @@ export const schema = {
     max: entriesMax,
     sameOnAllNodes: "should",
     meaning:
-      "How many deleted sessions the node remembers. Each of them [takes memory](../sizing.md#memory). Above this limit, the node [forgets the oldest deletions](../storage.md#limits-on-stubs-and-tombstones), so an old copy of a session could undo a logout.",
+      "How many deleted sessions the node remembers. Each of them [takes memory](../sizing.md#memory). Above this limit, the node [forgets the oldest](../storage.md#limits-on-stubs-and-tombstones).",
   }),
   "sessions.stubsMax": integer({
     default: 4_000_000,
@@ -370,7 +370,7 @@ export const schema = {
     max: entriesMax,
     sameOnAllNodes: "no",
     meaning:
-      "How many stubs the node keeps. A stub is a 32-byte note that a session exists, although this node has [evicted](../storage.md#eviction) it. Above this limit, the node no longer knows which sessions exist, so it [must ask its peers](../storage.md#limits-on-stubs-and-tombstones) about every id that it does not hold.",
+      "How many [stubs](../storage.md#limits-on-stubs-and-tombstones) the node keeps. A stub is a note that a session exists, although this node has evicted it.",
   }),
   "sessions.evictLast": list({
     allowed: `a list of at most ${limits.evictLastMax} patterns such as "token:*,refresh:*"`,
@@ -379,13 +379,13 @@ export const schema = {
     emptyMeans: "none",
     sameOnAllNodes: "should",
     meaning:
-      "Patterns of keys that are costly to lose, such as API tokens. A full node treats these keys like the sessions of returning users, and [evicts](../storage.md#eviction) cache entries first.",
+      "Patterns of keys that are costly to lose, such as API tokens. A full node [evicts](../storage.md#eviction) them as late as the sessions of returning users.",
   }),
   "sessions.deferRenewals": flag({
     default: true,
     sameOnAllNodes: "no",
     meaning:
-      "With `true`, the node acknowledges a [write that only extends a session's TTL](consistency.md#renewals) at once. It sends such renewals to the other nodes in a batch, within a second. With `false`, the node treats a renewal like any other write.",
+      "With `true`, the node acknowledges a [write that only extends a session's TTL](consistency.md#renewals) at once. With `false`, the node treats a renewal like any other write.",
   }),
   "sessions.directory": path({
     emptyMeans: "none, or the default disk",

@@ -58,7 +58,7 @@ const counters: readonly Row[] = [
   ["writes_awaited", "consistency.writes", "requests", "Writes on this node that waited for all peers to confirm them."],
   ["writes_unconfirmed", "consistency.unconfirmed", "requests", "Writes that this node acknowledged although a slow or dead peer had not confirmed them."],
   ["remote_reads", "consistency.remoteReads", "requests", "Times this node may have missed a write, and so checked a session with its peers before it answered a client."],
-  ["leases_acquired", "leases.acquired", "requests", "Leases that this node has obtained. A lease is the sole right to change a key, which a command such as SET NX or INCR needs."],
+  ["leases_acquired", "leases.acquired", "requests", "Leases that this node has obtained for conditional commands, such as SET NX or INCR."],
   ["leases_timed_out", "leases.timedOut", "requests", "Conditional commands, such as SET NX or INCR, that failed because the coordinating node did not grant their lease in time."],
   ["leases_uncertain", "leases.uncertain", "requests", "Conditional commands, such as SET NX or INCR, that may or may not have taken effect. Either the command's lease on the key ran out, or fewer than gossip.nodesMin nodes confirmed it."],
   ["messages_published", "messages.published", "requests", "Pub/sub messages published by this node's clients."],
@@ -164,16 +164,12 @@ export const metrics: readonly Metric[] = [
     name: "ready",
     type: "gauge",
     topic: "health",
-    help: "1 if the node is ready, which means that it has loaded the cluster's sessions and can serve them. Otherwise 0.",
+    help: "1 if the node has loaded the cluster's sessions and can serve them, otherwise 0.",
     samples: ({ stats }) => stats && [{ value: stats.state === "ready" ? 1 : 0 }],
   }),
   ...gauges.map((row) => ofField("gauge", row)),
   ...counters.map((row) => ofField("counter", row)),
-  ofWaits(
-    "read_wait_seconds",
-    "reads",
-    "How long reads waited for peers or the backing store. A read that is answered from memory counts as 0.",
-  ),
+  ofWaits("read_wait_seconds", "reads", "How long reads waited for peers or the backing store."),
   ofWaits(
     "save_wait_seconds",
     "saves",
@@ -182,7 +178,7 @@ export const metrics: readonly Metric[] = [
   ofWaits(
     "lease_wait_seconds",
     "leases",
-    "How long conditional commands, such as SET NX or INCR, took. The time includes the wait for a lease, the sole right to change the key.",
+    "How long conditional commands, such as SET NX or INCR, took, with the wait for their lease.",
   ),
   metric({
     name: "cpu_seconds",
