@@ -533,16 +533,17 @@ export interface HistoryFrame extends Past {
 
 export type LeaseFrame = Claim | Consent | Acquire | Grant | Missed;
 
-/** The frames of the features `consistency` and `latency`. */
-export type ConsistencyFrame = Receipt | Commit | LeaseFrame | Echo | Report;
-
 /** The frames for discovery, failure detection and path probing. */
 export type MembershipFrame =
   Heartbeat | Leave | Ping | Ack | Copies | Suspect | PingRequest | Vouch | AskMembers | Members;
 
 export type Frame =
   | MembershipFrame
-  | ConsistencyFrame
+  | Receipt
+  | Commit
+  | LeaseFrame
+  | Echo
+  | Report
   | HistoryFrame
   | DeltaFrame
   | Fragment

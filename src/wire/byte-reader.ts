@@ -68,15 +68,6 @@ export class ByteReader {
     return flag === 1;
   }
 
-  /** Reads a count byte, which must be within these bounds, and then that many items. */
-  list<T>(countMin: number, countMax: number, read: () => T): T[] {
-    const count = this.u8();
-    if (count < countMin || count > countMax) this.fail();
-    const items: T[] = [];
-    while (items.length < count && !this.#failed) items.push(read());
-    return items;
-  }
-
   varint(): number {
     const low = this.#halfVarint();
     if (low < halfVarintRange) return low;

@@ -1,30 +1,39 @@
 import {
-  type Chunk,
-  type Confirm,
-  type Credit,
   type Digest,
-  type Fragment,
   type Frame,
-  type Leaves,
-  type Nak,
-  type Publish,
-  type Published,
+  type Heartbeat,
+  type Member,
+  type Phase,
   Tag,
-  type TrieRange,
 } from "../protocol/frames.ts";
 import { limits } from "../protocol/limits.ts";
 import type { ByteReader } from "./byte-reader.ts";
 import type { ByteWriter } from "./byte-writer.ts";
-import { isConsistencyFrame, readConsistency, writeConsistency } from "./consistency-codec.ts";
-import { readHistory, writeHistory } from "./history-codec.ts";
-import { readMembership, writeMembership } from "./membership-codec.ts";
+import { history } from "./history-codec.ts";
+import {
+  bootId,
+  checked,
+  flag,
+  i32,
+  type Layout,
+  list,
+  mapped,
+  rest,
+  struct,
+  text,
+  u8,
+  u16,
+  u32,
+  u48,
+  u64,
+} from "./layout.ts";
 
-/** Writes a frame: a u8 tag, a u16 body length, and the body. PROTOCOL.md has the bodies. */
+/** Writes a frame: a u8 tag, a u16 body length, and the body. */
 export function writeFrame(writer: ByteWriter, frame: Frame): void {
   writer.u8(frame.tag);
   const lengthAt = writer.position;
   writer.u16(0);
-  writeBody(writer, frame);
+  (bodies[frame.tag] as Layout<object>).write(writer, frame);
   writer.patchU16(lengthAt, writer.position - lengthAt - 2);
 }
 
@@ -35,288 +44,197 @@ export function writeFrame(writer: ByteWriter, frame: Frame): void {
 export function readFrames(reader: ByteReader): Frame[] | undefined {
   const frames: Frame[] = [];
   while (reader.remaining > 0) {
-    const tag = reader.u8();
+    const tag = reader.u8() as Frame["tag"];
     for (const earlier of frames) if (earlier.tag === tag) return undefined;
     const length = reader.u16();
-    const before = reader.remaining;
-    const frame = readBody(reader, tag, length);
-    if (frame === undefined || reader.failed) return undefined;
-    if (before - reader.remaining !== length) return undefined;
-    frames.push(frame);
+    const behind = reader.remaining - length;
+    const body = bodies[tag]?.read(reader, behind) as { tag?: number } | undefined;
+    if (body === undefined || reader.failed || reader.remaining !== behind) return undefined;
+    body.tag = tag;
+    frames.push(body as Frame);
   }
   return reader.failed || frames.length === 0 ? undefined : frames;
 }
 
-function writeBody(writer: ByteWriter, frame: Frame): void {
-  switch (frame.tag) {
-    case Tag.absent:
-    case Tag.evicted:
-      writer.u32(frame.nonce);
-      return;
-    case Tag.delta:
-      writer.u48(frame.sequence);
-      writer.bytes(frame.block);
-      return;
-    case Tag.fragment:
-      writeFragment(writer, frame);
-      return;
-    case Tag.nak:
-      writeNak(writer, frame);
-      return;
-    case Tag.nakMiss:
-      writer.u48(frame.oldest);
-      return;
-    case Tag.digest:
-      writeDigest(writer, frame);
-      return;
-    case Tag.want:
-      writer.u32(frame.transfer);
-      writeRanges(writer, frame.ranges);
-      return;
-    case Tag.offer:
-      writeRanges(writer, frame.ranges);
-      return;
-    case Tag.chunk:
-      writer.u32(frame.transfer);
-      writer.u32(frame.index);
-      writer.u8(frame.last ? 1 : 0);
-      writer.bytes(frame.bytes);
-      return;
-    case Tag.credit:
-      writeCredit(writer, frame);
-      return;
-    case Tag.fetch:
-      writer.u32(frame.nonce);
-      writer.text(frame.id);
-      return;
-    case Tag.found:
-      writer.u32(frame.nonce);
-      writer.u8(frame.kept ? 1 : 0);
-      writer.bytes(frame.block);
-      return;
-    case Tag.confirmed:
-      writer.bytes(frame.bytes);
-      return;
-    case Tag.confirm:
-      writer.u48(frame.first);
-      writer.u48(frame.last);
-      return;
-    case Tag.leaves:
-      writeLeaves(writer, frame);
-      return;
-    case Tag.publish:
-    case Tag.published:
-      writeMessages(writer, frame);
-      return;
-    case Tag.history:
-      writeHistory(writer, frame);
-      return;
-    default:
-      if (isConsistencyFrame(frame)) writeConsistency(writer, frame);
-      else writeMembership(writer, frame);
-  }
+const phases: readonly Phase[] = ["joining", "ready", "leaving"];
+const nodeName = checked(text, ({ length }) => length > 0 && length <= limits.nodeNameBytesMax);
+
+const heartbeat = struct<Omit<Heartbeat, "tag">>({
+  name: nodeName,
+  phase: mapped(
+    checked(u8, (index) => index < phases.length),
+    (index) => phases[index] as Phase,
+    (phase) => phases.indexOf(phase),
+  ),
+  hello: flag,
+  sequence: u48,
+  digest: struct({ high: i32, low: i32 }),
+  count: u32,
+  wallMs: u48,
+  stubs: u32,
+  keys: list(0, limits.keysMax, u32),
+  // Only configurable values are accepted, since all nodes adopt the longest retention.
+  tombstoneRetentionMs: checked(
+    u48,
+    (ms) => ms >= limits.tombstoneRetentionMsMin && ms <= limits.durationMsMax,
+  ),
+  machineMs: u48,
+});
+
+/** Any host may pass here: the UDP socket refuses and counts names, and never resolves them. */
+function isAddress(address: string): boolean {
+  return address.length <= limits.addressBytesMax && /^[!-~]+:\d{1,5}$/.test(address);
 }
 
-function readBody(reader: ByteReader, tag: number, length: number): Frame | undefined {
-  switch (tag) {
-    case Tag.absent:
-    case Tag.evicted:
-      return { tag, nonce: reader.u32() };
-    case Tag.delta:
-      return { tag, sequence: reader.u48(), block: reader.view(length - 6) };
-    case Tag.fragment:
-      return readFragment(reader, length);
-    case Tag.nak:
-      return readNak(reader);
-    case Tag.nakMiss:
-      return { tag, oldest: reader.u48() };
-    case Tag.digest:
-      return readDigest(reader);
-    case Tag.want:
-      return { tag, transfer: reader.u32(), ranges: readRanges(reader) };
-    case Tag.offer:
-      return { tag, ranges: readRanges(reader) };
-    case Tag.chunk:
-      return readChunk(reader, length);
-    case Tag.credit:
-      return readCredit(reader);
-    case Tag.fetch:
-      return readFetch(reader);
-    case Tag.found:
-      return { tag, nonce: reader.u32(), kept: reader.flag(), block: reader.view(length - 5) };
-    case Tag.confirm:
-      return readConfirm(reader);
-    case Tag.confirmed:
-      return { tag, bytes: reader.view(length) };
-    case Tag.leaves:
-      return readLeaves(reader);
-    case Tag.publish:
-      return readPublish(reader, length);
-    case Tag.published:
-      return { tag, boot: reader.hex(12), next: reader.u48() };
-    case Tag.history:
-      return readHistory(reader);
-    default:
-      return readConsistency(reader, tag) ?? readMembership(reader, tag);
-  }
-}
-
-function writeMessages(writer: ByteWriter, frame: Publish | Published): void {
-  writer.hex(frame.boot);
-  if (frame.tag === Tag.published) writer.u48(frame.next);
-  else {
-    writer.u48(frame.first);
-    writer.u48(frame.offset);
-    writer.bytes(frame.bytes);
-  }
-}
-
-function readPublish(reader: ByteReader, length: number): Publish | undefined {
-  const [boot, first, offset] = [reader.hex(12), reader.u48(), reader.u48()];
-  // The end offset must fit the u48 of the PUBLISHED reply.
-  if (length <= 24 || first > offset || offset + length - 24 >= 2 ** 48) return undefined;
-  return { tag: Tag.publish, boot, first, offset, bytes: reader.view(length - 24) };
-}
-
-function readFetch(reader: ByteReader): Frame | undefined {
-  const nonce = reader.u32();
-  const id = reader.text();
-  return id.length === 0 ? undefined : { tag: Tag.fetch, nonce, id };
-}
-
-function readConfirm(reader: ByteReader): Confirm | undefined {
-  const first = reader.u48();
-  const last = reader.u48();
-  return first === 0 || first > last ? undefined : { tag: Tag.confirm, first, last };
-}
-
-function writeFragment(writer: ByteWriter, frame: Fragment): void {
-  writer.u48(frame.sequence);
-  writer.u16(frame.index);
-  writer.u16(frame.count);
-  writer.bytes(frame.bytes);
-}
-
-function readFragment(reader: ByteReader, length: number): Fragment | undefined {
-  const sequence = reader.u48();
-  const index = reader.u16();
-  const count = reader.u16();
-  if (count < 2 || count > limits.fragmentsPerMessageMax || index >= count) return undefined;
-  if (sequence <= index || length <= 10) return undefined;
-  return { tag: Tag.fragment, sequence, index, count, bytes: reader.view(length - 10) };
-}
-
-function writeNak(writer: ByteWriter, frame: Nak): void {
-  writer.hex(frame.boot);
-  writer.u8(frame.ranges.length);
-  for (const range of frame.ranges) {
-    writer.u48(range.first);
-    writer.u16(range.count);
-  }
-}
-
-function readNak(reader: ByteReader): Nak | undefined {
-  const boot = reader.hex(12);
-  const readRange = () => ({ first: reader.u48(), count: reader.u16() });
-  const ranges = reader.list(1, limits.nakRangesMax, readRange);
-  if (ranges.some(({ count }) => count === 0)) return undefined;
-  const sequences = ranges.reduce((sum, { count }) => sum + count, 0);
-  return sequences > limits.nakSequencesMax ? undefined : { tag: Tag.nak, boot, ranges };
-}
-
-function writeDigest(writer: ByteWriter, frame: Digest): void {
-  writer.u8(frame.level);
-  writer.u8(frame.nodes.length);
-  for (const node of frame.nodes) {
-    writer.u16(node.prefix);
-    for (const half of node.children) writer.u32(half >>> 0);
-  }
-}
+const member = struct<Member>({
+  boot: bootId,
+  isReachable: flag,
+  name: nodeName,
+  address: checked(text, isAddress),
+});
 
 /** The lowest level of nodes that have children, just above the leaves. */
 const digestLevelMax = 3;
 
-function readDigest(reader: ByteReader): Digest | undefined {
-  const level = reader.u8();
-  if (level > digestLevelMax) return undefined;
-  const nodes = reader.list(1, limits.digestNodesPerFrame, () => {
-    const prefix = reader.u16();
-    if (prefix >= 16 ** level) reader.fail();
-    const children: number[] = [];
-    for (let half = 0; half < 32; half++) children.push(reader.u32() | 0);
-    return { prefix, children };
-  });
-  return { tag: Tag.digest, level, nodes };
-}
+/** The number of children is fixed, and so takes no bytes. */
+const children = list(32, 32, i32, { write() {}, read: () => 32 });
 
-function writeLeaves(writer: ByteWriter, frame: Leaves): void {
-  writer.u8(frame.leaves.length);
-  for (const { leaf, records } of frame.leaves) {
-    writer.u16(leaf);
-    writer.u8(records.length);
-    for (const { key, high, low } of records) {
-      writer.u16(key);
-      writer.u32(high >>> 0);
-      writer.u32(low >>> 0);
-    }
-  }
-}
-
-function readLeaves(reader: ByteReader): Leaves {
-  const readRecord = () => ({ key: reader.u16(), high: reader.u32() | 0, low: reader.u32() | 0 });
-  const leaves = reader.list(1, limits.leavesPerFrameMax, () => ({
-    leaf: reader.u16(),
-    records: reader.list(1, limits.leafRecordsMax, readRecord),
-  }));
-  return { tag: Tag.leaves, leaves };
-}
-
-function writeRanges(writer: ByteWriter, ranges: readonly TrieRange[]): void {
-  writer.u16(ranges.length);
-  for (const range of ranges) {
-    writer.u8(range.level);
-    writer.u32(range.prefix);
-  }
+function isDigest({ level, nodes }: Omit<Digest, "tag">): boolean {
+  return level <= digestLevelMax && nodes.every(({ prefix }) => prefix < 16 ** level);
 }
 
 /** A range is any node of the trie, or a record named by the upper half of its hashed id. */
-const isRangeLevel = (level: number) => level <= digestLevelMax + 1 || level === 8;
+const range = checked(
+  struct({ level: u8, prefix: u32 }),
+  ({ level, prefix }) => (level <= digestLevelMax + 1 || level === 8) && prefix < 16 ** level,
+);
+const ranges = list(1, limits.rangesPerFrameMax, range, u16);
 
-/** A malformed list fails the reader, which fails the frame. */
-function readRanges(reader: ByteReader): TrieRange[] {
-  const count = reader.u16();
-  if (count === 0 || count > limits.rangesPerFrameMax) reader.fail();
-  const ranges: TrieRange[] = [];
-  for (let index = 0; index < count && !reader.failed; index++) {
-    const range = { level: reader.u8(), prefix: reader.u32() };
-    if (!isRangeLevel(range.level) || range.prefix >= 16 ** range.level) reader.fail();
-    ranges.push(range);
-  }
-  return ranges;
-}
+const sequences = checked(
+  list(1, limits.nakRangesMax, struct({ first: u48, count: checked(u16, (count) => count > 0) })),
+  (all) => all.reduce((sum, { count }) => sum + count, 0) <= limits.nakSequencesMax,
+);
 
-function readChunk(reader: ByteReader, length: number): Chunk {
-  const transfer = reader.u32();
-  const index = reader.u32();
-  return { tag: Tag.chunk, transfer, index, last: reader.flag(), bytes: reader.view(length - 9) };
-}
+const records = list(1, limits.leafRecordsMax, struct({ key: u16, high: i32, low: i32 }));
+const wantedLease = struct({ ticket: u32, slots: list(0, limits.leaseSlotsMax, u16) });
+const reported = list(0, limits.reportedMax, bootId);
+const payload = checked(rest, ({ length }) => length > 0);
 
-function writeCredit(writer: ByteWriter, frame: Credit): void {
-  writer.u32(frame.transfer);
-  writer.u32(frame.next);
-  writer.u16(frame.window);
-  writer.u16(frame.missing.length);
-  // Missing chunks lie between `next` and the end of the window, so the distance fits 16 bits.
-  for (const index of frame.missing) writer.u16(index - frame.next);
-}
-
-function readCredit(reader: ByteReader): Credit | undefined {
-  const transfer = reader.u32();
-  const next = reader.u32();
-  const window = reader.u16();
-  const count = reader.u16();
-  if (count > limits.creditMissingMax || window > limits.transferWindowChunks) return undefined;
-  const missing: number[] = [];
-  for (let index = 0; index < count && !reader.failed; index++) missing.push(next + reader.u16());
-  return { tag: Tag.credit, transfer, next, window, missing };
-}
+/** The body of each frame; see PROTOCOL.md. Those that every write causes avoid the loop of `struct`. */
+const bodies: { readonly [Each in Frame as Each["tag"]]: Layout<Omit<Each, "tag">> } = {
+  [Tag.heartbeat]: heartbeat,
+  [Tag.leave]: struct({}),
+  [Tag.ping]: struct({ nonce: u64 }),
+  [Tag.ack]: struct({ nonce: u64 }),
+  [Tag.delta]: {
+    write(writer, frame) {
+      writer.u48(frame.sequence);
+      writer.bytes(frame.block);
+    },
+    read: (reader, behind) => ({
+      tag: Tag.delta,
+      sequence: reader.u48(),
+      block: rest.read(reader, behind),
+    }),
+  },
+  [Tag.fragment]: checked(
+    struct({ sequence: u48, index: u16, count: u16, bytes: payload }),
+    ({ sequence, index, count }) =>
+      count >= 2 && count <= limits.fragmentsPerMessageMax && index < count && index < sequence,
+  ),
+  [Tag.nak]: struct({ boot: bootId, ranges: sequences }),
+  [Tag.nakMiss]: struct({ oldest: u48 }),
+  [Tag.digest]: checked(
+    struct({
+      level: u8,
+      nodes: list(1, limits.digestNodesPerFrame, struct({ prefix: u16, children })),
+    }),
+    isDigest,
+  ),
+  [Tag.want]: struct({ transfer: u32, ranges }),
+  [Tag.offer]: struct({ ranges }),
+  [Tag.chunk]: struct({ transfer: u32, index: u32, last: flag, bytes: rest }),
+  [Tag.credit]: mapped(
+    struct({
+      transfer: u32,
+      next: u32,
+      window: checked(u16, (window) => window <= limits.transferWindowChunks),
+      missing: list(0, limits.creditMissingMax, u16, u16),
+    }),
+    // Missing chunks lie between `next` and the end of the window, so the distance fits 16 bits.
+    (body) => ({ ...body, missing: body.missing.map((distance) => body.next + distance) }),
+    (frame) => ({ ...frame, missing: frame.missing.map((index) => index - frame.next) }),
+  ),
+  [Tag.fetch]: struct({ nonce: u32, id: checked(text, (id) => id !== "") }),
+  [Tag.found]: struct({ nonce: u32, kept: flag, block: rest }),
+  [Tag.absent]: struct({ nonce: u32 }),
+  [Tag.confirm]: checked(
+    {
+      write(writer, frame) {
+        writer.u48(frame.first);
+        writer.u48(frame.last);
+      },
+      read: (reader) => ({ tag: Tag.confirm, first: reader.u48(), last: reader.u48() }),
+    },
+    ({ first, last }) => first > 0 && first <= last,
+  ),
+  [Tag.confirmed]: struct({ bytes: rest }),
+  [Tag.copies]: struct({ leaseMs: u32 }),
+  [Tag.evicted]: struct({ nonce: u32 }),
+  [Tag.leaves]: struct({
+    leaves: list(1, limits.leavesPerFrameMax, struct({ leaf: u16, records })),
+  }),
+  [Tag.suspect]: struct({ boot: bootId }),
+  [Tag.pingRequest]: struct({ nonce: u32, boot: bootId }),
+  [Tag.vouch]: struct({ nonce: u32, boot: bootId }),
+  [Tag.askMembers]: struct({ nonce: u32, after: bootId }),
+  [Tag.members]: mapped(
+    struct({
+      nonce: u32,
+      flags: checked(u8, (flags) => flags <= 3),
+      members: list(0, limits.membersPerFrameMax, member),
+    }),
+    ({ flags, ...body }) => ({ ...body, more: (flags & 1) !== 0, isSearching: (flags & 2) !== 0 }),
+    (frame) => ({ ...frame, flags: (frame.more ? 1 : 0) | (frame.isSearching ? 2 : 0) }),
+  ),
+  [Tag.receipt]: {
+    write(writer, frame) {
+      writer.hex(frame.boot);
+      writer.u48(frame.first);
+      writer.u48(frame.last);
+      writer.u32(frame.nonce);
+      writer.u48(frame.echoMs);
+    },
+    read(reader) {
+      const [boot, first, last] = [reader.hex(12), reader.u48(), reader.u48()];
+      return { tag: Tag.receipt, boot, first, last, nonce: reader.u32(), echoMs: reader.u48() };
+    },
+  },
+  [Tag.commit]: struct({ nonce: u32, isAwaited: flag, committed: u48, settled: u48, sentMs: u48 }),
+  [Tag.claim]: struct({ term: u32 }),
+  [Tag.consent]: struct({ term: u32, isGiven: flag }),
+  [Tag.acquire]: struct({
+    term: u32,
+    sentMs: u48,
+    isPartial: flag,
+    wanted: list(0, limits.leasesPerFrameMax, wantedLease),
+    released: list(0, limits.leasesPerFrameMax, u32),
+  }),
+  [Tag.grant]: struct({
+    boot: bootId,
+    term: u32,
+    isCautious: flag,
+    leases: list(0, limits.leasesPerFrameMax, struct({ ticket: u32, askedMs: u48 })),
+  }),
+  [Tag.publish]: checked(
+    struct({ boot: bootId, first: u48, offset: u48, bytes: payload }),
+    // The end offset must fit the u48 of the PUBLISHED reply.
+    ({ first, offset, bytes }) => first <= offset && offset + bytes.length < 2 ** 48,
+  ),
+  [Tag.published]: struct({ boot: bootId, next: u48 }),
+  [Tag.echoRequest]: struct({ sentMs: u48 }),
+  [Tag.echoReply]: struct({ sentMs: u48 }),
+  [Tag.report]: struct({ slow: reported, cutOff: reported }),
+  [Tag.missed]: struct({ boots: list(0, limits.missedMax, bootId) }),
+  [Tag.history]: history,
+};

@@ -1,54 +1,43 @@
-import { endKinds, type HistoryFrame, type Past, Tag } from "../protocol/frames.ts";
+import type { HistoryFrame, Past } from "../protocol/frames.ts";
 import { limits } from "../protocol/limits.ts";
 import type { ByteReader } from "./byte-reader.ts";
 import type { ByteWriter } from "./byte-writer.ts";
+import { flag, type Layout, list, struct, u32, u48 } from "./layout.ts";
 
 const hasStorageFlag = 2;
 const paddingBytes = 14;
 
-/** Writes the body of a history frame. PROTOCOL.md has the layout. */
-export function writeHistory(writer: ByteWriter, frame: HistoryFrame): void {
-  writer.u8(Number(frame.isAsking));
-  writer.u8(frame.storage ? hasStorageFlag : 0);
-  writer.u48(frame.pausedMs);
-  writer.hex(frame.padding ?? "00".repeat(paddingBytes));
-  writePast(writer, frame);
-}
+/** The body of a history frame. PROTOCOL.md has the layout. */
+export const history: Layout<Omit<HistoryFrame, "tag">> = {
+  write(writer, frame) {
+    writer.u8(Number(frame.isAsking));
+    writer.u8(frame.storage ? hasStorageFlag : 0);
+    writer.u48(frame.pausedMs);
+    writer.hex(frame.padding ?? "00".repeat(paddingBytes));
+    writePast(writer, frame);
+  },
+  read(reader) {
+    const [isAsking, flags, pausedMs] = [reader.flag(), reader.u8(), reader.u48()];
+    if (flags !== 0 && flags !== hasStorageFlag) reader.fail();
+    const padding = reader.hex(paddingBytes);
+    return { isAsking, pausedMs, padding, ...readPast(reader, () => flags === hasStorageFlag) };
+  },
+};
 
-/** A malformed body sets `reader.failed`. */
-export function readHistory(reader: ByteReader): HistoryFrame {
-  const [isAsking, flags, pausedMs] = [reader.flag(), reader.u8(), reader.u48()];
-  if (flags !== 0 && flags !== hasStorageFlag) reader.fail();
-  const padding = reader.hex(paddingBytes);
-  const past = readPast(reader, () => flags === hasStorageFlag);
-  return { tag: Tag.history, isAsking, pausedMs, padding, ...past };
-}
+const runs = struct({
+  contacts: list(1, limits.historyContactsMax, struct({ tag: u32, atMs: u48, isLost: flag })),
+  formerRuns: list(0, limits.historyRunsMax, struct({ atMs: u48, tag: u32 })),
+});
+const ends = struct({ dropped: u48, unaged: u48, endless: u48 });
+const storage = struct({ ends, writtenMs: u48, hasDroppedAged: flag });
 
 /** Writes the part that a node also keeps on disk. */
-export function writePast(writer: ByteWriter, { contacts, formerRuns, storage }: Past): void {
-  writer.u8(contacts.length);
-  for (const { tag, atMs, isLost } of contacts) {
-    writer.u32(tag);
-    writer.u48(atMs);
-    writer.u8(Number(isLost));
-  }
-  writer.u8(formerRuns.length);
-  for (const { atMs, tag } of formerRuns) {
-    writer.u48(atMs);
-    writer.u32(tag);
-  }
-  if (storage === undefined) return;
-  for (const kind of endKinds) writer.u48(storage.ends[kind]);
-  writer.u48(storage.writtenMs);
-  writer.u8(Number(storage.hasDroppedAged));
+export function writePast(writer: ByteWriter, past: Past): void {
+  runs.write(writer, past);
+  if (past.storage !== undefined) storage.write(writer, past.storage);
 }
 
 export function readPast(reader: ByteReader, hasStorage: () => boolean): Past {
-  const readContact = () => ({ tag: reader.u32(), atMs: reader.u48(), isLost: reader.flag() });
-  const readRun = () => ({ atMs: reader.u48(), tag: reader.u32() });
-  const contacts = reader.list(1, limits.historyContactsMax, readContact);
-  const past = { contacts, formerRuns: reader.list(0, limits.historyRunsMax, readRun) };
-  if (!hasStorage()) return past;
-  const ends = { dropped: reader.u48(), unaged: reader.u48(), endless: reader.u48() };
-  return { ...past, storage: { ends, writtenMs: reader.u48(), hasDroppedAged: reader.flag() } };
+  const past = runs.read(reader, 0);
+  return hasStorage() ? { ...past, storage: storage.read(reader, 0) } : past;
 }
