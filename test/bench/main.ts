@@ -22,6 +22,7 @@ import { benchDisk } from "./storage/disk.ts";
 import { benchMemory } from "./storage/memory.ts";
 import { benchMonth } from "./storage/month.ts";
 import { benchOperator } from "./storage/operator.ts";
+import { benchStores } from "./stores/stores.ts";
 
 /**
  * `npm run bench -- <one of benches> [--quick] [--json]`. Figures are medians with their spread;
@@ -30,8 +31,10 @@ import { benchOperator } from "./storage/operator.ts";
  * loses none, and takes `--pairs` and `--checkout`; `memory` and `reconcile` take `--sessions 10000000`.
  * `deploys` takes `--checkout DIRECTORY` to run the sidecar of another built checkout,
  * `--deploys 4,5` to run only those, and `--redis` to keep the sessions in a Redis.
- * `pages` takes `--checkout`, `--libraries php,express`, `--sizes 300,8192`, `--saves 1,10`,
+ * `pages` takes `--checkout`, `--libraries php,spring`, `--sizes 300,8192`, `--saves 1,10`,
  * `--pairs 5`, `--disks` and `--seconds`. A run of under a second would leave out the batch of its renewals.
+ * `stores` takes `--stores express,hono`, `--sizes small,large`, `--rows view,save,login,reload`,
+ * `--parts cpu,zones`, `--pairs`, `--warm-up TURNS`, `--checkout` and `--profile DIRECTORY`.
  * `commands` takes `--rows get,incr`, `--sessions` for the number of keys, `--pairs` and `--checkout`.
  * `optimisations` takes `--rows differences` and `--pairs`.
  * `large-sessions` takes `--nodes`, `--modes`, `--faults none,100mbit,lossy,no-fragments,loaded`, `--sizes`,
@@ -61,6 +64,8 @@ const { values, positionals } = parseArgs({
     faults: { type: "string" },
     modes: { type: "string" },
     libraries: { type: "string" },
+    stores: { type: "string" },
+    profile: { type: "string" },
     sizes: { type: "string" },
     saves: { type: "string" },
     pairs: { type: "string" },
@@ -123,6 +128,21 @@ const benches: Record<string, () => Promise<readonly unknown[]>> = {
       print,
     ),
   apps: () => benchApps(quick ? 5 : 100, print),
+  stores: () =>
+    benchStores(
+      {
+        stores: values.stores?.split(","),
+        sizes: values.sizes?.split(",") ?? (quick ? ["small"] : undefined),
+        rows: values.rows?.split(","),
+        parts: values.parts?.split(","),
+        pairs: Number(values.pairs ?? (quick ? 1 : 9)),
+        share: quick ? 0 : 1,
+        warmUpTurns: Number(values["warm-up"] ?? (quick ? 0 : 5)),
+        checkout: values.checkout,
+        profile: values.profile,
+      },
+      print,
+    ),
   pages: () =>
     benchPages(
       {

@@ -33,12 +33,6 @@ const optimisations: Readonly<Record<string, Optimisation>> = {
     ...site,
     edits: [["src/core/wiring.ts", "node.areDifferencesOfUse,", "() => false,"]],
   },
-  "skipped-touches": {
-    ...site,
-    library: "express",
-    savesEvery: 10,
-    edits: [["dist/src/adapters/engine/renewal.js", "endMs === undefined", "true"]],
-  },
 };
 
 const costs: Readonly<Record<string, (run: Run) => number>> = {

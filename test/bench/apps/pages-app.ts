@@ -1,8 +1,5 @@
 import { randomBytes } from "node:crypto";
-import { join } from "node:path";
-import { pathToFileURL } from "node:url";
 import { Redis } from "ioredis";
-import type { SessioncastStore } from "../../../src/adapters/express.ts";
 import { percentile, pipelined } from "../measure.ts";
 import { type Library, libraries } from "./pages-libraries.ts";
 import { contentOf } from "./pages-sessions.ts";
@@ -10,7 +7,6 @@ import { contentOf } from "./pages-sessions.ts";
 /** Where the app of `pages.ts` keeps its sessions. It runs as a process on a host of the lab. */
 export interface AppSettings {
   readonly redis: { readonly path: string } | { readonly host: string; readonly port: number };
-  readonly native?: { readonly socket: string; readonly checkout: string };
 }
 
 export interface Logins {
@@ -41,22 +37,15 @@ interface User {
 
 const settings: AppSettings = JSON.parse(process.argv[2] ?? "");
 const redis = new Redis({ ...settings.redis, enableAutoPipelining: true });
-const store = settings.native && (await storeOf(settings.native));
 let users: User[] = [];
 let served = 0;
-
-async function storeOf({ socket, checkout }: NonNullable<AppSettings["native"]>) {
-  const url = pathToFileURL(join(checkout, "dist/src/adapters/express.js"));
-  const theirs: { SessioncastStore: typeof SessioncastStore } = await import(url.href);
-  return new theirs.SessioncastStore({ socket, timeoutMs: 10_000 });
-}
 
 /** The users of the last logins log out, so that memory holds one kind of session at a time. */
 async function logIn({ library: name, bytes, sessions }: Logins): Promise<void> {
   const make = libraries[name];
   if (make === undefined) throw new Error(`there is no library "${name}"`);
   await pipelined(users.length, 64, (index) => redis.del(users[index]?.id ?? ""));
-  const kinds = Array.from({ length: 16 }, (_, seed) => make(contentOf(bytes, seed), redis, store));
+  const kinds = Array.from({ length: 16 }, (_, seed) => make(contentOf(bytes, seed), redis));
   users = Array.from({ length: sessions }, (_, index) => ({
     id: `${kinds[0]?.prefix ?? "sess:"}${randomBytes(16).toString("hex")}`,
     library: kinds[index % kinds.length] as Library,

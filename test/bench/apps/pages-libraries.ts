@@ -1,6 +1,4 @@
-import { promisify } from "node:util";
 import type { Redis } from "ioredis";
-import type { SessioncastStore } from "../../../src/adapters/express.ts";
 import { unlockScript } from "./everyday-pages.ts";
 import {
   type Content,
@@ -23,11 +21,9 @@ export interface Library {
   page(id: string, change: Visitor | undefined): Promise<unknown>;
 }
 
-/** Only Express has a store of its own, and only with sessioncast. */
-type Maker = (content: Content, redis: Redis, store: SessioncastStore | undefined) => Library;
+type Maker = (content: Content, redis: Redis) => Library;
 
 const ttlSeconds = 1_800;
-const cookie = { originalMaxAge: 1_000 * ttlSeconds, httpOnly: true, path: "/" };
 
 /** The connections of PHP's workers that serve no request now. */
 const idle: Redis[] = [];
@@ -77,25 +73,6 @@ export const libraries: Readonly<Record<string, Maker>> = {
       },
     };
   },
-
-  express: (content, redis, store) => {
-    const { get, set, touch } = store === undefined ? jsonStore(redis) : nativeStore(store);
-    const expires = () => new Date(Date.now() + 1_000 * ttlSeconds);
-    return {
-      login: (id, visitor) =>
-        set(id, {
-          cookie: { ...cookie, expires: expires() },
-          userId: id.slice(-12),
-          ...Object.fromEntries(content),
-          ...visitor,
-        }),
-      page: async (id, change) => {
-        const session = found(await get(id));
-        session.cookie.expires = expires();
-        return change === undefined ? touch(id, session) : set(id, Object.assign(session, change));
-      },
-    };
-  },
 };
 
 /** phpredis renews the time to live of a session that has not changed. */
@@ -125,34 +102,6 @@ function cacheOf(serialiser: Serialiser): Maker {
         return change && save(id, change);
       },
     };
-  };
-}
-
-interface Session {
-  readonly cookie: { expires: Date };
-  readonly userId: string;
-}
-
-interface ExpressStore {
-  get(id: string): Promise<Session | null | undefined>;
-  set(id: string, session: Session): Promise<unknown>;
-  touch(id: string, session: Session): Promise<unknown>;
-}
-
-/** The commands of connect-redis, through a faster client than the one that it takes. */
-function jsonStore(redis: Redis): ExpressStore {
-  return {
-    get: async (id) => JSON.parse((await redis.get(id)) ?? "null"),
-    set: (id, session) => redis.set(id, JSON.stringify(session), "EX", ttlSeconds),
-    touch: (id) => redis.expire(id, ttlSeconds),
-  };
-}
-
-function nativeStore(store: SessioncastStore): ExpressStore {
-  return {
-    get: promisify((store.get<Session>).bind(store)),
-    set: promisify(store.set.bind(store)),
-    touch: promisify(store.touch.bind(store)),
   };
 }
 

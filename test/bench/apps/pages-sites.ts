@@ -52,8 +52,7 @@ export class Site {
     this.#servers = nodes.map(({ pid }) => pid);
     this.#residents = this.#servers;
     this.#copied = () => cluster.converged();
-    const native = { socket: nodes[0]?.socket ?? "", checkout };
-    await this.#startApp(hosts[0] as LabHost, { redis: { path: pathOf(0) }, native });
+    await this.#startApp(hosts[0] as LabHost, { redis: { path: pathOf(0) } });
   }
 
   /** The app, Redis and its replica each have a host. No write waits for the replica. */

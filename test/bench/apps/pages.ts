@@ -15,7 +15,7 @@ export interface PagesOptions {
   readonly sliceMs: number;
   readonly warmUpPages: number;
   readonly sessionsMax: number;
-  /** Another built checkout, whose sidecars and store run in turns with ours. */
+  /** Another built checkout, whose sidecars run in turns with ours. */
   readonly checkout: string | undefined;
   /** Sidecars that keep their sessions on disk run in turns with the others. */
   readonly disks: boolean;
