@@ -242,7 +242,7 @@ export function decodeGetReply(
   attribute: (name: string, buffer: Buffer, start: number, end: number) => void,
 ): SessionReply | undefined {
   if (reader.nil()) return undefined;
-  if (reader.arrayHeader() !== 5) return malformed(reader);
+  if (reader.arrayHeader() !== 5) return void reader.fail();
   const stamp = { time: reader.number(), tag: reader.number() };
   const expiresAtMs = reader.number();
   const owner = reader.nil() ? undefined : reader.text();
@@ -257,14 +257,14 @@ export function decodeGetReply(
 
 export function decodeWriteReply(reader: MsgpackReader): WriteReply {
   const count = reader.arrayHeader();
-  if (count !== 3 && count !== 4) malformed(reader);
+  if (count !== 3 && count !== 4) reader.fail();
   const applied = reader.boolean();
   const stamp = { time: reader.number(), tag: reader.number() };
   return { applied, stamp, confirmations: count === 4 ? reader.number() : undefined };
 }
 
 export function decodeDestroyAllReply(reader: MsgpackReader): AllDestroyed {
-  if (reader.arrayHeader() !== 4) malformed(reader);
+  if (reader.arrayHeader() !== 4) reader.fail();
   const count = reader.number();
   const stamp = { time: reader.number(), tag: reader.number() };
   const complete = reader.boolean();
@@ -276,11 +276,11 @@ export function decodeListReply(
   reader: MsgpackReader,
   { withOwners, withKinds }: Partial<ListQuery> = {},
 ): ListPage {
-  if (reader.arrayHeader() !== 2) malformed(reader);
+  if (reader.arrayHeader() !== 2) reader.fail();
   const sessions: ListedSession[] = [];
   const count = reader.arrayHeader();
   for (let index = 0; index < count && !reader.failed; index++) {
-    if (reader.arrayHeader() !== (withOwners || withKinds ? 3 : 2)) malformed(reader);
+    if (reader.arrayHeader() !== (withOwners || withKinds ? 3 : 2)) reader.fail();
     const listed = { id: reader.text(), expiresAtMs: reader.number() };
     if (withKinds) sessions.push({ ...listed, isKey: reader.boolean() });
     else sessions.push(withOwners && !reader.nil() ? { ...listed, owner: reader.text() } : listed);
@@ -290,7 +290,7 @@ export function decodeListReply(
 
 /** The bytes are a view that is valid during the call. */
 export function decodeExportReply(reader: MsgpackReader): StatePiece {
-  if (reader.arrayHeader() !== 4) malformed(reader);
+  if (reader.arrayHeader() !== 4) reader.fail();
   const [job, records, recordsInAll] = [reader.number(), reader.number(), reader.number()];
   return { job, records, recordsInAll, bytes: reader.bytes() };
 }
@@ -304,7 +304,7 @@ export function decodeBooleanReply(reader: MsgpackReader): boolean {
 }
 
 export function decodeNilReply(reader: MsgpackReader): void {
-  if (!reader.nil()) malformed(reader);
+  if (!reader.nil()) reader.fail();
 }
 
 /** The packed map, as a view that is valid during the call. */
@@ -331,11 +331,6 @@ function writeReport(writer: MsgpackWriter, value: unknown, depth: number): void
       writeReport(writer, item, depth + 1);
     }
   }
-}
-
-function malformed(reader: MsgpackReader): undefined {
-  reader.fail();
-  return undefined;
 }
 
 function begin(writer: MsgpackWriter, requestId: number): number {

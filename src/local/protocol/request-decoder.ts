@@ -1,259 +1,222 @@
-import type { NamedValue } from "../../core/commands/commands.ts";
+import type { Lifetime, NamedValue } from "../../core/commands/commands.ts";
 import { limits as protocolLimits } from "../../protocol/limits.ts";
 import { limits } from "./limits.ts";
-import { type RefusalReason, Verb } from "./messages.ts";
+import { type RefusalReason, requestIdMax, Verb } from "./messages.ts";
 import type { MsgpackReader } from "./msgpack-reader.ts";
 import {
   areVersions,
-  bad,
+  atEnd,
   isDuration,
   isName,
   isOwner,
-  isRequestId,
   isStamp,
   isWithin,
 } from "./request-rules.ts";
-import type { BadRequest, FeedRequest, LockRequest, Request, WriteRequest } from "./requests.ts";
+import { type BadRequest, type PlainVerb, plainVerbs, type Request } from "./requests.ts";
 import { decodeSeparateCall } from "./separate-calls.ts";
-import { isWrite, withAckAll, withOptions } from "./write-options.ts";
+import { withAckAll, withOptions } from "./write-options.ts";
 
-/**
- * Decodes a client's bytes. It never throws: if anything is wrong with them it returns a
- * `BadRequest`.
- */
+type Decoded = Request | RefusalReason;
+
+/** Decodes a client's bytes. It never throws: if anything is wrong with them it returns a `BadRequest`. */
 export function decodeRequest(reader: MsgpackReader): Request | BadRequest {
   const count = reader.arrayHeader();
   const requestId = reader.number();
-  if (reader.failed || count < 2 || !isRequestId(requestId)) return bad(0, "malformedFrame");
+  if (reader.failed || count < 2 || !isWithin(requestId, requestIdMax))
+    return { requestId: 0, verb: 0, reason: "malformedFrame" };
   const verb = reader.number();
-  const request = decodeArguments(reader, requestId, verb, count - 2);
+  const decoded = decodeArguments(reader, requestId, verb, count - 2);
+  if (typeof decoded !== "string" && reader.finished) return decoded;
   // A malformed frame is reported first: if it was misread, a message about an argument would
-  // mislead.
-  return reader.finished ? request : bad(requestId, "malformedFrame");
+  // mislead. Behind a refused argument the rest stays unread, since the frame's end is known.
+  const isMisread = reader.failed || typeof decoded !== "string";
+  return { requestId, verb: 0, reason: isMisread ? "malformedFrame" : decoded };
 }
+
+/** The numbers of arguments that each verb takes. The larger one of a write includes its options. */
+const argumentCounts: { readonly [verb: number]: readonly number[] } = {
+  [Verb.hello]: [1, 2],
+  [Verb.get]: [1, 3],
+  [Verb.create]: [4, 5],
+  [Verb.set]: [4, 5],
+  [Verb.patch]: [3, 4],
+  [Verb.touch]: [2, 3],
+  [Verb.destroy]: [1, 2],
+  [Verb.list]: [3, 4],
+  [Verb.rotate]: [2, 3],
+  [Verb.destroyAll]: [2, 3],
+  [Verb.watch]: [1],
+  [Verb.unwatch]: [1],
+  [Verb.track]: [1],
+  [Verb.exportState]: [1],
+  [Verb.importState]: [3],
+  [Verb.increment]: [5],
+  [Verb.take]: [1],
+  [Verb.lock]: [3],
+  [Verb.extendLock]: [3],
+  [Verb.listWithOwners]: [3, 4],
+  [Verb.listWithKinds]: [3, 4],
+  [Verb.touchLate]: [2],
+  [Verb.call]: [2],
+};
 
 function decodeArguments(
   reader: MsgpackReader,
   requestId: number,
   verb: number,
   count: number,
-): Request | BadRequest {
+): Decoded {
+  const counts = argumentCounts[verb];
+  if (counts === undefined) {
+    if (isPlainVerb(verb)) return count === 0 ? { requestId, verb } : "malformedFrame";
+    return decodeSeparateCall(reader, requestId, verb, count) ?? "verbUnknown";
+  }
+  const hasMore = count !== counts[0];
+  if (hasMore && count !== counts[1]) return "malformedFrame";
   switch (verb) {
-    case Verb.hello:
-      if (count !== 1 && count !== 2) break;
-      return decodeHello(reader, requestId, count === 2);
-    case Verb.get:
-      if (count !== 1 && count !== 3) break;
-      return decodeGet(reader, requestId, count === 3);
-    case Verb.destroy:
-      if (!isWrite(count, 1)) break;
-      return withOptions(reader, count > 1, decodeDestroy(reader, requestId));
-    case Verb.create:
-    case Verb.set:
-      if (!isWrite(count, 4)) break;
-      return withOptions(reader, count > 4, decodeStore(reader, requestId, verb));
-    case Verb.patch:
-      if (!isWrite(count, 3)) break;
-      return withOptions(reader, count > 3, decodePatch(reader, requestId));
-    case Verb.touch:
-      if (!isWrite(count, 2)) break;
-      return withOptions(reader, count > 2, decodeTouch(reader, requestId));
-    case Verb.touchLate:
-      return decodeTouchLate(reader, requestId, count);
-    case Verb.rotate:
-      if (!isWrite(count, 2)) break;
-      return withOptions(reader, count > 2, decodeRotate(reader, requestId));
+    case Verb.hello: {
+      const lowest = reader.number();
+      const versions = { lowest, highest: hasMore ? reader.number() : lowest };
+      return areVersions(versions) ? { requestId, verb, versions } : "malformedFrame";
+    }
     case Verb.list:
     case Verb.listWithOwners:
     case Verb.listWithKinds:
-      if (count !== 3 && count !== 4) break;
-      return decodeList(reader, requestId, count === 4, verb);
+      return decodeList(reader, requestId, hasMore, verb);
     case Verb.destroyAll:
-      if (!isWrite(count, 2)) break;
-      return decodeDestroyAll(reader, requestId, count > 2);
+      return decodeDestroyAll(reader, requestId, hasMore);
     case Verb.call:
-      if (count !== 2) break;
       return { requestId, verb, name: reader.text(), json: reader.text() };
     case Verb.exportState:
-      if (count !== 1) break;
       return { requestId, verb, job: reader.number() };
     case Verb.importState:
-      if (count !== 3) break;
-      return decodeImport(reader, requestId);
-    case Verb.watch:
+      return {
+        requestId,
+        verb,
+        job: reader.number(),
+        evenOld: reader.boolean(),
+        bytes: reader.value(),
+      };
+    case Verb.watch: {
+      const prefix = reader.text();
+      return reader.textBytes <= protocolLimits.sessionIdBytesMax
+        ? { requestId, verb, prefix }
+        : "watchInvalid";
+    }
     case Verb.unwatch:
-    case Verb.track:
-      if (count !== 1) break;
-      return decodeFeed(reader, requestId, verb);
-    case Verb.count:
-    case Verb.countNative:
-    case Verb.countUnprefixed:
-    case Verb.stats:
-    case Verb.ping:
-    case Verb.reloadKeys:
-    case Verb.operator:
-      if (count !== 0) break;
-      return { requestId, verb };
+      return { requestId, verb, watch: reader.number() };
+    case Verb.track: {
+      const countMax = reader.number();
+      const isValid = countMax === 0 || isWithin(countMax, limits.trackedPerClientMax);
+      return isValid ? { requestId, verb, countMax } : "trackInvalid";
+    }
     default:
-      return decodeAtomic(reader, requestId, verb, count);
+      return decodeAddressed(reader, requestId, verb, hasMore);
   }
-  return bad(requestId, "malformedFrame", reader);
 }
 
-function decodeAtomic(
+function isPlainVerb(verb: number): verb is PlainVerb {
+  return plainVerbs.some((each) => each === verb);
+}
+
+/** Decodes the requests about one session, whose id comes first. */
+function decodeAddressed(
   reader: MsgpackReader,
   requestId: number,
   verb: number,
-  count: number,
-): Request | BadRequest {
+  hasMore: boolean,
+): Decoded {
+  const id = reader.text();
+  if (!isName(reader)) return verb === Verb.take ? atEnd(reader, "idInvalid") : "idInvalid";
   switch (verb) {
+    case Verb.get: {
+      const atLeast = hasMore ? { time: reader.number(), tag: reader.number() } : undefined;
+      return atLeast && !isStamp(atLeast)
+        ? atEnd(reader, "stampInvalid")
+        : { requestId, verb, id, atLeast };
+    }
+    case Verb.create:
+    case Verb.set: {
+      const attributes = decodeAttributes(reader);
+      if (typeof attributes === "string") return attributes;
+      const lifetime = readLifetime(reader);
+      if (lifetime === undefined) return "numberInvalid";
+      return withOptions(reader, hasMore, {
+        requestId,
+        verb,
+        id,
+        attributes,
+        lifetime,
+        ack: undefined,
+      });
+    }
+    case Verb.patch:
+      return decodePatch(reader, requestId, id, hasMore);
+    case Verb.touch: {
+      const idleMs = readOptional(reader);
+      if (!isDuration(idleMs)) return "numberInvalid";
+      return withOptions(reader, hasMore, { requestId, verb, id, idleMs, ack: undefined });
+    }
+    case Verb.touchLate: {
+      const agoMs = reader.number();
+      if (!isDuration(agoMs)) return "numberInvalid";
+      return { requestId, verb: Verb.touch, id, idleMs: undefined, agoMs, ack: undefined };
+    }
+    case Verb.destroy:
+      return withOptions(reader, hasMore, { requestId, verb, id, ack: undefined });
+    case Verb.rotate: {
+      const newId = reader.text();
+      if (!isName(reader)) return "idInvalid";
+      return withOptions(reader, hasMore, { requestId, verb, id, newId, ack: undefined });
+    }
     case Verb.increment:
-      if (count !== 5) break;
-      return decodeIncrement(reader, requestId);
+      return decodeIncrement(reader, requestId, id);
     case Verb.take:
-      if (count !== 1) break;
-      return decodeTake(reader, requestId);
+      return { requestId, verb, id };
     case Verb.lock:
-    case Verb.extendLock:
-      if (count !== 3) break;
-      return decodeLock(reader, requestId, verb);
+    case Verb.extendLock: {
+      const [holder, ttlMs] = [reader.value(), reader.number()];
+      const isTtl = isDuration(ttlMs) && (ttlMs > 0 || verb === Verb.extendLock);
+      const isValid = isTtl && isWithin(holder.length, protocolLimits.ownerBytesMax);
+      return isValid ? { requestId, verb, id, holder, ttlMs } : atEnd(reader, "lockInvalid");
+    }
     default:
-      // The end of the frame is known, even if the verb is of a later release.
-      return (
-        decodeSeparateCall(reader, requestId, verb, count) ?? bad(requestId, "verbUnknown", reader)
-      );
+      return "verbUnknown";
   }
-  return bad(requestId, "malformedFrame", reader);
 }
 
-function decodeIncrement(reader: MsgpackReader, requestId: number): Request | BadRequest {
-  const id = reader.text();
-  if (!isName(reader)) return bad(requestId, "idInvalid", reader);
+function decodeIncrement(reader: MsgpackReader, requestId: number, id: string): Decoded {
   const name = reader.name();
-  if (!isName(reader)) return bad(requestId, "nameInvalid", reader);
+  if (!isName(reader)) return "nameInvalid";
   const by = reader.number();
-  if (!Number.isSafeInteger(by)) return bad(requestId, "counterInvalid", reader);
-  const idleMs = readOptional(reader);
-  const absoluteMs = readOptional(reader);
-  if (!isDuration(idleMs) || !isDuration(absoluteMs)) return bad(requestId, "numberInvalid");
-  return { requestId, verb: Verb.increment, id, name, by, lifetime: { idleMs, absoluteMs } };
+  if (!Number.isSafeInteger(by)) return "counterInvalid";
+  const lifetime = readLifetime(reader);
+  return lifetime
+    ? { requestId, verb: Verb.increment, id, name, by, lifetime }
+    : atEnd(reader, "numberInvalid");
 }
 
-function decodeTake(reader: MsgpackReader, requestId: number): Request | BadRequest {
-  const id = reader.text();
-  return isName(reader) ? { requestId, verb: Verb.take, id } : bad(requestId, "idInvalid");
-}
-
-function decodeLock(
+function decodePatch(
   reader: MsgpackReader,
   requestId: number,
-  verb: LockRequest["verb"],
-): Request | BadRequest {
-  const id = reader.text();
-  if (!isName(reader)) return bad(requestId, "idInvalid", reader);
-  const holder = reader.value();
-  const ttlMs = reader.number();
-  const isValid =
-    isWithin(holder.length, protocolLimits.ownerBytesMax) &&
-    isDuration(ttlMs) &&
-    (ttlMs > 0 || verb === Verb.extendLock);
-  return isValid ? { requestId, verb, id, holder, ttlMs } : bad(requestId, "lockInvalid");
-}
-
-function decodeHello(
-  reader: MsgpackReader,
-  requestId: number,
-  isRange: boolean,
-): Request | BadRequest {
-  const lowest = reader.number();
-  const highest = isRange ? reader.number() : lowest;
-  const versions = { lowest, highest };
-  if (!areVersions(versions)) return bad(requestId, "malformedFrame", reader);
-  return { requestId, verb: Verb.hello, versions };
-}
-
-function decodeGet(
-  reader: MsgpackReader,
-  requestId: number,
-  hasStamp: boolean,
-): Request | BadRequest {
-  const id = reader.text();
-  if (!isName(reader)) return bad(requestId, "idInvalid", reader);
-  if (!hasStamp) return { requestId, verb: Verb.get, id, atLeast: undefined };
-  const atLeast = { time: reader.number(), tag: reader.number() };
-  if (!isStamp(atLeast)) return bad(requestId, "stampInvalid");
-  return { requestId, verb: Verb.get, id, atLeast };
-}
-
-function decodeDestroy(reader: MsgpackReader, requestId: number): WriteRequest | BadRequest {
-  const id = reader.text();
-  if (!isName(reader)) return bad(requestId, "idInvalid", reader);
-  return { requestId, verb: Verb.destroy, id, ack: undefined };
-}
-
-function decodeRotate(reader: MsgpackReader, requestId: number): WriteRequest | BadRequest {
-  const id = reader.text();
-  if (!isName(reader)) return bad(requestId, "idInvalid", reader);
-  const newId = reader.text();
-  if (!isName(reader)) return bad(requestId, "idInvalid", reader);
-  return { requestId, verb: Verb.rotate, id, newId, ack: undefined };
-}
-
-function decodeStore(
-  reader: MsgpackReader,
-  requestId: number,
-  verb: typeof Verb.create | typeof Verb.set,
-): WriteRequest | BadRequest {
-  const id = reader.text();
-  if (!isName(reader)) return bad(requestId, "idInvalid", reader);
-  const attributes = decodeAttributes(reader);
-  if (typeof attributes === "string") return bad(requestId, attributes, reader);
-  const idleMs = readOptional(reader);
-  const absoluteMs = readOptional(reader);
-  const areDurations = isDuration(idleMs) && isDuration(absoluteMs);
-  if (!areDurations) return bad(requestId, "numberInvalid", reader);
-  return { requestId, verb, id, attributes, lifetime: { idleMs, absoluteMs }, ack: undefined };
-}
-
-function decodePatch(reader: MsgpackReader, requestId: number): WriteRequest | BadRequest {
-  const id = reader.text();
-  if (!isName(reader)) return bad(requestId, "idInvalid", reader);
+  id: string,
+  hasOptions: boolean,
+): Decoded {
   const set = decodeAttributes(reader);
-  if (typeof set === "string") return bad(requestId, set, reader);
+  if (typeof set === "string") return set;
   const count = reader.arrayHeader();
-  if (count > protocolLimits.attributesPerSessionMax)
-    return bad(requestId, "attributesTooMany", reader);
+  if (count > protocolLimits.attributesPerSessionMax) return "attributesTooMany";
   const unset: string[] = [];
   for (let index = 0; index < count && !reader.failed; index++) {
     unset.push(reader.text());
-    if (!isName(reader)) return bad(requestId, "nameInvalid", reader);
+    if (!isName(reader)) return "nameInvalid";
   }
   if (set.length + unset.length > 1) {
     const names = [...set.map((attribute) => attribute.name), ...unset];
-    if (hasRepetition(names)) return bad(requestId, "nameRepeated", reader);
+    if (hasRepetition(names)) return "nameRepeated";
   }
-  return { requestId, verb: Verb.patch, id, set, unset, ack: undefined, ifStamp: undefined };
-}
-
-function decodeTouch(reader: MsgpackReader, requestId: number): WriteRequest | BadRequest {
-  const id = reader.text();
-  if (!isName(reader)) return bad(requestId, "idInvalid", reader);
-  const idleMs = readOptional(reader);
-  if (!isDuration(idleMs)) return bad(requestId, "numberInvalid", reader);
-  return { requestId, verb: Verb.touch, id, idleMs, ack: undefined };
-}
-
-function decodeTouchLate(
-  reader: MsgpackReader,
-  requestId: number,
-  count: number,
-): Request | BadRequest {
-  if (count !== 2) return bad(requestId, "malformedFrame", reader);
-  const id = reader.text();
-  if (!isName(reader)) return bad(requestId, "idInvalid", reader);
-  const agoMs = reader.number();
-  if (!isDuration(agoMs)) return bad(requestId, "numberInvalid", reader);
-  return { requestId, verb: Verb.touch, id, idleMs: undefined, agoMs, ack: undefined };
+  const patch = { requestId, verb: Verb.patch, id, set, unset, ack: undefined, ifStamp: undefined };
+  return withOptions(reader, hasOptions, patch);
 }
 
 function decodeList(
@@ -261,16 +224,16 @@ function decodeList(
   requestId: number,
   hasOwner: boolean,
   verb: Verb,
-): Request | BadRequest {
+): Decoded {
   const prefix = reader.text();
   const prefixFits = reader.textBytes <= protocolLimits.sessionIdBytesMax;
   const limit = reader.number();
   const limitFits = Number.isInteger(limit) && limit >= 1 && limit <= limits.listPageMax;
   const cursor = reader.text();
   const cursorFits = reader.textBytes <= limits.localCursorBytesMax;
-  if (!prefixFits || !limitFits || !cursorFits) return bad(requestId, "listInvalid", reader);
+  if (!prefixFits || !limitFits || !cursorFits) return "listInvalid";
   const owner = hasOwner ? reader.textAsBytes() : undefined;
-  if (hasOwner && !isOwner(reader)) return bad(requestId, "ownerInvalid", reader);
+  if (hasOwner && !isOwner(reader)) return "ownerInvalid";
   const query = {
     prefix,
     owner,
@@ -282,40 +245,13 @@ function decodeList(
   return { requestId, verb: Verb.list, query };
 }
 
-function decodeDestroyAll(
-  reader: MsgpackReader,
-  requestId: number,
-  hasOptions: boolean,
-): Request | BadRequest {
+function decodeDestroyAll(reader: MsgpackReader, requestId: number, hasOptions: boolean): Decoded {
   const owner = reader.textAsBytes();
-  if (!isOwner(reader)) return bad(requestId, "ownerInvalid", reader);
+  if (!isOwner(reader)) return "ownerInvalid";
   const except = reader.nil() ? undefined : reader.text();
-  if (except !== undefined && !isName(reader)) return bad(requestId, "idInvalid", reader);
+  if (except !== undefined && !isName(reader)) return "idInvalid";
   const request = { requestId, verb: Verb.destroyAll, owner, except };
   return hasOptions ? withAckAll(reader, request) : request;
-}
-
-function decodeImport(reader: MsgpackReader, requestId: number): Request {
-  const [job, evenOld, bytes] = [reader.number(), reader.boolean(), reader.value()];
-  return { requestId, verb: Verb.importState, job, evenOld, bytes };
-}
-
-function decodeFeed(
-  reader: MsgpackReader,
-  requestId: number,
-  verb: FeedRequest["verb"],
-): Request | BadRequest {
-  if (verb === Verb.watch) {
-    const prefix = reader.text();
-    const isShort = reader.textBytes <= protocolLimits.sessionIdBytesMax;
-    return isShort ? { requestId, verb, prefix } : bad(requestId, "watchInvalid", reader);
-  }
-  const number = reader.number();
-  if (verb === Verb.unwatch) return { requestId, verb, watch: number };
-  if (number !== 0 && !isWithin(number, limits.trackedPerClientMax)) {
-    return bad(requestId, "trackInvalid", reader);
-  }
-  return { requestId, verb, countMax: number };
 }
 
 function decodeAttributes(reader: MsgpackReader): NamedValue[] | RefusalReason {
@@ -338,4 +274,11 @@ function hasRepetition(names: readonly string[]): boolean {
 
 function readOptional(reader: MsgpackReader): number | undefined {
   return reader.nil() ? undefined : reader.number();
+}
+
+/** Returns undefined if a duration is invalid. */
+function readLifetime(reader: MsgpackReader): Lifetime | undefined {
+  const idleMs = readOptional(reader);
+  const absoluteMs = readOptional(reader);
+  return isDuration(idleMs) && isDuration(absoluteMs) ? { idleMs, absoluteMs } : undefined;
 }

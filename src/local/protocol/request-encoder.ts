@@ -31,10 +31,7 @@ export function encodeHello(
   requestId: number,
   versions: Versions = clientVersions,
 ): void {
-  const body = begin(writer, requestId, Verb.hello, 2);
-  writer.number(versions.lowest);
-  writer.number(versions.highest);
-  writer.endFrame(body);
+  encodeFlat(writer, requestId, Verb.hello, versions.lowest, versions.highest);
 }
 
 export function encodeGet(
@@ -130,12 +127,15 @@ export function encodeList(
     : query.withKinds
       ? Verb.listWithKinds
       : Verb.list;
-  const body = begin(writer, requestId, verb, owner === undefined ? 3 : 4);
-  writer.text(prefix);
-  writer.number(limit);
-  writer.text(cursor);
-  if (owner !== undefined) writer.text(owner);
-  writer.endFrame(body);
+  encodeFlat(
+    writer,
+    requestId,
+    verb,
+    prefix,
+    limit,
+    cursor,
+    ...(owner === undefined ? [] : [owner]),
+  );
 }
 
 export function encodeDestroyAll(
@@ -159,19 +159,11 @@ export function encodeIncrement(
   requestId: number,
   { id, name, by, lifetime }: Omit<IncrementRequest, "requestId" | "verb">,
 ): void {
-  const body = begin(writer, requestId, Verb.increment, 5);
-  writer.text(id);
-  writer.text(name);
-  writer.number(by);
-  writeOptional(writer, lifetime.idleMs);
-  writeOptional(writer, lifetime.absoluteMs);
-  writer.endFrame(body);
+  encodeFlat(writer, requestId, Verb.increment, id, name, by, lifetime.idleMs, lifetime.absoluteMs);
 }
 
 export function encodeTake(writer: MsgpackWriter, requestId: number, id: string): void {
-  const body = begin(writer, requestId, Verb.take, 1);
-  writer.text(id);
-  writer.endFrame(body);
+  encodeFlat(writer, requestId, Verb.take, id);
 }
 
 export function encodeLock(
@@ -179,11 +171,7 @@ export function encodeLock(
   requestId: number,
   { verb, id, holder, ttlMs }: Omit<LockRequest, "requestId">,
 ): void {
-  const body = begin(writer, requestId, verb, 3);
-  writer.text(id);
-  writer.value(holder);
-  writer.number(ttlMs);
-  writer.endFrame(body);
+  encodeFlat(writer, requestId, verb, id, Buffer.from(holder, "latin1"), ttlMs);
 }
 
 export function encodeCall(
@@ -191,17 +179,12 @@ export function encodeCall(
   requestId: number,
   { name, json }: Pick<CallRequest, "name" | "json">,
 ): void {
-  const body = begin(writer, requestId, Verb.call, 2);
-  writer.text(name);
-  writer.text(json);
-  writer.endFrame(body);
+  encodeFlat(writer, requestId, Verb.call, name, json);
 }
 
 /** Asks for the next piece of a file with all sessions; 0: the first. */
 export function encodeExport(writer: MsgpackWriter, requestId: number, job: number): void {
-  const body = begin(writer, requestId, Verb.exportState, 1);
-  writer.number(job);
-  writer.endFrame(body);
+  encodeFlat(writer, requestId, Verb.exportState, job);
 }
 
 /** Gives the next piece of such a file; no bytes: that was all. */
@@ -210,35 +193,42 @@ export function encodeImport(
   requestId: number,
   { job, evenOld, bytes }: Pick<ImportRequest, "job" | "evenOld"> & { readonly bytes: Uint8Array },
 ): void {
-  const body = begin(writer, requestId, Verb.importState, 3);
-  writer.number(job);
-  writer.boolean(evenOld);
-  writer.bytes(bytes);
-  writer.endFrame(body);
+  encodeFlat(writer, requestId, Verb.importState, job, evenOld, bytes);
 }
 
 export function encodeWatch(writer: MsgpackWriter, requestId: number, prefix: string): void {
-  const body = begin(writer, requestId, Verb.watch, 1);
-  writer.text(prefix);
-  writer.endFrame(body);
+  encodeFlat(writer, requestId, Verb.watch, prefix);
 }
 
 export function encodeUnwatch(writer: MsgpackWriter, requestId: number, watch: number): void {
-  const body = begin(writer, requestId, Verb.unwatch, 1);
-  writer.number(watch);
-  writer.endFrame(body);
+  encodeFlat(writer, requestId, Verb.unwatch, watch);
 }
 
 /** Asks to be told of changes of up to `count` sessions that this connection reads. */
 export function encodeTrack(writer: MsgpackWriter, requestId: number, countMax: number): void {
-  const body = begin(writer, requestId, Verb.track, 1);
-  writer.number(countMax);
-  writer.endFrame(body);
+  encodeFlat(writer, requestId, Verb.track, countMax);
 }
 
 /** Encodes a request of a verb without arguments. */
 export function encodePlain(writer: MsgpackWriter, requestId: number, verb: PlainVerb): void {
-  writer.endFrame(begin(writer, requestId, verb, 0));
+  encodeFlat(writer, requestId, verb);
+}
+
+/** Encodes a request whose arguments are single values. Undefined is nil. */
+export function encodeFlat(
+  writer: MsgpackWriter,
+  requestId: number,
+  verb: number,
+  ...values: readonly (string | number | boolean | Uint8Array | undefined)[]
+): void {
+  const body = begin(writer, requestId, verb, values.length);
+  for (const value of values) {
+    if (typeof value === "string") writer.text(value);
+    else if (typeof value === "boolean") writer.boolean(value);
+    else if (typeof value === "object") writer.bytes(value);
+    else writeOptional(writer, value);
+  }
+  writer.endFrame(body);
 }
 
 function beginWrite(
@@ -291,12 +281,7 @@ function writePair(writer: MsgpackWriter, option: number, first: number, second:
   writer.number(second);
 }
 
-export function begin(
-  writer: MsgpackWriter,
-  requestId: number,
-  verb: number,
-  count: number,
-): number {
+function begin(writer: MsgpackWriter, requestId: number, verb: number, count: number): number {
   const body = writer.beginFrame();
   writer.arrayHeader(2 + count);
   writer.number(requestId);

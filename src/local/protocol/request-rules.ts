@@ -1,9 +1,8 @@
 import { assert } from "../../base/assert.ts";
 import { limits } from "../../protocol/limits.ts";
 import type { Stamp } from "../../session/stamp.ts";
-import { type RefusalReason, requestIdMax } from "./messages.ts";
+import type { RefusalReason } from "./messages.ts";
 import type { MsgpackReader } from "./msgpack-reader.ts";
-import type { BadRequest } from "./requests.ts";
 import type { Versions } from "./versions.ts";
 
 /** Whether the text that was read last may be a session id or the name of an attribute. */
@@ -19,10 +18,6 @@ assert(
 /** Whether the text that was read last may be an owner. */
 export function isOwner(reader: MsgpackReader): boolean {
   return reader.textBytes >= 1 && reader.textBytes <= limits.ownerBytesMax;
-}
-
-export function isRequestId(value: number): boolean {
-  return Number.isInteger(value) && value >= 1 && value <= requestIdMax;
 }
 
 export function areVersions({ lowest, highest }: Versions): boolean {
@@ -42,8 +37,7 @@ export function isWithin(value: number, max: number): boolean {
   return Number.isInteger(value) && value >= 1 && value <= max;
 }
 
-/** `reader`: the rest of its frame is skipped, since the frame's end is known. */
-export function bad(requestId: number, reason: RefusalReason, reader?: MsgpackReader): BadRequest {
-  if (reader !== undefined && !reader.failed) reader.skipRest();
-  return { requestId, verb: 0, reason };
+/** The refusal of a last argument. If more follows, the frame was misread. */
+export function atEnd(reader: MsgpackReader, reason: RefusalReason): RefusalReason {
+  return reader.finished ? reason : "malformedFrame";
 }

@@ -1,7 +1,7 @@
 import type { Ack, Lifetime, ListQuery, NamedValue, Update } from "../../core/commands/commands.ts";
 import type { Value } from "../../session/record.ts";
 import type { Stamp } from "../../session/stamp.ts";
-import type { RefusalReason, Verb } from "./messages.ts";
+import { type RefusalReason, Verb } from "./messages.ts";
 import type { Versions } from "./versions.ts";
 
 interface Numbered {
@@ -128,14 +128,16 @@ export type FeedRequest =
   | { readonly requestId: number; readonly verb: typeof Verb.track; readonly countMax: number };
 
 /** The verbs without arguments. */
-export type PlainVerb =
-  | typeof Verb.count
-  | typeof Verb.countNative
-  | typeof Verb.countUnprefixed
-  | typeof Verb.stats
-  | typeof Verb.ping
-  | typeof Verb.reloadKeys
-  | typeof Verb.operator;
+export const plainVerbs = [
+  Verb.count,
+  Verb.countNative,
+  Verb.countUnprefixed,
+  Verb.stats,
+  Verb.ping,
+  Verb.reloadKeys,
+  Verb.operator,
+] as const;
+export type PlainVerb = (typeof plainVerbs)[number];
 
 export type WriteRequest =
   StoreRequest | PatchRequest | TouchRequest | DestroyRequest | RotateRequest;

@@ -5,12 +5,11 @@
  * cases. The release after 0.12.0 needs this file no more.
  */
 
-import { Verb } from "./messages.ts";
+import { type RefusalReason, Verb } from "./messages.ts";
 import type { MsgpackReader } from "./msgpack-reader.ts";
 import type { MsgpackWriter } from "./msgpack-writer.ts";
-import { begin } from "./request-encoder.ts";
-import { bad } from "./request-rules.ts";
-import type { BadRequest, CallRequest } from "./requests.ts";
+import { encodeFlat } from "./request-encoder.ts";
+import type { CallRequest } from "./requests.ts";
 
 type Type = "text" | "number" | "boolean";
 
@@ -31,10 +30,10 @@ export function decodeSeparateCall(
   requestId: number,
   verb: number,
   count: number,
-): CallRequest | BadRequest | undefined {
+): CallRequest | RefusalReason | undefined {
   const [name, types = {}] = separateCalls.get(verb) ?? [];
   if (name === undefined) return undefined;
-  if (count !== Object.keys(types).length) return bad(requestId, "malformedFrame", reader);
+  if (count !== Object.keys(types).length) return "malformedFrame";
   const fields = Object.fromEntries(
     Object.entries(types).map(([field, type]) => [field, reader[type]()]),
   );
@@ -52,8 +51,6 @@ export function encodeSeparateCall(
     Verb.call,
     [name, {}],
   ];
-  const body = begin(writer, requestId, verb, Object.keys(types).length);
-  for (const [field, type] of Object.entries(types))
-    writer[type]((field === "" ? argument : Object(argument)[field]) as never);
-  writer.endFrame(body);
+  const values = Object.keys(types).map((field) => (field ? Object(argument)[field] : argument));
+  encodeFlat(writer, requestId, verb, ...values);
 }

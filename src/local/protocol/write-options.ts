@@ -5,8 +5,8 @@ import type { Value } from "../../session/record.ts";
 import type { Stamp } from "../../session/stamp.ts";
 import { Option, type RefusalReason, Verb } from "./messages.ts";
 import type { MsgpackReader } from "./msgpack-reader.ts";
-import { bad, isName, isOwner, isStamp, isWithin } from "./request-rules.ts";
-import type { BadRequest, DestroyAllRequest, WriteRequest } from "./requests.ts";
+import { atEnd, isName, isOwner, isStamp, isWithin } from "./request-rules.ts";
+import type { DestroyAllRequest, WriteRequest } from "./requests.ts";
 
 /** The options at the end of a write; see `Option`. */
 interface WriteOptions {
@@ -18,27 +18,22 @@ interface WriteOptions {
   update?: Update;
 }
 
-/** Whether a write that takes this many arguments has them, possibly with options behind them. */
-export function isWrite(count: number, taken: number): boolean {
-  return count === taken || count === taken + 1;
-}
-
 /** Adds the options that follow its arguments to a write. */
 export function withOptions(
   reader: MsgpackReader,
   hasOptions: boolean,
-  write: WriteRequest | BadRequest,
-): WriteRequest | BadRequest {
-  if (write.verb === 0 || !hasOptions) return write;
+  write: WriteRequest,
+): WriteRequest | RefusalReason {
+  if (!hasOptions) return write;
   const options = decodeOptions(reader);
-  if (typeof options === "string") return bad(write.requestId, options, reader);
+  if (typeof options === "string") return options;
   const { ack, ifStamp, owner, atomic, update } = options;
   const isAllowed =
     (ifStamp === undefined || write.verb === Verb.patch) &&
     (update === undefined || write.verb === Verb.set) &&
     (owner === undefined || write.verb === Verb.patch || isStart(write)) &&
     (!atomic || (ack === undefined && (write.verb === Verb.patch || write.verb === Verb.create)));
-  if (!isAllowed) return bad(write.requestId, "optionInvalid");
+  if (!isAllowed) return atEnd(reader, "optionInvalid");
   const owned = owner === undefined ? write : withOwner(write, owner);
   // Nobody else has the request yet, and a copy would cost more than the rest of its decoding.
   Object.assign(owned, { ack });
@@ -51,12 +46,12 @@ export function withOptions(
 export function withAckAll(
   reader: MsgpackReader,
   request: DestroyAllRequest,
-): DestroyAllRequest | BadRequest {
+): DestroyAllRequest | RefusalReason {
   const options = decodeOptions(reader);
-  if (typeof options === "string") return bad(request.requestId, options, reader);
+  if (typeof options === "string") return options;
   const { ack, ...others } = options;
   const isAllowed = typeof ack?.peers !== "number" && Object.keys(others).length === 0;
-  if (!isAllowed) return bad(request.requestId, "optionInvalid");
+  if (!isAllowed) return atEnd(reader, "optionInvalid");
   return ack === undefined ? request : { ...request, ack };
 }
 
