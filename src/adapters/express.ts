@@ -28,7 +28,7 @@ import { withImports } from "./imports/with-imports.ts";
 import { takeLogout, watchLogouts } from "./login/own-logouts.ts";
 
 export type { StoredSession } from "./cookies/cookie-session.ts";
-export type SessioncastStoreOptions = StoreOptions;
+export type SessioncastStoreOptions<Data = unknown> = StoreOptions<Data>;
 
 type Generate = (request: SessionRequest) => void;
 
@@ -39,7 +39,7 @@ const sessionLike = reserving(Session.prototype, "id", "req");
  * A store for express-session that keeps sessions in the local sidecar. Each `session()` middleware
  * needs its own store. Without a callback, a method returns a promise. `StoreBase` lists its events.
  */
-export class SessioncastStore extends Store {
+export class SessioncastStore<Data = unknown> extends Store {
   readonly #engine: SessionEngine;
   readonly #sessions: ExpressSessions;
   readonly #opened = new WeakMap<object, OpenSession>();
@@ -55,8 +55,8 @@ export class SessioncastStore extends Store {
   /** The events whose next listener is ignored; see `on`. */
   readonly #ignoredEvents = new Set<string | symbol>();
 
-  constructor(options?: ConnectRedisOptions);
-  constructor(options?: SessioncastStoreOptions);
+  constructor(options?: ConnectRedisOptions<NoInfer<Data>>);
+  constructor(options?: SessioncastStoreOptions<NoInfer<Data>>);
   constructor(options: ConnectRedisOptions = {}) {
     super();
     const own = fromConnectRedis(options);
@@ -338,6 +338,8 @@ export class SessioncastStore extends Store {
   async #all<T>(pick: (session: StoredSession, id: string) => T): Promise<T[]> {
     const all = new Map<string, T>();
     for await (const each of this.#engine.source.each()) {
+      const endMs = this.#engine.maxLifetime?.endOf(each.id, each);
+      if (endMs !== undefined && endMs <= Date.now()) continue;
       const taken = this.#sessions.take(each.id, each);
       if (taken !== "none") all.set(each.id, pick(taken.session, each.id));
     }

@@ -34,7 +34,7 @@ import { takeLogout, watchLogouts } from "./login/own-logouts.ts";
 import type { MissedId } from "./login/rotations.ts";
 
 export type { StoredSession } from "./cookies/cookie-session.ts";
-export type SessioncastStoreOptions = StoreOptions;
+export type SessioncastStoreOptions<Data = unknown> = StoreOptions<Data>;
 
 /** The parts of Fastify that are used, declared here because an app may not have its types. */
 interface App {
@@ -107,7 +107,7 @@ const sessionLike = reserving(
  * `rolling`, a request without changes only renews the TTL.
  * Without a callback, a method returns a promise. `StoreBase` lists its events.
  */
-export class SessioncastStore extends ClosableStore {
+export class SessioncastStore<Data = unknown> extends ClosableStore {
   readonly #sessions = new CookieSessions(this.engine, sessionLike);
   readonly #baselines = new WeakMap<object, Baseline>();
   /** The baselines whose cookie `#leave` can still drop, if a save finds that the session has ended. */
@@ -125,7 +125,7 @@ export class SessioncastStore extends ClosableStore {
    */
   #ownLogouts: "none" | "unseen" | "watched" = "none";
 
-  constructor(options: SessioncastStoreOptions = {}) {
+  constructor(options: SessioncastStoreOptions<NoInfer<Data>> = {}) {
     super(options, withImports(options));
   }
 

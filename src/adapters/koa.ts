@@ -12,7 +12,7 @@ import { Inheritance, lastOwnerOf } from "./login/inheritance.ts";
 import { dropCookie } from "./login/outdated-cookie.ts";
 import type { MissedId } from "./login/rotations.ts";
 
-export type SessioncastStoreOptions = StoreOptions;
+export type SessioncastStoreOptions<Data = unknown> = StoreOptions<Data>;
 
 /** The request context that koa-session passes to its store. */
 interface CallOptions {
@@ -62,10 +62,10 @@ const sessionLike = reserving(
  * A store for koa-session that keeps sessions in the local sidecar. With `rolling`, a request without changes only renews the TTL.
  * `StoreBase` lists its events.
  */
-export class SessioncastStore extends ClosableStore {
+export class SessioncastStore<Data = unknown> extends ClosableStore {
   readonly #states = new WeakMap<object, RequestState>();
 
-  constructor(options: SessioncastStoreOptions = {}) {
+  constructor(options: SessioncastStoreOptions<NoInfer<Data>> = {}) {
     super(options);
   }
 

@@ -341,13 +341,13 @@ export const schema = {
     default: 1_800_000,
     sameOnAllNodes: "should",
     meaning:
-      "The default idle timeout of sessions that the Node client or `sessioncast set` creates. It [does not apply](#which-sessions-the-timeouts-apply-to) to stores or Redis clients. 0 means no idle timeout.",
+      "The default idle timeout of sessions that the Node client or `sessioncast set` creates. It [does not apply](../lifetimes.md) to stores or Redis clients. 0 means no idle timeout.",
   }),
   "sessions.absoluteMs": duration({
     default: 0,
     sameOnAllNodes: "should",
     meaning:
-      "How long after its creation a session or Redis key expires, even if it is in use. A longer cookie `maxAge` or Redis TTL [does not override this limit](#which-sessions-the-timeouts-apply-to). 0 means no limit.",
+      "How long after its creation a session or Redis key expires, even if it is in use. A longer cookie `maxAge` or Redis TTL [does not override this limit](../lifetimes.md). 0 means no limit.",
   }),
   "sessions.tombstoneRetentionMs": duration({
     default: 86_400_000,

@@ -1,5 +1,5 @@
 import { assign } from "../../base/assign.ts";
-import { adoptedName, ownerMarkPrefix, storeMarkName } from "../../base/stored-names.ts";
+import { adoptedName, ownerMarkPrefix, sinceName, storeMarkName } from "../../base/stored-names.ts";
 import { invalid } from "../../client/errors.ts";
 import { withoutOverflow } from "./overflow.ts";
 
@@ -85,7 +85,10 @@ export function withAttributes(
   const attributes = new Map<string, Attribute>();
   for (const name of Object.keys(stored)) {
     const isMark =
-      name === storeMarkName || name === adoptedName || name.startsWith(ownerMarkPrefix);
+      name === storeMarkName ||
+      name === adoptedName ||
+      name === sinceName ||
+      name.startsWith(ownerMarkPrefix);
     if (name in own || isMark) continue;
     let value = stored[name];
     let attribute: Attribute | undefined;

@@ -7,6 +7,7 @@ import {
   guestValuesName,
   notePrefix,
   overflowName,
+  sinceName,
   storeMarkName,
 } from "../../base/stored-names.ts";
 import type { ConnectionEvent } from "../../client/channel.ts";
@@ -27,6 +28,7 @@ import { listenWeakly } from "./client-events.ts";
 import { type CompanionCookie, Consistency, type Visit } from "./consistency.ts";
 import { isOver } from "./fixed-end.ts";
 import { ignoreOutage } from "./ignored-errors.ts";
+import { MaxLifetime } from "./max-lifetime.ts";
 import { isMissing, Namespace } from "./namespace.ts";
 import { isOwnerId, type OwnerId, ownerTexts } from "./owner-id.ts";
 import { hasGuessedOwner, ownerMarksIn, readRepaired } from "./owner-marks.ts";
@@ -76,6 +78,8 @@ export class SessionEngine {
   readonly rotations: Rotations;
   readonly cutoff: Cutoff;
   readonly source: SessionSource;
+  /** Undefined without the option `absoluteMs`. */
+  readonly maxLifetime: MaxLifetime | undefined;
   outages = new RecentOutages();
   readonly #settings: StoreSettings;
   readonly #events: EventEmitter;
@@ -98,6 +102,7 @@ export class SessionEngine {
     this.merges = settings.merge;
     const own = new OwnSessions(this, () => events.emit("behind"));
     this.source = wrapSource?.(own, this) ?? own;
+    this.maxLifetime = settings.absoluteMs ? new MaxLifetime(settings.absoluteMs, this) : undefined;
     this.#writes = new SessionWrites(this);
     this.#settings = settings;
     this.#events = events;
@@ -129,11 +134,16 @@ export class SessionEngine {
 
   /** Returns the session from the near cache, or undefined if it must be loaded. */
   copyOf(id: string): Session | undefined {
-    return this.sessions.canHold(id) ? this.source.peek(id) : undefined;
+    const copy = this.sessions.canHold(id) ? this.source.peek(id) : undefined;
+    if (copy === undefined || this.maxLifetime === undefined) return copy;
+    return (this.maxLifetime.endOf(id, copy) ?? 0) > Date.now() ? copy : undefined;
   }
 
   async load(id: string, visit: Visit | undefined): Promise<Loaded> {
-    const loaded = await this.#load(id, () => this.source.load(id, visit));
+    const loaded = await this.#load(id, () => {
+      const [loading, { maxLifetime }] = [this.source.load(id, visit), this];
+      return maxLifetime ? loading.then((stored) => maxLifetime.admit(id, stored)) : loading;
+    });
     if (loaded !== "lost") this.cutoff.loaded(id, loaded === "none" ? undefined : loaded);
     return typeof loaded === "object" && isOver(loaded) ? "none" : loaded;
   }
@@ -186,6 +196,7 @@ export class SessionEngine {
       owner: hasGuessedOwner(loaded) ? unknownOwner : owner,
       ownerMarks: [...ownerMarksIn(loaded).keys()],
       hasOverflow: overflowName in stored,
+      since: stored[sinceName],
       idleMs,
       expiresAt: loaded.expiresAt,
       isMergeable: this.source.isMergeable(loaded),
@@ -260,7 +271,8 @@ export class SessionEngine {
     // A creation takes several requests, and so does a save of an imported session or on an older sidecar.
     const isExclusive =
       state === "absent" || !baseline.snapshot.isMergeable || !updatesAtOnce(this.client);
-    const write = () => this.#writes.save(baseline, wanted);
+    const limited = this.maxLifetime?.limitSave(baseline, wanted) ?? wanted;
+    const write = () => this.#writes.save(baseline, limited);
     const saved = this.#write(id, () => this.#turns.take(id, isExclusive, write), "dropped");
     // An earlier save of this request may have sent the changes, and still wait for other nodes.
     baseline.saving = this.#track(id, saved);
@@ -340,7 +352,8 @@ export class SessionEngine {
   }
 
   /** Renews a session's idle timeout. Returns undefined if nothing needs to be sent. */
-  touch(baseline: Baseline, idleMs: number): Promise<void> | undefined {
+  touch(baseline: Baseline, wantedMs: number): Promise<void> | undefined {
+    const idleMs = this.maxLifetime?.limitTouch(TrackedBaseline.of(baseline), wantedMs) ?? wantedMs;
     const { id, snapshot } = baseline;
     if (idleMs > 0 && isNeedlessRenewal(snapshot.expiresAt, Date.now() + idleMs)) return undefined;
     if (baseline.isUnsaved || !this.sessions.canHold(id)) return undefined;

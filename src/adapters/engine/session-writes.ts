@@ -1,4 +1,4 @@
-import { endName, overflowName, reservedPrefix } from "../../base/stored-names.ts";
+import { endName, overflowName, reservedPrefix, sinceName } from "../../base/stored-names.ts";
 import type { Client, WriteResult } from "../../client/connect.ts";
 import { limits } from "../limits.ts";
 import type { Cutoff } from "../login/cutoff.ts";
@@ -8,6 +8,7 @@ import { type Ack, ackAll, ackLocal } from "./acks.ts";
 import { type Attribute, type Attributes, valuesOf } from "./attributes.ts";
 import type { Consistency } from "./consistency.ts";
 import { ignoreConflict, ignoreOutage, ignoreTooLarge } from "./ignored-errors.ts";
+import type { MaxLifetime } from "./max-lifetime.ts";
 import type { Namespace } from "./namespace.ts";
 import { fitsAttributes, withOverflow } from "./overflow.ts";
 import { isMixed, ownerMarkOf, ownerMarksIn } from "./owner-marks.ts";
@@ -47,6 +48,7 @@ interface Parts {
   readonly consistency: Consistency | undefined;
   readonly ack: Ack;
   readonly merges: boolean;
+  readonly maxLifetime: MaxLifetime | undefined;
 }
 
 /**
@@ -225,8 +227,9 @@ export class SessionWrites {
       ...changes.unset,
       ...snapshot.ownerMarks.filter((name) => owner !== undefined && !(name in set)),
     ];
-    // A session that is not mergeable has a deadline, and no idle timeout yet.
-    const hasIdleMs = idleMs === snapshot.idleMs && snapshot.isMergeable;
+    // A session that is not mergeable has a deadline, and no idle timeout yet. A maximum lifetime may have cut the timeout.
+    const hasIdleMs =
+      idleMs === snapshot.idleMs && snapshot.isMergeable && !this.#parts.maxLifetime;
     const ack = isRenewal(snapshot, changes) ? ackLocal : this.#ack;
     const patched = this.#send(baseline, wanted, changes, async () => {
       // A conflict means that the session has another user now, whose whole save wins.
@@ -281,6 +284,7 @@ export class SessionWrites {
       .create(this.#sessions.idOf(id), this.#wholeValuesOf(baseline, wanted), options)
       .catch(ignoreConflict);
     if (result !== undefined) return this.#noteWrite(id, result);
+    await this.#parts.maxLifetime?.carryOver(baseline, wanted);
     // If it was destroyed in between, the id is free.
     return (await this.#update(baseline, wanted, this.#ack)) || this.#create(baseline, wanted);
   }
@@ -293,7 +297,9 @@ export class SessionWrites {
 
   /** Returns the attributes to send for a whole session, and notes whether some keys share one. */
   #wholeValuesOf({ snapshot }: TrackedBaseline, wanted: Wanted): object {
-    const values = withOverflow(this.#markedValuesOf(wanted.attributes, wanted));
+    const marked = this.#markedValuesOf(wanted.attributes, wanted);
+    if (snapshot.since !== undefined) marked[sinceName] = snapshot.since;
+    const values = withOverflow(marked);
     snapshot.hasOverflow ||= overflowName in values;
     return values;
   }

@@ -19,6 +19,7 @@ interface Known {
   readonly expiresAt?: number | undefined;
   readonly isMergeable?: boolean;
   readonly hasOverflow?: boolean;
+  readonly since?: unknown;
 }
 
 /** A snapshot as everything but the engine sees it. */
@@ -42,6 +43,8 @@ export class Snapshot {
   isMergeable: boolean;
   /** Whether some keys are stored in one shared attribute; see overflow.ts. */
   hasOverflow: boolean;
+  /** The value of `sinceName`, which a whole save stores again. */
+  since: unknown;
   readonly loadedAtMs = Date.now();
   /** The session's stamp when it was loaded. */
   readonly loadedStamp: string | undefined;
@@ -57,6 +60,7 @@ export class Snapshot {
     this.idleMs = known.idleMs;
     this.isMergeable = known.isMergeable ?? true;
     this.hasOverflow = known.hasOverflow ?? false;
+    this.since = known.since;
     this.expiresAt = known.expiresAt;
     this.#attributes = known.attributes ?? new Map();
   }

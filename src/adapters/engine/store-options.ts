@@ -12,10 +12,15 @@ import { failFast, sharesConnection } from "../../client/store-switches.ts";
 import { durationMsMax } from "../cookies/cookie-session.ts";
 import { limits } from "../limits.ts";
 import type { ConsistencyOptions } from "./consistency.ts";
+import type { LifetimeOption } from "./max-lifetime.ts";
 import type { OwnerId } from "./owner-id.ts";
 
+/** A session as the app's functions get it. A guest's lacks fields, and without a type anything goes. */
+// biome-ignore lint/suspicious/noExplicitAny: what a session looks like only the app knows
+export type SessionValues<Data> = unknown extends Data ? any : Partial<Data>;
+
 /** Options of the Express, Fastify and Koa stores, including those of their client. */
-export interface StoreOptions extends ClientOptions, ConsistencyOptions {
+export interface StoreOptions<Data = unknown> extends ClientOptions, ConsistencyOptions {
   /** An existing client to use. The store does not close it, and ignores other client options. */
   readonly client?: Client | undefined;
   /** A prefix for session ids, so that several apps can share a cluster. Empty by default. */
@@ -26,14 +31,18 @@ export interface StoreOptions extends ClientOptions, ConsistencyOptions {
    */
   readonly idleMs?: Duration | undefined;
   /**
+   * The maximum lifetime of each login, or a function that returns it for a session's values, as for
+   * "remember me". It counts from the session's last new id or new user. 0, the default, means no limit.
+   */
+  readonly absoluteMs?: Duration | ((session: SessionValues<Data>) => Duration) | undefined;
+  /**
    * Decides what happens if the sidecar does not answer. With "error" (the default), the request
    * fails with a `SessioncastError`. With "no-session", it continues with an empty session that is
    * not saved, and the browser keeps its cookie. Destroying a session fails with either setting.
    */
   readonly onUnavailable?: "error" | "no-session" | undefined;
   /** Returns the id of a session's user, or nothing for a guest. Without it, the store knows no user. */
-  // biome-ignore lint/suspicious/noExplicitAny: what a session looks like only the app knows
-  readonly owner?: ((session: any) => OwnerId | null | undefined) | undefined;
+  readonly owner?: ((session: SessionValues<Data>) => OwnerId | null | undefined) | undefined;
   /** With true, a save writes only the top-level keys that have changed, and not the whole session. */
   readonly merge?: boolean | undefined;
   /**
@@ -54,6 +63,7 @@ export interface StoreSettings {
   readonly clientOptions: ClientOptions;
   readonly prefix: string;
   readonly idleMs: number;
+  readonly absoluteMs: LifetimeOption;
   /** Whether a request continues without its session in an outage. */
   readonly continuesInOutage: boolean;
   readonly consistency: "all" | "local" | "session";
@@ -69,6 +79,7 @@ const ofStore: Readonly<Record<Exclude<keyof StoreOptions, keyof ClientOptions>,
   client: true,
   prefix: true,
   idleMs: true,
+  absoluteMs: true,
   onUnavailable: true,
   owner: true,
   merge: true,
@@ -85,6 +96,7 @@ export function readStoreOptions(options: StoreOptions): StoreSettings {
   checkNames(place, options, storeOptionNames);
   const { client, owner, prefix, idleMs, onUnavailable, consistency, merge = false } = options;
   const graceMs = options.loginGraceMs ?? limits.loginGraceMsDefault;
+  const absoluteMs = options.absoluteMs ?? 0;
   // This accepts a client from another copy of this package, but not one of another database.
   if (client && typeof client.patch !== "function") {
     throw wrongOption("client", client, "a sessioncast client, as from await connect()");
@@ -106,6 +118,8 @@ export function readStoreOptions(options: StoreOptions): StoreSettings {
     prefix: String(prefix ?? ""),
     // 0 means no limit, which is sent as the longest duration that the sidecar accepts.
     idleMs: durationOption("idleMs", idleMs ?? idleMsDefault) || durationMsMax,
+    absoluteMs:
+      typeof absoluteMs === "function" ? absoluteMs : durationOption("absoluteMs", absoluteMs),
     continuesInOutage:
       choiceOption("onUnavailable", onUnavailable, ["error", "no-session"]) !== "error",
     consistency: choiceOption("consistency", consistency, ["all", "local", "session"]),

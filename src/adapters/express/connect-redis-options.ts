@@ -4,7 +4,7 @@ import { asDuration } from "../cookies/cookie-session.ts";
 import { type StoreOptions, storeOptionNames } from "../engine/store-options.ts";
 
 /** The options of connect-redis, so that an app only has to change its import. */
-export interface ConnectRedisOptions extends Omit<StoreOptions, "client"> {
+export interface ConnectRedisOptions<Data = unknown> extends Omit<StoreOptions<Data>, "client"> {
   /** A client of Redis only gives the default of `importedDatabase`. */
   readonly client?: StoreOptions["client"] | { readonly sendCommand: unknown };
   /** `idleMs` in seconds. */

@@ -3,6 +3,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { SessioncastStore } from "../../../src/adapters/express.ts";
 import { SessioncastStore as FastifyStore } from "../../../src/adapters/fastify.ts";
+import { SessioncastStore as KoaStore } from "../../../src/adapters/koa.ts";
 import { serveFake } from "../../support/client/local-server.ts";
 
 test("apps can choose a method by name, replace it, and use its result unchecked", async (t) => {
@@ -23,4 +24,23 @@ test("apps can choose a method by name, replace it, and use its result unchecked
   other.get = (_id, done) => done(null, null);
   await other.set("a", { user: "ada" });
   assert.equal((await store.get<{ user: string }>("a")).user, "ada");
+});
+
+test("the type of the app's session checks the options, and programs without it compile", async (t) => {
+  type Data = { user: { id: string }; remember: boolean };
+  const { path: socket } = await serveFake(t);
+  const loose: ConstructorParameters<typeof KoaStore>[0] = { socket, owner: (data) => data.any };
+  const stores = [
+    new SessioncastStore<Data>({ socket, owner: (data) => data.user?.id }),
+    // @ts-expect-error
+    new SessioncastStore<Data>({ socket, owner: (data) => data.usr?.id }),
+    // @ts-expect-error: a guest has no user
+    new FastifyStore<Data>({ socket, owner: (data) => data.user.id }),
+    // @ts-expect-error
+    new KoaStore<Data>({ socket, absoluteMs: (data) => (data.remembr ? "30d" : "12h") }),
+    new SessioncastStore({ socket, owner: (data: Data) => data.user.id }),
+    new FastifyStore({ socket, owner: (data) => data.any.thing }),
+    new KoaStore(loose),
+  ];
+  await Promise.all(stores.map((store) => store.close()));
 });

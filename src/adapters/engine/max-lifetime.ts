@@ -1,0 +1,102 @@
+import { hash } from "node:crypto";
+import { sinceName } from "../../base/stored-names.ts";
+import type { Session } from "../../client/connect.ts";
+import { type Duration, durationOption } from "../../client/option-values.ts";
+import { ackLocal } from "./acks.ts";
+import { valuesOf } from "./attributes.ts";
+import { ignoreTooLarge } from "./ignored-errors.ts";
+import { withoutOverflow } from "./overflow.ts";
+import type { SessionEngine } from "./session-engine.ts";
+import type { Wanted } from "./session-writes.ts";
+import type { TrackedBaseline } from "./tracked-baseline.ts";
+
+type Parts = Pick<SessionEngine, "client" | "sessions" | "owners" | "source">;
+export type LifetimeOption = number | ((session: object) => Duration);
+
+/**
+ * The store option `absoluteMs`. The sidecar's own maximum lifetime is fixed at a session's creation,
+ * which is before an app says "remember me", and would replace the operator's cap.
+ *
+ * So a session holds the time from which it counts, and each load checks that. Renewals are also cut
+ * to the time that is left, so that the sidecar lets the session expire, and tells its watches.
+ */
+export class MaxLifetime {
+  readonly #option: LifetimeOption;
+  readonly #parts: Parts;
+
+  constructor(option: LifetimeOption, parts: Parts) {
+    this.#option = option;
+    this.#parts = parts;
+  }
+
+  /** Returns when a stored session ends, or undefined if it does not count yet. */
+  endOf(id: string, { attributes }: Session): number | undefined {
+    return this.#endOf(id, attributes[sinceName], () => withoutOverflow(attributes));
+  }
+
+  /** Returns a loaded session unless its time is over. One that does not count yet counts from now. */
+  async admit(id: string, stored: Session | undefined): Promise<Session | undefined> {
+    if (stored === undefined) return undefined;
+    const { client, sessions, source } = this.#parts;
+    const endMs = this.endOf(id, stored);
+    if (endMs === undefined) {
+      const set = { [sinceName]: sinceNow(id) };
+      await client.patch(sessions.idOf(id), { set, ...ackLocal }).catch(ignoreTooLarge);
+      Object.assign(stored.attributes, set);
+    } else if (endMs <= Date.now()) {
+      // A store without the option may have renewed the session, and would go on serving it.
+      await source.destroy(id);
+      return undefined;
+    }
+    return stored;
+  }
+
+  /** Returns the save with its idle timeout cut. A new session counts from now, and so does a new user. */
+  limitSave({ id, snapshot }: TrackedBaseline, wanted: Wanted): Wanted {
+    const { owner, attributes, idleMs } = wanted;
+    const isLogin = owner && this.#parts.owners.isChanged(snapshot, owner);
+    if (isLogin || snapshot.since === undefined) snapshot.since = sinceNow(id);
+    const endMs = this.#endOf(id, snapshot.since, () => valuesOf(attributes));
+    return { ...wanted, idleMs: cut(idleMs, endMs) };
+  }
+
+  limitTouch({ id, snapshot }: TrackedBaseline, idleMs: number): number {
+    const endMs = this.#endOf(id, snapshot.since, () => snapshot.values);
+    return cut(idleMs, endMs);
+  }
+
+  /** Call this before a save overwrites a session that it has not loaded, as a copy of the app's does. */
+  async carryOver({ id, snapshot }: TrackedBaseline, { owner }: Wanted): Promise<void> {
+    const stored = await this.#parts.client.get(this.#parts.sessions.idOf(id));
+    if (owner && owner !== stored?.owner) return;
+    snapshot.since = stored?.attributes[sinceName] ?? snapshot.since;
+  }
+
+  #endOf(id: string, since: unknown, values: () => object): number | undefined {
+    if (typeof since !== "string" || !since.endsWith(tagOf(id))) return undefined;
+    const option = this.#option;
+    const lengthMs =
+      typeof option === "number"
+        ? option
+        : durationOption("the result of absoluteMs()", option(withGet(values())));
+    return Number.parseInt(since, 10) + (lengthMs || Number.POSITIVE_INFINITY);
+  }
+}
+
+/** The app's function may call Fastify's `session.get`. */
+function withGet(values: object): object {
+  return { get: (name: string) => Reflect.get(values, name), ...values };
+}
+
+function cut(idleMs: number, endMs = Number.POSITIVE_INFINITY): number {
+  return Math.min(idleMs, endMs - Date.now());
+}
+
+function sinceNow(id: string): string {
+  return Date.now() + tagOf(id);
+}
+
+/** A store of 0.11.0 takes the attribute for a value of the app, and may copy it into the next login. */
+function tagOf(id: string): string {
+  return ` ${hash("sha256", String(id), "base64url").slice(0, 8)}`;
+}
