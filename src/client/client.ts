@@ -31,7 +31,7 @@ import type { LockRequest, PlainVerb } from "../local/protocol/requests.ts";
 import { requestAtomically, requestLikePlain } from "./atomic-request.ts";
 import { type Channel, type ConnectionEvent, openChannel, shareChannel } from "./channel.ts";
 import { Connection, type Encode } from "./connection.ts";
-import { closedError, malformedReply } from "./errors.ts";
+import { closedError, malformedReply, SessioncastError } from "./errors.ts";
 import { limits } from "./limits.ts";
 import { acquireLock, type Lock, runLocked } from "./locks.ts";
 import type { NearCache, NearCacheStats } from "./near-cache.ts";
@@ -183,7 +183,8 @@ export class Client extends EventEmitter<{ connect: []; disconnect: [] }> {
   /** Changes some attributes of a session and leaves the others. */
   async patch(id: string, changes: PatchOptions): Promise<WriteResult> {
     const patch = patchRequest(id, changes, this.#timeoutMs);
-    return this.#write("patch", [id], encodePatch, patch, patch.set);
+    const written = this.#write("patch", [id], encodePatch, patch, patch.set);
+    return patch.touch === false ? this.#ofNewSidecar("touch: false", written) : written;
   }
 
   /** Resets the session's idle timeout, and changes it if `idleMs` is given. */
@@ -391,6 +392,15 @@ export class Client extends EventEmitter<{ connect: []; disconnect: [] }> {
       process.nextTick(resolve);
     });
     return this.#closing;
+  }
+
+  /** A sidecar of 0.11.0 refuses what it does not know, but names neither the call nor the remedy. */
+  #ofNewSidecar<T>(what: string, reply: Promise<T>): Promise<T> {
+    return reply.catch((error: SessioncastError) => {
+      if (this.#connection.hasUpdate || !/_(?:INVALID|PROTOCOL)$/.test(error.code)) throw error;
+      const message = `the sidecar is of 0.11.0, which lacks ${what}: upgrade the sidecar`;
+      throw new SessioncastError("SESSIONCAST_PROTOCOL", message, { cause: error });
+    });
   }
 
   #ask<T>(operation: string, verb: PlainVerb, decode: (reader: MsgpackReader) => T): Promise<T> {

@@ -124,6 +124,8 @@ export interface PatchOptions extends AckOptions, AtomicOptions {
    * with SESSIONCAST_CONFLICT. With `atomic: false`, only this node's copy is checked.
    */
   readonly ifStamp?: string | undefined;
+  /** With false, the idle timeout does not restart, so a job keeps no abandoned session alive. */
+  readonly touch?: boolean | undefined;
 }
 
 export interface ListOptions {

@@ -34,7 +34,7 @@ export const ackNames = ["ack", "ackTimeoutMs"];
 const storeNames = ["idleMs", "absoluteMs", "owner", ...ackNames];
 const createNames = [...storeNames, "atomic"];
 const touchNames = ["idleMs", ...ackNames];
-const patchNames = ["set", "unset", "owner", "ifStamp", "atomic", ...ackNames];
+const patchNames = ["set", "unset", "owner", "ifStamp", "touch", "atomic", ...ackNames];
 const listNames = ["prefix", "owner", "limit", "cursor"];
 
 export interface Write extends WriteExtras {
@@ -74,7 +74,8 @@ export function patchRequest(
 ): Parameters<typeof encodePatch>[2] {
   requireId(id);
   checkNames("patch()", changes, patchNames, "use { set: { name: value }, unset: [name] }");
-  const { set = {}, unset = [], owner, ifStamp } = changes;
+  const { set = {}, unset = [], owner, ifStamp, touch = true } = changes;
+  if (typeof touch !== "boolean") throw wrongOption("touch", touch, "true or false");
   const packed = packAttributes(set);
   const removed = [unset, packed.absent].flat();
   for (const name of removed) {
@@ -90,6 +91,7 @@ export function patchRequest(
     unset: removed,
     owner,
     ifStamp: ifStamp === undefined ? undefined : parseStamp("ifStamp", ifStamp),
+    touch: touch ? undefined : false,
     atomic,
     ack: atomic ? undefined : ackOf(changes, clientTimeoutMs),
   };

@@ -76,8 +76,8 @@ export function sessionService(
       written(replica.sessions.set(id, attributes, lifetime, clock.now())),
     update: (id, attributes, lifetime, update) =>
       written(replica.sessions.update(id, attributes, lifetime, update, clock.now())),
-    patch: (id, set, unset, ifStamp) =>
-      written(replica.sessions.patch(id, set, unset, clock.now(), ifStamp)),
+    patch: (id, set, unset, terms) =>
+      written(replica.sessions.patch(id, set, unset, clock.now(), terms)),
     touch: (id, idleMs) => written(replica.sessions.touch(id, idleMs, clock.now())),
     touchLate: (id, agoMs) => written(replica.sessions.touchLate(id, agoMs, clock.now())),
     destroy: (id, ending) => written(replica.sessions.destroy(id, clock.now(), ending)),

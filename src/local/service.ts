@@ -9,6 +9,7 @@ import type {
   ListQuery,
   NamedValue,
   PackedView,
+  PatchTerms,
   SessionView,
   Update,
   WriteOutcome,
@@ -99,7 +100,7 @@ export interface SessionService {
     id: string,
     set: readonly NamedValue[],
     unset: readonly string[],
-    ifStamp: Stamp | undefined,
+    terms?: PatchTerms,
   ): WriteOutcome;
   /** Extends a live session; `idleMs` changes how long it may stay unused. */
   touch(id: string, idleMs: number | undefined): WriteOutcome;

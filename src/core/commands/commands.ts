@@ -8,6 +8,13 @@ export interface NamedValue {
   readonly value: Value;
 }
 
+export interface PatchTerms {
+  /** The patch applies only if this is the latest write that the session holds here. */
+  readonly ifStamp?: Stamp | undefined;
+  /** With false, the idle timeout does not restart. */
+  readonly touch?: boolean;
+}
+
 /** The condition of a write that replaces a live session. */
 export interface Update {
   /** The owner mark that the writer has read; see owner-marks.ts. Undefined admits any mark. */

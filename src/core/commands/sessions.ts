@@ -55,6 +55,7 @@ import type {
   ListQuery,
   NamedValue,
   PackedView,
+  PatchTerms,
   Refusal,
   SessionView,
   Update,
@@ -298,15 +299,12 @@ export class Sessions {
     return this.#replace(record, values, lifetime, wallMs);
   }
 
-  /**
-   * `ifStamp`: the patch applies only if this is the latest write that the session holds here.
-   */
   patch(
     id: string,
     set: readonly NamedValue[],
     unset: readonly string[],
     now: Now,
-    ifStamp?: Stamp,
+    { ifStamp, touch = true }: PatchTerms = {},
   ): WriteOutcome {
     const { wallMs } = now;
     const record = this.#visible(id, wallMs);
@@ -331,10 +329,12 @@ export class Sessions {
     if (floor === undefined && after.removals > limits.recentRemovalsMax) {
       // The markers are too recent for a floor. A replace drops them, but beats concurrent writes.
       const kept = overlay(record.attributes, attributes).filter(isKept);
-      return this.#replace(record, kept, unchangedLifetime, wallMs);
+      return this.#replace(record, kept, touch ? unchangedLifetime : undefined, wallMs);
     }
-    if (attributes.length === 0) return this.#touch(record, undefined, present, now);
-    const expiry = this.#used(record, nextExpiry(record, undefined, present, wallMs), wallMs);
+    if (attributes.length === 0)
+      return touch ? this.#touch(record, undefined, present, now) : onlyUsed;
+    const next = touch ? nextExpiry(record, undefined, present, wallMs) : undefined;
+    const expiry = this.#used(record, next, wallMs);
     const delta = { id, life: undefined, floor, attributes, expiry };
     this.write(delta, wallMs, floor ?? present, record);
     return { applied: true, stamp, refusal: undefined };
@@ -598,17 +598,19 @@ export class Sessions {
     return this.write(delta, wallMs, stamp);
   }
 
+  /** Without a `lifetime`, the idle timeout does not restart. */
   #replace(
     record: StoredRecord,
     values: RecordEdit["attributes"],
-    lifetime: Lifetime,
+    lifetime: Lifetime | undefined,
     wallMs: number,
   ): WriteOutcome {
     const stamp = this.stamp(wallMs);
     const attributes = stamped(values, stamp);
     const refusal = this.#refusalOf(record.id, sizeOf(attributes), record);
     if (refusal !== undefined) return refusal;
-    const expiry = this.#used(record, nextExpiry(record, lifetime.idleMs, stamp, wallMs), wallMs);
+    const next = lifetime && nextExpiry(record, lifetime.idleMs, stamp, wallMs);
+    const expiry = this.#used(record, next, wallMs);
     const delta = { id: record.id, life: undefined, floor: stamp, attributes, expiry };
     return this.write(delta, wallMs, stamp, record);
   }

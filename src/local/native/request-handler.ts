@@ -405,7 +405,7 @@ function runWrite(service: SessionService, request: WriteRequest): WriteOutcome 
         return service.update(id, request.attributes, request.lifetime, request.update);
       return service.set(id, request.attributes, request.lifetime);
     case Verb.patch:
-      return service.patch(id, request.set, request.unset, request.ifStamp);
+      return service.patch(id, request.set, request.unset, request);
     case Verb.touch:
       if (request.agoMs !== undefined) return service.touchLate(id, request.agoMs);
       return service.touch(id, request.idleMs);

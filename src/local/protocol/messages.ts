@@ -54,7 +54,15 @@ export const statsVerbs: ReadonlySet<Verb> = new Set([Verb.hello, Verb.stats, Ve
 export const Status = { done: 0, refused: 1, event: 2 } as const;
 
 /** The options that may follow the arguments of a write, in a map with these numbers as keys. */
-export const Option = { ack: 1, ifStamp: 2, owner: 3, ackAll: 4, atomic: 5, update: 6 } as const;
+export const Option = {
+  ack: 1,
+  ifStamp: 2,
+  owner: 3,
+  ackAll: 4,
+  atomic: 5,
+  update: 6,
+  touch: 7,
+} as const;
 
 /** Clients may look for this among the `features` of hello before they use `ackAll` or atomic requests. */
 export const consistencyFeature = "consistency";

@@ -24,6 +24,7 @@ export interface WriteExtras {
   readonly ifStamp?: Stamp | undefined;
   readonly owner?: string | null | undefined;
   readonly update?: Update | undefined;
+  readonly touch?: false | undefined;
 }
 
 export function encodeHello(
@@ -243,7 +244,7 @@ function beginWrite(
 function endWrite(writer: MsgpackWriter, body: number, extras: WriteExtras): void {
   const count = optionCount(extras);
   if (count > 0) {
-    const { ack, atomic, ifStamp, owner, update } = extras;
+    const { ack, atomic, ifStamp, owner, update, touch } = extras;
     writer.mapHeader(count);
     if (ack?.peers === "all") {
       writer.number(Option.ackAll);
@@ -259,6 +260,10 @@ function endWrite(writer: MsgpackWriter, body: number, extras: WriteExtras): voi
       writer.number(Option.atomic);
       writer.boolean(true);
     }
+    if (touch === false) {
+      writer.number(Option.touch);
+      writer.boolean(false);
+    }
     if (update !== undefined) {
       writer.number(Option.update);
       if (update.ifMark === undefined) writer.nil();
@@ -268,10 +273,12 @@ function endWrite(writer: MsgpackWriter, body: number, extras: WriteExtras): voi
   writer.endFrame(body);
 }
 
-function optionCount({ ack, atomic, ifStamp, owner, update }: WriteExtras): number {
+function optionCount({ ack, atomic, ifStamp, owner, update, touch }: WriteExtras): number {
   const conditions =
     Number(atomic === true) + Number(ifStamp !== undefined) + Number(update !== undefined);
-  return conditions + Number(ack !== undefined) + Number(owner !== undefined);
+  return (
+    conditions + Number(ack !== undefined) + Number(owner !== undefined) + Number(touch === false)
+  );
 }
 
 function writePair(writer: MsgpackWriter, option: number, first: number, second: number): void {

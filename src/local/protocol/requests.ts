@@ -55,6 +55,8 @@ export interface PatchRequest extends Write {
   readonly unset: readonly string[];
   /** The write is done only if this is the session's latest write. */
   readonly ifStamp: Stamp | undefined;
+  /** With false, the idle timeout does not restart. */
+  readonly touch?: boolean;
 }
 
 export interface TouchRequest extends Write {

@@ -16,6 +16,7 @@ interface WriteOptions {
   owner?: Value | null;
   atomic?: true;
   update?: Update;
+  touch?: boolean;
 }
 
 /** Adds the options that follow its arguments to a write. */
@@ -27,9 +28,9 @@ export function withOptions(
   if (!hasOptions) return write;
   const options = decodeOptions(reader);
   if (typeof options === "string") return options;
-  const { ack, ifStamp, owner, atomic, update } = options;
+  const { ack, ifStamp, owner, atomic, update, touch } = options;
   const isAllowed =
-    (ifStamp === undefined || write.verb === Verb.patch) &&
+    ((ifStamp ?? touch) === undefined || write.verb === Verb.patch) &&
     (update === undefined || write.verb === Verb.set) &&
     (owner === undefined || write.verb === Verb.patch || isStart(write)) &&
     (!atomic || (ack === undefined && (write.verb === Verb.patch || write.verb === Verb.create)));
@@ -39,6 +40,7 @@ export function withOptions(
   Object.assign(owned, { ack });
   if (ifStamp !== undefined) Object.assign(owned, { ifStamp });
   if (update !== undefined) Object.assign(owned, { update });
+  if (touch !== undefined) Object.assign(owned, { touch });
   return atomic ? { ...owned, atomic } : owned;
 }
 
@@ -76,7 +78,7 @@ function decodeOptions(reader: MsgpackReader): WriteOptions | RefusalReason {
   let seen = 0;
   for (let index = 0; index < count && !reader.failed; index++) {
     const option = reader.number();
-    if (!isWithin(option, Option.update) || seen & (1 << option)) {
+    if (!isWithin(option, Option.touch) || seen & (1 << option)) {
       return "optionInvalid";
     }
     seen |= 1 << option;
@@ -99,6 +101,7 @@ function decodeOption(reader: MsgpackReader, option: number): WriteOptions | Ref
     return ifMark === undefined || isName(reader) ? { update: { ifMark } } : "nameInvalid";
   }
   if (option === Option.atomic) return reader.boolean() ? { atomic: true } : {};
+  if (option === Option.touch) return { touch: reader.boolean() };
   if (option === Option.ackAll) {
     const ack = { peers: "all", timeoutMs: reader.number() } as const;
     return isWithin(ack.timeoutMs, limits.confirmMsMax) ? { ack } : "ackInvalid";

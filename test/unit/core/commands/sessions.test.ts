@@ -83,7 +83,7 @@ class Node {
     unset: readonly string[] = [],
     ifStamp?: Stamp,
   ) {
-    return this.sessions.patch(id, named(values), unset, this.now, ifStamp);
+    return this.sessions.patch(id, named(values), unset, this.now, { ifStamp });
   }
 
   touch(id: string, newIdleMs?: number) {
