@@ -107,7 +107,7 @@ const sessionLike = reserving(
  * `rolling`, a request without changes only renews the TTL.
  * Without a callback, a method returns a promise. `StoreBase` lists its events.
  */
-export class SessioncastStore<Data = unknown> extends ClosableStore {
+export class SessioncastStore<Data = unknown> extends ClosableStore<Data> {
   readonly #sessions = new CookieSessions(this.engine, sessionLike);
   readonly #baselines = new WeakMap<object, Baseline>();
   /** The baselines whose cookie `#leave` can still drop, if a save finds that the session has ended. */
@@ -172,7 +172,15 @@ export class SessioncastStore<Data = unknown> extends ClosableStore {
   }
 
   override destroyAll(owner: OwnerId, options?: { readonly except?: string | undefined }) {
-    return super.destroyAll(owner, options).catch((error) => Promise.reject(withoutDetails(error)));
+    return super.destroyAll(owner, options).catch(rejectWithoutDetails);
+  }
+
+  override listLogins(owner: OwnerId, options?: { readonly current?: string | undefined }) {
+    return super.listLogins(owner, options).catch(rejectWithoutDetails);
+  }
+
+  override destroyLogin(owner: OwnerId, handle: string) {
+    return super.destroyLogin(owner, handle).catch(rejectWithoutDetails);
   }
 
   /**
@@ -370,6 +378,9 @@ export class SessioncastStore<Data = unknown> extends ClosableStore {
     reply.setCookie(cookie.name, cookie.value, options);
   }
 }
+
+const rejectWithoutDetails = (error: unknown): Promise<never> =>
+  Promise.reject(withoutDetails(error));
 
 const respond: typeof answer = (callback, work) =>
   answer(callback, (done) => work((error, ...result) => done(withoutDetails(error), ...result)));

@@ -62,7 +62,7 @@ const sessionLike = reserving(
  * A store for koa-session that keeps sessions in the local sidecar. With `rolling`, a request without changes only renews the TTL.
  * `StoreBase` lists its events.
  */
-export class SessioncastStore<Data = unknown> extends ClosableStore {
+export class SessioncastStore<Data = unknown> extends ClosableStore<Data> {
   readonly #states = new WeakMap<object, RequestState>();
 
   constructor(options: SessioncastStoreOptions<NoInfer<Data>> = {}) {

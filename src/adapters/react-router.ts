@@ -57,7 +57,7 @@ export interface Session<Data = AnyData, Flash = Data> {
  * It is not built on `createSessionStorage`, which reuses the id of an ended session and does not
  * say which request a save belongs to.
  */
-export class SessioncastStorage<Data = AnyData, Flash = Data> extends StoreBase {
+export class SessioncastStorage<Data = AnyData, Flash = Data> extends StoreBase<Data> {
   readonly #sessions: RequestSessions;
   readonly #cookie: Cookie;
   readonly #opened = new WeakMap<object, RequestSession>();
@@ -137,6 +137,10 @@ export class SessioncastStorage<Data = AnyData, Flash = Data> extends StoreBase 
   };
 
   override readonly destroyAll: StoreBase["destroyAll"] = StoreBase.prototype.destroyAll.bind(this);
+  override readonly listLogins: StoreBase<Data>["listLogins"] =
+    StoreBase.prototype.listLogins.bind(this);
+  override readonly destroyLogin: StoreBase["destroyLogin"] =
+    StoreBase.prototype.destroyLogin.bind(this);
 
   /** A session from `createSession`, or from before a hot reload, has not been opened by this storage. */
   async #openedOf(session: Session<Data, Flash>): Promise<RequestSession> {

@@ -61,7 +61,9 @@ export interface WebSession<Data extends object = Record<string, unknown>> {
 type Opening = Promise<CookieSession | undefined>;
 
 /** A session store for frameworks without a store interface, such as Next.js and SvelteKit. */
-export class SessioncastStore<Data extends object = Record<string, unknown>> extends StoreBase {
+export class SessioncastStore<
+  Data extends object = Record<string, unknown>,
+> extends StoreBase<Data> {
   readonly #sessions: RequestSessions;
   readonly #cookie: SessionCookie;
   /** The session of each response, so that a middleware and a handler share it. */

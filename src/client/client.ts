@@ -80,6 +80,7 @@ import { parseStamp, stampText } from "./stamp-text.ts";
 import {
   attributesApart,
   canUpdate,
+  ofLogins,
   onlyUnprefixed,
   sharesConnection,
   withKinds,
@@ -324,19 +325,27 @@ export class Client extends EventEmitter<{ connect: []; disconnect: [] }> {
    * while a sidecar that has just started is still fetching sessions.
    */
   async list(options: ListOptions = {}): Promise<SessionList> {
-    const request = { ...listRequest(options), withKinds: Object(options)[withKinds] };
+    const given = Object(options);
+    const request = {
+      ...listRequest(options),
+      withKinds: given[withKinds],
+      ofLogins: given[ofLogins],
+    };
     // A list by owner may wait for its turn.
-    const page = await traced("list", () =>
+    const reply = traced("list", () =>
       this.#connection[request.owner ? "requestConfirmed" : "request"](
         (writer, requestId) => encodeList(writer, requestId, request),
         (reader) => decodeListReply(reader, request),
       ),
     );
+    const { cursor, ...page } = await (request.ofLogins
+      ? this.#ofNewSidecar("the list of a user's logins", reply)
+      : reply);
     const sessions = page.sessions.map(({ expiresAtMs, ...listed }) => ({
       ...listed,
       expiresAt: expiresAtMs === 0 ? undefined : expiresAtMs,
     }));
-    return page.cursor === "" ? { sessions } : { sessions, cursor: page.cursor };
+    return { ...page, sessions, ...(cursor !== "" && { cursor }) };
   }
 
   /** Returns the number of live sessions. Rejects in the same cases as `list`. */

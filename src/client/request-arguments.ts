@@ -91,7 +91,7 @@ export function patchRequest(
     unset: removed,
     owner,
     ifStamp: ifStamp === undefined ? undefined : parseStamp("ifStamp", ifStamp),
-    touch: touch ? undefined : false,
+    touch,
     atomic,
     ack: atomic ? undefined : ackOf(changes, clientTimeoutMs),
   };

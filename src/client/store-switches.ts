@@ -12,6 +12,9 @@ export const asOperator = Symbol.for("sessioncast.asOperator");
 /** With this option, `list` adds `isKey` to each entry. */
 export const withKinds = Symbol.for("sessioncast.withKinds");
 
+/** With this option, `list` by owner searches as `destroyAll` does, and adds `startedAtMs` and `complete`. */
+export const ofLogins = Symbol.for("sessioncast.ofLogins");
+
 /** This option of `set` is an `Update` of the local protocol. Pass it only if the client `canUpdate`. */
 export const asUpdate = Symbol.for("sessioncast.asUpdate");
 

@@ -2,6 +2,7 @@ import type { Now } from "../base/now.ts";
 import type { KeyLease } from "../core/leases/leases.ts";
 import { isOfNodes } from "../core/messages/messages.ts";
 import { Topic } from "../core/messages/questions.ts";
+import { isLeftOut } from "../core/peer-view.ts";
 import type { KeyService, Lease, SessionService } from "../local/service.ts";
 import type { Driver } from "../net/driver.ts";
 import { longListsFeature } from "../protocol/features.ts";
@@ -67,6 +68,7 @@ export function sessionService(
       driver.wake();
     },
     reachesAll: () => !replica.partitions.isAnyPartitioned,
+    leavesOut: () => replica.peers.up().some((peer) => peer.phase === "ready" && isLeftOut(peer)),
     beginBatch: () => clock.beginBatch(),
     get: (id) => replica.sessions.get(id, clock.now()),
     read: (id, readsBack) => written(replica.sessions.read(id, clock.now(), readsBack)),

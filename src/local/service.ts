@@ -52,6 +52,8 @@ export interface SessionService {
   ): void;
   /** Whether all members are in reach, as far as this node can tell; see `Partitions`. */
   reachesAll(): boolean;
+  /** Whether a ready peer has missed a confirmation, which shows an absence before `reachesAll` does. */
+  leavesOut(): boolean;
   /** Grows with each write that is more than a touch. */
   saves(): number;
   /** Runs commands of which nothing may be deferred; see `Renewals`. */

@@ -5,6 +5,7 @@ import { ownerName } from "../base/stored-names.ts";
 import { limits } from "../core/backing/limits.ts";
 import type { ListPage, ListQuery } from "../core/commands/commands.ts";
 import type { Held } from "../core/commands/key-commands.ts";
+import { startOf } from "../core/commands/list-sessions.ts";
 import { isOfImport, isOfRedisClient } from "./redis/sessions/record-origins.ts";
 import type { BackingService, ScanFailure, StoredPage, StoredQuery } from "./service.ts";
 
@@ -55,15 +56,16 @@ export class StoredLists {
 
   list(
     backing: BackingService,
-    { prefix, owner, limit, cursor, withKinds }: ListQuery,
+    { prefix, owner, limit, cursor, withKinds, ofLogins }: ListQuery,
     done: (page: ListPage | ScanFailure) => void,
   ): void {
     const place = cursor.slice(cursor.indexOf(" ") + 1);
-    const cut = ({ sessions, cursor: next }: ListPage) => {
-      if (sessions.length <= limit) return done({ sessions, cursor: next });
+    const cut = (page: ListPage) => {
+      const { sessions, cursor: next } = page;
+      if (sessions.length <= limit) return done(page);
       const kept = `${++this.#last} ${place}`;
       this.#rests.set(kept, { sessions: sessions.slice(limit), cursor: next });
-      done({ sessions: sessions.slice(0, limit), cursor: kept });
+      done({ ...page, sessions: sessions.slice(0, limit), cursor: kept });
     };
     const rest = this.#rests.peek(cursor);
     if (rest !== undefined) {
@@ -83,8 +85,9 @@ export class StoredLists {
           expiresAtMs,
           owner: record.attribute(ownerName)?.value,
           ...(withKinds && { isKey: isOfRedisClient(record) }),
+          ...(ofLogins && startOf(record)),
         }));
-      cut({ sessions, cursor: page.cursor });
+      cut({ sessions, cursor: page.cursor, complete: page.unreadable === 0 });
     });
   }
 }

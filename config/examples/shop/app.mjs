@@ -5,7 +5,7 @@ import session from "express-session";
 import passport from "passport";
 import LocalStrategy from "passport-local";
 import { SessioncastStore } from "sessioncast/express";
-import { products, renderPage } from "./page.mjs";
+import { products, renderDevices, renderPage } from "./page.mjs";
 
 const { SESSION_SECRET, PORT = 3000, SERVER_NAME = hostname(), STATUS_URL } = process.env;
 const { SHOP_HOST = "127.0.0.1" } = process.env;
@@ -62,7 +62,12 @@ app.post(
   },
   passport.authenticate("local", { failureRedirect: "/?notice=refused" }),
   (request, response) => {
-    Object.assign(request.session, { cart: response.locals.cart, loginServer: SERVER_NAME });
+    const device = request.get("User-Agent")?.slice(0, 200);
+    Object.assign(request.session, {
+      cart: response.locals.cart,
+      loginServer: SERVER_NAME,
+      device,
+    });
     response.redirect(303, "/");
   },
 );
@@ -75,6 +80,20 @@ app.post("/logout-others", async (request, response) => {
   if (!request.user) return response.sendStatus(401);
   const { complete } = await store.destroyAll(request.user, { except: request.sessionID });
   response.redirect(303, complete ? "/?notice=alone" : "/?notice=incomplete");
+});
+
+app.get("/devices", async (request, response) => {
+  if (!request.user) return response.redirect(303, "/");
+  const list = await store.listLogins(request.user, { current: request.sessionID });
+  response.set("Cache-Control", "no-store");
+  response.send(renderDevices(list));
+});
+
+// A handle ends only a session of this user, and cannot serve as a cookie.
+app.post("/devices/:handle", async (request, response) => {
+  if (!request.user) return response.sendStatus(401);
+  const { complete } = await store.destroyLogin(request.user, request.params.handle);
+  response.redirect(303, complete ? "/devices" : "/?notice=incomplete");
 });
 
 const listener = app.listen(PORT, SHOP_HOST, (error) => {

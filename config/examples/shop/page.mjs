@@ -1,4 +1,4 @@
-// The shop's only page. Its style is inline, so that a page view is one request to one server.
+// The shop's pages. Their style is inline, so that a page view is one request to one server.
 import { readFileSync } from "node:fs";
 
 const style = readFileSync(new URL("style.css", import.meta.url), "utf8");
@@ -31,7 +31,7 @@ export const products = {
 const notices = new Map([
   ["refused", "That did not work. Use any short name, and the password “secret”."],
   ["alone", "You are logged out in all other browsers."],
-  ["incomplete", "Your other browsers are logged out here. Repeat this when all servers are back."],
+  ["incomplete", "That logout may have missed a server. Repeat it when all servers are back."],
 ]);
 
 const escaped = (text) => String(text).replace(/[&<>"']/g, (each) => `&#${each.charCodeAt(0)};`);
@@ -55,7 +55,7 @@ function account({ user, loginServer }) {
     </form>`;
   }
   return `<h2>Hello, ${escaped(user)}</h2>
-    <p class="quiet">You logged in on server ${badge(loginServer)}</p>
+    <p class="quiet">You logged in on server ${badge(loginServer)} · <a href="/devices">My devices</a></p>
     <form method="post" action="/logout">
       <button>Log out</button>
       <button formaction="/logout-others">Log out other browsers</button>
@@ -75,16 +75,38 @@ function cartList(cart) {
   return `<ul>${rows.join("")}</ul><p class="row total"><b>Total</b> <b>$${total}</b></p>`;
 }
 
-export function renderPage(view) {
-  const { server, statusUrl, cart } = view;
-  const notice = notices.get(view.notice);
-  return `<!doctype html>
+const head = `<!doctype html>
 <html lang="en">
 <meta charset="utf-8">
 <meta name="viewport" content="width=device-width, initial-scale=1">
 <title>The sessioncast shop</title>
 <link rel="icon" href="data:,">
-<style>${style}</style>
+<style>${style}</style>`;
+
+const timeOf = (ms) => `${new Date(ms).toISOString().slice(0, 16).replace("T", " ")} UTC`;
+
+function deviceCard({ handle, data, startedAt, expiresAt, isCurrent }) {
+  return `<form class="card" method="post" action="/devices/${handle}">
+    <b>${escaped(data.device ?? "Unknown browser")}</b>
+    <p class="row">
+      <span class="quiet">Logged in ${timeOf(startedAt)}. If unused, it ends ${timeOf(expiresAt)}.</span>
+      ${isCurrent ? "<b>This browser</b>" : "<button>Log out</button>"}
+    </p>
+  </form>`;
+}
+
+export function renderDevices({ logins, complete }) {
+  return `${head}
+<header class="row"><h1>My devices</h1> <a href="/">Back to the shop</a></header>
+${complete ? "" : `<p class="card" role="status">A server is away, so devices may be missing.</p>`}
+${logins.map(deviceCard).join("")}
+</html>`;
+}
+
+export function renderPage(view) {
+  const { server, statusUrl, cart } = view;
+  const notice = notices.get(view.notice);
+  return `${head}
 <header class="row">
   <h1>The sessioncast shop</h1>
   ${statusUrl ? `<a href="${escaped(statusUrl)}" target="_blank">Cluster status</a>` : ""}

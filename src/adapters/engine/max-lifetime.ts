@@ -1,17 +1,31 @@
 import { hash } from "node:crypto";
 import { sinceName } from "../../base/stored-names.ts";
-import type { Session } from "../../client/connect.ts";
-import { type Duration, durationOption } from "../../client/option-values.ts";
+import type { Client, Session } from "../../client/connect.ts";
+import { durationOption } from "../../client/option-values.ts";
 import { ackLocal } from "./acks.ts";
-import { valuesOf } from "./attributes.ts";
+import { type Attributes, valuesOf } from "./attributes.ts";
 import { ignoreTooLarge } from "./ignored-errors.ts";
+import type { Namespace } from "./namespace.ts";
 import { withoutOverflow } from "./overflow.ts";
-import type { SessionEngine } from "./session-engine.ts";
-import type { Wanted } from "./session-writes.ts";
-import type { TrackedBaseline } from "./tracked-baseline.ts";
+import type { Owners } from "./owners.ts";
+import type { SessionSource } from "./session-source.ts";
+import type { Owner, Snapshot } from "./snapshot.ts";
+import type { StoreSettings } from "./store-options.ts";
 
-type Parts = Pick<SessionEngine, "client" | "sessions" | "owners" | "source">;
-export type LifetimeOption = number | ((session: object) => Duration);
+interface Parts {
+  readonly client: Client;
+  readonly sessions: Namespace;
+  readonly owners: Owners;
+  readonly source: SessionSource;
+}
+
+type LifetimeOption = StoreSettings["absoluteMs"];
+type Held = { readonly id: string; readonly snapshot: Snapshot };
+type Save = {
+  readonly attributes: Attributes;
+  readonly idleMs: number;
+  readonly owner: Owner | undefined;
+};
 
 /**
  * The store option `absoluteMs`. The sidecar's own maximum lifetime is fixed at a session's creation,
@@ -52,7 +66,7 @@ export class MaxLifetime {
   }
 
   /** Returns the save with its idle timeout cut. A new session counts from now, and so does a new user. */
-  limitSave({ id, snapshot }: TrackedBaseline, wanted: Wanted): Wanted {
+  limitSave<S extends Save>({ id, snapshot }: Held, wanted: S): S {
     const { owner, attributes, idleMs } = wanted;
     const isLogin = owner && this.#parts.owners.isChanged(snapshot, owner);
     if (isLogin || snapshot.since === undefined) snapshot.since = sinceNow(id);
@@ -60,13 +74,13 @@ export class MaxLifetime {
     return { ...wanted, idleMs: cut(idleMs, endMs) };
   }
 
-  limitTouch({ id, snapshot }: TrackedBaseline, idleMs: number): number {
+  limitTouch({ id, snapshot }: Held, idleMs: number): number {
     const endMs = this.#endOf(id, snapshot.since, () => snapshot.values);
     return cut(idleMs, endMs);
   }
 
   /** Call this before a save overwrites a session that it has not loaded, as a copy of the app's does. */
-  async carryOver({ id, snapshot }: TrackedBaseline, { owner }: Wanted): Promise<void> {
+  async carryOver({ id, snapshot }: Held, { owner }: Save): Promise<void> {
     const stored = await this.#parts.client.get(this.#parts.sessions.idOf(id));
     if (owner && owner !== stored?.owner) return;
     snapshot.since = stored?.attributes[sinceName] ?? snapshot.since;

@@ -12,7 +12,7 @@ import { limits } from "../limits.ts";
 /** Asks the client for a mutable copy, since apps modify the session that they get. */
 export const ownCopy = { mutable: true } as const;
 /** How many sessions are read at once. Each may be large. */
-const pageMax = 100;
+export const pageMax = 100;
 /** A name of up to this length always fits, since UTF-8 needs at most three bytes for each unit. */
 const nameLengthSure = limits.idBytesMax / 3;
 

@@ -30,14 +30,14 @@ export function ownerIn(session: object, owner: (session: object) => unknown): s
 }
 
 /** Returns the texts under which an id may be stored: as JSON has it, or as the app's `String(id)`. */
-export function ownerTexts(id: OwnerId): string[] {
+export function ownerTexts(id: OwnerId, call: string): string[] {
   if (isMissing(id)) return [];
   const stored = storedFormOf(id);
   const texts = new Set(typeof stored === "object" ? [] : [String(stored)]);
   if ("toString" in Object(id)) texts.add(String(id));
   texts.delete("[object Object]");
   if (texts.size > 0) return [...texts];
-  throw wrongOption("the user of destroyAll()", id, "an id as owner() returns it, such as user.id");
+  throw wrongOption(`the user of ${call}`, id, "an id as owner() returns it, such as user.id");
 }
 
 /** False for nothing, a list or a whole record. An id may be an object with only a `toString`. */

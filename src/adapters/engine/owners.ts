@@ -1,7 +1,8 @@
+import { invalid } from "../../client/errors.ts";
 import { warnOnce } from "../../client/option-values.ts";
 import { valuesOf } from "./attributes.ts";
 import type { Namespace } from "./namespace.ts";
-import { ownerIn } from "./owner-id.ts";
+import { type OwnerId, ownerIn, ownerTexts } from "./owner-id.ts";
 import { ownerMarkOf } from "./owner-marks.ts";
 import type { Owner, ReadonlySnapshot } from "./snapshot.ts";
 import type { StoreOptions } from "./store-options.ts";
@@ -23,6 +24,15 @@ export class Owners {
   of(session: object): Owner {
     const id = this.#option ? ownerIn(session, this.#option) : null;
     return id === null ? null : this.#sessions.ownerOf(id);
+  }
+
+  /** Returns the texts under which a call by owner seeks this user. */
+  textsOf(owner: OwnerId, call: string): string[] {
+    if (this.areNamed) return ownerTexts(owner, call);
+    throw invalid(
+      `${call} cannot find a user's sessions, because the store has no owner option: set it to a ` +
+        "function that returns the user of a session, such as owner: (session) => session.userId",
+    );
   }
 
   /** False also if the `owner` option throws, as `data.user.id` does for partial values. */

@@ -17,7 +17,6 @@ import {
   isUnavailable,
   type Session,
 } from "../../client/connect.ts";
-import { invalid } from "../../client/errors.ts";
 import { warnOnce } from "../../client/option-values.ts";
 import { Cutoff } from "../login/cutoff.ts";
 import { type MissedId, type ReplacedId, Rotations } from "../login/rotations.ts";
@@ -30,7 +29,7 @@ import { isOver } from "./fixed-end.ts";
 import { ignoreOutage } from "./ignored-errors.ts";
 import { MaxLifetime } from "./max-lifetime.ts";
 import { isMissing, Namespace } from "./namespace.ts";
-import { isOwnerId, type OwnerId, ownerTexts } from "./owner-id.ts";
+import { isOwnerId, type OwnerId } from "./owner-id.ts";
 import { hasGuessedOwner, ownerMarksIn, readRepaired } from "./owner-marks.ts";
 import { Owners } from "./owners.ts";
 import { RecentOutages } from "./recent-outages.ts";
@@ -57,10 +56,6 @@ interface Moved {
   readonly stored: Session;
   readonly baseline: Baseline;
 }
-
-const ownerMissing =
-  "destroyAll() cannot find a user's sessions, because the store has no owner option: set it to a " +
-  "function that returns the user of a session, such as owner: (session) => session.userId";
 
 /**
  * Loads, saves and destroys sessions for the stores of all frameworks, and owns their baselines. It
@@ -403,9 +398,9 @@ export class SessionEngine {
 
   /** Destroys all sessions of a user, apart from the one whose id is `except`. */
   async destroyAll(owner: OwnerId, except: string | undefined): Promise<DestroyAllResult> {
-    if (!this.owners.areNamed) throw invalid(ownerMissing);
+    const owners = this.owners.textsOf(owner, "destroyAll()");
     const spared = this.sessions.canHold(except) ? except : undefined;
-    const { count, stamp, complete } = await this.source.destroyAll(ownerTexts(owner), spared);
+    const { count, stamp, complete } = await this.source.destroyAll(owners, spared);
     const isUser = count > 0 || isOwnerId(owner);
     if (!isUser) warnOnce("destroyAll() was given no id of a user: pass what owner() returns");
     return { count, stamp, complete: complete && isUser };

@@ -1,6 +1,7 @@
 import { codeOf } from "../../base/error-code.ts";
 import { stringName } from "../../base/stored-names.ts";
 import type { Client, DestroyAllResult, Session } from "../../client/connect.ts";
+import { type OwnedSessions, readOwned } from "../login/owned-sessions.ts";
 import type { Ack } from "./acks.ts";
 import type { Baseline } from "./baseline.ts";
 import type { Consistency, Visit } from "./consistency.ts";
@@ -32,6 +33,8 @@ export interface SessionSource {
   destroy(id: string): Promise<boolean>;
   /** Destroys the sessions of these users, apart from the one whose id is `except`. */
   destroyAll(owners: readonly string[], except: string | undefined): Promise<DestroyAllResult>;
+  /** Returns the sessions that `destroyAll` would end. Their ids have the store's prefix. */
+  ofOwners(owners: readonly string[]): Promise<OwnedSessions>;
   /** Yields all sessions. One that changes meanwhile may come twice. */
   each(): AsyncIterable<Session>;
   count(): Promise<number>;
@@ -97,6 +100,10 @@ export class OwnSessions implements SessionSource {
       stamp: results.findLast((each) => each.stamp)?.stamp,
       complete: results.every((each) => each.complete),
     };
+  }
+
+  ofOwners(owners: readonly string[]): Promise<OwnedSessions> {
+    return readOwned(this.#parts.client, this.#parts.sessions, owners);
   }
 
   each(): AsyncIterable<Session> {

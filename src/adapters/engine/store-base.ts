@@ -1,8 +1,15 @@
 import { EventEmitter } from "node:events";
 import type { Client, DestroyAllResult } from "../../client/connect.ts";
+import {
+  type DestroyLoginResult,
+  destroyLogin,
+  type ListLoginsOptions,
+  type LoginList,
+  listLogins,
+} from "../login/logins.ts";
 import type { OwnerId } from "./owner-id.ts";
 import { SessionEngine, type SourceWrapper } from "./session-engine.ts";
-import type { StoreOptions } from "./store-options.ts";
+import type { SessionValues, StoreOptions } from "./store-options.ts";
 
 /**
  * What the stores share, apart from that for Express, which must extend express-session's class.
@@ -13,7 +20,7 @@ import type { StoreOptions } from "./store-options.ts";
  * - `dropped` when a request continues although its changes could not be saved;
  * - `behind` when, with `consistency: "session"`, an earlier write did not arrive in time.
  */
-export abstract class StoreBase extends EventEmitter {
+export abstract class StoreBase<Data = unknown> extends EventEmitter {
   readonly #engine: SessionEngine;
 
   constructor(engineOf: (events: EventEmitter) => SessionEngine) {
@@ -43,10 +50,23 @@ export abstract class StoreBase extends EventEmitter {
   ): Promise<DestroyAllResult> {
     return this.#engine.destroyAll(owner, except);
   }
+
+  /** Lists a user's sessions, newest first. `current` is the id of the caller's. It needs `owner`. */
+  listLogins(
+    owner: OwnerId,
+    options: ListLoginsOptions = {},
+  ): Promise<LoginList<SessionValues<Data>>> {
+    return listLogins(this.#engine, owner, options);
+  }
+
+  /** Ends the session with this handle from `listLogins` on all nodes, if it is this user's. */
+  destroyLogin(owner: OwnerId, handle: string): Promise<DestroyLoginResult> {
+    return destroyLogin(this.#engine, owner, handle);
+  }
 }
 
 /** A store that takes all options, as for Fastify and Koa. */
-export abstract class ClosableStore extends StoreBase {
+export abstract class ClosableStore<Data> extends StoreBase<Data> {
   constructor(options: StoreOptions, wrapSource?: SourceWrapper) {
     super((events) => new SessionEngine(options, events, wrapSource));
   }

@@ -12,7 +12,6 @@ import { failFast, sharesConnection } from "../../client/store-switches.ts";
 import { durationMsMax } from "../cookies/cookie-session.ts";
 import { limits } from "../limits.ts";
 import type { ConsistencyOptions } from "./consistency.ts";
-import type { LifetimeOption } from "./max-lifetime.ts";
 import type { OwnerId } from "./owner-id.ts";
 
 /** A session as the app's functions get it. A guest's lacks fields, and without a type anything goes. */
@@ -63,7 +62,7 @@ export interface StoreSettings {
   readonly clientOptions: ClientOptions;
   readonly prefix: string;
   readonly idleMs: number;
-  readonly absoluteMs: LifetimeOption;
+  readonly absoluteMs: number | ((session: object) => Duration);
   /** Whether a request continues without its session in an outage. */
   readonly continuesInOutage: boolean;
   readonly consistency: "all" | "local" | "session";

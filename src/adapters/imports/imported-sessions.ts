@@ -187,6 +187,14 @@ export class ImportedSessions {
     return (await this.#client.destroy(key, ackAll)).applied;
   }
 
+  /** Returns a session with the values and the id that it has after its first read. */
+  async asAdopted(stored: Session): Promise<Session> {
+    const session = decoded(stored) ?? stored;
+    const prefix = isImported(session) ? await this.#prefix() : undefined;
+    if (prefix === undefined || !session.id.startsWith(prefix)) return session;
+    return { ...session, id: this.#sessions.idOf(session.id.slice(prefix.length)) };
+  }
+
   /** Whether the store's own id of a session still holds the imported string. */
   async isStillString(id: string): Promise<boolean> {
     const stored = await this.#client.get(this.#sessions.idOf(id));

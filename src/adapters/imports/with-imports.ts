@@ -4,6 +4,7 @@ import { ignoreOutage } from "../engine/ignored-errors.ts";
 import type { SourceWrapper } from "../engine/session-engine.ts";
 import type { PlannedSave, SessionSource } from "../engine/session-source.ts";
 import type { StoreOptions } from "../engine/store-options.ts";
+import type { OwnedSessions } from "../login/owned-sessions.ts";
 import { decoded, ImportedSessions, isImported } from "./imported-sessions.ts";
 
 /** Lets a store also find what `import` has copied from a connect-redis with these options. */
@@ -75,6 +76,16 @@ class SourceWithImports implements SessionSource {
     const knowsOwners = await this.#imported.assignOwners(except).then(() => true, ignoreOutage);
     const result = await this.#own.destroyAll(owners, except);
     return knowsOwners ? result : { ...result, complete: false };
+  }
+
+  async ofOwners(owners: readonly string[]): Promise<OwnedSessions> {
+    const knowsOwners = await this.#imported.assignOwners(undefined).then(() => true, ignoreOutage);
+    const { sessions, complete } = await this.#own.ofOwners(owners);
+    const adopted = sessions.map(async (each) => ({
+      ...each,
+      ...(await this.#imported.asAdopted(each)),
+    }));
+    return { sessions: await Promise.all(adopted), complete: complete && knowsOwners === true };
   }
 
   async *each(): AsyncGenerator<Session> {

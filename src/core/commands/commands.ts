@@ -99,6 +99,8 @@ export interface ListQuery {
   readonly cursor: string;
   readonly withOwners?: boolean;
   readonly withKinds?: boolean;
+  /** Whether to search as `destroyAll` does, and to tell `startedAtMs` and `complete`. It needs an owner. */
+  readonly ofLogins?: boolean;
 }
 
 export interface ListedSession {
@@ -107,10 +109,14 @@ export interface ListedSession {
   readonly owner?: Value | undefined;
   /** Whether the record belongs to a client of Redis. */
   readonly isKey?: boolean;
+  /** When the id was created, in cluster time, so that all nodes put a user's sessions in one order. */
+  readonly startedAtMs?: number;
 }
 
 export interface ListPage {
   readonly sessions: readonly ListedSession[];
   /** Empty: this was the last page. */
   readonly cursor: string;
+  /** False if the search may have missed sessions. */
+  readonly complete?: boolean;
 }

@@ -1,4 +1,5 @@
 import { ownerName } from "../../base/stored-names.ts";
+import { stampWallMs } from "../../session/stamp.ts";
 import { isVisible } from "../store/expiry/lifetime.ts";
 import type { Store } from "../store/store.ts";
 import type { StoredRecord } from "../store/stored-record.ts";
@@ -29,10 +30,14 @@ export function listSessions(
     const record = store.peek(id);
     if (record === undefined || !isVisible(record, wallMs) || store.live.isOfImport(record))
       continue;
-    const listed = { id, expiresAtMs: expiryOf(record) };
+    const listed = { id, expiresAtMs: expiryOf(record), ...(query.ofLogins && startOf(record)) };
     sessions.push(
       query.withOwners ? { ...listed, owner: record.attribute(ownerName)?.value } : listed,
     );
   }
   return { sessions, cursor: "" };
+}
+
+export function startOf({ life }: StoredRecord): Pick<ListedSession, "startedAtMs"> {
+  return { startedAtMs: stampWallMs(life.stamp.time) };
 }

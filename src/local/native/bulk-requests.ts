@@ -39,38 +39,49 @@ export class BulkRequests {
     this.#replies = replies;
   }
 
-  /** Apps do not wait for peers to list what this node has evicted, but an operator does. */
+  /** Apps do not wait for peers to list what this node has evicted. An operator does, and so does a list of logins. */
   list(request: ListRequest, caller: Caller): void {
     const { requestId, query } = request;
     const service = this.#service;
     const { backing } = service;
-    const write = (page: ListPage) => encodeListReply(this.#writer, requestId, page, query);
+    const write = (page: ListPage) => this.#writeList(request, page);
+    const isThorough = query.withOwners || query.ofLogins;
     const isOfOwner = query.owner !== undefined;
     if (backing !== undefined) {
       if (!isOfOwner)
         this.#storedLists.list(backing, query, this.#afterScan(requestId, caller, write));
       else
         this.#listInTurn(request, caller, (done) => this.#storedLists.list(backing, query, done));
-    } else if (isOfOwner && (query.withOwners ? service.needsOwnerSearch() : !service.knowsAll())) {
+    } else if (isOfOwner && (isThorough ? service.needsOwnerSearch() : !service.knowsAll())) {
       this.#listInTurn(request, caller, (done) => listWithPeers(service, query, done));
     } else write(this.#listMemory(query));
   }
 
   #listInTurn(
-    { requestId, query }: ListRequest,
+    request: ListRequest,
     caller: Caller,
     find: (done: (page: ListPage | Failure) => void) => void,
   ): void {
+    const { requestId, query } = request;
     const answer = defer(caller, 0);
     caller.listTurns.take((endTurn) =>
       find((page) =>
         answer(() => {
           endTurn();
-          if (typeof page === "string") this.#refuse(requestId, page);
-          else encodeListReply(this.#writer, requestId, page, query);
+          if (typeof page !== "string") this.#writeList(request, page);
+          else if (page === "unavailable" && query.ofLogins) {
+            const { sessions } = this.#service.list({ ...query, cursor: "" });
+            this.#writeList(request, { sessions, cursor: "", complete: false });
+          } else this.#refuse(requestId, page);
         }),
       ),
     );
+  }
+
+  #writeList({ requestId, query }: ListRequest, page: ListPage): void {
+    const isWhole = query.ofLogins === true && page.complete !== false;
+    const complete = isWhole && this.#service.reachesAll() && !this.#service.leavesOut();
+    encodeListReply(this.#writer, requestId, { ...page, complete }, query);
   }
 
   destroyAll(request: DestroyAllRequest, caller: Caller): void {

@@ -4,7 +4,8 @@ import type { SessionService } from "../service.ts";
 /**
  * Lists an owner's sessions on a node that lacks some, because it is joining or has evicted them. It
  * searches as `destroyAll` does, so it finds what that would end. `done` gets the reason for a
- * refusal if peers have not answered, since a part of the list would look like all of it.
+ * refusal if peers have not answered, since a part of the list would look like all of it. A list of
+ * logins can say that it is a part.
  */
 export function listWithPeers(
   service: SessionService,
@@ -21,14 +22,15 @@ export function listWithPeers(
   const hasEnough = () => found.size > query.limit;
   service.searchOwner({ owner: query.owner, after: query.cursor, hasEnough }, visit, (outcome) => {
     if (outcome === "unknown" && !service.knowsAll()) return done("stillJoining");
-    if (outcome === "failed") return done("peersSilent");
+    if (outcome === "failed" && !query.ofLogins) return done("peersSilent");
     // A joining node shows only what peers have confirmed, since its disk may have ended sessions.
     const own = service.knowsAll() ? service.list(query) : { sessions: [], cursor: "" };
     for (const session of own.sessions) found.set(session.id, session);
     const all = [...found.values()].sort((one, other) => compareIds(one.id, other.id));
     const sessions = all.slice(0, query.limit);
     const isCut = all.length > sessions.length || own.cursor !== "";
-    done({ sessions, cursor: isCut ? (sessions.at(-1)?.id ?? own.cursor) : "" });
+    const cursor = isCut ? (sessions.at(-1)?.id ?? own.cursor) : "";
+    done({ sessions, cursor, complete: outcome === "all" });
   });
 }
 

@@ -39,6 +39,7 @@ export const Verb = {
   touchLate: 33,
   operator: 34,
   call: 37,
+  listLogins: 38,
 } as const;
 
 export type Verb = (typeof Verb)[keyof typeof Verb];

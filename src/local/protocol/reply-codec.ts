@@ -138,19 +138,21 @@ export function encodeListReply(
   writer: MsgpackWriter,
   requestId: number,
   page: ListPage,
-  { withOwners, withKinds }: Partial<ListQuery> = {},
+  { withOwners, withKinds, ofLogins }: Partial<ListQuery> = {},
 ): void {
   const body = begin(writer, requestId);
-  writer.arrayHeader(2);
+  writer.arrayHeader(ofLogins ? 3 : 2);
   writer.arrayHeader(page.sessions.length);
   for (const session of page.sessions) {
-    writer.arrayHeader(withOwners || withKinds ? 3 : 2);
+    writer.arrayHeader(withOwners || withKinds || ofLogins ? 3 : 2);
     writer.text(session.id);
     writer.number(session.expiresAtMs);
     if (withOwners) writeOwner(writer, session.owner);
     if (withKinds) writer.boolean(session.isKey === true);
+    if (ofLogins) writer.number(session.startedAtMs ?? 0);
   }
   writer.text(page.cursor);
+  if (ofLogins) writer.boolean(page.complete === true);
   writer.endFrame(body);
 }
 
@@ -274,18 +276,19 @@ export function decodeDestroyAllReply(reader: MsgpackReader): AllDestroyed {
 /** Here an owner is text, and not the bytes of it. */
 export function decodeListReply(
   reader: MsgpackReader,
-  { withOwners, withKinds }: Partial<ListQuery> = {},
+  { withOwners, withKinds, ofLogins }: Partial<ListQuery> = {},
 ): ListPage {
-  if (reader.arrayHeader() !== 2) reader.fail();
+  if (reader.arrayHeader() !== (ofLogins ? 3 : 2)) reader.fail();
   const sessions: ListedSession[] = [];
   const count = reader.arrayHeader();
   for (let index = 0; index < count && !reader.failed; index++) {
-    if (reader.arrayHeader() !== (withOwners || withKinds ? 3 : 2)) reader.fail();
+    if (reader.arrayHeader() !== (withOwners || withKinds || ofLogins ? 3 : 2)) reader.fail();
     const listed = { id: reader.text(), expiresAtMs: reader.number() };
     if (withKinds) sessions.push({ ...listed, isKey: reader.boolean() });
+    else if (ofLogins) sessions.push({ ...listed, startedAtMs: reader.number() });
     else sessions.push(withOwners && !reader.nil() ? { ...listed, owner: reader.text() } : listed);
   }
-  return { sessions, cursor: reader.text() };
+  return { sessions, cursor: reader.text(), ...(ofLogins && { complete: reader.boolean() }) };
 }
 
 /** The bytes are a view that is valid during the call. */

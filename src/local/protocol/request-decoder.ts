@@ -58,6 +58,7 @@ const argumentCounts: { readonly [verb: number]: readonly number[] } = {
   [Verb.listWithKinds]: [3, 4],
   [Verb.touchLate]: [2],
   [Verb.call]: [2],
+  [Verb.listLogins]: [4],
 };
 
 function decodeArguments(
@@ -83,6 +84,8 @@ function decodeArguments(
     case Verb.listWithOwners:
     case Verb.listWithKinds:
       return decodeList(reader, requestId, hasMore, verb);
+    case Verb.listLogins:
+      return decodeList(reader, requestId, true, verb);
     case Verb.destroyAll:
       return decodeDestroyAll(reader, requestId, hasMore);
     case Verb.call:
@@ -241,6 +244,7 @@ function decodeList(
     cursor,
     ...(verb === Verb.listWithOwners && { withOwners: true }),
     ...(verb === Verb.listWithKinds && { withKinds: true }),
+    ...(verb === Verb.listLogins && { ofLogins: true }),
   };
   return { requestId, verb: Verb.list, query };
 }

@@ -24,7 +24,7 @@ export interface WriteExtras {
   readonly ifStamp?: Stamp | undefined;
   readonly owner?: string | null | undefined;
   readonly update?: Update | undefined;
-  readonly touch?: false | undefined;
+  readonly touch?: boolean | undefined;
 }
 
 export function encodeHello(
@@ -123,11 +123,9 @@ export function encodeList(
   query: Omit<ListQuery, "owner"> & { readonly owner: string | undefined },
 ): void {
   const { prefix, limit, cursor, owner } = query;
-  const verb = query.withOwners
-    ? Verb.listWithOwners
-    : query.withKinds
-      ? Verb.listWithKinds
-      : Verb.list;
+  let verb: Verb = query.withKinds ? Verb.listWithKinds : Verb.list;
+  if (query.withOwners) verb = Verb.listWithOwners;
+  if (query.ofLogins) verb = Verb.listLogins;
   encodeFlat(
     writer,
     requestId,

@@ -10,11 +10,13 @@ import { createInterface } from "node:readline";
 import { after, before, test } from "node:test";
 import { pathToFileURL } from "node:url";
 import express from "express";
+import expressSession from "express-session";
 import fastify from "fastify";
 import { Hono } from "hono";
 import Koa from "koa";
 import { createStaticHandler } from "react-router";
 import { createStorage, type Driver } from "unstorage";
+import { SessioncastStore as ExpressStore } from "../../../src/adapters/express.ts";
 import { SessioncastStore } from "../../../src/adapters/web.ts";
 import { createClient } from "../../../src/client/connect.ts";
 import { inBuild, inCheckout } from "../../support/checkout.ts";
@@ -22,11 +24,17 @@ import { serveFake } from "../../support/client/local-server.ts";
 import { CookieJar } from "../../support/frameworks/cookie-jar.ts";
 import { listen } from "../../support/frameworks/framework-sites.ts";
 import { examplesOf } from "../../support/manual-examples.ts";
-import { procedure } from "../../support/procedures.ts";
 import { ProcessCluster, type SidecarProcess } from "../../support/processes/sidecar-process.ts";
+import { eventually } from "../../support/until.ts";
 
 const recipes = examplesOf("node-recipes.md");
-const recipeNames = ["outages.js", "health.js", "login.node.test.js", "devices.js"];
+const recipeNames = [
+  "outages.js",
+  "health.js",
+  "login.node.test.js",
+  "devices.js",
+  "impersonation.js",
+];
 // These two need a build, which the test in web-apps/ makes with Next.js and TanStack Start.
 const {
   "app/account/page.js": _,
@@ -217,33 +225,63 @@ test("the shop logs in and out with Passport, and logs other devices out", async
   for (const jar of [phone, laptop])
     await send(jar, "/login", { username: "ada", password: "secret" });
   assert.equal(await userOf(laptop), "ada");
+  const devices = (await phone.visitText(`${origin}/devices`)).text;
+  assert.match(devices, /<button>Log out.*This browser/s);
+  await send(phone, /action="(.+?)"/.exec(devices)?.[1] ?? "");
+  assert.deepEqual([await userOf(phone), await userOf(laptop)], ["ada", "nobody"]);
+  await send(laptop, "/login", { username: "ada", password: "secret" });
   await send(phone, "/logout-others");
   assert.deepEqual([await userOf(phone), await userOf(laptop)], ["ada", "nobody"]);
   await send(phone, "/logout");
   assert.equal(await userOf(phone), "nobody");
 });
 
-test("devices are listed without their ids, logged out, and limited", async () => {
-  procedure("config/manual/node-recipes.md", "Devices and concurrent logins", [0, 3]);
-  const { listDevices, logOutDevice, limitLogins } = await load("devices.js");
+test("devices are listed without their ids, and limited", async () => {
+  const { devicesOf, limitLogins } = await load("devices.js");
   for (const prefix of ["", "shop"]) {
     const store = new SessioncastStore({ prefix, owner: (data) => data.user });
     const ids: string[] = [];
     for (const device of ["old", "laptop", "phone"]) {
       const session = await store.open(new Map<string, string>());
-      await session.login({ user: "grace", device, loginAt: ids.length + 1 });
+      await session.login({ user: "grace", device });
       ids.push(session.id ?? "");
       await limitLogins(store, "grace", 2);
+      // Logins of one millisecond have no order.
+      const loggedInMs = Date.now();
+      await eventually(async () => Date.now() > loggedInMs + 1, "the clock has moved");
     }
-    const list = (): Promise<Record<string, unknown>[]> => listDevices(store, "grace", ids[2]);
-    const devices = await list();
-    const shown = devices.map(({ device, isOwn }) => `${device} ${isOwn}`);
-    assert.deepEqual(shown, ["phone true", "laptop false"]);
+    const { devices, complete } = await devicesOf(store, "grace", ids[2]);
+    const shown = devices.map((each: Record<string, unknown>) => `${each.name} ${each.isCurrent}`);
+    assert.deepEqual([shown, complete], [["phone true", "laptop false"], true]);
     assert(ids.every((id) => !JSON.stringify(devices).includes(id)));
-    await logOutDevice(store, "eve", devices[0]?.handle);
-    await logOutDevice(store, "grace", devices[1]?.handle);
-    assert.deepEqual(await list(), devices.slice(0, 1));
   }
+});
+
+test("an administrator impersonates a customer, and comes back without her values", async (t) => {
+  const { owner, impersonate, goBack } = await load("impersonation.js");
+  const store = new ExpressStore({ prefix: "desk:", owner, timeoutMs: 60_000 });
+  t.after(() => store.close());
+  const options = { store, secret: "of the test", resave: false, saveUninitialized: false };
+  const app = express().use(
+    store.consistent(expressSession(options)),
+    async (request, response) => {
+      Object.assign(request.session, request.query);
+      if (request.path === "/as") await impersonate(request, "ada");
+      if (request.path === "/back") await goBack(request);
+      response.json({ ...request.session, cookie: undefined });
+    },
+  );
+  const [origin, jar] = [await listen(t, app), new CookieJar()];
+  const visit = async (path: string, from = jar) => (await from.visit(origin + path)).body;
+  assert.deepEqual(await visit("/back?user=root&note=secret"), { user: "root", note: "secret" });
+  assert.deepEqual(await visit("/as"), { user: "ada", admin: "root" });
+  assert.deepEqual((await store.listLogins("ada")).logins, []);
+  await visit("/?cart=tea");
+  const before = jar.copy();
+  assert.deepEqual([await visit("/back"), await visit("/", before)], [{ user: "root" }, {}]);
+  await visit("/as");
+  await store.destroyAll("root");
+  assert.deepEqual(await visit("/"), {});
 });
 
 test("the health check asks the sidecar", async (t) => {

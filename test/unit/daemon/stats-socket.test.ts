@@ -22,6 +22,7 @@ const argumentsOf: Record<keyof typeof Verb, unknown[]> = {
   destroy: ["s-1"],
   list: ["", 10, ""],
   count: [],
+  listLogins: ["", 10, "", "ada"],
   countNative: [],
   countUnprefixed: [],
   touchLate: ["id", 0],

@@ -1,6 +1,7 @@
 /** "Log out everywhere" and a user's list of sessions, on nodes that do not hold all sessions. */
 import assert from "node:assert/strict";
 import { type TestContext, test } from "node:test";
+import { SessioncastStore } from "../../../../src/adapters/koa.ts";
 import { askPage } from "../../../../src/cli/operator-requests.ts";
 import { connect } from "../../../../src/client/connect.ts";
 import { Topic } from "../../../../src/core/messages/questions.ts";
@@ -21,11 +22,15 @@ import { VirtualCluster, type VirtualNode } from "../../../support/virtual-clust
 const unavailable = { code: "SESSIONCAST_UNAVAILABLE" };
 const all = { ack: "all" } as const;
 
-/** Real clients of virtual nodes. Virtual time passes while a call is under way. */
 function site(t: TestContext, each: readonly Partial<ReplicaOptions>[]) {
   const cluster = new VirtualCluster({ seed: 2, nodes: each.length, each });
   cluster.startAll();
   cluster.advance(3_000 + limits.cautionMs);
+  return clientsOf(t, cluster);
+}
+
+/** Real clients of virtual nodes. Virtual time passes while a call is under way. */
+function clientsOf(t: TestContext, cluster: VirtualCluster) {
   async function clientOf(node: VirtualNode, path = socketPathFor(t)) {
     const server = await startServer({ path, service: virtualService(cluster, node) });
     const client = await connect({ socket: path, timeoutMs: 60_000 });
@@ -114,6 +119,45 @@ test("a full node refuses a list whose holder dies, and does not show a part as 
     else roomy.kill();
     await assert.rejects(listed(1_000), unavailable);
   }
+});
+
+test("a full node lists and ends the logins that it has evicted, and says if their holder is gone [slow]", async (t) => {
+  const ids = idsOf("ada", 120);
+  const { client, run, roomy, liveOn } = await fullSite(t, ids);
+  const store = new SessioncastStore({ client, owner: (session) => session.user });
+  const { logins, complete } = await run(store.listLogins("ada"));
+  assert.deepEqual([logins.length, complete], [120, true]);
+  const ended = await run(store.destroyLogin("ada", logins[0]?.handle ?? ""));
+  assert.deepEqual([ended, liveOn(roomy, ids).length], [{ count: 1, complete: true }, 119]);
+  roomy.kill();
+  assert.equal((await run(store.listLogins("ada"))).complete, false);
+});
+
+test("the end of a login is not complete if a peer has just died", async (t) => {
+  const { cluster, clientOf, run, logIn } = site(t, [{}, {}]);
+  await logIn(cluster.node(0), "ada", ["phone"]);
+  const client = await clientOf(cluster.node(0));
+  const store = new SessioncastStore({ client, owner: (session) => session.user });
+  const { logins, complete } = await run(store.listLogins("ada"));
+  cluster.node(1).kill();
+  const ended = await run(store.destroyLogin("ada", logins[0]?.handle ?? ""));
+  assert.deepEqual([complete, ended], [true, { count: 1, complete: false }]);
+});
+
+test("logins are listed from the backing store, and from memory while that is down", async (t) => {
+  const backing = new MemoryBacking();
+  const { cluster, nodes } = commandCluster({ backing });
+  const { clientOf, run, logIn } = clientsOf(t, cluster);
+  await logIn(nodes[0], "ada", ["phone", "laptop"]);
+  const store = new SessioncastStore({
+    client: await clientOf(nodes[0]),
+    owner: (session) => session.user,
+  });
+  const stored = await run(store.listLogins("ada"));
+  assert.deepEqual([stored.logins.length, stored.complete], [2, true]);
+  backing.reaches = () => false;
+  const held = await run(store.listLogins("ada"));
+  assert.deepEqual(held, { ...stored, complete: false });
 });
 
 test("a short list fetches only a page, from its cursor on", async (t) => {

@@ -57,7 +57,7 @@ test("a keep mark that overtakes the write with its stamp does not stand for tha
   lone.receiveDeltas(2, write);
   assert.equal(lone.replica.reads.check("s", floor), undefined);
   assert.deepEqual(shownTimes(), [floor.time, floor.time]);
-  assert.equal(sessions.patch("s", [], [], lone.now, seen).refusal, "changed");
+  assert.equal(sessions.patch("s", [], [], lone.now, { ifStamp: seen }).refusal, "changed");
 });
 
 test("a full save asks a peer that may know more, but a create does not", () => {
