@@ -2,6 +2,7 @@ import { closeSync, openSync } from "node:fs";
 import { codeOf } from "../base/error-code.ts";
 import { nameDistance, nearest } from "../base/nearest-name.ts";
 import { OperatorError } from "../base/operator-error.ts";
+import { isObject } from "../base/shapes.ts";
 import { showKey, showValue } from "../base/shown-text.ts";
 import { decodeText, readBytes } from "../files/text-file.ts";
 import { requirePath } from "../files/typed-path.ts";
@@ -21,7 +22,7 @@ export function readFile(typed: string): Candidates {
   const name = `the configuration file ${file}`;
   const text = decodeText(readWhole(file), "E_CONFIG_FILE", name);
   const { value, lineOf } = parseCommentedJson(text, name);
-  if (!isSection(value)) {
+  if (!isObject(value)) {
     const remedy = `Write it as ${example}, or {} for defaults`;
     throw new OperatorError("E_CONFIG_JSON", `${name} does not begin with {`, remedy);
   }
@@ -73,7 +74,7 @@ function* candidatesIn(
       yield [key, { value, place }];
     } else if (!configurationKeys.some((known) => known.startsWith(`${key}.`))) {
       throw unknownKey({ key, value, place });
-    } else if (isSection(value)) {
+    } else if (isObject(value)) {
       yield* candidatesIn(value, `${key}.`, placeOf);
     } else {
       throw new OperatorError(
@@ -83,10 +84,6 @@ function* candidatesIn(
       );
     }
   }
-}
-
-function isSection(value: unknown): value is object {
-  return typeof value === "object" && value !== null && !Array.isArray(value);
 }
 
 function unknownKey(given: { key: string; value: unknown; place: string }): OperatorError {

@@ -81,7 +81,7 @@ export class FloodShield {
 
   #narrow(members: ReadonlySet<string>, nowMs: number): boolean {
     this.#dueMs = nowMs + limits.floodLookMs;
-    if (this.#hosts !== undefined && isSame(this.#hosts, members)) return true;
+    if (this.#hosts?.symmetricDifference(members).size === 0) return true;
     const isDone = this.#transport.narrow(members);
     this.#hosts = isDone ? members : undefined;
     if (isDone) return true;
@@ -97,10 +97,4 @@ export class FloodShield {
     this.#refused = 0;
     this.#transport.widen();
   }
-}
-
-function isSame(one: ReadonlySet<string>, other: ReadonlySet<string>): boolean {
-  if (one.size !== other.size) return false;
-  for (const host of one) if (!other.has(host)) return false;
-  return true;
 }

@@ -1,17 +1,17 @@
 import type { Replica } from "../../core/replica.ts";
 import { limits } from "../limits.ts";
 import type { BackingLink } from "../storage/backing-link.ts";
-import { Growth } from "./growth.ts";
+import { Growth, Recent } from "./growth.ts";
 import type { Warning } from "./warnings.ts";
 
 /** Warns of problems with the backing store. `link` is undefined on a node without one. */
 export class BackingWarnings {
   readonly #foreign = new Growth();
-  readonly #losses = new Recent();
-  readonly #rollbacks = new Recent();
+  readonly #losses = new Recent(limits.backingHarmWarnMs);
+  readonly #rollbacks = new Recent(limits.backingHarmWarnMs);
   readonly #voids = new Recent(limits.backingTooOldWarnMs);
   readonly #failures = new Growth();
-  readonly #unreadable = new Recent();
+  readonly #unreadable = new Recent(limits.backingHarmWarnMs);
 
   look(replica: Replica, link: BackingLink | undefined, url: string, nowMs: number): Warning[] {
     const { backing } = replica;
@@ -135,21 +135,4 @@ function strangerWarnings({ strangers }: BackingLink, nowMs: number): Warning[] 
 function hasUnbackedPeers({ peers }: Replica, nowMs: number): boolean {
   const sinceMs = nowMs - limits.backingLagWarnMs;
   return peers.up().some(({ isBacked, upSinceMs }) => !isBacked && upSinceMs < sinceMs);
-}
-
-/** Detects a counter that has grown recently, by any amount. */
-class Recent {
-  readonly #lastsMs: number;
-  #count = 0;
-  #grewMs = Number.NEGATIVE_INFINITY;
-
-  constructor(lastsMs: number = limits.backingHarmWarnMs) {
-    this.#lastsMs = lastsMs;
-  }
-
-  lasts(count: number, nowMs: number): boolean {
-    if (count > this.#count) this.#grewMs = nowMs;
-    this.#count = count;
-    return nowMs < this.#grewMs + this.#lastsMs;
-  }
 }

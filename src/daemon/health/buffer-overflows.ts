@@ -1,18 +1,16 @@
 import { readFileSync } from "node:fs";
 import { limits } from "../limits.ts";
+import { Recent } from "./growth.ts";
 import type { Warning } from "./warnings.ts";
 
 /** Turns the remark about a small receive buffer into a warning while the buffer loses datagrams. */
 export class BufferOverflows {
-  #drops = 0;
-  #droppedMs = Number.NEGATIVE_INFINITY;
+  readonly #drops = new Recent(limits.overflowWarningMs);
 
   judge(warning: Warning, ports: readonly number[], nowMs: number): Warning {
     if (warning.code !== "receive_buffer_small") return warning;
     const drops = dropsIn("udp", ports) + dropsIn("udp6", ports);
-    if (drops > this.#drops) this.#droppedMs = nowMs;
-    this.#drops = drops;
-    if (nowMs >= this.#droppedMs + limits.overflowWarningMs) return warning;
+    if (!this.#drops.lasts(drops, nowMs)) return warning;
     return { code: warning.code, text: `${drops} datagrams were dropped: ${warning.text}` };
   }
 }

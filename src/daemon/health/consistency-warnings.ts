@@ -2,7 +2,7 @@ import type { Replica } from "../../core/replica.ts";
 import { progressOf } from "../../core/stream/peer-progress.ts";
 import type { WaitHistogram, Waits } from "../../local/waits.ts";
 import { limits } from "../limits.ts";
-import { Growth } from "./growth.ts";
+import { Growth, Recent } from "./growth.ts";
 import { Harm } from "./harm.ts";
 import { latencyWarnings } from "./latency-warnings.ts";
 import type { Warning } from "./warnings.ts";
@@ -16,8 +16,7 @@ export class ConsistencyWarnings {
   readonly #messages = new Growth();
   readonly #slowRequests = new Harm();
   readonly #waits: readonly WaitHistogram[];
-  #failures = 0;
-  #failedMs = Number.NEGATIVE_INFINITY;
+  readonly #failures = new Recent(limits.growthMs);
 
   constructor(waits?: Waits) {
     this.#waits = waits ? [waits.reads, waits.saves, waits.leases] : [];
@@ -44,9 +43,7 @@ export class ConsistencyWarnings {
       warnings.push({ code: "messages_lost", text });
     }
     const failures = leases.refused + leases.timedOut + leases.uncertain;
-    if (failures > this.#failures) this.#failedMs = nowMs;
-    this.#failures = failures;
-    if (nowMs < this.#failedMs + limits.growthMs) {
+    if (this.#failures.lasts(failures, nowMs)) {
       const text =
         `${failures} conditional commands (locks, counters) got no lease or outlasted it: see ` +
         "that all nodes reach the one that stats --all names as coordinator, and that none stalls";

@@ -40,10 +40,7 @@ function differenceIn(key: ConfigurationKey, nodes: readonly NodeSettings[]): Pr
   for (const { node, settings } of nodes) {
     const value = settings[key];
     if (value === undefined) continue;
-    const form = normalForm(key, value);
-    const group = groups.get(form) ?? { value, names: [] };
-    group.names.push(node);
-    groups.set(form, group);
+    groups.getOrInsert(normalForm(key, value), { value, names: [] }).names.push(node);
   }
   if (groups.size < 2) return [];
   const values = [...groups.values()].map(

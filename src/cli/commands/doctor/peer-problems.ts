@@ -42,26 +42,19 @@ export async function examinePeers(
 
 /** All servers run the same app, so warnings that differ only in counts and sizes are shown once. */
 export function problemsOf(answers: readonly Pick<PeerAnswer, "node" | "warnings">[]): Problem[] {
-  const kinds = new Map<
-    string,
-    { code: string; text: string; isRemark: boolean; others: string[] }
-  >();
+  const kinds = new Map<string, { first: PeerAnswer["warnings"][number]; nodes: string[] }>();
   for (const { node, warnings } of answers) {
-    for (const { code, text, isRemark } of warnings) {
-      const kind = text.replace(/( with \d+ \w+)? \(\d+\)/g, "");
-      const first = kinds.get(kind);
-      if (first !== undefined) first.others.push(node);
-      else
-        kinds.set(kind, {
-          code,
-          text: `on ${node}, ${text}`,
-          isRemark: isRemark === true,
-          others: [],
-        });
+    for (const first of warnings) {
+      const kind = first.text.replace(/( with \d+ \w+)? \(\d+\)/g, "");
+      kinds.getOrInsert(kind, { first, nodes: [] }).nodes.push(node);
     }
   }
-  return [...kinds.values()].map(({ code, text, isRemark, others }) => {
+  return [...kinds.values()].map(({ first, nodes: [node, ...others] }) => {
     const likewise = others.length > 0 ? `. The same holds on ${others.join(", ")}` : "";
-    return problemOf({ code, text: text + likewise, isRemark });
+    return problemOf({
+      code: first.code,
+      text: `on ${node}, ${first.text}${likewise}`,
+      isRemark: first.isRemark === true,
+    });
   });
 }
