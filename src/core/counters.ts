@@ -53,7 +53,6 @@ export class Counters {
     cuts: 0,
     /** Rate cuts that did not lower the loss and were undone. */
     cutsUndone: 0,
-    raises: 0,
     laggards: 0,
   };
   readonly reconcile = {
@@ -62,7 +61,6 @@ export class Counters {
     slices: 0,
     roundsPutOff: 0,
     refills: 0,
-    digestsSent: 0,
     digestsReceived: 0,
     transfersIn: 0,
     transfersOut: 0,
@@ -73,13 +71,11 @@ export class Counters {
     chunksReceived: 0,
     recordsSent: 0,
     recordsReceived: 0,
-    stubsSent: 0,
     stubsReceived: 0,
     fetches: 0,
     fetchesRefused: 0,
     fetchesThrottled: 0,
     fetchesFailed: 0,
-    fetchesServed: 0,
   };
   readonly confirmations = {
     asked: 0,
@@ -119,7 +115,6 @@ export class Counters {
     remoteReads: 0,
     /** The rest counts what this node did as the coordinator. */
     terms: 0,
-    granted: 0,
     expired: 0,
     /** Requests that had to be retried because the lease table was full. */
     tableFull: 0,
@@ -142,7 +137,6 @@ export class Counters {
     proofsAsked: 0,
     suspicions: 0,
     refutations: 0,
-    vouchesGiven: 0,
     requestsRefused: 0,
     isolations: 0,
     namesTaken: 0,
@@ -185,11 +179,8 @@ export class Counters {
     probesSent: 0,
   };
   readonly clock = {
-    /** How often this node adopted the time of others, and how many records it restamped then. */
+    /** How often this node adopted the time of others. */
     recoveries: 0,
-    restamped: 0,
-    /** How often the host's clock began to differ from the cluster time. */
-    stepsRefused: 0,
   };
   readonly backing = {
     /** Commands that were answered from memory, and those that had to wait for a read. */
@@ -200,8 +191,6 @@ export class Counters {
     readsFailed: 0,
     /** Commands that were refused because too many wait for reads. */
     readsRefused: 0,
-    /** Records received from a peer that had loaded them. */
-    copiesTaken: 0,
     /** Records that were saved, that were there already, and that have to be saved again. */
     writes: 0,
     writesNeedless: 0,

@@ -127,7 +127,6 @@ export async function startSidecar(options: SidecarOptions): Promise<Sidecar> {
     sockets,
     eventLoopDelayMs: watchEventLoop(),
     warnings,
-    expired: teller.expired,
     keys,
     disk,
     link,
@@ -162,7 +161,11 @@ export async function startSidecar(options: SidecarOptions): Promise<Sidecar> {
   const looking = watchHealth(sources, settled, options, [survey, memory]);
   const { address } = uplink.interface;
   log.info("started", { node, cluster, socket: paths.socketPath, interface: address });
-  const close = once((lingers) => stop(sources, options, { memory, looking, lastCopy }, lingers));
+  let closing: Promise<void> | undefined;
+  const close = (lingers?: boolean): Promise<void> => {
+    closing ??= stop(sources, options, { memory, looking, lastCopy }, lingers);
+    return closing;
+  };
   return { ...paths, node, failed, reloadKeys, close };
 }
 
@@ -291,15 +294,6 @@ function lingerOf({ local, gossip }: Configuration, { apps, redis }: LocalSocket
     ms: local.lingerMs,
     expectsSuccessor: gossip.peers.length > 0,
     hasApps: () => [apps, redis].some((server) => server?.connections.hasApps),
-  };
-}
-
-/** Wraps `act` so that it runs once, and every call returns the same promise. */
-function once(act: Sidecar["close"]): Sidecar["close"] {
-  let acting: Promise<void> | undefined;
-  return (lingers) => {
-    acting ??= act(lingers);
-    return acting;
   };
 }
 

@@ -13,7 +13,7 @@ export interface SeedResolverOptions {
 
 /** Resolves configured peers to addresses. The core says when; see `Seeds`. */
 export class SeedResolver {
-  readonly counters = { lookups: 0, failures: 0 };
+  readonly counters = { failures: 0 };
   readonly #options: SeedResolverOptions;
   readonly #failing = new Set<string>();
 
@@ -47,7 +47,6 @@ export class SeedResolver {
     const literal = isIpv6(host) ? "IPv6" : /^[\d.]+$/.test(host) ? "IPv4" : undefined;
     if (literal === family) return [formatAddress(canonicalHost(host), port)];
     if (literal !== undefined) throw new Error(`it is ${literal}, and the interface is ${family}`);
-    this.counters.lookups += 1;
     const hosts = await this.#options.lookup(host, family);
     // Debian and Ubuntu resolve a host's own name to 127.0.1.1, where this node does not listen.
     const isOwn = (found: string) =>

@@ -35,7 +35,6 @@ export class TransportCounters {
   /** The system's last error on sending. */
   declare lastSendError?: string;
   socketErrors = 0;
-  faultDropped = 0;
 }
 
 export interface Transport extends Narrowable {
@@ -79,10 +78,7 @@ export async function openTransport(
       counters.socketErrors += 1;
     });
     socket.on("message", (bytes, source) => {
-      if (options.faultDropRate > 0 && Math.random() < options.faultDropRate) {
-        counters.faultDropped += 1;
-        return;
-      }
+      if (options.faultDropRate > 0 && Math.random() < options.faultDropRate) return;
       counters.received += 1;
       counters.bytesReceived += bytes.length;
       receive(bytes, sourceOf(source.address, source.port), via);

@@ -1,7 +1,7 @@
 /** The rows of sessions against a Set of their numbers. */
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { Field, RecordRows, rowBytes } from "../../src/core/store/packed/record-rows.ts";
+import { Field, RecordRows } from "../../src/core/store/packed/record-rows.ts";
 import { fc, tries } from "../support/generators/seeded-fast-check.ts";
 
 /** So many rows are taken, and then a stretch of all is given back. */
@@ -23,7 +23,10 @@ test("rows are blank and distinct, keep their numbers, and leave no memory behin
       assert(held.every((row) => rows.get(row, Field.own) === row));
     }
     for (const row of held) rows.free(row);
-    assert(rows.bytes <= 2 * 4_096 * rowBytes, "the first chunk and a spare one stay");
+    assert(
+      rows.bytes <= 2 * 4_096 * Object.keys(Field).length * 4,
+      "the first chunk and a spare one stay",
+    );
   });
   await fc.assert(law, tries(40));
 });

@@ -242,7 +242,7 @@ export class Backing implements BackingSeam, BacklogOwner {
   }
 
   get buffers() {
-    return { waiters: this.#reads.waiters, missesKept: this.#validity.misses };
+    return { waiters: this.#reads.waiters };
   }
 
   /** Records a local write. `delta` is undefined if an existing write is only being resent. */

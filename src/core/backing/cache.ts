@@ -98,7 +98,6 @@ export class Cache {
         : undefined;
       if (atMs === undefined && !store.has(id)) continue;
       if (!this.#merge(id, record, now) || atMs === undefined) continue;
-      counters.backing.copiesTaken += 1;
       store.protect(id);
       this.#validate(id, atMs, now);
     }

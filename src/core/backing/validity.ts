@@ -59,10 +59,6 @@ export class Validity {
     return this.#staleMs;
   }
 
-  get misses(): number {
-    return this.#ofOthers.size;
-  }
-
   /** Marks all records stale, because a write to an unknown record was lost. `by` may revoke that. */
   invalidate(nowMs: number, by?: object): void {
     this.#staleMs = this.mark(nowMs).atMs;

@@ -270,7 +270,6 @@ export class Coordinator {
   /** Counts a grant that is being sent, and returns when to repeat it. */
   #nextGrantMs(holder: BootId, tries: number, nowMs: number): number {
     const retryMs = nowMs + leaseRetryMs(tries);
-    if (tries === 0) this.#parts.counters.leases.granted += 1;
     if (holder === this.#parts.boot) return retryMs;
     if (tries > 0) return Math.max(retryMs, this.#parts.budget.spend(1, nowMs));
     // The request, the grant and the release each add to the retry budget.

@@ -122,7 +122,7 @@ export class ReplayRoom {
     const store = this.#store;
     while (store.memory.excess !== undefined) {
       store.sweepEnded(readUntilMs);
-      if (!store.hasMoreEnded) return;
+      if (!store.records.tombstones.behind) return;
     }
   }
 

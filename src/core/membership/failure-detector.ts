@@ -207,7 +207,6 @@ export class FailureDetector {
   #vouch(asker: BootId, boot: BootId, nonce: number): void {
     const peer = this.#parts.peers.get(asker);
     if (peer === undefined) return;
-    this.#parts.counters.membership.vouchesGiven += 1;
     this.#parts.outbox.unicast(peer.address, [{ tag: Tag.vouch, nonce, boot }]);
   }
 

@@ -225,7 +225,6 @@ export class AntiEntropy {
       next.push({ prefix: 0, children: this.#parts.store.trie.children(1, 0) });
     this.#sendDigests(peer, digest.level + 1, next);
     for (const some of framesOfLeaves(leaves, peer.path.datagramBytes)) {
-      this.#parts.counters.reconcile.digestsSent += 1;
       this.#parts.outbox.unicast(peer.address, [{ tag: Tag.leaves, leaves: some }]);
     }
     this.#exchange(peer, wanted, offered, nowMs);
@@ -394,7 +393,6 @@ export class AntiEntropy {
     const perFrame = digestNodesOf(peer.path.datagramBytes);
     for (let index = 0; index < nodes.length; index += perFrame) {
       const some = nodes.slice(index, index + perFrame);
-      this.#parts.counters.reconcile.digestsSent += 1;
       this.#parts.outbox.unicast(peer.address, [{ tag: Tag.digest, level, nodes: some }]);
     }
   }

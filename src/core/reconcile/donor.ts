@@ -87,7 +87,6 @@ export class Donor {
       this.#parts.outbox.unicast(peer.address, [{ tag, nonce }]);
       return;
     }
-    this.#parts.counters.reconcile.fetchesServed += 1;
     this.#packer.add(wholeDelta(record), Number.POSITIVE_INFINITY);
     const whole = this.#packer.take();
     const fits = whole.length <= foundBytesOf(peer.path.datagramBytes);
@@ -134,16 +133,13 @@ export class Donor {
       this.#parts.counters.reconcile.recordsSent += 1;
       if (latestTime < oldTime) syncEventsOf(peer).gaveOld();
     };
-    const onStub = () => {
-      this.#parts.counters.reconcile.stubsSent += 1;
-    };
     // A transfer may pause in the middle of a block, so it needs its own packer.
     const packer = this.#parts.codec.packer();
     // A restored session is not sent, since its logout may still be unread on disk.
     const untilMs = this.#parts.restoringUntilMs();
     const sinceTime = untilMs === undefined ? 0 : stampTimeOf(untilMs + 1);
     const omitsAged = this.#parts.store.trie.omitsAged && peer.phase !== "joining";
-    const source = { store: this.#parts.store, packer, sinceTime, omitsAged, onRecord, onStub };
+    const source = { store: this.#parts.store, packer, sinceTime, omitsAged, onRecord };
     return new OutgoingTransfer(want.transfer, want.ranges, source, monotonicMs);
   }
 

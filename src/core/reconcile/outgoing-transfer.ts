@@ -144,7 +144,6 @@ export interface TransferSource {
   /** Whether aged tombstones are skipped, unless a range names one. */
   readonly omitsAged?: boolean;
   onRecord(record: RecordReader): void;
-  onStub(): void;
 }
 
 /** Encodes the ranges, as blocks of whole records and of stubs. */
@@ -171,7 +170,6 @@ function* framedBlocks(
       yield* full;
       for (const stub of store.stubs.ofLeaf(leaf)) {
         if (!isWithin(range, stub.idHash)) continue;
-        source.onStub();
         if (stubs.push(stub) < stubsPerBlock) continue;
         yield framed({ kind: "stubs", bytes: packStubs(stubs) });
         stubs = [];

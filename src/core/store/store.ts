@@ -544,14 +544,10 @@ export class Store {
     this.records.compact();
   }
 
-  /** Like `sweep`, for tombstones and expired records only. Repeat it while `hasMoreEnded`. */
+  /** Like `sweep`, for tombstones and expired records only. Repeat it while `tombstones.behind`. */
   sweepEnded(untilMs: number): void {
     for (const record of this.#expiryQueue.pastEnded(untilMs)) this.#forget(record, untilMs);
     this.records.compact();
-  }
-
-  get hasMoreEnded(): boolean {
-    return this.records.tombstones.behind;
   }
 
   /** Whether expired records remain, which other nodes may have removed already. */

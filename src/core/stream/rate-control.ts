@@ -123,7 +123,6 @@ export class RateControl {
   #raise(nowMs: number): void {
     const { rate, rateMax } = this.#pacer;
     if (rate >= rateMax) return;
-    this.#counters.pacing.raises += 1;
     this.#pacer.setRate(rate + Math.min(rateMax * raiseShareOfMax, rate * raiseShareOfRate), nowMs);
   }
 }

@@ -68,7 +68,6 @@ export class TimeAgreement {
   #dueMs = Number.NEGATIVE_INFINITY;
   /** Since when this node has seen nodes whose time it should follow, or Infinity. */
   #disagreedSinceMs = Number.POSITIVE_INFINITY;
-  #machineIsWrong = false;
   /** The hybrid clock when this host was last suspended. */
   #suspendedTime = 0;
   #wokeMs = Number.NEGATIVE_INFINITY;
@@ -133,7 +132,6 @@ export class TimeAgreement {
     if (now.monotonicMs < this.#dueMs) return now;
     this.#dueMs = now.monotonicMs + protocolLimits.heartbeatMs / 2;
     for (const peer of this.#parts.peers.up()) this.#compare(peer, now);
-    this.#checkHostClock();
     return this.#adjust(now);
   }
 
@@ -208,12 +206,6 @@ export class TimeAgreement {
     // Writes of a peer whose clock is too far off are refused, and are never retransmitted.
     if (peer.clock.isApart) syncEventsOf(peer).partitioned();
     else roundsOf(peer).compareAtOnce();
-  }
-
-  #checkHostClock(): void {
-    const isWrong = Math.abs(this.#parts.time.machineAheadMs) > protocolLimits.timeApartMs;
-    if (isWrong && !this.#machineIsWrong) this.#parts.counters.clock.stepsRefused += 1;
-    this.#machineIsWrong = isWrong;
   }
 
   #adjust(now: Now): Now {
@@ -330,9 +322,7 @@ export class TimeAgreement {
         : this.#parts.store.restamp({ keptTime, byMs }, moved.wallMs);
     this.#parts.histories.timeMoved(keptMs, byMs);
     this.#parts.clock.setRight(Math.max(latestTime, stampTimeOf(moved.wallMs)));
-    const { clock } = this.#parts.counters;
-    clock.recoveries += 1;
-    clock.restamped += records;
+    this.#parts.counters.clock.recoveries += 1;
     // Peers refuse what this node writes until they know its new time.
     this.#parts.heartbeats.dataSent(now.monotonicMs);
     for (const peer of this.#parts.peers.all()) {

@@ -15,7 +15,6 @@ import type { NodeKeys } from "../node-keys.ts";
 import type { BackingLink } from "../storage/backing-link.ts";
 import type { SessionDisk } from "../storage/session-disk.ts";
 import type { EventLoopDelayMs } from "./event-loop-delay.ts";
-import type { ExpiredSessions } from "./expired-sessions.ts";
 
 export interface StatsSources {
   readonly version: string;
@@ -27,7 +26,6 @@ export interface StatsSources {
   readonly sockets: LocalSockets;
   readonly eventLoopDelayMs: () => EventLoopDelayMs;
   readonly warnings: Warnings;
-  readonly expired: ExpiredSessions;
   /** Undefined if datagrams are not sealed. */
   readonly keys: NodeKeys | undefined;
   /** Undefined if sessions are not kept on disk. */
@@ -80,7 +78,6 @@ export function collectStats(sources: StatsSources) {
       address: transport?.address,
       receiveBufferBytes: transport?.receiveBufferBytes,
       groupNarrowed: driver.shield.narrowed,
-      groupIsNarrow: driver.shield.isNarrow,
     },
     pacing: {
       ...replica.pacing(now.wallMs),
@@ -99,14 +96,13 @@ export function collectStats(sources: StatsSources) {
     paths: {
       mode: replica.mode,
       ...counters.paths,
-      seedLookups: driver.seeds.counters.lookups,
       seedFailures: driver.seeds.counters.failures,
     },
     clock: { ...counters.clock, machineAheadMs: Math.round(replica.time.machineAheadMs) },
     store: { ...counters.store },
     ...(sources.disk && { disk: sources.disk.stats }),
     ...describeBacking(sources, now),
-    buffers: { ...driver.buffers, expiredSessions: sources.expired.size },
+    buffers: driver.buffers,
     local: describeSockets(sources.sockets),
     /** These cover both the native and the Redis socket. */
     waits: sources.sockets.apps && describeWaits(sources.sockets.apps.waits),
@@ -115,7 +111,6 @@ export function collectStats(sources: StatsSources) {
     memory: {
       residentBytes: memory.rss,
       heapUsedBytes: memory.heapUsed,
-      heapTotalBytes: memory.heapTotal,
       /** Memory outside the heap, which includes buffers. */
       externalBytes: memory.external,
     },
@@ -153,7 +148,6 @@ function describeBacking({ driver: { replica }, link }: StatsSources, now: Now) 
       ...backing.buffers,
       rollbacks: link?.rollbacks,
       shardsDown: link?.status?.shardsDown.length,
-      bridgeRestarts: link?.restarts,
       bridgeResidentBytes: link?.status?.residentBytes,
     },
   };

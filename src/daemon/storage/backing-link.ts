@@ -33,7 +33,6 @@ import { OldContentJudge } from "./old-content.ts";
 export class BackingLink implements BackingStore {
   /** The bridge's latest status, or undefined before its first. */
   status: BridgeStatus | undefined;
-  restarts = 0;
   /** How often the engine has rolled back, and the time span affected by the latest rollback. */
   rollbacks = 0;
   loss: Loss | undefined;
@@ -178,7 +177,6 @@ export class BackingLink implements BackingStore {
   #ended(how: string): void {
     clearTimeout(this.#timer);
     if (this.#driver === undefined) return;
-    this.restarts += 1;
     if (this.status?.storeId !== 0) this.#log.warn("bridge_ended", { how });
     this.#receive({ ...noStatus, error: `the bridge has ended (${how})` });
     this.#timer = setTimeout(() => this.#fork(), bridgeLimits.bridgeRestartMs);

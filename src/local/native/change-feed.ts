@@ -205,7 +205,6 @@ export class Subscription {
     else {
       this.#invalid = [];
       this.#allInvalid = true;
-      this.#feed.counters.copiesRevoked += 1;
     }
     this.#wakeOnce();
   }

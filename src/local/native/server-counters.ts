@@ -5,8 +5,6 @@ import { SocketCounters } from "../socket/socket-counters.ts";
 export class ServerCounters extends SocketCounters {
   /** How often a watch had to be told that it had missed something. */
   eventsMissed = 0;
-  /** How often a client was told that all its copies are invalid, since they were too many to name. */
-  copiesRevoked = 0;
   readonly refusals = Object.fromEntries(
     Object.keys(refusals).map((reason) => [reason, 0]),
   ) as Record<RefusalReason, number>;

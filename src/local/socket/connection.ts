@@ -117,7 +117,6 @@ export class Connection {
     socket.on("drain", () => this.#drained());
     socket.on("timeout", () => this.#timedOut());
     socket.on("error", ({ syscall }: NodeJS.ErrnoException) => {
-      context.counters.connectionsBroken += 1;
       this.wasClosedByClient ||= !this.hasEnded;
       // A pool may reset an idle connection, whose replies it has long read.
       this.#mayHaveLostReply ||= syscall === "write" || this.#isBusy();

@@ -8,8 +8,6 @@ export class SocketCounters {
   clientsDropped = 0;
   /** Those of `clientsDropped` that were dropped for the shared buffer limit. */
   clientsCrowdedOut = 0;
-  /** Connections that ended with an error of the operating system. */
-  connectionsBroken = 0;
   /** The time spent busy-polling, and the number of polls that ended without a request. */
   busyPollMicros = 0;
   busyPollsInVain = 0;

@@ -34,8 +34,6 @@ interface ChunkUse {
   free: number;
 }
 
-export const rowBytes = fieldCount * 4;
-
 /**
  * One row of 32-bit integers for each session, with its positions in the store's data structures.
  * Rows are kept outside the heap in chunks, so that growing copies nothing. A row keeps its number

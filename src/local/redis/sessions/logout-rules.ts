@@ -200,10 +200,6 @@ export class LogoutRules {
     return this.#configuredFor(key)?.rule === "off";
   }
 
-  isConfigured(key: string): boolean {
-    return this.#configuredFor(key) !== undefined;
-  }
-
   /** Whether the key has a rule, or the prefix of a library's sessions before any id. */
   isLogin(key: string): boolean {
     if (this.isProtected(key)) return true;
