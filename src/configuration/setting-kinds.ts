@@ -8,8 +8,6 @@ export type SettingValue = string | number | boolean | readonly string[];
 
 /** What the configuration reference says about a key. */
 export interface Description {
-  /** Sentences in Markdown. Links are relative to the reference. */
-  readonly meaning: string;
   readonly sameOnAllNodes: "must" | "should" | "no" | "must differ";
   /** What an empty text or list stands for, if one is allowed. */
   readonly emptyMeans?: string;

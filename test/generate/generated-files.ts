@@ -43,7 +43,7 @@ export function generatedFiles(): { path: string; present: string; wanted: strin
   const { configuration } = loadConfiguration({ environment: {}, flags: {} });
   const makers: Record<string, (present: string) => string> = {
     "config/sessioncast.json": () => `${JSON.stringify(configuration, undefined, 2)}\n`,
-    "config/manual/reference/configuration.md": (page) => withTables(page, settingRows()),
+    "config/manual/reference/configuration.md": (page) => withTables(page, settingRows(page)),
     "config/manual/reference/metrics.md": (page) => withTables(page, metricRows()),
     "config/kubernetes.yaml": withSidecar,
   };
@@ -63,7 +63,7 @@ function withSidecar(manifest: string): string {
     .replace(block, () => block.exec(read("sidecar.yaml"))?.[0] ?? "");
 }
 
-function settingRows(): Row[] {
+function settingRows(page: string): Row[] {
   return configurationKeys.map((key) => {
     const setting: Setting<SettingValue> = schema[key];
     const isEmpty = String(setting.default) === "";
@@ -72,11 +72,18 @@ function settingRows(): Row[] {
       key: code(key),
       default: isEmpty ? `empty: ${setting.emptyMeans}` : code(setting.default),
       allowed: allowedValues(setting),
-      meaning: setting.meaning,
+      meaning: meaningOf(key, page),
       "same on all nodes": setting.sameOnAllNodes,
     };
     return { heading: headingOfSection[key.split(".")[0] as Section], cells };
   });
+}
+
+/** The page is the home of this column. A new key gets a row with an empty cell, which a test reports. */
+function meaningOf(key: string, page: string): string {
+  const rows = page.split("\n").map((line) => line.split(/(?<!\\)\|/).map((cell) => cell.trim()));
+  const row = rows.find((cells) => cells.length === 7 && cells[1] === code(key));
+  return row?.[4]?.replaceAll("\\|", "|") ?? "";
 }
 
 function allowedValues(setting: Setting<SettingValue>): string {

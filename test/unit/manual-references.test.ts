@@ -91,3 +91,7 @@ test("the default configuration and the tables of settings and metrics are curre
     assert(present === wanted, `${path} differs from its declarations: ${remedy}`);
   }
 });
+
+test("the reference says what each setting means", () => {
+  assert.deepEqual(captures(reference("configuration"), /^\| `(\S+)` .*\| \|.*$/gm), []);
+});
