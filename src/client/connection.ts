@@ -62,6 +62,9 @@ export interface ConnectionOptions {
 
 export type Encode = (writer: MsgpackWriter, requestId: number) => void;
 
+/** Taken now, so that the fake timers of an app's test do not keep requests back. */
+const afterPolling = setImmediate;
+
 /** One attempt to connect, and the connection that results from it. */
 interface Link {
   socket: Socket;
@@ -279,13 +282,16 @@ export class Connection {
     if (isAlone) this.#holdProcess();
   }
 
-  /** Flushes at the end of the turn, or at once if a batch is full, so that the sidecar can begin. */
+  /**
+   * Flushes when all sockets have been read, since each HTTP request comes in a callback of its own. A
+   * full batch leaves at once, so that the sidecar can begin.
+   */
   #flushSoon(): void {
     this.#unflushed += 1;
     if (this.#unflushed >= limits.clientRequestsPerWrite) this.#flush();
     else if (!this.#flushDue) {
       this.#flushDue = true;
-      process.nextTick(this.#flushDueNow);
+      afterPolling(this.#flushDueNow);
     }
   }
 
@@ -295,6 +301,7 @@ export class Connection {
   };
 
   #flush(): void {
+    this.#pending.restartLast(this.#unflushed);
     this.#unflushed = 0;
     const link = this.#link;
     if (link === undefined || link.stage !== "ready" || this.#writer.position === 0) return;

@@ -88,6 +88,15 @@ export class PendingRequests {
     if (this.#size > 0) this.#watch(this.#timeoutMs);
   }
 
+  /** The time of the last `count` requests runs from now on, since the app may have been busy until their write. */
+  restartLast(count: number): void {
+    const deadlineMs = count > 0 ? performance.now() + this.#timeoutMs : 0;
+    for (let id = this.#lastId; id > this.#lastId - count; id--) {
+      const request = this.#places[id & (this.#places.length - 1)];
+      if (request?.id === id) request.deadlineMs = deadlineMs;
+    }
+  }
+
   /** Removes and returns the request with this id, if it still waits. */
   take(requestId: number): Waiting | undefined {
     const request = this.#remove(requestId);

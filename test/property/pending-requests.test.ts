@@ -55,3 +55,13 @@ test("each request is matched once in any reply order, and unanswered ones time 
     }),
   );
 });
+
+test("the time of requests that have waited for their write runs from that write", (t) => {
+  const now = t.mock.method(performance, "now", () => 0);
+  const pending = new PendingRequests(hour, nothing, never);
+  const ids = [1, 2, 3].map(() => pending.add(never, nothing, never));
+  now.mock.mockImplementation(() => 5);
+  pending.restartLast(2);
+  const deadlines = ids.map((id) => pending.take(id)?.deadlineMs);
+  assert.deepEqual(deadlines, [hour, hour + 5, hour + 5]);
+});

@@ -267,6 +267,14 @@ test("requests of one turn are sent in one write, even before the client has con
   assert.equal(writes(), 9);
 });
 
+test("an app's fake timers keep no request back", async (t) => {
+  const { path } = await serveFake(t);
+  const client = clientFor(t, path);
+  await client.ready();
+  t.mock.timers.enable({ apis: ["setImmediate"] });
+  await Promise.all([client.ping(), client.ping()]);
+});
+
 test("a protocol mismatch is distinguished from a missing sidecar", async (t) => {
   const refusing = await serveRaw(t, (socket) => {
     socket.end(frameOf([1, 1, "SESSIONCAST_PROTOCOL", "this sidecar speaks version 2"]));
