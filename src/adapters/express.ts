@@ -1,4 +1,5 @@
 import { promisify } from "node:util";
+import { hiddenField } from "../base/hidden-field.ts";
 import type { DestroyAllResult } from "../client/connect.ts";
 import type { StoredSession } from "./cookies/cookie-session.ts";
 import type { LoadedSession } from "./cookies/cookie-sessions.ts";
@@ -49,11 +50,11 @@ const sessionLike = reserving(Session.prototype, "id", "req");
 export class SessioncastStore<Data = unknown> extends Store {
   readonly #engine: SessionEngine;
   readonly #sessions: ExpressSessions;
-  readonly #opened = new WeakMap<object, OpenSession>();
+  readonly #opened = hiddenField<OpenSession>();
   readonly #touches: boolean;
   readonly #parts: StoreParts;
-  readonly #exchanges = new WeakMap<object, ExpressExchange>();
-  readonly #held = new WeakMap<object, HeldResponse>();
+  readonly #exchanges = hiddenField<ExpressExchange>();
+  readonly #held = hiddenField<HeldResponse>();
   /** The current request's state, set only during the synchronous call of express-session. */
   #visit: Visit | undefined;
   /** Set while `get` reports to express-session that this replaced id has no session. */
@@ -122,7 +123,7 @@ export class SessioncastStore<Data = unknown> extends Store {
   /** Renews the session's TTL without changing its data. Does nothing for a missing session. */
   touch(id: string, session: object, callback?: Callback): Answer {
     return answer(callback, (done) => {
-      if (this.#opened.has(session) && HeldResponse.saveInstead(done)) return;
+      if (this.#opened.get(session) && HeldResponse.saveInstead(done)) return;
       if (!this.#touches) return process.nextTick(done);
       const values = Object(session);
       this.#write(() => this.#sessions.touch(this.#openOf(id, values), values), done);

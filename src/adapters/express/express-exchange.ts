@@ -1,3 +1,4 @@
+import type { HiddenField } from "../../base/hidden-field.ts";
 import type { Callback } from "../engine/callback.ts";
 import type { Visit } from "../engine/consistency.ts";
 import type { SessionEngine } from "../engine/session-engine.ts";
@@ -11,7 +12,7 @@ import type { ExpressSessions, OpenSession } from "./express-sessions.ts";
 export interface StoreParts {
   readonly engine: SessionEngine;
   readonly sessions: ExpressSessions;
-  readonly opened: WeakMap<object, OpenSession>;
+  readonly opened: HiddenField<OpenSession>;
   readonly store: { set(id: string, session: object, callback: Callback): unknown };
 }
 
