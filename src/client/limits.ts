@@ -26,6 +26,9 @@ export const limits = {
   lockRetryMsMax: 50,
   /** How deep lists and objects may nest in a value, so that the stack is never exceeded. */
   valueDepthMax: 256,
+  /** ASCII texts of up to this size are cut from one string, which has this much of their value. */
+  shortTextBytesMax: 64,
+  textWindowBytes: 2_048,
   /** For how long after a sidecar has gone its successor's greeting is awaited at a held socket. */
   clientRestartMsMax: 10_000,
   clientReconnectMsMin: 25,

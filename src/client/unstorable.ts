@@ -1,11 +1,16 @@
 import { types } from "node:util";
 import { limits } from "./limits.ts";
 
+/** `isPlain` is cleared if a value has more than arrays, plain objects and primitives. */
+interface Walk {
+  isPlain: boolean;
+}
+
 /**
  * Describes the part of a value that would not survive storing, or returns undefined. The packer
  * would store most such parts as empty objects, which nobody notices until they are read.
  */
-export function unstorableIn(value: unknown, depth = 0): string | undefined {
+export function unstorableIn(value: unknown, walk: Walk, depth = 0): string | undefined {
   switch (typeof value) {
     case "string":
       return value.isWellFormed()
@@ -16,40 +21,42 @@ export function unstorableIn(value: unknown, depth = 0): string | undefined {
     case "symbol":
       return "a symbol";
     case "object":
-      return value === null ? undefined : inObject(value, depth);
+      return value === null ? undefined : inObject(value, walk, depth);
     default:
       return undefined;
   }
 }
 
-function inObject(value: object, depth: number): string | undefined {
+function inObject(value: object, walk: Walk, depth: number): string | undefined {
   if (depth >= limits.valueDepthMax) {
     return `a circular reference, or nesting deeper than ${limits.valueDepthMax} levels`;
   }
-  if (Array.isArray(value)) return inItems(value, depth + 1);
-  if (isPlain(value)) return inFields(value as Fields, depth + 1);
-  if (value instanceof Set) return inItems([...value], depth + 1);
+  if ("toJSON" in value) walk.isPlain = false;
+  if (Array.isArray(value)) return inItems(value, walk, depth + 1);
+  if (isPlain(value)) return inFields(value as Fields, walk, depth + 1);
+  walk.isPlain = false;
+  if (value instanceof Set) return inItems([...value], walk, depth + 1);
   if (Object.getPrototypeOf(value) === Map.prototype) {
-    return inItems([...(value as Map<unknown, unknown>)].flat(), depth + 1);
+    return inItems([...(value as Map<unknown, unknown>)].flat(), walk, depth + 1);
   }
   const isPacked = value instanceof Date || ArrayBuffer.isView(value) || isSelfMade(value);
   if (isPacked || value instanceof ArrayBuffer) return undefined;
-  return hiddenIn(value) ?? inFields(value as Fields, depth + 1);
+  return hiddenIn(value) ?? inFields(value as Fields, walk, depth + 1);
 }
 
 type Fields = Readonly<Record<string, unknown>>;
 
-function inItems(items: readonly unknown[], depth: number): string | undefined {
+function inItems(items: readonly unknown[], walk: Walk, depth: number): string | undefined {
   for (const item of items) {
-    const found = unstorableIn(item, depth);
+    const found = unstorableIn(item, walk, depth);
     if (found !== undefined) return found;
   }
   return undefined;
 }
 
-function inFields(fields: Fields, depth: number): string | undefined {
+function inFields(fields: Fields, walk: Walk, depth: number): string | undefined {
   for (const name of Object.keys(fields)) {
-    const found = unstorableIn(name) ?? unstorableIn(fields[name], depth);
+    const found = unstorableIn(name, walk) ?? unstorableIn(fields[name], walk, depth);
     if (found !== undefined) return found;
   }
   return undefined;

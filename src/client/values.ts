@@ -1,20 +1,19 @@
 import { Packr, Unpackr } from "msgpackr";
-import type { Native } from "../base/native-text.ts";
 import type { PackedAttribute } from "../local/protocol/request-encoder.ts";
 import { limits } from "../protocol/limits.ts";
 import { invalid, SessioncastError } from "./errors.ts";
+import { JsonForm } from "./json-form.ts";
 import { shown } from "./option-values.ts";
 import { hiddenIn, unstorableIn } from "./unstorable.ts";
-import { isReport, isValue } from "./value-walk.ts";
+import { ValueReader } from "./value-reader.ts";
 
 /**
  * Values are MessagePack. Without records every object is a plain map, which clients in other
  * languages read as well; records would need a table of keys that all writers share. Dates are
  * MessagePack timestamps. Sets, typed arrays and large integers use extensions of msgpackr. A Map
- * comes back as an object, and a key `__proto__` inside a value as `__proto_`: msgpackr renames it,
- * so that no stored value can change a prototype.
+ * comes back as an object, and a key `__proto__` inside a value as `__proto_`.
  *
- * Only this file uses msgpackr, and only on bytes that `value-walk.ts` has validated.
+ * Only this file uses msgpackr, and unpacks only extensions that `value-reader.ts` has validated.
  */
 const packr = new Packr({
   useRecords: false,
@@ -23,27 +22,13 @@ const packr = new Packr({
   structuredClone: false,
 });
 
-const unpackr = new Unpackr({
-  useRecords: false,
-  mapsAsObjects: true,
-  structuredClone: false,
-  // The bytes are copied, since the socket's next read overwrites its receive buffer.
-  copyBuffers: true,
-});
+// The bytes are copied, since the socket's next read overwrites its receive buffer.
+const unpackr = new Unpackr({ useRecords: false, structuredClone: false, copyBuffers: true });
+const valueReader = new ValueReader((extension) => unpackr.unpack(extension));
+const reportReader = new ValueReader();
 
 /** A name of up to this length always fits, since UTF-8 needs at most three bytes for each unit. */
 const nameLengthSure = limits.attributeNameBytesMax / 3;
-
-/** The position of the value to unpack. One object is enough, since unpacking is synchronous. */
-const range = { start: 0, end: 0 };
-
-/** Reports hold counts, never integers beyond 2^53. */
-const reportUnpackr = new Unpackr({
-  useRecords: false,
-  mapsAsObjects: true,
-  int64AsType: "number",
-  copyBuffers: true,
-});
 
 export interface PackedAttributes {
   readonly attributes: readonly PackedAttribute[];
@@ -71,43 +56,23 @@ export function packAttributes(values: unknown): PackedAttributes {
   return { attributes, absent };
 }
 
-/**
- * Throws SESSIONCAST_INVALID for bytes that are no value; some other program stored them. Most
- * values are texts, and those need no unpacker.
- */
+/** Throws SESSIONCAST_INVALID for bytes that are no value; some other program stored them. */
 export function unpackValue(name: string, buffer: Buffer, start: number, end: number): unknown {
-  const textStart = startOfText(buffer, start, end);
-  if (textStart > 0) return (buffer as Native<Buffer>).utf8Slice(textStart, end);
-  if (!isValue(buffer, start, end)) throw notValue(name);
-  range.start = start;
-  range.end = end;
   try {
-    return unpackr.unpack(buffer, range);
+    return valueReader.read(buffer, start, end);
   } catch (cause) {
-    throw notValue(name, cause);
+    throw invalid(`the attribute ${shown(name)} holds data that cannot be decoded`, cause);
   }
 }
 
-function notValue(name: string, cause?: unknown): SessioncastError {
-  return invalid(`the attribute ${shown(name)} holds data that cannot be decoded`, cause);
-}
-
-/** Returns where the text begins if the value is a string, and otherwise 0. */
-function startOfText(buffer: Buffer, start: number, end: number): number {
-  const tag = buffer[start] as number;
-  if (tag >= 0xa0 && tag < 0xc0) return end - start === 1 + tag - 0xa0 ? start + 1 : 0;
-  if (tag < 0xd9 || tag > 0xdb) return 0;
-  // These three tags are followed by a length of 1, 2 or 4 bytes.
-  const textStart = start + 1 + (1 << (tag - 0xd9));
-  if (textStart > end) return 0;
-  let bytes = 0;
-  for (let at = start + 1; at < textStart; at++) bytes = bytes * 256 + (buffer[at] as number);
-  return textStart + bytes === end ? textStart : 0;
-}
-
-/** Returns undefined if the bytes are not a report. */
-export function unpackReport(bytes: Uint8Array): Record<string, unknown> | undefined {
-  return isReport(bytes) ? reportUnpackr.unpack(bytes) : undefined;
+/** Returns undefined if the bytes are not a report: one map without extension types. */
+export function unpackReport(bytes: Buffer): Record<string, unknown> | undefined {
+  try {
+    const report = reportReader.read(bytes, 0, bytes.length) as Record<string, unknown>;
+    return Object.getPrototypeOf(report) === Object.prototype ? report : undefined;
+  } catch {
+    return undefined;
+  }
 }
 
 /** Rejects a long name, and one with a lone surrogate, which would be stored as another name. */
@@ -123,10 +88,12 @@ export function requireName(name: string): void {
 
 /** Rejects a value that could not be decoded again, since it would make the session unreadable. */
 function packValue(name: string, value: unknown): Uint8Array {
-  let bytes: Uint8Array | undefined;
+  if (value instanceof JsonForm) return value.pack() ?? packValue(name, value.toJSON());
+  const walk = { isPlain: true };
+  let bytes: Buffer | undefined;
   let found: string | undefined;
   try {
-    found = unstorableIn(value);
+    found = unstorableIn(value, walk);
     if (found === undefined) bytes = packr.pack(value);
   } catch (cause) {
     throw invalid(`the attribute ${shown(name)} has a value that cannot be encoded`, cause);
@@ -134,9 +101,12 @@ function packValue(name: string, value: unknown): Uint8Array {
   if (bytes === undefined) {
     throw invalid(`the attribute ${shown(name)} cannot be stored: it holds ${found}`);
   }
-  const isReadable = typeof value !== "object" || isValue(bytes, 0, bytes.length);
-  if (isReadable) return bytes;
-  throw invalid(`the attribute ${shown(name)} has a value that could not be decoded again`);
+  try {
+    if (!walk.isPlain) valueReader.read(bytes, 0, bytes.length);
+    return bytes;
+  } catch {
+    throw invalid(`the attribute ${shown(name)} has a value that could not be decoded again`);
+  }
 }
 
 /** Adds the largest attribute to a SESSIONCAST_TOO_LARGE error, as the sidecar does not name it. */

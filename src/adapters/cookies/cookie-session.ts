@@ -1,4 +1,4 @@
-import { type Attribute, attributeOf, Composite } from "../engine/attributes.ts";
+import { type Attribute, attributeOf, type Composite } from "../engine/attributes.ts";
 
 /** A session in the form that express-session and @fastify/session exchange with their stores. */
 export interface StoredSession {
@@ -100,23 +100,20 @@ export function storedLengthOf(session: object): number | undefined {
  * A cookie that compares equal if only its expiry has moved, which needs a touch and not a save.
  * Every request makes this comparison, so the JSON is built only when the cookie is stored.
  */
-class CookieFields extends Composite {
+class CookieFields implements Composite {
   readonly #fields: Fields;
 
   constructor(fields: Fields) {
-    super();
     this.#fields = fields;
   }
 
-  get text(): string {
-    return JSON.stringify(this.#fields);
+  toJSON(): Fields {
+    return this.#fields;
   }
 
-  override isLike(other: Composite): boolean {
-    return (
-      (other instanceof CookieFields && this.#differsOnlyInExpiry(other.#fields)) ||
-      super.isLike(other)
-    );
+  isLike(other: Composite): boolean {
+    if (other instanceof CookieFields && this.#differsOnlyInExpiry(other.#fields)) return true;
+    return JSON.stringify(this.#fields) === JSON.stringify(other.toJSON());
   }
 
   #differsOnlyInExpiry(before: Fields): boolean {

@@ -15,8 +15,8 @@ import type { Session } from "../../client/connect.ts";
 import { invalid } from "../../client/errors.ts";
 import {
   type Attribute,
+  attributeOf,
   attributesOf,
-  Json,
   reserving,
   withAttributes,
 } from "../engine/attributes.ts";
@@ -433,7 +433,8 @@ function withLifetime(
 ): Map<string, Attribute> {
   const { endMs, idleMs, choice } = lifetime;
   if (endMs !== undefined) attributes.set(endName, endMs);
-  if (choice) attributes.set(choiceName, new Json(JSON.stringify({ ...choice, tag: tagOf(id) })));
+  if (choice)
+    attributes.set(choiceName, attributeOf(choiceName, { ...choice, tag: tagOf(id) }) ?? null);
   return idleMs === undefined ? attributes : attributes.set(idleName, idleMs);
 }
 

@@ -1,34 +1,27 @@
 import { assign } from "../../base/assign.ts";
 import { adoptedName, ownerMarkPrefix, sinceName, storeMarkName } from "../../base/stored-names.ts";
 import { invalid } from "../../client/errors.ts";
+import { JsonForm } from "../../client/json-form.ts";
 import { withoutOverflow } from "./overflow.ts";
 
 /**
  * The value of an attribute at one moment. A primitive is immutable and kept as it is. Any other
- * value is kept as JSON, because the app may modify the object later.
+ * value is kept in its JSON form, because the app may modify the object later.
  */
 export type Attribute = string | number | boolean | null | Composite;
 
 /** The attributes of a session by name. */
 export type Attributes = ReadonlyMap<string, Attribute>;
 
-export abstract class Composite {
-  /** The value as JSON. */
-  abstract readonly text: string;
-
-  /** Whether the two values are equivalent. A subclass may ignore some differences. */
-  isLike(other: Composite): boolean {
-    return this.text === other.text;
-  }
+export interface Composite {
+  /** Whether the two values are equivalent. A cookie ignores some differences. */
+  isLike(other: Composite): boolean;
+  /** The value as the next request would load it. */
+  toJSON(): unknown;
 }
 
-export class Json extends Composite {
-  readonly text: string;
-
-  constructor(text: string) {
-    super();
-    this.text = text;
-  }
+export function isComposite(attribute: Attribute | undefined): attribute is Composite {
+  return typeof attribute === "object" && attribute !== null;
 }
 
 /** Captures the value of one attribute, or returns undefined if JSON would omit it. */
@@ -111,29 +104,30 @@ function integersAsText(_key: string, value: unknown): unknown {
 export function attributeOf(_name: string, value: unknown): Attribute | undefined {
   if (value === null || typeof value === "string" || typeof value === "boolean") return value;
   if (typeof value === "number") return Number.isFinite(value) ? value : null;
-  const text: string | undefined = JSON.stringify(value);
-  return text === undefined ? undefined : new Json(text);
+  return JsonForm.of(value);
 }
 
+/** Returns the values as the next request would load them. */
 export function valuesOf(attributes: Attributes): Record<string, unknown> {
+  return JSON.parse(JSON.stringify(storedValuesOf(attributes)));
+}
+
+/** Returns the values for the client, which packs a `JsonForm` directly. */
+export function storedValuesOf(attributes: Attributes): Record<string, unknown> {
   const values: Record<string, unknown> = {};
   for (const [name, attribute] of attributes) {
-    if (name === "__proto__") assign(values, name, storedOf(attribute));
-    else values[name] = storedOf(attribute);
+    const value = storedOf(attribute);
+    if (name === "__proto__") assign(values, name, value);
+    else values[name] = value;
   }
   return values;
 }
 
-/**
- * Returns the value to store. A lone surrogate, as in a truncated string, is not valid in UTF-8 and
- * is replaced by U+FFFD. In JSON text it appears as an escape sequence.
- */
+/** A lone surrogate, as in a truncated string, is not valid in UTF-8 and is replaced by U+FFFD. */
 function storedOf(attribute: Attribute): unknown {
   if (typeof attribute === "string") return attribute.toWellFormed();
-  if (!(attribute instanceof Composite)) return attribute;
-  const { text } = attribute;
-  if (!text.includes("\\ud")) return JSON.parse(text);
-  // Match every escape sequence, because "ud83d" after an escaped backslash is plain text.
-  const halves = /\\(?:ud[89a-f]..|.)/g;
-  return JSON.parse(text.replace(halves, (found) => (found.length > 2 ? "\ufffd" : found)));
+  if (!isComposite(attribute) || attribute instanceof JsonForm) return attribute;
+  const form = JsonForm.of(attribute.toJSON());
+  if (form === undefined) throw invalid("an earlier save of this request has failed");
+  return form;
 }

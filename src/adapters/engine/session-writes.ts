@@ -5,7 +5,7 @@ import type { Cutoff } from "../login/cutoff.ts";
 import type { Inheritance } from "../login/inheritance.ts";
 import type { Rotations } from "../login/rotations.ts";
 import { type Ack, ackAll, ackLocal } from "./acks.ts";
-import { type Attribute, type Attributes, valuesOf } from "./attributes.ts";
+import { type Attribute, type Attributes, storedValuesOf } from "./attributes.ts";
 import type { Consistency } from "./consistency.ts";
 import { ignoreConflict, ignoreOutage, ignoreTooLarge } from "./ignored-errors.ts";
 import type { MaxLifetime } from "./max-lifetime.ts";
@@ -82,7 +82,11 @@ export class SessionWrites {
   /** Stores an entry of a key-value store. Returns false if it was destroyed, and stays so. */
   async replace(id: string, { attributes, idleMs, owner }: Wanted): Promise<boolean> {
     const options = { idleMs, owner: owner ?? undefined, ...this.#ack };
-    const result = await this.#client.set(this.#sessions.idOf(id), valuesOf(attributes), options);
+    const result = await this.#client.set(
+      this.#sessions.idOf(id),
+      storedValuesOf(attributes),
+      options,
+    );
     return this.#noteWrite(id, result);
   }
 
@@ -305,7 +309,7 @@ export class SessionWrites {
   }
 
   #markedValuesOf(attributes: Attributes, wanted: Wanted): Record<string, unknown> {
-    const [values, mark] = [valuesOf(attributes), this.#markOf(wanted)];
+    const [values, mark] = [storedValuesOf(attributes), this.#markOf(wanted)];
     if (mark !== undefined) values[mark] = true;
     return values;
   }

@@ -1,4 +1,10 @@
-import { type Attribute, type Attributes, Composite, Json, valuesOf } from "./attributes.ts";
+import {
+  type Attribute,
+  type Attributes,
+  type Composite,
+  isComposite,
+  valuesOf,
+} from "./attributes.ts";
 
 /** The user that a session belongs to, or null for a guest. */
 export type Owner = string | null;
@@ -25,8 +31,8 @@ interface Known {
 /** A snapshot as everything but the engine sees it. */
 export type ReadonlySnapshot = Readonly<Omit<Snapshot, "sent" | "failed" | "add" | "forget">>;
 
-/** Marks an attribute whose stored value is unknown. It equals no value, as JSON is never empty. */
-const unknownValue = new Json("");
+/** Marks an attribute whose stored value is unknown. It equals no value, and cannot be stored. */
+const unknownValue: Composite = { isLike: () => false, toJSON: () => undefined };
 /** Stands for an owner who is unknown, or only a guess. No real owner is an empty string. */
 export const unknownOwner = "";
 
@@ -89,9 +95,7 @@ export class Snapshot {
   holds(name: string, attribute: Attribute): boolean {
     const before = this.#attributes.get(name);
     if (before === attribute) return true;
-    return (
-      before instanceof Composite && attribute instanceof Composite && attribute.isLike(before)
-    );
+    return isComposite(before) && isComposite(attribute) && attribute.isLike(before);
   }
 
   /** Whether the owner is unchanged. Undefined means that the app does not name owners. */

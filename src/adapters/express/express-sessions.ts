@@ -6,7 +6,7 @@ import {
   timeOf,
 } from "../cookies/cookie-session.ts";
 import { CookieSessions, isEmpty } from "../cookies/cookie-sessions.ts";
-import { Composite, reserving } from "../engine/attributes.ts";
+import { isComposite, reserving } from "../engine/attributes.ts";
 import type { Baseline } from "../engine/baseline.ts";
 import type { SessionEngine } from "../engine/session-engine.ts";
 import { limits } from "../limits.ts";
@@ -86,7 +86,7 @@ export class ExpressSessions extends CookieSessions {
     if (isPoll(open, session)) return this.#saveWithoutRenewal(open, session);
     const cookie = attributeWithCookie("cookie", Reflect.get(session, "cookie"));
     const owner = engine.owners.toSave(snapshot, session);
-    const isChanged = cookie instanceof Composite && !snapshot.holds("cookie", cookie);
+    const isChanged = isComposite(cookie) && !snapshot.holds("cookie", cookie);
     if (!isChanged && !snapshot.has(endName) && snapshot.isOwnedBy(owner)) {
       return engine.touch(baseline, idleMs);
     }

@@ -2,7 +2,7 @@ import { randomUUID } from "node:crypto";
 import { assign } from "../../base/assign.ts";
 import { formerOwnerName, guestValuesName, reservedPrefix } from "../../base/stored-names.ts";
 import type { Session } from "../../client/connect.ts";
-import { type Attribute, attributeOf, Composite } from "../engine/attributes.ts";
+import { type Attribute, attributeOf } from "../engine/attributes.ts";
 import type { Baseline } from "../engine/baseline.ts";
 import { hasGuessedOwner } from "../engine/owner-marks.ts";
 import { type Owner, type ReadonlySnapshot, Snapshot } from "../engine/snapshot.ts";
@@ -121,8 +121,7 @@ function guestNamesIn({ id, snapshot: { attributes } }: Baseline, former: string
 
 /** `scope` ties a guest's digest to one id and one logout, so that a stale one matches nothing. */
 export function valueDigestOf(name: string, attribute: Attribute, scope = ""): string {
-  const text = attribute instanceof Composite ? attribute.text : JSON.stringify(attribute);
-  return digestOf(scope + JSON.stringify(name) + text);
+  return digestOf(scope + JSON.stringify(name) + JSON.stringify(attribute));
 }
 
 /** `ownerNow` is what the `owner` option returns for the session's values. */

@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { Packr } from "msgpackr";
 import { SessioncastError } from "../../../src/client/errors.ts";
-import { isValue } from "../../../src/client/value-walk.ts";
+import { ValueReader } from "../../../src/client/value-reader.ts";
 import { packAttributes, unpackReport, unpackValue } from "../../../src/client/values.ts";
 import { limits } from "../../support/limits.ts";
 
@@ -98,7 +98,7 @@ test("encodings of anything but plain data are rejected", () => {
 });
 
 test("exactly five extension types are decoded, whatever their length and content", () => {
-  const read = new Set<number>();
+  const [reader, read] = [new ValueReader(() => 0), new Set<number>()];
   const tagOf: Record<number, string> = { 1: "d4", 2: "d5", 4: "d6", 8: "d7", 16: "d8" };
   for (let type = 0; type < 256; type++) {
     for (const length of [0, 1, 2, 3, 4, 5, 8, 9, 12, 16, 17]) {
@@ -109,7 +109,12 @@ test("exactly five extension types are decoded, whatever their length and conten
           // A set is its byte and the list that follows.
           for (const rest of ["", "90", "a161"]) {
             const bytes = Buffer.from(`${head}${hexOf(type)}${body}${rest}`, "hex");
-            if (isValue(bytes, 0, bytes.length)) read.add(type);
+            try {
+              reader.read(bytes, 0, bytes.length);
+              read.add(type);
+            } catch (error) {
+              assert(error instanceof RangeError);
+            }
           }
         }
       }
