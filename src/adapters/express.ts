@@ -17,7 +17,7 @@ import type { Visit } from "./engine/consistency.ts";
 import { keepAlive } from "./engine/keep-alive.ts";
 import type { OwnerId } from "./engine/owner-id.ts";
 import { SessionEngine } from "./engine/session-engine.ts";
-import type { SessionValues, StoreOptions } from "./engine/store-options.ts";
+import type { StoreOptions } from "./engine/store-options.ts";
 import { type ConnectRedisOptions, fromConnectRedis } from "./express/connect-redis-options.ts";
 import { Session, Store } from "./express/express-base.ts";
 import { ExpressExchange, type StoreParts } from "./express/express-exchange.ts";
@@ -26,13 +26,7 @@ import { ExpressSessions, OpenSession, renewsCookie } from "./express/express-se
 import { HeldResponse } from "./express/held-response.ts";
 import { ResponseDraft } from "./express/response-draft.ts";
 import { withImports } from "./imports/with-imports.ts";
-import {
-  type DestroyLoginResult,
-  destroyLogin,
-  type ListLoginsOptions,
-  type LoginList,
-  listLogins,
-} from "./login/logins.ts";
+import * as logins from "./login/logins.ts";
 import { takeLogout, watchLogouts } from "./login/own-logouts.ts";
 
 export type { StoredSession } from "./cookies/cookie-session.ts";
@@ -167,16 +161,13 @@ export class SessioncastStore<Data = unknown> extends Store {
   }
 
   /** Lists a user's sessions, newest first. `current` is the id of the caller's. It needs `owner`. */
-  listLogins(
-    owner: OwnerId,
-    options: ListLoginsOptions = {},
-  ): Promise<LoginList<SessionValues<Data>>> {
-    return listLogins(this.#engine, owner, options);
+  listLogins(owner: OwnerId, options: logins.ListOptions = {}): Promise<logins.LoginList<Data>> {
+    return logins.listLogins(this.#engine, owner, options);
   }
 
   /** Ends the session with this handle from `listLogins` on all nodes, if it is this user's. */
-  destroyLogin(owner: OwnerId, handle: string): Promise<DestroyLoginResult> {
-    return destroyLogin(this.#engine, owner, handle);
+  destroyLogin(owner: OwnerId, handle: string): Promise<logins.Ended> {
+    return logins.destroyLogin(this.#engine, owner, handle);
   }
 
   /** Detaches the store from its client, and closes the client if the store created it. */

@@ -172,15 +172,15 @@ export class SessioncastStore<Data = unknown> extends ClosableStore<Data> {
   }
 
   override destroyAll(owner: OwnerId, options?: { readonly except?: string | undefined }) {
-    return super.destroyAll(owner, options).catch(rejectWithoutDetails);
+    return super.destroyAll(owner, options).catch(refuse);
   }
 
   override listLogins(owner: OwnerId, options?: { readonly current?: string | undefined }) {
-    return super.listLogins(owner, options).catch(rejectWithoutDetails);
+    return super.listLogins(owner, options).catch(refuse);
   }
 
   override destroyLogin(owner: OwnerId, handle: string) {
-    return super.destroyLogin(owner, handle).catch(rejectWithoutDetails);
+    return super.destroyLogin(owner, handle).catch(refuse);
   }
 
   /**
@@ -379,9 +379,7 @@ export class SessioncastStore<Data = unknown> extends ClosableStore<Data> {
   }
 }
 
-const rejectWithoutDetails = (error: unknown): Promise<never> =>
-  Promise.reject(withoutDetails(error));
-
+const refuse = (error: unknown): Promise<never> => Promise.reject(withoutDetails(error));
 const respond: typeof answer = (callback, work) =>
   answer(callback, (done) => work((error, ...result) => done(withoutDetails(error), ...result)));
 

@@ -85,7 +85,7 @@ export const overflowName = "sessioncast.overflow";
 export const endName = "sessioncast.end";
 /**
  * The time from which a store's `absoluteMs` counts, in milliseconds since 1970, then a space and a hash
- * of the session's id. Stores of 0.11.0 keep this attribute, whereas their renewals delete `endName`.
+ * of the session's id. Stores of 0.11.0 keep and may copy this attribute, whereas their renewals delete `endName`.
  */
 export const sinceName = "sessioncast.since";
 /** The idle timeout of a web store's session, and the lifetimes that its login has chosen. */

@@ -325,12 +325,8 @@ export class Client extends EventEmitter<{ connect: []; disconnect: [] }> {
    * while a sidecar that has just started is still fetching sessions.
    */
   async list(options: ListOptions = {}): Promise<SessionList> {
-    const given = Object(options);
-    const request = {
-      ...listRequest(options),
-      withKinds: given[withKinds],
-      ofLogins: given[ofLogins],
-    };
+    const { [withKinds]: hasKinds, [ofLogins]: isOfLogins } = Object(options);
+    const request = { ...listRequest(options), withKinds: hasKinds, ofLogins: isOfLogins };
     // A list by owner may wait for its turn.
     const reply = traced("list", () =>
       this.#connection[request.owner ? "requestConfirmed" : "request"](
@@ -338,8 +334,8 @@ export class Client extends EventEmitter<{ connect: []; disconnect: [] }> {
         (reader) => decodeListReply(reader, request),
       ),
     );
-    const { cursor, ...page } = await (request.ofLogins
-      ? this.#ofNewSidecar("the list of a user's logins", reply)
+    const { cursor, ...page } = await (isOfLogins
+      ? this.#ofNewSidecar("listLogins", reply)
       : reply);
     const sessions = page.sessions.map(({ expiresAtMs, ...listed }) => ({
       ...listed,

@@ -5,7 +5,7 @@ import { ownerName } from "../base/stored-names.ts";
 import { limits } from "../core/backing/limits.ts";
 import type { ListPage, ListQuery } from "../core/commands/commands.ts";
 import type { Held } from "../core/commands/key-commands.ts";
-import { startOf } from "../core/commands/list-sessions.ts";
+import { stampWallMs } from "../session/stamp.ts";
 import { isOfImport, isOfRedisClient } from "./redis/sessions/record-origins.ts";
 import type { BackingService, ScanFailure, StoredPage, StoredQuery } from "./service.ts";
 
@@ -85,7 +85,7 @@ export class StoredLists {
           expiresAtMs,
           owner: record.attribute(ownerName)?.value,
           ...(withKinds && { isKey: isOfRedisClient(record) }),
-          ...(ofLogins && startOf(record)),
+          ...(ofLogins && { startedAtMs: stampWallMs(record.life.stamp.time) }),
         }));
       cut({ sessions, cursor: page.cursor, complete: page.unreadable === 0 });
     });

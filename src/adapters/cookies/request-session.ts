@@ -32,7 +32,7 @@ import type { StoreOptions } from "../engine/store-options.ts";
 import { limits } from "../limits.ts";
 import { afterFirstLogin, digestsOf, guestValuesFor } from "../login/double-click.ts";
 import { formerOwnerOf, Inheritance, lastOwnerOf } from "../login/inheritance.ts";
-import { digestOf } from "../login/rotations.ts";
+import { tagOf } from "../login/rotations.ts";
 import { asDuration, durationMsMax } from "./cookie-session.ts";
 
 // biome-ignore lint/suspicious/noExplicitAny: without a type of the data, only the app knows it
@@ -419,11 +419,6 @@ function lifetimeOf(stored: Session, id: string): Lifetime {
     idleMs: typeof idleMs === "number" ? idleMs : undefined,
     choice: tag !== undefined && tag === tagOf(id) ? choice : undefined,
   };
-}
-
-/** Ties an attribute to one id, so that it does not count in a session to which it was copied. */
-function tagOf(id: string): string {
-  return digestOf(id).slice(0, 8);
 }
 
 function withLifetime(

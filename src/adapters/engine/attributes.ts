@@ -77,12 +77,8 @@ export function withAttributes(
   const session: Record<string, unknown> = {};
   const attributes = new Map<string, Attribute>();
   for (const name of Object.keys(stored)) {
-    const isMark =
-      name === storeMarkName ||
-      name === adoptedName ||
-      name === sinceName ||
-      name.startsWith(ownerMarkPrefix);
-    if (name in own || isMark) continue;
+    const isMark = name === storeMarkName || name === adoptedName || name === sinceName;
+    if (name in own || isMark || name.startsWith(ownerMarkPrefix)) continue;
     let value = stored[name];
     let attribute: Attribute | undefined;
     try {

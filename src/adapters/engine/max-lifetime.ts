@@ -1,7 +1,7 @@
-import { hash } from "node:crypto";
 import { sinceName } from "../../base/stored-names.ts";
 import type { Client, Session } from "../../client/connect.ts";
 import { durationOption } from "../../client/option-values.ts";
+import { tagOf } from "../login/rotations.ts";
 import { ackLocal } from "./acks.ts";
 import { type Attributes, valuesOf } from "./attributes.ts";
 import { ignoreTooLarge } from "./ignored-errors.ts";
@@ -19,13 +19,9 @@ interface Parts {
   readonly source: SessionSource;
 }
 
-type LifetimeOption = StoreSettings["absoluteMs"];
 type Held = { readonly id: string; readonly snapshot: Snapshot };
-type Save = {
-  readonly attributes: Attributes;
-  readonly idleMs: number;
-  readonly owner: Owner | undefined;
-};
+type Save = { attributes: Attributes; idleMs: number; owner: Owner | undefined };
+const never = Number.POSITIVE_INFINITY;
 
 /**
  * The store option `absoluteMs`. The sidecar's own maximum lifetime is fixed at a session's creation,
@@ -35,10 +31,10 @@ type Save = {
  * to the time that is left, so that the sidecar lets the session expire, and tells its watches.
  */
 export class MaxLifetime {
-  readonly #option: LifetimeOption;
+  readonly #option: StoreSettings["absoluteMs"];
   readonly #parts: Parts;
 
-  constructor(option: LifetimeOption, parts: Parts) {
+  constructor(option: StoreSettings["absoluteMs"], parts: Parts) {
     this.#option = option;
     this.#parts = parts;
   }
@@ -54,7 +50,7 @@ export class MaxLifetime {
     const { client, sessions, source } = this.#parts;
     const endMs = this.endOf(id, stored);
     if (endMs === undefined) {
-      const set = { [sinceName]: sinceNow(id) };
+      const set = { [sinceName]: `${Date.now()} ${tagOf(id)}` };
       await client.patch(sessions.idOf(id), { set, ...ackLocal }).catch(ignoreTooLarge);
       Object.assign(stored.attributes, set);
     } else if (endMs <= Date.now()) {
@@ -67,16 +63,15 @@ export class MaxLifetime {
 
   /** Returns the save with its idle timeout cut. A new session counts from now, and so does a new user. */
   limitSave<S extends Save>({ id, snapshot }: Held, wanted: S): S {
-    const { owner, attributes, idleMs } = wanted;
-    const isLogin = owner && this.#parts.owners.isChanged(snapshot, owner);
-    if (isLogin || snapshot.since === undefined) snapshot.since = sinceNow(id);
-    const endMs = this.#endOf(id, snapshot.since, () => valuesOf(attributes));
-    return { ...wanted, idleMs: cut(idleMs, endMs) };
+    const isLogin = wanted.owner && this.#parts.owners.isChanged(snapshot, wanted.owner);
+    if (isLogin || snapshot.since === undefined) snapshot.since = `${Date.now()} ${tagOf(id)}`;
+    const endMs = this.#endOf(id, snapshot.since, () => valuesOf(wanted.attributes)) ?? never;
+    return { ...wanted, idleMs: Math.min(wanted.idleMs, endMs - Date.now()) };
   }
 
   limitTouch({ id, snapshot }: Held, idleMs: number): number {
-    const endMs = this.#endOf(id, snapshot.since, () => snapshot.values);
-    return cut(idleMs, endMs);
+    const endMs = this.#endOf(id, snapshot.since, () => snapshot.values) ?? never;
+    return Math.min(idleMs, endMs - Date.now());
   }
 
   /** Call this before a save overwrites a session that it has not loaded, as a copy of the app's does. */
@@ -88,29 +83,10 @@ export class MaxLifetime {
 
   #endOf(id: string, since: unknown, values: () => object): number | undefined {
     if (typeof since !== "string" || !since.endsWith(tagOf(id))) return undefined;
-    const option = this.#option;
-    const lengthMs =
-      typeof option === "number"
-        ? option
-        : durationOption("the result of absoluteMs()", option(withGet(values())));
-    return Number.parseInt(since, 10) + (lengthMs || Number.POSITIVE_INFINITY);
+    const [option, startMs] = [this.#option, Number.parseInt(since, 10)];
+    if (typeof option === "number") return startMs + option;
+    // The app's function may call Fastify's `session.get`.
+    const session: object = { get: (name: string) => Reflect.get(session, name), ...values() };
+    return startMs + (durationOption("the result of absoluteMs()", option(session)) || never);
   }
-}
-
-/** The app's function may call Fastify's `session.get`. */
-function withGet(values: object): object {
-  return { get: (name: string) => Reflect.get(values, name), ...values };
-}
-
-function cut(idleMs: number, endMs = Number.POSITIVE_INFINITY): number {
-  return Math.min(idleMs, endMs - Date.now());
-}
-
-function sinceNow(id: string): string {
-  return Date.now() + tagOf(id);
-}
-
-/** A store of 0.11.0 takes the attribute for a value of the app, and may copy it into the next login. */
-function tagOf(id: string): string {
-  return ` ${hash("sha256", String(id), "base64url").slice(0, 8)}`;
 }

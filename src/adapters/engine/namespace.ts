@@ -6,13 +6,14 @@ import {
   SessioncastError,
 } from "../../client/connect.ts";
 import { warnOnce } from "../../client/option-values.ts";
-import { onlyUnprefixed, withKinds } from "../../client/store-switches.ts";
+import { ofLogins, onlyUnprefixed, withKinds } from "../../client/store-switches.ts";
 import { limits } from "../limits.ts";
+import { ignoreOutage } from "./ignored-errors.ts";
 
 /** Asks the client for a mutable copy, since apps modify the session that they get. */
 export const ownCopy = { mutable: true } as const;
 /** How many sessions are read at once. Each may be large. */
-export const pageMax = 100;
+const pageMax = 100;
 /** A name of up to this length always fits, since UTF-8 needs at most three bytes for each unit. */
 const nameLengthSure = limits.idBytesMax / 3;
 
@@ -20,6 +21,12 @@ const nameLengthSure = limits.idBytesMax / 3;
 interface Page {
   readonly natives: readonly string[];
   readonly keys: readonly string[];
+}
+
+type ListedLogin = { readonly id: string; readonly startedAtMs?: number };
+export interface OwnedSessions {
+  readonly sessions: (Session & { readonly startedAt: number })[];
+  complete: boolean;
 }
 
 /** Which of a store's sessions are wanted. */
@@ -133,6 +140,31 @@ export class Namespace {
       };
       cursor = page.cursor;
     } while (cursor !== undefined);
+  }
+
+  /** Reads all that has one of these owners, under any id: tokens and imported keys lack the prefix. */
+  async ofOwners(owners: readonly string[]): Promise<OwnedSessions> {
+    const found: OwnedSessions = { sessions: [], complete: true };
+    for (const owner of owners.map((each) => this.ownerOf(each))) {
+      const read = async ({ id, startedAtMs: startedAt = 0 }: ListedLogin) => {
+        const session = await this.read(id).catch(
+          (error) => ignoreOutage(error) ?? (false as const),
+        );
+        if (session === false) found.complete = false;
+        // The session may have another user by now. An unreadable one has only its id.
+        else if (session?.owner === owner || session?.stamp === "")
+          found.sessions.push({ ...session, startedAt });
+      };
+      let cursor: string | undefined;
+      do {
+        const options = { owner, cursor, limit: pageMax, [ofLogins]: true };
+        const page = await this.#client.list(options);
+        found.complete &&= Reflect.get(page, "complete") === true;
+        await Promise.all(page.sessions.map(read));
+        cursor = page.cursor;
+      } while (cursor !== undefined);
+    }
+    return found;
   }
 
   /** Returns an unreadable session of another program as empty, so that it still counts. */

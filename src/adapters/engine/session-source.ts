@@ -1,11 +1,10 @@
 import { codeOf } from "../../base/error-code.ts";
 import { stringName } from "../../base/stored-names.ts";
 import type { Client, DestroyAllResult, Session } from "../../client/connect.ts";
-import { type OwnedSessions, readOwned } from "../login/owned-sessions.ts";
 import type { Ack } from "./acks.ts";
 import type { Baseline } from "./baseline.ts";
 import type { Consistency, Visit } from "./consistency.ts";
-import { type Namespace, ownCopy } from "./namespace.ts";
+import { type Namespace, type OwnedSessions, ownCopy } from "./namespace.ts";
 import { forRequest, isMixed, readRepaired } from "./owner-marks.ts";
 
 /** A save that the engine wants to make. */
@@ -103,7 +102,7 @@ export class OwnSessions implements SessionSource {
   }
 
   ofOwners(owners: readonly string[]): Promise<OwnedSessions> {
-    return readOwned(this.#parts.client, this.#parts.sessions, owners);
+    return this.#parts.sessions.ofOwners(owners);
   }
 
   each(): AsyncIterable<Session> {

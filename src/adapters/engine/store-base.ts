@@ -1,15 +1,9 @@
 import { EventEmitter } from "node:events";
 import type { Client, DestroyAllResult } from "../../client/connect.ts";
-import {
-  type DestroyLoginResult,
-  destroyLogin,
-  type ListLoginsOptions,
-  type LoginList,
-  listLogins,
-} from "../login/logins.ts";
+import * as logins from "../login/logins.ts";
 import type { OwnerId } from "./owner-id.ts";
 import { SessionEngine, type SourceWrapper } from "./session-engine.ts";
-import type { SessionValues, StoreOptions } from "./store-options.ts";
+import type { StoreOptions } from "./store-options.ts";
 
 /**
  * What the stores share, apart from that for Express, which must extend express-session's class.
@@ -52,16 +46,13 @@ export abstract class StoreBase<Data = unknown> extends EventEmitter {
   }
 
   /** Lists a user's sessions, newest first. `current` is the id of the caller's. It needs `owner`. */
-  listLogins(
-    owner: OwnerId,
-    options: ListLoginsOptions = {},
-  ): Promise<LoginList<SessionValues<Data>>> {
-    return listLogins(this.#engine, owner, options);
+  listLogins(owner: OwnerId, options: logins.ListOptions = {}): Promise<logins.LoginList<Data>> {
+    return logins.listLogins(this.#engine, owner, options);
   }
 
   /** Ends the session with this handle from `listLogins` on all nodes, if it is this user's. */
-  destroyLogin(owner: OwnerId, handle: string): Promise<DestroyLoginResult> {
-    return destroyLogin(this.#engine, owner, handle);
+  destroyLogin(owner: OwnerId, handle: string): Promise<logins.Ended> {
+    return logins.destroyLogin(this.#engine, owner, handle);
   }
 }
 

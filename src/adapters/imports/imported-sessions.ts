@@ -188,9 +188,9 @@ export class ImportedSessions {
   }
 
   /** Returns a session with the values and the id that it has after its first read. */
-  async asAdopted(stored: Session): Promise<Session> {
-    const session = decoded(stored) ?? stored;
-    const prefix = isImported(session) ? await this.#prefix() : undefined;
+  async asAdopted<S extends Session>(stored: S): Promise<S> {
+    const session = { ...stored, ...decoded(stored) };
+    const prefix = stringName in stored.attributes ? await this.#prefix() : undefined;
     if (prefix === undefined || !session.id.startsWith(prefix)) return session;
     return { ...session, id: this.#sessions.idOf(session.id.slice(prefix.length)) };
   }

@@ -1,10 +1,10 @@
 import type { DestroyAllResult, Session } from "../../client/connect.ts";
 import type { Visit } from "../engine/consistency.ts";
 import { ignoreOutage } from "../engine/ignored-errors.ts";
+import type { OwnedSessions } from "../engine/namespace.ts";
 import type { SourceWrapper } from "../engine/session-engine.ts";
 import type { PlannedSave, SessionSource } from "../engine/session-source.ts";
 import type { StoreOptions } from "../engine/store-options.ts";
-import type { OwnedSessions } from "../login/owned-sessions.ts";
 import { decoded, ImportedSessions, isImported } from "./imported-sessions.ts";
 
 /** Lets a store also find what `import` has copied from a connect-redis with these options. */
@@ -81,10 +81,7 @@ class SourceWithImports implements SessionSource {
   async ofOwners(owners: readonly string[]): Promise<OwnedSessions> {
     const knowsOwners = await this.#imported.assignOwners(undefined).then(() => true, ignoreOutage);
     const { sessions, complete } = await this.#own.ofOwners(owners);
-    const adopted = sessions.map(async (each) => ({
-      ...each,
-      ...(await this.#imported.asAdopted(each)),
-    }));
+    const adopted = sessions.map((each) => this.#imported.asAdopted(each));
     return { sessions: await Promise.all(adopted), complete: complete && knowsOwners === true };
   }
 

@@ -1,11 +1,11 @@
 /** Shows a user's sessions without their ids, which are credentials, and ends one of them. */
 import { reservedPrefix } from "../../base/stored-names.ts";
-import type { Session } from "../../client/connect.ts";
 import { checkNames } from "../../client/option-values.ts";
 import { reserving, withAttributes } from "../engine/attributes.ts";
 import { endOf, isOver } from "../engine/fixed-end.ts";
 import { isOwnerId, type OwnerId } from "../engine/owner-id.ts";
 import type { SessionEngine } from "../engine/session-engine.ts";
+import type { SessionValues } from "../engine/store-options.ts";
 import { metadataName } from "./fastify-generations.ts";
 import { digestOf } from "./rotations.ts";
 
@@ -17,66 +17,51 @@ export interface Login<Values> {
   readonly startedAt: number;
   /** When it ends unless it is renewed, or undefined for never. */
   readonly expiresAt: number | undefined;
-  /** Whether its id is the option `current`. */
   readonly isCurrent: boolean;
 }
 
-export interface LoginList<Values> {
-  readonly logins: Login<Values>[];
-  /** False if sessions may be missing, for the same reasons as in `destroyAll`. */
-  readonly complete: boolean;
-}
-
-export interface ListLoginsOptions {
-  readonly current?: string | undefined;
-}
-
-export interface DestroyLoginResult {
-  /** 0 if no session of this user was found with the handle. */
-  readonly count: number;
-  /** False if the session may remain somewhere. Repeat the call later then. */
-  readonly complete: boolean;
-}
+/** `complete` is false if sessions may be missing, for the same reasons as in `destroyAll`. */
+export type LoginList<Data> = { logins: Login<SessionValues<Data>>[]; complete: boolean };
+export type ListOptions = { readonly current?: string | undefined };
+/** `count` is 0 if the user has no session with the handle. Unless `complete`, it may remain somewhere. */
+export type Ended = { count: number; complete: boolean };
 
 /** Fastify's metadata may hold the session's id. */
 const hidden = reserving(null, "__proto__", metadataName);
+const never = Number.POSITIVE_INFINITY;
 
-export async function listLogins<Values>(
+export async function listLogins(
   engine: SessionEngine,
   owner: OwnerId,
-  options: ListLoginsOptions,
-): Promise<LoginList<Values>> {
+  options: ListOptions,
+): Promise<LoginList<unknown>> {
   checkNames("listLogins()", options, ["current"]);
   const { sessions, complete } = await find(engine, owner, "listLogins()");
-  const { current } = options;
-  const currentId = engine.sessions.canHold(current) && engine.sessions.idOf(current);
-  const logins = new Map<string, Login<Values>>();
+  const [{ prefix }, logins] = [engine.sessions, new Map<string, Login<object>>()];
   for (const session of sessions) {
-    const { id, startedAt } = session;
-    const limitMs = engine.maxLifetime?.endOf(id.slice(engine.sessions.prefix.length), session);
-    if (isOver(session) || (limitMs ?? Number.POSITIVE_INFINITY) <= Date.now()) continue;
-    const ends = [session.expiresAt, endOf(session), limitMs].filter((each) =>
-      Number.isFinite(each),
-    );
+    const { id, startedAt, expiresAt = never, attributes } = session;
+    const limitMs = engine.maxLifetime?.endOf(id.slice(prefix.length), session) ?? never;
+    if (isOver(session) || limitMs <= Date.now()) continue;
+    const endMs = Math.min(expiresAt, endOf(session) ?? never, limitMs);
+    const values = Object.entries(withAttributes(attributes, hidden).session);
     logins.set(id, {
       handle: handleOf(id),
-      data: dataOf(session) as Values,
+      data: Object.fromEntries(values.filter(([name]) => !name.startsWith(reservedPrefix))),
       startedAt,
-      expiresAt: ends.length > 0 ? Math.min(...ends.map(Number)) : undefined,
-      isCurrent: id === currentId,
+      expiresAt: endMs === never ? undefined : endMs,
+      isCurrent: engine.sessions.canHold(options.current) && id === prefix + options.current,
     });
   }
   // Servers that limit a user's logins at the same time must agree on which are the newest.
-  const newestFirst = (one: Login<Values>, other: Login<Values>) =>
-    other.startedAt - one.startedAt || (one.handle < other.handle ? -1 : 1);
-  return { logins: [...logins.values()].sort(newestFirst), complete };
+  const byHandle = [...logins.values()].sort((one, other) => (one.handle < other.handle ? -1 : 1));
+  return { logins: byHandle.sort((one, other) => other.startedAt - one.startedAt), complete };
 }
 
 export async function destroyLogin(
   engine: SessionEngine,
   owner: OwnerId,
   handle: string,
-): Promise<DestroyLoginResult> {
+): Promise<Ended> {
   const before = await find(engine, owner, "destroyLogin()");
   const id = before.sessions.find((each) => handleOf(each.id) === handle)?.id;
   if (id === undefined) return { count: 0, complete: before.complete };
@@ -95,9 +80,4 @@ async function find(engine: SessionEngine, owner: OwnerId, call: string) {
 
 function handleOf(id: string): string {
   return digestOf(`handle ${id}`).slice(0, 22);
-}
-
-function dataOf({ attributes }: Session): object {
-  const entries = Object.entries(withAttributes(attributes, hidden).session);
-  return Object.fromEntries(entries.filter(([name]) => !name.startsWith(reservedPrefix)));
 }

@@ -30,14 +30,11 @@ export function listSessions(
     const record = store.peek(id);
     if (record === undefined || !isVisible(record, wallMs) || store.live.isOfImport(record))
       continue;
-    const listed = { id, expiresAtMs: expiryOf(record), ...(query.ofLogins && startOf(record)) };
+    const start = query.ofLogins && { startedAtMs: stampWallMs(record.life.stamp.time) };
+    const listed = { id, expiresAtMs: expiryOf(record), ...start };
     sessions.push(
       query.withOwners ? { ...listed, owner: record.attribute(ownerName)?.value } : listed,
     );
   }
   return { sessions, cursor: "" };
-}
-
-export function startOf({ life }: StoredRecord): Pick<ListedSession, "startedAtMs"> {
-  return { startedAtMs: stampWallMs(life.stamp.time) };
 }

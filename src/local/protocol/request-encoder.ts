@@ -1,4 +1,4 @@
-import type { Ack, Lifetime, ListQuery, Update } from "../../core/commands/commands.ts";
+import type { Ack, Lifetime, ListQuery, PatchTerms, Update } from "../../core/commands/commands.ts";
 import type { Stamp } from "../../session/stamp.ts";
 import { Option, Verb } from "./messages.ts";
 import type { MsgpackWriter } from "./msgpack-writer.ts";
@@ -18,13 +18,11 @@ export interface PackedAttribute {
 }
 
 /** The options of a write, as clients give them; null: the session is to have no owner. */
-export interface WriteExtras {
+export interface WriteExtras extends PatchTerms {
   readonly ack?: Ack | undefined;
   readonly atomic?: true | undefined;
-  readonly ifStamp?: Stamp | undefined;
   readonly owner?: string | null | undefined;
   readonly update?: Update | undefined;
-  readonly touch?: boolean | undefined;
 }
 
 export function encodeHello(

@@ -1,4 +1,11 @@
-import type { Ack, Lifetime, ListQuery, NamedValue, Update } from "../../core/commands/commands.ts";
+import type {
+  Ack,
+  Lifetime,
+  ListQuery,
+  NamedValue,
+  PatchTerms,
+  Update,
+} from "../../core/commands/commands.ts";
 import type { Value } from "../../session/record.ts";
 import type { Stamp } from "../../session/stamp.ts";
 import { type RefusalReason, Verb } from "./messages.ts";
@@ -49,14 +56,10 @@ export interface StoreRequest extends Write {
   readonly update?: Update;
 }
 
-export interface PatchRequest extends Write {
+export interface PatchRequest extends Write, PatchTerms {
   readonly verb: typeof Verb.patch;
   readonly set: readonly NamedValue[];
   readonly unset: readonly string[];
-  /** The write is done only if this is the session's latest write. */
-  readonly ifStamp: Stamp | undefined;
-  /** With false, the idle timeout does not restart. */
-  readonly touch?: boolean;
 }
 
 export interface TouchRequest extends Write {

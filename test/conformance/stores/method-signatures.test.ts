@@ -42,5 +42,7 @@ test("the type of the app's session checks the options, and programs without it 
     new FastifyStore({ socket, owner: (data) => data.any.thing }),
     new KoaStore(loose),
   ];
+  const untyped: SessioncastStore = new SessioncastStore<Data>({ socket });
+  await untyped.close();
   await Promise.all(stores.map((store) => store.close()));
 });
