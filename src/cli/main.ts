@@ -3,6 +3,7 @@ import { readVersion } from "../daemon/version.ts";
 import { type Command, type CommandWords, nameOfCommand, UsageError } from "./arguments/command.ts";
 import { adviseOnCommand } from "./arguments/unknown-command.ts";
 import { markWords, unmarkWords, withoutIds } from "./arguments/words.ts";
+import { completionCommand, completionsOf } from "./commands/completion.ts";
 import { configCommand } from "./commands/config/config.ts";
 import { demoCommand } from "./commands/demo/demo.ts";
 import { destroyCommand } from "./commands/destroy.ts";
@@ -29,7 +30,7 @@ import { statsCommand } from "./commands/stats.ts";
 import { waitCommand } from "./commands/wait.ts";
 import { watchCommand } from "./commands/watch.ts";
 import { whyCommand } from "./commands/why/why.ts";
-import { handleOutputErrors, printError } from "./output/output.ts";
+import { handleOutputErrors, print, printError } from "./output/output.ts";
 import { reportCrashes, reportError } from "./output/report-error.ts";
 import { terminalColumns } from "./output/terminal.ts";
 import { describeChoice } from "./process/running-projects.ts";
@@ -40,6 +41,8 @@ export async function main(argv: readonly string[]): Promise<void> {
   reportCrashes();
   const commands: CommandWords[] = [];
   const parser = createParser(commands);
+  if (argv[0] === "--get-yargs-completions")
+    return completionsOf(argv.slice(1), commands).forEach((each) => void print(each));
   const command = commands.find((each) => nameOfCommand(each) === argv[0]);
   parser.fail((message, error) => {
     const isUsage = error === undefined || error.name === "YError";
@@ -108,6 +111,7 @@ export function createParser(commands: CommandWords[]) {
   add(preloadCommand);
   add(keygenCommand);
   add(keysCommand);
+  add(completionCommand(() => parser.showCompletionScript()));
   return parser;
 }
 

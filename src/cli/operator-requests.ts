@@ -14,7 +14,7 @@ export type Story = ReportOf<"why">;
 export type Survey = ReportOf<"survey">;
 
 /** The sidecar may look through all sessions. */
-const timeoutMs = 30_000;
+export const timeoutMs = 30_000;
 
 /** Makes a call of daemon/operator-calls.ts. */
 export function callSidecar<Name extends CallName>(

@@ -17,13 +17,11 @@ export const destroyCommand: Command<typeof soughtOptions, { id: string }> = {
   handler: async (argv) => {
     const { json, full, socket } = argv;
     const { findSession } = await import("../session-ids/find-session.ts");
-    const { endMarkerOf, springEndOf } = await import("../session-ids/spring-keys.ts");
+    const { endSession, springEndOf } = await import("../session-ids/spring-keys.ts");
     const { id, advice, destroyed } = await withClient(socket, async (client) => {
       const found = await findSession(client, argv);
       const hasEnded = await springEndOf(client, socket, found.id);
-      await endMarkerOf(client, found.id);
-      const { applied } = await client.destroy(found.id, { ack: "all" });
-      return { ...found, destroyed: applied && !hasEnded };
+      return { ...found, destroyed: (await endSession(client, found.id)) && !hasEnded };
     });
     await logRemoval(socket, { isOfOwner: false, count: Number(destroyed), complete: true });
     if (!destroyed) process.exitCode = 1;

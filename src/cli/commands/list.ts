@@ -8,6 +8,7 @@ import {
   stringOption,
 } from "../arguments/shared-options.ts";
 import { count } from "../output/format.ts";
+import type { keyOriginOf } from "../output/key-origin.ts";
 import { print, printError, printJson } from "../output/output.ts";
 import { formatEnd } from "../output/session-output.ts";
 import { idField, shownId } from "../output/short-id.ts";
@@ -47,8 +48,10 @@ export const listCommand: Command<typeof options> = {
         : listOfUser({ socket, owner, prefix }, limit));
       return { listing, total: await client.count() };
     });
-    if (argv.json) printJson({ ...listingJson(listing, argv.full), total });
-    else printListing({ ...listing, total, isFull: argv.full });
+    const { keyOriginOf } = await import("../output/key-origin.ts");
+    const sessions = listing.sessions.map((each) => ({ ...each, ...keyOriginOf(each.id) }));
+    if (argv.json) printJson({ ...listingJson({ ...listing, sessions }, argv.full), total });
+    else printListing(sessions, { ...listing, total, isFull: argv.full });
     const isUnknown = owner !== undefined && listing.sessions.length === 0 && !listing.localOnly;
     if (isUnknown && !argv.json) printError(ownerAdvice);
     if (!listing.localOnly) return;
@@ -64,15 +67,22 @@ function listingJson({ sessions, ...rest }: UserListing, isFull: boolean): objec
   };
 }
 
-function printListing(listing: Listing & { readonly total: number; readonly isFull: boolean }) {
+type Row = Listing["sessions"][number] & ReturnType<typeof keyOriginOf>;
+
+function printListing(sessions: Row[], listing: { more: boolean; total: number; isFull: boolean }) {
   const nowMs = Date.now();
-  const rows = listing.sessions.map(({ id, expiresAt, owner }) => [
-    shownId(id, listing.isFull),
-    formatEnd(expiresAt, nowMs),
-    printable(owner ?? ""),
-  ]);
-  const hasOwners = listing.sessions.some(({ owner }) => owner !== undefined);
-  const columns = ["session", "ends", ...(hasOwners ? ["owner"] : [])].map((title) => ({ title }));
+  const hasDatabases = sessions.some(({ database }) => database);
+  const cells = sessions.map(({ id, prefix = "", database = 0, expiresAt, owner = "" }) => ({
+    session: shownId(id, listing.isFull),
+    prefix: printable(prefix),
+    database: hasDatabases ? String(database) : "",
+    ends: formatEnd(expiresAt, nowMs),
+    owner: printable(owner),
+  }));
+  const columns = (["session", "prefix", "database", "ends", "owner"] as const)
+    .filter((title) => cells.some((row) => row[title] !== ""))
+    .map((title) => ({ title }));
+  const rows = cells.map((row) => columns.map(({ title }) => row[title]));
   if (rows.length > 0) print(formatTable(columns, rows));
   const more = listing.more ? "; --limit shows more" : "";
   print(`${rows.length} shown of ${count(listing.total, "session")} held${more}`);

@@ -1,4 +1,6 @@
 import { connectRedisPrefix, importMarkIds, importMarksDatabase } from "../../base/import-marks.ts";
+import { printable } from "../../base/shown-text.ts";
+import type { Client } from "../../client/connect.ts";
 import { type Command, UsageError } from "../arguments/command.ts";
 import { jsonOption, socketOption, stringOption } from "../arguments/shared-options.ts";
 import type { Survey } from "../operator-requests.ts";
@@ -17,11 +19,12 @@ const options = {
   yes: { type: "boolean", describe: "Do not ask first, which only --all does" },
 } as const;
 const redisAdvice =
-  "Sessions of Redis clients have no owner, so this command does not find them. End those in the " +
-  "app, or one by one with sessioncast destroy";
+  "Sessions of Redis clients have no owner, so this command finds only those in Spring's index of " +
+  "principals. End others in the app, or one by one with sessioncast destroy";
 const importAdvice =
   "Imported sessions have no owner until a store for Node uses them, so this command may miss them. " +
   "End those in the app, as with store.destroyAll(user)";
+const appsAdvice = "More than one app has a user of this name. For Spring's sessions, pass";
 const noOwnerAdvice = `This node has seen no app that names its users. ${ownerOptionAdvice}`;
 
 export const logoutCommand: Command<typeof options, { owner?: string }> = {
@@ -49,9 +52,10 @@ export const logoutCommand: Command<typeof options, { owner?: string }> = {
     if (owner === undefined) throw new UsageError("name a user, or pass --all for everybody");
     const { ownerNamesOf } = await import("../session-ids/owner-names.ts");
     const { adviceOnPrefix, findKept } = await import("../session-ids/prefixes.ts");
-    const outcome = await withClient(socket, async (client) => {
-      const stays =
-        except === undefined ? undefined : await findKept(client, { id: except, prefix, socket });
+    const { springAppsOf } = await import("../session-ids/spring-users.ts");
+    const keep = (id: string) => withClient(socket, (own) => findKept(own, { id, prefix, socket }));
+    const stays = except === undefined ? undefined : await keep(except);
+    const owned = await withClient(socket, async (client) => {
       const end = (name: string) => client.destroyAll({ owner: name, except: stays, ack: "all" });
       const [likeliest = owner, other] = ownerNamesOf({ owner, prefix });
       const own = await end(likeliest);
@@ -61,10 +65,23 @@ export const logoutCommand: Command<typeof options, { owner?: string }> = {
     });
     const { askSurvey } = await import("../operator-requests.ts");
     const survey = await askSurvey(socket);
-    const hasNone = outcome.count === 0 && outcome.complete;
-    const unowned =
-      (hasNone && (await adviceOnPrefix({ owner, prefix, socket }, survey))) ||
-      ((await hasImport(socket, prefix)) ? importAdvice : await adviceOnUnowned(socket, survey));
+    const hasNone = owned.count === 0 && owned.complete;
+    const ofPrefix = hasNone && (await adviceOnPrefix({ owner, prefix, socket }, survey));
+    const found = await springAppsOf(owner, { prefix, socket }).catch((error: unknown) => {
+      // The index concerns no user of a Node store, and `complete` already tells of an outage.
+      if (hasNone) throw error;
+      return [];
+    });
+    const apps = found.filter(({ idStart }) => stays?.startsWith(idStart) ?? true);
+    // The same name in another app may be another person.
+    const meant = owned.count === 0 && !ofPrefix && apps.length === 1 ? apps[0] : undefined;
+    const ids = meant?.sessions.map(({ id }) => id).filter((id) => id !== stays);
+    const outcome = ids ? { ...owned, count: await endSessions(socket, ids) } : owned;
+    const choices = apps.map((app) => `--prefix '${printable(app.prefix)}'`).join(" or ");
+    const unowned = meant
+      ? undefined
+      : [ofPrefix, choices && `${appsAdvice} ${choices}`].filter(Boolean).join(". ") ||
+        ((await hasImport(socket, prefix)) ? importAdvice : await adviceOnUnowned(socket, survey));
     // Ended sessions show that the user's app sets owners, unless their owners were only guesses of 0.11.0.
     const ownersUnknown = unowned !== undefined && (outcome.count === 0 || survey.lacksOwners);
     await logRemoval(socket, {
@@ -79,7 +96,7 @@ export const logoutCommand: Command<typeof options, { owner?: string }> = {
       process.exitCode = 1;
       printError(`sessioncast: the user may still be logged in. ${unowned}`);
     } else if (unowned !== undefined) printError(unowned);
-    const mayBeWrongId = hasNone && (unowned?.startsWith(noOwnerAdvice) ?? true);
+    const mayBeWrongId = hasNone && !meant && (unowned?.startsWith(noOwnerAdvice) ?? true);
     if (mayBeWrongId && !json) printError(ownerAdvice);
     if (outcome.complete) return;
     process.exitCode = 1;
@@ -90,6 +107,14 @@ export const logoutCommand: Command<typeof options, { owner?: string }> = {
     );
   },
 };
+
+/** Returns how many have existed. A technical user may have thousands, which all wait together. */
+async function endSessions(socket: string | undefined, ids: readonly string[]): Promise<number> {
+  const { endSession } = await import("../session-ids/spring-keys.ts");
+  const { timeoutMs } = await import("../operator-requests.ts");
+  const endAll = (client: Client) => Promise.all(ids.map((id) => endSession(client, id)));
+  return (await withClient(socket, endAll, timeoutMs)).filter(Boolean).length;
+}
 
 /** Whether a store with this prefix may have imported sessions. `complete` reports an outage. */
 function hasImport(socket: string | undefined, prefix = connectRedisPrefix): Promise<boolean> {

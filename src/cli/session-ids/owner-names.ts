@@ -2,6 +2,7 @@
 import { refusals } from "../../local/protocol/messages.ts";
 import { betterAuthPrefix } from "../../local/redis/key-facts.ts";
 import { type Listing, listSessions, listWithOwners, withClient } from "../sidecar-client.ts";
+import { springAppsOf } from "./spring-users.ts";
 
 /** The arguments of the command. */
 export interface User {
@@ -29,7 +30,7 @@ export function ownerNamesOf({ owner, prefix }: User): string[] {
   return owner.length > betterAuthIdLengthMax ? [owner] : [owner, `${betterAuthPrefix}:${owner}`];
 }
 
-/** Lists the sessions under each of those owners, and the ids with the prefix that have the very name. */
+/** Lists the sessions of those owners, the ids with the prefix that have the very name, and Spring's. */
 export async function listOfUser(user: User, limit: number): Promise<UserListing> {
   const { owner, prefix, socket } = user;
   // With the prefix, a name may be longer than any owner.
@@ -41,7 +42,12 @@ export async function listOfUser(user: User, limit: number): Promise<UserListing
     ...(prefix ? [{ owner, prefix }] : []),
   ];
   const listings = await Promise.all(filters.map((each) => listOfOwner(socket, each, limit)));
-  const sessions = listings.flatMap((listing) => listing.sessions);
+  const apps = await springAppsOf(owner, user).catch((error: unknown) => {
+    // The index concerns no user of a Node store, and `localOnly` already tells of the outage.
+    if (listings.some((each) => each.sessions.length > 0 || each.localOnly)) return [];
+    throw error;
+  });
+  const sessions = [...listings, ...apps].flatMap((listing) => listing.sessions);
   const more = sessions.length > limit || listings.some((listing) => listing.more);
   const localOnly = listings.some((listing) => listing.localOnly);
   return { sessions: sessions.slice(0, limit), more, ...(localOnly && { localOnly }) };

@@ -39,17 +39,28 @@ export async function springEndOf(
 ): Promise<Story | undefined> {
   const [marker, fields] = [markerOf(id), await springFieldsOf(client, id)];
   if (!marker || !fields) return undefined;
-  const { maxInactiveInterval, lastAccessedTime } = fields;
-  const idleMs = 1_000 * numberOf(maxInactiveInterval);
-  const endMs = numberOf(lastAccessedTime) + idleMs;
-  // Spring decides by these two fields. A slow request can make the marker again, so that proves nothing.
-  if (idleMs < 0 || (idleMs > 0 && Date.now() < endMs)) return undefined;
+  // A slow request can make the marker again, so that proves nothing.
+  const endMs = endMsOf(fields);
+  if (Date.now() < endMs) return undefined;
   const story = await callSidecar(socket, "why", marker);
   if (story.state === "destroyed" || story.state === "expired") return story;
   const { nodes, node, sinceMs } = story;
-  if (idleMs === 0) return { state: "destroyed", cause: "app", nodes, node, sinceMs };
+  if (endMs === 0) return { state: "destroyed", cause: "app", nodes, node, sinceMs };
   if (Number.isNaN(endMs)) return undefined;
   return { state: "expired", ended: { atMs: endMs, by: undefined }, nodes, node, sinceMs };
+}
+
+/** When Spring takes the session for ended: 0 after a logout, and NaN with an unknown serializer. */
+export function endMsOf({ maxInactiveInterval, lastAccessedTime }: Session["attributes"]): number {
+  const idleMs = 1_000 * numberOf(maxInactiveInterval);
+  if (idleMs < 0) return Number.POSITIVE_INFINITY;
+  return idleMs === 0 ? 0 : numberOf(lastAccessedTime) + idleMs;
+}
+
+/** Returns 0 in the form of that `Integer`. Java's serialization has the number in its last four bytes. */
+function zeroLike({ maxInactiveInterval: integer }: Session["attributes"]): unknown {
+  if (!(integer instanceof Uint8Array)) return `${integer}`.replace(/-?\d+/, "0");
+  return Buffer.from(integer).fill(0, integer.length - 4);
 }
 
 function numberOf(value: unknown): number {
@@ -58,12 +69,20 @@ function numberOf(value: unknown): number {
   );
 }
 
-/** Call it before the session is destroyed. It does nothing unless the session has a marker. */
-export async function endMarkerOf(client: Client, id: string): Promise<void> {
-  const marker = markerOf(id);
-  if (!marker || !(await springFieldsOf(client, id))) return;
-  // A node that cannot read the marker can still destroy the session.
+/** Destroys a session of any app, after its marker if it has one. Returns whether it existed. */
+export async function endSession(client: Client, id: string): Promise<boolean> {
+  await endMarkerOf(client, id);
+  return (await client.destroy(id, { ack: "all" })).applied;
+}
+
+async function endMarkerOf(client: Client, id: string): Promise<void> {
+  const [marker, fields] = [markerOf(id), await springFieldsOf(client, id)];
+  if (!marker || !fields) return;
+  // A node that cannot read the marker, or cannot write, can still destroy the session.
   if (!(await client.get(marker).catch(() => undefined))) return;
+  // Spring ends a session in this way too. Else an interrupted command would leave it valid, but in no index.
+  if (!Number.isNaN(endMsOf(fields)))
+    await client.patch(id, { set: { maxInactiveInterval: zeroLike(fields) } }).catch(() => {});
   await client.destroy(marker, { ack: "all" });
   await delay(cleanUpMs);
 }

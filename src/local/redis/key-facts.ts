@@ -13,6 +13,7 @@ export { KeyCost } from "./keyspace/key-cost.ts";
 export { databaseCount, flushesId, idOf, isPageId, isPlain, parseId } from "./keyspace/key-ids.ts";
 export { nodeSessionType } from "./keyspace/key-listing.ts";
 export { fitsList } from "./keyspace/list-value.ts";
+export { childOf } from "./keyspace/pages.ts";
 export type { KeyType } from "./keyspace/record-layout.ts";
 export { limits as redisLimits } from "./limits.ts";
 export { refusals } from "./resp/refusals.ts";

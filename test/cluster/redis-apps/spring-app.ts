@@ -7,8 +7,14 @@ import { Visitor } from "./visitor.ts";
 export const prepareSpring = () => buildJava("spring-boot");
 export const toLogin = [302, 302];
 
-/** Jedis as the client, or the guide's block for the indexed repository. */
-export type SpringOption = "jedis" | "indexed";
+const properties: Readonly<Record<string, string>> = {
+  jedis: "spring.data.redis.client-type=jedis\n",
+  json: "shop.json=true\n",
+  "database 3": "spring.data.redis.database=3\n",
+};
+
+/** One of those properties, or the guide's block for the indexed repository. */
+export type SpringOption = "jedis" | "json" | "database 3" | "indexed";
 
 /** Returns the port. */
 export function startSpring(
@@ -16,10 +22,8 @@ export function startSpring(
   server: Server,
   ...more: readonly SpringOption[]
 ): Promise<number> {
-  const snippets = ["redis.host", ...more].map((text) =>
-    text === "jedis"
-      ? "spring.data.redis.client-type=jedis\n"
-      : site.snippet(server, "spring-boot", text),
+  const snippets = ["redis.host", ...more].map(
+    (text) => properties[text] ?? site.snippet(server, "spring-boot", text),
   );
   site.write(server, "application.properties", snippets.join(""));
   return startJava(site, server, "spring-boot");

@@ -1,8 +1,9 @@
 /** Spring Boot with Spring Security and Spring Session, set up by properties alone. */
 import { strict as assert } from "node:assert";
+import { test } from "node:test";
 import { runCommand } from "../../support/processes/command-line.ts";
 import { eventually } from "../../support/until.ts";
-import { type AppSite, appTest } from "./app-site.ts";
+import { type AppSite, appTest, unlessWanted, withSite } from "./app-site.ts";
 import {
   logIn,
   logOut,
@@ -65,6 +66,38 @@ for (const [client, more] of [
     await eventually(() => hearOfNewSessions(ports), "both apps have subscribed again");
     await useIndex(site, ports, "grace");
     assert.doesNotMatch(site.logs, /Unable to publish SessionDestroyedEvent/);
+  });
+}
+
+for (const more of [[], ["json", "database 3"]] as const) {
+  const name = `the commands by owner find and end a user's sessions, with [${more}]`;
+  test(name, { skip: unlessWanted }, async (t) => {
+    const missing = prepareSpring();
+    if (missing !== undefined) return t.skip(missing);
+    await withSite(t, "sidecars", "port", async (site) => {
+      const ports = await startApps(site, "indexed", ...more);
+      const socket = ["--socket", String(site.cluster.nodes[1]?.socket)];
+      const run = (...words: string[]) => runCommand([...words, ...socket]);
+      const user = "ada@example.org";
+      // The second login only marks the first session, which stays until its next request.
+      const visitors = [await logIn(ports, user), await logIn(ports.toReversed(), user)];
+      const other = await logIn(ports, "bob");
+      const { sessions } = JSON.parse(
+        (await run("list", "--owner", user, "--json", "--full")).stdout,
+      );
+      const ids = (sessions as { id: string }[]).map(({ id }) => id.split(":").at(-1));
+      assert.equal(ids.length, 2);
+      assert(ids.includes(String(await visitors[1]?.read("/open/id"))));
+      assert.match((await run("why", "--owner", user)).stdout, / has 2 active sessions/);
+      const outcome = await run("logout", user);
+      assert.deepEqual(outcome, { code: 0, stdout: "destroyed 2 sessions\n", stderr: "" });
+      for (const visitor of visitors) assert.deepEqual(await visitor.readOnAll("/me"), toLogin);
+      for (const id of ids)
+        await eventually(() => allHeard(ports, "Deleted", id), "both apps hear");
+      assert.deepEqual(await other.readOnAll("/me"), ["bob", "bob"]);
+      assert.deepEqual(await (await logIn(ports, user)).readOnAll("/me"), [user, user]);
+      assert.doesNotMatch(site.logs, /Unable to publish SessionDestroyedEvent/);
+    });
   });
 }
 

@@ -25,6 +25,7 @@ const applied = {
   drain: "socket timeout",
   config: `${settings} json`,
   demo: "",
+  completion: "",
   doctor: `${settings} json`,
   health: "socket ready",
   stats: "socket json all watch",

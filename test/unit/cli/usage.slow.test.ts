@@ -10,7 +10,9 @@ const together = { concurrency: 4 };
 
 const verbs = [
   ..."start run wait drain health doctor stats metrics exporter peers get set destroy".split(" "),
-  ..."rotate list logout why watch export import preload keygen keys config demo".split(" "),
+  ..."rotate list logout why watch export import preload keygen keys config demo completion".split(
+    " ",
+  ),
 ];
 
 describe("help", together, () => {

@@ -83,7 +83,7 @@ function remarksOn(told: UserStory, nowMs: number): string[] {
       "Expiries and evictions are not shown, since this user has too many active sessions to check them.",
     told.hasBackingStore &&
       "Sessions that expired while only the backing store held them are not shown.",
-    "Sessions of Redis clients have no owner, so they are not shown. Ask for those by their cookies.",
+    "Sessions of Redis clients have no owner, so only the active ones in Spring's index of principals are shown. Ask for others by their cookies.",
     sessions.length + endings.length === 0 && !told.localOnly && `${ownerAdvice}.`,
   ];
   return remarks.filter((remark) => typeof remark === "string");

@@ -9,14 +9,18 @@ import java.util.concurrent.ConcurrentHashMap;
 import org.springframework.beans.factory.annotation.Autowired;
 import org.springframework.boot.SpringApplication;
 import org.springframework.boot.autoconfigure.SpringBootApplication;
+import org.springframework.boot.autoconfigure.condition.ConditionalOnProperty;
 import org.springframework.context.annotation.Bean;
 import org.springframework.context.event.EventListener;
 import org.springframework.data.redis.connection.RedisConnectionFactory;
+import org.springframework.data.redis.serializer.GenericJacksonJsonRedisSerializer;
+import org.springframework.data.redis.serializer.RedisSerializer;
 import org.springframework.security.config.annotation.web.builders.HttpSecurity;
 import org.springframework.security.core.userdetails.User;
 import org.springframework.security.core.userdetails.UserDetailsService;
 import org.springframework.security.crypto.password.NoOpPasswordEncoder;
 import org.springframework.security.crypto.password.PasswordEncoder;
+import org.springframework.security.jackson.SecurityJacksonModules;
 import org.springframework.security.web.SecurityFilterChain;
 import org.springframework.session.FindByIndexNameSessionRepository;
 import org.springframework.session.Session;
@@ -24,6 +28,8 @@ import org.springframework.session.events.AbstractSessionEvent;
 import org.springframework.session.security.SpringSessionBackedSessionRegistry;
 import org.springframework.web.bind.annotation.GetMapping;
 import org.springframework.web.bind.annotation.RestController;
+import tools.jackson.databind.json.JsonMapper;
+import tools.jackson.databind.jsontype.BasicPolymorphicTypeValidator;
 
 /** A shop with a login form. Only its properties say where its sessions are. */
 @SpringBootApplication
@@ -49,6 +55,14 @@ public class App {
   @SuppressWarnings("deprecation")
   static PasswordEncoder encoder() {
     return NoOpPasswordEncoder.getInstance();
+  }
+
+  @Bean
+  @ConditionalOnProperty("shop.json")
+  static RedisSerializer<Object> springSessionDefaultRedisSerializer() {
+    var types = BasicPolymorphicTypeValidator.builder().allowIfSubType("java.");
+    var modules = SecurityJacksonModules.getModules(App.class.getClassLoader(), types);
+    return new GenericJacksonJsonRedisSerializer(JsonMapper.builder().addModules(modules).build());
   }
 
   @Bean
