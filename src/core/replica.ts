@@ -52,6 +52,7 @@ export class Replica {
   readonly membership: Parts["membership"];
   readonly partitions: Parts["partitions"];
   readonly renewals: Parts["renewals"];
+  readonly writer: Parts["writer"];
   /** Executes client commands. Callers must pass `reads.check` first. */
   readonly sessions: Parts["sessions"];
   readonly keyCommands: Parts["keyCommands"];
@@ -101,6 +102,7 @@ export class Replica {
     this.membership = parts.membership;
     this.partitions = parts.partitions;
     this.renewals = parts.renewals;
+    this.writer = parts.writer;
     this.sessions = parts.sessions;
     this.keyCommands = parts.keyCommands;
     this.restoration = parts.restoration;

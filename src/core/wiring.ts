@@ -18,7 +18,9 @@ import { Backing } from "./backing/backing.ts";
 import type { BackingStore } from "./backing/backing-store.ts";
 import { type BackingSeam, noBacking } from "./backing/seam.ts";
 import { KeyCommands } from "./commands/key-commands.ts";
+import { PendingDestroys } from "./commands/pending-destroys.ts";
 import { Sessions } from "./commands/sessions.ts";
+import { Writer } from "./commands/writer.ts";
 import { DiskBarrier } from "./consistency/disk-barrier.ts";
 import { WriteBarrier } from "./consistency/write-barrier.ts";
 import { Counters } from "./counters.ts";
@@ -237,65 +239,52 @@ function wireStream(context: Context, earlier: ReturnType<typeof wireBasics>) {
  * the barrier, so that reads can stay local.
  */
 function wireCommands({ options, node, later }: Context, earlier: ReturnType<typeof wireStream>) {
-  const { common, tag, counters, time, clock, peers, discovery, store, slowPeers } = earlier;
+  const { common, tag, counters, time, clock, discovery, store, slowPeers } = earlier;
   const { outgoing, renewals, replication } = earlier;
   const { now } = node;
-  // These two call `sessions`, which calls `keyCommands`.
-  const olderCopies: OlderCopies = new OlderCopies(store, () => sessions.mayBeBehind);
   const partitions: Partitions = new Partitions({
     ...common,
     discovery,
-    returned: (fromMs) =>
-      later().backing.scans.loadOwners(sessions.pendingDestroys.ownersSince(fromMs)),
+    returned: (fromMs) => later().backing.scans.loadOwners(pendingDestroys.ownersSince(fromMs)),
   });
-  const sessions: Sessions = new Sessions(
+  const { mayBeBehind } = partitions;
+  const olderCopies = new OlderCopies(store, mayBeBehind);
+  const pendingDestroys = new PendingDestroys(tag, partitions, counters, (id) =>
+    store.records.hashOf(id),
+  );
+  const writer: Writer = new Writer(
+    tag,
+    { store, olderCopies, clock, pendingDestroys },
     {
-      tag,
-      idleMsDefault: options.idleMsDefault,
-      absoluteMsDefault: options.absoluteMsDefault,
-      sessionBytesMax: options.sessionBytesMax ?? protocolLimits.sessionBytesMax,
-    },
-    {
-      store,
-      clock,
-      counters,
-      renewals,
-      replication,
-      olderCopies,
-      partitions,
-      peers,
-      discovery,
-      hooks: {
-        willChange: (record, delta) => outgoing.packer.willChange(record, delta),
-        changed: (record, stamp, delta) => {
-          later().backing.wrote(record, delta);
-          outgoing.changed(record, stamp);
-          barrier.holdUps.wrote(record);
-        },
-        movedTogether: (source, target) => outgoing.changedTogether(source, target),
-        toMachineTime: (wallMs) => time.onMachine(wallMs),
-        mayBeBehind: () => keyCommands.mayBeBehind,
+      willChange: (record, delta) => outgoing.packer.willChange(record, delta),
+      changed: (record, stamp, delta) => {
+        later().backing.wrote(record, delta);
+        outgoing.changed(record, stamp);
+        barrier.holdUps.wrote(record);
       },
+      movedTogether: (source, target) => outgoing.changedTogether(source, target),
     },
   );
-  const keyCommands: KeyCommands = new KeyCommands(
-    { store, sessions, time, renewals, replication },
-    options.absoluteMsDefault,
+  const shared = { store, writer, time, renewals, replication, mayBeBehind };
+  const sessions = new Sessions(
+    { ...options, sessionBytesMax: options.sessionBytesMax ?? protocolLimits.sessionBytesMax },
+    { ...shared, counters, olderCopies, pendingDestroys },
   );
+  const keyCommands = new KeyCommands({ ...shared, sessions }, options.absoluteMsDefault);
   const barrier: WriteBarrier = new WriteBarrier({
     ...common,
     slowPeers,
     stream: outgoing,
     clock,
     discovery,
-    disk: new DiskBarrier({ journal: store.journal, sessions }),
+    disk: new DiskBarrier({ journal: store.journal, writer }),
   });
   const messages = new Messages({
     ...common,
     barrier,
     onNotice: (peer, text) => later().backing.receive(peer, text, now()),
   });
-  return { ...earlier, olderCopies, partitions, sessions, keyCommands, barrier, messages };
+  return { ...earlier, olderCopies, partitions, writer, sessions, keyCommands, barrier, messages };
 }
 
 /**
@@ -305,7 +294,7 @@ function wireCommands({ options, node, later }: Context, earlier: ReturnType<typ
 function wireLifecycle(context: Context, earlier: ReturnType<typeof wireCommands>) {
   const { options, codec, node, later } = context;
   const { common, counters, time, clock, discovery, evidence, store } = earlier;
-  const { heartbeats, outgoing, renewals, sessions, messages } = earlier;
+  const { heartbeats, outgoing, renewals, writer, sessions, messages } = earlier;
   const { now } = node;
   // These two call `agreement`.
   const restoration: Restoration = new Restoration({
@@ -351,7 +340,7 @@ function wireLifecycle(context: Context, earlier: ReturnType<typeof wireCommands
   const soleWrites = new SoleWrites({
     ...common,
     discovery,
-    sessions,
+    writer,
     stream: outgoing,
     ownRetentionMs: options.tombstoneRetentionMs,
   });
@@ -459,7 +448,7 @@ function wireReads(context: Context, earlier: ReturnType<typeof wireLifecycle>) 
 /** `leases/`, and the files at the top of the core, which pass frames and changes to many parts. */
 function wireTop({ options, codec, node }: Context, earlier: ReturnType<typeof wireReads>) {
   const { common, nodesMin, counters, clock, peers, discovery, evidence, store } = earlier;
-  const { slowPeers, outgoing, olderCopies, sessions, barrier } = earlier;
+  const { slowPeers, outgoing, olderCopies, writer, sessions, barrier } = earlier;
   const { restoration, puller, antiEntropy, stubChecks, join, soleWrites } = earlier;
   const { receipts, freshness, fetcher, backing } = earlier;
   const { now } = node;
@@ -473,7 +462,7 @@ function wireTop({ options, codec, node }: Context, earlier: ReturnType<typeof w
     barrier,
     receipts,
     loader: backing,
-    writeBack: (id) => sessions.resend(id, now()),
+    writeBack: (id) => writer.resend(id, now()),
   });
   // The donor is of `reconcile/`, but it asks `reads/`, and only `dispatch` uses it.
   const donor = new Donor({

@@ -56,7 +56,7 @@ export function sessionService(
     ...consistencyService(driver, clock),
     undeferred: (run) => replica.renewals.suspend(run),
     conditionally: (condition, run) =>
-      replica.renewals.suspend(() => replica.sessions.conditionally(condition, run)),
+      replica.renewals.suspend(() => replica.writer.conditionally(condition, run)),
     flushRenewals: () => {
       replica.renewals.flush(clock.now().wallMs);
       driver.wake();
@@ -85,7 +85,7 @@ export function sessionService(
     destroy: (id, ending) => written(replica.sessions.destroy(id, clock.now(), ending)),
     rotate: (id, newId) => written(replica.sessions.rotate(id, newId, clock.now())),
     destroyAll: (owner, except) => written(replica.sessions.destroyAll(owner, except, clock.now())),
-    because: (cause, run) => replica.sessions.because(cause, clock.now(), run),
+    because: (cause, run) => replica.writer.because(cause, clock.now(), run),
     publish: (channel, text, done) => {
       if (isOfNodes(channel)) return done?.();
       replica.messages.publish(channel, text, clock.now().monotonicMs, done);
@@ -112,11 +112,11 @@ export function sessionService(
 
 /** Returns a pass-through function that wakes the driver if there is data to send. */
 function wakingAfterWrites(driver: Omit<ServiceHost, "now">): <T>(result: T) => T {
-  const { sessions, renewals } = driver.replica;
-  let { writes } = sessions;
+  const { writer, renewals } = driver.replica;
+  let { writes } = writer;
   return (result) => {
-    if (writes !== sessions.writes || renewals.isFull) driver.wakeForWrites();
-    writes = sessions.writes;
+    if (writes !== writer.writes || renewals.isFull) driver.wakeForWrites();
+    writes = writer.writes;
     return result;
   };
 }
@@ -129,7 +129,7 @@ export function keyService(
   const { keyCommands, store, backing } = replica;
   const { largeIds } = store.memory;
   const written = wakingAfterWrites(driver);
-  const mayBeBehind = () => replica.state !== "ready" || keyCommands.mayBeBehind;
+  const mayBeBehind = () => replica.state !== "ready" || replica.partitions.mayBeBehind();
   return {
     nowMs: () => keyCommands.machineMs(clock.now()),
     ageMs: (stampTime) => clock.now().wallMs - stampWallMs(stampTime),
@@ -176,7 +176,7 @@ function consistencyService(
   driver: ServiceHost,
   clock: Clock,
 ): Pick<SessionService, "check" | "resolve" | "saves" | "mark" | "replicate" | "lease"> {
-  const { reads, barrier, leases, sessions } = driver.replica;
+  const { reads, barrier, leases, writer } = driver.replica;
   const nowMs = () => clock.now().monotonicMs;
   const timed = (lease: KeyLease): Lease => ({
     isValid: () => {
@@ -198,7 +198,7 @@ function consistencyService(
     resolve: (ids, need, done) => {
       if (reads.resolve(ids, need, nowMs(), done)) driver.wake();
     },
-    saves: () => sessions.saves,
+    saves: () => writer.saves,
     mark: () => barrier.mark,
     replicate: (ack, done, since) => {
       driver.wakeForWrites();

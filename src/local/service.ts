@@ -15,7 +15,7 @@ import type {
   WriteOutcome,
 } from "../core/commands/commands.ts";
 import type { Discard, Edit, Held } from "../core/commands/key-commands.ts";
-import type { Condition } from "../core/commands/sessions.ts";
+import type { Condition } from "../core/commands/writer.ts";
 import type { Mark } from "../core/consistency/write-barrier.ts";
 import type { LeaseScope } from "../core/leases/lease-scope.ts";
 import type { Support } from "../core/membership/membership.ts";
@@ -58,7 +58,7 @@ export interface SessionService {
   saves(): number;
   /** Runs commands of which nothing may be deferred; see `Renewals`. */
   undeferred<T>(run: () => T): T;
-  /** The same for a command that holds a lease; see `Sessions.conditionally`. */
+  /** The same for a command that holds a lease; see `Writer.conditionally`. */
   conditionally<T>(condition: Condition, run: () => T): T;
   /** Makes the deferred renewals writes of this turn. */
   flushRenewals(): void;

@@ -130,8 +130,8 @@ test("differences give each node the same state as full values would", async () 
       Object.assign(cluster.faults, { loss, duplicate: loss, jitterMs: 2 });
       const writes: SessionDelta[] = [];
       for (const { replica } of nodes) {
-        const write = replica.sessions.write.bind(replica.sessions);
-        replica.sessions.write = (delta, ...rest) => {
+        const write = replica.writer.write.bind(replica.writer);
+        replica.writer.write = (delta, ...rest) => {
           writes.push(structuredClone(delta));
           return write(delta, ...rest);
         };

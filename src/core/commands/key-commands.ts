@@ -25,6 +25,15 @@ import { touchOf } from "./next-expiry.ts";
 import { isKept } from "./session-size.ts";
 import type { Sessions } from "./sessions.ts";
 import { shedRemovals } from "./shed-removals.ts";
+import type { Writer } from "./writer.ts";
+
+interface Parts extends RenewalParts {
+  readonly store: Store;
+  readonly writer: Writer;
+  readonly sessions: Pick<Sessions, "visited">;
+  readonly time: ClusterTime;
+  mayBeBehind(): boolean;
+}
 
 /** A record together with its pending renewal. It is valid until that record is written. */
 export interface Held {
@@ -73,29 +82,19 @@ export interface Edit extends RecordEdit {
  */
 export class KeyCommands {
   readonly #store: Store;
-  readonly #sessions: Sessions;
-  readonly #time: ClusterTime;
-  readonly #parts: RenewalParts;
+  readonly #writer: Writer;
+  readonly #parts: Parts;
   readonly #absoluteMs: number;
 
-  constructor(
-    parts: RenewalParts & { store: Store; sessions: Sessions; time: ClusterTime },
-    absoluteMs: number,
-  ) {
+  constructor(parts: Parts, absoluteMs: number) {
     this.#store = parts.store;
-    this.#sessions = parts.sessions;
-    this.#time = parts.time;
+    this.#writer = parts.writer;
     this.#parts = parts;
     this.#absoluteMs = absoluteMs;
   }
 
-  /** Whether a member may have writes that this node lacks for more than a moment. */
-  get mayBeBehind(): boolean {
-    return this.#sessions.mayBeBehind;
-  }
-
   machineMs({ wallMs }: Now): number {
-    return this.#time.onMachine(Math.floor(wallMs));
+    return this.#parts.time.onMachine(Math.floor(wallMs));
   }
 
   /** `isUse`: whether the lookup updates the LRU order. */
@@ -106,7 +105,7 @@ export class KeyCommands {
     const isThere = isVisible(record, now.wallMs) && !isErased(record);
     const begun = record.life.stamp;
     if (isUse && isThere && isInFirstVisit(latestOf(record), begun.time)) {
-      this.#sessions.visited(id, begun, true, now, record);
+      this.#parts.sessions.visited(id, begun, true, now, record);
     }
     const renewal = this.#parts.renewals.of(record);
     const ownMs = Math.max(record.ownDeadlineMs ?? 0, renewal?.expiry?.idleDeadlineMs ?? 0);
@@ -114,7 +113,7 @@ export class KeyCommands {
     return {
       record,
       isVisible: isThere,
-      expiresAtMs: this.#time.onMachine(endMs),
+      expiresAtMs: this.#parts.time.onMachine(endMs),
       access: renewal?.access,
     };
   }
@@ -124,8 +123,8 @@ export class KeyCommands {
     const { wallMs } = now;
     const record = held?.record;
     // Skips one stamp: its time may equal the floor's, which is reserved for conditional writes.
-    if (edit.keeps === "concurrent") this.#sessions.stamp(wallMs);
-    const stamp = this.#sessions.stamp(wallMs);
+    if (edit.keeps === "concurrent") this.#writer.stamp(wallMs);
+    const stamp = this.#writer.stamp(wallMs);
     const expiry = this.#expiry(edit.expiresAtMs, stamp, now);
     let effect: Effect | undefined;
     if (held !== undefined && !edit.begins) {
@@ -145,14 +144,14 @@ export class KeyCommands {
       const lastTime = isHeld ? lastTimeOf(record) : this.#store.expiredTime(id);
       floor = concurrentFloor(lastTime, wallMs);
     } else if (record !== undefined) {
-      floor = shedRemovals(record, attributes, stamp.tag, wallMs, () => this.mayBeBehind);
+      floor = shedRemovals(record, attributes, stamp.tag, wallMs, this.#parts.mayBeBehind);
       since = floor ?? stamp;
     }
     let delta: SessionDelta = { id, life, floor, attributes, expiry };
-    const early = !edit.isTimed && this.#sessions.backdating(id, stamp, wallMs, edit.begins);
+    const early = !edit.isTimed && this.#writer.backdating(id, stamp, wallMs, edit.begins);
     if (early) delta = backdated(delta, stamp, early, record, edit);
-    this.#sessions.write(delta, wallMs, since, record, effect);
-    if (edit.isDeletion) this.#sessions.deletions += 1;
+    this.#writer.write(delta, wallMs, since, record, effect);
+    if (edit.isDeletion) this.#writer.deletions += 1;
     if (edit.isNewPage) this.#store.backing.markWhole(id);
     return stamp;
   }
@@ -160,7 +159,7 @@ export class KeyCommands {
   /** Applies the edit only if it can be deferred or skipped. Returns whether it was applied. */
   renew({ record, isVisible }: Held, edit: Edit, now: Now): boolean {
     if (edit.begins || !isVisible) return false;
-    const expiry = this.#expiry(edit.expiresAtMs, this.#sessions.stamp(now.wallMs), now);
+    const expiry = this.#expiry(edit.expiresAtMs, this.#writer.stamp(now.wallMs), now);
     return !isDue(classify(this.#parts, record, edit, expiry, now));
   }
 
@@ -177,10 +176,10 @@ export class KeyCommands {
   /** Removes an unused record. The stamp is backdated, so that a create in flight wins. */
   discard({ record }: Held, by: Discard, { wallMs }: Now): void {
     const { id } = record;
-    const stamp = releaseStamp(latestOf(record), this.#sessions.stamp(wallMs).tag);
+    const stamp = releaseStamp(latestOf(record), this.#writer.stamp(wallMs).tag);
     const expiry = { stamp, idleMs: 0, idleDeadlineMs: Math.floor(wallMs) };
     const end = by === "tombstone" ? tombstone(id, stamp, { isMinor: true }) : touchOf(id, expiry);
-    this.#sessions.write(end, wallMs, stamp, record, by === "hidden" ? by : undefined);
+    this.#writer.write(end, wallMs, stamp, record, by === "hidden" ? by : undefined);
   }
 
   #expiry(machineMs: number | undefined, stamp: Stamp, now: Now): Expiry | undefined {

@@ -1,7 +1,6 @@
 import type { Now } from "../../base/now.ts";
 import { ownerName, reusableMarkName } from "../../base/stored-names.ts";
 import { limits as protocolLimits } from "../../protocol/limits.ts";
-import type { HybridClock } from "../../session/hybrid-clock.ts";
 import { limits as sessionLimits } from "../../session/limits.ts";
 import {
   type Attribute,
@@ -12,7 +11,6 @@ import {
   type SessionDelta,
   type Value,
 } from "../../session/record.ts";
-import { earliestTime } from "../../session/restamp.ts";
 import { compareStamps, type Stamp, stampTimeOf, stampWallMs } from "../../session/stamp.ts";
 import { type EndKind, isYielding, tombstone, yielding } from "../../session/tombstone.ts";
 import {
@@ -23,10 +21,6 @@ import {
   visitStamp,
 } from "../../session/write-stamps.ts";
 import type { Counters } from "../counters.ts";
-import type { Discovery } from "../membership/discovery.ts";
-import type { PeerTable } from "../membership/peer-table.ts";
-import { mayKnowMore } from "../peer-view.ts";
-import type { Partitions } from "../reconcile/partitions.ts";
 import {
   classify,
   type Effect,
@@ -34,7 +28,6 @@ import {
   type RecordEdit,
   type RenewalParts,
 } from "../renewals/classify.ts";
-import { isUse } from "../store/change.ts";
 import { returnedMark } from "../store/eviction/returning.ts";
 import {
   deadlinesOf,
@@ -46,7 +39,7 @@ import {
 import type { OlderCopies } from "../store/expiry/older-copies.ts";
 import { latestOf, type Store } from "../store/store.ts";
 import type { StoredRecord } from "../store/stored-record.ts";
-import { type Cause, Causes } from "./causes.ts";
+import type { ClusterTime } from "../time/cluster-time.ts";
 import type {
   DestroyedAll,
   Ending,
@@ -66,19 +59,12 @@ import { limits } from "./limits.ts";
 import { listSessions } from "./list-sessions.ts";
 import { expiryAt, isNeededByPeers, nextExpiry, touchOf } from "./next-expiry.ts";
 import { isOfOtherOwner } from "./owner-marks.ts";
-import { type Arrived, type HeldBefore, PendingDestroys } from "./pending-destroys.ts";
+import type { Arrived, HeldBefore, PendingDestroys } from "./pending-destroys.ts";
 import { isKept, type Size, sessionBytesMaxOf, sizeAfter, sizeOf } from "./session-size.ts";
 import { shedRemovals } from "./shed-removals.ts";
-
-/**
- * What a command under a lease depends on: the values of its keys, or only that they exist. A
- * `transaction` depends on the values of several keys, and its writes reach a peer together.
- */
-export type Condition = "values" | "existence" | "transaction";
+import type { Writer } from "./writer.ts";
 
 export interface SessionsOptions {
-  /** The tag of this boot in stamps. */
-  readonly tag: number;
   readonly idleMsDefault: number;
   readonly absoluteMsDefault: number;
   /** The configured size limit of one session. A small store has a lower one. */
@@ -87,13 +73,12 @@ export interface SessionsOptions {
 
 interface Parts extends RenewalParts {
   readonly store: Store;
+  readonly writer: Writer;
   readonly olderCopies: OlderCopies;
-  readonly clock: HybridClock;
   readonly counters: Counters;
-  readonly partitions: Pick<Partitions, "wasPartitioned">;
-  readonly peers: Pick<PeerTable, "up">;
-  readonly discovery: Pick<Discovery, "unreachable">;
-  readonly hooks: SessionHooks;
+  readonly time: Pick<ClusterTime, "onMachine">;
+  readonly pendingDestroys: PendingDestroys;
+  mayBeBehind(): boolean;
 }
 
 /** The outcome when the session exists and nothing needs to be sent now. */
@@ -101,98 +86,20 @@ const onlyUsed: WriteOutcome = { applied: true, stamp: undefined, refusal: undef
 const nothingWritten: WriteOutcome = { applied: false, stamp: undefined, refusal: undefined };
 const use: RecordEdit = { keeps: "all", attributes: [], mayRenew: true, isSliding: true };
 
-export interface SessionHooks {
-  /** A write is about to be merged into this record. */
-  willChange(record: StoredRecord, delta: SessionDelta): void;
-  /** A write is to be sent to the peers. */
-  changed(record: StoredRecord, stamp: Stamp, delta?: SessionDelta): void;
-  /** One command has changed both records, and no peer must learn of one without the other. */
-  movedTogether(source: StoredRecord, target: StoredRecord): void;
-  /** Converts a time to the machine's clock, which may differ from the cluster's, for clients. */
-  toMachineTime(wallMs: number): number;
-  /** Whether a member may have writes that this node lacks for more than a moment. */
-  mayBeBehind(): boolean;
-}
-
-/**
- * Executes the commands of this node's clients. Each write gets one stamp, is merged into the store
- * like a delta from a peer, and is then queued for sending. No command blocks.
- */
+/** Turns the commands on sessions into deltas for the `Writer`. No command blocks. */
 export class Sessions {
-  /** Counts writes other than touches, so that a caller can tell whether it made one. */
-  saves = 0;
-  /** Counts the deletions that may be logouts, which are all but the releases of locks. */
-  deletions = 0;
-  /** Counts all writes that are to be sent in this turn. */
-  writes = 0;
   readonly pendingDestroys: PendingDestroys;
-  readonly causes = new Causes();
   readonly #options: SessionsOptions;
+  readonly #parts: Parts;
   readonly #store: Store;
-  readonly #olderCopies: OlderCopies;
-  readonly #clock: HybridClock;
-  readonly #counters: Counters;
-  readonly #renewalParts: RenewalParts;
-  readonly #peers: Parts["peers"];
-  readonly #discovery: Parts["discovery"];
-  readonly #hooks: SessionHooks;
-  #condition: Condition | undefined;
-  #cause: Cause = "app";
-  /** The first record that the running transaction has written. */
-  #firstOfTransaction: StoredRecord | undefined;
+  readonly #writer: Writer;
 
   constructor(options: SessionsOptions, parts: Parts) {
+    this.pendingDestroys = parts.pendingDestroys;
     this.#options = options;
+    this.#parts = parts;
     this.#store = parts.store;
-    this.#olderCopies = parts.olderCopies;
-    this.#clock = parts.clock;
-    this.#counters = parts.counters;
-    this.#renewalParts = parts;
-    this.#peers = parts.peers;
-    this.#discovery = parts.discovery;
-    this.#hooks = parts.hooks;
-    this.pendingDestroys = new PendingDestroys(
-      options.tag,
-      parts.partitions,
-      parts.counters,
-      (id) => parts.store.records.hashOf(id),
-    );
-  }
-
-  /** Runs a command that holds a lease, so that plain writes which it has not seen win. */
-  conditionally<T>(condition: Condition, run: () => T): T {
-    const outer = this.#condition;
-    this.#condition = condition;
-    try {
-      return run();
-    } finally {
-      this.#condition = outer;
-      if (outer === undefined) this.#firstOfTransaction = undefined;
-    }
-  }
-
-  /** Runs commands, and records their cause for `sessioncast why`. Of nested calls, the outermost counts. */
-  because<T>(cause: Cause, { wallMs }: Now, run: () => T): T {
-    if (this.#cause !== "app") return run();
-    const before = this.#clock.time;
-    this.#cause = cause;
-    try {
-      return run();
-    } finally {
-      this.#cause = "app";
-      const [first, last] = [Math.max(before + 1, stampTimeOf(wallMs)), this.#clock.time];
-      if (last >= first) this.causes.note(first, last, cause, before);
-    }
-  }
-
-  /** Call it when a step of the cluster time has shifted stamps. */
-  restamped(): void {
-    this.causes.restamped(this.#clock.time);
-  }
-
-  /** Returns the backdated stamps for a write, or undefined outside a conditional command. */
-  backdating(id: string, present: Stamp, wallMs: number, begins = false): Backdating | undefined {
-    return this.#condition && new Backdating(this.#store, id, present, wallMs, begins);
+    this.#writer = parts.writer;
   }
 
   get(id: string, { wallMs }: Now): SessionView | undefined {
@@ -217,7 +124,7 @@ export class Sessions {
       found = this.#store.open(id) ?? found;
     }
     const { record, ownDeadlineMs } = found;
-    return { record, expiresAtMs: this.#hooks.toMachineTime(expiresAtMs(record, ownDeadlineMs)) };
+    return { record, expiresAtMs: this.#parts.time.onMachine(expiresAtMs(record, ownDeadlineMs)) };
   }
 
   /**
@@ -231,7 +138,7 @@ export class Sessions {
     { wallMs }: Now,
     held?: StoredRecord,
   ): void {
-    const { tag } = this.#options;
+    const { tag } = this.#writer;
     const ageMs = wallMs - stampWallMs(begun.time);
     if (ageMs < limits.returnToldAfterMs) {
       if (!readsBack || begun.tag !== tag || ageMs >= sessionLimits.oneVisitMs)
@@ -242,14 +149,14 @@ export class Sessions {
     if (this.#store.isCache && !this.#store.protect(id)) return;
     const record = held ?? this.#store.peek(id);
     if (record === undefined || this.#store.isPartial(id)) return;
-    const { renewals } = this.#renewalParts;
+    const { renewals } = this.#parts;
     if (renewals.of(record) !== undefined) return;
     const stamp = visitStamp(begun, tag);
     const expiry = { ...record.expiry, stamp };
-    this.#counters.store.returnsTold += 1;
+    this.#parts.counters.store.returnsTold += 1;
     if (renewals.noteReturn(record, expiry)) return void this.#store.protect(id);
     const { ownDeadlineMs } = record;
-    this.write(touchOf(id, expiry), wallMs, stamp, record);
+    this.#writer.write(touchOf(id, expiry), wallMs, stamp, record);
     record.ownDeadlineMs = ownDeadlineMs;
     if (record.place === "sessions") this.#store.records.sessions.noteUse(record);
   }
@@ -278,7 +185,7 @@ export class Sessions {
     if (effect === "saved")
       return this.#replace(held, withOwnerOf(held, attributes), lifetime, wallMs);
     const { newest } = held;
-    if (effect === "touched") this.#touch(held, lifetime.idleMs, this.stamp(wallMs), now);
+    if (effect === "touched") this.#touch(held, lifetime.idleMs, this.#writer.stamp(wallMs), now);
     return { applied: true, stamp: newest, refusal: undefined };
   }
 
@@ -313,8 +220,8 @@ export class Sessions {
       return refused("changed");
     }
     if (isOfOtherOwner(record, set, unset)) return refused("other_owner");
-    const present = this.stamp(wallMs);
-    const early = this.backdating(id, present, wallMs);
+    const present = this.#writer.stamp(wallMs);
+    const early = this.#writer.backdating(id, present, wallMs);
     const stamp = early?.ofPatch(record.newest) ?? present;
     const attributes: Attribute[] = stamped(set, stamp);
     for (const name of unset) {
@@ -325,7 +232,7 @@ export class Sessions {
     const after = sizeAfter(record, attributes);
     const refusal = attributes.length > 0 ? this.#refusalOf(id, after, record) : undefined;
     if (refusal !== undefined) return refusal;
-    const floor = shedRemovals(record, attributes, present.tag, wallMs, this.#hooks.mayBeBehind);
+    const floor = shedRemovals(record, attributes, present.tag, wallMs, this.#parts.mayBeBehind);
     if (floor === undefined && after.removals > limits.recentRemovalsMax) {
       // The markers are too recent for a floor. A replace drops them, but beats concurrent writes.
       const kept = overlay(record.attributes, attributes).filter(isKept);
@@ -336,27 +243,29 @@ export class Sessions {
     const next = touch ? nextExpiry(record, undefined, present, wallMs) : undefined;
     const expiry = this.#used(record, next, wallMs);
     const delta = { id, life: undefined, floor, attributes, expiry };
-    this.write(delta, wallMs, floor ?? present, record);
+    this.#writer.write(delta, wallMs, floor ?? present, record);
     return { applied: true, stamp, refusal: undefined };
   }
 
   touch(id: string, idleMs: number | undefined, now: Now): WriteOutcome {
     const record = this.#visible(id, now.wallMs);
-    return record ? this.#touch(record, idleMs, this.stamp(now.wallMs), now) : nothingWritten;
+    return record
+      ? this.#touch(record, idleMs, this.#writer.stamp(now.wallMs), now)
+      : nothingWritten;
   }
 
   /** Counts the idle timeout from a use that was `agoMs` ago, unless a later one is known. */
   touchLate(id: string, agoMs: number, { wallMs }: Now): WriteOutcome {
     const record = this.#visible(id, wallMs);
     if (record === undefined) return nothingWritten;
-    const { renewals } = this.#renewalParts;
-    const [stamp, usedMs] = [this.stamp(wallMs), wallMs - agoMs];
+    const { renewals } = this.#parts;
+    const [stamp, usedMs] = [this.#writer.stamp(wallMs), wallMs - agoMs];
     const next = nextExpiry(record, undefined, stamp, usedMs);
     const held = renewals.of(record)?.expiry ?? record.expiry;
     if (next === undefined || !endsTooEarly(held, next)) return onlyUsed;
     // The renewal is stamped as of the use, so it loses against one that a peer has deferred since.
     if (!renewals.extend(record, next, usedMs)) {
-      return this.write(touchOf(id, next), wallMs, stamp, record);
+      return this.#writer.write(touchOf(id, next), wallMs, stamp, record);
     }
     this.#noteUse(record, next, usedMs);
     return onlyUsed;
@@ -370,71 +279,47 @@ export class Sessions {
     const { wallMs } = now;
     const held = this.#store.find(id);
     const visible = held !== undefined && isVisible(held, wallMs);
-    if (!visible) this.pendingDestroys.endSession(id, ending, now, this.#cause);
+    if (!visible) this.pendingDestroys.endSession(id, ending, now, this.#writer.cause);
     // The earlier destroy may still be in flight, so this client must wait for peers too.
     if (
       held?.place === "tombstones" &&
       held.life.stamp.time > stampTimeOf(wallMs - protocolLimits.underWayMs)
     ) {
-      this.saves += 1;
-      this.writes += 1;
-      if (held.life.stamp.tag !== this.#options.tag) this.#hooks.changed(held, held.life.stamp);
+      this.#writer.saves += 1;
+      this.#writer.writes += 1;
+      if (held.life.stamp.tag !== this.#writer.tag)
+        this.#writer.hooks.changed(held, held.life.stamp);
     }
     const isKnown =
       held === undefined ? this.#store.hasStub(id) || this.#store.lostEnds.has(id) : !held.hasEnded;
     if (!isKnown) return nothingWritten;
-    let stamp = this.stamp(wallMs);
+    let stamp = this.#writer.stamp(wallMs);
     if (ending.isBackdated && visible) stamp = releaseStamp(latestOf(held), stamp.tag);
-    else this.deletions += 1;
+    else this.#writer.deletions += 1;
     const endedMs = Math.min(wallMs, stampWallMs(stamp.time));
     const mayBeBrief = ending.isMinor && !ending.isLasting && held !== undefined;
     let end = tombstone(
       id,
       stamp,
       ending,
-      mayBeBrief ? this.#olderCopies.termFor(held, endedMs) : 0,
+      mayBeBrief ? this.#parts.olderCopies.termFor(held, endedMs) : 0,
     );
-    if (ending.mayYield && visible && this.#condition && this.#condition !== "existence") {
+    if (ending.mayYield && visible && (this.#writer.condition ?? "existence") !== "existence") {
       const early = new Backdating(this.#store, id, stamp, wallMs);
       const { floor, attributes } = early.ofDeletion(held);
       end = yielding({ ...end, attributes }, floor, early.ofExpiry);
     }
-    return { ...this.write(end, wallMs, stamp), applied: visible };
-  }
-
-  /**
-   * Keeps writes before a coming cutoff, until `adoptCutoff` or a peer's stamp moves the clock past it.
-   * So the cutoff never falls within a command. Returns false if a later stamp was issued already.
-   */
-  expectCutoff(time: number): boolean {
-    this.#clock.ceiling = time - limits.stampsBeforeCutoff;
-    return this.#clock.issuedTime < time;
-  }
-
-  /**
-   * Makes each write from now on later than a cutoff for `destroyAsOf`, which may be a peer's. Returns
-   * false if that stamp time is too far ahead.
-   */
-  adoptCutoff(time: number, { wallMs }: Now): boolean {
-    this.#clock.ceiling = Number.POSITIVE_INFINITY;
-    if (!this.#clock.observe(time, wallMs)) return false;
-    this.causes.note(time, time, "operator_all");
-    return true;
+    return { ...this.#writer.write(end, wallMs, stamp), applied: visible };
   }
 
   /** Ends a record that began before the cutoff. The tombstone loses against any later life of its id. */
   destroyAsOf(record: StoredRecord, cutoff: number, kind: EndKind, { wallMs }: Now): void {
-    const stamp = { time: cutoff, tag: this.#options.tag };
+    const stamp = { time: cutoff, tag: this.#writer.tag };
     // Several nodes may end the record. With its writer's tag, a late floor could erase the backdated
     // attributes of a conditional create that has followed another node's tombstone.
     const end = { ...tombstone(record.id, stamp, kind), floor: { time: cutoff, tag: 0 } };
-    this.deletions += 1;
-    this.write(end, wallMs, stamp, record);
-  }
-
-  get mayBeBehind(): boolean {
-    for (const peer of this.#peers.up()) if (mayKnowMore(peer)) return true;
-    return this.#discovery.unreachable().length > 0;
+    this.#writer.deletions += 1;
+    this.#writer.write(end, wallMs, stamp, record);
   }
 
   /**
@@ -451,16 +336,16 @@ export class Sessions {
     const retentionMs = this.#store.tombstoneRetentionMs;
     const cause = this.pendingDestroys.ends(session, delta, now, retentionMs);
     if (cause === undefined) return;
-    const present = this.stamp(now.wallMs);
+    const present = this.#writer.stamp(now.wallMs);
     // A tombstone with the present time would also end a later life of this id.
     const backdatedMs = this.pendingDestroys.backdatedMs(id, held, now, retentionMs);
     const stamp =
       backdatedMs === undefined
         ? present
         : lateDestroyStamp(session.life.stamp, backdatedMs, present);
-    this.write(tombstone(id, stamp), now.wallMs, stamp);
-    if (cause !== "app") this.causes.note(stamp.time, stamp.time, cause);
-    if (!isNote(id)) this.#counters.store.endedOnArrival += 1;
+    this.#writer.write(tombstone(id, stamp), now.wallMs, stamp);
+    if (cause !== "app") this.#writer.causes.note(stamp.time, stamp.time, cause);
+    if (!isNote(id)) this.#parts.counters.store.endedOnArrival += 1;
   }
 
   /**
@@ -474,7 +359,7 @@ export class Sessions {
     const kept = record.attributes.filter(isKept);
     const { expiry } = record;
     const { absoluteDeadlineMs } = record.life;
-    const stamp = this.stamp(wallMs);
+    const stamp = this.#writer.stamp(wallMs);
     // `protect` returns false if the session was already protected.
     if (isOfLaterVisit(stamp, record.life.stamp) || !this.#store.protect(id)) {
       kept.push({ ...returnedMark, stamp });
@@ -488,11 +373,11 @@ export class Sessions {
     };
     const refusal = this.#refusalOf(newId, sizeOf(moved.attributes));
     if (refusal !== undefined) return refusal;
-    this.deletions += 1;
-    this.write(tombstone(id, stamp), wallMs, stamp, record);
-    const outcome = this.write(moved, wallMs, stamp);
+    this.#writer.deletions += 1;
+    this.#writer.write(tombstone(id, stamp), wallMs, stamp, record);
+    const outcome = this.#writer.write(moved, wallMs, stamp);
     const target = this.#store.peek(newId);
-    if (target !== undefined) this.#hooks.movedTogether(record, target);
+    if (target !== undefined) this.#writer.hooks.movedTogether(record, target);
     return outcome;
   }
 
@@ -502,7 +387,9 @@ export class Sessions {
    * `OwnerSearch`, and the result says if there may be any. One call ends a bounded number of sessions.
    */
   destroyAll(owner: Value, except: string | undefined, now: Now): DestroyedAll {
-    return this.because("logout_everywhere", now, () => this.#destroyAll(owner, except, now));
+    return this.#writer.because("logout_everywhere", now, () =>
+      this.#destroyAll(owner, except, now),
+    );
   }
 
   #destroyAll(owner: Value, except: string | undefined, now: Now): DestroyedAll {
@@ -516,11 +403,11 @@ export class Sessions {
     }
     let last: Stamp | undefined;
     for (const id of ids) {
-      last = this.stamp(wallMs);
-      this.write(tombstone(id, last), wallMs, last);
+      last = this.#writer.stamp(wallMs);
+      this.#writer.write(tombstone(id, last), wallMs, last);
     }
-    this.deletions += ids.length;
-    this.pendingDestroys.endOwner(owner, except, now, this.#cause);
+    this.#writer.deletions += ids.length;
+    this.pendingDestroys.endOwner(owner, except, now, this.#writer.cause);
     return { count: ids.length, stamp: last, complete: !this.#store.isIncomplete, more };
   }
 
@@ -561,11 +448,13 @@ export class Sessions {
     const record = this.#store.peek(id);
     const revival = record && revivalOf(record, this.#options.absoluteMsDefault);
     if (revival === undefined) return;
-    this.conditionally("values", () => this.write(revival, wallMs, this.stamp(wallMs), record));
+    this.#writer.conditionally("values", () =>
+      this.#writer.write(revival, wallMs, this.#writer.stamp(wallMs), record),
+    );
   }
 
   #expiresAtMs(record: StoredRecord): number {
-    return this.#hooks.toMachineTime(expiresAtMs(deadlinesOf(record), record.ownDeadlineMs));
+    return this.#parts.time.onMachine(expiresAtMs(deadlinesOf(record), record.ownDeadlineMs));
   }
 
   #visible(id: string, wallMs: number): StoredRecord | undefined {
@@ -580,7 +469,7 @@ export class Sessions {
     lifetime: Lifetime,
     wallMs: number,
   ): WriteOutcome {
-    const stamp = this.stamp(wallMs);
+    const stamp = this.#writer.stamp(wallMs);
     const attributes = stamped(values, stamp);
     const refusal = this.#refusalOf(id, sizeOf(attributes));
     if (refusal !== undefined) return refusal;
@@ -595,7 +484,7 @@ export class Sessions {
       attributes,
       expiry: expiryAt(stamp, idleMs, wallMs),
     };
-    return this.write(delta, wallMs, stamp);
+    return this.#writer.write(delta, wallMs, stamp);
   }
 
   /** Without a `lifetime`, the idle timeout does not restart. */
@@ -605,27 +494,27 @@ export class Sessions {
     lifetime: Lifetime | undefined,
     wallMs: number,
   ): WriteOutcome {
-    const stamp = this.stamp(wallMs);
+    const stamp = this.#writer.stamp(wallMs);
     const attributes = stamped(values, stamp);
     const refusal = this.#refusalOf(record.id, sizeOf(attributes), record);
     if (refusal !== undefined) return refusal;
     const next = lifetime && nextExpiry(record, lifetime.idleMs, stamp, wallMs);
     const expiry = this.#used(record, next, wallMs);
     const delta = { id: record.id, life: undefined, floor: stamp, attributes, expiry };
-    return this.write(delta, wallMs, stamp, record);
+    return this.#writer.write(delta, wallMs, stamp, record);
   }
 
   #touch(record: StoredRecord, idleMs: number | undefined, stamp: Stamp, now: Now): WriteOutcome {
     const expiry = nextExpiry(record, idleMs, stamp, now.wallMs);
     const effect = this.#classify(record, use, expiry, now);
     if (!isDue(effect)) return onlyUsed;
-    return this.write(touchOf(record.id, expiry), now.wallMs, stamp, record, effect);
+    return this.#writer.write(touchOf(record.id, expiry), now.wallMs, stamp, record, effect);
   }
 
   /** Classifies an edit, and extends the local deadline if nothing is sent now. */
   #classify(record: StoredRecord, edit: RecordEdit, next: Expiry | undefined, now: Now): Effect {
     const expiry = next && isNeededByPeers(record, next) ? next : undefined;
-    const effect = classify(this.#renewalParts, record, edit, expiry, now);
+    const effect = classify(this.#parts, record, edit, expiry, now);
     if (next !== undefined && !isDue(effect)) this.#noteUse(record, next, now.wallMs);
     return effect;
   }
@@ -641,55 +530,6 @@ export class Sessions {
     const timeoutMs = idleMs && Math.min(Math.floor(wallMs) + idleMs, Number.MAX_SAFE_INTEGER);
     record.ownDeadlineMs = Math.max(record.ownDeadlineMs ?? 0, timeoutMs);
     this.#store.records.sessions.noteUse(record);
-  }
-
-  /**
-   * Merges a write, and queues all changes from `stamp` on for sending. `held` saves a lookup. With
-   * `hidden`, no client can see any copy of the record, so its expiry is not remembered.
-   */
-  write(
-    delta: SessionDelta,
-    wallMs: number,
-    stamp: Stamp,
-    held?: StoredRecord,
-    effect: Effect | "hidden" = isUse(delta) ? "touched" : "saved",
-  ): WriteOutcome {
-    if (delta.life?.alive === true) this.pendingDestroys.cancel(delta.id);
-    this.writes += 1;
-    if (effect === "saved") this.saves += 1;
-    if (held !== undefined) this.#hooks.willChange(held, delta);
-    const found = held && this.#store.records.isCurrent(held) ? held : this.#store.find(delta.id);
-    const marked = effect === "hidden" ? delta : this.#olderCopies.markWrite(found, delta, wallMs);
-    const applied = this.#store.apply(marked, wallMs, found);
-    // A session that ends the moment it starts is not worth keeping.
-    if (applied === undefined) return { applied: true, stamp, refusal: undefined };
-    const { record } = applied;
-    if (record.dirtySince === undefined) {
-      record.queuedTime = stampTimeOf(wallMs);
-      this.#store.records.cacheWrite(record, marked.attributes);
-    }
-    if (this.#condition !== undefined) record.noteBackdated(delta);
-    this.#hooks.changed(record, stamp, delta);
-    if (this.#condition === "transaction") {
-      this.#firstOfTransaction ??= record;
-      const first = this.#firstOfTransaction;
-      if (first !== record) this.#hooks.movedTogether(first, record);
-    }
-    return { applied: true, stamp, refusal: undefined };
-  }
-
-  /** Resends a record, whoever wrote it. An old create is omitted, since peers would refuse it. */
-  resend(id: string, { wallMs }: Now): void {
-    const held = this.#store.peek(id);
-    if (held === undefined) return;
-    if (held.dirtySince === undefined) held.queuedTime = stampTimeOf(wallMs);
-    const oldTime = stampTimeOf(wallMs - this.#store.tombstoneRetentionMs / 2);
-    const time = held.life.stamp.time < oldTime ? oldTime : earliestTime(held);
-    this.#hooks.changed(held, { time, tag: this.#options.tag });
-  }
-
-  stamp(wallMs: number): Stamp {
-    return { time: this.#clock.issue(wallMs), tag: this.#options.tag };
   }
 }
 

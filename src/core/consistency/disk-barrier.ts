@@ -3,7 +3,7 @@ import type { Journal } from "../store/journal.ts";
 
 interface Parts {
   readonly journal: Pick<Journal, "writeNow">;
-  readonly sessions: { readonly deletions: number };
+  readonly writer: { readonly deletions: number };
 }
 
 /** One request to the disk, and the replies that wait for it. */
@@ -68,9 +68,9 @@ export class DiskBarrier {
 
   /** Returns the write that has all deletions so far, or undefined if the disk has them already. */
   #lastWrite(nowMs: number): Write | undefined {
-    const { journal, sessions } = this.#parts;
-    if (sessions.deletions > this.#asked) {
-      this.#asked = sessions.deletions;
+    const { journal, writer } = this.#parts;
+    if (writer.deletions > this.#asked) {
+      this.#asked = writer.deletions;
       const write: Write = { isDone: false, giveUpMs: nowMs + limits.barrierMsMax, waiters: [] };
       journal.writeNow(() => {
         write.isDone = true;

@@ -8,7 +8,7 @@ import { limits } from "./limits.ts";
 
 interface Parts extends Uses<"peers"> {
   readonly discovery: Pick<Discovery, "isMember">;
-  readonly sessions: { readonly saves: number };
+  readonly writer: { readonly saves: number };
   readonly stream: Pick<OutgoingStream, "sequence" | "pending">;
   readonly ownRetentionMs: number;
 }
@@ -34,9 +34,9 @@ export class SoleWrites {
 
   /** Call it after each flush. */
   flushed(nowMs: number): void {
-    const { sessions, stream } = this.#parts;
-    if (sessions.saves === this.#saves || stream.pending) return;
-    this.#saves = sessions.saves;
+    const { writer, stream } = this.#parts;
+    if (writer.saves === this.#saves || stream.pending) return;
+    this.#saves = writer.saves;
     this.#sequence = stream.sequence;
     this.#savedMs = nowMs;
   }
@@ -71,7 +71,7 @@ export class SoleWrites {
 
   #hasAll(peer: Peer, nowMs: number): boolean {
     const progress = progressOf(peer);
-    const isSent = this.#parts.sessions.saves === this.#saves;
+    const isSent = this.#parts.writer.saves === this.#saves;
     const holdsOwn = isSent && (this.#sequence === 0 || progress.holds(1, this.#sequence));
     // A confirmation alone is no proof, since a peer also confirms what it has given up repairing.
     if (mayKnowLess(peer) && !holdsOwn) return false;

@@ -68,6 +68,10 @@ export class Partitions {
     return lastMs > this.#forgottenMs && this.#ofAnyMember.covers(firstMs, lastMs);
   }
 
+  /** Whether a member may have writes that this node lacks for more than a moment. */
+  readonly mayBeBehind = (): boolean =>
+    this.#parts.peers.up().some(mayKnowMore) || this.#parts.discovery.unreachable().length > 0;
+
   /** Whether a member is unmet, unreachable, suspected, or not yet in sync after that. */
   get isAnyPartitioned(): boolean {
     const { peers, discovery } = this.#parts;

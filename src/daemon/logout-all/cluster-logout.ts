@@ -143,7 +143,7 @@ class ClusterLogout {
 
   #stampTime(): number {
     const { driver } = this.#parts;
-    return driver.replica.sessions.stamp(driver.now().wallMs).time;
+    return driver.replica.writer.stamp(driver.now().wallMs).time;
   }
 
   /** Returns when the walk is over, or the node is gone or makes no progress. */

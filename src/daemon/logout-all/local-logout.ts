@@ -51,7 +51,7 @@ export class LocalLogout {
   /** The node's clock waits before the cutoff until `begin` is called. */
   constructor(cutoff: number, parts: LogoutParts) {
     this.cutoff = cutoff;
-    this.isLate = !parts.driver.replica.sessions.expectCutoff(cutoff);
+    this.isLate = !parts.driver.replica.writer.expectCutoff(cutoff);
     this.#parts = parts;
     if (parts.disk === undefined) this.walks.disk = "done";
   }
@@ -60,7 +60,7 @@ export class LocalLogout {
   begin(): boolean {
     const { driver } = this.#parts;
     const [{ sessions }, now] = [driver.replica, driver.now()];
-    if (!sessions.adoptCutoff(this.cutoff, now)) return false;
+    if (!driver.replica.writer.adoptCutoff(this.cutoff, now)) return false;
     // A store for Node reads the note, so that a running request takes no login along to a new id.
     const writer = new MsgpackWriter(16);
     writer.float(this.cutoff);

@@ -44,8 +44,8 @@ export class Writers {
   }
 
   onEvent(event: CoreEvent): void {
-    const { sessions } = this.#driver.replica;
-    if (event.event === "time_followed" && event.records > 0) sessions.restamped();
+    const { writer } = this.#driver.replica;
+    if (event.event === "time_followed" && event.records > 0) writer.restamped();
     if (event.event === "peer_up" || event.event === "peer_restarted") this.#met(event.peer);
     // The core reports events in the middle of its work, when it must not be called.
     if (event.event === "ready" || event.event === "peer_up")
@@ -82,7 +82,7 @@ export class Writers {
 
   #ownCauseOf({ time, tag }: Stamp): Cause {
     const isOwn = tag === this.#tag && Number.isFinite(time);
-    return isOwn ? this.#driver.replica.sessions.causes.of(time) : "unknown";
+    return isOwn ? this.#driver.replica.writer.causes.of(time) : "unknown";
   }
 
   #met({ name, boot }: Pick<PeerName, "name" | "boot">): void {

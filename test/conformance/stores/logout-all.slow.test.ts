@@ -40,7 +40,7 @@ async function openSidecar(t: TestContext) {
   const path = socketPathFor(t);
   const server = await startServer({ path, service: participant.guard(loneService(lone)) });
   t.after(() => server.close());
-  const cutOff = () => participant.follow({ cutoff: lone.replica.sessions.stamp(0).time });
+  const cutOff = () => participant.follow({ cutoff: lone.replica.writer.stamp(0).time });
   return { options: { socket: path, timeoutMs: 60_000 }, cutOff };
 }
 

@@ -133,7 +133,7 @@ const disks: readonly PlantedBug[] = [
   {
     name: "disk: a logout that no peer confirms does not wait for the journal",
     file: "core/consistency/disk-barrier.ts",
-    find: "sessions.deletions > this.#asked",
+    find: "writer.deletions > this.#asked",
     replace: "false",
     why: "a crash of the only node undoes logouts",
     test: "unit/disk/durability",
@@ -412,7 +412,7 @@ const dataModel: readonly PlantedBug[] = [
   {
     name: "a logout counts only where the session has arrived",
     file: "core/commands/sessions.ts",
-    find: "this.pendingDestroys.endSession(id, ending, now, this.#cause);",
+    find: "this.pendingDestroys.endSession(id, ending, now, this.#writer.cause);",
     replace: "{}",
     why: "who logs out on another node than he logged in on, and soon, stays logged in",
   },
@@ -563,8 +563,8 @@ const lifetimes: readonly PlantedBug[] = [
   },
   {
     name: "the writes of a transaction are sent one by one",
-    file: "core/commands/sessions.ts",
-    find: 'this.#condition === "transaction"',
+    file: "core/commands/writer.ts",
+    find: 'this.condition === "transaction"',
     replace: "false",
     why: "a node that dies leaves half of a transaction on its peers",
     test: "unit/local/redis/failure-cases",
@@ -1775,8 +1775,8 @@ const tombstones: readonly PlantedBug[] = [
   {
     name: "logout --all: a tombstone has the present time",
     file: "core/commands/sessions.ts",
-    find: "const stamp = { time: cutoff, tag: this.#options.tag };",
-    replace: "const stamp = this.stamp(wallMs);",
+    find: "const stamp = { time: cutoff, tag: this.#writer.tag };",
+    replace: "const stamp = this.#writer.stamp(wallMs);",
     why: "a node that comes late ends a login that was made after the call",
     test: "unit/local/redis/sessions/record-kinds",
   },

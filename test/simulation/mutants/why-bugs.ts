@@ -14,7 +14,7 @@ export const causesOfEndings: readonly PlantedBug[] = [
   {
     name: "causes: a session that is ended on arrival has no cause",
     file: "core/commands/sessions.ts",
-    find: "this.causes.note(stamp.time, stamp.time, cause);",
+    find: "this.#writer.causes.note(stamp.time, stamp.time, cause);",
     replace: "{}",
     why: "an operator's command is shown as the user's own logout",
     test: causes,

@@ -169,7 +169,7 @@ function run(user: User, action: Action, request: Request, writtenMs: number): S
   const held = keys.lookUp(user.id, true);
   const begins = user.version === 0;
   if (!begins && !held?.isVisible) return undefined;
-  const { saves, writes } = replica.sessions;
+  const { saves, writes } = replica.writer;
   let endMs = 0;
   if (action === "log out") service.destroy(user.id);
   else {
@@ -182,7 +182,7 @@ function run(user: User, action: Action, request: Request, writtenMs: number): S
     endMs = Math.floor(request.node.now.wallMs) + forMs;
   }
   const isAt = (node: SimNode) => fits({ action, endMs }, endOn(node, user.id));
-  const renewal = replica.sessions.writes > writes ? "at once" : "deferred";
-  const way = replica.sessions.saves > saves ? "save" : renewal;
+  const renewal = replica.writer.writes > writes ? "at once" : "deferred";
+  const way = replica.writer.saves > saves ? "save" : renewal;
   return { action, endMs, way, writer: request.node, writtenMs, isAt, holders: [] };
 }

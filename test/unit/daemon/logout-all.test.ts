@@ -56,7 +56,7 @@ function site(t: TestContext, diskOf?: (driver: Driver) => SessionDisk) {
   }
   /** A cutoff that both nodes have passed, without the wait of a whole run. */
   function cutOff(...ids: string[]): void {
-    const cutoff = first.node.replica.sessions.stamp(first.node.now.wallMs).time;
+    const cutoff = first.node.replica.writer.stamp(first.node.now.wallMs).time;
     first.participant.follow({ cutoff });
     for (const id of ids) first.service.check(id);
     cluster.advance(100);
@@ -93,7 +93,7 @@ test("a session gets no id that begins after an announced cutoff, though no orde
 test("a command of Redis that has waited finds its key ended", async (t) => {
   const { first, one } = site(t);
   await one("SET", uuid, "ada");
-  first.participant.follow({ cutoff: first.node.replica.sessions.stamp(0).time });
+  first.participant.follow({ cutoff: first.node.replica.writer.stamp(0).time });
   assert.equal(first.service.keys.lookUp(uuid, true)?.isVisible, false);
 });
 
@@ -122,7 +122,7 @@ test("if a node hears of the cutoff too late, a later one is chosen", async (t) 
 test("a node that hears of every cutoff too late is unfinished", async (t) => {
   const { second, logOutAll } = site(t);
   t.mock.property(limits, "logoutAllLeadsMs", [1, 2]);
-  t.mock.method(second.node.replica.sessions, "expectCutoff", () => false);
+  t.mock.method(second.node.replica.writer, "expectCutoff", () => false);
   const { complete, unfinished } = await logOutAll();
   assert.deepEqual([complete, unfinished.length], [false, 1]);
 });

@@ -1,4 +1,4 @@
-import type { Condition } from "../../../core/commands/sessions.ts";
+import type { Condition } from "../../../core/commands/writer.ts";
 import type { StartHold } from "../../start-hold.ts";
 import { Waits } from "../../waits.ts";
 import { hasQueuedWrite, prepareScript, queuedOf } from "../call/atomic-steps.ts";

@@ -132,7 +132,7 @@ function endedInBackingStore() {
   const end = () =>
     backing.records.set(
       "s",
-      stateOf(tombstone("s", creator.replica.sessions.stamp(creator.now.wallMs))),
+      stateOf(tombstone("s", creator.replica.writer.stamp(creator.now.wallMs))),
     );
   cluster.linked = (from, to) => !(from === creator.index && to === reader.index);
   // Saves to the backing store come in rounds, so the next ones have to wait.

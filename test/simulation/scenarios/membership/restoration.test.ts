@@ -327,7 +327,7 @@ test("a logout from a disk that is set aside lasts as long as its session could 
     node.replica.sessions.create(id, [], { idleMs: 3_600_000, absoluteMs: 0 }, node.now);
   const { blocks, written } = keep(node);
   const packer = deltaCodec.packer();
-  packer.add(tombstone("ended", node.replica.sessions.stamp(node.now.wallMs)), 1_000);
+  packer.add(tombstone("ended", node.replica.writer.stamp(node.now.wallMs)), 1_000);
   const journal = [...blocks, packer.take()];
   node.kill();
   node.start();

@@ -433,9 +433,9 @@ test("a full list of stored logouts displaces none that was made since [slow]", 
 
 /** The alternative to a pending destroy, which peers and disks would keep through a restart. */
 function bury(node: VirtualNode, id: string): void {
-  const { sessions } = node.replica;
-  const stamp = sessions.stamp(node.now.wallMs - limits.clockDriftMsMax);
-  sessions.write(tombstone(id, stamp), node.now.wallMs, stamp);
+  const { writer } = node.replica;
+  const stamp = writer.stamp(node.now.wallMs - limits.clockDriftMsMax);
+  writer.write(tombstone(id, stamp), node.now.wallMs, stamp);
   node.wake();
 }
 

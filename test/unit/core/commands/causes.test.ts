@@ -16,19 +16,19 @@ function causesOf({ replica }: LoneReplica, ...ids: string[]): string[] {
   return ids.map((id) => {
     const life = replica.store.peek(id)?.life;
     assert(life?.alive === false, `${id} has a tombstone`);
-    return replica.sessions.causes.of(life.stamp.time);
+    return replica.writer.causes.of(life.stamp.time);
   });
 }
 
 test("endings within one millisecond keep their own causes", () => {
   const lone = withReadyPeer();
-  const { sessions } = lone.replica;
+  const { writer, sessions } = lone.replica;
   const users = ["ada", "bob", "eve", "kim", "lee"];
   logIn(lone, ...users);
   sessions.destroyAll("ada", undefined, lone.now);
   sessions.destroy("bob", lone.now);
   sessions.destroyAll("eve", undefined, lone.now);
-  sessions.because("operator", lone.now, () => sessions.destroyAll("kim", undefined, lone.now));
+  writer.because("operator", lone.now, () => sessions.destroyAll("kim", undefined, lone.now));
   sessions.destroy("lee", lone.now);
   const everywhere = "logout_everywhere";
   assert.deepEqual(causesOf(lone, ...users), [everywhere, "app", everywhere, "operator", "app"]);
@@ -36,12 +36,12 @@ test("endings within one millisecond keep their own causes", () => {
 
 test("a session that is ended on arrival gets the cause of the command that it had missed", () => {
   const lone = withReadyPeer();
-  const { sessions } = lone.replica;
+  const { writer, sessions } = lone.replica;
   const time = lone.peerTime;
   lone.nowMs += 10;
   sessions.destroy("ada", lone.now);
   sessions.destroyAll("bob", undefined, lone.now);
-  sessions.because("operator", lone.now, () => sessions.destroy("eve", lone.now));
+  writer.because("operator", lone.now, () => sessions.destroy("eve", lone.now));
   lone.nowMs += 10;
   const users = ["ada", "bob", "eve"];
   const logins = users.map((user) => {
@@ -55,14 +55,14 @@ test("a session that is ended on arrival gets the cause of the command that it h
 
 test("commands that follow each other take one range, however many they are [slow]", () => {
   const lone = withReadyPeer();
-  const { sessions } = lone.replica;
+  const { writer, sessions } = lone.replica;
   const users = Array.from({ length: limits.causeRangesMax + 1 }, (_, at) => `user-${at}`);
   logIn(lone, ...users);
   const [first] = users.map((user) => {
     lone.nowMs += 1;
-    return sessions.because("operator_all", lone.now, () => sessions.destroy(user, lone.now)).stamp;
+    return writer.because("operator_all", lone.now, () => sessions.destroy(user, lone.now)).stamp;
   });
-  assert.equal(sessions.causes.of(first?.time ?? 0), "operator_all");
+  assert.equal(writer.causes.of(first?.time ?? 0), "operator_all");
 });
 
 test("a cause that was forgotten is unknown, and is not taken for the app's", () => {

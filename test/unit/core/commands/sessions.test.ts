@@ -2,7 +2,9 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import type { Lifetime, ListQuery } from "../../../../src/core/commands/commands.ts";
 import { touchOf } from "../../../../src/core/commands/next-expiry.ts";
+import { PendingDestroys } from "../../../../src/core/commands/pending-destroys.ts";
 import { Sessions } from "../../../../src/core/commands/sessions.ts";
+import { Writer } from "../../../../src/core/commands/writer.ts";
 import { Counters } from "../../../../src/core/counters.ts";
 import {
   deadlinesOf,
@@ -28,6 +30,7 @@ const byDefault: Lifetime = { idleMs: undefined, absoluteMs: undefined };
 class Node {
   readonly store: Store;
   readonly changes: { readonly id: string; readonly stamp: Stamp }[] = [];
+  readonly writer: Writer;
   readonly sessions: Sessions;
   readonly tag: number;
   readonly moves: [string, string][] = [];
@@ -36,13 +39,25 @@ class Node {
   constructor(tag = 1, countMax = 100_000) {
     this.tag = tag;
     this.store = storeWith({ countMax });
-    this.sessions = new Sessions(
-      { tag, idleMsDefault: idleMs, absoluteMsDefault: 0, sessionBytesMax: limits.sessionBytesMax },
+    const [{ store }, counters] = [this, new Counters()];
+    const hashOf = (id: string) => store.records.hashOf(id);
+    const pendingDestroys = new PendingDestroys(tag, { wasPartitioned: never }, counters, hashOf);
+    const shared = { store, olderCopies: new OlderCopies(store, never), pendingDestroys };
+    this.writer = new Writer(
+      tag,
+      { ...shared, clock: new HybridClock(limits.clockDriftMsMax) },
       {
-        store: this.store,
-        olderCopies: new OlderCopies(this.store, never),
-        clock: new HybridClock(limits.clockDriftMsMax),
-        counters: new Counters(),
+        willChange: () => {},
+        changed: ({ id }, stamp) => this.changes.push({ id, stamp }),
+        movedTogether: (source, target) => this.moves.push([source.id, target.id]),
+      },
+    );
+    this.sessions = new Sessions(
+      { idleMsDefault: idleMs, absoluteMsDefault: 0, sessionBytesMax: limits.sessionBytesMax },
+      {
+        ...shared,
+        writer: this.writer,
+        counters,
         renewals: {
           isOpen: false,
           of: () => undefined,
@@ -51,16 +66,8 @@ class Node {
           noteReturn: never,
         },
         replication: { isOnAllPeers: never },
-        peers: { up: () => [].values() } as never,
-        discovery: { unreachable: () => [] },
-        partitions: { wasPartitioned: never },
-        hooks: {
-          willChange: () => {},
-          changed: ({ id }, stamp) => this.changes.push({ id, stamp }),
-          movedTogether: (source, target) => this.moves.push([source.id, target.id]),
-          mayBeBehind: () => false,
-          toMachineTime: (wallMs) => wallMs,
-        },
+        time: { onMachine: (wallMs) => wallMs },
+        mayBeBehind: never,
       },
     );
   }
@@ -366,7 +373,7 @@ test("a session of an older release keeps its touch window until a use reaches b
   const node = new Node();
   node.create("s");
   node.wallMs += 1_000;
-  const stamp = node.sessions.stamp(node.wallMs);
+  const stamp = node.writer.stamp(node.wallMs);
   const timeoutMs = node.wallMs + idleMs;
   node.store.apply(touchOf("s", { stamp, idleMs, idleDeadlineMs: timeoutMs }), node.wallMs);
   const endMs = () => visibleUntilMs(deadlinesOf(node.store.find("s") ?? assert.fail()));

@@ -125,7 +125,7 @@ test("peers that still read their disks do not keep a reader from a ready one [s
   cluster.advance(1_000);
   // A merge is not sent, so only the last peer has the logout.
   const { wallMs } = holder.now;
-  holder.replica.store.apply(tombstone("s", holder.replica.sessions.stamp(wallMs)), wallMs);
+  holder.replica.store.apply(tombstone("s", holder.replica.writer.stamp(wallMs)), wallMs);
   for (const peer of peers) Object.defineProperty(streamOf(peer).sync, "isAhead", { value: true });
   for (const peer of peers.slice(0, -1)) Object.assign(peer, { phase: "joining" });
   reader.replica.resumed(limits.pauseMsMin, reader.now);

@@ -157,7 +157,7 @@ test("a late tombstone of another node spares a key that was created again", asy
   for (const [early, late] of [sides, [sides[1], sides[0]] as const]) {
     const [ask, key] = [early.connect(), `code-of-${early === sides[0]}`];
     await ask("SET", key, "old");
-    const { time: cutoff } = early.node.replica.sessions.stamp(early.node.now.wallMs);
+    const { time: cutoff } = early.node.replica.writer.stamp(early.node.now.wallMs);
     const endOn = ({ replica, now }: typeof early.node) => {
       const record = replica.store.peek(key) ?? assert.fail(key);
       replica.sessions.destroyAsOf(record, cutoff, { isMinor: true }, now);
@@ -174,7 +174,7 @@ test("a late tombstone of another node spares a key that was created again", asy
 test("all nodes end a record with the same floor", async (t) => {
   const { sides, one } = virtualRedis(t);
   await one("SET", "code", "old");
-  const { time: cutoff } = sides[0].node.replica.sessions.stamp(sides[0].node.now.wallMs);
+  const { time: cutoff } = sides[0].node.replica.writer.stamp(sides[0].node.now.wallMs);
   const [first, second] = sides.map(({ node: { replica, now } }) => {
     replica.sessions.destroyAsOf(replica.store.peek("code") ?? assert.fail(), cutoff, {}, now);
     return replica.store.peek("code")?.floor;
