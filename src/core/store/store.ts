@@ -339,6 +339,9 @@ export class Store {
     // The sweep reports when a live record expires. One that arrives expired is never reported.
     const isExpired = !life.alive && this.#expiryQueue.isKeptExpired(record, wallMs);
     this.#pack(record, life.alive, mayChangeOwner(delta));
+    // The renewal of an idle timeout cannot change a record's origin, which takes several scans to tell.
+    const isRenewal = merged === "use" && expiry.idleMs > 0 && record.expiry.idleMs > 0;
+    if (life.alive && record.life.alive && !isRenewal) this.live.changed(record);
     const completesPart = held !== undefined && life.stamp.time === 0 && record.life.alive;
     if (completesPart && isPast(this.#expiryQueue.forgetAtMs(record), wallMs)) {
       // The part was a late write to a session that has expired. A sweep would announce that again.
@@ -429,7 +432,6 @@ export class Store {
     }
     if (alive && !wasAlive) this.live.add(record);
     else if (hasNewOwner) this.live.own(record);
-    if (alive && wasAlive) this.live.changed(record);
   }
 
   /** Moves an expired session to the tombstones. The caller must enforce their limits. */

@@ -74,6 +74,7 @@ export function idOf(database: number, key: string): string {
 
 /** Parses an id that is not plain. A hashed id has no `key`, and a page yields undefined. */
 export function parseId(id: string): { database: number; key: string | undefined } | undefined {
+  if (!id.startsWith(reservedPrefix)) return undefined;
   const [prefix = "", database, kind] = ownIds.exec(id) ?? [];
   if (database === undefined) return undefined;
   return { database: Number(database), key: kind === ":" ? id.slice(prefix.length) : undefined };

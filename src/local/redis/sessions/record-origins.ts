@@ -1,6 +1,6 @@
 /** Tells which socket has written a record, from its layout; see redis/LAYOUT.md. */
 import { importNotePrefix } from "../../../base/import-marks.ts";
-import { keyName, reservedPrefix, storeMarkName, stringName } from "../../../base/stored-names.ts";
+import { keyName, storeMarkName, stringName } from "../../../base/stored-names.ts";
 import { Origin } from "../../../core/store/packed/live-sessions.ts";
 import type { StoredRecord } from "../../../core/store/stored-record.ts";
 import { isFixed } from "../../../session/record.ts";
@@ -32,8 +32,7 @@ function isKey(record: StoredRecord): boolean {
 
 /** Whether a store for Node has written the record, or the Node client has given it its lifetime. */
 export function isOfNodeApp(record: StoredRecord): boolean {
-  if (record.id.startsWith(reservedPrefix) && parseId(record.id) !== undefined) return false;
-  return !isKey(record) || record.has(storeMarkName);
+  return parseId(record.id) === undefined && (!isKey(record) || record.has(storeMarkName));
 }
 
 /** Whether a record is a key of a Redis client, or a part of one. */
@@ -60,7 +59,7 @@ const emptyPrefix = "\xa0";
 export function originOf(record: StoredRecord): Origin {
   if (isOfImport(record.id, () => record)) return Origin.import;
   if (isOfRedisClient(record)) return Origin.redisClient;
-  const prefix = record.attribute(storeMarkName)?.value;
+  const prefix = record.peek(storeMarkName)?.value;
   const isUnprefixed = prefix === undefined ? record.has("cookie") : prefix === emptyPrefix;
   return isUnprefixed ? Origin.unprefixedStore : Origin.other;
 }
