@@ -235,7 +235,8 @@ export class Sessions {
     const floor = shedRemovals(record, attributes, present.tag, wallMs, this.#parts.mayBeBehind);
     if (floor === undefined && after.removals > limits.recentRemovalsMax) {
       // The markers are too recent for a floor. A replace drops them, but beats concurrent writes.
-      const kept = overlay(record.attributes, attributes).filter(isKept);
+      const merged = new Map([...record.attributes, ...attributes].map((one) => [one.name, one]));
+      const kept = [...merged.values()].filter(isKept);
       return this.#replace(record, kept, touch ? unchangedLifetime : undefined, wallMs);
     }
     if (attributes.length === 0)
@@ -249,9 +250,8 @@ export class Sessions {
 
   touch(id: string, idleMs: number | undefined, now: Now): WriteOutcome {
     const record = this.#visible(id, now.wallMs);
-    return record
-      ? this.#touch(record, idleMs, this.#writer.stamp(now.wallMs), now)
-      : nothingWritten;
+    if (record === undefined) return nothingWritten;
+    return this.#touch(record, idleMs, this.#writer.stamp(now.wallMs), now);
   }
 
   /** Counts the idle timeout from a use that was `agoMs` ago, unless a later one is known. */
@@ -459,8 +459,7 @@ export class Sessions {
 
   #visible(id: string, wallMs: number): StoredRecord | undefined {
     const record = this.#store.find(id);
-    if (record === undefined || !isVisible(record, wallMs)) return undefined;
-    return record;
+    return record !== undefined && isVisible(record, wallMs) ? record : undefined;
   }
 
   #start(
@@ -549,15 +548,4 @@ function refused(refusal: Refusal): WriteOutcome {
 
 function stamped(values: RecordEdit["attributes"], stamp: Stamp): Attribute[] {
   return values.map(({ name, value }) => ({ name, stamp, value }));
-}
-
-/** The attributes once `changes` are merged over `held`. */
-function overlay(held: readonly Attribute[], changes: readonly Attribute[]): Attribute[] {
-  const after = [...held];
-  for (const change of changes) {
-    const index = after.findIndex((attribute) => attribute.name === change.name);
-    if (index < 0) after.push(change);
-    else after[index] = change;
-  }
-  return after;
 }
