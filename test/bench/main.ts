@@ -34,7 +34,7 @@ import { benchStores } from "./stores/stores.ts";
  * `pages` takes `--checkout`, `--libraries php,spring`, `--sizes 300,8192`, `--saves 1,10`,
  * `--pairs 5`, `--disks` and `--seconds`. A run of under a second would leave out the batch of its renewals.
  * `stores` takes `--stores express,hono`, `--sizes small,large`, `--rows view,save,login,reload`,
- * `--parts cpu,zones`, `--pairs`, `--warm-up TURNS`, `--checkout` and `--profile DIRECTORY`.
+ * `--parts cpu,zones`, `--seconds` for each store, `--pairs` for the least number, `--checkout` and `--profile DIRECTORY`.
  * `commands` takes `--rows get,incr`, `--sessions` for the number of keys, `--pairs` and `--checkout`.
  * `optimisations` takes `--rows differences` and `--pairs`.
  * `large-sessions` takes `--nodes`, `--modes`, `--faults none,100mbit,lossy,no-fragments,loaded`, `--sizes`,
@@ -135,9 +135,9 @@ const benches: Record<string, () => Promise<readonly unknown[]>> = {
         sizes: values.sizes?.split(",") ?? (quick ? ["small"] : undefined),
         rows: values.rows?.split(","),
         parts: values.parts?.split(","),
-        pairs: Number(values.pairs ?? (quick ? 1 : 9)),
+        pairsMin: Number(values.pairs ?? (quick ? 1 : 5)),
         share: quick ? 0 : 1,
-        warmUpTurns: Number(values["warm-up"] ?? (quick ? 0 : 5)),
+        storeMs: 1_000 * Number(values.seconds ?? (quick ? 0 : 36)),
         checkout: values.checkout,
         profile: values.profile,
       },

@@ -20,10 +20,11 @@ export interface StoresOptions {
   readonly sizes: readonly string[] | undefined;
   readonly rows: readonly string[] | undefined;
   readonly parts: readonly string[] | undefined;
-  readonly pairs: number;
+  readonly pairsMin: number;
   /** Scales the number of pages in each turn. */
   readonly share: number;
-  readonly warmUpTurns: number;
+  /** How long the apps of one store take turns. The first half is their warm-up. */
+  readonly storeMs: number;
   /** Another built checkout, whose stores and sidecars take turns with ours. */
   readonly checkout: string | undefined;
   /** A folder for a CPU profile of each app's measured turns. */
@@ -32,14 +33,14 @@ export interface StoresOptions {
 
 /** The pages in a turn of views or saves with small sessions. Slower apps get fewer. */
 const stores: Readonly<Record<string, number>> = {
-  express: 600,
-  fastify: 600,
-  koa: 600,
-  web: 600,
-  hono: 600,
-  "react-router": 400,
-  unstorage: 600,
-  "better-auth": 150,
+  express: 400,
+  fastify: 400,
+  koa: 400,
+  web: 400,
+  hono: 400,
+  "react-router": 300,
+  unstorage: 400,
+  "better-auth": 100,
 };
 
 /** With its user, a session has about 0.7 or 10 kB of JSON. */
@@ -132,11 +133,16 @@ function rowsOf(apps: readonly RunningApp[], options: StoresOptions, pages: numb
   );
 }
 
-/** The rows take turns too, so that V8 compiles the apps for a mix of pages, as on a real site. */
-async function run(rows: readonly Row[], turns: number, parallel: number): Promise<void> {
+/**
+ * The rows take turns too, so that V8 compiles the apps for a mix of pages, as on a real site.
+ * Returns how many turns each had.
+ */
+async function run(rows: readonly Row[], ms: number, turnsMin: number, parallel: number) {
   const serverMicrosOf = ({ app }: Crowd) =>
     app.side.pids.reduce((sum, pid) => sum + cpuMicrosOf(pid), 0);
-  for (let turn = 0; turn < turns; turn++) {
+  const endMs = performance.now() + ms;
+  let turns = 0;
+  for (; turns < turnsMin || performance.now() < endMs; turns++) {
     for (const { crowds } of rows) {
       await Promise.all(crowds.map((crowd) => crowd.prepare()));
       const before = crowds.map(serverMicrosOf);
@@ -146,6 +152,7 @@ async function run(rows: readonly Row[], turns: number, parallel: number): Promi
         crowd.samples.serverMicros.push((serverMicrosOf(crowd) - (before[at] ?? 0)) / crowd.count);
     }
   }
+  return turns;
 }
 
 type Figure = keyof Crowd["samples"];
@@ -183,15 +190,16 @@ function linesOf(store: string, { name, crowds }: Row, part: Part, pairs: number
 }
 
 async function measure(apps: RunningApp[], store: string, part: Part, options: StoresOptions) {
-  const { pairs, warmUpTurns, profile } = options;
+  const { pairsMin, storeMs, profile } = options;
   const pages = stores[store] ?? 0;
   const busy = rowsOf(apps, options, pages);
   const rows = part.delayMs ? rowsOf(apps, options, 0) : busy;
-  await run(busy, part.delayMs ? Math.ceil(warmUpTurns / 3) : warmUpTurns, inFlight);
+  // Between zones, the wait for the network outweighs what a longer warm-up would gain.
+  await run(busy, storeMs / (part.delayMs ? 12 : 2), 0, inFlight);
   const order = (fileOf: (app: RunningApp) => ProfileOrder) =>
     Promise.all(apps.map((app) => app.process.ask(fileOf(app))));
   if (profile) await order(() => ({}));
-  await run(rows, pairs, part.delayMs ? 1 : inFlight);
+  const pairs = await (part.delayMs ? run(rows, 0, pairsMin, 1) : run(rows, storeMs / 2, pairsMin, inFlight));
   if (profile)
     await order(({ side }) => ({
       file: join(resolve(profile), `${store}-${side.name}.cpuprofile`),
