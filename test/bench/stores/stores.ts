@@ -199,7 +199,9 @@ async function measure(apps: RunningApp[], store: string, part: Part, options: S
   const order = (fileOf: (app: RunningApp) => ProfileOrder) =>
     Promise.all(apps.map((app) => app.process.ask(fileOf(app))));
   if (profile) await order(() => ({}));
-  const pairs = await (part.delayMs ? run(rows, 0, pairsMin, 1) : run(rows, storeMs / 2, pairsMin, inFlight));
+  const pairs = await (part.delayMs
+    ? run(rows, 0, pairsMin, 1)
+    : run(rows, storeMs / 2, pairsMin, inFlight));
   if (profile)
     await order(({ side }) => ({
       file: join(resolve(profile), `${store}-${side.name}.cpuprofile`),

@@ -1,13 +1,24 @@
 import { strict as assert } from "node:assert";
-import { once } from "node:events";
-import { Agent, get, type IncomingMessage } from "node:http";
+import { Agent, get, type IncomingMessage, type RequestOptions } from "node:http";
 import type { AddressInfo } from "node:net";
-import { text } from "node:stream/consumers";
 
 export type Page = "guest" | "login" | "view" | "save";
 
 const agent = new Agent({ keepAlive: true });
 let visitors = 0;
+
+/** The visitors share the cores with the apps, and `fetch` or an async iterator would cost more than a page. */
+function fetchText(options: RequestOptions): Promise<[IncomingMessage, string]> {
+  return new Promise((resolve, reject) => {
+    get(options, (response) => {
+      let body = "";
+      response.on("data", (chunk) => {
+        body += chunk;
+      });
+      response.on("end", () => resolve([response, body])).on("error", reject);
+    }).on("error", reject);
+  });
+}
 
 /** A browser in one of the shops. It checks that each page has found its session. */
 export class Visitor {
@@ -29,12 +40,12 @@ export class Visitor {
   async visit(page: Page): Promise<void> {
     const isPlain = page === "view" || page === "save";
     const path = isPlain ? `/${page}` : `/${page}?visitor=${this.#number}&items=${this.#items}`;
-    const request = get({ ...this.#server, path, agent, headers: { cookie: this.#cookie } });
-    const [response] = (await once(request, "response")) as [IncomingMessage];
+    const headers = { cookie: this.#cookie };
+    const [response, body] = await fetchText({ ...this.#server, path, agent, headers });
     if (page === "login") this.#name = `user-${this.#number}`;
     if (page === "save") this.#quantity += 1;
     const expected = `${this.#name} has ${this.#quantity} and ${this.#items} items`;
-    assert.equal(await text(response), expected, `${path} has status ${response.statusCode}`);
+    assert.equal(body, expected, `${path} has status ${response.statusCode}`);
     // Each app sets either all of its cookies or none.
     const pairs = response.headers["set-cookie"]?.map((line) => line.split(";", 1)[0]);
     this.#cookie = pairs?.join("; ") ?? this.#cookie;
