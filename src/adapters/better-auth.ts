@@ -74,9 +74,8 @@ async function completedList(
   const tokens = new Set(list.map((item: Listed | null) => item?.token));
   const missing: Listed[] = [];
   try {
-    for await (const page of entries.pagesOf(user)) {
-      for (const { key, endMs } of page)
-        if (!tokens.has(key)) missing.push({ token: key, expiresAt: endMs });
+    for await (const page of entries.pagesOf(user, tokens)) {
+      for (const { key, endMs } of page) missing.push({ token: key, expiresAt: endMs });
     }
   } catch (error) {
     // A sidecar that has just started cannot list yet, which is no reason to refuse a login.

@@ -90,9 +90,10 @@ export class KeyValues {
     return client.increment(sessions.idOf(this.#idOf(key)), "value", lifetime);
   }
 
-  /** Yields the entries of one user, one page at a time. */
-  async *pagesOf(owner: string): AsyncGenerator<Entry[]> {
-    for await (const page of this.#engine.sessions.ownPages({ owner, sign })) yield entriesIn(page);
+  /** Yields the entries of one user, apart from those with these keys, one page at a time. */
+  async *pagesOf(owner: string, except: ReadonlySet<unknown>): AsyncGenerator<Entry[]> {
+    for await (const page of this.#engine.sessions.ownPages({ owner, sign, except }))
+      yield entriesIn(page).filter(({ key }) => !except.has(key));
   }
 
   /** Yields the keys that begin with `base`, one page at a time. */

@@ -37,6 +37,8 @@ interface Selection {
   readonly start?: string;
   /** Without a prefix, this attribute tells this kind of store's sessions from other records. */
   readonly sign?: string;
+  /** These ids, without the store's prefix, are left out and not read. */
+  readonly except?: ReadonlySet<unknown>;
 }
 
 /** Whether an app has passed nothing in place of an id. Zero is an id. */
@@ -112,6 +114,7 @@ export class Namespace {
     owner,
     start = "",
     sign = "cookie",
+    except,
   }: Selection = {}): AsyncGenerator<Session[]> {
     // A record without a mark is of another program, or of a store without a prefix.
     const isOwn = ({ attributes }: Session) =>
@@ -119,7 +122,8 @@ export class Namespace {
         ? attributes[storeMarkName] === this.prefix
         : this.prefix !== "" || sign in attributes;
     for await (const { natives } of this.pages(this.idOf(start), owner && this.ownerOf(owner))) {
-      const sessions = await Promise.all(natives.map((id) => this.read(id)));
+      const wanted = natives.filter((id) => !except?.has(id.slice(this.prefix.length)));
+      const sessions = await Promise.all(wanted.map((id) => this.read(id)));
       yield sessions.flatMap((session) =>
         session && isOwn(session) ? { ...session, id: session.id.slice(this.prefix.length) } : [],
       );

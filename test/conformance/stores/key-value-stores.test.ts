@@ -149,7 +149,10 @@ test("Better Auth: a session list is completed, or returned as stored if the sid
   const stored = [{ token: "listed", expiresAt: 1 }];
   await set("active-sessions-ada", JSON.stringify(stored), 60);
   const list = async () => JSON.parse((await get("active-sessions-ada")) ?? "");
+  const reads = t.mock.method(client, "get");
   assert.deepEqual(await list(), [...stored, { token: "lost", expiresAt: Date.now() + 60_000 }]);
+  const readIds = reads.mock.calls.map((call) => call.arguments[0]);
+  assert.deepEqual(readIds, ["better-auth:active-sessions-ada", "better-auth:lost"]);
   t.mock.method(client, "list", () => Promise.reject(unavailable("it is joining")));
   assert.deepEqual(await list(), stored);
 });
