@@ -1,5 +1,6 @@
 import { isDeepStrictEqual } from "node:util";
 import { assign } from "../base/assign.ts";
+import { hiddenField } from "../base/hidden-field.ts";
 import { invalid } from "../client/errors.ts";
 import { checkNames, wrongOption } from "../client/option-values.ts";
 import {
@@ -60,7 +61,7 @@ export interface Session<Data = AnyData, Flash = Data> {
 export class SessioncastStorage<Data = AnyData, Flash = Data> extends StoreBase<Data> {
   readonly #sessions: RequestSessions;
   readonly #cookie: Cookie;
-  readonly #opened = new WeakMap<object, RequestSession>();
+  readonly #opened = hiddenField<RequestSession>();
 
   constructor(options: SessioncastStorageOptions<NoInfer<Data>>) {
     super(engineOf("new SessioncastStorage()", options));
@@ -109,7 +110,7 @@ export class SessioncastStorage<Data = AnyData, Flash = Data> extends StoreBase<
     const { id } = opened;
     if (id === undefined) return "";
     // A read of a new session would make a crawler count as a returning user.
-    const hasEnded = !opened.isNew && (await this.engine.load(id, undefined)) === "none";
+    const hasEnded = !opened.isNew && (await this.engine.isGone(id));
     return hasEnded ? "" : this.#cookie.serialize(id, options);
   };
 
@@ -149,13 +150,13 @@ export class SessioncastStorage<Data = AnyData, Flash = Data> extends StoreBase<
     }
     const opened = this.#opened.get(session) ?? (await this.#sessions.open([session.id]));
     this.#opened.set(session, opened);
-    if (!views.has(session)) copyChanges(session.data, opened.data);
+    if (!views.get(session)) copyChanges(session.data, opened.data);
     return opened;
   }
 }
 
 /** The sessions from `sessionOf`, which share their data with their `RequestSession`. */
-const views = new WeakSet<object>();
+const views = hiddenField<true>();
 
 /** Assigns only the values that differ, since the others still count as inherited. */
 function copyChanges(from: AnyData, data: AnyData): void {
@@ -168,7 +169,7 @@ function copyChanges(from: AnyData, data: AnyData): void {
 
 /** Updates a foreign session object with the keys that a login has added or removed. */
 function follow(session: Session, { data }: RequestSession): void {
-  if (views.has(session)) return;
+  if (views.get(session)) return;
   const before = session.data;
   for (const name of Object.keys(before)) if (!Object.hasOwn(data, name)) session.unset(name);
   for (const name of Object.keys(data))
@@ -200,6 +201,6 @@ function sessionOf(opened: RequestSession): Session {
       delete data[flashName(name)];
     },
   };
-  views.add(session);
+  views.set(session, true);
   return session;
 }

@@ -78,7 +78,6 @@ import {
 import { decodeSession, type Session } from "./session.ts";
 import { parseStamp, stampText } from "./stamp-text.ts";
 import {
-  attributesApart,
   canUpdate,
   ofLogins,
   onlyUnprefixed,
@@ -488,9 +487,7 @@ export class Client extends EventEmitter<{ connect: []; disconnect: [] }> {
       this.#connection.request(
         (writer, requestId) => encodeGet(writer, requestId, request),
         (reader) =>
-          near
-            ? near.keep(id, reader, mutable)
-            : decodeSession(id, reader, Object(options)[attributesApart]),
+          near ? near.keep(id, reader, mutable) : decodeSession(id, reader, Object(options)),
       ),
     );
   }

@@ -2,7 +2,7 @@ import { assign } from "../base/assign.ts";
 import type { MsgpackReader } from "../local/protocol/msgpack-reader.ts";
 import { decodeGetReply } from "../local/protocol/reply-codec.ts";
 import { stampText } from "./stamp-text.ts";
-import { attributesApart } from "./store-switches.ts";
+import { attributesApart, onlyAttributes } from "./store-switches.ts";
 import { unpackValue } from "./values.ts";
 
 export interface Session<T extends object = Record<string, unknown>> {
@@ -16,15 +16,19 @@ export interface Session<T extends object = Record<string, unknown>> {
   readonly owner: string | undefined;
 }
 
+type Switches = { readonly [attributesApart]?: string; readonly [onlyAttributes]?: string };
+
 /** Returns the session, or undefined if the reply says that it does not exist. */
 export function decodeSession(
   id: string,
   reader: MsgpackReader,
-  prefixApart?: string,
+  switches: Switches = {},
 ): Session | undefined {
+  const { [attributesApart]: prefixApart, [onlyAttributes]: only } = switches;
   const attributes: Record<string, unknown> = {};
   const apart = prefixApart === undefined ? undefined : new Map<string, unknown>();
   const reply = decodeGetReply(reader, (name, buffer, start, end) => {
+    if (only !== undefined && !name.startsWith(only)) return;
     const value = unpackValue(name, buffer, start, end);
     if (prefixApart !== undefined && name.startsWith(prefixApart)) apart?.set(name, value);
     else if (name === "__proto__") assign(attributes, name, value);

@@ -30,3 +30,6 @@ export const onlyUnprefixed = Symbol.for("sessioncast.onlyUnprefixed");
  * V8 give each session's object a shape of its own. A near cache ignores the option.
  */
 export const attributesApart = Symbol.for("sessioncast.attributesApart");
+
+/** This option of `get` is a prefix. Attributes with other names are not decoded, unless there is a near cache. */
+export const onlyAttributes = Symbol.for("sessioncast.onlyAttributes");

@@ -3,9 +3,9 @@
 import { hash } from "node:crypto";
 import { setTimeout } from "node:timers/promises";
 import { lru } from "../../base/lru.ts";
-import { guessedMarkText, ownerMarkPrefix } from "../../base/stored-names.ts";
+import { guessedMarkText, ownerMarkPrefix, reservedPrefix } from "../../base/stored-names.ts";
 import type { Session } from "../../client/connect.ts";
-import { attributesApart } from "../../client/store-switches.ts";
+import { attributesApart, onlyAttributes } from "../../client/store-switches.ts";
 import { limits } from "../limits.ts";
 
 /** Each save needs its user's mark several times, and a hash costs more than the rest of a small save. */
@@ -22,6 +22,9 @@ export function ownerMarkOf(owner: string | null): string {
 
 /** The options of `get` for a request's session. They ask for a copy that the app may modify. */
 export const forRequest = { mutable: true, [attributesApart]: ownerMarkPrefix } as const;
+
+/** The options of `get` for a check of a session, which needs none of the app's values. */
+export const forCheck = { ...forRequest, [onlyAttributes]: reservedPrefix } as const;
 
 /** Returns the values of a session's marks by name. */
 export function ownerMarksIn(session: Session): ReadonlyMap<string, unknown> {

@@ -30,7 +30,7 @@ import { ignoreOutage } from "./ignored-errors.ts";
 import { MaxLifetime } from "./max-lifetime.ts";
 import { isMissing, Namespace } from "./namespace.ts";
 import { isOwnerId, type OwnerId } from "./owner-id.ts";
-import { hasGuessedOwner, ownerMarksIn, readRepaired } from "./owner-marks.ts";
+import { forCheck, hasGuessedOwner, ownerMarksIn, readRepaired } from "./owner-marks.ts";
 import { Owners } from "./owners.ts";
 import { RecentOutages } from "./recent-outages.ts";
 import { isNeedlessRenewal } from "./renewal.ts";
@@ -149,6 +149,13 @@ export class SessionEngine {
     if (loaded !== "none") return loaded;
     const grace = await this.graceOf(id);
     return typeof grace === "string" ? grace : "replaced";
+  }
+
+  /** Whether `load` would find nothing in a store that has neither imports nor `absoluteMs`. */
+  async isGone(id: string): Promise<boolean> {
+    const read = () => this.client.get(this.sessions.idOf(id), forCheck);
+    const found = await this.#load(id, () => readRepaired(read));
+    return typeof found === "object" ? isOver(found) : found === "none";
   }
 
   graceOf(id: string): Promise<ReplacedId | "none" | "lost"> {

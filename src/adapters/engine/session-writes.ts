@@ -11,7 +11,7 @@ import { ignoreConflict, ignoreOutage, ignoreTooLarge } from "./ignored-errors.t
 import type { MaxLifetime } from "./max-lifetime.ts";
 import type { Namespace } from "./namespace.ts";
 import { fitsAttributes, withOverflow } from "./overflow.ts";
-import { isMixed, ownerMarkOf, ownerMarksIn } from "./owner-marks.ts";
+import { forCheck, isMixed, ownerMarkOf, ownerMarksIn } from "./owner-marks.ts";
 import type { Owners } from "./owners.ts";
 import { isNeedlessRenewal } from "./renewal.ts";
 import type { SessionSource } from "./session-source.ts";
@@ -108,7 +108,7 @@ export class SessionWrites {
 
   async checkEnded(baseline: TrackedBaseline): Promise<void> {
     if (baseline.touching !== undefined) return baseline.touching;
-    const stored = await this.#client.get(this.#sessions.idOf(baseline.id));
+    const stored = await this.#client.get(this.#sessions.idOf(baseline.id), forCheck);
     baseline.noteExists(stored !== undefined);
   }
 
@@ -179,7 +179,7 @@ export class SessionWrites {
     const [{ id, snapshot }, ownMark] = [baseline, this.#markOf(wanted)];
     const [loadedMark] = snapshot.ownerMarks;
     const isCrossed = async () => {
-      const stored = await this.#client.get(this.#sessions.idOf(id)).catch(ignoreOutage);
+      const stored = await this.#client.get(this.#sessions.idOf(id), forCheck).catch(ignoreOutage);
       // A later save of this request may have changed the user again.
       if (stored === undefined || snapshot.ownerMarks[0] !== ownMark) return false;
       const [mark = ownMark] = ownerMarksIn(stored).keys();

@@ -162,7 +162,7 @@ export class Rotations {
     const linked = this.#client.patch(recordsOf(from)[0], { set: linksTo([to]), ...this.#ack });
     // After the confirmation, at least one of two concurrent logins sees the other.
     if (!(await linked.catch(ignoreFullOrTaken))?.applied) return;
-    const twins = (await this.#walk(from)).heirs.flatMap((heir) => (heir.id === to ? [] : heir.id));
+    const twins = (await this.#walk(from, to)).heirs.map((heir) => heir.id);
     if (twins.length === 0) return;
     const pairs = [[to, twins] as const, ...twins.map((twin) => [twin, [to]] as const)];
     await Promise.all(pairs.map(([one, others]) => this.#pair(one, others, idleMs)));
@@ -198,9 +198,10 @@ export class Rotations {
     await Promise.all(ended.map((each) => this.#client.destroy(each.id, this.#ack)));
   }
 
-  /** Follows all links from an id. A note without links belongs to a login in progress. */
+  /** Follows all links from an id, but not to `skipped`. A note without links belongs to a login in progress. */
   async #walk(
     from: string,
+    skipped?: string,
   ): Promise<{ heirs: Session[]; records: Session[]; isUnderWay: boolean }> {
     const ids = new Set([from]);
     const [heirs, records]: [Session[], Session[]] = [[], []];
@@ -210,7 +211,8 @@ export class Rotations {
       if (heir !== undefined) heirs.push(heir);
       for (const record of [note ?? [], twins ?? []].flat()) {
         records.push(record);
-        for (const next of linksIn(record)) if (ids.size < limits.relatedIdsMax) ids.add(next);
+        for (const next of linksIn(record))
+          if (next !== skipped && ids.size < limits.relatedIdsMax) ids.add(next);
       }
     }
     return { heirs, records, isUnderWay: records.some((each) => linksIn(each).length === 0) };

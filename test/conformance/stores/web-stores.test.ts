@@ -497,3 +497,22 @@ test("Nuxt's error page has the session whose cookie the browser gets", async (t
   await begun.save();
   assert.ok(String(inner.node.res.getHeader("set-cookie")).includes(`=${begun.id};`));
 });
+
+test("React Router: a login reads its new session only for checks, which decode no value", async (t) => {
+  const { client } = await openFakeClient(t);
+  const owner = (data: { user?: string }) => data.user;
+  const storage = new SessioncastStorage({ client, prefix, owner, cookie: createCookie("s") });
+  const guest = await storage.getSession();
+  guest.set("cart", ["book"]);
+  const session = await storage.getSession(await storage.commitSession(guest));
+  const reads = t.mock.method(client, "get");
+  await storage.regenerateSession(session);
+  session.set("user", "ada");
+  assert.notEqual(await storage.commitSession(session), "");
+  const own = reads.mock.calls.filter((call) => call.arguments[0] === session.id);
+  const found = await Promise.all(own.map((call) => call.result));
+  assert.deepEqual(
+    found.map((each) => each?.attributes),
+    [{}, {}],
+  );
+});
