@@ -1,3 +1,4 @@
+import { hiddenField } from "../base/hidden-field.ts";
 import { lru } from "../base/lru.ts";
 import type { StoredSession } from "./cookies/cookie-session.ts";
 import { CookieSessions } from "./cookies/cookie-sessions.ts";
@@ -109,10 +110,10 @@ const sessionLike = reserving(
  */
 export class SessioncastStore<Data = unknown> extends ClosableStore<Data> {
   readonly #sessions = new CookieSessions(this.engine, sessionLike);
-  readonly #baselines = new WeakMap<object, Baseline>();
+  readonly #baselines = hiddenField<Baseline>();
   /** The baselines whose cookie `#leave` can still drop, if a save finds that the session has ended. */
-  readonly #guarded = new WeakSet<Baseline>();
-  readonly #states = new WeakMap<object, RequestState>();
+  readonly #guarded = hiddenField<true>();
+  readonly #states = hiddenField<RequestState>();
   /** The ids of placeholder sessions for requests with a replaced id. They are never stored. */
   readonly #placeholders = lru<string, true>(limits.sessionsRemembered);
   /** The current request's state, set only during the synchronous call of the plugin. */
@@ -226,7 +227,7 @@ export class SessioncastStore<Data = unknown> extends ClosableStore<Data> {
     this.engine.rotations.loaded(id);
     const { baseline, session = { cookie: {} } } = loaded;
     if (state !== undefined) state.baseline = baseline;
-    if (state !== undefined) this.#guarded.add(baseline);
+    if (state !== undefined) this.#guarded.set(baseline, true);
     // A session that could not be loaded has no stored cookie, so it gets the configured one.
     const cookie = { ...session.cookie, [baselineKey]: baseline };
     this.#baselines.set(session, baseline);
@@ -241,7 +242,7 @@ export class SessioncastStore<Data = unknown> extends ClosableStore<Data> {
 
   async #set(id: string, session: object): Promise<void> {
     this.#watchLogouts(session);
-    const ended = this.#baselines.has(session) ? undefined : this.#ended;
+    const ended = this.#baselines.get(session) ? undefined : this.#ended;
     if (ended !== undefined) return this.#renew(ended, id, session);
     if (isRegenerated(session, id))
       return this.#regenerate(this.engine.emptyBaseline(id, "absent"), session);
@@ -297,11 +298,10 @@ export class SessioncastStore<Data = unknown> extends ClosableStore<Data> {
 
   #save(baseline: Baseline, session: object): Promise<void> {
     this.#baselines.set(session, baseline);
-    const isImplied = generationOf(session, "") === baseline.id;
-    const repeatsCookie = this.#guarded.has(baseline);
-    return this.#sessions.save(baseline, isImplied ? valuesIn(session) : session, {
-      repeatsCookie,
-    });
+    // The generation equals the record's id, which must not be exposed as a value.
+    const omitted = generationOf(session, "") === baseline.id ? metadataName : undefined;
+    const repeatsCookie = this.#guarded.get(baseline);
+    return this.#sessions.save(baseline, session, { repeatsCookie, omitted });
   }
 
   #watchLogouts(session: object | null | undefined): void {
@@ -393,7 +393,7 @@ function isRegenerated(session: object, id: string): boolean {
   return generationOf(session, id) !== id && isMovable(session);
 }
 
-/** Omits the generation. It equals the record's id, which must not be exposed as a value. */
+/** Omits the generation, which is no value of the app. */
 function valuesIn(session: object | null | undefined): object {
   const { [metadataName]: _implied, ...values } = session as StoredSession;
   // The `owner` option may call `session.get`.

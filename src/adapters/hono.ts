@@ -1,3 +1,4 @@
+import { hiddenField } from "../base/hidden-field.ts";
 import type { WebRequest } from "./cookies/web-exchange.ts";
 import { type WebSession, SessioncastStore as WebStore } from "./web.ts";
 
@@ -20,13 +21,14 @@ interface Context {
 export class SessioncastStore<
   Data extends object = Record<string, unknown>,
 > extends WebStore<Data> {
-  readonly #served = new WeakMap<Context, WebSession<Data>>();
+  readonly #served = hiddenField<WebSession<Data>>();
 
   /** Sets `c.var.session`, and saves the session before the response is sent. */
   readonly middleware = async (context: Context, next: () => Promise<void>): Promise<void> => {
     // An app and its sub-app may both use the middleware, with that of another store in between.
-    if (this.#served.has(context)) {
-      context.set("session", this.#served.get(context));
+    const served = this.#served.get(context);
+    if (served !== undefined) {
+      context.set("session", served);
       return next();
     }
     const cookies: string[] = [];

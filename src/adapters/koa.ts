@@ -1,3 +1,4 @@
+import { hiddenField } from "../base/hidden-field.ts";
 import { formerOwnerName, guestValuesName } from "../base/stored-names.ts";
 import type { Session } from "../client/connect.ts";
 import { asDuration } from "./cookies/cookie-session.ts";
@@ -58,12 +59,25 @@ const sessionLike = reserving(
   guestValuesName,
 );
 
+const accessorsKey = Symbol("sessioncast.accessors");
+type Watched = { [accessorsKey]: { get(): unknown; set(session: unknown): void } };
+/** With accessors of its own, each context would become a dictionary to V8, and slow for all middleware. */
+const sharedAccessors: PropertyDescriptor = {
+  get(this: Watched) {
+    return this[accessorsKey].get();
+  },
+  set(this: Watched, session: unknown) {
+    this[accessorsKey].set(session);
+  },
+  configurable: true,
+};
+
 /**
  * A store for koa-session that keeps sessions in the local sidecar. With `rolling`, a request without changes only renews the TTL.
  * `StoreBase` lists its events.
  */
 export class SessioncastStore<Data = unknown> extends ClosableStore<Data> {
-  readonly #states = new WeakMap<object, RequestState>();
+  readonly #states = hiddenField<RequestState>();
 
   constructor(options: SessioncastStoreOptions<NoInfer<Data>> = {}) {
     super(options);
@@ -194,7 +208,8 @@ export class SessioncastStore<Data = unknown> extends ClosableStore<Data> {
       Reflect.set(plain, "session", session, ctx);
       get();
     };
-    Object.defineProperty(ctx, "session", { get, set, configurable: true });
+    Object.defineProperty(ctx, accessorsKey, { value: { get, set }, configurable: true });
+    Object.defineProperty(ctx, "session", sharedAccessors);
   }
 
   /** Keeps koa-session from sending an ended key, which could overwrite the cookie of a login. */
@@ -274,12 +289,13 @@ function isLoadedByKoa(name: string): boolean {
 }
 
 /** Adds the expiry that koa-session checks. It is in the future, since the session is live. */
-function withEnd(stored: KoaSession, expiresAt: number | undefined): KoaSession {
-  const { [endName]: _stored, _maxAge: lengthMs, ...session } = stored;
-  if (typeof lengthMs !== "number") return session;
+function withEnd(session: KoaSession, expiresAt: number | undefined): KoaSession {
+  const lengthMs = session._maxAge;
+  delete session[endName];
+  if (typeof lengthMs !== "number") delete session._maxAge;
+  if (typeof lengthMs !== "number" || expiresAt === undefined) return session;
   // With `renew`, koa-session has to see when less than half of the time is left.
   const graceMs = Math.min(graceMsMax, Math.ceil(lengthMs / 4));
-  const end =
-    expiresAt === undefined ? {} : { [endName]: Math.max(expiresAt, Date.now() + graceMs) };
-  return { ...session, _maxAge: lengthMs, ...end };
+  session[endName] = Math.max(expiresAt, Date.now() + graceMs);
+  return session;
 }

@@ -1,3 +1,4 @@
+import { hiddenField } from "../base/hidden-field.ts";
 import { invalid } from "../client/errors.ts";
 import type { Duration } from "../client/option-values.ts";
 import {
@@ -67,7 +68,7 @@ export class SessioncastStore<
   readonly #sessions: RequestSessions;
   readonly #cookie: SessionCookie;
   /** The session of each response, so that a middleware and a handler share it. */
-  readonly #opened = new WeakMap<object, { request: unknown; session: Opening }>();
+  readonly #opened = hiddenField<{ request: unknown; session: Opening }>();
 
   constructor(options: SessioncastStoreOptions<NoInfer<Data>>) {
     super(engineOf("new SessioncastStore()", options));
@@ -93,7 +94,7 @@ export class SessioncastStore<
 
   /** Always reloads, since a long request may open its session again to notice a logout. */
   async #open(exchange: Exchange, opening: Opening | undefined): Promise<CookieSession> {
-    const known = await opening;
+    const known = opening && (await opening);
     if (known !== undefined && known.id === undefined) return known;
     const session = await this.#sessions.open(known ? [known.id] : this.#cookie.read(exchange));
     if (known?.isCurrent(session)) return known;

@@ -20,6 +20,11 @@ export interface LoadedSession {
   readonly baseline: Baseline;
 }
 
+interface SaveOptions extends Pick<Wanted, "isWhole" | "repeatsCookie"> {
+  /** A key of the session object that is not stored. */
+  readonly omitted?: string | undefined;
+}
+
 /** Loads and saves sessions for Express and Fastify, whose session objects contain their cookie. */
 export class CookieSessions {
   protected readonly engine: SessionEngine;
@@ -55,10 +60,11 @@ export class CookieSessions {
   async save(
     baseline: Baseline,
     session: object,
-    { isWhole, repeatsCookie }: Pick<Wanted, "isWhole" | "repeatsCookie">,
+    { isWhole, repeatsCookie, omitted }: SaveOptions,
   ): Promise<void> {
     const [{ engine }, { id, state, snapshot }] = [this, baseline];
     const attributes = this.attributesOf(session);
+    if (omitted !== undefined) attributes.delete(omitted);
     // A login that failed in an outage leaves an empty new session, which frameworks try to save.
     if (state === "absent" && isEmpty(attributes) && engine.outages.has(id)) return;
     if (state === "lost") attributes.delete("cookie");

@@ -1,4 +1,5 @@
 /** Gives uniform access to the cookies of a request and its response in different frameworks. */
+import { hiddenField } from "../../base/hidden-field.ts";
 import { wrongOption } from "../../client/option-values.ts";
 import { cookiesIn } from "../engine/consistency.ts";
 
@@ -125,7 +126,7 @@ function ofNitro(
  * drops the old one after an exception. What was set before is set again in the new one.
  */
 class AstroCookies implements Cookies {
-  static readonly #ofRequests = new WeakMap<WebRequest, AstroCookies>();
+  static readonly #ofRequests = hiddenField<AstroCookies>();
   readonly #written: Parameters<Cookies["set"]>[] = [];
   #current: Cookies;
 
