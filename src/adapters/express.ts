@@ -165,8 +165,8 @@ export class SessioncastStore<Data = unknown> extends Store {
     return logins.listLogins(this.#engine, owner, options);
   }
 
-  /** Ends the session with this handle from `listLogins` on all nodes, if it is this user's. */
-  destroyLogin(owner: OwnerId, handle: string): Promise<logins.Ended> {
+  /** Ends the user's sessions with this handle or these handles from `listLogins`, on all nodes. */
+  destroyLogin(owner: OwnerId, handle: logins.Handles): Promise<logins.Ended> {
     return logins.destroyLogin(this.#engine, owner, handle);
   }
 

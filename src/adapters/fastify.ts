@@ -180,7 +180,7 @@ export class SessioncastStore<Data = unknown> extends ClosableStore<Data> {
     return super.listLogins(owner, options).catch(refuse);
   }
 
-  override destroyLogin(owner: OwnerId, handle: string) {
+  override destroyLogin(owner: OwnerId, handle: string | readonly string[]) {
     return super.destroyLogin(owner, handle).catch(refuse);
   }
 

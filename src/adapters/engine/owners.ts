@@ -44,6 +44,12 @@ export class Owners {
     }
   }
 
+  /** Returns the user that stored values name. The option may call Fastify's `session.get`. */
+  ofStored(attributes: Readonly<Record<string, unknown>>): string | undefined {
+    const values = { ...attributes, get: (name: string) => attributes[name] };
+    return (this.isNamedIn(values) && this.of(values)) || undefined;
+  }
+
   /** Returns the owner to save a session with, or undefined without the `owner` option. */
   toSave(snapshot: ReadonlySnapshot, session: object): Owner | undefined {
     if (!this.areNamed) return undefined;

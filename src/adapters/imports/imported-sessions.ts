@@ -161,13 +161,7 @@ export class ImportedSessions {
 
   #adoptionOf(session: Session): { set: Record<string, unknown>; owner: string | null } {
     const set = { [storeMarkName]: this.#sessions.prefix, [adoptedName]: true };
-    return { set, owner: this.#ownerOf(session) ?? null };
-  }
-
-  #ownerOf({ attributes }: Session): string | undefined {
-    // The `owner` option may call Fastify's `session.get`.
-    const values = { ...attributes, get: (name: string) => attributes[name] };
-    return (this.#owners.isNamedIn(values) && this.#owners.of(values)) || undefined;
+    return { set, owner: this.#owners.ofStored(session.attributes) ?? null };
   }
 
   /**
@@ -241,7 +235,7 @@ export class ImportedSessions {
       if (session === undefined) return;
       // An adoption or an earlier call has stored the owner.
       if (session.owner) return;
-      const owner = this.#ownerOf(session);
+      const owner = this.#owners.ofStored(session.attributes);
       // Nobody is logged in.
       if (!owner) return;
       const patch = this.#client.patch(session.id, { owner, ifStamp: session.stamp, ...ackLocal });

@@ -1,9 +1,11 @@
 /** Shows a user's sessions without their ids, which are credentials, and ends one of them. */
-import { reservedPrefix } from "../../base/stored-names.ts";
+import { reservedPrefix, storeMarkName } from "../../base/stored-names.ts";
+import type { Session } from "../../client/connect.ts";
 import { checkNames } from "../../client/option-values.ts";
 import { reserving, withAttributes } from "../engine/attributes.ts";
 import { endOf, isOver } from "../engine/fixed-end.ts";
 import { isOwnerId, type OwnerId } from "../engine/owner-id.ts";
+import { hasGuessedOwner, ownerMarksIn } from "../engine/owner-marks.ts";
 import type { SessionEngine } from "../engine/session-engine.ts";
 import type { SessionValues } from "../engine/store-options.ts";
 import { metadataName } from "./fastify-generations.ts";
@@ -23,6 +25,7 @@ export interface Login<Values> {
 /** `complete` is false if sessions may be missing, for the same reasons as in `destroyAll`. */
 export type LoginList<Data> = { logins: Login<SessionValues<Data>>[]; complete: boolean };
 export type ListOptions = { readonly current?: string | undefined };
+export type Handles = string | readonly string[];
 /** `count` is 0 if the user has no session with the handle. Unless `complete`, it may remain somewhere. */
 export type Ended = { count: number; complete: boolean };
 
@@ -57,25 +60,43 @@ export async function listLogins(
   return { logins: byHandle.sort((one, other) => other.startedAt - one.startedAt), complete };
 }
 
+/** It takes several handles, since each call reads all sessions of the user. */
 export async function destroyLogin(
   engine: SessionEngine,
   owner: OwnerId,
-  handle: string,
+  handles: Handles,
 ): Promise<Ended> {
-  const before = await find(engine, owner, "destroyLogin()");
-  const id = before.sessions.find((each) => handleOf(each.id) === handle)?.id;
-  if (id === undefined) return { count: 0, complete: before.complete };
-  const { prefix } = engine.sessions;
+  const { sessions, complete } = await find(engine, owner, "destroyLogin()");
+  const [{ prefix }, wanted] = [engine.sessions, new Set([handles].flat())];
+  const ids = [...new Set(sessions.map(({ id }) => id))].filter((id) => wanted.has(handleOf(id)));
+  if (ids.length === 0) return { count: 0, complete };
   // A logout would also end the twin of a double click, which may be the caller's own session.
-  if (id.startsWith(prefix)) await engine.destroy(id.slice(prefix.length));
-  else await engine.client.destroy(id, engine.ack);
+  const destroy = (id: string) =>
+    id.startsWith(prefix)
+      ? engine.destroy(id.slice(prefix.length))
+      : engine.client.destroy(id, engine.ack);
+  await Promise.all(ids.map(destroy));
   // The wait for peers may be what shows that one of them is out of reach.
-  return { count: 1, complete: (await find(engine, owner, "destroyLogin()")).complete };
+  const after = await find(engine, owner, "destroyLogin()");
+  return {
+    count: ids.length,
+    complete: after.complete && (complete || ids.length === wanted.size),
+  };
 }
 
 async function find(engine: SessionEngine, owner: OwnerId, call: string) {
-  const { sessions, complete } = await engine.source.ofOwners(engine.owners.textsOf(owner, call));
-  return { sessions, complete: complete && (sessions.length > 0 || isOwnerId(owner)) };
+  const found = await engine.source.ofOwners(engine.owners.textsOf(owner, call));
+  const sessions = found.sessions.filter((session) => isOfUser(engine, session));
+  return { sessions, complete: found.complete && (sessions.length > 0 || isOwnerId(owner)) };
+}
+
+/** 0.11.0 may have guessed the owner, and the user "shop:ada" has the same as "ada" under the prefix "shop". */
+function isOfUser({ owners, sessions: { prefix } }: SessionEngine, session: Session): boolean {
+  const { id, attributes, owner } = session;
+  if (hasGuessedOwner(session) && owners.ofStored(attributes) !== owner) return false;
+  if (storeMarkName in attributes) return attributes[storeMarkName] === prefix;
+  // A token has neither the prefix nor a mark.
+  return id.startsWith(prefix) || ownerMarksIn(session).size === 0;
 }
 
 function handleOf(id: string): string {

@@ -2,10 +2,11 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { createCookie } from "react-router";
+import { ownerMarkOf } from "../../../src/adapters/engine/owner-marks.ts";
 import { SessioncastStore } from "../../../src/adapters/express.ts";
 import { SessioncastStorage } from "../../../src/adapters/react-router.ts";
 import { importMarkIds } from "../../../src/base/import-marks.ts";
-import { stringName } from "../../../src/base/stored-names.ts";
+import { guessedMarkText, stringName } from "../../../src/base/stored-names.ts";
 import { CookieJar } from "../../support/frameworks/cookie-jar.ts";
 import { frameworks } from "../../support/frameworks/framework-sites.ts";
 import { virtualSidecars } from "../../support/replica/virtual-service.ts";
@@ -83,4 +84,46 @@ test("the calls need the option owner and a user, and can be destructured in Rea
   assert.deepEqual(await listLogins(undefined as never), { logins: [], complete: false });
   assert.deepEqual(await destroyLogin("ada", undefined as never), { count: 0, complete: true });
   await assert.rejects(unnamed.listLogins("ada"), /listLogins\(\) cannot find .* no owner option/);
+});
+
+test("nobody sees or ends the session of another store's user, or one that 0.11.0 has taken for hers", async (t) => {
+  const { sockets } = await virtualSidecars(t);
+  const options = { socket: sockets[0], timeoutMs: 60_000, owner };
+  const plain = new SessioncastStore(options);
+  const shop = new SessioncastStore({ ...options, prefix: "shop" });
+  t.after(() => Promise.all([plain.close(), shop.close()]));
+  await shop.set("a", { cookie: {}, user: "ada", device: "of the shop" });
+  await plain.set("b", { cookie: {}, user: "shop:ada", device: "of the forum" });
+  for (const user of ["ada", "bob"]) {
+    const values = {
+      user,
+      device: `guessed of ${user}`,
+      [ownerMarkOf("shop:ada")]: guessedMarkText,
+    };
+    await shop.client.create(`shop${user}`, values, { owner: "shop:ada" });
+  }
+  const [ada, other] = [await shop.listLogins("ada"), await plain.listLogins("shop:ada")];
+  assert.deepEqual(
+    [ada, other].map(({ logins }) => logins.map(({ data }) => data.device).sort()),
+    [["guessed of ada", "of the shop"], ["of the forum"]],
+  );
+  for (const { handle } of ada.logins)
+    assert.equal((await plain.destroyLogin("shop:ada", handle)).count, 0);
+});
+
+test("one call ends many logins, and reads each session only once", async (t) => {
+  const { sockets } = await virtualSidecars(t);
+  const store = new SessioncastStore({ socket: sockets[0], timeoutMs: 60_000, owner });
+  t.after(() => store.close());
+  const ids = Array.from({ length: 120 }, (_, at) => `id${at}`);
+  await Promise.all(ids.map((id) => store.client.create(id, {}, { owner: "bot", ack: "local" })));
+  const [kept, ...others] = (await store.listLogins("bot")).logins.map(({ handle }) => handle);
+  const get = t.mock.method(store.client, "get");
+  assert.deepEqual(await store.destroyLogin("bot", others), { count: 119, complete: true });
+  const reads = get.mock.calls.filter((call) => ids.includes(call.arguments[0]));
+  assert.equal(reads.length, ids.length + 1);
+  assert.deepEqual(
+    (await store.listLogins("bot")).logins.map(({ handle }) => handle),
+    [kept],
+  );
 });
