@@ -356,6 +356,8 @@ export class SessionEngine {
   /** Renews a session's idle timeout. Returns undefined if nothing needs to be sent. */
   touch(baseline: Baseline, wantedMs: number): Promise<void> | undefined {
     const idleMs = this.maxLifetime?.limitTouch(TrackedBaseline.of(baseline), wantedMs) ?? wantedMs;
+    // Another request may have prolonged the lifetime since this one's load, so the next load decides.
+    if (idleMs <= 0 && wantedMs > 0) return undefined;
     const { id, snapshot } = baseline;
     if (idleMs > 0 && isNeedlessRenewal(snapshot.expiresAt, Date.now() + idleMs)) return undefined;
     if (baseline.isUnsaved || !this.sessions.canHold(id)) return undefined;

@@ -116,3 +116,16 @@ test("a save of a copy lifts no limit, and a wrong duration is refused", async (
   await assert.rejects(store.set("c", {}), /the result of absoluteMs\(\)/);
   assert.throws(() => new SessioncastStore({ ...options, absoluteMs: "soon" }), /absoluteMs/);
 });
+
+test("a stream that began before remember me does not end the session when it closes", async (t) => {
+  const { sockets, pass } = await virtualSidecars(t);
+  const absoluteMs = ({ remember }: { remember?: boolean }) => (remember ? "20s" : "5s");
+  const store = new SessioncastStore({ socket: sockets[0], timeoutMs: 60_000, absoluteMs });
+  t.after(() => store.close());
+  await store.set("a", { user: "ada" });
+  const ofStream = await store.get("a");
+  await store.set("a", Object.assign(await store.get("a"), { remember: true }));
+  pass(8_000);
+  await store.touch("a", ofStream);
+  assert.equal((await store.get("a"))?.user, "ada");
+});
