@@ -6,11 +6,13 @@ const libraryKeys = libraries.flatMap(({ key }) => {
   const start = typeof prefix === "string" ? RegExp.escape(prefix) : `.*?${prefix.source}`;
   return prefix ? new RegExp(`^(${start})(?:${id})$`) : [];
 });
+/** `patternOf` keeps a random id that happens to lack digits, but such an id mixes the cases. */
+const words = /^(?:(?:[A-Z]?[a-z_.{}*-]*|[A-Z_]+)\d?:)+/;
 
 /** Beyond a library's prefix, only words before a colon count, since an id may begin like a word. */
 export function keyOriginOf(id: string): { prefix?: string; database?: number } {
   const { database, key = "" } = parseId(id) ?? { key: id };
   const ofLibrary = libraryKeys.map((form) => form.exec(key)?.[1]).find(Boolean);
-  const prefix = ofLibrary ?? /^.*:/.exec(patternOf(key))?.[0];
+  const prefix = ofLibrary ?? words.exec(patternOf(key))?.[0];
   return { ...(prefix && prefix !== key && { prefix }), ...(database && { database }) };
 }

@@ -33,6 +33,8 @@ test("list shows the prefix and the database of a key, and no part of its id", a
     ["", "code:", "4711"],
     ["", "", random],
     ["", "", "my_secret_word"],
+    ["", "", "OLhvBuF-kmYX:data"],
+    ["", "Shop2:", `HrfnjeIMjwa-sshnvtxUc:${random}`],
   ];
   for (const parts of keys) await client.create(parts.join(""), {}, { idleMs: 0 });
   const list = (...words: string[]) => runCommand(["list", "--socket", path, ...words]);
