@@ -24,10 +24,10 @@ import {
   decodeReplyHead,
   decodeReportReply,
   decodeWriteReply,
-  encodeCountReply,
   encodeGetReply,
   encodeListReply,
   encodeRefusal,
+  encodeReply,
   encodeWriteReply,
 } from "../../src/local/protocol/reply-codec.ts";
 import { decodeRequest } from "../../src/local/protocol/request-decoder.ts";
@@ -375,7 +375,7 @@ test("all other replies round-trip", async () => {
       const page = { sessions: listed, cursor: listed.at(-1)?.id ?? "" };
       const list = done((writer) => encodeListReply(writer, requestId, page));
       assert.deepEqual(decodeListReply(list), page);
-      const count = done((writer) => encodeCountReply(writer, requestId, stamp.time));
+      const count = done((writer) => encodeReply(writer, requestId, stamp.time));
       assert.equal(decodeCountReply(count), stamp.time);
       for (const reader of [written, list, count]) assert.ok(reader.finished);
 

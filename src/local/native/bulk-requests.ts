@@ -9,9 +9,9 @@ import { type RefusalReason, Verb } from "../protocol/messages.ts";
 import type { MsgpackWriter } from "../protocol/msgpack-writer.ts";
 import {
   type AllDestroyed,
-  encodeCountReply,
   encodeDestroyAllReply,
   encodeListReply,
+  encodeReply,
 } from "../protocol/reply-codec.ts";
 import type { DestroyAllRequest, ListRequest, ServiceRequest } from "../protocol/requests.ts";
 import { isOfRedisClient, originOf } from "../redis/sessions/record-origins.ts";
@@ -198,7 +198,7 @@ export class BulkRequests {
   count({ requestId, verb }: ServiceRequest, caller: Caller): void {
     const [isNative, isUnprefixed] = [verb === Verb.countNative, verb === Verb.countUnprefixed];
     const { backing } = this.#service;
-    const write = (count: number) => encodeCountReply(this.#writer, requestId, count);
+    const write = (count: number) => encodeReply(this.#writer, requestId, count);
     if (backing === undefined)
       write(isUnprefixed ? this.#service.countUnprefixed() : this.#service.count(isNative));
     else {

@@ -16,11 +16,9 @@ import {
 } from "../protocol/messages.ts";
 import type { MsgpackWriter } from "../protocol/msgpack-writer.ts";
 import {
-  encodeBooleanReply,
-  encodeCountReply,
   encodeExportReply,
   encodeGetReply,
-  encodeNilReply,
+  encodeReply,
   encodeReportReply,
   encodeWriteReply,
 } from "../protocol/reply-codec.ts";
@@ -237,10 +235,10 @@ export class RequestHandler {
         break;
       case Verb.operator:
         caller.isOperator = true;
-        encodeNilReply(writer, requestId);
+        encodeReply(writer, requestId);
         break;
       case Verb.ping:
-        encodeNilReply(writer, requestId);
+        encodeReply(writer, requestId);
         break;
       default:
         unreachable(request);
@@ -272,8 +270,7 @@ export class RequestHandler {
       request.verb === Verb.increment ? increment(service, request) : lock(service, request);
     if (typeof result === "string") this.refuse(requestId, result);
     else if (typeof result === "object") this.#refuseWrite(request, result);
-    else if (typeof result === "number") encodeCountReply(writer, requestId, result);
-    else encodeBooleanReply(writer, requestId, result);
+    else encodeReply(writer, requestId, result);
   }
 
   #call({ requestId, name, json }: CallRequest, caller: Caller): void {
@@ -281,7 +278,7 @@ export class RequestHandler {
     this.#service.call(name, json, (outcome) =>
       answer(() => {
         if (typeof outcome === "string") this.refuse(requestId, outcome);
-        else if (outcome === undefined) encodeNilReply(this.#writer, requestId);
+        else if (outcome === undefined) encodeReply(this.#writer, requestId);
         else encodeReportReply(this.#writer, requestId, outcome);
       }),
     );
@@ -350,7 +347,7 @@ export class RequestHandler {
   #feed(request: FeedRequest, subscription: Subscription): void {
     const { requestId } = request;
     if (request.verb === Verb.unwatch) {
-      encodeBooleanReply(this.#writer, requestId, subscription.unwatch(request.watch));
+      encodeReply(this.#writer, requestId, subscription.unwatch(request.watch));
       return;
     }
     if (request.verb === Verb.track) subscription.setTracking(requestId, request.countMax);
@@ -358,7 +355,7 @@ export class RequestHandler {
       this.refuse(requestId, "watchInvalid");
       return;
     }
-    encodeNilReply(this.#writer, requestId);
+    encodeReply(this.#writer, requestId);
   }
 
   /** Returns whether the reply waits for peers. That wait is counted when it ends. */

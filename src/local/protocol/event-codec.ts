@@ -1,7 +1,7 @@
 import { Status } from "./messages.ts";
 import type { MsgpackReader } from "./msgpack-reader.ts";
 import type { MsgpackWriter } from "./msgpack-writer.ts";
-import { beginReply } from "./reply-codec.ts";
+import { encodeReply } from "./reply-codec.ts";
 
 export interface WatchEvent {
   /** An `EventKind`, or a kind of a later version. */
@@ -14,14 +14,8 @@ export function encodeWatchEvents(
   requestId: number,
   events: readonly WatchEvent[],
 ): void {
-  const body = beginReply(writer, requestId, Status.event);
-  writer.arrayHeader(events.length);
-  for (const { kind, id } of events) {
-    writer.arrayHeader(2);
-    writer.number(kind);
-    writer.text(id);
-  }
-  writer.endFrame(body);
+  const pairs = events.map(({ kind, id }) => [kind, id]);
+  encodeReply(writer, requestId, pairs, Status.event);
 }
 
 /** Encodes the ids whose copies are no longer valid; undefined: all copies. */
@@ -30,13 +24,7 @@ export function encodeInvalidations(
   requestId: number,
   ids: readonly string[] | undefined,
 ): void {
-  const body = beginReply(writer, requestId, Status.event);
-  if (ids === undefined) writer.nil();
-  else {
-    writer.arrayHeader(ids.length);
-    for (const id of ids) writer.text(id);
-  }
-  writer.endFrame(body);
+  encodeReply(writer, requestId, ids, Status.event);
 }
 
 export function decodeWatchEvents(reader: MsgpackReader): WatchEvent[] {

@@ -59,11 +59,6 @@ export class MsgpackReader {
     return this.#buffer.subarray(this.#position, this.#end);
   }
 
-  /** Called by a decoder that has seen enough to refuse: the rest is not looked at. */
-  skipRest(): void {
-    this.#position = this.#end;
-  }
-
   arrayHeader(): number {
     return this.#header(0x90, 0xdc);
   }

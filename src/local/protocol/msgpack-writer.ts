@@ -1,4 +1,3 @@
-import type { Value } from "../../session/record.ts";
 import { OutputBuffer } from "./output-buffer.ts";
 
 const two32 = 4_294_967_296;
@@ -57,11 +56,6 @@ export class MsgpackWriter extends OutputBuffer {
     else this.#tagged(0xdb, bytes, 4);
     this.buffer.utf8Write(value, this.end, bytes);
     this.end += bytes;
-  }
-
-  value(value: Value): void {
-    this.#binaryHeader(value.length);
-    this.latin1(value);
   }
 
   bytes(value: Uint8Array): void {

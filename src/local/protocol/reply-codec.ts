@@ -40,6 +40,8 @@ export interface SessionReply {
   readonly owner: string | undefined;
 }
 
+type Result = string | number | boolean | Uint8Array | readonly Result[];
+
 export type AllDestroyed = Omit<DestroyedAll, "more">;
 
 /**
@@ -95,16 +97,6 @@ function isText(bytes: Uint8Array, at: number, length: number): boolean {
   return isUtf8(bytes.subarray(at, at + length));
 }
 
-/** Ends the frame of a report, or replaces it with a refusal if the report is too long. */
-function endFrame(writer: MsgpackWriter, requestId: number, body: number): void {
-  if (writer.position - body <= limits.smallFrameBytesMax) {
-    writer.endFrame(body);
-    return;
-  }
-  writer.truncate(body - frameHeaderBytes);
-  encodeRefusal(writer, requestId, "replyTooLarge");
-}
-
 export function encodeWriteReply(
   writer: MsgpackWriter,
   requestId: number,
@@ -125,13 +117,7 @@ export function encodeDestroyAllReply(
   requestId: number,
   { count, stamp, complete }: AllDestroyed,
 ): void {
-  const body = begin(writer, requestId);
-  writer.arrayHeader(4);
-  writer.number(count);
-  writer.number(stamp?.time ?? 0);
-  writer.number(stamp?.tag ?? 0);
-  writer.boolean(complete);
-  writer.endFrame(body);
+  encodeReply(writer, requestId, [count, stamp?.time ?? 0, stamp?.tag ?? 0, complete]);
 }
 
 export function encodeListReply(
@@ -162,16 +148,15 @@ function writeOwner(writer: MsgpackWriter, owner: Value | undefined): void {
   else writer.nil();
 }
 
-export function encodeCountReply(writer: MsgpackWriter, requestId: number, count: number): void {
-  const body = begin(writer, requestId);
-  writer.number(count);
-  writer.endFrame(body);
-}
-
-/** Encodes whether there was a watch to end, or whether a lock was the caller's. */
-export function encodeBooleanReply(writer: MsgpackWriter, requestId: number, isSo: boolean): void {
-  const body = begin(writer, requestId);
-  writer.boolean(isSo);
+/** Encodes a reply or an event that needs no fast path. Without a result it has nil. */
+export function encodeReply(
+  writer: MsgpackWriter,
+  requestId: number,
+  result?: Result,
+  status: number = Status.done,
+): void {
+  const body = begin(writer, requestId, status);
+  writeValue(writer, result, 0);
   writer.endFrame(body);
 }
 
@@ -180,25 +165,20 @@ export function encodeExportReply(
   requestId: number,
   { job, records, recordsInAll, bytes }: StatePiece,
 ): void {
-  const body = begin(writer, requestId);
-  writer.arrayHeader(4);
-  for (const number of [job, records, recordsInAll]) writer.number(number);
-  writer.bytes(bytes);
-  writer.endFrame(body);
+  encodeReply(writer, requestId, [job, records, recordsInAll, bytes]);
 }
 
-/** Encodes the reply to a request that was done and has no result. */
-export function encodeNilReply(writer: MsgpackWriter, requestId: number): void {
-  const body = begin(writer, requestId);
-  writer.nil();
-  writer.endFrame(body);
-}
-
-/** Encodes a report, such as `stats`, as a map in a `bin`, so that a release can add keys. */
+/**
+ * Encodes a report, such as `stats`, as a map in a `bin`, so that a release can add keys. A report
+ * that is too long is replaced with a refusal.
+ */
 export function encodeReportReply(writer: MsgpackWriter, requestId: number, report: object): void {
-  const frame = begin(writer, requestId);
-  writer.nested(() => writeReport(writer, report, 0));
-  endFrame(writer, requestId, frame);
+  const body = begin(writer, requestId);
+  writer.nested(() => writeValue(writer, report, 0));
+  writer.endFrame(body);
+  if (writer.position - body <= limits.smallFrameBytesMax) return;
+  writer.truncate(body - frameHeaderBytes);
+  encodeRefusal(writer, requestId, "replyTooLarge");
 }
 
 export function encodeRefusal(
@@ -317,31 +297,28 @@ export function decodeReportReply(reader: MsgpackReader): Buffer {
 
 const { reportDepthMax } = limits;
 
-function writeReport(writer: MsgpackWriter, value: unknown, depth: number): void {
+function writeValue(writer: MsgpackWriter, value: unknown, depth: number): void {
   if (typeof value === "string") writer.text(value);
   else if (typeof value === "number") writer.number(value);
   else if (typeof value === "bigint") writer.number(Number(value));
   else if (typeof value === "boolean") writer.boolean(value);
+  else if (value instanceof Uint8Array) writer.bytes(value);
   else if (typeof value !== "object" || value === null || depth > reportDepthMax) writer.nil();
   else if (Array.isArray(value)) {
     writer.arrayHeader(value.length);
-    for (const item of value) writeReport(writer, item, depth + 1);
+    for (const item of value) writeValue(writer, item, depth + 1);
   } else {
     const entries = Object.entries(value);
     writer.mapHeader(entries.length);
     for (const [key, item] of entries) {
       writer.text(key);
-      writeReport(writer, item, depth + 1);
+      writeValue(writer, item, depth + 1);
     }
   }
 }
 
-function begin(writer: MsgpackWriter, requestId: number): number {
-  return beginReply(writer, requestId, Status.done);
-}
-
 /** Begins a reply that is no refusal. Returns where the body starts, for `endFrame`. */
-export function beginReply(writer: MsgpackWriter, requestId: number, status: number): number {
+function begin(writer: MsgpackWriter, requestId: number, status: number = Status.done): number {
   const body = writer.beginFrame();
   writer.arrayHeader(3);
   writer.number(requestId);

@@ -83,9 +83,8 @@ function decodeArguments(
     case Verb.list:
     case Verb.listWithOwners:
     case Verb.listWithKinds:
-      return decodeList(reader, requestId, hasMore, verb);
     case Verb.listLogins:
-      return decodeList(reader, requestId, true, verb);
+      return decodeList(reader, requestId, count === 4, verb);
     case Verb.destroyAll:
       return decodeDestroyAll(reader, requestId, hasMore);
     case Verb.call:

@@ -48,7 +48,6 @@ test("text, bytes, headers, nil and booleans agree in both directions", () => {
     const bytes = Buffer.alloc(length, 0xfe);
     const value = bytes.toString("latin1");
     assert.deepEqual(unpackr.unpack(written((writer) => writer.bytes(bytes))), bytes);
-    assert.deepEqual(unpackr.unpack(written((writer) => writer.value(value))), bytes);
     assert.equal(readerOf(pack(bytes)).value(), value);
     assert.deepEqual(readerOf(pack(bytes)).bytes(), bytes);
     assert.equal(readerOf(pack(new Array(length).fill(0))).arrayHeader(), length);
