@@ -7,7 +7,7 @@ import {
   resolveNodeName,
 } from "../configuration/configuration.ts";
 import type { ConfigurationKey } from "../configuration/configuration-schema.ts";
-import { LoopbackPort } from "../local/socket/loopback-port.ts";
+import { listenOnLoopback } from "../local/socket/loopback-port.ts";
 import type { SocketAccess } from "../local/socket/socket-access.ts";
 import { checkDirectory } from "../local/socket/socket-directory.ts";
 import { findStale } from "../local/socket/socket-file.ts";
@@ -93,7 +93,7 @@ async function checkPort(local: Configuration["local"]): Promise<void> {
   const address = redisPortOf(local);
   if (address === undefined) return;
   const refuse = (socket: { destroy(): void }) => socket.destroy();
-  await (await LoopbackPort.open(address, "local.redisPort", refuse, () => {})).close();
+  await (await listenOnLoopback(address, refuse, () => {})).close();
 }
 
 /** Accepts a missing directory if the sidecar can create it. An empty path disables the socket. */

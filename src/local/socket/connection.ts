@@ -1,7 +1,7 @@
 import type { Socket } from "node:net";
 import type { OutputBuffer } from "../protocol/output-buffer.ts";
 import type { BusyPoll } from "./busy-poll.ts";
-import type { ClientRole, Connections } from "./connections.ts";
+import type { ClientRole, Connections, Traffic } from "./connections.ts";
 import { LargeTransfers, type TransferQueues } from "./large-transfers.ts";
 import { limits } from "./limits.ts";
 import type { Drain } from "./recent-keys.ts";
@@ -77,6 +77,7 @@ export type DeferredReply = (wasHeld: boolean) => void;
  */
 export class Connection {
   readonly large: LargeTransfers;
+  readonly traffic: Traffic;
   readonly #socket: Socket;
   readonly #context: ConnectionContext;
   readonly #protocol: Protocol;
@@ -109,6 +110,7 @@ export class Connection {
 
   constructor(socket: Socket, context: ConnectionContext, speak: (on: Connection) => Protocol) {
     this.#socket = socket;
+    this.traffic = socket;
     this.#context = context;
     this.large = new LargeTransfers(this, context.largeTransfers, () => this.wake());
     this.#protocol = speak(this);
@@ -131,14 +133,6 @@ export class Connection {
 
   get chargedBytes(): number {
     return Math.max(0, this.heldBytes - this.large.exemptBytes);
-  }
-
-  get bytesRead(): number {
-    return this.#socket.bytesRead;
-  }
-
-  get bytesWritten(): number {
-    return this.#socket.bytesWritten;
   }
 
   get role(): ClientRole {

@@ -18,7 +18,8 @@ export interface Drainable {
   drain(drain: Drain): void;
 }
 
-interface Client extends Traffic, Drainable {
+interface Client extends Drainable {
+  readonly traffic: Traffic;
   readonly role: ClientRole;
   /** The buffered bytes of incomplete requests, and of unsent replies and events. */
   readonly heldBytes: number;
@@ -126,9 +127,9 @@ export class Connections {
   }
 }
 
-function addTraffic(one: Traffic, other: Traffic): Traffic {
+function addTraffic(sum: Traffic, { traffic }: Client): Traffic {
   return {
-    bytesRead: one.bytesRead + other.bytesRead,
-    bytesWritten: one.bytesWritten + other.bytesWritten,
+    bytesRead: sum.bytesRead + traffic.bytesRead,
+    bytesWritten: sum.bytesWritten + traffic.bytesWritten,
   };
 }

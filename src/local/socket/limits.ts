@@ -70,8 +70,6 @@ export const limits = {
   busyPollRequestsMax: 8,
   /** How many requests are decoded ahead, so that they share one reading of the clock. */
   localRequestsAheadMax: 24,
-  /** How many connections the kernel holds until the sidecar accepts them. */
-  localPortAcceptQueueMax: 4_096,
   /** A burst is sent early once it exceeds this size, so that its buffer can be reused. */
   redisBurstBytesMax: 49_152,
 } as const;

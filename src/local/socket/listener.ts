@@ -3,6 +3,14 @@ import { OperatorError } from "../../base/operator-error.ts";
 import { type SocketAccess, unusable } from "./socket-access.ts";
 import { type SocketPath, takeSocketPath } from "./socket-file.ts";
 
+/** A Unix socket or a TCP port on which a server accepts connections. */
+export interface Listening {
+  /** Why a Unix socket is no longer at its path, or undefined if it is. */
+  readonly fault?: OperatorError | undefined;
+  /** Stops accepting, and releases the address. Resolves when all connections have ended. */
+  close(): Promise<unknown>;
+}
+
 export interface ListenerOptions {
   readonly path: string;
   readonly access: SocketAccess;
@@ -20,7 +28,7 @@ export interface ListenerOptions {
  * The path is polled, because an fs.watch ends with its directory, needs another watch for each
  * parent directory, and fails if the system has none left.
  */
-export class Listener {
+export class Listener implements Listening {
   readonly #options: ListenerOptions;
   readonly #timer: NodeJS.Timeout;
   #server: Server;
@@ -42,19 +50,15 @@ export class Listener {
     return new Listener(options, server, held);
   }
 
-  /** Why the socket is no longer at its path, or undefined if it is. */
   get fault(): OperatorError | undefined {
     return this.#fault;
   }
 
-  /** Releases the path. Resolves when all connections have ended. */
-  close(): Promise<void> {
+  close(): Promise<unknown> {
     this.#isClosed = true;
     clearInterval(this.#timer);
     this.#held.release();
-    return new Promise((resolve) => {
-      this.#server.close(() => resolve());
-    });
+    return new Promise((resolve) => this.#server.close(resolve));
   }
 
   #check(): void {

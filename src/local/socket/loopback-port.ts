@@ -3,6 +3,7 @@ import { createServer, type Server, type Socket } from "node:net";
 import { OperatorError } from "../../base/operator-error.ts";
 import { type InheritedSockets, listenOn } from "./inherited-sockets.ts";
 import { limits } from "./limits.ts";
+import type { Listening } from "./listener.ts";
 
 export interface PortAddress {
   /** A numeric loopback address, or "localhost" for both 127.0.0.1 and ::1. */
@@ -16,48 +17,40 @@ const withoutIpv6 = new Set(["EADDRNOTAVAIL", "EAFNOSUPPORT", "EPROTONOSUPPORT"]
 /**
  * Listens on a TCP port of loopback. Clients resolve "localhost" to either family, so that name
  * takes both: otherwise another user could listen on the free one, and be sent the password.
+ * Rejects with an OperatorError if the port cannot be taken.
  */
-export class LoopbackPort {
-  readonly #servers: Server[] = [];
-
-  /** `key` names the setting in errors. Rejects with an OperatorError if the port cannot be taken. */
-  static async open(
-    { host, port }: PortAddress,
-    key: string,
-    onConnection: (socket: Socket) => void,
-    onAcceptFailed: (code: string) => void,
-    inherited?: InheritedSockets,
-  ): Promise<LoopbackPort> {
-    const opened = new LoopbackPort();
-    const hosts = host === "localhost" ? ["127.0.0.1", "::1"] : [host];
-    const held = inherited?.takePort(hosts, port) ?? [];
-    for (const [at, address] of hosts.entries()) {
-      // A client that has half-closed still gets its outstanding replies.
-      const server = createServer({ allowHalfOpen: true, noDelay: true }, onConnection);
-      try {
-        const backlog = limits.localPortAcceptQueueMax;
-        if (held[at] !== undefined) await listenOn(server, held[at]);
-        else await once(server.listen({ host: address, port, backlog }), "listening");
-      } catch (cause) {
-        const { code = "unknown" } = cause as NodeJS.ErrnoException;
-        if (opened.#servers.length > 0 && withoutIpv6.has(code)) continue;
-        await opened.close();
-        if (cause instanceof OperatorError) throw cause;
-        throw notTaken({ host: address, port }, key, code, cause);
-      }
-      server.on("error", ({ code = "unknown" }: NodeJS.ErrnoException) => onAcceptFailed(code));
-      opened.#servers.push(server);
+export async function listenOnLoopback(
+  { host, port }: PortAddress,
+  onConnection: (socket: Socket) => void,
+  onAcceptFailed: (code: string) => void,
+  inherited?: InheritedSockets,
+): Promise<Listening> {
+  const servers: Server[] = [];
+  const close = () => Promise.all(servers.map((server) => once(server.close(), "close")));
+  const hosts = host === "localhost" ? ["127.0.0.1", "::1"] : [host];
+  const held = inherited?.takePort(hosts, port) ?? [];
+  for (const [at, address] of hosts.entries()) {
+    // A client that has half-closed still gets its outstanding replies.
+    const server = createServer({ allowHalfOpen: true, noDelay: true }, onConnection);
+    try {
+      const backlog = limits.localAcceptQueueMax;
+      if (held[at] !== undefined) await listenOn(server, held[at]);
+      else await once(server.listen({ host: address, port, backlog }), "listening");
+    } catch (cause) {
+      const { code = "unknown" } = cause as NodeJS.ErrnoException;
+      if (servers.length > 0 && withoutIpv6.has(code)) continue;
+      await close();
+      if (cause instanceof OperatorError) throw cause;
+      throw notTaken({ host: address, port }, code, cause);
     }
-    return opened;
+    server.on("error", ({ code = "unknown" }: NodeJS.ErrnoException) => onAcceptFailed(code));
+    servers.push(server);
   }
-
-  /** Releases the port. Resolves when all connections have ended. */
-  async close(): Promise<void> {
-    await Promise.all(this.#servers.map((server) => once(server.close(), "close")));
-  }
+  return { close };
 }
 
-function notTaken(at: PortAddress, key: string, code: string, cause: unknown): OperatorError {
+function notTaken(at: PortAddress, code: string, cause: unknown): OperatorError {
+  const key = "local.redisPort";
   const remedies: Readonly<Record<string, string>> = {
     EADDRINUSE: `Stop the program that listens there, perhaps Redis, or give ${key} another port`,
     EACCES: `Give ${key} a port above 1023`,

@@ -1,6 +1,6 @@
 import { randomBytes } from "node:crypto";
 import { once } from "node:events";
-import { linkSync, lstatSync, type Stats, unlinkSync } from "node:fs";
+import { linkSync, lstatSync, rmSync, type Stats, unlinkSync } from "node:fs";
 import type { Server } from "node:net";
 import { basename, dirname, join, resolve } from "node:path";
 import { codeOf } from "../../base/error-code.ts";
@@ -56,17 +56,11 @@ export async function takeSocketPath(
   }
   const own = lstatSync(path);
   unlinkSync(temporaryName);
-  const isHeld = () => {
-    try {
-      return isSameFile(lstatSync(path), own);
-    } catch {
-      return false;
-    }
-  };
+  const isHeld = () => isSameFile(socketAt(path), own);
   return {
     isHeld,
     release() {
-      if (isHeld()) removeIfPresent(path);
+      if (isHeld()) rmSync(path, { force: true });
     },
   };
 }
@@ -109,7 +103,7 @@ async function clearPath(path: string, access: SocketAccess): Promise<void> {
   const now = statIfPresent(path, access);
   if (now === undefined || !isSameFile(now, stale) || now.ctimeMs !== stale.ctimeMs) return;
   try {
-    removeIfPresent(path);
+    rmSync(path, { force: true });
   } catch (cause) {
     throw unusableFileError(path, cause, access);
   }
@@ -169,14 +163,16 @@ function unusableFileError(path: string, cause: unknown, access: SocketAccess): 
   return unusable(`${basename(path)} in ${dirname(path)}`, cause, access);
 }
 
-function removeIfPresent(path: string): void {
+/** Returns undefined if the path leads to no socket, for whatever reason. */
+export function socketAt(path: string): Stats | undefined {
   try {
-    unlinkSync(path);
-  } catch (cause) {
-    if (codeOf(cause) !== "ENOENT") throw cause;
+    const file = lstatSync(path);
+    return file.isSocket() ? file : undefined;
+  } catch {
+    return undefined;
   }
 }
 
-function isSameFile(left: Stats, right: Stats): boolean {
-  return left.ino === right.ino && left.dev === right.dev;
+function isSameFile(left: Stats | undefined, right: Stats): boolean {
+  return left?.ino === right.ino && left.dev === right.dev;
 }

@@ -6,11 +6,11 @@ import type { SessionService } from "../service.ts";
 import { BusyPoll } from "./busy-poll.ts";
 import { Connection, type ConnectionContext, type LogFields, type Protocol } from "./connection.ts";
 import { Connections, type Drainable } from "./connections.ts";
-import { InheritedListener } from "./inherited-listener.ts";
+import { listenOnInherited } from "./inherited-listener.ts";
 import type { InheritedSockets } from "./inherited-sockets.ts";
 import { TransferQueue, whenReplicated } from "./large-transfers.ts";
 import { limits } from "./limits.ts";
-import { Listener, type ListenerOptions } from "./listener.ts";
+import { Listener, type ListenerOptions, type Listening } from "./listener.ts";
 import type { Drain } from "./recent-keys.ts";
 import { ReplyBurst } from "./reply-burst.ts";
 import { ownerAndGroup, type SocketAccess } from "./socket-access.ts";
@@ -46,9 +46,9 @@ export abstract class SocketServer<Counters extends SocketCounters> {
   readonly counters: Counters;
   readonly clientsMax: number;
   readonly connections: Connections;
+  protected readonly listeners: Listening[] = [];
   readonly #options: SocketOptions;
   readonly #context: ConnectionContext;
-  #listener: Listener | InheritedListener | undefined;
   #closing: Promise<void> | undefined;
 
   constructor(
@@ -99,9 +99,10 @@ export abstract class SocketServer<Counters extends SocketCounters> {
       log: this.#context.log,
     };
     const inherited = this.#options.inherited?.takePath(this.path);
-    this.#listener = await (inherited
-      ? InheritedListener.open(options, inherited, this.#options.opening)
-      : Listener.open(options));
+    const opened = inherited
+      ? listenOnInherited(options, inherited, this.#options.opening)
+      : Listener.open(options);
+    this.listeners.push(await opened);
     return this;
   }
 
@@ -116,7 +117,7 @@ export abstract class SocketServer<Counters extends SocketCounters> {
 
   /** Why the socket is no longer at its path, or undefined if it is. */
   get fault(): OperatorError | undefined {
-    return this.#listener?.fault;
+    return this.listeners[0]?.fault;
   }
 
   get clients(): number {
@@ -136,7 +137,7 @@ export abstract class SocketServer<Counters extends SocketCounters> {
     msMax: number = limits.drainMsMax,
     keepsAll?: (drain: Drain) => boolean,
   ): Promise<number> {
-    void this.stopAccepting();
+    void this.#stopAccepting();
     const begunMs = performance.now();
     for (;;) {
       const drain = { begunMs, nowMs: performance.now() };
@@ -159,15 +160,17 @@ export abstract class SocketServer<Counters extends SocketCounters> {
     return [...this.connections.all];
   }
 
-  /** Releases the path. Resolves when all connections have ended. */
-  protected stopAccepting(): Promise<void> {
-    this.#closing ??= this.#listener?.close() ?? Promise.resolve();
+  /** Releases the path and the port. Resolves when all connections have ended. */
+  #stopAccepting(): Promise<void> {
+    this.#closing ??= Promise.all(this.listeners.map((listener) => listener.close())).then(
+      () => {},
+    );
     return this.#closing;
   }
 
   /** Releases the path and ends all connections. It is idempotent. */
   close(): Promise<void> {
-    const closing = this.stopAccepting();
+    const closing = this.#stopAccepting();
     this.connections.shutDown();
     return closing;
   }

@@ -2,7 +2,7 @@ import type { Socket } from "node:net";
 import { assert } from "../../../base/assert.ts";
 import type { Connection, Protocol } from "../../socket/connection.ts";
 import type { Drainable } from "../../socket/connections.ts";
-import { LoopbackPort, type PortAddress } from "../../socket/loopback-port.ts";
+import { listenOnLoopback, type PortAddress } from "../../socket/loopback-port.ts";
 import { SocketCounters } from "../../socket/socket-counters.ts";
 import { type SocketOptions, SocketServer } from "../../socket/socket-server.ts";
 import { Activity } from "../call/activity.ts";
@@ -38,8 +38,6 @@ export class RedisServer extends SocketServer<RedisCounters> {
   readonly #context: RedisContext;
   readonly #options: RedisServerOptions;
   readonly #logins: Logins | undefined;
-  #port: LoopbackPort | undefined;
-  #closing: Promise<void> | undefined;
 
   constructor(options: RedisServerOptions) {
     const counters = new RedisCounters();
@@ -61,13 +59,9 @@ export class RedisServer extends SocketServer<RedisCounters> {
     if (this.path !== "") await super.listen();
     if (port === undefined) return this;
     try {
-      this.#port = await LoopbackPort.open(
-        port,
-        "local.redisPort",
-        (socket) => this.acceptOnPort(socket),
-        (code) => log?.("accept_failed", { port: port.port, code }),
-        inherited,
-      );
+      const onFailed = (code: string) => log?.("accept_failed", { port: port.port, code });
+      const accept = (socket: Socket) => this.acceptOnPort(socket);
+      this.listeners.push(await listenOnLoopback(port, accept, onFailed, inherited));
     } catch (error) {
       await this.close();
       throw error;
@@ -89,11 +83,6 @@ export class RedisServer extends SocketServer<RedisCounters> {
 
   protected override allConnections(): Drainable[] {
     return [...super.allConnections(), ...(this.#logins?.all ?? [])];
-  }
-
-  protected override stopAccepting(): Promise<void> {
-    this.#closing ??= Promise.all([this.#port?.close(), super.stopAccepting()]).then(() => {});
-    return this.#closing;
   }
 
   override close(): Promise<void> {
