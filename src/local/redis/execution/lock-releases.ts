@@ -1,6 +1,7 @@
 import { type Call, isWrite } from "../call/command.ts";
+import { phpLockSuffix } from "../sessions/lock-keys.ts";
 import type { TakenLock } from "../sessions/lock-state.ts";
-import { isRetriedSoon, type LogoutRules } from "../sessions/logout-rules.ts";
+import type { LogoutRules } from "../sessions/logout-rules.ts";
 import { releaseLock } from "../sessions/stored-locks.ts";
 
 /** Returns the client's session lock if the command deletes it, also in a transaction or a script. */
@@ -30,7 +31,8 @@ export function isAnsweredAtOnce(call: Call): boolean {
   if (lock === undefined) return false;
   // Another key of the command may be a session, and a logout has to wait for peers.
   if (call.keys.length > 1) return false;
-  return isRetriedSoon(lock.key);
+  // A request of phpredis tries again within milliseconds, but CodeIgniter 3 first sleeps for a second.
+  return lock.key.endsWith(phpLockSuffix);
 }
 
 /**

@@ -44,8 +44,6 @@ export interface SessionLibrary {
   readonly indexes?: RegExp;
   /** A lock's key is the session's key with this suffix. It holds under any prefix. */
   readonly lockSuffix?: string;
-  /** Whether a request that finds the lock taken tries again within milliseconds. */
-  readonly retriesLockSoon?: true;
   /** These fields of a session's hash are its lock. A command that uses only them is no read or save. */
   readonly lockFields?: readonly string[];
   /** By default the cookie holds the id, and `key.prefix` is tried if that is a string. */
@@ -177,7 +175,6 @@ export const libraries: readonly SessionLibrary[] = [
     key: { prefix: /^PHPREDIS_(?:CLUSTER_)?SESSION:/, id: phpId, rule: "connection" },
     logins: /^PHPREDIS_(?:CLUSTER_)?SESSION:/,
     lockSuffix: "_LOCK",
-    retriesLockSoon: true,
     cookie: { prefixes: ["PHPREDIS_SESSION:", "PHPREDIS_CLUSTER_SESSION:"] },
   },
   {

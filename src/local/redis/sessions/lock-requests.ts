@@ -6,7 +6,7 @@ import { mayHaveKeepAlive } from "./lock-keys.ts";
 import type { TakenLock } from "./lock-state.ts";
 import { termsOf } from "./lock-terms.ts";
 import type { LogoutRules } from "./logout-rules.ts";
-import { isCodeIgniterLock, phpLockOf, sessionOfPhpLock } from "./php-locks.ts";
+import { isCodeIgniterLock, phpLockOf } from "./php-locks.ts";
 import { isRunningHere } from "./php-workers.ts";
 import type { StringRequest } from "./write-judge.ts";
 
@@ -45,7 +45,7 @@ export function lockRequestOf(
       token,
       tag: keyspace.keys.lookUp(id, false, true)?.record.life.stamp.tag ?? 0,
       terms,
-      sessionKey: isOfRequest || php !== undefined ? sessionOfPhpLock(key) : undefined,
+      sessionKey: isOfRequest || php !== undefined ? rules.sessionOfLock(key) : undefined,
       isTakenOver,
       isWorkerVisible: isRunningHere(token),
       state: isOfRequest ? "held" : "unconfirmed",

@@ -38,9 +38,6 @@ const known = anyOf(
 const related = anyOf(libraries.flatMap((each) => [each.namespace, each.indexes]));
 const lockSuffixes = libraries.flatMap(({ lockSuffix }) => lockSuffix ?? []);
 const lock = new RegExp(`(?:${lockSuffixes.map(RegExp.escape).join("|")})$`);
-const suffixesRetriedSoon = libraries.flatMap(({ lockSuffix, retriesLockSoon }) =>
-  lockSuffix !== undefined && retriesLockSoon ? [lockSuffix] : [],
-);
 const lockedByFields = libraries.flatMap((each) =>
   each.lockFields ? [{ fields: each.lockFields, keys: anyOf([formOf(each)]) }] : [],
 );
@@ -239,11 +236,6 @@ export class LogoutRules {
   #configuredFor(key: string): RuleMatch | undefined {
     return this.#configured.find(({ glob }) => glob.matches(key));
   }
-}
-
-/** Whether a request that finds this lock taken tries again at once. CodeIgniter 3 first sleeps for a second. */
-export function isRetriedSoon(lockKey: string): boolean {
-  return suffixesRetriedSoon.some((suffix) => lockKey.endsWith(suffix));
 }
 
 /** Whether this field of a hash is part of the lock that a request holds on its session. */

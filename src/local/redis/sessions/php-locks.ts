@@ -31,7 +31,7 @@ export function phpLockOf(
   // Under a site's own prefix, the lock of a job may look the same, and must outlast its connection.
   if (!hasTwoSigns(rules, key, token)) return undefined;
   // The session that the lock is named after exists.
-  if (keyspace.locate(sessionOfPhpLock(key), false).kind === "string") return "certain";
+  if (keyspace.locate(rules.sessionOfLock(key), false).kind === "string") return "certain";
   // A new session is not stored yet. If the lock is a session's, its client reads that session next.
   return "possible";
 }
@@ -49,12 +49,4 @@ export function lockOfPhpSession(key: string): string | undefined {
   if (mayHaveKeepAlive(key) || key.length > limits.redisLibraryKeyCharsMax) return undefined;
   if (key.startsWith("ci_session:")) return key + codeIgniterLockSuffix;
   return endsWithAnyId.test(key + phpLockSuffix) ? key + phpLockSuffix : undefined;
-}
-
-/** The lock is one of phpredis or of CodeIgniter. */
-export function sessionOfPhpLock(key: string): string {
-  return key.slice(
-    0,
-    -(key.endsWith(phpLockSuffix) ? phpLockSuffix : codeIgniterLockSuffix).length,
-  );
 }
