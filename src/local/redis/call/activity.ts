@@ -55,12 +55,7 @@ export class Activity {
   }
 
   callsOf(command: string): Calls {
-    let calls = this.calls.get(command);
-    if (calls === undefined) {
-      calls = new Calls();
-      this.calls.set(command, calls);
-    }
-    return calls;
+    return this.calls.get(command) ?? this.calls.getOrInsert(command, new Calls());
   }
 
   get totals(): Totals {

@@ -9,6 +9,7 @@ import {
   type Run,
 } from "../call/command.ts";
 import { limits as redisLimits } from "../limits.ts";
+import { writeReply } from "../lua/replies.ts";
 
 const kinds = ["subscribe", "psubscribe", "unsubscribe", "punsubscribe"] as const;
 type Kind = (typeof kinds)[number];
@@ -23,29 +24,24 @@ function reply({ client, reply }: Call, kind: Kind, channel: string | undefined)
 }
 
 function subscriptionCommand(kind: Kind): Command {
+  const isEnd = kind.includes("unsub");
+  const by = kind.startsWith("p") ? "patterns" : "channels";
   const run: Run = (call) => {
-    const { channels, client, events } = call;
-    if (!kind.includes("unsub")) events.begin();
-    const isPattern = kind.startsWith("p");
-    const own = isPattern ? client.patterns : client.channels;
+    const { channels, client } = call;
+    const own = client[by];
     const named = argumentsFrom(call, 1);
     if (kind === "psubscribe" && !checkPatterns(call, 1, call.args.count)) return;
-    const added = kind.includes("unsub") ? [] : named.filter((name) => !own.has(name));
+    const added = isEnd ? [] : named.filter((name) => !own.has(name));
     if (added.length > 0 && !hasCapacityForNames(call, channels.bytes, added)) return;
     const all = named.length > 0 ? named : [...own];
     for (const channel of all) {
-      if (kind === "subscribe") channels.subscribe(channel, client);
-      else if (kind === "psubscribe") channels.subscribePattern(channel, client);
-      else if (isPattern) channels.unsubscribePattern(channel, client);
-      else channels.unsubscribe(channel, client);
-      if (kind.includes("unsub")) own.delete(channel);
-      else own.add(channel);
+      if (isEnd) channels.unsubscribe(by, channel, client);
+      else channels.subscribe(by, channel, client);
       reply(call, kind, channel);
     }
     if (all.length === 0) reply(call, kind, undefined);
   };
-  const arity = kind.includes("unsub") ? -1 : -2;
-  return { name: kind, arity, ...controlsClient, isForSubscribers: true, run };
+  return { name: kind, arity: isEnd ? -1 : -2, ...controlsClient, isForSubscribers: true, run };
 }
 
 /** As in Redis Cluster, the reply counts the subscribers of this node. */
@@ -62,15 +58,10 @@ const pubsub: Run = (call) => {
     return reply.refuse("notSupported", "ERR NUMSUB is not allowed in MULTI or a script");
   if (args.bytes > redisLimits.redisCountedChannelsBytesMax) return reply.refuse("channelsTooMany");
   const named = argumentsFrom(call, 2);
-  const show = (counts: readonly number[]) => {
-    reply.array(2 * named.length);
-    for (const [at, channel] of named.entries()) {
-      reply.bulk(channel);
-      reply.integer(counts[at] as number);
-    }
-  };
+  const paired = (counts: readonly number[]) =>
+    named.flatMap((channel, at) => [channel, BigInt(counts[at] as number)]);
   call.runner.suspend(call, (finish) =>
-    channels.count(named, (counts) => finish(() => show(counts))),
+    channels.count(named, (counts) => finish(() => writeReply(reply, paired(counts)))),
   );
 };
 

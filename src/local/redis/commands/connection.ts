@@ -9,7 +9,7 @@ import {
   refuseCount,
 } from "../call/command.ts";
 import { databaseCount } from "../keyspace/key-ids.ts";
-import type { Channels } from "../pubsub/channels.ts";
+import { writeReply } from "../lua/replies.ts";
 import { eventsKey } from "../pubsub/key-events.ts";
 import { redisVersion } from "../resp/redis-version.ts";
 import { configurationLike, describeServer } from "./server-report.ts";
@@ -57,24 +57,18 @@ const hello: Run = (call) => {
   client.isResp3 = isResp3;
   client.name = name;
   reply.isResp3 = isResp3;
-  reply.map(8);
-  for (const [field, value] of [
-    ["server", "redis"],
-    ["version", redisVersion],
-    ["proto", isResp3 ? 3 : 2],
-    ["id", client.id],
-    ["mode", "standalone"],
-    ["role", "master"],
-  ] as const) {
-    reply.bulk(field);
-    if (typeof value === "number") reply.integer(value);
-    else reply.bulk(value);
-  }
-  reply.bulk("modules");
-  reply.array(0);
-  // This extra field shows which server really answers.
-  reply.bulk("sessioncast");
-  reply.bulk(service.hello().version);
+  const fields = {
+    server: "redis",
+    version: redisVersion,
+    proto: isResp3 ? 3n : 2n,
+    id: BigInt(client.id),
+    mode: "standalone",
+    role: "master",
+    modules: [],
+    // This extra field shows which server really answers.
+    sessioncast: service.hello().version,
+  };
+  writeReply(reply, { kind: "map", items: Object.entries(fields).flat() });
 };
 
 const auth: Run = (call) => {
@@ -87,12 +81,9 @@ const auth: Run = (call) => {
 
 function ping(call: Call): void {
   const { args, client, reply } = call;
-  const isSubscriber = client.channels.size + client.patterns.size > 0;
-  if (isSubscriber && !reply.isResp3) {
-    reply.array(2);
-    reply.bulk("pong");
-    reply.bulk(args.count > 1 ? args.raw(1) : "");
-  } else if (args.count > 2) refuseCount(call);
+  if (client.isSubscribed && !reply.isResp3)
+    writeReply(reply, ["pong", args.count > 1 ? args.raw(1) : ""]);
+  else if (args.count > 2) refuseCount(call);
   else if (args.count === 2) reply.bulk(args.raw(1));
   else reply.status("PONG");
 }
@@ -155,11 +146,7 @@ const config: Run = (call) => {
   }
   if (!checkPatterns(call, 2, args.count)) return;
   const found = configurationLike(argumentsFrom(call, 2), service);
-  reply.map(found.length);
-  for (const [key, value] of found) {
-    reply.bulk(key);
-    reply.bulk(value);
-  }
+  writeReply(reply, { kind: "map", items: found.flat() });
 };
 
 const select: Run = ({ args, client, events, reply }) => {
@@ -171,18 +158,9 @@ const select: Run = ({ args, client, events, reply }) => {
   reply.ok();
 };
 
-export function endSubscriptions(client: ClientState, channels: Channels): void {
-  for (const channel of client.channels) channels.unsubscribe(channel, client);
-  for (const pattern of client.patterns) channels.unsubscribePattern(pattern, client);
-  client.channels.clear();
-  client.patterns.clear();
-}
-
 function time({ reply }: Call): void {
   const nowMs = Date.now();
-  reply.array(2);
-  reply.bulk(String(Math.floor(nowMs / 1_000)));
-  reply.bulk(String((nowMs % 1_000) * 1_000));
+  writeReply(reply, [Math.floor(nowMs / 1_000), (nowMs % 1_000) * 1_000].map(String));
 }
 
 const info: Run = (call) => {
@@ -190,12 +168,7 @@ const info: Run = (call) => {
   call.reply.verbatim(describeServer(call, sections));
 };
 
-const role: Run = ({ reply }) => {
-  reply.array(3);
-  reply.bulk("master");
-  reply.integer(0);
-  reply.array(0);
-};
+const role: Run = ({ reply }) => writeReply(reply, ["master", 0n, []]);
 
 const quit: Run = ({ client, reply }) => {
   reply.ok();
@@ -203,7 +176,7 @@ const quit: Run = ({ client, reply }) => {
 };
 
 const reset: Run = ({ channels, client, reply }) => {
-  endSubscriptions(client, channels);
+  channels.unsubscribeAll(client);
   client.transaction = undefined;
   client.watched.clear();
   client.database = 0;

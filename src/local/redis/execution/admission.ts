@@ -34,8 +34,7 @@ export class Admission {
       if (transaction !== undefined) transaction.isBroken = true;
       return undefined;
     }
-    const isSubscriber = client.channels.size + client.patterns.size > 0 && !client.isResp3;
-    if (isSubscriber && command.isForSubscribers !== true)
+    if (client.isSubscribed && !client.isResp3 && command.isForSubscribers !== true)
       return void this.#reply.refuse("subscriberOnly");
     if (client.caching === "asked" && this.#refusesCached(command, client)) return undefined;
     command.prepare?.(args);

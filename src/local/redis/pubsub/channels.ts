@@ -6,18 +6,21 @@ import { limits } from "../limits.ts";
 
 /** A subscriber queues messages until its turn. */
 export interface Subscriber {
+  /** Its subscriptions. Only `Channels` changes them. */
+  readonly channels: Set<string>;
+  readonly patterns: Set<string>;
   /** `pattern` is the matching pattern, or undefined for a subscription by name. */
   tell(pattern: string | undefined, channel: string, message: string): void;
 }
 
+type By = "channels" | "patterns";
 type Subscriptions = Map<string, Set<Subscriber>>;
 
 /** The subscriptions of all clients of this node. Names and messages are byte strings. */
 export class Channels {
   /** The estimated memory of all subscriptions. */
   bytes = 0;
-  readonly #byName: Subscriptions = new Map();
-  readonly #byPattern: Subscriptions = new Map();
+  readonly #by: Record<By, Subscriptions> = { channels: new Map(), patterns: new Map() };
   readonly #globs = new Map<string, Glob>();
   readonly #service: SessionService;
   readonly #isLocal: boolean;
@@ -39,24 +42,29 @@ export class Channels {
   }
 
   readonly #countHere = (channel: unknown): number =>
-    (typeof channel === "string" && this.#byName.get(channel)?.size) || 0;
+    (typeof channel === "string" && this.#by.channels.get(channel)?.size) || 0;
 
-  subscribe(channel: string, subscriber: Subscriber): void {
-    this.bytes += add(this.#byName, channel, subscriber);
+  subscribe(by: By, name: string, subscriber: Subscriber): void {
+    if (subscriber[by].has(name)) return;
+    subscriber[by].add(name);
+    this.#by[by].getOrInsert(name, new Set()).add(subscriber);
+    this.bytes += name.length + limits.redisNameBytes;
+    if (by === "patterns") this.#globs.set(name, new Glob(name));
   }
 
-  unsubscribe(channel: string, subscriber: Subscriber): void {
-    this.bytes -= remove(this.#byName, channel, subscriber);
+  unsubscribe(by: By, name: string, subscriber: Subscriber): void {
+    const subscribers = this.#by[by].get(name);
+    if (!subscribers?.delete(subscriber)) return;
+    subscriber[by].delete(name);
+    this.bytes -= name.length + limits.redisNameBytes;
+    if (subscribers.size > 0) return;
+    this.#by[by].delete(name);
+    if (by === "patterns") this.#globs.delete(name);
   }
 
-  subscribePattern(pattern: string, subscriber: Subscriber): void {
-    this.#globs.set(pattern, new Glob(pattern));
-    this.bytes += add(this.#byPattern, pattern, subscriber);
-  }
-
-  unsubscribePattern(pattern: string, subscriber: Subscriber): void {
-    this.bytes -= remove(this.#byPattern, pattern, subscriber);
-    if (!this.#byPattern.has(pattern)) this.#globs.delete(pattern);
+  unsubscribeAll(subscriber: Subscriber): void {
+    for (const name of subscriber.channels) this.unsubscribe("channels", name, subscriber);
+    for (const name of subscriber.patterns) this.unsubscribe("patterns", name, subscriber);
   }
 
   /** Publishes on all nodes, and holds the reply until they have the message, as after a write. */
@@ -69,13 +77,13 @@ export class Channels {
   /** Delivers a message to the subscribers on this node, and returns their number. */
   publish(channel: string, message: string): number {
     let told = 0;
-    for (const subscriber of this.#byName.get(channel) ?? []) {
+    for (const subscriber of this.#by.channels.get(channel) ?? []) {
       subscriber.tell(undefined, channel, message);
       told += 1;
     }
     for (const [pattern, glob] of this.#globs) {
       if (!glob.matches(channel)) continue;
-      for (const subscriber of this.#byPattern.get(pattern) ?? []) {
+      for (const subscriber of this.#by.patterns.get(pattern) ?? []) {
         subscriber.tell(pattern, channel, message);
         told += 1;
       }
@@ -100,19 +108,4 @@ function listIn(bytes: Uint8Array): unknown[] {
 
 function countIn(value: unknown): number {
   return typeof value === "number" && value === value >>> 0 ? value : 0;
-}
-
-/** This and `remove` return the bytes that have come or gone. */
-function add(all: Subscriptions, name: string, subscriber: Subscriber): number {
-  const some = all.getOrInsert(name, new Set());
-  if (some.has(subscriber)) return 0;
-  some.add(subscriber);
-  return name.length + limits.redisNameBytes;
-}
-
-function remove(all: Subscriptions, name: string, subscriber: Subscriber): number {
-  const some = all.get(name);
-  if (!some?.delete(subscriber)) return 0;
-  if (some.size === 0) all.delete(name);
-  return name.length + limits.redisNameBytes;
 }

@@ -29,7 +29,6 @@ export class KeyEvents {
   readonly #isShared: boolean;
   /** A record that shows in all databases is announced in those that clients have selected. */
   readonly #selected = new Set([0]);
-  #isWanted = false;
 
   constructor(channels: Channels, flushes: Flushes, isShared: boolean) {
     this.#channels = channels;
@@ -37,17 +36,13 @@ export class KeyEvents {
     this.#isShared = isShared;
   }
 
-  /** Changes are ignored until the first client subscribes. */
-  begin(): void {
-    this.#isWanted = true;
-  }
-
   selected(database: number): void {
     this.#selected.add(database);
   }
 
   changed(id: string, change: Change, state: StoredRecord | undefined): void {
-    if (!this.#isWanted || state === undefined) return;
+    // Without a subscription, a change costs nothing more.
+    if (this.#channels.bytes === 0 || state === undefined) return;
     const name = eventOf(change, state);
     if (name === undefined) return;
     const isOfNode = isPlain(id) && isNodeSession(state, this.#isShared);

@@ -2,11 +2,10 @@ import { limits as protocolLimits } from "../../../protocol/limits.ts";
 import type { Connection, Protocol } from "../../socket/connection.ts";
 import type { ClientRole, Connections } from "../../socket/connections.ts";
 import { limits as socketLimits } from "../../socket/limits.ts";
-import { type Drain, RecentKeys } from "../../socket/recent-keys.ts";
+import type { Drain } from "../../socket/recent-keys.ts";
 import type { SocketCounters } from "../../socket/socket-counters.ts";
-import type { ClientState, Slices, Transaction, Watch } from "../call/client-state.ts";
+import { ClientState, type Slices } from "../call/client-state.ts";
 import type { ServerParts } from "../call/command.ts";
-import { endSubscriptions } from "../commands/connection.ts";
 import type { CommandRunner } from "../execution/command-runner.ts";
 import { limits } from "../limits.ts";
 import type { Arguments } from "../resp/arguments.ts";
@@ -15,7 +14,6 @@ import type { Refusal } from "../resp/refusals.ts";
 import type { ReplyWriter } from "../resp/reply-writer.ts";
 import { kindOfName, treatments } from "../sessions/kinds/record-kinds.ts";
 import { isReleaseSent } from "../sessions/lock-state.ts";
-import { LockWait } from "../sessions/lock-waits.ts";
 import { ReadSet } from "../sessions/read-set.ts";
 import { isHttp, type Logins } from "./logins.ts";
 import type { RefusedCommands } from "./refused-commands.ts";
@@ -35,38 +33,13 @@ interface Message {
   readonly text: string;
 }
 
-let lastId = 0;
-
 /** The Redis protocol on one connection. Its commands run strictly one after another. */
-export class RedisProtocol implements Protocol, ClientState {
-  readonly id = ++lastId;
+export class RedisProtocol extends ClientState implements Protocol {
   readonly connection: Connection;
   readonly input: CommandStream;
   readonly logins: Logins | undefined;
   isAuthenticated: boolean;
-  isBlocked = false;
-  hasLargeTurn = false;
-  endWait: ClientState["endWait"];
-  sharedLease: ClientState["sharedLease"];
-  inUse: ClientState["inUse"];
-  slices: Slices | undefined;
-  endLoan: ClientState["endLoan"];
-  name = "";
-  database = 0;
-  isResp3 = false;
-  caching: ClientState["caching"] = "off";
-  transaction: Transaction | undefined;
-  stepItems = 0;
-  writes: ClientState["writes"];
-  readonly watched = new Map<string, Watch>();
-  watchedBytes = 0;
   readonly readSet: ReadSet;
-  takenLock: ClientState["takenLock"];
-  awaitsGrant = false;
-  readonly lockWait = new LockWait();
-  readonly recentKeys = new RecentKeys();
-  readonly channels = new Set<string>();
-  readonly patterns = new Set<string>();
   readonly #context: RedisContext;
   /** Published messages wait here for the client's turn. */
   readonly #messages: Message[] = [];
@@ -81,6 +54,7 @@ export class RedisProtocol implements Protocol, ClientState {
   #unauthenticatedCommands = 0;
 
   constructor(connection: Connection, context: RedisContext, logins?: Logins) {
+    super();
     this.logins = logins;
     this.isAuthenticated = logins === undefined;
     this.connection = connection;
@@ -157,10 +131,6 @@ export class RedisProtocol implements Protocol, ClientState {
     this.connection.close(this.isAuthenticated ? reason : undefined);
   }
 
-  get isSubscribed(): boolean {
-    return this.channels.size + this.patterns.size > 0;
-  }
-
   isMidRequest(drain: Drain): boolean {
     this.lockWait.mayDelay = false;
     if (this.transaction !== undefined || this.watched.size > 0) return true;
@@ -206,7 +176,7 @@ export class RedisProtocol implements Protocol, ClientState {
     this.endWait?.();
     this.inUse?.release();
     this.endLoan?.();
-    endSubscriptions(this, this.#context.channels);
+    this.#context.channels.unsubscribeAll(this);
     this.logins?.delete(this.connection);
   }
 
