@@ -15,10 +15,7 @@ import { UnprovenThrottle } from "./unproven-throttle.ts";
 
 /** The replica, as the gate uses it. */
 export interface Receiver {
-  readonly peers: Pick<
-    PeerTable,
-    "isReplayed" | "conflictsWithSeen" | "isRelayed" | "wasVerified" | "throttledAtMs"
-  >;
+  readonly peers: Pick<PeerTable, "get" | "isRelayed" | "throttledAtMs">;
   receive(datagram: Datagram, source: Address, now: Now, via: Via): void;
 }
 
@@ -99,12 +96,13 @@ export class Gate {
     if (codec.isOwn(header)) return this.#takeOwn({ bytes, header, source, now }, via);
     const { boot, counter } = header;
     const { peers } = this.#receiver;
-    if (peers.isReplayed(boot, counter, via)) {
-      if (!peers.conflictsWithSeen(boot, counter, tailOf(bytes))) return this.#refuse("replayed");
+    const peer = peers.get(boot);
+    if (peer?.replay.isReplayed(counter, via)) {
+      if (!peer.replay.conflictsWithSeen(counter, tailOf(bytes))) return this.#refuse("replayed");
       return this.#suspect("twin", { bytes, header, source, now });
     }
     if (peers.isRelayed(boot, source)) return this.#refuse("strayed");
-    const isUnproven = !peers.wasVerified(boot);
+    const isUnproven = !peer?.wasUp;
     if (isUnproven && !this.#unproven.admits(boot, source, now.monotonicMs)) {
       return this.#refuse("unanswered");
     }

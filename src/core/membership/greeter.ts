@@ -141,16 +141,14 @@ export class Greeter {
       if (!up.has(seed.address) && !this.tryGreet(seed.address, urgencyOf(seed), nowMs)) continue;
       seed.dueMs = nowMs + backOffMs(limits.seedGreetMs, seed.tries++, limits.seedGreetMsMax);
     }
-    this.#seedsDueMs = Number.POSITIVE_INFINITY;
-    for (const { dueMs } of this.#seeds.values()) {
-      this.#seedsDueMs = Math.min(this.#seedsDueMs, dueMs > nowMs ? dueMs : this.retryMs);
-    }
+    this.#scheduleSeeds(nowMs);
   }
 
-  #scheduleSeeds(): void {
+  /** A seed that is due by `triedMs` has found no room in the budget, and waits for that. */
+  #scheduleSeeds(triedMs = Number.NEGATIVE_INFINITY): void {
     this.#seedsDueMs = Number.POSITIVE_INFINITY;
     for (const { dueMs } of this.#seeds.values()) {
-      this.#seedsDueMs = Math.min(this.#seedsDueMs, dueMs);
+      this.#seedsDueMs = Math.min(this.#seedsDueMs, dueMs > triedMs ? dueMs : this.retryMs);
     }
   }
 

@@ -48,8 +48,8 @@ export class Membership {
   readonly #counters: Counters;
 
   constructor(given: Parts, options: MembershipOptions) {
-    const { observer, prng, outbox, counters } = given;
-    const peers = new PeerTable(given, observer, prng, outbox, counters);
+    const { observer, outbox, counters } = given;
+    const peers = new PeerTable(given, observer);
     const parts = { ...given, peers };
     this.#counters = counters;
     this.peers = peers;
@@ -76,7 +76,7 @@ export class Membership {
     const mayReturn = (peer: Peer) =>
       peer.wasUp && !peer.replaced && !discovery.isRetired(peer) && !formerTags.has(peer.tag);
     const met = peers.all().filter((peer) => peer.state === "up" || mayReturn(peer));
-    const unmet = discovery.missed().filter(({ boot }) => !peers.wasVerified(boot));
+    const unmet = discovery.missed().filter(({ boot }) => !peers.get(boot)?.wasUp);
     const all = [...met.map(({ features }) => features), ...roster.featuresOfAway()];
     if (all.some((features) => features !== undefined && !(features & feature))) return "lacking";
     return unmet.length > 0 || all.includes(undefined) ? "unknown" : "all";

@@ -8,7 +8,6 @@ import { limits } from "./limits.ts";
 import { ListRequest } from "./list-request.ts";
 import { Path } from "./path.ts";
 import { type Peer, PeerEntry } from "./peer.ts";
-import type { Via } from "./reachability.ts";
 import { SuspicionState } from "./suspicion-state.ts";
 
 /** The events that membership reports to the other parts, and the questions that it asks them. */
@@ -26,6 +25,13 @@ export interface PeerObserver {
   patienceMs(peer: Peer, nowMs: number): number;
 }
 
+interface Parts {
+  readonly name: string;
+  readonly prng: Prng;
+  readonly outbox: Outbox;
+  readonly counters: Counters;
+}
+
 /**
  * All peers that this node has heard from. A peer is up, and its data is accepted, only once it has
  * sent its name and answered a ping with a fresh nonce: late or replayed datagrams of a dead boot
@@ -37,27 +43,15 @@ export interface PeerObserver {
  */
 export class PeerTable {
   readonly observer: PeerObserver;
-  readonly #self: { readonly boot: BootId; readonly name: string };
-  readonly #prng: Prng;
-  readonly #outbox: Outbox;
-  readonly #counters: Counters;
+  readonly #parts: Parts;
   readonly #peers = new Map<BootId, PeerEntry>();
   /** When the throttle last dropped a datagram of an unknown boot. */
   throttledAtMs = Number.NEGATIVE_INFINITY;
   #dueMs = Number.POSITIVE_INFINITY;
 
-  constructor(
-    self: { readonly boot: BootId; readonly name: string },
-    observer: PeerObserver,
-    prng: Prng,
-    outbox: Outbox,
-    counters: Counters,
-  ) {
-    this.#self = self;
+  constructor(parts: Parts, observer: PeerObserver) {
+    this.#parts = parts;
     this.observer = observer;
-    this.#prng = prng;
-    this.#outbox = outbox;
-    this.#counters = counters;
   }
 
   /** Registers a datagram of this boot. Returns its peer, or undefined if the table is full. */
@@ -67,17 +61,12 @@ export class PeerTable {
     // The peer has moved, or somebody relays its datagrams: it has to answer from the new address.
     if (peer.state === "up" && peer.address !== address) {
       this.#requireVerification(peer, "down");
-      this.#outbox.notify({ event: "peer_moved", peer: peer.who, to: address });
+      this.#parts.outbox.notify({ event: "peer_moved", peer: peer.who, to: address });
     }
     peer.source = address;
     if (!peer.wasUp) peer.address = address;
     peer.lastHeardMs = nowMs;
     return peer;
-  }
-
-  /** Whether the counter alone shows that a datagram was received before. */
-  isReplayed(boot: BootId, counter: number, via: Via): boolean {
-    return this.#peers.get(boot)?.replay.isReplayed(counter, via) ?? false;
   }
 
   /**
@@ -89,22 +78,12 @@ export class PeerTable {
     return peer?.state === "up" && !peer.suspicion.suspected && peer.address !== source;
   }
 
-  /** Whether this boot has ever been verified. */
-  wasVerified(boot: BootId): boolean {
-    return this.#peers.get(boot)?.wasUp ?? false;
-  }
-
-  /** Whether another datagram was received under this counter; see `ReplayWindow.conflictsWithSeen`. */
-  conflictsWithSeen(boot: BootId, counter: number, tail: number): boolean {
-    return this.#peers.get(boot)?.replay.conflictsWithSeen(counter, tail) ?? false;
-  }
-
   /** Notes that a cloned process sends under this boot id. Returns the original's address. */
   onTwin(boot: BootId): Address | undefined {
     const peer = this.#peers.get(boot);
     if (peer === undefined) return undefined;
     peer.hasTwin = true;
-    this.#counters.guard.twins += 1;
+    this.#parts.counters.guard.twins += 1;
     return peer.address;
   }
 
@@ -143,7 +122,7 @@ export class PeerTable {
     const isSoon = nowMs <= peer.proveAskedMs + protocolLimits.freshMs;
     const isThere = peer.source === peer.proveAskedAt;
     if (nonce !== peer.challenge || peer.name === "" || !isSoon || !isThere) {
-      this.#counters.guard.badProofs += 1;
+      this.#parts.counters.guard.badProofs += 1;
       return false;
     }
     if (peer.phase === "leaving") {
@@ -159,7 +138,7 @@ export class PeerTable {
   #answered(peer: PeerEntry, nonce: number, nowMs: number): void {
     const { clock, suspicion, challenge } = peer;
     if (clock.answered(nonce, nowMs)) return;
-    if (!suspicion.pingOpen || nonce !== challenge) this.#counters.guard.unasked += 1;
+    if (!suspicion.pingOpen || nonce !== challenge) this.#parts.counters.guard.unasked += 1;
     else suspicion.pingOpen = false;
   }
 
@@ -168,12 +147,12 @@ export class PeerTable {
     if (peer.state === "left") return;
     const wasUp = peer.state === "up";
     this.#requireVerification(peer, "left");
-    if (wasUp) this.#outbox.notify({ event: "peer_left", peer: peer.who });
+    if (wasUp) this.#parts.outbox.notify({ event: "peer_left", peer: peer.who });
   }
 
   markDown(peer: PeerEntry): void {
     this.#requireVerification(peer, "down");
-    this.#outbox.notify({ event: "peer_down", peer: peer.who });
+    this.#parts.outbox.notify({ event: "peer_down", peer: peer.who });
   }
 
   tick(nowMs: number): void {
@@ -232,10 +211,10 @@ export class PeerTable {
 
   #enter(boot: BootId, address: Address, nowMs: number): PeerEntry | undefined {
     if (this.#peers.size >= protocolLimits.peersMax && !this.#dropAbsent()) {
-      this.#counters.membership.tableFull += 1;
+      this.#parts.counters.membership.tableFull += 1;
       return undefined;
     }
-    const peer = new PeerEntry(boot, address, nowMs, this.#prng);
+    const peer = new PeerEntry(boot, address, nowMs, this.#parts.prng);
     this.#peers.set(boot, peer);
     return peer;
   }
@@ -243,7 +222,7 @@ export class PeerTable {
   #sendChallenge(peer: PeerEntry, nowMs: number): void {
     // The nonce is replaced regularly, so that a long delayed answer cannot verify the peer.
     if (nowMs >= peer.challengeMs + protocolLimits.freshMs) {
-      peer.challenge = this.#prng.uint53();
+      peer.challenge = this.#parts.prng.uint53();
       peer.challengeMs = nowMs;
     }
     peer.proveAskedMs = nowMs;
@@ -251,12 +230,12 @@ export class PeerTable {
     const againMs = nowMs + backOffMs(limits.proveEveryMs, ++peer.proveTries);
     peer.proveDueMs =
       peer.proveTries < limits.proofsPerHeartbeat ? againMs : Number.POSITIVE_INFINITY;
-    this.#counters.membership.proofsAsked += 1;
-    this.#outbox.unicast(peer.source, [{ tag: Tag.ping, nonce: peer.challenge }]);
+    this.#parts.counters.membership.proofsAsked += 1;
+    this.#parts.outbox.unicast(peer.source, [{ tag: Tag.ping, nonce: peer.challenge }]);
   }
 
   #admit(peer: PeerEntry, nowMs: number): void {
-    if (peer.name === this.#self.name) this.#counters.membership.namesTaken += 1;
+    if (peer.name === this.#parts.name) this.#parts.counters.membership.namesTaken += 1;
     const restarted = this.#takeAddress(peer);
     peer.state = "up";
     peer.address = peer.source;
@@ -270,7 +249,7 @@ export class PeerTable {
     peer.path = new Path();
     peer.listRequest = new ListRequest(nowMs);
     this.observer.peerUp(peer);
-    this.#outbox.notify({ event: restarted ? "peer_restarted" : "peer_up", peer: peer.who });
+    this.#parts.outbox.notify({ event: restarted ? "peer_restarted" : "peer_up", peer: peer.who });
   }
 
   /** Replaces the other boots at the peer's address. Returns whether the log calls that a restart. */

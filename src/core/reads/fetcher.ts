@@ -466,9 +466,8 @@ export class Fetcher {
       const all = [...this.#rotateRandomly(full), ...this.#rotateRandomly(short)];
       return all.sort((one, other) => Number(holdsMore(other)) - Number(holdsMore(one)));
     }
-    const named = up.filter(({ name }) => name !== "");
-    const ready = named.filter(isReady);
-    if (ready.length === 0) return this.#rotateRandomly(named);
+    const ready = up.filter(isReady);
+    if (ready.length === 0) return this.#rotateRandomly(up);
     const { successors } = this.#parts;
     const sure = ready.filter((peer) => isFullDonor(donors, peer) && successors.coversDisk(peer));
     return [

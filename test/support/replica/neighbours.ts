@@ -52,7 +52,8 @@ export class Neighbours {
   constructor() {
     const self = { boot: bootAt(1), name: "self" };
     const prng = new Prng(1);
-    this.peers = new PeerTable(self, peerObserver, prng, this.outbox, this.counters);
+    const { outbox, counters } = this;
+    this.peers = new PeerTable({ ...self, prng, outbox, counters }, peerObserver);
     const speaker = { ...newBudget(), boot: self.boot, heartbeat: () => heartbeatOf(self.name) };
     this.failureDetector = new FailureDetector({
       ...speaker,

@@ -169,8 +169,7 @@ test("a completely silent peer is down, and is not reported as a multicast fault
 test("missing multicast is no fault unless the peer is heard by unicast", () => {
   const outbox = new RecordingOutbox();
   const counters = new Counters();
-  const self = { boot: "0".repeat(24), name: "self" };
-  const peers = new PeerTable(self, peerObserver, new Prng(1), outbox, counters);
+  const peers = new PeerTable({ name: "self", prng: new Prng(1), outbox, counters }, peerObserver);
   const reception = new MulticastMonitor(outbox, counters);
   const peer = peers.hear("1".repeat(24), "peer:1", 0);
   assert(peer !== undefined);
