@@ -125,7 +125,7 @@ interface Row {
 function rowsOf(apps: readonly RunningApp[], options: StoresOptions, pages: number): Row[] {
   return chosen(sizes, options.sizes).flatMap(([size, { items, share }]) =>
     chosen(kinds, options.rows ?? usualKinds).map(([kind]) => {
-      const shares = options.share * share * (kind === "login" ? 0.5 : 1);
+      const shares = options.share * share * (kind === "login" ? 0.25 : 1);
       const count = Math.max(lonePages, Math.round(pages * shares));
       const crowds = apps.map((app) => new Crowd(app, kind, items, count));
       return { name: `${size}, ${kind}`, crowds };
