@@ -42,9 +42,17 @@ export class JsonForm {
       if (typeof token !== "symbol")
         return typeof token === "string" ? token.toWellFormed() : token;
       const length = this.#tokens[at++] as number;
-      if (token === arrayMark) return Array.from({ length }, next);
-      const fields = {};
-      for (let left = length; left > 0; left--) assign(fields, next() as string, next());
+      if (token === arrayMark) {
+        const items: unknown[] = [];
+        while (items.length < length) items.push(next());
+        return items;
+      }
+      const fields: Record<string, unknown> = {};
+      for (let left = length; left > 0; left--) {
+        const key = next() as string;
+        if (key in Object.prototype) assign(fields, key, next());
+        else fields[key] = next();
+      }
       return fields;
     };
     return next();

@@ -105,7 +105,11 @@ export function attributeOf(_name: string, value: unknown): Attribute | undefine
 
 /** Returns the values as the next request would load them. */
 export function valuesOf(attributes: Attributes): Record<string, unknown> {
-  return JSON.parse(JSON.stringify(storedValuesOf(attributes)));
+  const entries = Array.from(attributes, ([name, attribute]) => {
+    const value = storedOf(attribute);
+    return [name, value instanceof JsonForm ? value.toJSON() : value];
+  });
+  return Object.fromEntries(entries);
 }
 
 /** Returns the values for the client, which packs a `JsonForm` directly. */
