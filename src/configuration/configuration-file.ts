@@ -1,4 +1,3 @@
-import { closeSync, openSync } from "node:fs";
 import { codeOf } from "../base/error-code.ts";
 import { nameDistance, nearest } from "../base/nearest-name.ts";
 import { OperatorError } from "../base/operator-error.ts";
@@ -34,12 +33,7 @@ const example = '{ "gossip": { "port": 45883 } }';
 function readWhole(file: string): Buffer {
   let bytes: Buffer | undefined;
   try {
-    const descriptor = openSync(file, "r");
-    try {
-      bytes = readBytes(descriptor, limits.configurationFileBytesMax);
-    } finally {
-      closeSync(descriptor);
-    }
+    bytes = readBytes(file, limits.configurationFileBytesMax);
   } catch (cause) {
     throw unreadable(file, cause);
   }

@@ -1,17 +1,30 @@
 import { isUtf8 } from "node:buffer";
-import { readSync } from "node:fs";
+import { closeSync, constants, fstatSync, openSync, readSync, type Stats } from "node:fs";
 import { OperatorError } from "../base/operator-error.ts";
 
-/** Reads an open file, or returns undefined if it is larger than `bytesMax`. */
-export function readBytes(descriptor: number, bytesMax: number): Buffer | undefined {
-  const buffer = Buffer.allocUnsafe(bytesMax + 1);
-  let length = 0;
-  for (;;) {
-    const read = readSync(descriptor, buffer, length, buffer.length - length, null);
-    length += read;
-    if (read === 0 || length === buffer.length) break;
+/**
+ * Reads a file, or returns undefined if it is larger than `bytesMax`. Throws the system's errors.
+ * `check` sees the open file and not the path, since the file could be replaced in between.
+ */
+export function readBytes(
+  path: string,
+  bytesMax: number,
+  check?: (found: Stats) => void,
+): Buffer | undefined {
+  // Without O_NONBLOCK a named pipe would keep `check` from refusing it until somebody writes to it.
+  const descriptor = openSync(path, constants.O_RDONLY | (check ? constants.O_NONBLOCK : 0));
+  try {
+    check?.(fstatSync(descriptor));
+    const buffer = Buffer.allocUnsafe(bytesMax + 1);
+    for (let length = 0; length <= bytesMax;) {
+      const read = readSync(descriptor, buffer, length, buffer.length - length, null);
+      if (read === 0) return buffer.subarray(0, length);
+      length += read;
+    }
+    return undefined;
+  } finally {
+    closeSync(descriptor);
   }
-  return length > bytesMax ? undefined : buffer.subarray(0, length);
 }
 
 /**

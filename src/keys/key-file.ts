@@ -1,7 +1,6 @@
 import { randomBytes } from "node:crypto";
 import {
   closeSync,
-  constants,
   existsSync,
   fchmodSync,
   fchownSync,
@@ -129,44 +128,26 @@ interface Secret {
   readonly found: Stats;
 }
 
-/** Checks the open descriptor and not the path, since the file could be replaced in between. */
 function readSecret(
   path: string,
   accepts: (owner: number) => boolean,
   credentialsDirectory?: string,
 ): Secret {
-  const { real, descriptor } = openToRead(path);
-  try {
-    const found = fstatSync(descriptor);
-    const credential = isCredential(real, credentialsDirectory);
-    const secretVolume = isInSecretVolume(real) ? { gid: found.gid } : undefined;
-    const origin = { credential, secretVolume, isPlatformSecret: isPlatformSecret(real, found) };
-    requirePrivate({ path, found, ...origin }, accepts);
-    return { path, real, text: readWhole(path, descriptor), found };
-  } finally {
-    closeSync(descriptor);
-  }
-}
-
-function openToRead(path: string): { real: string; descriptor: number } {
   try {
     const real = realpathSync(path);
-    // Without O_NONBLOCK a named pipe would stop the start until somebody writes to it.
-    const descriptor = openSync(real, constants.O_RDONLY | (constants.O_NONBLOCK ?? 0));
-    return { real, descriptor };
+    let found!: Stats;
+    const bytes = readBytes(real, limits.keyFileBytesMax, (opened) => {
+      found = opened;
+      const credential = isCredential(real, credentialsDirectory);
+      const secretVolume = isInSecretVolume(real) ? { gid: found.gid } : undefined;
+      const origin = { credential, secretVolume, isPlatformSecret: isPlatformSecret(real, found) };
+      requirePrivate({ path, found, ...origin }, accepts);
+    });
+    const text = bytes && decodeText(bytes, "E_KEY_FILE", `the key file ${path}`);
+    if (text !== undefined) return { path, real, text, found };
   } catch (cause) {
-    throw unreadable(path, cause);
+    throw cause instanceof OperatorError ? cause : unreadable(path, cause);
   }
-}
-
-function readWhole(path: string, descriptor: number): string {
-  let bytes: Buffer | undefined;
-  try {
-    bytes = readBytes(descriptor, limits.keyFileBytesMax);
-  } catch (cause) {
-    throw unreadable(path, cause);
-  }
-  if (bytes !== undefined) return decodeText(bytes, "E_KEY_FILE", `the key file ${path}`);
   throw new OperatorError(
     "E_KEY_FILE",
     `the key file ${path} has more than ${limits.keyFileBytesMax} bytes`,

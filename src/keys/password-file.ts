@@ -1,4 +1,4 @@
-import { closeSync, constants, fstatSync, openSync, realpathSync } from "node:fs";
+import { realpathSync } from "node:fs";
 import { OperatorError } from "../base/operator-error.ts";
 import { shellWord } from "../base/shell-word.ts";
 import { decodeText, readBytes } from "../files/text-file.ts";
@@ -46,28 +46,21 @@ function readLine(path: string, variable: string, remedy?: string): string {
   throw unusable(path, "has a character that is not text", remedy);
 }
 
-/** Checks the open descriptor and not the path, since the file could be replaced in between. */
 function readPrivate(path: string, variable: string, usualRemedy?: string): Buffer | undefined {
-  let descriptor: number | undefined;
   try {
     const real = realpathSync(path);
-    // Without O_NONBLOCK a named pipe would stop the start until somebody writes to it.
-    descriptor = openSync(real, constants.O_RDONLY | (constants.O_NONBLOCK ?? 0));
-    const found = fstatSync(descriptor);
-    if (!found.isFile()) throw unusable(path, "is not a regular file", "Name a file");
-    // Only the containers that mount a secret see it, whatever its mode is.
-    const isSecret = isInSecretVolume(real) || isPlatformSecret(real, found);
-    if ((found.mode & othersMask) !== 0 && !isSecret) {
+    return readBytes(real, limits.redisPasswordFileBytesMax, (found) => {
+      if (!found.isFile()) throw unusable(path, "is not a regular file", "Name a file");
+      // Only the containers that mount a secret see it, whatever its mode is.
+      const isSecret = isInSecretVolume(real) || isPlatformSecret(real, found);
+      if ((found.mode & othersMask) === 0 || isSecret) return;
       throw unusable(path, "is open to all users of this host", remedyOfMode("o=", path, variable));
-    }
-    return readBytes(descriptor, limits.redisPasswordFileBytesMax);
+    });
   } catch (cause) {
     if (cause instanceof OperatorError) throw cause;
     const { code } = cause as NodeJS.ErrnoException;
     const remedy = code === "EACCES" ? remedyOfDenied(path) : usualRemedy;
     throw unusable(path, `cannot be read (${code})`, remedy);
-  } finally {
-    if (descriptor !== undefined) closeSync(descriptor);
   }
 }
 

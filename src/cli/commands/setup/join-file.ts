@@ -1,8 +1,3 @@
-/**
- * The one file that a new server needs: a key file, followed by lines `SESSIONCAST_NAME=value`.
- * Every release ignores the names that it does not know.
- */
-import { closeSync, openSync } from "node:fs";
 import { codeOf } from "../../../base/error-code.ts";
 import { OperatorError } from "../../../base/operator-error.ts";
 import type { LoadedConfiguration } from "../../../configuration/configuration.ts";
@@ -103,14 +98,10 @@ export function ownJoinFile(): JoinFile | undefined {
 }
 
 function read(path: string): Buffer | undefined {
-  let descriptor: number | undefined;
   try {
-    descriptor = openSync(path, "r");
-    return readBytes(descriptor, limits.joinFileBytesMax);
+    return readBytes(path, limits.joinFileBytesMax);
   } catch (cause) {
     throw unusable(`the join file ${path} cannot be read (${codeOf(cause)})`);
-  } finally {
-    if (descriptor !== undefined) closeSync(descriptor);
   }
 }
 
