@@ -53,11 +53,12 @@ const socketPathBytesMax = 103;
 /** The session directory holds a lock socket, whose name takes up to eight characters. */
 const directoryPathBytesMax = socketPathBytesMax - 8;
 /** The owner may always read and write. Execute bits mean nothing on a socket. */
-const socketModes = /^0?6[0246]0$/;
-const socketModeForms = "`0600`, `0620`, `0640`, `0660`";
-const directoryModes = /^0?7[0-7]0$/;
-/** `PATH_MAX` of Linux, without the closing zero. */
-const pathBytesMax = 4_095;
+const socketMode = mode({
+  default: "0660",
+  ownerOnly: "0600",
+  pattern: /^0?6[0246]0$/,
+  forms: "`0600`, `0620`, `0640`, `0660`",
+});
 
 /**
  * Declares what an operator may choose; everything else is a limit, in a `limits.ts`. The type
@@ -74,57 +75,21 @@ export const schema = {
     default: "default",
     sameOnAllNodes: "must",
   }),
-  "local.socket": path({
-    emptyMeans: "the default place",
-    bytesMax: socketPathBytesMax,
-    sameOnAllNodes: "no",
-  }),
-  "local.socketMode": mode({
-    default: "0660",
-    ownerOnly: "0600",
-    pattern: socketModes,
-    forms: socketModeForms,
-    sameOnAllNodes: "no",
-  }),
+  "local.socket": path("the default place", socketPathBytesMax),
+  "local.socketMode": socketMode,
   "local.directoryMode": mode({
     default: "0750",
     ownerOnly: "0700",
-    pattern: directoryModes,
+    pattern: /^0?7[0-7]0$/,
     forms: "`0700` to `0770`, nothing for others",
-    sameOnAllNodes: "no",
   }),
-  "local.insecureDirectory": flag({
-    default: false,
-    sameOnAllNodes: "no",
-  }),
-  "local.statsSocket": path({
-    emptyMeans: "none",
-    bytesMax: socketPathBytesMax,
-    sameOnAllNodes: "no",
-  }),
-  "local.statsSocketMode": mode({
-    default: "0660",
-    ownerOnly: "0600",
-    pattern: socketModes,
-    forms: socketModeForms,
-    sameOnAllNodes: "no",
-  }),
-  "local.redisSocket": path({
-    emptyMeans: "none",
-    bytesMax: socketPathBytesMax,
-    sameOnAllNodes: "no",
-  }),
-  "local.redisPort": loopbackAddress({
-    sameOnAllNodes: "no",
-  }),
-  "local.redisPasswordFile": path({
-    emptyMeans: "none",
-    bytesMax: pathBytesMax,
-    sameOnAllNodes: "no",
-  }),
-  "local.redisPassword": secret({
-    sameOnAllNodes: "no",
-  }),
+  "local.insecureDirectory": flag({ default: false }),
+  "local.statsSocket": path("none", socketPathBytesMax),
+  "local.statsSocketMode": socketMode,
+  "local.redisSocket": path("none", socketPathBytesMax),
+  "local.redisPort": loopbackAddress(),
+  "local.redisPasswordFile": path("none"),
+  "local.redisPassword": secret(),
   "local.redisConsistency": choice({
     default: "all",
     choices: ["all", "local"],
@@ -147,25 +112,15 @@ export const schema = {
     default: 50,
     min: 0,
     max: 10_000,
-    sameOnAllNodes: "no",
   }),
-  "local.lingerMs": duration({
-    default: limits.lingerMsDefault,
-    sameOnAllNodes: "no",
-  }),
+  "local.lingerMs": duration({ default: limits.lingerMsDefault }),
   "gossip.mode": choice({
     default: "multicast",
     choices: gossipModes,
     sameOnAllNodes: "should",
   }),
-  "gossip.peers": hosts({
-    emptyMeans: "multicast finds them",
-    sameOnAllNodes: "no",
-  }),
-  "gossip.readyPeers": hosts({
-    emptyMeans: "none",
-    sameOnAllNodes: "no",
-  }),
+  "gossip.peers": hosts("multicast finds them"),
+  "gossip.readyPeers": hosts("none"),
   "gossip.nodesExpected": integer({
     default: 0,
     min: 0,
@@ -178,10 +133,7 @@ export const schema = {
     max: protocolLimits.peersMax + 1,
     sameOnAllNodes: "should",
   }),
-  "gossip.discoveryMs": duration({
-    default: membershipLimits.discoveryMsDefault,
-    sameOnAllNodes: "no",
-  }),
+  "gossip.discoveryMs": duration({ default: membershipLimits.discoveryMsDefault }),
   "gossip.group": text({
     default: "239.255.83.67",
     allowed: "a multicast address (224.0.0.0 to 239.255.255.255, or of IPv6, such as ff15::5343)",
@@ -200,7 +152,6 @@ export const schema = {
     allowed: '"loopback", "auto", the name of an interface, or an address or subnet of this host',
     accept: isInterfaceChoice,
     forms: "`loopback`, `auto`, an interface name, an address or subnet of this host",
-    sameOnAllNodes: "no",
   }),
   "gossip.ttl": integer({
     default: 1,
@@ -212,27 +163,15 @@ export const schema = {
     default: 4_194_304,
     min: 8_192,
     max: 1_073_741_824,
-    sameOnAllNodes: "no",
   }),
   "gossip.rateBytesPerSecondMax": size({
     default: streamLimits.rateBytesPerSecondDefault,
     min: streamLimits.rateBytesPerSecondMin,
     max: 1_099_511_627_776,
-    sameOnAllNodes: "no",
   }),
-  "gossip.differences": flag({
-    default: true,
-    sameOnAllNodes: "no",
-  }),
-  "gossip.handoverMs": duration({
-    default: lifecycleLimits.handoverMsDefault,
-    sameOnAllNodes: "no",
-  }),
-  "gossip.keyFile": path({
-    emptyMeans: "the user's own key",
-    bytesMax: pathBytesMax,
-    sameOnAllNodes: "no",
-  }),
+  "gossip.differences": flag({ default: true }),
+  "gossip.handoverMs": duration({ default: lifecycleLimits.handoverMsDefault }),
+  "gossip.keyFile": path("the user's own key"),
   "gossip.key": secret({
     sameOnAllNodes: "must",
   }),
@@ -244,7 +183,6 @@ export const schema = {
     default: 0,
     min: 0,
     max: 0.9,
-    sameOnAllNodes: "no",
   }),
   "sessions.bytesMax": size({
     default: 268_435_456,
@@ -288,7 +226,6 @@ export const schema = {
     default: 4_000_000,
     min: 1,
     max: entriesMax,
-    sameOnAllNodes: "no",
   }),
   "sessions.evictLast": list({
     allowed: `a list of at most ${limits.evictLastMax} patterns such as "token:*,refresh:*"`,
@@ -297,23 +234,12 @@ export const schema = {
     emptyMeans: "none",
     sameOnAllNodes: "should",
   }),
-  "sessions.deferRenewals": flag({
-    default: true,
-    sameOnAllNodes: "no",
-  }),
-  "sessions.directory": path({
-    emptyMeans: "none, or the default disk",
-    bytesMax: directoryPathBytesMax,
-    sameOnAllNodes: "no",
-  }),
-  "sessions.defaultDisk": flag({
-    default: true,
-    sameOnAllNodes: "no",
-  }),
+  "sessions.deferRenewals": flag({ default: true }),
+  "sessions.directory": path("none, or the default disk", directoryPathBytesMax),
+  "sessions.defaultDisk": flag({ default: true }),
   "sessions.flushMs": duration({
     default: 1_000,
     min: 10,
-    sameOnAllNodes: "no",
   }),
   "backing.url": text({
     default: "",
@@ -328,24 +254,13 @@ export const schema = {
     emptyMeans: "no backing store",
     sameOnAllNodes: "must",
   }),
-  "backing.passwordFile": path({
-    emptyMeans: "none",
-    bytesMax: pathBytesMax,
-    sameOnAllNodes: "no",
-  }),
-  "backing.password": secret({
-    sameOnAllNodes: "no",
-  }),
-  "backing.caFile": path({
-    emptyMeans: "the system's",
-    bytesMax: pathBytesMax,
-    sameOnAllNodes: "no",
-  }),
+  "backing.passwordFile": path("none"),
+  "backing.password": secret(),
+  "backing.caFile": path("the system's"),
   "log.level": choice({
     default: "info",
     choices: logLevels,
     synonyms: { warning: "warn" },
-    sameOnAllNodes: "no",
   }),
 } as const;
 
@@ -369,9 +284,9 @@ function name(options: Description & { readonly default: string }): Setting<stri
   });
 }
 
-function hosts(options: Description & { readonly emptyMeans: string }): Setting<readonly string[]> {
+function hosts(emptyMeans: string): Setting<readonly string[]> {
   return list({
-    ...options,
+    emptyMeans,
     allowed: `at most ${membershipLimits.seedsMax} of "host", "host:port", "[IPv6 address]:port"`,
     itemsMax: membershipLimits.seedsMax,
     accept: (peer) => readHostPort(peer, 1) !== undefined,

@@ -1,6 +1,6 @@
 import { canonicalHost, type HostPort, readHostPort } from "../net/address.ts";
 import { isIpv4Address } from "./numeric-address.ts";
-import { type Description, type Setting, text } from "./setting-kinds.ts";
+import { type Setting, text } from "./setting-kinds.ts";
 
 /** Reads "6379" or "host:6379". A port alone is on "localhost". Undefined: there is no port. */
 export function readPortAddress(given: string): HostPort | undefined {
@@ -14,7 +14,7 @@ function isLoopback({ host }: HostPort): boolean {
 }
 
 /** A setting for a TCP port that only this host can reach. */
-export function loopbackAddress(description: Description): Setting<string> {
+export function loopbackAddress(): Setting<string> {
   const isElsewhere = (given: string) => {
     // Many servers take ":6379" for all addresses.
     const address = readPortAddress(given.startsWith(":") ? `0.0.0.0${given}` : given);
@@ -22,7 +22,6 @@ export function loopbackAddress(description: Description): Setting<string> {
   };
   return {
     ...text({
-      ...description,
       default: "",
       emptyMeans: "none",
       forms: "`6379`, `localhost:6379`, `127.0.0.1:6379`, `[::1]:6379`",

@@ -8,7 +8,8 @@ export type SettingValue = string | number | boolean | readonly string[];
 
 /** What the configuration reference says about a key. */
 export interface Description {
-  readonly sameOnAllNodes: "must" | "should" | "no" | "must differ";
+  /** Without it, each node may have a value of its own. */
+  readonly sameOnAllNodes?: "must" | "should" | "must differ";
   /** What an empty text or list stands for, if one is allowed. */
   readonly emptyMeans?: string;
   /** The allowed values in Markdown, where neither their bounds nor `allowed` say it well. */
@@ -59,28 +60,25 @@ function textOf(given: unknown): string | undefined {
   return Number.isSafeInteger(given) ? String(given) : undefined;
 }
 
-export function path(
-  options: Description & {
-    readonly emptyMeans: string;
-    readonly bytesMax: number;
-  },
-): Setting<string> {
+/** The default of `bytesMax` is `PATH_MAX` of Linux, without the closing zero. */
+export function path(emptyMeans: string, bytesMax = 4_095): Setting<string> {
   const expand = (given: unknown) => expandPath(textOf(given) ?? "");
   return {
-    ...options,
     default: "",
-    allowed: `a path of at most ${options.bytesMax} bytes (empty: ${options.emptyMeans})`,
+    emptyMeans,
+    bytesMax,
+    allowed: `a path of at most ${bytesMax} bytes (empty: ${emptyMeans})`,
     read: (given) => {
       const path = expand(given);
       const isPath = typeof given === "string" && pathFault(path) === undefined;
-      return isPath && Buffer.byteLength(path) <= options.bytesMax ? path : undefined;
+      return isPath && Buffer.byteLength(path) <= bytesMax ? path : undefined;
     },
     fault: (given) => pathFault(expand(given)),
   };
 }
 
 /** The content of a secret file, for platforms that pass secrets as variables. */
-export function secret(options: Description): Setting<string> {
+export function secret(options?: Description): Setting<string> {
   const read = (given: unknown) => (typeof given === "string" ? given : undefined);
   const allowed = "a text, in its environment variable only";
   return { ...options, default: "", emptyMeans: "none", allowed, isSecret: true, read };

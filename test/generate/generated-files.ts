@@ -73,7 +73,7 @@ function settingRows(page: string): Row[] {
       default: isEmpty ? `empty: ${setting.emptyMeans}` : code(setting.default),
       allowed: allowedValues(setting),
       meaning: meaningOf(key, page),
-      "same on all nodes": setting.sameOnAllNodes,
+      "same on all nodes": setting.sameOnAllNodes ?? "no",
     };
     return { heading: headingOfSection[key.split(".")[0] as Section], cells };
   });
