@@ -1,17 +1,18 @@
 import type { Replica } from "../../core/replica.ts";
 import { limits } from "../limits.ts";
 import type { BackingLink } from "../storage/backing-link.ts";
-import { Growth, Recent } from "./growth.ts";
+import { Growth } from "./growth.ts";
+import { Harm } from "./harm.ts";
 import type { Warning } from "./warnings.ts";
 
 /** Warns of problems with the backing store. `link` is undefined on a node without one. */
 export class BackingWarnings {
   readonly #foreign = new Growth();
-  readonly #losses = new Recent(limits.backingHarmWarnMs);
-  readonly #rollbacks = new Recent(limits.backingHarmWarnMs);
-  readonly #voids = new Recent(limits.backingTooOldWarnMs);
+  readonly #losses = new Harm(limits.backingHarmWarnMs);
+  readonly #rollbacks = new Harm(limits.backingHarmWarnMs);
+  readonly #voids = new Harm(limits.backingTooOldWarnMs);
   readonly #failures = new Growth();
-  readonly #unreadable = new Recent(limits.backingHarmWarnMs);
+  readonly #unreadable = new Harm(limits.backingHarmWarnMs);
 
   look(replica: Replica, link: BackingLink | undefined, url: string, nowMs: number): Warning[] {
     const { backing } = replica;

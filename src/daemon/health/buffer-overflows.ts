@@ -1,11 +1,11 @@
 import { readFileSync } from "node:fs";
 import { limits } from "../limits.ts";
-import { Recent } from "./growth.ts";
+import { Harm } from "./harm.ts";
 import type { Warning } from "./warnings.ts";
 
 /** Turns the remark about a small receive buffer into a warning while the buffer loses datagrams. */
 export class BufferOverflows {
-  readonly #drops = new Recent(limits.overflowWarningMs);
+  readonly #drops = new Harm(limits.overflowWarningMs);
 
   judge(warning: Warning, ports: readonly number[], nowMs: number): Warning {
     if (warning.code !== "receive_buffer_small") return warning;

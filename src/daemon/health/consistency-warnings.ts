@@ -2,7 +2,7 @@ import type { Replica } from "../../core/replica.ts";
 import { progressOf } from "../../core/stream/peer-progress.ts";
 import type { WaitHistogram, Waits } from "../../local/waits.ts";
 import { limits } from "../limits.ts";
-import { Growth, Recent } from "./growth.ts";
+import { Growth } from "./growth.ts";
 import { Harm } from "./harm.ts";
 import { latencyWarnings } from "./latency-warnings.ts";
 import type { Warning } from "./warnings.ts";
@@ -16,7 +16,7 @@ export class ConsistencyWarnings {
   readonly #messages = new Growth();
   readonly #slowRequests = new Harm();
   readonly #waits: readonly WaitHistogram[];
-  readonly #failures = new Recent(limits.growthMs);
+  readonly #failures = new Harm(limits.growthMs);
 
   constructor(waits?: Waits) {
     this.#waits = waits ? [waits.reads, waits.saves, waits.leases] : [];

@@ -1,5 +1,4 @@
-import type { DroppedWrite } from "../../local/redis/key-facts.ts";
-import { type LogoutRules, settingOf } from "../../local/redis/key-facts.ts";
+import { type DroppedWrite, type LogoutRules, settingOf } from "../../local/redis/key-facts.ts";
 import { limits } from "../limits.ts";
 import { RecentCounts } from "./recent-counts.ts";
 import type { Warning } from "./warnings.ts";
@@ -17,7 +16,7 @@ export class DroppedWriteWarnings {
 
   look(all: readonly Dropped[], nowMs: number): Warning[] {
     const isRecent = (counted: { readonly count: number }) =>
-      counted.count > 0 && this.#recent.among([counted], nowMs).length > 0;
+      this.#recent.among([counted], nowMs).length > 0;
     const recent = all.filter(isRecent);
     const blocking = all.filter(({ logins }) => isRecent(logins));
     const isRemark = blocking.length === 0;

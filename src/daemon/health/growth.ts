@@ -18,20 +18,3 @@ export class Growth {
     return nowMs >= this.#sinceMs + limits.growthMs;
   }
 }
-
-/** Detects a counter that has grown recently, by any amount. */
-export class Recent {
-  readonly #lastsMs: number;
-  #count = 0;
-  #grewMs = Number.NEGATIVE_INFINITY;
-
-  constructor(lastsMs: number) {
-    this.#lastsMs = lastsMs;
-  }
-
-  lasts(count: number, nowMs: number): boolean {
-    if (count > this.#count) this.#grewMs = nowMs;
-    this.#count = count;
-    return nowMs < this.#grewMs + this.#lastsMs;
-  }
-}

@@ -5,10 +5,15 @@ import { limits } from "../limits.ts";
  * few seconds. Growth that comes soon after other growth belongs to the same incident.
  */
 export class Harm {
+  readonly #lastsMs: number;
   #count = 0;
   #grewMs = Number.NEGATIVE_INFINITY;
   /** When the latest incidents began, the oldest first. */
   #incidentsMs: number[] = [];
+
+  constructor(lastsMs: number = limits.harmWindowMs) {
+    this.#lastsMs = lastsMs;
+  }
 
   note(count: number, nowMs: number): this {
     const hasGrown = count > this.#count;
@@ -21,8 +26,9 @@ export class Harm {
     return this;
   }
 
-  isRecent(nowMs: number): boolean {
-    return nowMs < this.#grewMs + limits.harmWindowMs;
+  /** Notes the count, and returns whether it has grown within `lastsMs`, by any amount. */
+  lasts(count: number, nowMs: number): boolean {
+    return nowMs < this.note(count, nowMs).#grewMs + this.#lastsMs;
   }
 
   /** Whether the harm keeps recurring. One burst, as at the start of an app, is not enough. */

@@ -8,6 +8,7 @@ import type { RedisLimit } from "../../local/redis/key-facts.ts";
 import { redisLimits, refusals as redisRefusals } from "../../local/redis/key-facts.ts";
 import { limits as protocolLimits } from "../../protocol/limits.ts";
 import { limits } from "../limits.ts";
+import { Harm } from "./harm.ts";
 import { RecentCounts } from "./recent-counts.ts";
 import type { Warning } from "./warnings.ts";
 
@@ -18,8 +19,7 @@ const orRedis = "or keep that part of the app on Redis";
 
 export class LimitWarnings {
   readonly #recent = new RecentCounts<Refused<string>>();
-  readonly #crowdedOut = { count: 0 };
-  readonly #recentDrops = new RecentCounts<{ count: number }>();
+  readonly #crowdedOut = new Harm(limits.refusalWarningMs);
   readonly #setting: number;
 
   /** `setting` is the value of `sessions.sessionBytesMax`. */
@@ -47,14 +47,13 @@ export class LimitWarnings {
 
   /** `count` clients were disconnected so far, because all clients together held too much. */
   ofBuffers(count: number, nowMs: number): Warning[] {
-    this.#crowdedOut.count = count;
-    if (count === 0 || this.#recentDrops.among([this.#crowdedOut], nowMs).length === 0) return [];
+    if (!this.#crowdedOut.lasts(count, nowMs)) return [];
     const text =
       `clients were disconnected (${count}), because the pending requests and unread replies of ` +
       "all clients exceeded the limit of their socket: let apps send or read less at once. " +
       "The log has each of them as client_dropped";
     const about = [`buffers ${String(count).length}`];
-    const isHarmful = this.#recentDrops.goesOn([this.#crowdedOut], nowMs);
+    const isHarmful = this.#crowdedOut.goesOn(nowMs);
     return [{ code: "commands_refused", text, about, isHarmful }];
   }
 

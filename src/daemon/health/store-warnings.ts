@@ -59,7 +59,7 @@ export class EvictionHarm {
       const probable = reused.reduce((sum, pattern) => sum + pattern.probable, 0);
       this.#seen = { evicted: node.counters.store.evictedUsers + probable, atMs: nowMs };
     }
-    const isHarmful = this.#harm.note(this.#lost, nowMs).isRecent(nowMs);
+    const isHarmful = this.#harm.lasts(this.#lost, nowMs);
     return storeWarnings(node, reused).map((warning) => ({ ...warning, isHarmful }));
   }
 }
