@@ -4,8 +4,7 @@ import { Prng } from "../base/prng.ts";
 import type { Linger } from "../core/lifecycle/handover.ts";
 import type { Via } from "../core/membership/reachability.ts";
 import type { Address, CoreEvent, Outbox } from "../core/outbox.ts";
-import type { ReplicaOptions } from "../core/replica.ts";
-import { Replica } from "../core/replica.ts";
+import { Replica, type ReplicaOptions } from "../core/replica.ts";
 import { type BootId, type Frame, Tag } from "../protocol/frames.ts";
 import { limits as protocolLimits } from "../protocol/limits.ts";
 import { stampTimeOf } from "../session/stamp.ts";
@@ -18,7 +17,6 @@ import { Gate, type GateReject } from "./gate.ts";
 import { limits } from "./limits.ts";
 import { PauseDetector } from "./pause-detector.ts";
 import { SeedResolver, type SeedResolverOptions } from "./seed-resolver.ts";
-import type { Transport } from "./udp-transport.ts";
 import { Uplink, type UplinkOptions } from "./uplink.ts";
 
 export interface DriverOptions {
@@ -164,7 +162,9 @@ export class Driver implements Outbox {
     return { ...this.replica.buffers, ...this.#gate.buffers };
   }
 
-  get transport(): Transport | undefined {
+  get transport():
+    | Pick<Uplink, "address" | "counters" | "receiveBufferBytes" | "unicast">
+    | undefined {
     return this.#uplink;
   }
 

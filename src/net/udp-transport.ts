@@ -1,4 +1,5 @@
-import { createSocket, type Socket, type SocketOptions } from "node:dgram";
+import { createSocket, type Socket } from "node:dgram";
+import { once } from "node:events";
 import { codeOf } from "../base/error-code.ts";
 import { OperatorError } from "../base/operator-error.ts";
 import type { GossipMode } from "../core/membership/group.ts";
@@ -37,24 +38,6 @@ export class TransportCounters {
   socketErrors = 0;
 }
 
-export interface Transport extends Narrowable {
-  readonly counters: Readonly<TransportCounters>;
-  /** Where peers reach this node: the source address of all that it sends. */
-  readonly address: Address;
-  /** The size that the kernel granted of `receiveBufferBytes`. */
-  readonly receiveBufferBytes: number;
-  /** The largest datagram that the interface sends in one piece. */
-  readonly datagramBytesMax: number;
-  /** Bytes that the kernel has not taken yet. */
-  readonly queuedBytes: number;
-  /** `loopsBack`: whether the programs of this host get it, too; that is the default. */
-  multicast(bytes: Buffer, loopsBack?: boolean): void;
-  unicast(address: Address, bytes: Buffer): void;
-  /** Leaves the group and joins it again, so that switches notice it. */
-  rejoin(): void;
-  close(): Promise<void>;
-}
-
 /** `source`: see `sourceOf`. */
 export type Receive = (bytes: Buffer, source: Address | undefined, via: Via) => void;
 
@@ -69,7 +52,7 @@ export async function openTransport(
   options: TransportOptions,
   receive: Receive,
   counters: TransportCounters = new TransportCounters(),
-): Promise<Transport> {
+): Promise<UdpTransport> {
   const unicast = await bindUnicast(options);
   widenSendBuffer(unicast);
   const joined = options.mode === "unicast" ? undefined : await joinGroup(options, unicast);
@@ -95,10 +78,13 @@ interface Joined {
   readonly membership: GroupMembership;
 }
 
-class UdpTransport implements Transport {
+export class UdpTransport implements Narrowable {
   readonly counters: TransportCounters;
+  /** Where peers reach this node: the source address of all that it sends. */
   readonly address: Address;
+  /** The size that the kernel granted of `receiveBufferBytes`. */
   readonly receiveBufferBytes: number;
+  /** The largest datagram that the interface sends in one piece. */
   readonly datagramBytesMax: number;
   readonly #options: TransportOptions;
   readonly #unicast: Socket;
@@ -124,10 +110,12 @@ class UdpTransport implements Transport {
     this.datagramBytesMax = datagramBytesOf(options.interface.name);
   }
 
+  /** Bytes that the kernel has not taken yet. */
   get queuedBytes(): number {
     return this.#closing === undefined ? this.#unicast.getSendQueueSize() : 0;
   }
 
+  /** `loopsBack`: whether the programs of this host get it, too. */
   multicast(bytes: Buffer, loopsBack = true): void {
     if (this.#joined === undefined) return;
     // The option would also apply to datagrams that wait in the queue, so it stays on for them.
@@ -143,6 +131,7 @@ class UdpTransport implements Transport {
     this.#send(bytes, port, host);
   }
 
+  /** Leaves the group and joins it again, so that switches notice it. */
   rejoin(): void {
     this.#change((membership) => membership.rejoin());
   }
@@ -224,8 +213,7 @@ export async function canHavePort(
   on: ChosenInterface,
 ): Promise<boolean> {
   const place = { port: options.port, address: on.address, shared: false };
-  const socket = await bind({ ...options, interface: on }, place).catch(() => undefined);
-  if (socket !== undefined) await closed(socket);
+  await using socket = await bind({ ...options, interface: on }, place).catch(() => undefined);
   return socket !== undefined;
 }
 
@@ -238,8 +226,7 @@ function undefinedIfTaken(error: Error): undefined {
 async function joinGroup(options: TransportOptions, unicast: Socket): Promise<Joined> {
   const { port } = options;
   try {
-    const address = groupBindAddress(options);
-    const socket = await bind(options, { port, address, shared: true });
+    const socket = await bind(options, { port, address: scopedGroup(options), shared: true });
     return { socket, membership: configure(unicast, socket, options) };
   } catch (error) {
     await closed(unicast);
@@ -254,35 +241,26 @@ interface Place {
   readonly shared: boolean;
 }
 
-function bind(options: TransportOptions, { port, address, shared }: Place): Promise<Socket> {
+async function bind(options: TransportOptions, { port, address, shared }: Place): Promise<Socket> {
   const family = isIpv6(options.interface.address) ? 6 : 4;
-  const socketOptions: SocketOptions = {
+  const socket = createSocket({
     type: family === 6 ? "udp6" : "udp4",
     ipv6Only: family === 6,
     reuseAddr: shared,
     // Addresses are numeric already. The default would ask the resolver for each datagram.
     lookup: (host, _options, callback) => callback(null, host, family),
-  };
-  return new Promise((resolve, reject) => {
-    const socket = createSocket(socketOptions);
-    const refuse = (error: Error) => {
-      socket.close();
-      reject(
-        new OperatorError(
-          "E_BIND",
-          `cannot bind UDP ${formatAddress(address, port)} (${error.message})`,
-          "Check gossip.interface, gossip.group and gossip.port",
-          { cause: error },
-        ),
-      );
-    };
-    socket.once("error", refuse);
-    socket.bind({ port, address, exclusive: true }, () => {
-      socket.off("error", refuse);
-      askForBuffer(socket, options.receiveBufferBytes);
-      resolve(socket);
-    });
   });
+  try {
+    // With that lookup, the outcome is reported before `bind` returns.
+    await Promise.all([once(socket, "listening"), socket.bind({ port, address, exclusive: true })]);
+  } catch (cause) {
+    socket.close();
+    const fact = `cannot bind UDP ${formatAddress(address, port)} (${(cause as Error).message})`;
+    const remedy = "Check gossip.interface, gossip.group and gossip.port";
+    throw new OperatorError("E_BIND", fact, remedy, { cause });
+  }
+  askForBuffer(socket, options.receiveBufferBytes);
+  return socket;
 }
 
 /** Linux grants what it can. macOS and the BSDs refuse too large a size, so it is halved. */
@@ -323,12 +301,6 @@ function configure(unicast: Socket, group: Socket, options: TransportOptions): G
       { cause: error },
     );
   }
-}
-
-/** The address to which the group's socket is bound. Windows cannot bind to a group. */
-function groupBindAddress(options: TransportOptions): string {
-  if (process.platform !== "win32") return scopedGroup(options);
-  return isIpv6(options.group) ? "::" : "0.0.0.0";
 }
 
 /** The group with its link, if it is valid on one link only. */

@@ -12,9 +12,9 @@ import {
   canHavePort,
   openTransport,
   type Receive,
-  type Transport,
   TransportCounters,
   type TransportOptions,
+  type UdpTransport,
 } from "./udp-transport.ts";
 
 export interface UplinkOptions extends TransportOptions {
@@ -37,7 +37,7 @@ export interface UplinkOptions extends TransportOptions {
  * checks its interfaces every second, and opens its sockets anew when anything has changed. Without
  * an interface it sends nothing.
  */
-export class Uplink implements Transport {
+export class Uplink {
   readonly counters = new TransportCounters();
   address: Address = "";
   receiveBufferBytes = 0;
@@ -48,7 +48,7 @@ export class Uplink implements Transport {
   #interface: ChosenInterface;
   #index = "";
   #origins: Origins;
-  #transport: Transport | undefined;
+  #transport: UdpTransport | undefined;
   /** The hosts whose multicast is heard; undefined: all. */
   #hosts: ReadonlySet<string> | undefined;
   #lookDueMs = Number.NEGATIVE_INFINITY;
