@@ -2,6 +2,9 @@
 
 export type Shape<T> = (value: unknown) => value is T;
 
+/** The type of the values that have a shape, so that their fields are written once. */
+export type Shaped<Check> = Check extends Shape<infer T> ? Readonly<T> : never;
+
 export const isText: Shape<string> = (value) => typeof value === "string";
 export const isBoolean: Shape<boolean> = (value) => typeof value === "boolean";
 export const isNothing: Shape<undefined> = (value) => value === undefined;
@@ -22,9 +25,7 @@ export function listOf<T>(isItem: Shape<T>): Shape<readonly T[]> {
 }
 
 /** The object may have further fields, which a later release has added. */
-export function objectWith<T>(
-  fields: { readonly [Name in keyof Required<T>]: Shape<T[Name]> },
-): Shape<T> {
+export function objectWith<T>(fields: { readonly [Name in keyof T]-?: Shape<T[Name]> }): Shape<T> {
   const shapes = Object.entries<Shape<unknown>>(fields);
   return (value): value is T =>
     isObject(value) && shapes.every(([name, isField]) => isField(value[name]));

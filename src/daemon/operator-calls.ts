@@ -7,7 +7,15 @@
  * its report changes in a way that the other side would misread.
  */
 import { parseJson } from "../base/parse-json.ts";
-import { isBoolean, isCount, isNothing, isText, objectWith, type Shape } from "../base/shapes.ts";
+import {
+  isBoolean,
+  isCount,
+  isNothing,
+  isText,
+  objectWith,
+  type Shape,
+  type Shaped,
+} from "../base/shapes.ts";
 import type { RefusalReason } from "../local/protocol/messages.ts";
 import type { SessionService } from "../local/service.ts";
 import { limits } from "../protocol/limits.ts";
@@ -16,7 +24,7 @@ import type { Log } from "./log/log.ts";
 import type { LogoutReport } from "./logout-all/cluster-logout.ts";
 import type { StoryTeller } from "./stats/session-story.ts";
 import type { Survey } from "./stats/survey.ts";
-import type { Preload, PreloadOrder } from "./storage/preload.ts";
+import { isPreloadOrder, type Preload } from "./storage/preload.ts";
 
 /** The parts of the daemon that answer the calls. */
 export interface CallParts {
@@ -30,15 +38,9 @@ export interface CallParts {
 }
 
 /** What an operator's command has deleted. It has no text, since it goes into the log. */
-export interface Removal {
+export type Removal = Shaped<typeof isRemoval>;
+const isRemoval = objectWith({
   /** Whether it was meant for all sessions of an owner, and not for one id. */
-  readonly isOfOwner: boolean;
-  readonly count: number;
-  readonly complete: boolean;
-}
-
-const isPreloadOrder = objectWith<PreloadOrder>({ job: isCount, mayLoad: isBoolean });
-const isRemoval = objectWith<Removal>({
   isOfOwner: isBoolean,
   count: isCount,
   complete: isBoolean,

@@ -1,17 +1,11 @@
-import { isBoolean, isCount, objectWith, oneOf, optional } from "../../base/shapes.ts";
+import { isBoolean, isCount, objectWith, oneOf, optional, type Shaped } from "../../base/shapes.ts";
 import { Topic } from "../../core/messages/questions.ts";
 import type { SessionService } from "../../local/service.ts";
 import type { BootId } from "../../protocol/frames.ts";
 import { stampWallMs } from "../../session/stamp.ts";
 import { answerPeers } from "../stats/peer-questions.ts";
 import { limits } from "./limits.ts";
-import {
-  type Ended,
-  LocalLogout,
-  type LogoutParts,
-  type Place,
-  type WalkState,
-} from "./local-logout.ts";
+import { LocalLogout, type LogoutParts, type Place, type WalkState } from "./local-logout.ts";
 
 /** Tells all nodes the cutoff, and one of them that it is its turn. All write their disks at once. */
 export interface Order {
@@ -20,27 +14,20 @@ export interface Order {
   readonly place?: Place | undefined;
 }
 
-export interface NodeState extends Ended, Record<Exclude<Place, "disk">, WalkState> {
-  /** A node of 0.11.0 reports neither this nor `isLate`. */
-  readonly disk?: WalkState | undefined;
-  readonly isLate?: boolean | undefined;
-  readonly steps: number;
-  readonly hasStore: boolean;
-  /** Whether it has evicted records that no tombstone has ended. */
-  readonly hasEvicted: boolean;
-}
-
 const isWalkState = oneOf<WalkState>(["due", "walking", "done", "failed"]);
 
-export const isNodeState = objectWith<NodeState>({
+export type NodeState = Shaped<typeof isNodeState>;
+export const isNodeState = objectWith({
   sessions: isCount,
   otherKeys: isCount,
   memory: isWalkState,
   store: isWalkState,
+  /** A node of 0.11.0 reports neither this nor `isLate`. */
   disk: optional(isWalkState),
   isLate: optional(isBoolean),
   steps: isCount,
   hasStore: isBoolean,
+  /** Whether it has evicted records that no tombstone has ended. */
   hasEvicted: isBoolean,
 });
 
@@ -50,6 +37,7 @@ const idle = {
   memory: "due",
   store: "due",
   disk: "due",
+  isLate: undefined,
   steps: 0,
 } as const;
 

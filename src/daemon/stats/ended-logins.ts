@@ -1,3 +1,4 @@
+import { isCount, objectWith, oneOf, type Shaped } from "../../base/shapes.ts";
 import { type Stamp, stampWallMs, tagMax } from "../../session/stamp.ts";
 import { keyOf } from "./expired-sessions.ts";
 
@@ -6,15 +7,16 @@ export const loginEnds = ["destroyed", "disowned", "expired", "evicted"] as cons
 export type LoginEnd = (typeof loginEnds)[number];
 
 /** How a session has ceased to be its owner's. */
-export interface EndedLogin {
-  readonly state: LoginEnd;
+export type EndedLogin = Shaped<typeof isEndedLogin>;
+export const isEndedLogin = objectWith({
+  state: oneOf(loginEnds),
   /** The stamp time of the session's creation, by which all nodes recognize the session. */
-  readonly createdTime: number;
+  createdTime: isCount,
   /** The stamp time of the last write that named the owner. */
-  readonly ownedTime: number;
+  ownedTime: isCount,
   /** The write that ended it. Of an expiry or an eviction, this is the time and the node that saw it. */
-  readonly end: Stamp;
-}
+  end: objectWith<Stamp>({ time: isCount, tag: isCount }),
+});
 
 /** A row has the owner's hash, the three times, and the end's tag and state in one number. */
 const columns = 5;

@@ -1,4 +1,4 @@
-import { isCount, isNumber, listOf, objectWith, oneOf } from "../../base/shapes.ts";
+import { isCount, isNumber, listOf, objectWith, type Shaped } from "../../base/shapes.ts";
 import { ownerName } from "../../base/stored-names.ts";
 import type { Cause } from "../../core/commands/causes.ts";
 import { Topic } from "../../core/messages/questions.ts";
@@ -10,9 +10,9 @@ import {
   distinctLogins,
   type EndedLogin,
   EndedLogins,
+  isEndedLogin,
   isWritten,
   type LoginEnd,
-  loginEnds,
 } from "./ended-logins.ts";
 import { type Asker, answerPeers, askPeers, silentNodes } from "./peer-questions.ts";
 import type { Mark, Writers } from "./writers.ts";
@@ -43,20 +43,9 @@ export interface OwnerStory {
 }
 
 /** One node's answer. `live` has the creation times of the owner's first `liveLoginsToldMax` sessions in its memory. */
-interface Memory {
-  readonly logins: readonly EndedLogin[];
-  readonly live: readonly number[];
-  readonly sinceMs: number;
-}
-
-const isLogin = objectWith<EndedLogin>({
-  state: oneOf(loginEnds),
-  createdTime: isCount,
-  ownedTime: isCount,
-  end: objectWith<Stamp>({ time: isCount, tag: isCount }),
-});
-const isMemory = objectWith<Memory>({
-  logins: listOf(isLogin),
+type Memory = Shaped<typeof isMemory>;
+const isMemory = objectWith({
+  logins: listOf(isEndedLogin),
   live: listOf(isCount),
   sinceMs: isNumber,
 });

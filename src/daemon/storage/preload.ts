@@ -1,4 +1,12 @@
-import { isCount, isNumber, isText, objectWith, oneOf } from "../../base/shapes.ts";
+import {
+  isBoolean,
+  isCount,
+  isNumber,
+  isText,
+  objectWith,
+  oneOf,
+  type Shaped,
+} from "../../base/shapes.ts";
 import { limits as backingLimits } from "../../core/backing/limits.ts";
 import type { ScanPage } from "../../core/backing/scans.ts";
 import { Topic } from "../../core/messages/questions.ts";
@@ -9,10 +17,8 @@ import { limits } from "../limits.ts";
 import { askPeers } from "../stats/peer-questions.ts";
 
 /** A new `job` begins anew. Without `mayLoad`, only the asked node scans, and it only measures the size. */
-export interface PreloadOrder {
-  readonly job: number;
-  readonly mayLoad: boolean;
-}
+export type PreloadOrder = Shaped<typeof isPreloadOrder>;
+export const isPreloadOrder = objectWith({ job: isCount, mayLoad: isBoolean });
 
 export interface PreloadReport {
   readonly own: PreloadState;
@@ -21,37 +27,22 @@ export interface PreloadReport {
   readonly answers: readonly PreloadState[];
 }
 
-const jobStates = ["none", "scanning", "waiting", "done", "full"] as const;
-
-export interface Amounts {
-  bytes: number;
-  sessions: number;
-  tombstones: number;
-}
-
-export interface PreloadState {
-  readonly node: string;
-  readonly room: Amounts;
-  /** `none` means that it has no backing store, and `full` that it evicts what it loads. */
-  readonly state: (typeof jobStates)[number];
-  /** The first pass loads, and the others verify. */
-  readonly pass: number;
-  /** The fraction of the backing store that this pass has scanned, and what it has found. */
-  readonly share: number;
-  readonly found: Amounts;
-  readonly unreadable: number;
-}
-
-const isAmounts = objectWith<Amounts>({
+export type Amounts = Shaped<typeof isAmounts>;
+const isAmounts = objectWith({
   bytes: isNumber,
   sessions: isNumber,
   tombstones: isNumber,
 });
-const isState = objectWith<PreloadState>({
+
+export type PreloadState = Shaped<typeof isState>;
+const isState = objectWith({
   node: isText,
   room: isAmounts,
-  state: oneOf(jobStates),
+  /** `none` means that it has no backing store, and `full` that it evicts what it loads. */
+  state: oneOf(["none", "scanning", "waiting", "done", "full"]),
+  /** The first pass loads, and the others verify. */
   pass: isCount,
+  /** The fraction of the backing store that this pass has scanned, and what it has found. */
   share: isNumber,
   found: isAmounts,
   unreadable: isCount,
@@ -64,7 +55,7 @@ interface Job {
   pass: Pass;
 }
 
-interface Pass extends Amounts {
+interface Pass extends Record<keyof Amounts, number> {
   readonly number: number;
   /** The node's eviction count when the pass started. */
   readonly evicted: number;
