@@ -4,7 +4,8 @@ import { setTimeout as delay } from "node:timers/promises";
 import type { Configuration } from "../configuration/configuration.ts";
 import { BlockOpener, BlockSealer, newSalt } from "../disk/block-seal.ts";
 import { Directory } from "../disk/directory.ts";
-import { NetworkFile, networkFileName, type Place } from "../disk/network-file.ts";
+import { networkFileName, type Place, readPlace, writePlace } from "../disk/network-file.ts";
+import { SmallFile } from "../disk/small-file.ts";
 import { isIpv6, parseAddress } from "../net/address.ts";
 import type { Driver } from "../net/driver.ts";
 import { choicesOf, isNetwork, linkAt, type Preference } from "../net/interface-choice.ts";
@@ -15,7 +16,7 @@ import type { NodeKeys } from "./node-keys.ts";
 
 interface Store {
   readonly path: string;
-  readonly file: NetworkFile;
+  readonly file: SmallFile;
   /** Whether it is the sessions' directory, to which only the holder of its lock may write. */
   readonly isLocked: boolean;
 }
@@ -53,10 +54,11 @@ export class NetworkMemory {
     const path = cacheDirectory ?? sessions.directory;
     if (path === "" || keys === undefined) return memory;
     const identity = clusterIdentity(cluster, keys.material.identity);
-    const file = new NetworkFile(new Directory(path), (content) => seal(content, keys, identity));
+    const sealFile = (content: Buffer) => seal(content, keys, identity);
+    const file = new SmallFile(new Directory(path), networkFileName, sealFile);
     memory.#store = { path, file, isLocked: path === sessions.directory };
     memory.#before = await Promise.race([
-      file.read(new BlockOpener(new Keyring(keys.material), identity)),
+      readPlace(file, new BlockOpener(new Keyring(keys.material), identity)),
       delay(limits.networkReadMsMax, undefined, { ref: false }),
     ]);
     if (memory.#isAuto) memory.preference = memory.#before;
@@ -113,7 +115,7 @@ export class NetworkMemory {
     if (this.#store.isLocked && !holdsLock()) return;
     const members = driver.replica.roster.members();
     const { link } = this.preference;
-    await this.#store.file.write({ node, host: this.#host(), port, link, members });
+    await writePlace(this.#store.file, { node, host: this.#host(), port, link, members });
   }
 
   async close(): Promise<void> {

@@ -1,4 +1,5 @@
 import { setImmediate as turn } from "node:timers/promises";
+import { codeOf } from "../base/error-code.ts";
 import { blockStep } from "./block-head.ts";
 import { BlockScanner, type ScanFaults, type ScannedBlock } from "./block-scanner.ts";
 import type { BlockOpener } from "./block-seal.ts";
@@ -112,7 +113,7 @@ export async function lastBlocks(
 
 /** Rethrows anything but a system error. */
 export function systemCodeOf(error: unknown): string {
-  const isSystemError = error instanceof Error && "code" in error && typeof error.code === "string";
-  if (!isSystemError) throw error;
-  return error.code as string;
+  const code = codeOf(error);
+  if (code === undefined) throw error;
+  return code;
 }

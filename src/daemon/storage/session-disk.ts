@@ -10,10 +10,11 @@ import { Directory } from "../../disk/directory.ts";
 import { DiskKeeper } from "../../disk/disk-keeper.ts";
 import { DiskLog } from "../../disk/disk-log.ts";
 import { asideName, lacksRanges, replacedFiles } from "../../disk/file-names.ts";
-import { HistoryFile } from "../../disk/history-file.ts";
+import { readHistory, writeHistory } from "../../disk/history-file.ts";
 import { limits } from "../../disk/limits.ts";
 import { MemberFile } from "../../disk/member-file.ts";
 import { type FileReport, lastBlocks, readFiles, restoreFiles } from "../../disk/restore.ts";
+import { SmallFile } from "../../disk/small-file.ts";
 import { defaultKeyFile } from "../../keys/key-file.ts";
 import type { SocketAccess } from "../../local/socket/socket-access.ts";
 import type { SocketPath } from "../../local/socket/socket-file.ts";
@@ -59,7 +60,7 @@ export class SessionDisk {
   readonly #keeper: DiskKeeper;
   readonly #members: MemberFile;
   #aloneDueMs = Number.NEGATIVE_INFINITY;
-  readonly #history: HistoryFile;
+  readonly #history: SmallFile;
   /** What the file `history` was last written for; see `#writeHistory`. */
   #historyCause: string | undefined;
   #writtenEnds: EndTimes | undefined;
@@ -93,7 +94,7 @@ export class SessionDisk {
     this.#keeper = new DiskKeeper(this.#diskLog, this.#directory, () => driver.now());
     const seal = (content: Buffer) => newSealer().seal(content, driver.now().wallMs, true);
     this.#members = new MemberFile(this.#directory, seal);
-    this.#history = new HistoryFile(this.#directory, seal);
+    this.#history = new SmallFile(this.#directory, "history", seal);
     this.#destroys = new DestroysFile(this.#directory, newSealer, driver.replica.storedDestroys);
   }
 
@@ -156,7 +157,7 @@ export class SessionDisk {
     if (cause === this.#historyCause && store.horizon.times === this.#writtenEnds) return;
     this.#historyCause = cause;
     this.#writtenEnds = store.horizon.times;
-    await this.#history.write(histories.excerpt(wallMs));
+    await writeHistory(this.#history, histories.excerpt(wallMs));
   }
 
   async #writeDestroys(): Promise<void> {
@@ -303,7 +304,7 @@ export class SessionDisk {
     const opener = new BlockOpener(this.#ring, cluster);
     const openedMs = Date.now();
     const members = await this.#members.read(opener);
-    const past = await this.#history.read(opener);
+    const past = await readHistory(this.#history, opener);
     if (past !== undefined) driver.replica.histories.recall(past);
     driver.replica.evidence.recall(members.survivors, past?.contacts[0]?.atMs ?? 0);
     driver.replica.successors.recall(members.successors, past?.contacts ?? []);
@@ -396,10 +397,9 @@ export class SessionDisk {
 
   #report(reports: readonly FileReport[]): void {
     const { files } = this.#diskLog;
-    for (const { name, keys, blocks, faults, code } of reports) {
-      for (const key of keys) files.grow(name, 0, key);
-      const isForeign = faults.keylessBytes + faults.foreignBytes + faults.newerBytes > 0;
-      if ((blocks === 0 && isForeign) || code !== undefined) files.keep(name);
+    for (const report of reports) {
+      for (const key of report.keys) files.grow(report.name, 0, key);
+      if (isUnread(report)) files.keep(report.name);
     }
     this.#trouble = { ...this.#trouble, reports };
   }
