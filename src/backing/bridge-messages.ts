@@ -33,42 +33,30 @@ export interface Verdict {
 /** The settings are sent first, and again whenever the keys or the password change. */
 export type ToBridge = BackingRequest | Verdict | ({ readonly kind: "settings" } & BridgeSettings);
 
-export interface BridgeStatus {
-  readonly kind: "status";
+/** The initial values are those of a bridge that has not reached the engine. */
+export class BridgeStatus {
+  readonly kind = "status";
   /** The random id stored in the engine, or 0 if the engine cannot be used. */
-  readonly storeId: number;
+  readonly storeId: number = 0;
   /** Why the engine cannot be used, or else why the last request has failed. */
   readonly error: string | undefined;
   /** The primaries that do not answer, each with its share of the keys. */
-  readonly shardsDown: readonly { name: string; error: string; share: number }[];
+  readonly shardsDown: readonly { name: string; error: string; share: number }[] = [];
   /** How often the engine has rolled back since this bridge started, and the latest such loss. */
-  readonly losses: number;
+  readonly losses: number = 0;
   readonly loss: Loss | undefined;
   readonly old: OldContent | undefined;
   /** Values stored before this time are ignored. With 0, none are. */
-  readonly voidMs: number;
+  readonly voidMs: number = 0;
   /** The `writer` of each bridge that uses the engine. */
-  readonly writers: readonly string[];
+  readonly writers: readonly string[] = [];
   /** The engine's `maxmemory-policy`, if that lets it drop sessions. */
   readonly evictsBy: string | undefined;
-  readonly unreadable: Readonly<Record<"foreign" | "damaged", number>>;
-  readonly residentBytes: number;
+  readonly unreadable: Readonly<Record<"foreign" | "damaged", number>> = { foreign: 0, damaged: 0 };
+  readonly residentBytes: number = 0;
 }
 
-export const noStatus: BridgeStatus = {
-  kind: "status",
-  storeId: 0,
-  error: undefined,
-  shardsDown: [],
-  losses: 0,
-  loss: undefined,
-  old: undefined,
-  voidMs: 0,
-  writers: [],
-  evictsBy: undefined,
-  unreadable: { foreign: 0, damaged: 0 },
-  residentBytes: 0,
-};
+export const noStatus = new BridgeStatus();
 
 /** A request is about to read a large session that it has not announced; see `Backing.metLarge`. */
 export interface MetLarge {

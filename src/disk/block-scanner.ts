@@ -23,29 +23,22 @@ export interface ScannedBlock extends Written {
 }
 
 /** Counts the unreadable bytes of a file by cause. All fields are zero for an intact file. */
-export interface ScanFaults {
+export class ScanFaults {
   /** Bytes that are not a block, or that fail authentication. */
-  damagedBytes: number;
+  damagedBytes = 0;
   /** The damaged bytes after the last intact block, as a torn write leaves them. */
-  tornBytes: number;
+  tornBytes = 0;
   /** Bytes written by a later release, by another cluster, and with a key that this node lacks. */
-  newerBytes: number;
-  foreignBytes: number;
-  keylessBytes: number;
+  newerBytes = 0;
+  foreignBytes = 0;
+  keylessBytes = 0;
   /** The fingerprint of the last key that was found missing. */
-  missingKey: number;
+  missingKey = 0;
 }
 
 /** Finds the blocks of a file that is read in chunks. It skips damage and continues after it. */
 export class BlockScanner {
-  readonly faults: ScanFaults = {
-    damagedBytes: 0,
-    tornBytes: 0,
-    newerBytes: 0,
-    foreignBytes: 0,
-    keylessBytes: 0,
-    missingKey: 0,
-  };
+  readonly faults = new ScanFaults();
   /** The fingerprints of the keys that decrypted the blocks. */
   readonly keys = new Set<number>();
   readonly #opener: BlockOpener;

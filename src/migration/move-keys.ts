@@ -9,7 +9,7 @@ import { nodeSessionType } from "../local/redis/key-facts.ts";
 import type { Endpoint } from "./endpoint.ts";
 import { KeyAccess } from "./key-access.ts";
 import { limits } from "./limits.ts";
-import { Mover, type Tally } from "./mover.ts";
+import { Mover, Summary } from "./mover.ts";
 import { Notes, notesDatabase, prefixOfNotes, prefixOfServer } from "./notes.ts";
 import { acceptOtherNotes, refuseOtherAddress } from "./other-addresses.ts";
 import { Runs } from "./runs.ts";
@@ -30,20 +30,8 @@ export interface Move {
   readonly onProgress: (summary: Summary) => void;
 }
 
-export interface Summary extends Tally {
-  /** Whether notes of earlier runs were gone, so that the run could not find all changes. */
-  isLate: boolean;
-}
-
 export async function moveKeys(move: Move): Promise<Summary> {
-  const summary: Summary = {
-    counts: { copied: 0, removed: 0, prolonged: 0, shortened: 0, unchanged: 0, kept: 0 },
-    deleted: 0,
-    unnoted: 0,
-    notMoved: new Map(),
-    oldestNoteMs: Date.now(),
-    isLate: false,
-  };
+  const summary = new Summary();
   // Other nodes may still hold the renewals of the apps' last requests. If one arrived after its key
   // was noted, a later import would take it for a change, and ignore saves and logouts in Redis.
   if (move.direction === "export") await pause(limits.migrationRenewalWaitMs);

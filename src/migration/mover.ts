@@ -31,16 +31,18 @@ export interface Route {
   readonly isFresh: boolean;
 }
 
-export interface Tally {
-  readonly counts: Record<Outcome, number>;
+export class Summary {
+  readonly counts = { copied: 0, removed: 0, prolonged: 0, shortened: 0, unchanged: 0, kept: 0 };
   /** The number of `kept` keys that the target has deleted or lost. */
-  deleted: number;
+  deleted = 0;
   /** The number of `kept` keys without a note, of which nobody knows which side is newer. */
-  unnoted: number;
+  unnoted = 0;
   /** The number of keys for each reason. */
-  readonly notMoved: Map<string, number>;
+  readonly notMoved = new Map<string, number>();
   /** When the oldest of the notes that the run leaves behind was written. */
-  oldestNoteMs: number;
+  oldestNoteMs = Date.now();
+  /** Whether notes of earlier runs were gone, so that the run could not find all changes. */
+  isLate = false;
 }
 
 /** A key as the source has it, with its note from the last run. */
@@ -59,9 +61,9 @@ interface Step extends Change {
 /** Moves one batch at a time, and counts the outcome for each key. */
 export class Mover {
   readonly #route: Route;
-  readonly #tally: Tally;
+  readonly #tally: Summary;
 
-  constructor(route: Route, tally: Tally) {
+  constructor(route: Route, tally: Summary) {
     this.#route = route;
     this.#tally = tally;
   }

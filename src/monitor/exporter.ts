@@ -134,7 +134,7 @@ function pagesOf(report: () => Promise<Report>, { charts }: History): Pages {
     [
       "/status.json",
       async () => {
-        const status = statusOf(await report(), { charts, everyMs: limits.historyEveryMs });
+        const status = statusOf(await report(), charts, limits.historyEveryMs);
         return { type: "application/json", body: JSON.stringify(status) };
       },
     ],

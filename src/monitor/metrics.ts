@@ -83,6 +83,7 @@ const counters: readonly Row[] = [
   ["redis_commands", "local.redis.requests", "requests", "Commands from Redis clients. It is absent if the sidecar serves no Redis clients."],
   ["clients_dropped", "local.clientsDropped", "requests", "Node apps and sessioncast commands that the sidecar has disconnected, as for not reading their replies."],
   ["send_limited_seconds", "pacing.limitedMs", "replication", "Time during which changes had to wait because this node was at its send rate limit."],
+  ["cpu_seconds", "cpuMicros", "health", "CPU time used by the sidecar."],
 ];
 
 // biome-ignore format: a table has one line for each row
@@ -181,13 +182,6 @@ export const metrics: readonly Metric[] = [
     "How long conditional commands, such as SET NX or INCR, took, with the wait for their lease.",
   ),
   metric({
-    name: "cpu_seconds",
-    type: "counter",
-    topic: "health",
-    help: "CPU time used by the sidecar.",
-    samples: ({ stats }) => stats && [{ value: stats.cpuMicros / 1e6 }],
-  }),
-  metric({
     name: "event_loop_delay_seconds",
     type: "summary",
     topic: "health",
@@ -285,6 +279,7 @@ function ofField(type: Family["type"], [name, path, topic, help]: Row): Metric {
       const value = path.split(".").reduce<unknown>((at, key) => Object(at)[key], stats);
       if (typeof value !== "number" && typeof value !== "boolean") return undefined;
       // Prometheus expects times in seconds.
+      if (path.endsWith("Micros")) return [{ value: Number(value) / 1e6 }];
       return [{ value: Number(value) * (path.endsWith("Ms") ? 1e-3 : 1) }];
     },
   });

@@ -1,29 +1,8 @@
 import type { PeerStats, Stats } from "../daemon/stats/stats.ts";
-import { type BackingFigures, backingFiguresOf } from "./backing-figures.ts";
+import { backingFiguresOf } from "./backing-figures.ts";
 import type { Charts } from "./history.ts";
 import { isUp, memberKey, presentPeers } from "./present-peers.ts";
-import type { Problem, Report } from "./problems.ts";
-
-/** The JSON that the status page polls every second. */
-export interface Status {
-  /** Undefined if the sidecar does not answer. */
-  readonly node?: {
-    readonly name: string;
-    readonly cluster: string;
-    readonly version: string;
-    readonly state: string;
-    readonly uptimeMs: number;
-    readonly sessions: Readonly<Record<"count" | "bytes" | "bytesMax" | "stubs", number>>;
-    readonly backing?: BackingFigures;
-    readonly clients: number;
-    readonly residentBytes: number;
-  };
-  readonly problems: readonly Problem[];
-  readonly peers: readonly Link[];
-  /** The samples of the last hour, `everyMs` apart, oldest first. */
-  readonly charts: Charts;
-  readonly everyMs: number;
-}
+import type { Report } from "./problems.ts";
 
 type Route = "multicast" | "copies" | "nothing";
 
@@ -46,10 +25,11 @@ interface Link {
   readonly isSlow?: true;
 }
 
-export function statusOf(
-  { stats, problems }: Report,
-  { charts, everyMs }: Pick<Status, "charts" | "everyMs">,
-): Status {
+/**
+ * Returns the JSON that the status page polls every second. `node` is missing if the sidecar does not
+ * answer. `charts` has the samples of the last hour, `everyMs` apart, oldest first.
+ */
+export function statusOf({ stats, problems }: Report, charts: Charts, everyMs: number) {
   if (stats === undefined) return { problems, peers: [], charts, everyMs };
   const { count, bytes, bytesMax, stubs } = stats.sessions;
   const node = {

@@ -1,9 +1,9 @@
-import { closeSync, openSync } from "node:fs";
 import type { InferredOptionTypes, Options } from "yargs";
 import { OperatorError } from "../../../base/operator-error.ts";
 import { decodeText, readBytes } from "../../../files/text-file.ts";
 import type { Endpoint } from "../../../migration/endpoint.ts";
-import type { Move, Summary } from "../../../migration/move-keys.ts";
+import type { Move } from "../../../migration/move-keys.ts";
+import type { Summary } from "../../../migration/mover.ts";
 import type { EngineOptions } from "../../../redis-connector/connector.ts";
 import { isUrl, readEngineUrl } from "../../../redis-connector/engine-url.ts";
 import { UsageError } from "../../arguments/command.ts";
@@ -162,9 +162,7 @@ function textIn(
 ): string | undefined {
   if (!path) return undefined;
   try {
-    const descriptor = openSync(path, "r");
-    const bytes = readBytes(descriptor, fileBytesMax);
-    closeSync(descriptor);
+    const bytes = readBytes(path, fileBytesMax);
     if (bytes === undefined) throw Object.assign(new Error(), { code: "EFBIG" });
     const code = kind === "ca" ? "E_MIGRATION" : "E_PASSWORD_FILE";
     return decodeText(bytes, code, `the file ${path}`).trim();
