@@ -251,10 +251,10 @@ function openFilesMax(): number {
   }
 }
 
-export function accessOf(
-  local: Configuration["local"],
-  name: "socket" | "statsSocket" | "redisSocket",
-): SocketAccess {
+export const socketNames = ["socket", "statsSocket", "redisSocket"] as const;
+export type SocketName = (typeof socketNames)[number];
+
+export function accessOf(local: Configuration["local"], name: SocketName): SocketAccess {
   return {
     mode: Number.parseInt(name === "statsSocket" ? local.statsSocketMode : local.socketMode, 8),
     directoryMode: Number.parseInt(local.directoryMode, 8),

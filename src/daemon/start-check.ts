@@ -8,12 +8,17 @@ import {
 } from "../configuration/configuration.ts";
 import type { ConfigurationKey } from "../configuration/configuration-schema.ts";
 import { listenOnLoopback } from "../local/socket/loopback-port.ts";
-import type { SocketAccess } from "../local/socket/socket-access.ts";
 import { checkDirectory } from "../local/socket/socket-directory.ts";
 import { findStale } from "../local/socket/socket-file.ts";
 import { openTransport } from "../net/udp-transport.ts";
 import type { Warning } from "./health/warnings.ts";
-import { accessOf, redisPortOf, socketPathOf } from "./local-sockets.ts";
+import {
+  accessOf,
+  redisPortOf,
+  type SocketName,
+  socketNames,
+  socketPathOf,
+} from "./local-sockets.ts";
 import { guardNetwork } from "./network-guard.ts";
 import { NetworkMemory } from "./network-memory.ts";
 import { NodeKeys } from "./node-keys.ts";
@@ -52,15 +57,9 @@ export async function checkStart(
       const memory = await NetworkMemory.read(configuration, cacheDirectory, keys);
       findings.push(...(await checkNetwork(gossip, memory, provided.includes("gossip.port"))));
     },
-    () =>
-      provided.includes("local.socket") ||
-      checkSocket(socketPathOf(local), accessOf(local, "socket")),
-    () =>
-      provided.includes("local.statsSocket") ||
-      checkSocket(local.statsSocket, accessOf(local, "statsSocket")),
-    () =>
-      provided.includes("local.redisSocket") ||
-      checkSocket(local.redisSocket, accessOf(local, "redisSocket")),
+    ...socketNames
+      .filter((name) => !provided.includes(`local.${name}`))
+      .map((name) => () => checkSocket(local, name)),
     () => (provided.includes("local.redisPort") ? redisPortOf(local) : checkPort(local)),
   ];
   for (const step of steps) {
@@ -97,7 +96,9 @@ async function checkPort(local: Configuration["local"]): Promise<void> {
 }
 
 /** Accepts a missing directory if the sidecar can create it. An empty path disables the socket. */
-async function checkSocket(path: string, access: SocketAccess): Promise<void> {
+async function checkSocket(local: Configuration["local"], name: SocketName): Promise<void> {
+  const path = name === "socket" ? socketPathOf(local) : local[name];
+  const access = accessOf(local, name);
   if (path === "") return;
   checkDirectory(dirname(path), access);
   await findStale(path, access);

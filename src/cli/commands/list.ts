@@ -79,10 +79,10 @@ function printListing(sessions: Row[], listing: { more: boolean; total: number; 
     ends: formatEnd(expiresAt, nowMs),
     owner: printable(owner),
   }));
-  const columns = (["session", "prefix", "database", "ends", "owner"] as const)
-    .filter((title) => cells.some((row) => row[title] !== ""))
-    .map((title) => ({ title }));
-  const rows = cells.map((row) => columns.map(({ title }) => row[title]));
+  const columns = (["session", "prefix", "database", "ends", "owner"] as const).filter((title) =>
+    cells.some((row) => row[title] !== ""),
+  );
+  const rows = cells.map((row) => columns.map((title) => row[title]));
   if (rows.length > 0) print(formatTable(columns, rows));
   const more = listing.more ? "; --limit shows more" : "";
   print(`${rows.length} shown of ${count(listing.total, "session")} held${more}`);

@@ -6,7 +6,7 @@ import { formatCounters } from "../output/counters.ts";
 import { jsonValue, print } from "../output/output.ts";
 import { formatOverview, formatWarnings } from "../output/overview.ts";
 import { isTransient } from "../output/report-error.ts";
-import { watch } from "../process/polling.ts";
+import { interruption, pause } from "../process/polling.ts";
 import { withClient } from "../sidecar-client.ts";
 
 const options = {
@@ -15,6 +15,8 @@ const options = {
   all: { type: "boolean", default: false, describe: "Show all counters" },
   watch: { type: "boolean", default: false, describe: "Refresh every second until Ctrl-C" },
 } as const;
+
+const watchEveryMs = 1_000;
 
 export const statsCommand: Command<typeof options> = {
   command: "stats",
@@ -31,11 +33,11 @@ export const statsCommand: Command<typeof options> = {
       const ask = async () => format(await askStats(client), argv);
       const first = await ask();
       if (!argv.watch) return print(first);
-      await watch(async () => {
+      for (const signal = interruption(); !signal.aborted; await pause(signal, watchEveryMs)) {
         // The screen survives a restart of the sidecar, which may be just what the user is watching.
         const text = argv.json ? await ask() : await ask().catch(messageIfTransient);
         print(argv.json ? text : `${heading()}${text}`);
-      });
+      }
     });
   },
 };

@@ -3,7 +3,7 @@ import type { Command } from "../arguments/command.ts";
 import { fullOption, socketOption, stringOption } from "../arguments/shared-options.ts";
 import { print, printError, printJson } from "../output/output.ts";
 import { idField, shownId } from "../output/short-id.ts";
-import { untilInterrupted } from "../process/polling.ts";
+import { interruption, pause } from "../process/polling.ts";
 import { withClient } from "../sidecar-client.ts";
 
 const options = {
@@ -29,7 +29,9 @@ export const watchCommand: Command<typeof options> = {
     await withClient(socket, async (client) => {
       client.on("disconnect", () => printError("sessioncast: the sidecar is gone; waiting for it"));
       client.on("connect", () => printError("sessioncast: the sidecar is back"));
-      await untilInterrupted(() => client.watch({ prefix }, show));
+      const signal = interruption();
+      await client.watch({ prefix }, show);
+      await pause(signal);
       client.removeAllListeners();
     });
   },

@@ -21,9 +21,7 @@ export function formatPeers(
     ...(isTimed ? [confirmationTime(peer)] : []),
     ...(shown.addresses ? [printable(peer.address)] : []),
   ]);
-  const columns = [...titles, ...(isTimed ? ["confirms"] : []), ...addresses].map((title) => ({
-    title,
-  }));
+  const columns = [...titles, ...(isTimed ? ["confirms"] : []), ...addresses];
   return formatTable(columns, rows, shown.columnsMax);
 }
 

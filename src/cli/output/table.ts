@@ -1,7 +1,5 @@
-export interface Column {
-  readonly title: string;
-  readonly align?: "left" | "right";
-}
+/** A title alone is that of a column whose cells are aligned left. */
+export type Column = string | { readonly title: string; readonly align: "right" };
 
 const gap = "  ";
 /** A truncated cell keeps at least this many characters, so that it stays recognizable. */
@@ -16,7 +14,10 @@ export function formatTable(
   rows: readonly (readonly string[])[],
   columnsMax: number = Number.POSITIVE_INFINITY,
 ): string {
-  const whole = [columns.map(({ title }) => title), ...rows];
+  const whole = [
+    columns.map((column) => (typeof column === "string" ? column : column.title)),
+    ...rows,
+  ];
   const widthOf = (at: number, lines: readonly (readonly string[])[]) =>
     lines.reduce((width, line) => Math.max(width, line[at]?.length ?? 0), 0);
   const others = columns
@@ -25,7 +26,7 @@ export function formatTable(
   const lines = whole.map(([first = "", ...rest]) => [cut(first, columnsMax - others), ...rest]);
   const widths = columns.map((_, at) => widthOf(at, lines));
   const formatLine = (line: readonly string[]) =>
-    columns.map(({ align }, at) => pad(line[at] ?? "", widths[at] ?? 0, align)).join(gap);
+    columns.map((column, at) => pad(line[at] ?? "", widths[at] ?? 0, column)).join(gap);
   return lines.map((line) => formatLine(line).trimEnd()).join("\n");
 }
 
@@ -41,8 +42,8 @@ function cut(cell: string, columnsMax: number): string {
   return `${[...cell].slice(0, Math.max(cutCharactersMin, columnsMax - 1)).join("")}…`;
 }
 
-function pad(cell: string, columnWidth: number, align: Column["align"] = "left"): string {
-  return align === "left" ? cell.padEnd(columnWidth) : cell.padStart(columnWidth);
+function pad(cell: string, columnWidth: number, column: Column): string {
+  return typeof column === "string" ? cell.padEnd(columnWidth) : cell.padStart(columnWidth);
 }
 
 /** Wraps text at `columnsMax`. Continuation lines are indented two spaces more than the first. */

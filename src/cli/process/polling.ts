@@ -6,10 +6,12 @@ const pollEveryMs = 200;
 /** A long wait prints its reason at this interval. */
 const reportEveryMs = 5_000;
 
+export type Polling = { timeoutMs: number; everyMs: number; signal?: AbortSignal };
+
 /** Polls until `obstacle` returns undefined or the timeout passes. Returns the remaining obstacle. */
 export async function pollWhile(
   obstacle: () => Promise<string | undefined>,
-  { timeoutMs, everyMs, signal }: { timeoutMs: number; everyMs: number; signal?: AbortSignal },
+  { timeoutMs, everyMs, signal }: Polling,
   onWait?: (reason: string, waitedMs: number) => void,
 ): Promise<string | undefined> {
   const startMs = performance.now();
@@ -36,41 +38,17 @@ export function waitWhile(
   });
 }
 
-const watchEveryMs = 1_000;
 /** This is the longest delay of a timer, almost 25 days. */
 const timerMsMax = 2_147_483_647;
 
-/** Calls `show` now and then every second, until Ctrl-C or until stdout is closed. */
-export async function watch(show: () => Promise<void>): Promise<void> {
-  await untilStopped(async (signal) => {
-    while (!signal.aborted) {
-      await show();
-      await pause(watchEveryMs, signal);
-    }
-  });
-}
-
-/** Starts a subscription that prints by itself, and returns at Ctrl-C or when stdout is closed. */
-export async function untilInterrupted(start: () => Promise<unknown>): Promise<void> {
-  await untilStopped(async (signal) => {
-    await start();
-    await pause(timerMsMax, signal);
-  });
-}
-
-async function untilStopped(work: (signal: AbortSignal) => Promise<void>): Promise<void> {
+/** Returns a signal that is aborted at Ctrl-C, or when stdout is closed. */
+export function interruption(): AbortSignal {
   const stop = new AbortController();
-  const onSignal = () => stop.abort();
-  process.once("SIGINT", onSignal);
-  process.once("SIGTERM", onSignal);
-  try {
-    await work(AbortSignal.any([stop.signal, outputClosed]));
-  } finally {
-    process.off("SIGINT", onSignal);
-    process.off("SIGTERM", onSignal);
-  }
+  for (const name of ["SIGINT", "SIGTERM"]) process.once(name, () => stop.abort());
+  return AbortSignal.any([stop.signal, outputClosed]);
 }
 
-async function pause(durationMs: number, signal: AbortSignal): Promise<void> {
+/** Waits until the signal is aborted, or the time is over. */
+export async function pause(signal: AbortSignal, durationMs = timerMsMax): Promise<void> {
   await delay(durationMs, undefined, { signal }).catch(() => {});
 }

@@ -4,7 +4,7 @@ import { existsSync } from "node:fs";
 import { type LoadedConfiguration, loadConfiguration } from "../../configuration/configuration.ts";
 import type { ConfigurationKey } from "../../configuration/configuration-schema.ts";
 import { readPortAddress } from "../../configuration/loopback-address.ts";
-import { accessOf } from "../../daemon/local-sockets.ts";
+import { accessOf, socketNames } from "../../daemon/local-sockets.ts";
 import type { Finding } from "../../daemon/start-check.ts";
 import { watchdogSeconds } from "../../daemon/watchdog.ts";
 import { programFile } from "../../files/program-files.ts";
@@ -96,8 +96,6 @@ function providedSockets(service: Service, next: LoadedConfiguration): Configura
 function heldSockets({ socket }: Service): string[] {
   return socket("ActiveState").includes("active") ? listenersOf(socket) : [];
 }
-
-const socketNames = ["socket", "statsSocket", "redisSocket"] as const;
 
 /** The sidecar refuses a socket from systemd to which more users can write than its settings allow. */
 function wideSockets(

@@ -121,19 +121,19 @@ describe("attributes", () => {
 
 describe("polling", () => {
   const signal = new AbortController().signal;
-  const options = { deadlineMs: 50, everyMs: 1, signal, describe: () => "it is not there" };
+  const options = { timeoutMs: 50, everyMs: 1, signal };
 
   test("polling ends as soon as the condition holds", async () => {
     let asked = 0;
-    const check = async () => ++asked >= 3;
-    await until({ ...options, deadlineMs: 10_000, check });
+    const obstacle = async () => (++asked >= 3 ? undefined : "it is not there");
+    await until(obstacle, { ...options, timeoutMs: 10_000 });
     assert.equal(asked, 3);
   });
 
   test("polling gives up at the deadline and reports the last error", async () => {
     const check = () => Promise.reject(new Error("refused"));
-    await assert.rejects(until({ ...options, check }), {
-      message: "gave up after 0.05 s: it is not there; last error: refused",
+    await assert.rejects(until(check, options), {
+      message: "gave up after 0.05 s: refused",
     });
   });
 
@@ -143,18 +143,14 @@ describe("polling", () => {
       asked += 1;
       return Promise.reject(new FatalError("ended"));
     };
-    await assert.rejects(until({ ...options, check }), FatalError);
+    await assert.rejects(until(check, options), FatalError);
     assert.equal(asked, 1);
   });
 });
 
 describe("tables", () => {
   test("columns are as wide as their longest cell, without trailing spaces", () => {
-    const columns = [
-      { title: "node" },
-      { title: "sent", align: "right" as const },
-      { title: "state" },
-    ];
+    const columns = ["node", { title: "sent", align: "right" as const }, "state"];
     const table = formatTable(columns, [
       ["a", "1", "up"],
       ["longest", "12345", ""],
@@ -164,12 +160,12 @@ describe("tables", () => {
 
   test("a table may have more rows than a call has arguments", () => {
     const rows = Array.from({ length: 200_000 }, () => ["a"]);
-    assert.equal(formatTable([{ title: "b" }], rows).length, 1 + 2 * rows.length);
+    assert.equal(formatTable(["b"], rows).length, 1 + 2 * rows.length);
   });
 
   test("a missing cell is empty and a table may have no rows", () => {
-    assert.equal(formatTable([{ title: "a" }, { title: "b" }], [["1"]]), "a  b\n1");
-    assert.equal(formatTable([{ title: "a" }], []), "a");
+    assert.equal(formatTable(["a", "b"], [["1"]]), "a  b\n1");
+    assert.equal(formatTable(["a"], []), "a");
   });
 
   test("pairs align their values", () => {

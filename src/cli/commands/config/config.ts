@@ -56,6 +56,6 @@ function show(
     return;
   }
   const rows = entries.map(({ key, value, origin }) => [key, formatSetting(key, value), origin]);
-  print(formatTable([{ title: "key" }, { title: "value" }, { title: "from" }], rows));
+  print(formatTable(["key", "value", "from"], rows));
   if (remarks.length > 0) print(["", ...remarks.map(printable)].join("\n"));
 }

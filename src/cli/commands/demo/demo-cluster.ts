@@ -8,7 +8,8 @@ import { until } from "./deadline.ts";
 import { DemoNode } from "./demo-node.ts";
 
 const stopMs = 3_000;
-const pollEveryMs = 20;
+const joining = { timeoutMs: 60_000, everyMs: 20 };
+const replicating = { timeoutMs: 5_000, everyMs: 1 };
 
 /** Three sidecars with their own cluster name, key, port and directory, so that no other cluster meets them. */
 export class DemoCluster {
@@ -31,23 +32,19 @@ export class DemoCluster {
   }
 
   /** Waits until `holds` accepts the stats of all nodes. Fails at once if a node has exited. */
-  async untilAll(options: {
-    readonly deadlineMs: number;
-    readonly what: string;
-    holds(all: readonly Stats[]): boolean;
-  }): Promise<void> {
-    let seen = "nothing yet";
-    await until({
-      deadlineMs: options.deadlineMs,
-      everyMs: pollEveryMs,
-      signal: this.#signal,
-      describe: () => `${options.what}; seen: ${seen}`,
-      check: async () => {
-        const all = await Promise.all(this.nodes.map((node) => node.stats()));
-        seen = all.map(({ state, sessions }) => `${state}, ${sessions.count} sessions`).join(" | ");
-        return options.holds(all);
-      },
-    });
+  untilAll(otherwise: string, holds: (all: readonly Stats[]) => boolean): Promise<void> {
+    const obstacle = async () => {
+      const all = await Promise.all(this.nodes.map((node) => node.stats()));
+      const seen = all.map(({ state, sessions }) => `${state}, ${sessions.count} sessions`);
+      return holds(all) ? undefined : `${otherwise}; seen: ${seen.join(" | ")}`;
+    };
+    return until(obstacle, { ...joining, signal: this.#signal });
+  }
+
+  untilAttribute(node: DemoNode, id: string, name: string, value: unknown): Promise<void> {
+    const otherwise = `node ${node.name} did not show ${name}=${String(value)}`;
+    const obstacle = async () => ((await node.read(id))[name] === value ? undefined : otherwise);
+    return until(obstacle, { ...replicating, signal: this.#signal });
   }
 
   /** Stops all nodes and removes their directory. It may be called twice. */

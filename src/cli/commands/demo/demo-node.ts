@@ -1,9 +1,10 @@
 import { type ChildProcess, spawn } from "node:child_process";
 import { once } from "node:events";
 import { join } from "node:path";
-import type { Client } from "../../../client/connect.ts";
+import { type Client, connect } from "../../../client/connect.ts";
 import type { Stats } from "../../../daemon/stats/stats.ts";
 import { programRoot } from "../../../files/program-files.ts";
+import { askStats } from "../../../monitor/ask-stats.ts";
 import { FatalError } from "./deadline.ts";
 
 export interface DemoNodeOptions {
@@ -74,41 +75,35 @@ export class DemoNode {
 
   async client(): Promise<Client> {
     if (!this.isRunning) throw new FatalError(`the process of node ${this.name} has ended`);
-    this.#client ??= this.#connect();
-    return this.#client;
-  }
-
-  async #connect(): Promise<Client> {
-    try {
-      const { connect } = await import("../../../client/connect.ts");
-      return await connect({ socket: this.#options.socket, timeoutMs: requestTimeoutMs });
-    } catch (error) {
+    const options = { socket: this.#options.socket, timeoutMs: requestTimeoutMs };
+    this.#client ??= connect(options).catch((error) => {
       // The next call retries, because the socket appears some time after the process starts.
       this.#client = undefined;
       throw error;
-    }
+    });
+    return this.#client;
+  }
+
+  /** Returns the attributes of a session that must exist. */
+  async read(id: string): Promise<Readonly<Record<string, unknown>>> {
+    const session = await (await this.client()).get(id);
+    if (session === undefined) throw new Error(`node ${this.name} has no such session`);
+    return session.attributes;
   }
 
   async stats(): Promise<Stats> {
-    const client = await this.client();
-    // The sidecar is this very program, so its stats have these fields.
-    const stats = (await client.stats()) as Stats;
+    const stats = await askStats(await this.client());
     // A killed node leaves its socket file behind, so the reply must come from the new process.
     if (stats.pid !== this.pid) throw new Error(`another process answers for node ${this.name}`);
     return stats;
-  }
-
-  async #disconnect(): Promise<void> {
-    const client = await this.#client?.catch(() => undefined);
-    this.#client = undefined;
-    await client?.close();
   }
 
   /** Returns the exit code, or the signal that killed the process. */
   async stop(signal: "SIGTERM" | "SIGKILL", deadlineMs: number): Promise<number | string> {
     const child = this.#child;
     if (child === undefined) return 0;
-    await this.#disconnect();
+    await (await this.#client?.catch(() => undefined))?.close();
+    this.#client = undefined;
     if (this.isRunning) {
       const ended = once(child, "exit");
       child.kill(signal);

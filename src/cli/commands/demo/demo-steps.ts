@@ -1,6 +1,5 @@
-import { until } from "./deadline.ts";
+import { isUp } from "../../../monitor/present-peers.ts";
 import type { DemoCluster } from "./demo-cluster.ts";
-import type { DemoNode } from "./demo-node.ts";
 
 export interface StepResult {
   readonly detail: string;
@@ -10,13 +9,11 @@ export interface StepResult {
 
 export interface DemoStep {
   readonly name: string;
-  run(cluster: DemoCluster, signal: AbortSignal): Promise<StepResult>;
+  run(cluster: DemoCluster): Promise<StepResult>;
 }
 
 const sessionId = "demo-session";
 const idleMs = 600_000;
-const joinMs = 60_000;
-const replicateMs = 5_000;
 const stopMs = 5_000;
 const users = Array.from({ length: 100 }, (_, at) => `user-${at}`);
 const sessionsWhileAway = 200;
@@ -37,11 +34,9 @@ export const demoSteps: readonly DemoStep[] = [
 
 async function startAll(cluster: DemoCluster): Promise<StepResult> {
   for (const node of cluster.nodes) node.start();
-  await cluster.untilAll({
-    deadlineMs: joinMs,
-    what: "not every node was ready with two peers",
-    holds: (all) => all.every(({ state, peers }) => state === "ready" && livePeers(peers) === 2),
-  });
+  await cluster.untilAll("not every node was ready with two peers", (all) =>
+    all.every(({ state, peers }) => state === "ready" && peers.filter(isUp).length === 2),
+  );
   return { detail: "each sees the other two" };
 }
 
@@ -54,26 +49,22 @@ async function logInOnFirst({ nodes: [a] }: DemoCluster): Promise<StepResult> {
   return { detail: "b and c have confirmed", tookMs: performance.now() - startedAtMs };
 }
 
-async function readThroughLast(
-  { nodes: [a, , c] }: DemoCluster,
-  signal: AbortSignal,
-): Promise<StepResult> {
-  await untilAttribute(c, "user", "ada", signal);
+async function readThroughLast(cluster: DemoCluster): Promise<StepResult> {
+  const [a, , c] = cluster.nodes;
+  await cluster.untilAttribute(c, sessionId, "user", "ada");
   // The first read may have come long after its write, so a second write is timed.
   const writer = await a.client();
   const startedAtMs = performance.now();
   const { applied } = await writer.patch(sessionId, { set: { visits: 2 }, ack: "local" });
   expect(applied, "a has lost it");
-  await untilAttribute(c, "visits", 2, signal);
+  await cluster.untilAttribute(c, sessionId, "visits", 2);
   return { detail: "visits=2", tookMs: performance.now() - startedAtMs };
 }
 
-async function writeConcurrently(
-  { nodes: [a, b, c] }: DemoCluster,
-  signal: AbortSignal,
-): Promise<StepResult> {
+async function writeConcurrently(cluster: DemoCluster): Promise<StepResult> {
+  const [a, b, c] = cluster.nodes;
   const [throughB, throughC] = [await b.client(), await c.client()];
-  await untilAttribute(b, "visits", 2, signal);
+  await cluster.untilAttribute(b, sessionId, "visits", 2);
   const startedAtMs = performance.now();
   const results = await Promise.all([
     throughB.patch(sessionId, { set: { colour: "blue" }, ack: "local" }),
@@ -84,8 +75,8 @@ async function writeConcurrently(
     "b or c had no such session to write to",
   );
   for (const node of [a, b, c]) {
-    await untilAttribute(node, "colour", "blue", signal);
-    await untilAttribute(node, "size", 42, signal);
+    await cluster.untilAttribute(node, sessionId, "colour", "blue");
+    await cluster.untilAttribute(node, sessionId, "size", 42);
   }
   const tookMs = performance.now() - startedAtMs;
   return { detail: "colour=blue and size=42 are on all three", tookMs };
@@ -100,7 +91,7 @@ async function killWriter({ nodes: [a] }: DemoCluster): Promise<StepResult> {
 async function readFromSurvivors({ nodes: [, b, c] }: DemoCluster): Promise<StepResult> {
   const startedAtMs = performance.now();
   for (const node of [b, c]) {
-    const { user, visits, colour, size } = await attributesOn(node);
+    const { user, visits, colour, size } = await node.read(sessionId);
     const isWhole = user === "ada" && visits === 2 && colour === "blue" && size === 42;
     expect(isWhole, `node ${node.name} has lost part of a session`);
     const client = await node.client();
@@ -128,21 +119,18 @@ async function restartWriter(cluster: DemoCluster): Promise<StepResult> {
   const [a] = cluster.nodes;
   a.start();
   const held = users.length + sessionsWhileAway + 1;
-  await cluster.untilAll({
-    deadlineMs: joinMs,
-    what: `not every node was ready with ${held} sessions and one digest`,
-    holds: (all) =>
-      all.every(
-        ({ state, digest, sessions }) =>
-          state === "ready" && digest === all[0]?.digest && sessions.count === held,
-      ),
-  });
+  await cluster.untilAll(`not every node was ready with ${held} sessions and one digest`, (all) =>
+    all.every(
+      ({ state, digest, sessions }) =>
+        state === "ready" && digest === all[0]?.digest && sessions.count === held,
+    ),
+  );
   return { detail: `all three have the same ${held} sessions` };
 }
 
 async function readThroughRestarted({ nodes: [a] }: DemoCluster): Promise<StepResult> {
   const startedAtMs = performance.now();
-  const { user, visits } = await attributesOn(a);
+  const { user, visits } = await a.read(sessionId);
   expect(user === "ada" && visits === 3, `it says user=${String(user)} visits=${String(visits)}`);
   return { detail: "user=ada visits=3", tookMs: performance.now() - startedAtMs };
 }
@@ -154,36 +142,6 @@ async function stopAll(cluster: DemoCluster): Promise<StepResult> {
     `exit codes ${endings.join(", ")}`,
   );
   return { detail: "all exited with 0" };
-}
-
-async function attributesOn(node: DemoNode): Promise<Readonly<Record<string, unknown>>> {
-  const client = await node.client();
-  const session = await client.get(sessionId);
-  if (session === undefined) throw new Error(`node ${node.name} has no such session`);
-  return session.attributes;
-}
-
-const readEveryMs = 1;
-
-async function untilAttribute(
-  node: DemoNode,
-  name: string,
-  value: unknown,
-  signal: AbortSignal,
-): Promise<void> {
-  await until({
-    deadlineMs: replicateMs,
-    everyMs: readEveryMs,
-    signal,
-    describe: () => `node ${node.name} did not show ${name}=${String(value)}`,
-    check: async () => (await attributesOn(node))[name] === value,
-  });
-}
-
-const gone: readonly string[] = ["down", "dead", "left"];
-
-function livePeers(peers: readonly { readonly state: string }[]): number {
-  return peers.filter(({ state }) => !gone.includes(state)).length;
 }
 
 function expect(condition: boolean, otherwise: string): void {

@@ -67,7 +67,7 @@ async function runStep(
 ): Promise<void> {
   const startedAtMs = performance.now();
   try {
-    const { detail, tookMs } = await step.run(cluster, signal);
+    const { detail, tookMs } = await step.run(cluster);
     const took = formatDuration(tookMs ?? performance.now() - startedAtMs);
     const label = String(number).padStart(numberColumns);
     print(`${label}. ${took.padStart(durationColumns)}  ${step.name}: ${detail}`);
@@ -78,13 +78,9 @@ async function runStep(
     }
     throw new OperatorError(
       "E_DEMO_STEP",
-      `step ${number} of the demo, "${step.name}", failed: ${messageOf(error)}`,
+      `step ${number} of the demo, "${step.name}", failed: ${(error as Error).message}`,
       "See what the sidecars wrote above",
       { cause: error },
     );
   }
-}
-
-function messageOf(error: unknown): string {
-  return error instanceof Error ? error.message : String(error);
 }

@@ -73,13 +73,9 @@ function writeOut(bytes: Uint8Array): Promise<void> {
 async function writeFile(stream: StateStream, path: string): Promise<void> {
   const part = `${path}.part`;
   try {
-    const file = await open(part, "w", 0o600);
-    try {
-      await copy(stream, (bytes) => file.appendFile(bytes), path);
-      await syncFile(file);
-    } finally {
-      await file.close();
-    }
+    await using file = await open(part, "w", 0o600);
+    await copy(stream, (bytes) => file.appendFile(bytes), path);
+    await syncFile(file);
     await rename(part, path);
     syncDirectory(dirname(path));
   } catch (error) {

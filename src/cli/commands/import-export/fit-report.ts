@@ -10,6 +10,7 @@ import { formatTable } from "../../output/table.ts";
 
 /** Further groups are summed up in one row. */
 const rowsMax = 20;
+const countColumn = { title: "COUNT", align: "right" } as const;
 
 export function needsRedis({ groups, missing }: Fit): boolean {
   return (
@@ -54,9 +55,7 @@ function section(
     return row(prefix, String(group.database), [group]);
   });
   if (groups.length > rowsMax) rows.push(row("(others)", "", groups.slice(rowsMax)));
-  const columns = [{ title: "KEYS" }, { title: "DB" }, { title: "TYPES" }];
-  const last = [{ title: "COUNT", align: "right" } as const, { title: lastTitle }];
-  return `${title}\n${formatTable([...columns, ...last], rows)}`;
+  return `${title}\n${formatTable(["KEYS", "DB", "TYPES", countColumn, lastTitle], rows)}`;
 }
 
 function describeCommands(missing: Fit["missing"]): string {
@@ -66,11 +65,7 @@ function describeCommands(missing: Fit["missing"]): string {
   }
   if (missing.length === 0) return `${title}: none since its statistics began`;
   const rowOf = ({ name, calls, use }: MissingCommand) => [printable(name), String(calls), use];
-  const columns = [
-    { title: "COMMAND" },
-    { title: "CALLS", align: "right" } as const,
-    { title: "USE" },
-  ];
+  const columns = ["COMMAND", { title: "CALLS", align: "right" }, "USE"] as const;
   return (
     `${title}\n${formatTable(columns, missing.map(rowOf))}\n` +
     "Give the part of the app that sends them a connection of its own to Redis. Some libraries " +
@@ -100,13 +95,8 @@ function describeUnprotected(patterns: readonly UnprotectedPattern[]): string[] 
     ]);
   const others = patterns.slice(patternsMax).reduce((sum, { keys }) => sum + keys, 0);
   if (others > 0) rows.push(["(others)", String(Math.round(others)), ""]);
-  const columns = [
-    { title: "KEYS" },
-    { title: "COUNT", align: "right" } as const,
-    { title: "NOTE" },
-  ];
   return [
-    `Keys that are not known as sessions\n${formatTable(columns, rows)}\n` +
+    `Keys that are not known as sessions\n${formatTable(["KEYS", countColumn, "NOTE"], rows)}\n` +
       "A full node evicts these first. If some are sessions, tokens or lists of them, add their " +
       "pattern to sessions.evictLast.",
   ];

@@ -46,13 +46,12 @@ async function show(client: Client, json: boolean): Promise<void> {
 }
 
 function formatHolders({ holders }: HeldKeys): string {
-  const columns = ["node", "state", "uses", "opens"].map((title) => ({ title }));
   const rows = holders.map((holder) => {
     const { node, state, uses, opens } = holder;
     const keys = isKnown(holder) ? [uses, opens.join(" ") || "-"] : ["?", "?"];
     return [node, state, ...keys].map(printable);
   });
-  return formatTable(columns, rows);
+  return formatTable(["node", "state", "uses", "opens"], rows);
 }
 
 async function reload(client: Client, json: boolean): Promise<void> {
