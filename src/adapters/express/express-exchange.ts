@@ -5,7 +5,7 @@ import type { SessionEngine } from "../engine/session-engine.ts";
 import { dropCookie, hasCookieWith } from "../login/outdated-cookie.ts";
 import { ownLogouts } from "../login/own-logouts.ts";
 import { Cookie } from "./express-base.ts";
-import type { HttpResponse, SessionRequest } from "./express-requests.ts";
+import { type HttpResponse, replace, type SessionRequest, shareShape } from "./express-requests.ts";
 import type { ExpressSessions, OpenSession } from "./express-sessions.ts";
 
 /** What all requests of one store share. */
@@ -35,6 +35,7 @@ export class ExpressExchange {
     this.response = response;
     this.visit = visit;
     this.merges = parts.engine.merges;
+    if (request.res === response) for (const each of [request, response]) shareShape(each);
   }
 
   /** Call this whenever the request gets a session. Only the first call hooks into the response. */
@@ -47,7 +48,7 @@ export class ExpressExchange {
     this.#first = { id: open?.baseline.id ?? request.sessionID, cookie: request.session?.cookie };
     const { writeHead, end } = response;
     // An outdated id is hidden from express-session, so that its cookie cannot overwrite a login's.
-    response.writeHead = (...given) => {
+    replace(response, "writeHead", (...given) => {
       const id = this.#outdatedId();
       if (id === undefined || id !== request.sessionID) return writeHead.apply(response, given);
       delete request.sessionID;
@@ -56,8 +57,8 @@ export class ExpressExchange {
       } finally {
         request.sessionID = id;
       }
-    };
-    response.end = (...given) => {
+    });
+    replace(response, "end", (...given) => {
       this.conclude();
       const { session, sessionID: id = "" } = request;
       if (!session && !ownLogouts.has(id)) {
@@ -66,7 +67,7 @@ export class ExpressExchange {
         response.once?.("finish", () => ownLogouts.delete(id));
       }
       return end.apply(response, given);
-    };
+    });
   }
 
   /** Only the end of the response shows whether the app has regenerated the session to log out. */

@@ -12,6 +12,7 @@ export interface Outlet {
 }
 
 type Method = (...given: unknown[]) => unknown;
+export type Output = "writeHead" | "write" | "flushHeaders" | "end";
 
 /** The parts of a response of `node:http` that are used. */
 export interface HttpResponse {
@@ -53,6 +54,23 @@ export type Middleware = (
   response: HttpResponse,
   next: (error?: unknown) => void,
 ) => unknown;
+
+/** V8 would put a function that is written as the value of an assignment into the old space at once. */
+export function replace(response: HttpResponse, name: Output, method: Method): void {
+  response[name] = method;
+}
+
+/**
+ * Express replaces the prototype of each request and response. V8 then makes new shapes for each
+ * property that anybody adds, and so no lookup hits its cache. Deleting a property turns the object
+ * into a hash table, which shares its shape with the others.
+ */
+export function shareShape(object: object): void {
+  Reflect.set(object, scratchKey, 0);
+  Reflect.deleteProperty(object, scratchKey);
+}
+
+const scratchKey = Symbol("scratch");
 
 /**
  * Runs `act`, and wraps the callback of each `session.save` in it. Unlike the store's own `set`, this

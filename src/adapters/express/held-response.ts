@@ -1,7 +1,7 @@
 import { type Callback, settle } from "../engine/callback.ts";
 import { limits } from "../limits.ts";
 import type { ExpressExchange } from "./express-exchange.ts";
-import { type HttpResponse, interceptSave } from "./express-requests.ts";
+import { type HttpResponse, interceptSave, replace } from "./express-requests.ts";
 import type { ResponseDraft } from "./response-draft.ts";
 import { abortResponse, canHoldSocket, holdSocket } from "./socket-hold.ts";
 
@@ -45,17 +45,17 @@ export class HeldResponse {
       // Only a whole save cannot wait for the first bytes; see `isDue`.
       if (name === "writeHead" && exchange.merges) continue;
       const method = response[name];
-      response[name] = (...given) => {
+      replace(response, name, (...given) => {
         if (!this.#isEnded) this.#beforeWrite();
         return method.apply(response, given);
-      };
+      });
     }
     const { end } = response;
-    response.end = (...given) => {
+    replace(response, "end", (...given) => {
       if (draft?.isDiscarded) return draft.endInstead(given);
       const call = () => end.apply(response, given);
       return this.#isEnded ? call() : this.#end(call);
-    };
+    });
   }
 
   /** Wraps the callback of a store's method, so that a response that is ending waits for it. */
@@ -106,7 +106,7 @@ export class HeldResponse {
     // Once the client has left, nothing can be sent too early.
     const mustWait = this.#waits > 0 && !response.destroyed;
     if (mustWait && (isDraft || !canHoldSocket(response))) this.#draft?.record();
-    if (isDraft && !response.destroyed) this.#draft.onHeaders = () => this.#checkCookie();
+    if (isDraft && !response.destroyed) this.#draft.onHeaders(() => this.#checkCookie());
     HeldResponse.#ending = this;
     try {
       const result =

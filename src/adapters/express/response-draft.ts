@@ -1,4 +1,4 @@
-import type { HttpResponse } from "./express-requests.ts";
+import { type HttpResponse, type Output, replace } from "./express-requests.ts";
 
 /** The headers that describe a page or a redirect, and would be wrong on an error response. */
 const pageHeaders = [
@@ -27,7 +27,7 @@ const headerMethods = [
   ["removeHeader", "remove"],
 ] as const;
 
-type Methods = Pick<HttpResponse, "writeHead" | "write" | "flushHeaders" | "end">;
+type Methods = Pick<HttpResponse, Output>;
 
 /**
  * Records a response that the app sends in one piece, so that the result of its save can still
@@ -37,8 +37,7 @@ type Methods = Pick<HttpResponse, "writeHead" | "write" | "flushHeaders" | "end"
  * Create it before express-session runs, so that it sees what express-session writes.
  */
 export class ResponseDraft {
-  /** Runs when express-session has set its cookie, unless bytes have been sent by then. */
-  onHeaders: (() => void) | undefined;
+  #onHeaders: (() => void) | undefined;
   readonly #response: HttpResponse;
   readonly #real: Methods;
   /** Corrects the cookies. It runs once, at the last moment at which the headers can change. */
@@ -51,7 +50,7 @@ export class ResponseDraft {
   #isHeadDeferred = false;
   /** The arguments of a `writeHead` from before the recording, which such middleware may have kept. */
   #passedHead: unknown[] | undefined;
-  #calls: [keyof Methods, unknown[]][] = [];
+  #calls: [Output, unknown[]][] = [];
   #status: Pick<HttpResponse, "statusCode" | "statusMessage"> | undefined;
   /** The properties of the response that are overridden while it is recorded. */
   #overridden: [string, PropertyDescriptor | undefined][] = [];
@@ -62,7 +61,7 @@ export class ResponseDraft {
     this.#revise = revise;
     this.#real = { writeHead, write, flushHeaders, end };
     for (const name of ["writeHead", "write", "flushHeaders", "end"] as const) {
-      response[name] = (...given) => this.#call(name, given);
+      replace(response, name, (...given) => this.#call(name, given));
     }
   }
 
@@ -77,6 +76,11 @@ export class ResponseDraft {
 
   get isDiscarded(): boolean {
     return this.#state === "discarded";
+  }
+
+  /** Runs `listener` when express-session has set its cookie, unless bytes have been sent by then. */
+  onHeaders(listener: () => void): void {
+    this.#onHeaders = listener;
   }
 
   record(): void {
@@ -122,11 +126,11 @@ export class ResponseDraft {
     return response.writableEnded ? response : this.#real.end.apply(response, given);
   }
 
-  #call(name: keyof Methods, given: unknown[]): unknown {
+  #call(name: Output, given: unknown[]): unknown {
     const response = this.#response;
     if (this.isDiscarded && name === "end") return response;
-    const { onHeaders } = this;
-    this.onHeaders = undefined;
+    const onHeaders = this.#onHeaders;
+    this.#onHeaders = undefined;
     if (name === "writeHead") onHeaders?.();
     if (!this.isRecording) {
       if (name === "writeHead") {
@@ -204,7 +208,7 @@ export class ResponseDraft {
     Object.defineProperty(this.#response, name, { value, configurable: true, writable: true });
   }
 
-  #stop(state: "passing" | "discarded"): [keyof Methods, unknown[]][] {
+  #stop(state: "passing" | "discarded"): [Output, unknown[]][] {
     const response = this.#response;
     for (const [name, own] of this.#overridden.splice(0)) {
       if (own === undefined) Reflect.deleteProperty(response, name);
