@@ -30,6 +30,8 @@ export const limits = {
   touchNeedlessMsMax: 750,
   /** The longest delay of a timer. An earlier renewal would keep Koa from renewing its cookie. */
   keepAliveMsMax: 2 ** 31 - 1,
+  /** A first delay of more than ten of these is rounded up to them. */
+  keepAliveStepMs: 1_000,
   /** A session with a deadline in place of an idle timeout is suspended this long before the deadline. */
   suspendBeforeDeadlineMs: 500,
   /** How many sessions a store remembers its last load, outage or predecessor for. */

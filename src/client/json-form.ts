@@ -118,9 +118,10 @@ export class JsonForm {
   }
 }
 
+/** This asks for `constructor`, since `Object.getPrototypeOf` is a call into the runtime. */
 function isPlain(value: { readonly toJSON?: unknown }): boolean {
   if (typeof value !== "object" || value.toJSON !== undefined) return false;
-  return Array.isArray(value) || Object.getPrototypeOf(value) === Object.prototype;
+  return Array.isArray(value) || value.constructor === Object;
 }
 
 function isPlainDate(value: unknown): value is Date {

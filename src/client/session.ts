@@ -42,5 +42,6 @@ export function decodeSession(
     expiresAt: reply.expiresAtMs === 0 ? undefined : reply.expiresAtMs,
     owner: reply.owner,
   };
-  return prefixApart === undefined ? session : Object.assign(session, { [attributesApart]: apart });
+  if (apart !== undefined) Object(session)[attributesApart] = apart;
+  return session;
 }

@@ -74,8 +74,16 @@ export class CookieSessions {
     const owner = engine.owners.toSave(snapshot, session);
     // An object that no framework has made has an id of the app's choice, which may be in use.
     const replacesAll = state === "absent" && !("regenerate" in session);
-    const wanted = { attributes, idleMs, owner, isWhole, replacesAll, repeatsCookie };
-    await engine.save(baseline, { ...wanted, holdsCookie: true });
+    const holdsCookie = true;
+    await engine.save(baseline, {
+      attributes,
+      idleMs,
+      owner,
+      isWhole,
+      replacesAll,
+      repeatsCookie,
+      holdsCookie,
+    });
   }
 
   protected attributesOf(session: object): Map<string, Attribute> {

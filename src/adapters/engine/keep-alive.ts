@@ -49,7 +49,9 @@ export function keepAlive(
       const nextMs = await check().catch(() => idleMs / 2);
       if (isOpen && nextMs !== undefined) timer = schedule(nextMs);
     };
-    let timer = schedule((expiresAt - Date.now()) / 2);
+    // Node keeps a list for each distinct delay until that has passed, even if its timers are cleared.
+    const [halfMs, stepMs] = [(expiresAt - Date.now()) / 2, limits.keepAliveStepMs];
+    let timer = schedule(halfMs > 10 * stepMs ? Math.ceil(halfMs / stepMs) * stepMs : halfMs);
     return () => {
       isOpen = false;
       clearTimeout(timer);

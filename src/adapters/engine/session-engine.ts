@@ -349,8 +349,12 @@ export class SessionEngine {
 
   /** Resolves when the pending saves and logouts of these sessions have finished. */
   unconfirmed(...ids: readonly (string | undefined)[]): Promise<unknown> | undefined {
-    const writes = ids.flatMap((id) => (id && this.#unconfirmed.get(id)) || []);
-    return writes.length === 0 ? undefined : Promise.all(writes);
+    let all: Promise<unknown> | undefined;
+    for (const id of ids) {
+      const writes = id ? this.#unconfirmed.get(id) : undefined;
+      if (writes && writes !== all) all = all ? Promise.all([all, writes]) : writes;
+    }
+    return all;
   }
 
   /** Renews a session's idle timeout. Returns undefined if nothing needs to be sent. */

@@ -17,10 +17,12 @@ export async function update(
   client: Client,
   id: string,
   values: object,
-  options: SessionOptions,
+  options: Pick<SessionOptions, "idleMs" | "owner" | "ack">,
   ifMark: string | undefined,
 ): Promise<WriteResult | undefined> {
-  const ofUpdate = { ...options, [asUpdate]: { ifMark } };
+  // A spread that gains a property would get a new shape each time.
+  const ofUpdate = { idleMs: options.idleMs, owner: options.owner, ack: options.ack };
+  Object(ofUpdate)[asUpdate] = { ifMark };
   try {
     if (updatesAtOnce(client)) return await client.set(id, values, ofUpdate);
   } catch (error) {
