@@ -192,7 +192,9 @@ export class OneFault {
     const attributes = [{ name: "value", value }];
     const what = `${action} ${value} on ${host.node.index} at ${sentMs.toFixed(1)}`;
     let isApplied = false;
+    let ranMs = sentMs;
     const command = (service: SessionService) => {
+      ranMs = cluster.nowMs;
       if (action === "log in") isApplied = service.create(id, attributes, lifetime).applied;
       else {
         user.note(`${what} runs at ${cluster.nowMs.toFixed(1)}`);
@@ -209,7 +211,7 @@ export class OneFault {
       user.note(`${action} ${value} ${reply} at ${cluster.nowMs.toFixed(1)}`);
       const mayFail = wasUnwell || this.#unwell.has(host);
       hold(isDone || mayFail, "one-fault-stays-where-it-is", () => `${what}: ${reply}`);
-      if (isApplied) user.saved(value, isDone ? cluster.nowMs : Number.POSITIVE_INFINITY);
+      if (isApplied) user.saved(value, ranMs, isDone ? cluster.nowMs : Number.POSITIVE_INFINITY);
       if (action === "log out" && reply !== "refused") user.loggedOut(isDone);
       if (!isDone) this.judged.unanswered += 1;
       else if (action !== "read") this.judged[action === "log out" ? "logouts" : "saves"] += 1;
