@@ -33,10 +33,13 @@ const first = releaseOf("0.1.0");
 /** It has the same features and the same version of the local protocol as this checkout. */
 const lastTooOld = releaseOf("0.10.0");
 const skip = withoutCommit(first.commit) || withoutCommit(previousRelease.commit);
+/** Building a release takes long, so only the long tests build others than the last. */
+const ofOlderReleases = { skip: skip || withoutLongTests };
 
 // A build blocks this process, so all are made before a test starts its nodes.
 before(() => {
-  if (!skip) for (const { commit } of [first, lastTooOld, previousRelease]) buildRelease(commit);
+  const needed = withoutLongTests ? [previousRelease] : [first, lastTooOld, previousRelease];
+  if (!skip) for (const { commit } of needed) buildRelease(commit);
 });
 
 async function connectAs({ commit }: Release, { socket }: SidecarProcess): Promise<Client> {
@@ -161,22 +164,26 @@ for (const [{ version, commit }, message] of [
   [first, /the sidecar speaks version 2 .* version 3: upgrade the sidecar/],
   [lastTooOld, /the sidecar is older than 0\.11\.0.*: upgrade the sidecar/],
 ] as const) {
-  test(`the client and the commands refuse a sidecar of ${version}`, { skip }, async (context) => {
-    const site = await DiskSite.open();
-    context.after(() => site.close());
-    const older = Object.assign(site.add("old"), { bin: releaseBin(commit) });
-    await older.launch();
-    const client = createClient({ socket: older.socket, timeoutMs: 60_000 });
-    context.after(() => client.close());
-    const refusal = { code: "SESSIONCAST_PROTOCOL", message };
-    await assert.rejects(client.create("s", { a: 1 }), refusal);
-    await assert.rejects(client.increment("c", "n"), refusal);
-    for (const words of [["stats"], ["list"], ["logout", "ada"], ["drain"]]) {
-      const { code, stderr } = await runCommand([...words, "--socket", older.socket]);
-      assert.notEqual(code, 0);
-      assert.match(stderr, message);
-    }
-  });
+  test(
+    `the client and the commands refuse a sidecar of ${version}`,
+    ofOlderReleases,
+    async (context) => {
+      const site = await DiskSite.open();
+      context.after(() => site.close());
+      const older = Object.assign(site.add("old"), { bin: releaseBin(commit) });
+      await older.launch();
+      const client = createClient({ socket: older.socket, timeoutMs: 60_000 });
+      context.after(() => client.close());
+      const refusal = { code: "SESSIONCAST_PROTOCOL", message };
+      await assert.rejects(client.create("s", { a: 1 }), refusal);
+      await assert.rejects(client.increment("c", "n"), refusal);
+      for (const words of [["stats"], ["list"], ["logout", "ada"], ["drain"]]) {
+        const { code, stderr } = await runCommand([...words, "--socket", older.socket]);
+        assert.notEqual(code, 0);
+        assert.match(stderr, message);
+      }
+    },
+  );
 }
 
 // The nodes have disks in unicast mode only.
@@ -298,55 +305,57 @@ test(`a list stays short while a known member runs ${previousRelease.version}, a
   assert.equal(await ask(older, "LINDEX", "grant", "1024"), "last");
 });
 
-test("Redis keys in 0.1.0 directories are found through their database", {
-  skip,
-}, async (context) => {
-  const site = await DiskSite.open();
-  context.after(() => site.close());
-  const socketOf = (name: string) => join(site.cluster.directory, `${name}.redis`);
-  const nodes = ["a", "b"].map((name) =>
-    site.add(name, { SESSIONCAST_LOCAL_REDIS_SOCKET: socketOf(name) }),
-  );
-  const [a, b] = nodes as [SidecarProcess, SidecarProcess];
-  const ask = async ({ node }: SidecarProcess, database: number, ...command: string[]) => {
-    await site.cluster.converged();
-    const client = await RedisClient.connect(socketOf(node));
-    await client.ask("SELECT", String(database));
-    return await client.ask(...command).finally(() => client.close());
-  };
-  const members = (prefix: string) => Array.from({ length: 400 }, (_, index) => prefix + index);
-  const store = async (node: SidecarProcess, name: string) => {
-    await ask(node, 2, "SET", `sess:${name}`, name, "EX", "600");
-    await ask(node, 2, "HSET", `hash:${name}`, "user", name);
-    await ask(node, 2, "SADD", "index", ...members(name));
-  };
-  const assertStored = async (node: SidecarProcess, ...names: string[]) => {
-    for (const name of names) {
-      assert.equal(await ask(node, 2, "GET", `sess:${name}`), name);
-      assert.deepEqual(await ask(node, 2, "HGETALL", `hash:${name}`), {
-        type: "*",
-        items: ["user", name],
-      });
-    }
-    assert.equal(await ask(node, 2, "SCARD", "index"), `:${400 * names.length}`);
-  };
-  const restart = async (bin: string) => {
-    await site.cluster.converged();
-    for (const node of nodes) await node.kill();
-    for (const node of nodes) node.bin = bin;
+test(
+  "Redis keys in 0.1.0 directories are found through their database",
+  ofOlderReleases,
+  async (context) => {
+    const site = await DiskSite.open();
+    context.after(() => site.close());
+    const socketOf = (name: string) => join(site.cluster.directory, `${name}.redis`);
+    const nodes = ["a", "b"].map((name) =>
+      site.add(name, { SESSIONCAST_LOCAL_REDIS_SOCKET: socketOf(name) }),
+    );
+    const [a, b] = nodes as [SidecarProcess, SidecarProcess];
+    const ask = async ({ node }: SidecarProcess, database: number, ...command: string[]) => {
+      await site.cluster.converged();
+      const client = await RedisClient.connect(socketOf(node));
+      await client.ask("SELECT", String(database));
+      return await client.ask(...command).finally(() => client.close());
+    };
+    const members = (prefix: string) => Array.from({ length: 400 }, (_, index) => prefix + index);
+    const store = async (node: SidecarProcess, name: string) => {
+      await ask(node, 2, "SET", `sess:${name}`, name, "EX", "600");
+      await ask(node, 2, "HSET", `hash:${name}`, "user", name);
+      await ask(node, 2, "SADD", "index", ...members(name));
+    };
+    const assertStored = async (node: SidecarProcess, ...names: string[]) => {
+      for (const name of names) {
+        assert.equal(await ask(node, 2, "GET", `sess:${name}`), name);
+        assert.deepEqual(await ask(node, 2, "HGETALL", `hash:${name}`), {
+          type: "*",
+          items: ["user", name],
+        });
+      }
+      assert.equal(await ask(node, 2, "SCARD", "index"), `:${400 * names.length}`);
+    };
+    const restart = async (bin: string) => {
+      await site.cluster.converged();
+      for (const node of nodes) await node.kill();
+      for (const node of nodes) node.bin = bin;
+      await Promise.all(nodes.map((node) => node.start()));
+    };
+    for (const node of nodes) node.bin = releaseBin(first.commit);
     await Promise.all(nodes.map((node) => node.start()));
-  };
-  for (const node of nodes) node.bin = releaseBin(first.commit);
-  await Promise.all(nodes.map((node) => node.start()));
-  await store(a, "old");
-  await restart(binPath);
-  await store(a, "new");
-  assert.equal(await ask(b, 1, "GET", "sess:new"), null);
-  assert.equal(await ask(b, 1, "FLUSHDB"), "+OK");
-  await restart(binPath);
-  await assertStored(b, "old", "new");
-  assert.equal(await ask(b, 1, "DBSIZE"), ":0");
-});
+    await store(a, "old");
+    await restart(binPath);
+    await store(a, "new");
+    assert.equal(await ask(b, 1, "GET", "sess:new"), null);
+    assert.equal(await ask(b, 1, "FLUSHDB"), "+OK");
+    await restart(binPath);
+    await assertStored(b, "old", "new");
+    assert.equal(await ask(b, 1, "DBSIZE"), ":0");
+  },
+);
 
 test(`a backing store is fully readable after an upgrade from ${previousRelease.version} and its rollback`, {
   skip: skip || withoutRedis() || withoutLongTests,
@@ -370,17 +379,19 @@ test(`a backing store is fully readable after an upgrade from ${previousRelease.
   }
 });
 
-test("a node warns of a peer that is too old, until that is upgraded", {
-  skip,
-}, async (context) => {
-  const site = await DiskSite.open();
-  context.after(() => site.close());
-  const [older, newer] = (await addNodes(site, "multicast")) as [SidecarProcess, SidecarProcess];
-  const warns = async () => (await newer.stats()).warningCodes.includes("peer_too_old");
-  await newer.start();
-  await Object.assign(older, { bin: releaseBin(first.commit) }).launch();
-  await eventually(warns, "the node warns");
-  await older.kill("SIGKILL");
-  await Object.assign(older, { bin: releaseBin(previousRelease.commit) }).start();
-  await eventually(async () => !(await warns()), "the warning is over");
-});
+test(
+  "a node warns of a peer that is too old, until that is upgraded",
+  ofOlderReleases,
+  async (context) => {
+    const site = await DiskSite.open();
+    context.after(() => site.close());
+    const [older, newer] = (await addNodes(site, "multicast")) as [SidecarProcess, SidecarProcess];
+    const warns = async () => (await newer.stats()).warningCodes.includes("peer_too_old");
+    await newer.start();
+    await Object.assign(older, { bin: releaseBin(first.commit) }).launch();
+    await eventually(warns, "the node warns");
+    await older.kill("SIGKILL");
+    await Object.assign(older, { bin: releaseBin(previousRelease.commit) }).start();
+    await eventually(async () => !(await warns()), "the warning is over");
+  },
+);

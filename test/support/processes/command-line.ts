@@ -1,6 +1,7 @@
 import { execFile } from "node:child_process";
 import "./state-home.ts";
 import { inBuild } from "../checkout.ts";
+import { compileCacheFor } from "./compile-cache.ts";
 
 export interface Ending {
   readonly code: number | null;
@@ -18,7 +19,7 @@ export function runCommand(
   const inherited = Object.entries(process.env).filter(
     ([name]) => !name.startsWith("SESSIONCAST_") && name !== "COLUMNS",
   );
-  const env = { ...Object.fromEntries(inherited), ...settings };
+  const env = { ...Object.fromEntries(inherited), ...compileCacheFor(prefix), ...settings };
   return new Promise((resolve) => {
     const options = { env, timeout: 600_000, maxBuffer: 2 ** 28 };
     const [file = "", ...argv] = [...prefix, process.execPath, bin, ...words];

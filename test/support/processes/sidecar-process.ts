@@ -7,6 +7,7 @@ import type { Client } from "../../../src/client/connect.ts";
 import { createKeyFile } from "../../../src/keys/key-file.ts";
 import { inBuild } from "../checkout.ts";
 import { eventually, patienceMs } from "../until.ts";
+import { compileCacheFor } from "./compile-cache.ts";
 import { freeUdpPort } from "./free-port.ts";
 import type { HeldSockets } from "./held-sockets.ts";
 import { withoutMulticast } from "./multicast.ts";
@@ -195,7 +196,7 @@ export class SidecarProcess {
         PATH: process.env.PATH ?? "",
         XDG_STATE_HOME: stateHome,
         ...memorySettingsOf(this.bin),
-        ...this.#compileCache(),
+        ...compileCacheFor(this.#prefix),
         SESSIONCAST_NODE: this.node,
         SESSIONCAST_CLUSTER: name,
         SESSIONCAST_GOSSIP_PORT: String(port),
@@ -212,15 +213,6 @@ export class SidecarProcess {
       this.log += text;
     });
     return this.#process;
-  }
-
-  /**
-   * Node's compile cache saves about a quarter of a start's CPU time. A sidecar with a prefix gets
-   * none, because a prefix may change its user, limit its files or trace its system calls.
-   */
-  #compileCache(): Record<string, string> {
-    const directory = process.env.TEST_COMPILE_CACHE;
-    return directory && this.#prefix.length === 0 ? { NODE_COMPILE_CACHE: directory } : {};
   }
 
   get running(): boolean {

@@ -3,6 +3,7 @@ import { spawn } from "node:child_process";
 import { once } from "node:events";
 import { text } from "node:stream/consumers";
 import type { test } from "node:test";
+import { compileCacheFor } from "../processes/compile-cache.ts";
 import { freeTcpPort } from "../processes/free-port.ts";
 import { binPath, type SidecarProcess } from "../processes/sidecar-process.ts";
 import { RedisClient } from "./redis-client.ts";
@@ -21,7 +22,7 @@ export async function startSidecar(t: test.TestContext, settings: Record<string,
   const site = await RedisSite.start(1, settings);
   t.after(() => site.close());
   const { directory } = site.cluster;
-  const env: NodeJS.ProcessEnv = {};
+  const env: NodeJS.ProcessEnv = compileCacheFor();
   const run = async (...words: string[]) => {
     const ofSidecar = words.includes("--check") ? [] : ["--redis-socket", site.socketOf(0)];
     const argv = [binPath, ...words, ...ofSidecar];

@@ -3,6 +3,7 @@ import { execFileSync } from "node:child_process";
 import { test } from "node:test";
 import { fileURLToPath } from "node:url";
 import { limits } from "../../support/limits.ts";
+import { withoutLongTests } from "../../support/long-tests.ts";
 import { RefusedFlood, refusals } from "../../support/processes/refused-flood.ts";
 import { checkGate, checkReplica } from "../../support/replica/held.ts";
 
@@ -40,7 +41,9 @@ test("all state left by a flood stays within its limits", () => {
   assert.equal(lone.replica.store.recordCount, 0);
 });
 
-test("a second flood leaves no more memory in use than the first", () => {
+test("a second flood leaves no more memory in use than the first", {
+  skip: withoutLongTests,
+}, () => {
   const program = fileURLToPath(
     new URL("../../support/processes/refused-flood-memory.ts", import.meta.url),
   );

@@ -6,6 +6,7 @@ import { strict as assert } from "node:assert";
 import { test } from "node:test";
 import { Prng } from "../../../../src/base/prng.ts";
 import { limits as redisLimits } from "../../../../src/local/redis/limits.ts";
+import { withoutLongTests } from "../../../support/long-tests.ts";
 import { LockingSite, lockOf, sessionOf } from "../../../support/redis/locking-site.ts";
 import { MemoryBacking } from "../../../support/replica/memory-backing.ts";
 import { prngFor, scaled } from "../../world/chance.ts";
@@ -17,12 +18,12 @@ const firstSeed = Number(process.env.LOCK_FIRST_SEED ?? 0);
  */
 const seeds = process.env.LOCK_SEEDS
   ? Array.from({ length: Number(process.env.LOCK_SEEDS) }, (_, at) => firstSeed + at)
-  : [0, 1, 31, 3_089];
+  : [...(withoutLongTests ? [] : [0, 1]), 31, 3_089];
 /**
  * In seed 110 a request asks for its lock again after a timeout, with the same token. In seed 178 an
  * abandoned save waits through a pause that outlasts its lock.
  */
-const pauseSeeds = [0, 1, 3, 110, 178];
+const pauseSeeds = [...(withoutLongTests ? [] : [0, 1, 3]), 110, 178];
 
 type Fault = (site: LockingSite, node: number, ms: number) => Promise<void>;
 

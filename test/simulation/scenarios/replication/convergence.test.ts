@@ -1,6 +1,7 @@
 import { strict as assert } from "node:assert";
 import { test } from "node:test";
 import { Prng } from "../../../../src/base/prng.ts";
+import { withoutLongTests } from "../../../support/long-tests.ts";
 import { VirtualCluster, type VirtualNode } from "../../../support/virtual-cluster.ts";
 
 const lifetime = { idleMs: undefined, absoluteMs: undefined };
@@ -64,7 +65,7 @@ function run(seed: number): VirtualCluster {
 }
 
 test("any mix of faults, once healed, ends with the same sessions on all live nodes", () => {
-  for (let seed = 1; seed <= 60; seed++) {
+  for (let seed = 1; seed <= (withoutLongTests ? 15 : 60); seed++) {
     const cluster = run(seed);
     Object.assign(cluster.faults, { loss: 0, duplicate: 0 });
     const healed = cluster.advanceUntil(() => cluster.ready && cluster.converged, 60_000);

@@ -9,7 +9,7 @@ import { commandCluster } from "../../../support/replica/virtual-commands.ts";
 
 const bytesMax = 24 * 1_048_576;
 const classify: Classifier = ({ id }) => (id.startsWith("cache") ? 0 : "session");
-const seeds = Array.from({ length: withoutLongTests ? 3 : 40 }, (_, at) => at + 1);
+const seeds = Array.from({ length: withoutLongTests ? 1 : 40 }, (_, at) => at + 1);
 
 for (const seed of seeds) {
   test(`seed ${seed}: returning users keep small sessions that fit in two fifths of the memory`, () => {

@@ -3,14 +3,15 @@ import { test } from "node:test";
 import { setImmediate as turn } from "node:timers/promises";
 import { withoutLongTests } from "../../../support/long-tests.ts";
 import { seedsPerVerdict, type Tally, whyUnproven } from "../../judges/tally.ts";
-import type { Wishes } from "../../options.ts";
+import { impairments, type Wishes } from "../../options.ts";
 import { runSeed } from "../../run.ts";
 
-/** Without the long tests, only the seeds up to this one run. */
-const shortRunSeeds = 7;
+/** Without the long tests, only the seeds up to this one run. Each kind of slow node needs a seed. */
+const shortRunSeedsOf = ({ slow }: Wishes) => (slow ? impairments.length : 4);
 
 /** Runs the seeds `from` to `upTo`. A failure names the broken rule, and how to see it again. */
 export function testSeeds(upTo: number, wishes: Wishes = {}, from = 1): void {
+  const shortRunSeeds = shortRunSeedsOf(wishes);
   const skip = from > shortRunSeeds && withoutLongTests;
   const to = withoutLongTests && !skip ? Math.min(upTo, shortRunSeeds) : upTo;
   const flags = Object.entries(wishes)

@@ -11,7 +11,7 @@ import { MemoryBacking } from "../../../support/replica/memory-backing.ts";
 import type { ClusterOptions, VirtualNode } from "../../../support/virtual-cluster.ts";
 import { Absences, drawAbsences } from "../../workloads/absences.ts";
 
-const seeds = Array.from({ length: withoutLongTests ? 8 : 24 }, (_, at) => at + 1);
+const seeds = Array.from({ length: withoutLongTests ? 6 : 24 }, (_, at) => at + 1);
 // In seed 2256 seven of eight nodes sleep, and some first hear one of those that has stepped.
 for (const seed of [...seeds, 2_256]) {
   const options = { ...drawAbsences(seed), ...(seed === 2_256 && { story: "pause" as const }) };

@@ -12,6 +12,7 @@ import { startServer } from "../../../../src/local/native/server.ts";
 import { wholeDelta } from "../../../../src/session/record.ts";
 import { socketPathFor } from "../../../support/client/local-server.ts";
 import { limits } from "../../../support/limits.ts";
+import { withoutLongTests } from "../../../support/long-tests.ts";
 import { virtualRedis } from "../../../support/redis/virtual-redis.ts";
 import { MemoryBacking } from "../../../support/replica/memory-backing.ts";
 import type { ClusterOptions, VirtualNode } from "../../../support/virtual-cluster.ts";
@@ -160,7 +161,7 @@ for (const isBacked of [false, true]) {
       [unnoticed, downMs],
       [suspected, downMs],
       [downMs, 1_000],
-      [downMs, isBacked ? downMs : forgotten],
+      [downMs, isBacked || withoutLongTests ? downMs : forgotten],
     ] as const) {
       for (const far of [[2], [1, 2]]) {
         const s = site(t, options());

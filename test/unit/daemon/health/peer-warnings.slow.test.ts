@@ -4,6 +4,7 @@ import type { GossipMode } from "../../../../src/core/membership/group.ts";
 import { roundsOf } from "../../../../src/core/reconcile/rounds.ts";
 import { peerWarnings } from "../../../../src/daemon/health/peer-warnings.ts";
 import { limits } from "../../../support/limits.ts";
+import { withoutLongTests } from "../../../support/long-tests.ts";
 import { WatchedNode } from "../../../support/replica/watched-node.ts";
 import { VirtualCluster } from "../../../support/virtual-cluster.ts";
 
@@ -122,7 +123,9 @@ test("repeated replays of a dead boot do not raise a permanent warning", () => {
   assert.deepEqual(watched.pass(4 * minute), []);
 });
 
-test("a cluster with writes, packet loss and a restart raises no warning", () => {
+test("a cluster with writes, packet loss and a restart raises no warning", {
+  skip: withoutLongTests,
+}, () => {
   const cluster = new VirtualCluster({ seed: 7, nodes: 3, faults: { loss: 0.02, delayMs: 40 } });
   cluster.startAll();
   const { replica } = cluster.node(0);
