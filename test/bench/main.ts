@@ -137,7 +137,7 @@ const benches: Record<string, () => Promise<readonly unknown[]>> = {
         parts: values.parts?.split(","),
         pairsMin: Number(values.pairs ?? (quick ? 1 : 5)),
         share: quick ? 0 : 1,
-        storeMs: 1_000 * Number(values.seconds ?? (quick ? 0 : 36)),
+        storeMs: 1_000 * Number(values.seconds ?? (quick ? 0 : 32)),
         checkout: values.checkout,
         profile: values.profile,
       },

@@ -192,10 +192,10 @@ function linesOf(store: string, { name, crowds }: Row, part: Part, pairs: number
 async function measure(apps: RunningApp[], store: string, part: Part, options: StoresOptions) {
   const { pairsMin, storeMs, profile } = options;
   const pages = stores[store] ?? 0;
-  const busy = rowsOf(apps, options, pages);
+  // The delayed wire is a program, which carries few pages a second.
+  const busy = rowsOf(apps, options, part.delayMs ? pages / 8 : pages);
   const rows = part.delayMs ? rowsOf(apps, options, 0) : busy;
-  // Between zones, the wait for the network outweighs what a longer warm-up would gain.
-  await run(busy, storeMs / (part.delayMs ? 12 : 2), 0, inFlight);
+  await run(busy, storeMs / (part.delayMs ? 10 : 2), 0, inFlight);
   const order = (fileOf: (app: RunningApp) => ProfileOrder) =>
     Promise.all(apps.map((app) => app.process.ask(fileOf(app))));
   if (profile) await order(() => ({}));
