@@ -382,6 +382,7 @@ function randomSeed(): [number, number, number] {
 /** Warns of settings that inject faults on purpose. */
 function faultWarnings({ gossip }: Configuration): Warning[] {
   if (gossip.faultDropRate === 0) return [];
-  const text = "gossip.faultDropRate drops arriving datagrams on purpose";
+  const text =
+    "gossip.faultDropRate drops arriving datagrams on purpose: remove that setting after your drill";
   return [{ code: "datagrams_dropped_on_purpose", text }];
 }

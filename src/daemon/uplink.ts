@@ -204,7 +204,8 @@ function rangeWarnings({ ttl }: Gossip, { transport }: Sockets): Warning[] {
 function portWarnings(gossip: Gossip, { transport }: Sockets): Warning[] {
   const hasPeers = gossip.peers.length > 0;
   if (gossip.mode === "unicast" && !hasPeers) {
-    const text = "gossip.peers is empty: this node joins only peers that contact it";
+    const text =
+      "gossip.peers is empty, so this node joins only peers that contact it: list the other nodes there";
     return [{ code: "no_peers_configured", text }];
   }
   const { host, port } = parseAddress(transport?.address ?? "");

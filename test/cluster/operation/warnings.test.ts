@@ -87,3 +87,17 @@ for (const [at, { name, settings, told }] of mistakes.entries()) {
     assert.equal(one.log.match(/datagrams_refused /g)?.length, 1, one.log);
   });
 }
+
+test("the warnings about a node's own settings say what to do", async (t) => {
+  const cluster = await ProcessCluster.open();
+  t.after(() => cluster.close());
+  const settings = {
+    SESSIONCAST_GOSSIP_MODE: "unicast",
+    SESSIONCAST_GOSSIP_PEERS: "",
+    SESSIONCAST_GOSSIP_FAULT_DROP_RATE: "0.1",
+  };
+  const node = await cluster.add("alone", settings).start();
+  const said = (await node.stats()).warnings.join("\n");
+  assert.match(said, /gossip\.peers is empty.*: list the other nodes/);
+  assert.match(said, /gossip\.faultDropRate .*: remove that setting/);
+});
