@@ -7,7 +7,6 @@ const arrayMark = Symbol("array");
 const objectMark = Symbol("object");
 type Token = string | number | boolean | null | typeof arrayMark | typeof objectMark;
 
-const { toJSON: dateToJson } = Date.prototype;
 const writer = new MsgpackWriter();
 const { hasOwnProperty: hasOwn } = Object.prototype;
 
@@ -84,10 +83,12 @@ export class JsonForm {
       this.#tokens.push(value);
     else if (typeof value === "number") this.#tokens.push(Number.isFinite(value) ? value : null);
     else if (value === undefined) return false;
-    else if (isParsed || (depth < limits.valueDepthMax && isPlain(value)))
+    else if (isParsed || (depth < limits.directCopyDepthMax && isPlain(value)))
       this.#addParts(value as Record<string, unknown>, depth + 1, isParsed);
-    else if (isPlainDate(value)) this.#tokens.push(value.toJSON());
     else {
+      // An app may have replaced the method of all dates.
+      const time: unknown = value instanceof Date && value.toJSON?.(String(key));
+      if (typeof time === "string") return this.#add(key, time, depth, true);
       // JSON itself decides about all that is rare: `toJSON`, classes, functions, BigInts and cycles.
       const [parsed] = Object.values(JSON.parse(JSON.stringify({ [key]: value })));
       return this.#add(key, parsed, depth, true);
@@ -122,8 +123,4 @@ export class JsonForm {
 function isPlain(value: { readonly toJSON?: unknown }): boolean {
   if (typeof value !== "object" || value.toJSON !== undefined) return false;
   return Array.isArray(value) || value.constructor === Object;
-}
-
-function isPlainDate(value: unknown): value is Date {
-  return value instanceof Date && value.toJSON === dateToJson;
 }

@@ -26,6 +26,8 @@ export const limits = {
   lockRetryMsMax: 50,
   /** How deep lists and objects may nest in a value, so that the stack is never exceeded. */
   valueDepthMax: 256,
+  /** Deeper parts go through JSON, which finds a cycle. Until then, a cycle is copied once for each level. */
+  directCopyDepthMax: 12,
   /** ASCII texts of up to this size are cut from one string, which has this much of their value. */
   shortTextBytesMax: 64,
   textWindowBytes: 2_048,

@@ -62,3 +62,21 @@ test("a cycle has no JSON form, and one that nests too deep is not stored", () =
   assert.equal(packed(nested(limits.valueDepthMax)).length, limits.valueDepthMax);
   assert.throws(() => packed(nested(limits.valueDepthMax + 1)), /nesting deeper than/);
 });
+
+test("a cycle is found before the values beside it have been copied hundreds of times", () => {
+  let reads = 0;
+  const cycle: object = {
+    get rows() {
+      return ++reads;
+    },
+  };
+  assert.throws(() => JsonForm.of(Object.assign(cycle, { cycle })), TypeError);
+  assert(reads <= 16, `${reads} reads`);
+});
+
+test("a toJSON that an app has given all dates before it loaded the store may return an object", async (t) => {
+  t.mock.method(Date.prototype, "toJSON", () => ({ $date: 5 }));
+  const late = await import(`../../src/client/json-form.ts?${"late"}`);
+  const bytes: Uint8Array = late.JsonForm.of({ at: new Date(5), next: 1 }).pack();
+  assert.deepEqual(packr.unpack(bytes), { at: { $date: 5 }, next: 1 });
+});
