@@ -1,4 +1,5 @@
 import { connect, type Socket } from "node:net";
+import { scheduler } from "node:timers/promises";
 import { backOffMs } from "../base/back-off.ts";
 import { showValue } from "../base/shown-text.ts";
 import { expandPath, pathFault } from "../files/typed-path.ts";
@@ -61,9 +62,6 @@ export interface ConnectionOptions {
 }
 
 export type Encode = (writer: MsgpackWriter, requestId: number) => void;
-
-/** Taken now, so that the fake timers of an app's test do not keep requests back. */
-const afterPolling = setImmediate;
 
 /** One attempt to connect, and the connection that results from it. */
 interface Link {
@@ -266,6 +264,8 @@ export class Connection {
     this.#closed = true;
     testSidecars().listeners.delete(this.#followTestSidecar);
     this.#endReconnecting();
+    // A logout that the app has not awaited must not depend on whether another request was pending.
+    this.#flush();
     this.#drop(closedError);
     if (this.#announced === "connected") this.#announce("disconnected");
     this.#resumePostponed();
@@ -291,7 +291,8 @@ export class Connection {
     if (this.#unflushed >= limits.clientRequestsPerWrite) this.#flush();
     else if (!this.#flushDue) {
       this.#flushDue = true;
-      afterPolling(this.#flushDueNow);
+      // This is `setImmediate`, but the fake timers of an app's test leave it alone.
+      void scheduler.yield().then(this.#flushDueNow);
     }
   }
 

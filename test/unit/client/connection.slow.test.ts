@@ -11,8 +11,13 @@ import {
   createClient,
   SessioncastError,
 } from "../../../src/client/connect.ts";
+import type { Connection, Encode } from "../../../src/client/connection.ts";
 import { PendingRequests } from "../../../src/client/pending-requests.ts";
 import { startServer } from "../../../src/local/native/server.ts";
+import { Verb } from "../../../src/local/protocol/messages.ts";
+import { OutputBuffer } from "../../../src/local/protocol/output-buffer.ts";
+import { decodeNilReply } from "../../../src/local/protocol/reply-codec.ts";
+import { encodePlain } from "../../../src/local/protocol/request-encoder.ts";
 import { clientVersions, type Versions } from "../../../src/local/protocol/versions.ts";
 import { catchThrown } from "../../support/catch-thrown.ts";
 import { serveFake, socketPathFor } from "../../support/client/local-server.ts";
@@ -267,12 +272,26 @@ test("requests of one turn are sent in one write, even before the client has con
   assert.equal(writes(), 9);
 });
 
-test("an app's fake timers keep no request back", async (t) => {
+test("an app's fake timers keep no request back, even if they precede the import", async (t) => {
   const { path } = await serveFake(t);
-  const client = clientFor(t, path);
-  await client.ready();
   t.mock.timers.enable({ apis: ["setImmediate"] });
-  await Promise.all([client.ping(), client.ping()]);
+  const late = await import(`../../../src/client/connection.ts?${"late"}`);
+  const connection: Connection = new late.Connection({ path, timeoutMs: hour });
+  t.after(() => connection.close());
+  await connection.ready();
+  const encode: Encode = (writer, id) => encodePlain(writer, id, Verb.ping);
+  await Promise.all([1, 2].map(() => connection.request(encode, decodeNilReply)));
+});
+
+test("close sends the requests that have waited for their write", async (t) => {
+  const { path } = await serveFake(t);
+  const client = await connect({ socket: path, timeoutMs: hour });
+  const sendTo = t.mock.method(OutputBuffer.prototype, "sendTo");
+  const destroys = Promise.allSettled([client.destroy("s-1"), client.destroy("s-2")]);
+  assert.equal(sendTo.mock.callCount(), 1);
+  void client.close();
+  assert.equal(sendTo.mock.callCount(), 2);
+  await destroys;
 });
 
 test("a protocol mismatch is distinguished from a missing sidecar", async (t) => {
