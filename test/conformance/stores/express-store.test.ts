@@ -255,6 +255,8 @@ test("a session with a browser-session cookie expires after an idle day", async 
 
 test("with resave a request that changed nothing writes nothing, and unset destroys", async (t) => {
   const site = await serveSite(t, { session: { unset: "destroy", resave: true } });
+  // A renewal is skipped only just after the last one, so the clock stands still.
+  clockOf(t, site);
   await site.visit("/login");
   // The first response shows that the cookie is not repeated.
   await site.visit("/read");
