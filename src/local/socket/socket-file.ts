@@ -1,6 +1,6 @@
 import { randomBytes } from "node:crypto";
 import { once } from "node:events";
-import { linkSync, lstatSync, rmSync, type Stats, unlinkSync } from "node:fs";
+import { linkSync, lstatSync, type Stats, unlinkSync } from "node:fs";
 import type { Server } from "node:net";
 import { basename, dirname, join, resolve } from "node:path";
 import { codeOf } from "../../base/error-code.ts";
@@ -60,7 +60,7 @@ export async function takeSocketPath(
   return {
     isHeld,
     release() {
-      if (isHeld()) rmSync(path, { force: true });
+      if (isHeld()) removeIfPresent(path);
     },
   };
 }
@@ -103,7 +103,7 @@ async function clearPath(path: string, access: SocketAccess): Promise<void> {
   const now = statIfPresent(path, access);
   if (now === undefined || !isSameFile(now, stale) || now.ctimeMs !== stale.ctimeMs) return;
   try {
-    rmSync(path, { force: true });
+    removeIfPresent(path);
   } catch (cause) {
     throw unusableFileError(path, cause, access);
   }
@@ -161,6 +161,15 @@ function busy(path: string, owner: string, { key }: SocketAccess, cause?: unknow
 
 function unusableFileError(path: string, cause: unknown, access: SocketAccess): OperatorError {
   return unusable(`${basename(path)} in ${dirname(path)}`, cause, access);
+}
+
+/** `rmSync` would lose the code of an error such as EROFS, on which the remedy depends. */
+function removeIfPresent(path: string): void {
+  try {
+    unlinkSync(path);
+  } catch (cause) {
+    if (codeOf(cause) !== "ENOENT") throw cause;
+  }
 }
 
 /** Returns undefined if the path leads to no socket, for whatever reason. */
