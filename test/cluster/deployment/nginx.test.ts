@@ -171,6 +171,9 @@ const appFirst: Death = {
   isSudden: false,
   async kill(shop, sidecar) {
     await shop.kill();
+    // The shop's saves wait for no peer, and a sidecar answers them before it sends them. The peers
+    // confirm writes in order, so after this one they have all.
+    await (await sidecar.client()).set("last write", {}, { ack: "all" });
     await sidecar.kill("SIGKILL");
   },
 };
@@ -270,6 +273,8 @@ class ShopUser {
   /** Which node acknowledged the last of them, and may have taken it along. */
   #last = "";
   #isDying = false;
+  /** Each request with its status and its nodes, to trace a failure. */
+  readonly #history: string[] = [];
 
   constructor(place: Place, index: number) {
     this.#place = place;
@@ -331,6 +336,8 @@ class ShopUser {
     const asked = String(headers["x-upstream"]).split(", ");
     for (const node of asked) this.nodes.add(node);
     this.#last = asked.at(-1) ?? "";
+    const nodes = asked.map((node) => (node === this.#place.doomed ? "the dying node" : node));
+    this.#history.push(`${method} ${path}: ${status} from ${nodes.join(", ")}`);
     const isPassedOver = asked.length > 1 || status === 503;
     if (isPassedOver && asked.includes(this.#place.doomed)) this.passedOver = true;
     if (status !== 200 || body === undefined) {
@@ -338,7 +345,8 @@ class ShopUser {
       return body === undefined ? "broken off" : status;
     }
     if (path === "/") {
-      assert(this.#isComplete(body as Page), `${this.name} is shown ${JSON.stringify(body)}`);
+      const shown = `${this.name} is shown ${JSON.stringify(body)}`;
+      assert(this.#isComplete(body as Page), [shown, ...this.#history].join("\n"));
     }
     return status;
   }
