@@ -18,8 +18,7 @@ export function latencyWarnings(
   const warnings: Warning[] = [];
   const peers = [...node.peers.all()];
   if (reports.isAgreed("slow", node.boot)) {
-    const reporters = namesOf(reports.reporters("slow").get(node.boot) ?? []).join(", ");
-    const text = `this node is far slower than the others, so ${reporters} do not wait for it: ${remedy}`;
+    const text = `this node is far slower than the others, so they do not wait for it: ${remedy}`;
     warnings.push({ code: "node_slow", text, isHarmful });
   }
   const slow = peers.filter(
