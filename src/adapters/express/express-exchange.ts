@@ -5,7 +5,7 @@ import type { SessionEngine } from "../engine/session-engine.ts";
 import { dropCookie, hasCookieWith } from "../login/outdated-cookie.ts";
 import { ownLogouts } from "../login/own-logouts.ts";
 import { Cookie } from "./express-base.ts";
-import { type HttpResponse, replace, type SessionRequest, shareShape } from "./express-requests.ts";
+import { type HttpResponse, replace, type SessionRequest } from "./express-requests.ts";
 import type { ExpressSessions, OpenSession } from "./express-sessions.ts";
 
 /** What all requests of one store share. */
@@ -35,7 +35,6 @@ export class ExpressExchange {
     this.response = response;
     this.visit = visit;
     this.merges = parts.engine.merges;
-    if (request.res === response) for (const each of [request, response]) shareShape(each);
   }
 
   /** Call this whenever the request gets a session. Only the first call hooks into the response. */

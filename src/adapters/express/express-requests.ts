@@ -61,18 +61,6 @@ export function replace(response: HttpResponse, name: Output, method: Method): v
 }
 
 /**
- * Express replaces the prototype of each request and response. V8 then makes new shapes for each
- * property that anybody adds, and so no lookup hits its cache. Deleting a property turns the object
- * into a hash table, which shares its shape with the others.
- */
-export function shareShape(object: object): void {
-  Reflect.set(object, scratchKey, 0);
-  Reflect.deleteProperty(object, scratchKey);
-}
-
-const scratchKey = Symbol("scratch");
-
-/**
  * Runs `act`, and wraps the callback of each `session.save` in it. Unlike the store's own `set`, this
  * sees the result after a subclass has delayed, repeated or excused the save.
  */
