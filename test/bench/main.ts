@@ -34,7 +34,7 @@ import { benchStores } from "./stores/stores.ts";
  * `pages` takes `--checkout`, `--libraries php,spring`, `--sizes 300,8192`, `--saves 1,10`,
  * `--pairs 5`, `--disks` and `--seconds`. A run of under a second would leave out the batch of its renewals.
  * `stores` takes `--stores express,hono`, `--sizes small,large`, `--rows view,save,login,reload`,
- * `--parts cpu,zones`, `--seconds` for each store, `--pairs` for the least number, `--checkout` and `--profile DIRECTORY`.
+ * `--parts cpu,zones`, `--seconds` for each store, `--pairs` for the least number, `--checkout ONE,OTHER` and `--profile DIRECTORY`.
  * `commands` takes `--rows get,incr`, `--sessions` for the number of keys, `--pairs` and `--checkout`.
  * `optimisations` takes `--rows differences` and `--pairs`.
  * `large-sessions` takes `--nodes`, `--modes`, `--faults none,100mbit,lossy,no-fragments,loaded`, `--sizes`,
@@ -138,7 +138,7 @@ const benches: Record<string, () => Promise<readonly unknown[]>> = {
         pairsMin: Number(values.pairs ?? (quick ? 1 : 5)),
         share: quick ? 0 : 1,
         storeMs: 1_000 * Number(values.seconds ?? (quick ? 0 : 32)),
-        checkout: values.checkout,
+        checkouts: values.checkout?.split(",") ?? [],
         profile: values.profile,
       },
       print,

@@ -4,7 +4,7 @@
  * The app's one thread limits a site, so the figure that counts is the CPU of its process. The
  * sides take short turns, and each ratio is of two turns that followed each other.
  */
-import { join, resolve } from "node:path";
+import { basename, join, resolve } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
 import { limits } from "../../../src/adapters/limits.ts";
 import { ownCheckout } from "../../support/checkout.ts";
@@ -25,8 +25,8 @@ export interface StoresOptions {
   readonly share: number;
   /** How long the apps of one store take turns. The first half is their warm-up. */
   readonly storeMs: number;
-  /** Another built checkout, whose stores and sidecars take turns with ours. */
-  readonly checkout: string | undefined;
+  /** Other built checkouts, whose stores and sidecars take turns with ours. */
+  readonly checkouts: readonly string[];
   /** A folder for a CPU profile of each app's measured turns. */
   readonly profile: string | undefined;
 }
@@ -215,7 +215,7 @@ export async function benchStores(
 ): Promise<string[][]> {
   const checkouts = {
     sessioncast: ownCheckout,
-    ...(options.checkout !== undefined && { checkout: resolve(options.checkout) }),
+    ...Object.fromEntries(options.checkouts.map((folder) => [basename(folder), resolve(folder)])),
   };
   const results: string[][] = [];
   for (const [name, part] of chosen(parts, options.parts)) {
