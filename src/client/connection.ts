@@ -88,8 +88,8 @@ interface Waiter {
 }
 
 /**
- * The connection to the sidecar. A lone request is sent at once, and those of a busy app in one
- * write for each turn. Replies come in any order.
+ * The connection to the sidecar. A request is sent at once if no other is pending, and otherwise in
+ * one write with the others of its turn. Replies come in any order.
  *
  * Requests are not queued through an outage: without a connection, a request starts one attempt and
  * fails if that does. After a break the client reconnects in the background. It sends requests only
@@ -126,8 +126,6 @@ export class Connection {
   #flushDue = false;
   /** Requests that were encoded since the last write. */
   #unflushed = 0;
-  /** Whether the last write had several requests. */
-  #wasBatch = false;
   /** The last event that listeners got, if any. */
   #announced: "connected" | "disconnected" | undefined;
   #failures = 0;
@@ -277,9 +275,8 @@ export class Connection {
     const isAlone = this.#pending.size === 1;
     if (this.#link === undefined) this.#open();
     else if (this.#link.stage === "ready") {
-      // As in Nagle's algorithm (RFC 896), a lone request is not delayed. But a busy app has all its
-      // replies at once, so that the first request of each batch would seem alone too.
-      if (isAlone && !this.#wasBatch) this.#flush();
+      // As in Nagle's algorithm (RFC 896), requests are batched only while another is pending.
+      if (isAlone) this.#flush();
       else this.#flushSoon();
     }
     if (isAlone) this.#holdProcess();
@@ -306,10 +303,9 @@ export class Connection {
 
   #flush(): void {
     this.#pending.restartLast(this.#unflushed);
-    const [link, count] = [this.#link, this.#unflushed];
     this.#unflushed = 0;
+    const link = this.#link;
     if (link === undefined || link.stage !== "ready" || this.#writer.position === 0) return;
-    this.#wasBatch = count > 1;
     this.#writer.sendTo(link.socket);
   }
 

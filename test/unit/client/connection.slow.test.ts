@@ -264,16 +264,12 @@ test("requests of one turn are sent in one write, even before the client has con
   const { clientRequestsPerWrite } = limits;
   await Promise.all(Array.from({ length: clientRequestsPerWrite }, () => client.ping()));
   assert.equal(writes(), 4);
-  // After a batch, the first request waits for the others of its turn.
   await Promise.all(Array.from({ length: clientRequestsPerWrite + 2 }, () => client.ping()));
-  assert.equal(writes(), 6);
-  await Promise.all([client.ping(), client.ping()]);
   assert.equal(writes(), 7);
-  // Once a request has stayed alone, the next leaves at once again.
-  await client.ping();
-  const lone = client.ping();
+  const both = [client.ping(), client.ping()];
+  assert.equal(writes(), 8);
+  await Promise.all(both);
   assert.equal(writes(), 9);
-  await lone;
 });
 
 test("an app's fake timers keep no request back, even if they precede the import", async (t) => {
