@@ -233,12 +233,13 @@ type Running = SimNode & { readonly life: Life };
 
 /**
  * Whether a node without room knows of it at least, or another has joined from such a node. A full
- * node keeps no stub of a tombstone past the retention, but it has to tell its peers so.
+ * node keeps no stub of a tombstone past the retention. Once one has told its peers so, no digest
+ * has such tombstones, and nothing repairs them.
  */
 function mayLack(node: Running, id: string, model: ModelSession): boolean {
-  const { stubs, records, eviction } = node.life.replica.store;
+  const { stubs, records, trie } = node.life.replica.store;
   const isAged = model.dead && isOver(model.endMs(node.retentionMs), node.now.wallMs);
-  if (isAged && node.tiny && eviction.hasDroppedAged) return true;
+  if (isAged && node.tiny && trie.omitsAged) return true;
   const stub = stubs.find(records.hashOf(id));
   return stub !== undefined && (node.tiny || isDead(stub));
 }

@@ -157,6 +157,13 @@ export class Apps {
     return sentMs < this.#shell.network.largeSentMs + limits.largeBlockLagMs;
   }
 
+  /** Like `isBehindLarge`, but a node that has stood still reads the fragments only when it wakes. */
+  hasSeenLarge({ inbox }: SimNode, atMs: number): boolean {
+    const { largeSentMs } = this.#shell.network;
+    const isLateReader = largeSentMs > 0 && atMs < inbox.wokenMs + limits.largeBlockLagMs;
+    return isLateReader || this.isBehindLarge(atMs);
+  }
+
   /** Whether a node may have read a large session from its peers since this time. */
   hasReadLarge(sinceMs: number): boolean {
     return this.hasLargeSessions && this.#shell.network.longTransferMs >= sinceMs;

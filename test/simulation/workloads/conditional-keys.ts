@@ -234,7 +234,10 @@ export class ConditionalKeys {
     const { node, life, sentMs } = request;
     if (node.life !== life || !node.serving || !this.#apps.mustServe(request, counts)) return;
     const fact = () => `${node.label} replies ${reply} at ${nowMs} ms, asked at ${sentMs} ms`;
-    const isCalm = faults.lostMs < sentMs - failoverMsMax && this.#contestedMs < sentMs;
+    const isCalm =
+      faults.lostMs < sentMs - failoverMsMax &&
+      this.#contestedMs < sentMs &&
+      !this.#mayJoinerHold(request);
     const sinceMs = Math.max(sentMs, faults.lostMs, faults.lossyUntilMs);
     const mostMs = isCalm ? promptMsMax : failoverMsMax;
     const isBehindLarge = this.#apps.isBehindLarge(sinceMs) || this.#apps.hasReadLarge(sinceMs);
@@ -246,6 +249,14 @@ export class ConditionalKeys {
     hold(reply === "done" || isLate || mayFail, "conditional-commands-succeed", fact);
   }
 
+  /** Whether a joining node may hold the lease, while a peer that has stalled cannot yet say that a key is absent. */
+  #mayJoinerHold({ node, sentMs }: Request): boolean {
+    const { nodes } = this.#apps;
+    const joins = ({ life }: SimNode) => life !== undefined && life.readyMs >= sentMs;
+    const isCautious = ({ inbox }: SimNode) => inbox.troubledMs >= sentMs - limits.cautionMs;
+    return nodes.some((other) => other !== node && joins(other)) && nodes.some(isCautious);
+  }
+
   /** Whether a plain read of one of the keys may fail too. */
   #cannotRead(request: Request, keys: readonly Key[]): boolean {
     const hasLostHolder = ({ id }: Key) =>
@@ -255,11 +266,13 @@ export class ConditionalKeys {
 
   /** Whether the write has waited behind a large session for a whole lease, while the coordinator failed. */
   #cannotRenew({ life, sentMs, coordinator }: Request): boolean {
-    const { nowMs, faults } = this.#apps;
+    const { nowMs, faults, nodes } = this.#apps;
     const hasOutlastedLease = nowMs >= sentMs + limits.leaseMs;
-    const hasFailedOver =
-      faults.lostMs >= sentMs && life.replica.leases.coordinator !== coordinator;
-    return hasOutlastedLease && hasFailedOver && this.#apps.isBehindLarge(sentMs);
+    // The lease may run out before the node has noticed the failure.
+    const isSilent = !nodes.some((one) => one.life?.boot === coordinator && !one.paused);
+    const hasFailed =
+      faults.lostMs >= sentMs && (isSilent || life.replica.leases.coordinator !== coordinator);
+    return hasOutlastedLease && hasFailed && this.#apps.isBehindLarge(sentMs);
   }
 
   /** Whether the node has only a part of a key, and all peers that could have the rest are down. */

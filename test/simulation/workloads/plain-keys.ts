@@ -2,6 +2,7 @@ import type { Prng } from "../../../src/base/prng.ts";
 import { progressOf } from "../../../src/core/stream/peer-progress.ts";
 import { hasLife } from "../../../src/session/record.ts";
 import { limits } from "../../support/limits.ts";
+import type { Excuse } from "../judges/excuses.ts";
 import type { Answered } from "../judges/in-reach.ts";
 import { hold } from "../judges/violation.ts";
 import { integer, prngFor } from "../world/chance.ts";
@@ -20,8 +21,11 @@ interface Visit {
 
 /** What the manual allows a dead or slow peer to cost. */
 const delayMsMax = 200;
-/** What it allows on a node that is the slow one, and behind large sessions. */
-const slowDelayMsMax = 10_000;
+/**
+ * What it allows on a node that is the slow one, and behind large sessions. An unsent write has no
+ * timer, and is given up when the next datagram is due.
+ */
+const slowDelayMsMax = 10_000 + 10;
 /** Differences of times are rounded. */
 const roundingMs = 1e-6;
 
@@ -111,11 +115,21 @@ export class PlainKeys {
     else
       tally.failed(
         "reads",
-        reach.excuseMiss(node, write, sentMs),
+        reach.excuseMiss(node, write, sentMs) ?? this.#excuseUndoneLogout(visit, write),
         "reads-include-answered-writes",
         fact,
       );
     return isRight;
+  }
+
+  /** A large copy may be in flight for longer than nodes with little room keep the tombstone. */
+  #excuseUndoneLogout(visit: Visit, write: NonNullable<Visit["answered"]>): Excuse | undefined {
+    const { nodes, hasLargeSessions } = this.#apps;
+    if (!hasLargeSessions || write.version <= visit.lastVersion) return undefined;
+    const hasDropped = ({ replica }: Life) => replica.counters.store.tombstonesDropped > 0;
+    const running = write.holders.filter((life) => nodes.some((node) => node.life === life));
+    const isDropped = running.length > 0 && running.every(hasDropped) && !nodes.some(write.isAt);
+    return isDropped ? "dropped-tombstone" : undefined;
   }
 
   #checkRefusal(request: Request, visit: Visit): void {
@@ -155,7 +169,7 @@ export class PlainKeys {
     const fact = () => `${node.label} answers a write of ${writtenMs} ms after ${delayMs} ms`;
     const isSlow = life.patientMs > writtenMs - slowDelayMsMax && reach.wasImpaired(node);
     // A write is answered after the earlier ones, which may still have had the longer timeout.
-    const isBehindLarge = this.#apps.isBehindLarge(writtenMs - limits.slowBarrierMsMax);
+    const isBehindLarge = this.#apps.hasSeenLarge(node, writtenMs - limits.slowBarrierMsMax);
     const mostMs = isSlow || isBehindLarge ? slowDelayMsMax : delayMsMax;
     hold(delayMs <= mostMs + roundingMs, "writes-wait-briefly", fact);
     if (isSlow || isBehindLarge || this.#wasRepairPutOff(node, life, writtenMs)) return;
