@@ -33,12 +33,8 @@ export class Counters {
   readonly naks = {
     sent: 0,
     sequencesAsked: 0,
-    received: 0,
     repairsUnicast: 0,
     repairsMulticast: 0,
-    lingered: 0,
-    missesSent: 0,
-    missesReceived: 0,
     /** Sequence numbers given up after too many NAKs, or gone from the sender's repair ring. */
     sequencesLost: 0,
     /** Sequence numbers given up because their sender left. */
@@ -81,7 +77,6 @@ export class Counters {
     asked: 0,
     refused: 0,
     tooFew: 0,
-    given: 0,
   };
   readonly consistency = {
     /** Writes that waited for all peers, and those acknowledged without some ready peer. */
@@ -136,9 +131,7 @@ export class Counters {
     ownPauses: 0,
     proofsAsked: 0,
     suspicions: 0,
-    refutations: 0,
     requestsRefused: 0,
-    isolations: 0,
     namesTaken: 0,
     tableFull: 0,
     /** Pages of member lists. */
@@ -217,8 +210,6 @@ export class Counters {
     evictedUsers: 0,
     evictedLocks: 0,
     evictedKeys: 0,
-    /** Reads that told peers that a session's user has returned. */
-    returnsTold: 0,
     expired: 0,
     /** Expiries that were never announced, since memory ran out before peers had confirmed them. */
     expiriesUnannounced: 0,

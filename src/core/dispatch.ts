@@ -99,7 +99,6 @@ export class Dispatch {
         to.stream.repair(frame, receiverOf(peer), monotonicMs);
         return;
       case Tag.nakMiss:
-        this.#to.counters.naks.missesReceived += 1;
         this.#count(streamOf(peer).incoming.forget(frame.oldest));
         return;
       case Tag.digest:

@@ -153,7 +153,6 @@ export class Sessions {
     if (renewals.of(record) !== undefined) return;
     const stamp = visitStamp(begun, tag);
     const expiry = { ...record.expiry, stamp };
-    this.#parts.counters.store.returnsTold += 1;
     if (renewals.noteReturn(record, expiry)) return void this.#store.protect(id);
     const { ownDeadlineMs } = record;
     this.#writer.write(touchOf(id, expiry), wallMs, stamp, record);

@@ -79,7 +79,6 @@ export class FailureDetector {
     }
     if (nowMs < this.#refutedMs + limits.refuteEveryMs) return;
     this.#refutedMs = nowMs;
-    this.#parts.counters.membership.refutations += 1;
     // The heartbeat takes both paths, since one of them may be why this node is suspected.
     this.#parts.outbox.multicast([this.#parts.heartbeat()], []);
     this.#parts.budget.spend(2, nowMs);
@@ -167,7 +166,6 @@ export class FailureDetector {
     }
     if (silent < 2 || this.isolated) return;
     this.#isolatedMs = nowMs;
-    this.#parts.counters.membership.isolations += 1;
   }
 
   /** One peer is heard again, so the others get time to be heard too. */

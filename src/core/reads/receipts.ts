@@ -10,7 +10,7 @@ import { isCutOff, isReachable, sharesTime, takesPart } from "../peer-view.ts";
 import { streamOf } from "../stream/peer-stream.ts";
 import { limits } from "./limits.ts";
 
-interface Parts extends Uses<"boot" | "peers" | "outbox" | "budget" | "counters" | "heartbeat"> {
+interface Parts extends Uses<"boot" | "peers" | "outbox" | "budget" | "heartbeat"> {
   readonly slowPeers: SlowPeers;
   /** Whether commands wait for the answers of peers. */
   hasReaders(): boolean;
@@ -160,7 +160,6 @@ export class Receipts {
   #sendReceipt(peer: Peer, isAsking: boolean, heldUntilMs = 0): void {
     const { boot } = peer;
     const { sync } = streamOf(peer);
-    if (sync.isReceiptOwed) this.#parts.counters.confirmations.given += 1;
     const { last, echoMs } = sync.takeReceipt(isAsking, heldUntilMs);
     const nonce = isAsking ? inquiryOf(peer).nonce : 0;
     const receipt = { tag: Tag.receipt, boot, first: streamOf(peer).heldFrom, last, nonce, echoMs };

@@ -422,7 +422,6 @@ export class OutgoingStream {
 
   /** Answers a peer that misses part of the stream. */
   repair(nak: Nak, requester: Requester, nowMs: number): void {
-    this.#counters.naks.received += 1;
     if (nak.boot !== this.#self.boot) {
       this.#counters.naks.foreignBoot += 1;
       return;
@@ -446,7 +445,6 @@ export class OutgoingStream {
 
   /** Tells a peer that no number before this one will be repeated for it. */
   #miss(address: Address, oldest: number): void {
-    this.#counters.naks.missesSent += 1;
     this.#outbox.unicast(address, [{ tag: Tag.nakMiss, oldest }]);
   }
 
@@ -460,10 +458,7 @@ export class OutgoingStream {
     const key = `${sequence} ${address}`;
     // The requester "*" means that a multicast repair has served all peers.
     const answeredMs = sent.requester === "*" ? sent.repairedAtMs : this.#repairedMs.get(key);
-    if (answeredMs !== undefined && nowMs - answeredMs < limits.repairLingerMs) {
-      this.#counters.naks.lingered += 1;
-      return true;
-    }
+    if (answeredMs !== undefined && nowMs - answeredMs < limits.repairLingerMs) return true;
     const bytes = datagramBytesOf(sent.frame);
     const fits = bytes <= path.datagramBytes;
     if (!fits && path.isKnown) return false;

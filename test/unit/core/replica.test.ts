@@ -266,7 +266,7 @@ test("a loss that the sender can no longer repair starts a round of anti-entropy
   const digest = onlyOf(lone.outbox.framesOf(Tag.digest));
   assert.deepEqual([digest.level, digest.nodes.length], [0, 1]);
   const { naks, reconcile } = lone.replica.counters;
-  assert.deepEqual([naks.missesReceived, naks.sequencesLost, reconcile.rounds], [1, 2, 1]);
+  assert.deepEqual([naks.sequencesLost, reconcile.rounds], [2, 1]);
 });
 
 test("gaps of a departed peer are counted apart from those that repair gave up", () => {

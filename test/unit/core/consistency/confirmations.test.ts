@@ -174,7 +174,6 @@ test("a request that overtakes the writer's features is confirmed when they arri
   assert.equal(confirms(lone, 11, 11), false);
   lone.receive(announcement());
   lone.tick();
-  assert.equal(lone.replica.counters.confirmations.given, 1);
   assert.equal(onlyOf(lone.outbox.framesOf(Tag.receipt)).last, 11);
   assert.deepEqual(lone.outbox.framesOf(Tag.confirmed), []);
 });

@@ -71,7 +71,7 @@ test("a suspected node refutes the suspicion to the group and to its reporter", 
   node.failureDetector.onSuspect(peer, suspect, 11);
   assert.equal(node.outbox.sent.length, 2, "many who say so at once get one answer");
   node.failureDetector.onSuspect(peer, suspect, 10 + limits.refuteEveryMs);
-  assert.equal(node.counters.membership.refutations, 2);
+  assert.equal(node.outbox.sent.length, 4);
 });
 
 test("a node does not repeat an announcement that another has just made", () => {
@@ -161,7 +161,6 @@ test("a node that hears none of its peers waits longer before it marks them down
     ["up", "up"],
   );
   assert.equal(node.failureDetector.isolated, true);
-  assert.equal(node.counters.membership.isolations, 1);
   node.failureDetector.tick(limits.isolatedDownAfterMs);
   assert.deepEqual(
     peers.map(({ state }) => state),

@@ -41,7 +41,6 @@ test("users who have only read on one node survive eviction on all nodes, includ
   assert(cluster.advanceUntil(() => !sides[0].node.replica.pending, 1_000));
   crawl(30 * room);
   assert.deepEqual([heldBy(0), heldBy(1)], [100, 100]);
-  assert.equal(sides[0].node.replica.counters.store.returnsTold, 100);
   const [warning] = storeWarnings(sides[1].node.replica);
   assert.match(
     warning?.text ?? "",

@@ -238,7 +238,6 @@ test("a request repeated while the repair is in flight is not answered twice", (
   sender.repair("peer:1", 100, one);
   sender.repair("peer:1", 100 + limits.repairLingerMs - 1, one);
   assert.equal(sender.outbox.takeSent().length, 1);
-  assert.equal(sender.counters.naks.lingered, 1);
   sender.repair("peer:1", 100 + limits.repairLingerMs, one);
   assert.deepEqual(
     sender.outbox.takeSent().map(({ to }) => to),
@@ -254,7 +253,6 @@ test("after a multicast repair, NAKs are ignored briefly, then answered by multi
   sender.outbox.takeSent();
   for (const requester of ["peer:1", "peer:2", "peer:3"]) sender.repair(requester, 105, one);
   assert.deepEqual(sender.outbox.takeSent(), []);
-  assert.equal(sender.counters.naks.lingered, 3);
   sender.repair("peer:3", 101 + limits.repairLingerMs, one);
   assert.deepEqual(
     sender.outbox.takeSent().map(({ to }) => to),
@@ -273,7 +271,6 @@ test("a request for a frame no longer in the ring gets a miss that names the old
     repaired.map((frame) => "sequence" in frame && frame.sequence),
     [6],
   );
-  assert.equal(sender.counters.naks.missesSent, 1);
 });
 
 test("numbers that were never sent are not answered", () => {
