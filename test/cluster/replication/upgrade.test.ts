@@ -130,24 +130,35 @@ async function addNodes(site: DiskSite, mode: string): Promise<SidecarProcess[]>
   );
 }
 
-async function assertHealthy(node: SidecarProcess): Promise<void> {
-  const { version, datagrams, warningCodes } = await node.stats();
-  assert.equal(
-    version,
-    node.bin === binPath ? readVersion() : `${previousRelease.version}+${previousRelease.commit}`,
-  );
-  assert.equal(datagrams.rejected.bad_frame ?? 0, 0, `${node.node} (${version}) counts bad_frame`);
-  const logged = node.log.match(/(?<=^\S+ (?:warn|error) )\w+/gm) ?? [];
-  // A join stalls on a slow machine with any release. One that never ends still fails.
-  const raised = withoutHostWarnings([...warningCodes, ...logged]).filter(
-    (code) => code !== "join_stalled",
-  );
-  assert.deepEqual(raised, [], node.log);
+/** The nodes that have found a peer slow, in this run or an earlier one. */
+const slowPeerFinders = new WeakSet<SidecarProcess>();
+
+async function assertHealthy(nodes: readonly SidecarProcess[]): Promise<void> {
+  for (const node of nodes) {
+    if (((await node.stats()).consistency.peersSlow ?? 0) > 0) slowPeerFinders.add(node);
+  }
+  for (const node of nodes) {
+    const { version, datagrams, warningCodes } = await node.stats();
+    const olderVersion = `${previousRelease.version}+${previousRelease.commit}`;
+    assert.equal(version, node.bin === binPath ? readVersion() : olderVersion);
+    const label = `${node.node} (${version})`;
+    assert.equal(datagrams.rejected.bad_frame ?? 0, 0, `${label} counts bad_frame`);
+    const logged = node.log.match(/(?<=^\S+ (?:warn|error) )\w+/gm) ?? [];
+    // A join stalls on a slow machine with any release. One that never ends still fails.
+    const excused = ["join_stalled"];
+    // A node that a peer has found slow must ask that peer before it answers.
+    if (nodes.some((peer) => peer !== node && slowPeerFinders.has(peer)))
+      excused.push("reads_remote");
+    const raised = withoutHostWarnings([...warningCodes, ...logged]).filter(
+      (code) => !excused.includes(code),
+    );
+    assert.deepEqual(raised, [], `${label}: ${node.log}`);
+  }
 }
 
 async function allHaveMet(nodes: readonly SidecarProcess[]): Promise<void> {
   await eventually(async () => {
-    for (const node of nodes) await assertHealthy(node);
+    await assertHealthy(nodes);
     const all = await Promise.all(nodes.map((node) => node.stats()));
     return all.every(({ peers }) => peers.filter(({ state }) => state === "up").length === 2);
   }, "each node sees the other two");
@@ -215,7 +226,7 @@ for (const mode of ["unicast", "multicast"]) {
         await allGossip(nodes);
         await users.during(nodes, () => users.visited(20));
         await site.cluster.converged();
-        for (const each of nodes) await assertHealthy(each);
+        await assertHealthy(nodes);
       }
       await Promise.all(nodes.map((node) => users.assertHeldBy(node)));
     }

@@ -10,9 +10,7 @@ const hostWarnings = new Set([
 ]);
 
 export function withoutHostWarnings(codes: readonly string[]): string[] {
-  // A node that the others have found slow must ask them before it answers.
-  const isEffect = (code: string) => code === "reads_remote" && codes.includes("node_slow");
-  return codes.filter((code) => !hostWarnings.has(code) && !isEffect(code));
+  return codes.filter((code) => !hostWarnings.has(code));
 }
 
 /** Checks the exit code of `doctor --json`, and returns the problems that are not the machine's. */
