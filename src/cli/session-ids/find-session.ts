@@ -53,7 +53,7 @@ const pagesPerIdMax = 10;
 const namedMax = 5;
 export const ended = "It has ended, and sessioncast why tells when";
 const opaque = new Set(
-  libraries.filter(({ hidesId }) => hidesId).map(({ name }) => name.replace(/ \d+$/, "")),
+  libraries.flatMap(({ hidesId, name }) => (hidesId ? name.replace(/ \d+$/, "").split(", ") : [])),
 );
 const forms =
   "Give the id, a short id from sessioncast list, or the cookie. An id includes the prefix of its " +
