@@ -251,6 +251,8 @@ export class Driver implements Outbox {
     discovery.ownAddress = this.#uplink?.address;
     this.#lookUp(discovery.seeds.takeDue(0, monotonicMs));
     greeter.hurry(monotonicMs);
+    // A recreated interface has a new hardware address, which a peer's host learns only from a unicast.
+    for (const { address } of this.replica.peers.up()) greeter.greet(address);
     this.wake();
   }
 
