@@ -158,9 +158,12 @@ export class LeaseHolder {
     }
   }
 
-  /** `renews` says whether a large session delays the writes under leases, so that these are renewed. */
-  tick(renews: boolean, nowMs: number): void {
-    if (nowMs < this.dueMs && !renews) return;
+  /**
+   * `renews` says whether a large session delays the writes under leases, so that these are renewed.
+   * Returns whether it has repeated a request so often that the coordinator may not hear this node.
+   */
+  tick(renews: boolean, nowMs: number): boolean {
+    if (nowMs < this.dueMs && !renews) return false;
     this.dueMs = Number.POSITIVE_INFINITY;
     const due: HeldLease[] = [];
     for (const lease of this.#wanted.values()) {
@@ -175,10 +178,12 @@ export class LeaseHolder {
       this.#counters.timedOut += late.length;
       for (const { done } of late) done();
     }
+    const isUnanswered = due.some(({ tries }) => tries > limits.leaseTriesUsualMax);
     if (renews && this.#term !== 0) due.push(...this.#dueRenewals(nowMs));
     const repeats = due.filter(({ tries }) => tries > 1).length / protocolLimits.leasesPerFrameMax;
     if (repeats > 0) this.#budgetMs = this.#budget.spend(Math.ceil(repeats), nowMs);
     while (due.length + this.#released.length > 0) this.#sendSome(due, nowMs);
+    return isUnanswered;
   }
 
   #dueRenewals(nowMs: number): HeldLease[] {

@@ -144,7 +144,11 @@ export class Leases {
     if (this.#inbox.length > 0) {
       for (const { from, frame } of this.#inbox.splice(0)) this.#take(from, frame);
     }
-    this.#holder.tick(this.#parts.barrier.isDelayedByLarge(nowMs), nowMs);
+    if (this.#holder.tick(this.#parts.barrier.isDelayedByLarge(nowMs), nowMs)) {
+      // In a cluster without other writes, nothing else would show that the coordinator is cut off.
+      const peer = this.#view.peers.find(({ boot }) => boot === this.#view.coordinator);
+      if (peer !== undefined) this.#parts.slowPeers.check(peer, nowMs);
+    }
     this.#coordinator.tick(this.#view, nowMs);
     if (!this.#cautiousReads.isIdle) this.#cautiousReads.tick(this.#sources(), nowMs);
   }

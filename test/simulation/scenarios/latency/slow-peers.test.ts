@@ -323,3 +323,17 @@ for (const [count, crashed, stepsAfter] of [
     assert.equal(answer()?.reply, "done");
   });
 }
+
+for (const count of [3, 8]) {
+  test(`a coordinator that hears only multicast is also replaced in an idle cluster of ${count}`, () => {
+    const cluster = new CalmCluster(count);
+    const { network } = cluster;
+    const send = network.unicast.bind(network);
+    network.unicast = (to, packet) => {
+      if (to !== 0 || packet.via !== "unicast") send(to, packet);
+    };
+    const answer = cluster.send(cluster.node(2), "lock", "conditional", () => "1");
+    cluster.pass(5_000);
+    assert.equal(answer()?.reply, "done");
+  });
+}
