@@ -160,14 +160,17 @@ export class LeaseHolder {
 
   /**
    * `renews` says whether a large session delays the writes under leases, so that these are renewed.
-   * Returns whether it has repeated a request so often that the coordinator may not hear this node.
+   * Returns whether a command has waited for so long that the coordinator may not hear this node.
    */
   tick(renews: boolean, nowMs: number): boolean {
     if (nowMs < this.dueMs && !renews) return false;
     this.dueMs = Number.POSITIVE_INFINITY;
     const due: HeldLease[] = [];
+    let waitedMs = 0;
     for (const lease of this.#wanted.values()) {
       const { waiters } = lease;
+      const giveUpMs = waiters[0]?.giveUpMs ?? Number.POSITIVE_INFINITY;
+      waitedMs = Math.max(waitedMs, nowMs + protocolLimits.leaseWaitMsMax - giveUpMs);
       const late = waiters.splice(0, waiters.findLastIndex((each) => nowMs >= each.giveUpMs) + 1);
       if (waiters.length === 0) this.#drop(lease);
       else if (nowMs >= lease.askDueMs) {
@@ -178,12 +181,11 @@ export class LeaseHolder {
       this.#counters.timedOut += late.length;
       for (const { done } of late) done();
     }
-    const isUnanswered = due.some(({ tries }) => tries > limits.leaseTriesUsualMax);
     if (renews && this.#term !== 0) due.push(...this.#dueRenewals(nowMs));
     const repeats = due.filter(({ tries }) => tries > 1).length / protocolLimits.leasesPerFrameMax;
     if (repeats > 0) this.#budgetMs = this.#budget.spend(Math.ceil(repeats), nowMs);
     while (due.length + this.#released.length > 0) this.#sendSome(due, nowMs);
-    return isUnanswered;
+    return waitedMs >= limits.leaseWaitUsualMsMax;
   }
 
   #dueRenewals(nowMs: number): HeldLease[] {

@@ -7,8 +7,8 @@ export const limits = {
   leaseRenewMs: 250,
   leaseRetryMs: 5,
   leaseRetryMsMax: 80,
-  /** After these requests for one lease, which take about 200 ms, the coordinator is probed. */
-  leaseTriesUsualMax: 6,
+  /** Once a command has waited this long for its lease, the coordinator is probed. */
+  leaseWaitUsualMsMax: 200,
   /** The leases that one node may wait for, and that a coordinator holds or queues. */
   leasesWantedMax: 16_384,
   leaseTableMax: 4_096,

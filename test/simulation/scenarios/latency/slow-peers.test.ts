@@ -324,7 +324,10 @@ for (const [count, crashed, stepsAfter] of [
   });
 }
 
-for (const count of [3, 8]) {
+for (const [count, locks] of [
+  [3, 2_000],
+  [8, 1],
+] as const) {
   test(`a coordinator that hears only multicast is also replaced in an idle cluster of ${count}`, () => {
     const cluster = new CalmCluster(count);
     const { network } = cluster;
@@ -332,8 +335,10 @@ for (const count of [3, 8]) {
     network.unicast = (to, packet) => {
       if (to !== 0 || packet.via !== "unicast") send(to, packet);
     };
-    const answer = cluster.send(cluster.node(2), "lock", "conditional", () => "1");
+    const answers = Array.from({ length: locks }, (_, at) =>
+      cluster.send(cluster.node(2), `lock-${at}`, "conditional", () => "1"),
+    );
     cluster.pass(5_000);
-    assert.equal(answer()?.reply, "done");
+    assert.deepEqual(new Set(answers.map((answer) => answer()?.reply)), new Set(["done"]));
   });
 }
