@@ -159,9 +159,8 @@ export class Apps {
 
   /** Like `isBehindLarge`, but a node that has stood still reads the fragments only when it wakes. */
   hasSeenLarge({ inbox }: SimNode, atMs: number): boolean {
-    const { largeSentMs } = this.#shell.network;
-    const isLateReader = largeSentMs > 0 && atMs < inbox.wokenMs + limits.largeBlockLagMs;
-    return isLateReader || this.isBehindLarge(atMs);
+    const hasJustWoken = atMs < inbox.wokenMs + limits.largeBlockLagMs;
+    return (hasJustWoken && this.isBehindLarge(inbox.asleepMs)) || this.isBehindLarge(atMs);
   }
 
   /** Whether a node may have read a large session from its peers since this time. */

@@ -254,7 +254,8 @@ export class ConditionalKeys {
     const { nodes } = this.#apps;
     const joins = ({ life }: SimNode) => life !== undefined && life.readyMs >= sentMs;
     const isCautious = ({ inbox }: SimNode) => inbox.troubledMs >= sentMs - limits.cautionMs;
-    return nodes.some((other) => other !== node && joins(other)) && nodes.some(isCautious);
+    const joiners = nodes.filter((other) => other !== node && joins(other));
+    return joiners.some((joiner) => nodes.some((other) => other !== joiner && isCautious(other)));
   }
 
   /** Whether a plain read of one of the keys may fail too. */

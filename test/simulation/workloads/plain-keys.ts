@@ -17,6 +17,8 @@ interface Visit {
   answered?: Answered & { readonly version: number };
   /** Whether the logout was written, answered or not. */
   isEnded?: boolean;
+  /** How many tombstones each holder of the last write had dropped when that was answered. */
+  dropped?: ReadonlyMap<Life, number>;
 }
 
 /** What the manual allows a dead or slow peer to cost. */
@@ -76,6 +78,7 @@ export class PlainKeys {
       const isAt = (node: SimNode) => heldVersion(node, visit) >= version;
       const holders = apps.reach.holdersOf(isAt);
       visit.answered = { writer: sent.node, writtenMs, holders, version, isAt };
+      visit.dropped = new Map(holders.map((life) => [life, tombstonesDroppedBy(life)]));
       this.#checkDelay(sent, writtenMs);
       this.#read(visit, apps.anyNode());
       if (version > visit.lastVersion) this.addVisitor();
@@ -126,7 +129,7 @@ export class PlainKeys {
   #excuseUndoneLogout(visit: Visit, write: NonNullable<Visit["answered"]>): Excuse | undefined {
     const { nodes, hasLargeSessions } = this.#apps;
     if (!hasLargeSessions || write.version <= visit.lastVersion) return undefined;
-    const hasDropped = ({ replica }: Life) => replica.counters.store.tombstonesDropped > 0;
+    const hasDropped = (life: Life) => tombstonesDroppedBy(life) > (visit.dropped?.get(life) ?? 0);
     const running = write.holders.filter((life) => nodes.some((node) => node.life === life));
     const isDropped = running.length > 0 && running.every(hasDropped) && !nodes.some(write.isAt);
     return isDropped ? "dropped-tombstone" : undefined;
@@ -192,4 +195,8 @@ function heldVersion({ life, now }: SimNode, { id, lastVersion }: Visit): number
   if (record === undefined || !hasLife(record)) return 0;
   if (!record.life.alive) return lastVersion + 1;
   return Number(life?.replica.sessions.get(id, now)?.attributes[0]?.value ?? 0);
+}
+
+function tombstonesDroppedBy({ replica }: Life): number {
+  return replica.counters.store.tombstonesDropped;
 }

@@ -31,6 +31,8 @@ export class Inbox {
   troubledMs = Number.NEGATIVE_INFINITY;
   /** When the last pause ended that was so long that peers took the node for dead. */
   wokenMs = Number.NEGATIVE_INFINITY;
+  /** When that pause began. */
+  asleepMs = Number.POSITIVE_INFINITY;
   arrived = 0;
   overflowed = 0;
   /** The last stop of the process, until the process has noticed it. */
@@ -85,7 +87,8 @@ export class Inbox {
     if (stop === undefined || this.#shell.nowMs < stop.untilMs) return 0;
     this.#stop = undefined;
     const pausedMs = stop.untilMs - stop.sinceMs;
-    if (pausedMs >= limits.downAfterMs) this.wokenMs = stop.untilMs;
+    if (pausedMs >= limits.downAfterMs)
+      [this.asleepMs, this.wokenMs] = [stop.sinceMs, stop.untilMs];
     return pausedMs;
   }
 
