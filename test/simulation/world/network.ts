@@ -20,6 +20,8 @@ export interface Packet {
   readonly intact: boolean;
   /** Carries numbered deltas, whose loss the sender is asked to repair. */
   readonly numbered: boolean;
+  /** Carries a fragment of a large session. */
+  readonly hasLargeFragment?: boolean;
   /** Somebody has recorded it, and sends it again. */
   readonly isRecording?: true;
 }

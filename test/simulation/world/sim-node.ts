@@ -565,6 +565,8 @@ export class SimNode implements Outbox {
     if (passage === "taken" && packet.isRecording) {
       const boot = life.codec.bootOf(packet.bytes);
       if (life.replica.peers.get(boot)?.state === "up") this.#world.heardRecording(boot);
+      // A new process cannot tell a recorded fragment of a large session from one that was just sent.
+      if (packet.hasLargeFragment) network.largeSentMs = nowMs;
     }
     // The sender has moved, and this node does not know that yet.
     if (passage === "strayed" && !packet.isRecording) network.misdirected(this.index, packet);
@@ -616,8 +618,11 @@ export class SimNode implements Outbox {
     life.fetches?.sent(frames, nowMs);
     life.ranges?.sent(frames);
     const { network } = this.#world;
+    const hasLargeFragment = frames.some(
+      (frame) => frame.tag === Tag.fragment && isLarge(frame.count, frame),
+    );
+    if (hasLargeFragment) network.largeSentMs = nowMs;
     for (const frame of frames) {
-      if (frame.tag === Tag.fragment && isLarge(frame.count, frame)) network.largeSentMs = nowMs;
       if (frame.tag === Tag.chunk && isLarge(frame.index, frame)) network.longTransferMs = nowMs;
     }
     const numbered = frames.some(({ tag }) => tag === Tag.delta || tag === Tag.fragment);
@@ -628,6 +633,7 @@ export class SimNode implements Outbox {
       bytes,
       sealedBytes: bytes.length + seal,
       numbered,
+      hasLargeFragment,
     });
     trace.note(nowMs, "send", this.index, packet.checksum);
     return packet;
