@@ -313,7 +313,10 @@ export class WriteBarrier {
     this.#unsent = this.#unsent.filter((barrier) => {
       if (barrier.time < unsentTime) barrier.last = Math.min(barrier.last, stream.sequenceTaken);
       if (this.#givenUpTime > barrier.since.time) barrier.holders = undefined;
-      if (stream.hasLargeUnsent) restartTimeout(barrier, nowMs);
+      // The wait behind a large session does not count against the timeout of a save. The save would
+      // be answered unsent, and its user's next request would find the old session on another node.
+      if (stream.hasLargeUnsent && barrier.ack.peers === "all")
+        barrier.giveUpMs = nowMs + barrier.ack.timeoutMs;
       if (barrier.last <= stream.sequence) {
         last = Math.max(last, barrier.last);
         this.#beginWait(barrier, nowMs);
@@ -525,16 +528,6 @@ function newBarrier(ack: Ack, since: Mark, first: number, nowMs: number): Barrie
     holders: new Set(),
     waiters: [],
   };
-}
-
-/**
- * The wait behind a large session does not count against the timeout of a save. That would be answered
- * unsent, and its user's next request would find the old session on another node.
- */
-function restartTimeout(barrier: Barrier, nowMs: number): void {
-  const { ack, beganMs } = barrier;
-  if (ack.peers !== "all") return;
-  barrier.giveUpMs = Math.min(nowMs + ack.timeoutMs, beganMs + protocolLimits.confirmMsMax);
 }
 
 /** A slow node may read its socket seconds late, so it keeps waiting for a peer that it hears. */

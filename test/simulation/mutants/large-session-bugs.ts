@@ -24,7 +24,7 @@ export const largeSessions: readonly PlantedBug[] = [
   {
     name: "large sessions: a save behind one is answered unsent",
     file: "core/consistency/write-barrier.ts",
-    find: "restartTimeout(barrier, nowMs);",
+    find: "barrier.giveUpMs = nowMs + barrier.ack.timeoutMs;",
     replace: ";",
     why: "the next request of a Node app finds the old session",
     test: scenarios,

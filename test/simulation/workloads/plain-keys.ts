@@ -23,11 +23,8 @@ interface Visit {
 
 /** What the manual allows a dead or slow peer to cost. */
 const delayMsMax = 200;
-/**
- * What it allows on a node that is the slow one, and behind large sessions. An unsent write has no
- * timer, and is given up when the next datagram is due.
- */
-const slowDelayMsMax = 10_000 + 10;
+/** What it allows on a node that is the slow one, and after a large session was sent. */
+const slowDelayMsMax = 10_000;
 /** Differences of times are rounded. */
 const roundingMs = 1e-6;
 
@@ -174,7 +171,8 @@ export class PlainKeys {
     // A write is answered after the earlier ones, which may still have had the longer timeout.
     const isBehindLarge = this.#apps.hasSeenLarge(node, writtenMs - limits.slowBarrierMsMax);
     const mostMs = isSlow || isBehindLarge ? slowDelayMsMax : delayMsMax;
-    hold(delayMs <= mostMs + roundingMs, "writes-wait-briefly", fact);
+    const sentMs = Math.max(writtenMs, life.largeUnsentMs);
+    hold(nowMs - sentMs <= mostMs + roundingMs, "writes-wait-briefly", fact);
     if (isSlow || isBehindLarge || this.#wasRepairPutOff(node, life, writtenMs)) return;
     const before = this.#delayed.get(life);
     if (before !== undefined && writtenMs < before.answeredMs) return;

@@ -92,6 +92,8 @@ export interface Life {
   readyMs: number;
   /** When it last took itself for the slow node, whose writes wait longer. */
   patientMs: number;
+  /** When it last had a large session yet to send. */
+  largeUnsentMs: number;
 }
 
 const classes: readonly EvictionClass[] = ["session", "kept", "probable", "lock", 0, 1];
@@ -368,6 +370,7 @@ export class SimNode implements Outbox {
       startedMs: nowMs,
       readyMs: Number.POSITIVE_INFINITY,
       patientMs: Number.NEGATIVE_INFINITY,
+      largeUnsentMs: Number.NEGATIVE_INFINITY,
     };
     trace.note(nowMs, "start", this.index, boot);
     this.#world.onStart(this);

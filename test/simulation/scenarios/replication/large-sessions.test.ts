@@ -1,6 +1,7 @@
 /** Sessions that take longer to send than the timeouts of reads, writes and leases. */
 import { strict as assert } from "node:assert";
 import { test } from "node:test";
+import { ackOfAll } from "../../../../src/core/consistency/write-barrier.ts";
 import { fragmentedBytesMax } from "../../../../src/protocol/datagram-room.ts";
 import { fragmentBytesMax } from "../../../../src/protocol/limits.ts";
 import { limits } from "../../../support/limits.ts";
@@ -149,18 +150,35 @@ test("a save behind a large session is not answered before it is sent", () => {
   assert.deepEqual([result, held(nodes[1], "small")], [2, "v"]);
 });
 
-test("a command whose write is never sent is uncertain, although its lease was renewed", () => {
+test("a save waits behind a large session for longer than any timeout", () => {
+  const { cluster, nodes, write, held } = commandCluster({
+    replica: { rateBytesPerSecondMax: 500_000 },
+  });
+  const [node, peer] = nodes;
+  const writtenMs = cluster.nowMs;
+  write(node, "large", largest);
+  write(node, "small", "v");
+  const seen: unknown[] = [];
+  node.replica.barrier.wait(ackOfAll, node.now.monotonicMs, () => seen.push(held(peer, "small")));
+  node.wake();
+  assert(cluster.advanceUntil(() => seen.length > 0, 60_000));
+  assert.deepEqual(seen, ["v"]);
+  assert(cluster.nowMs - writtenMs > limits.confirmMsMax);
+});
+
+test("a command whose write is not sent in time is uncertain, although its lease was renewed", () => {
   const { cluster, nodes, write, lease } = commandCluster({
     replica: { rateBytesPerSecondMax: 500_000 },
   });
   const [, holder] = nodes;
   const taken = lease(holder, "lock").result;
-  write(holder, "s", largest);
+  write(holder, "s", "v".repeat(2 * limits.smallRecordBytesMax));
+  for (const id of ["one", "two"]) write(holder, id, "v".repeat(limits.smallRecordBytesMax - 17));
   write(holder, "lock", "taken");
   const outcomes: boolean[] = [];
   taken?.release(holder.now.monotonicMs, (isCertain) => outcomes.push(isCertain));
   holder.wake();
-  cluster.advance(limits.confirmMsMax + 100);
+  assert(cluster.advanceUntil(() => outcomes.length > 0, 60_000));
   assert.deepEqual(outcomes, [false]);
 });
 
