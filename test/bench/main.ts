@@ -22,6 +22,7 @@ import { benchDisk } from "./storage/disk.ts";
 import { benchMemory } from "./storage/memory.ts";
 import { benchMonth } from "./storage/month.ts";
 import { benchOperator } from "./storage/operator.ts";
+import { benchLogouts } from "./stores/logouts.ts";
 import { benchStores } from "./stores/stores.ts";
 
 /**
@@ -128,6 +129,7 @@ const benches: Record<string, () => Promise<readonly unknown[]>> = {
       print,
     ),
   apps: () => benchApps(quick ? 5 : 100, print),
+  logouts: () => benchLogouts(quick ? 5 : 200, print),
   stores: () =>
     benchStores(
       {
