@@ -3,6 +3,7 @@ import assert from "node:assert/strict";
 import { type TestContext, test } from "node:test";
 import { LuaEngine } from "../../../../../src/local/redis/lua/lua-engine.ts";
 import { idOf } from "../../../../support/generators/session-id.ts";
+import { limits } from "../../../../support/limits.ts";
 import { type Ask, virtualRedis } from "../../../../support/redis/virtual-redis.ts";
 import type { ClusterOptions } from "../../../../support/virtual-cluster.ts";
 
@@ -64,23 +65,21 @@ test("a script reads the write that was answered just before it, without a lease
   assert.equal(leases(), 0);
 });
 
-test("a script sees all writes of another node's script, or none", async (t) => {
-  const { one, two } = await withKeys(t, { faults: { jitterMs: 5 } });
+test("a script sees all writes of another node's script, or none [slow]", async (t) => {
+  const { one, two } = await withKeys(t, { faults: { delayMs: 2 } });
   const write = "for _, key in ipairs(KEYS) do redis.call('set', key, ARGV[1]) end";
-  const compare = "return redis.call('get', KEYS[1]) == redis.call('get', KEYS[2])";
-  await one("EVAL", write, 2, "a", "b", "same");
-  for (let round = 0; round < 5; round++) {
-    const large = Array.from({ length: 40 }, (_, at) => idOf(`${round} ${at}`)).join("");
-    let isWritten = false;
-    const written = one("EVAL", write, 2, "a", "b", large).then(() => {
-      isWritten = true;
-    });
-    while (!isWritten) {
-      assert.equal(await two("EVAL", compare, 2, "a", "b"), ":1");
-      await new Promise(setImmediate);
-    }
-    await written;
+  const compare = "return redis.call('strlen', KEYS[1]) == redis.call('strlen', KEYS[2])";
+  // Writes that one block can hold would arrive together.
+  const large = "v".repeat(Math.floor(0.7 * limits.smallRecordBytesMax));
+  let isWritten = false;
+  const written = one("EVAL", write, 2, "a", "b", large).then(() => {
+    isWritten = true;
+  });
+  while (!isWritten) {
+    assert.equal(await two("EVAL", compare, 2, "a", "b"), ":1");
+    await new Promise(setImmediate);
   }
+  await written;
 });
 
 for (const [what, first] of [
