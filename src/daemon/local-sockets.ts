@@ -33,28 +33,23 @@ export interface LocalSockets {
   redis: RedisServer | undefined;
 }
 
-export interface LocalSocketPaths {
-  readonly socketPath: string;
-  /** Undefined if that socket is not configured. */
-  readonly statsSocketPath: string | undefined;
-  readonly redisSocketPath: string | undefined;
+interface SocketOptions {
+  readonly local: Configuration["local"];
+  readonly service: SessionService;
+  readonly trackedMax?: number | undefined;
+  readonly indexBytesMax?: number | undefined;
+  readonly inherited?: InheritedSockets | undefined;
+  readonly hold?: StartHold;
+  /** Delays the greeting of Node clients, who wait far longer for that than for a reply. */
+  readonly opening?: Promise<void> | undefined;
+  readonly log: Log;
 }
 
-/** Opens the configured servers, and stores them in `sockets`. On an error it closes them all. */
+/** Opens the servers into `sockets`, and returns the path for apps. On an error it closes them all. */
 export async function openLocalSockets(
   sockets: LocalSockets,
-  options: {
-    readonly local: Configuration["local"];
-    readonly service: SessionService;
-    readonly trackedMax?: number | undefined;
-    readonly indexBytesMax?: number | undefined;
-    readonly inherited?: InheritedSockets | undefined;
-    readonly hold?: StartHold;
-    /** Delays the greeting of Node clients, who wait far longer for that than for a reply. */
-    readonly opening?: Promise<void> | undefined;
-    readonly log: Log;
-  },
-): Promise<LocalSocketPaths> {
+  options: SocketOptions,
+): Promise<string> {
   if (options.local.insecureDirectory) {
     // This is only logged, since a lasting warning could never be cleared for an emptyDir's mode.
     const text =
@@ -62,19 +57,16 @@ export async function openLocalSockets(
     options.log.warn("insecure_directory", { text });
   }
   try {
-    const paths = await open(sockets, options);
+    const path = await open(sockets, options);
     options.inherited?.refuseUnused();
-    return paths;
+    return path;
   } catch (error) {
     await closeLocalSockets(sockets);
     throw error;
   }
 }
 
-async function open(
-  sockets: LocalSockets,
-  options: Parameters<typeof openLocalSockets>[1],
-): Promise<LocalSocketPaths> {
+async function open(sockets: LocalSockets, options: SocketOptions): Promise<string> {
   const { local, service, trackedMax, indexBytesMax, inherited, hold, log } = options;
   const port = redisPortOf(local);
   const hasRedis = local.redisSocket !== "" || port !== undefined;
@@ -130,11 +122,7 @@ async function open(
       access: accessOf(local, "redisSocket"),
     });
   }
-  return {
-    socketPath: apps.path,
-    statsSocketPath: sockets.stats?.path,
-    redisSocketPath: local.redisSocket || undefined,
-  };
+  return apps.path;
 }
 
 /** A volume is mounted for an app to share, which would not find the socket anywhere else. */

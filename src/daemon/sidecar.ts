@@ -8,7 +8,6 @@ import {
 } from "../configuration/configuration.ts";
 import type { Linger } from "../core/lifecycle/handover.ts";
 import type { CoreEvent } from "../core/outbox.ts";
-import type { Classifier } from "../core/store/eviction/eviction-class.ts";
 import {
   classifier,
   EvictedKeys,
@@ -21,17 +20,15 @@ import type { InheritedSockets } from "../local/socket/inherited-sockets.ts";
 import { StartHold } from "../local/start-hold.ts";
 import { Driver, type DriverOptions } from "../net/driver.ts";
 import { systemLookup } from "../net/seed-resolver.ts";
-import type { BootId } from "../protocol/frames.ts";
 import { clusterIdentity, type KeyMaterial, Keyring } from "../wire/keyring.ts";
 import { newBootId } from "./boot-id.ts";
 import { watchApps } from "./health/app-warnings.ts";
-import { watchConditions } from "./health/conditions.ts";
+import { nodeCondition } from "./health/conditions.ts";
 import { type Condition, type Warning, Warnings } from "./health/warnings.ts";
 import { limits } from "./limits.ts";
 import {
   closeLocalSockets,
   drainLocalSockets,
-  type LocalSocketPaths,
   type LocalSockets,
   openLocalSockets,
   watchSockets,
@@ -49,7 +46,7 @@ import { type CallParts, runCall } from "./operator-calls.ts";
 import { sessionService } from "./session-service.ts";
 import { watchEventLoop } from "./stats/event-loop-delay.ts";
 import { StoryTeller } from "./stats/session-story.ts";
-import { collectStats, type StatsSources } from "./stats/stats.ts";
+import { collectStats } from "./stats/stats.ts";
 import { surveyOf } from "./stats/survey.ts";
 import { BackingLink } from "./storage/backing-link.ts";
 import { LastCopy } from "./storage/last-copy.ts";
@@ -60,8 +57,9 @@ import { chooseUplink } from "./uplink.ts";
 import { backupKeysOfUser } from "./user-state.ts";
 import { readVersion } from "./version.ts";
 
-export interface Sidecar extends LocalSocketPaths {
+export interface Sidecar {
   readonly node: string;
+  readonly socketPath: string;
   /** Resolves on a fatal error. The process should then exit and be restarted. */
   readonly failed: Promise<OperatorError>;
   /** Reloads the key file, and logs the result. */
@@ -97,43 +95,27 @@ export interface SidecarOptions {
 export async function startSidecar(options: SidecarOptions): Promise<Sidecar> {
   Buffer.poolSize = limits.bufferPoolBytes;
   const { configuration, log, inherited } = options;
+  const { gossip, cluster, local, sessions } = configuration;
   const node = resolveNodeName(configuration.node, hostname());
-  const { gossip, cluster, local, sessions, backing } = configuration;
   const { keys, lasting, ofBackups } = keysOf(options);
-  const memory = await NetworkMemory.read(configuration, options.cacheDirectory, lasting);
-  const uplink = await chooseUplink(gossip, memory);
-  const warnings = new Warnings(log);
-  const ofNetwork = guardNetwork(gossip, uplink.interface);
-  const { failed, onCloned } = failureByClone();
-  const boot = newBootId(Date.now());
-  const link = backing.url ? new BackingLink(configuration, { boot, node, keys }, log) : undefined;
-  const settled = withEviction({ configuration, node, boot, uplink, keys: keys?.material, link });
-  const isOnDisk = (): boolean => disk?.isKeeping === true;
-  const hooks = { onEvent: (event: CoreEvent): void => onEvent(event), onCloned, isOnDisk };
-  const driver: Driver = new Driver(driverOptions(settled, log, hooks));
-  const disk = makeSessionDisk(configuration, driver, keys, log);
-  const sockets: LocalSockets = { apps: undefined, stats: undefined, redis: undefined };
-  const survey = new KeySurvey(driver.replica.store, local.redisLogoutRules);
-  const teller = new StoryTeller(driver, { name: node, boot }, survey);
-  const lastCopy = disk && new LastCopy(disk, driver.replica);
-  const onEvent = eventHandler({ teller, disk, link, lastCopy }, memory, log);
+  const parts = await makeParts(options, node, keys, lasting);
+  const { driver, disk, link, memory, sockets, survey, teller, warnings } = parts;
   const budget = boundMemory(driver.replica.store.memory, sessions, link !== undefined);
   if (budget.hasHeadroom) keepHeapHeadroom();
   const about = { version: readVersion(), node, cluster };
-  const sources: StatsSources = {
-    ...about,
-    startedMs: driver.now().monotonicMs,
-    driver,
-    sockets,
-    eventLoopDelayMs: watchEventLoop(),
-    warnings,
-    keys,
-    disk,
-    link,
-  };
-  const reloadKeys = () => reloadNodeKeys(lasting, log, (next) => rekey(sources, memory, next));
+  const startedMs = driver.now().monotonicMs;
+  const sources = { ...parts, ...about, keys, startedMs, eventLoopDelayMs: watchEventLoop() };
+  const reloadKeys = () => reloadNodeKeys(lasting, log, (next) => rekey(parts, next));
+  // From now on, these parts also answer the questions of peers.
   const participant = new Participant({ driver, disk, rules: survey.rules });
-  const callParts = makeCallParts(sources, { survey, teller, participant }, options);
+  const callParts: Omit<CallParts, "service"> = {
+    teller,
+    log,
+    preload: new Preload(driver, node, sessions.tombstonesMax),
+    askPeerWarnings: watchApps(warnings, driver, node, sockets, survey.rules, options),
+    survey: () => surveyOf(survey, teller, driver, options.entries),
+    logOutAll: clusterLogouts({ driver, node, participant, log }),
+  };
   const service: SessionService = sessionService(driver, {
     hello: () => ({ ...about, state: driver.replica.state }),
     stats: () => collectStats(sources),
@@ -145,7 +127,7 @@ export async function startSidecar(options: SidecarOptions): Promise<Sidecar> {
   const hold = new StartHold(service.knowsAll);
   const opening = disk && hold.until(() => hasPeerToAsk(driver));
   const serving = { local, service: participant.guard(service), inherited, hold, opening, log };
-  const paths = await openLocalSockets(sockets, { ...budget, ...serving });
+  const socketPath = await openLocalSockets(sockets, { ...budget, ...serving });
   disk?.open();
   await link?.start(driver);
   await driver.open().catch(async (error) => {
@@ -157,16 +139,75 @@ export async function startSidecar(options: SidecarOptions): Promise<Sidecar> {
   });
   hold.endIn();
   memory.start({ node, port: gossip.port, driver, holdsLock: () => disk?.holdsLock === true });
-  warnings.watch(() => [...budget.warnings, ...ofNetwork, ...faultWarnings(configuration)]);
-  const looking = watchHealth(sources, settled, options, [survey, memory]);
-  const { address } = uplink.interface;
-  log.info("started", { node, cluster, socket: paths.socketPath, interface: address });
+  warnings.watch(() => [...budget.warnings, ...parts.ofNetwork, ...faultWarnings(configuration)]);
+  const looking = watchHealth(parts, options);
+  const { address } = parts.uplink.interface;
+  log.info("started", { node, cluster, socket: socketPath, interface: address });
   let closing: Promise<void> | undefined;
-  const close = (lingers?: boolean): Promise<void> => {
-    closing ??= stop(sources, options, { memory, looking, lastCopy }, lingers);
+  const close = (lingers = false): Promise<void> => {
+    closing ??= stop(parts, options, looking, lingers);
     return closing;
   };
-  return { ...paths, node, failed, reloadKeys, close };
+  return { node, socketPath, failed: parts.failed, reloadKeys, close };
+}
+
+type Parts = Awaited<ReturnType<typeof makeParts>>;
+
+/** Makes the driver, what it needs, and the parts that follow its events. It opens no socket. */
+async function makeParts(
+  { configuration, cacheDirectory, log }: SidecarOptions,
+  node: string,
+  keys: NodeKeys | undefined,
+  lasting: NodeKeys | undefined,
+) {
+  const { gossip, cluster, local, sessions, backing } = configuration;
+  const memory = await NetworkMemory.read(configuration, cacheDirectory, lasting);
+  const uplink = await chooseUplink(gossip, memory);
+  const ofNetwork = guardNetwork(gossip, uplink.interface);
+  const { failed, onCloned } = failureByClone();
+  const boot = newBootId(Date.now());
+  const link = backing.url ? new BackingLink(configuration, { boot, node, keys }, log) : undefined;
+  const logoutRules = local.redisLogoutRules;
+  const classify = classifier({ logoutRules, evictLast: sessions.evictLast });
+  const evictedKeys = new EvictedKeys(classify);
+  const driver: Driver = new Driver({
+    boot,
+    seed: randomSeed(),
+    cluster: clusterIdentity(cluster, keys?.material.identity),
+    keyring: keys && new Keyring(keys.material),
+    replica: {
+      ...replicaSettings(configuration),
+      name: node,
+      classify,
+      originOf,
+      isPage: isPageId,
+      // With a backing store, evicted keys are not lost.
+      onReusedKeyEvicted: link ? undefined : (record) => evictedKeys.note(record),
+      backingStore: link,
+      isOnDisk: (): boolean => disk?.isKeeping === true,
+    },
+    uplink,
+    seeds: {
+      portDefault: gossip.port,
+      lookup: systemLookup,
+      onFailure: (peer, reason) => {
+        // A name of gossip.readyPeers fails whenever no node is ready.
+        if (gossip.peers.includes(peer)) log.warn("peer_not_resolved", { peer, reason });
+      },
+    },
+    onEvent: (event) => handleEvent(parts, event, log),
+    onCloned,
+    onMoved: (address) => log.info("network_changed", { address }),
+  });
+  const disk = makeSessionDisk(configuration, driver, keys, log);
+  const lastCopy = disk && new LastCopy(disk, driver.replica);
+  const sockets: LocalSockets = { apps: undefined, stats: undefined, redis: undefined };
+  const survey = new KeySurvey(driver.replica.store, logoutRules);
+  const teller = new StoryTeller(driver, { name: node, boot }, survey);
+  const network = { node, driver, memory, uplink, ofNetwork, failed };
+  const storage = { disk, link, lastCopy, evictedKeys };
+  const parts = { ...network, ...storage, sockets, survey, teller, warnings: new Warnings(log) };
+  return parts;
 }
 
 /** `lasting` is undefined if the keys end with this run, and so must seal no file. */
@@ -181,24 +222,18 @@ function hasPeerToAsk({ replica }: Driver): boolean {
   return replica.peers.up().some((peer) => replica.successors.coversDisk(peer));
 }
 
-function rekey({ driver, disk, link }: StatsSources, memory: NetworkMemory, keys: KeyMaterial) {
+function rekey({ driver, disk, link, memory }: Parts, keys: KeyMaterial) {
   driver.rekey(new Keyring(keys));
   disk?.rekey(keys);
   memory.rekey();
   link?.reload();
 }
 
-interface Running {
-  readonly memory: NetworkMemory;
-  readonly looking: NodeJS.Timeout;
-  readonly lastCopy: LastCopy | undefined;
-}
-
 async function stop(
-  { driver, sockets, link, disk }: StatsSources,
+  { driver, sockets, link, disk, memory, lastCopy }: Parts,
   { configuration, log, inherited }: SidecarOptions,
-  { memory, looking, lastCopy }: Running,
-  lingers: boolean | undefined,
+  looking: NodeJS.Timeout,
+  lingers: boolean,
 ): Promise<void> {
   // Supervisors' grace periods are set by these two settings, so the drain has to fit in them.
   const { local, gossip } = configuration;
@@ -215,69 +250,33 @@ async function stop(
   lastCopy?.report(log);
 }
 
-/** Checks for warnings and lets the `watchers` look, now and at intervals, and returns the timer. */
-function watchHealth(
-  { warnings, sockets, disk, driver }: StatsSources,
-  settled: Settled,
-  { inherited, conditions = [] }: SidecarOptions,
-  watchers: readonly { look(nowMs: number): void }[],
-): NodeJS.Timeout {
+/** Checks for warnings and does the other periodic work, now and at intervals. Returns the timer. */
+function watchHealth(parts: Parts, options: SidecarOptions): NodeJS.Timeout {
+  const { warnings, sockets, disk, driver, survey, memory } = parts;
+  const { configuration, inherited, conditions = [] } = options;
   watchSockets(warnings, sockets, inherited);
   warnings.watch(() => disk?.look() ?? []);
-  watchConditions(
-    warnings,
-    driver,
-    settled.node,
-    settled.configuration,
-    settled,
-    sockets.apps?.waits,
-  );
+  warnings.watch(nodeCondition(parts, configuration, sockets.apps?.waits));
   for (const condition of conditions) warnings.watch(condition);
   const look = () => {
     const { monotonicMs } = driver.now();
     warnings.look(monotonicMs);
-    for (const watcher of watchers) watcher.look(monotonicMs);
+    survey.look(monotonicMs);
+    memory.look();
   };
   look();
   return setInterval(look, limits.warningsEveryMs).unref();
 }
 
-/** From now on, these parts also answer the questions of peers. */
-function makeCallParts(
-  { driver, node, warnings, sockets }: StatsSources,
-  {
-    survey,
-    teller,
-    participant,
-  }: { survey: KeySurvey; teller: StoryTeller; participant: Participant },
-  options: SidecarOptions,
-): Omit<CallParts, "service"> {
-  const { configuration, entries, log } = options;
-  return {
-    teller,
-    log,
-    preload: new Preload(driver, node, configuration.sessions.tombstonesMax),
-    askPeerWarnings: watchApps(warnings, driver, node, sockets, survey.rules, options),
-    survey: () => surveyOf(survey, teller, driver, entries),
-    logOutAll: clusterLogouts({ driver, node, participant, log }),
-  };
-}
-
-function eventHandler(
-  parts: Pick<StatsSources, "disk" | "link"> & Pick<Running, "lastCopy"> & { teller: StoryTeller },
-  memory: NetworkMemory,
-  log: Log,
-) {
-  const { teller, disk, link, lastCopy } = parts;
-  return (event: CoreEvent): void => {
-    teller.writers.onEvent(event);
-    if (event.event === "ready") link?.judgeOldContent();
-    if (event.event === "peer_up" || event.event === "peer_restarted") memory.met();
-    if (event.event === "time_followed" && event.records > 0) disk?.renew();
-    disk?.noteMembers();
-    void memory.save();
-    if (!lastCopy?.holds(event)) logCoreEvent(log, event, disk?.isKeeping);
-  };
+function handleEvent(parts: Parts, event: CoreEvent, log: Log): void {
+  const { teller, disk, link, lastCopy, memory } = parts;
+  teller.writers.onEvent(event);
+  if (event.event === "ready") link?.judgeOldContent();
+  if (event.event === "peer_up" || event.event === "peer_restarted") memory.met();
+  if (event.event === "time_followed" && event.records > 0) disk?.renew();
+  disk?.noteMembers();
+  void memory.save();
+  if (!lastCopy?.holds(event)) logCoreEvent(log, event, disk?.isKeeping);
 }
 
 /** A cloned process fails. Both copies stop, since neither knows which is the original. */
@@ -297,80 +296,27 @@ function lingerOf({ local, gossip }: Configuration, { apps, redis }: LocalSocket
   };
 }
 
-/** The values that are determined before the driver starts. */
-interface Settled {
-  readonly configuration: Configuration;
-  readonly node: string;
-  readonly boot: BootId;
-  readonly uplink: DriverOptions["uplink"];
-  readonly keys: KeyMaterial | undefined;
-  readonly link: BackingLink | undefined;
-  readonly classify: Classifier;
-  readonly evictedKeys: EvictedKeys;
-}
-
-function withEviction(rest: Omit<Settled, "classify" | "evictedKeys">): Settled {
-  const { local, sessions } = rest.configuration;
-  const classify = classifier({
-    logoutRules: local.redisLogoutRules,
-    evictLast: sessions.evictLast,
-  });
-  return { ...rest, classify, evictedKeys: new EvictedKeys(classify) };
-}
-
-function driverOptions(
-  { configuration, node, boot, uplink, keys, link, classify, evictedKeys }: Settled,
-  log: Log,
-  hooks: Pick<DriverOptions, "onEvent" | "onCloned"> & { isOnDisk(): boolean },
-): DriverOptions {
-  const { gossip, sessions } = configuration;
-  const { onEvent, onCloned, isOnDisk } = hooks;
+function replicaSettings({ gossip, sessions }: Configuration) {
   return {
-    boot,
-    seed: randomSeed(),
-    cluster: clusterIdentity(configuration.cluster, keys?.identity),
-    keyring: keys && new Keyring(keys),
-    replica: {
-      name: node,
-      bytesMax: sessions.bytesMax,
-      countMax: sessions.countMax,
-      sessionBytesMax: sessions.sessionBytesMax,
-      tombstonesMax: sessions.tombstonesMax,
-      tombstoneRetentionMs: sessions.tombstoneRetentionMs,
-      stubsMax: memoryBudget(processMemory(), sessions).stubsMax,
-      classify,
-      originOf,
-      isPage: isPageId,
-      // With a backing store, evicted keys are not lost.
-      onReusedKeyEvicted: link ? undefined : (record) => evictedKeys.note(record),
-      mode: gossip.mode,
-      seeds: gossip.peers,
-      readySeeds: gossip.readyPeers,
-      discoveryMs: gossip.discoveryMs,
-      nodesMin: gossip.nodesMin,
-      handoverMs: gossip.handoverMs,
-      rateBytesPerSecondMax: gossip.rateBytesPerSecondMax,
-      differences: gossip.differences,
-      deferRenewals: sessions.deferRenewals,
-      idleMsDefault: sessions.idleMs,
-      absoluteMsDefault: sessions.absoluteMs,
-      backingStore: link,
-      missesMax: backedBudget(processMemory(), sessions).missesMax,
-      isOnDisk,
-    },
-    uplink,
-    seeds: {
-      portDefault: gossip.port,
-      lookup: systemLookup,
-      onFailure: (peer, reason) => {
-        // A name of gossip.readyPeers fails whenever no node is ready.
-        if (gossip.peers.includes(peer)) log.warn("peer_not_resolved", { peer, reason });
-      },
-    },
-    onEvent,
-    onCloned,
-    onMoved: (address) => log.info("network_changed", { address }),
-  };
+    bytesMax: sessions.bytesMax,
+    countMax: sessions.countMax,
+    sessionBytesMax: sessions.sessionBytesMax,
+    tombstonesMax: sessions.tombstonesMax,
+    tombstoneRetentionMs: sessions.tombstoneRetentionMs,
+    stubsMax: memoryBudget(processMemory(), sessions).stubsMax,
+    mode: gossip.mode,
+    seeds: gossip.peers,
+    readySeeds: gossip.readyPeers,
+    discoveryMs: gossip.discoveryMs,
+    nodesMin: gossip.nodesMin,
+    handoverMs: gossip.handoverMs,
+    rateBytesPerSecondMax: gossip.rateBytesPerSecondMax,
+    differences: gossip.differences,
+    deferRenewals: sessions.deferRenewals,
+    idleMsDefault: sessions.idleMs,
+    absoluteMsDefault: sessions.absoluteMs,
+    missesMax: backedBudget(processMemory(), sessions).missesMax,
+  } satisfies Partial<DriverOptions["replica"]>;
 }
 
 /** The seed must be unpredictable, or an attacker could answer pings on behalf of dead peers. */

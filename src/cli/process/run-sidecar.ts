@@ -2,7 +2,6 @@ import { writeSync } from "node:fs";
 import { isatty } from "node:tty";
 import { shellWord } from "../../base/shell-word.ts";
 import type { Configuration, LoadedConfiguration } from "../../configuration/configuration.ts";
-import type { LocalSocketPaths } from "../../daemon/local-sockets.ts";
 import { createLog, formatLine } from "../../daemon/log/log.ts";
 import { LogOutput } from "../../daemon/log/log-output.ts";
 import { type Sidecar, startSidecar } from "../../daemon/sidecar.ts";
@@ -151,31 +150,26 @@ function describeSealing(gossip: Configuration["gossip"], own: UserState | undef
 
 function describeStart(
   { configuration, origins }: LoadedConfiguration,
-  sidecar: Pick<Sidecar, "node" | keyof LocalSocketPaths>,
+  sidecar: Sidecar,
   own: UserState | undefined,
 ): string {
   const { cluster, gossip, local } = configuration;
   const command = commandName();
   const isElsewhere = origins["local.socket"] !== "default";
   const socket = isElsewhere ? ` --socket ${shellWord(sidecar.socketPath)}` : "";
-  const { redisSocketPath, statsSocketPath } = sidecar;
-  const ofStats = statsSocketPath === undefined ? [] : [["stats socket", statsSocketPath] as const];
-  const ofRedis = redisSocketPath === undefined ? [] : [["redis socket", redisSocketPath] as const];
+  const facts = Object.entries({
+    process: String(process.pid),
+    "local socket": sidecar.socketPath,
+    "stats socket": local.statsSocket,
+    "redis socket": local.redisSocket,
+    "redis port": local.redisPort,
+    gossip: `${describeGossip(gossip)}, interface ${gossip.interface}`,
+    datagrams: describeSealing(gossip, own),
+    sessions: own?.directory ? `kept in ${own.directory}` : "",
+  }).filter(([, text]) => text !== "");
   return [
     `sessioncast ${readVersion()} runs node ${sidecar.node} of cluster ${cluster}`,
-    formatPairs(
-      [
-        ["process", String(process.pid)],
-        ["local socket", sidecar.socketPath],
-        ...ofStats,
-        ...ofRedis,
-        ...(local.redisPort === "" ? [] : [["redis port", local.redisPort] as const]),
-        ["gossip", `${describeGossip(gossip)}, interface ${gossip.interface}`],
-        ["datagrams", describeSealing(gossip, own)],
-        ...(own?.directory ? [["sessions", `kept in ${own.directory}`] as const] : []),
-      ],
-      "  ",
-    ),
+    formatPairs(facts, "  "),
     "try in another terminal:",
     `  ${command} set${socket} demo name=ada visits=1`,
     `  ${command} get${socket} demo`,

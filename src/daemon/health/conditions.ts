@@ -23,73 +23,69 @@ import { peerWarnings } from "./peer-warnings.ts";
 import { Restarts } from "./restarts.ts";
 import { EvictionHarm, fullnessWarnings, tombstoneWarnings } from "./store-warnings.ts";
 import { Strangers } from "./strangers.ts";
-import type { Condition, Warning, Warnings } from "./warnings.ts";
+import type { Condition, Warning } from "./warnings.ts";
 
-/** Registers the health checks of a running node. `node` is its name. */
-export function watchConditions(
-  warnings: Warnings,
-  driver: Driver,
-  node: string,
+interface Examined {
+  readonly node: string;
+  readonly driver: Driver;
+  readonly link: BackingLink | undefined;
+  readonly evictedKeys: EvictedKeys;
+}
+
+/** Returns the health check of a running node's replica, peers, network and backing store. */
+export function nodeCondition(
+  { node, driver, link, evictedKeys }: Examined,
   { gossip, sessions, backing }: Configuration,
-  { link, evictedKeys }: { link: BackingLink | undefined; evictedKeys: EvictedKeys },
   waits: Waits | undefined,
-): void {
+): Condition {
   const { replica } = driver;
-  const conditions: Condition[] = [() => sizeWarnings(replica)];
   const overflows = new BufferOverflows();
-  conditions.push((nowMs) => {
-    const ports = [gossip.port, parseAddress(driver.transport?.address ?? "").port];
-    return uplinkWarnings(gossip, driver).map((each) => overflows.judge(each, ports, nowMs));
-  });
-  conditions.push((nowMs) => floodWarnings(driver, nowMs));
-  conditions.push(() => clockWarnings(replica, driver.now()));
-  conditions.push(() => joinWarnings(driver));
-  conditions.push((nowMs) => discoveryWarnings(replica, gossip.nodesMin, nowMs));
-  conditions.push(() => missedWarnings(replica, gossip.nodesExpected));
   const evictions = new EvictionHarm();
-  conditions.push((nowMs) => evictions.look(replica, evictedKeys.patterns, nowMs));
-  conditions.push(() => tombstoneWarnings(replica, driver.now().wallMs));
-  if (link === undefined) conditions.push(() => fullnessWarnings(replica, sessions));
   const ofBacking = new BackingWarnings();
-  conditions.push((nowMs) => ofBacking.look(replica, link, backing.url, nowMs));
-  conditions.push(() => membershipWarnings(replica, node));
-  conditions.push(() => pathWarnings(replica.peers.all()));
-  conditions.push(() => narrowWarnings(replica.peers.all()));
-  if (replica.mode === "multicast") {
-    conditions.push((nowMs) => unheardWarnings(replica.peers.all(), nowMs));
-  }
-  conditions.push(() => peerWarnings(replica.peers.all(), driver.now()));
   const missing = new MissingNodes();
-  conditions.push((nowMs) => {
-    const address = driver.transport?.address ?? "";
-    const peers = [...replica.peers.all()].filter((peer) => !replica.discovery.isRetired(peer));
-    const there = { gossip, peers, address, interfaces: interfacesOrNone };
-    return missing.look(there, nowMs);
-  });
   const consistency = new ConsistencyWarnings(waits);
-  conditions.push((nowMs) => consistency.look(replica, nowMs));
   const holdUps = new HoldUpWarnings();
-  conditions.push(() => holdUps.look(replica, driver.now()));
   const restarts = new Restarts();
-  conditions.push((nowMs) => restarts.look(replica.peers.all(), nowMs));
   const strangers = new Strangers();
-  conditions.push((nowMs) => strangers.look(driver, hasPeers(driver), nowMs));
   const sendErrors = new Growth();
-  conditions.push((nowMs) => sendWarnings(driver, sendErrors, nowMs));
   const cpu = new CpuWarnings();
   let pauses = 0;
-  warnings.watch((nowMs) => {
-    const all = conditions.flatMap((condition) => condition(nowMs));
+  return (nowMs) => {
+    const now = driver.now();
+    const peers = [...replica.peers.all()];
+    const members = peers.filter((peer) => !replica.discovery.isRetired(peer));
+    const hasPeers = peers.some(({ wasUp }) => wasUp);
+    const address = driver.transport?.address ?? "";
+    const ports = [gossip.port, parseAddress(address).port];
+    const all = [
+      ...sizeWarnings(replica),
+      ...uplinkWarnings(gossip, driver).map((each) => overflows.judge(each, ports, nowMs)),
+      ...floodWarnings(driver, nowMs),
+      ...clockWarnings(replica, now),
+      ...joinWarnings(driver),
+      ...discoveryWarnings(replica, gossip.nodesMin, nowMs),
+      ...missedWarnings(replica, gossip.nodesExpected),
+      ...evictions.look(replica, evictedKeys.patterns, nowMs),
+      ...tombstoneWarnings(replica, now.wallMs),
+      ...(link === undefined ? fullnessWarnings(replica, sessions) : []),
+      ...ofBacking.look(replica, link, backing.url, nowMs),
+      ...membershipWarnings(replica, node),
+      ...pathWarnings(peers),
+      ...narrowWarnings(peers),
+      ...(replica.mode === "multicast" ? unheardWarnings(peers, nowMs) : []),
+      ...peerWarnings(peers, now),
+      ...missing.look({ gossip, peers: members, address, interfaces: interfacesOrNone }, nowMs),
+      ...consistency.look(replica, nowMs),
+      ...holdUps.look(replica, now),
+      ...restarts.look(peers, nowMs),
+      ...strangers.look(driver, hasPeers, nowMs),
+      ...sendWarnings(driver, sendErrors, nowMs),
+    ];
     // A node that is starved for many seconds in a row notices only one long pause.
     const hasPaused = replica.counters.membership.ownPauses > pauses;
     pauses = replica.counters.membership.ownPauses;
     return cpu.look(hasPaused || replica.health.isLate(nowMs), all, nowMs);
-  });
-}
-
-/** Whether any known peer is up, or was up and may come back. */
-function hasPeers({ replica }: Driver): boolean {
-  return replica.peers.all().some(({ wasUp }) => wasUp);
+  };
 }
 
 function joinWarnings({ replica: { join } }: Driver): Warning[] {

@@ -85,12 +85,9 @@ export function diskWarnings(
 
 /** Makes one warning for each group of unread files that have the same remedy. */
 function unreadWarnings(path: string, reports: readonly FileReport[]): Warning[] {
-  const files = new Map<string, string[]>();
-  for (const report of reports) {
-    const reason = unreadReason(report);
-    if (reason !== undefined) files.getOrInsert(reason, []).push(report.name);
-  }
-  return [...files].map(([reason, names]) => {
+  const unread = Map.groupBy(reports.filter(isUnread), unreadReason);
+  return [...unread].map(([reason, files]) => {
+    const names = files.map(({ name }) => name);
     const [first] = names;
     const more = names.length === 1 ? "" : ` and ${names.length - 1} more of its files`;
     const text = `this node cannot read the sessions in ${path}/${first}${more}: ${reason}`;
@@ -136,11 +133,8 @@ function isDamaged({ name, faults, isWhole }: FileReport): boolean {
   return name.endsWith(".snapshot") && !isWhole;
 }
 
-function isIntact(report: FileReport): boolean {
-  return report.code === undefined && !isDamaged(report);
-}
-
 /** Whether a new snapshot should replace the file, because it is damaged or uses another key. */
 export function needsRewriting(report: FileReport, { fingerprint }: Key): boolean {
-  return !isIntact(report) || [...report.keys].some((key) => key !== fingerprint);
+  const hasOtherKey = [...report.keys].some((key) => key !== fingerprint);
+  return report.code !== undefined || isDamaged(report) || hasOtherKey;
 }

@@ -28,21 +28,11 @@ export class LimitWarnings {
   }
 
   ofRedis(all: readonly Refused<RedisLimit>[], nowMs: number): Warning[] {
-    return this.#look(
-      "commands of Redis clients",
-      all,
-      (each) => explainRedis(each, this.#setting),
-      nowMs,
-    );
+    return this.#look("commands of Redis clients", all, explainRedis, nowMs);
   }
 
   ofNative(all: readonly Refused<NativeLimit>[], nowMs: number): Warning[] {
-    return this.#look(
-      "requests of Node apps",
-      all,
-      (each) => explainNative(each, this.#setting),
-      nowMs,
-    );
+    return this.#look("requests of Node apps", all, explainNative, nowMs);
   }
 
   /** `count` clients were disconnected so far, because all clients together held too much. */
@@ -61,13 +51,13 @@ export class LimitWarnings {
   #look<Reason extends string>(
     subject: string,
     all: readonly Refused<Reason>[],
-    explain: (refused: Refused<Reason>) => string,
+    explain: (refused: Refused<Reason>, setting: number) => string,
     nowMs: number,
   ): Warning[] {
     const recent = this.#recent.among(all, nowMs) as Refused<Reason>[];
-    return [...new Set(recent.map(explain))].map((explanation) => {
-      const some = recent.filter((refused) => explain(refused) === explanation).reverse();
-      const shown = some.slice(0, limits.refusedShownMax);
+    const groups = Map.groupBy(recent, (refused) => explain(refused, this.#setting));
+    return [...groups].map(([explanation, some]) => {
+      const shown = some.toReversed().slice(0, limits.refusedShownMax);
       const more = some.length > shown.length ? ` and ${some.length - shown.length} more` : "";
       const list = shown.map(describe).join(", ");
       // Any visitor can cause a key that is too long, with a made-up cookie or URL.

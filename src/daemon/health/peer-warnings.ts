@@ -12,38 +12,34 @@ import type { Warning } from "./warnings.ts";
 interface Trouble {
   readonly code: WarningCode;
   has(peer: Peer, now: Now): boolean;
-  /** Makes the warning's text. `peers` lists the names and addresses of the affected peers. */
-  text(peers: string): string;
+  /** It follows the names and addresses of the affected peers. */
+  readonly text: string;
 }
 
 const troubles: readonly Trouble[] = [
   {
     code: "peer_too_old",
     has: ({ state, features }) => state === "up" && features !== undefined && isTooOld(features),
-    text: (peers) =>
-      `${peers}: runs a release that is too old to share a cluster with this one, so sessions and ` +
+    text:
+      "runs a release that is too old to share a cluster with this one, so sessions and " +
       "logouts may be lost: upgrade it now, one release at a time",
   },
   {
     code: "peer_unreached",
     has: isUnreached,
-    text: (peers) =>
-      `${peers}: its traffic arrives, but it does not receive this node's: let firewalls between the ` +
+    text:
+      "its traffic arrives, but it does not receive this node's: let firewalls between the " +
       "two pass UDP in both directions, and to both addresses, not only to the group",
   },
   {
     code: "peer_vouched",
     has: (peer) => livenessOf(peer) === "vouched",
-    text: (peers) =>
-      `${peers}: reachable by other nodes, but its traffic does not arrive here: check the network ` +
-      "between the two",
+    text: "reachable by other nodes, but its traffic does not arrive here: check the network between the two",
   },
   {
     code: "peer_lags",
     has: (peer) => peer.state === "up" && linkTo(peer).lags,
-    text: (peers) =>
-      `${peers}: loses many datagrams and is seconds behind: give it more CPU or ` +
-      "receive buffer",
+    text: "loses many datagrams and is seconds behind: give it more CPU or receive buffer",
   },
   {
     code: "digests_differ",
@@ -51,16 +47,16 @@ const troubles: readonly Trouble[] = [
       peer.state === "up" &&
       peer.phase === "ready" &&
       roundsOf(peer).stalledPulls.isStalled(monotonicMs),
-    text: (peers) =>
-      `${peers}: has different sessions than this node, and repair does not fix it: look in ` +
+    text:
+      "has different sessions than this node, and repair does not fix it: look in " +
       "stats of both for clocks that are apart (clockOffsetMs), transfers that fail " +
       "(transfersFailed) and a store at its limits; a restarted node loads all sessions again",
   },
   {
     code: "boot_shared",
     has: ({ hasTwin }) => hasTwin,
-    text: (peers) =>
-      `${peers}: two processes send under one boot id, as a machine was copied while it ran: ` +
+    text:
+      "two processes send under one boot id, as a machine was copied while it ran: " +
       "stop both copies, then start them again",
   },
 ];
@@ -71,7 +67,7 @@ export function peerWarnings(peers: Iterable<Peer>, now: Now): Warning[] {
   return troubles.flatMap((trouble) => {
     const concerned = all.filter((peer) => trouble.has(peer, now));
     if (concerned.length === 0) return [];
-    const text = trouble.text(concerned.map(nameAndSource).join(", "));
+    const text = `${concerned.map(nameAndSource).join(", ")}: ${trouble.text}`;
     return [{ code: trouble.code, text, about: concerned.map(({ name }) => name) }];
   });
 }

@@ -1,5 +1,4 @@
-import type { Cause, RefusedCommand } from "../../local/redis/key-facts.ts";
-import { refusals } from "../../local/redis/key-facts.ts";
+import { type Cause, type RefusedCommand, refusals } from "../../local/redis/key-facts.ts";
 import { limits } from "../limits.ts";
 import { RecentCounts } from "./recent-counts.ts";
 import type { Warning } from "./warnings.ts";

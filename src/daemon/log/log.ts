@@ -4,12 +4,7 @@ import { type LogLevel, logLevels } from "../../configuration/configuration-sche
 export type LogFields = Readonly<Record<string, string | number | boolean>>;
 
 /** Event names come from a fixed set, and variable data goes into fields. Never log session ids. */
-export interface Log {
-  debug(event: string, fields?: LogFields): void;
-  info(event: string, fields?: LogFields): void;
-  warn(event: string, fields?: LogFields): void;
-  error(event: string, fields?: LogFields): void;
-}
+export type Log = Record<LogLevel, (event: string, fields?: LogFields) => void>;
 
 export interface LogOptions {
   /** Lines below this level are not written. */

@@ -20,19 +20,7 @@ export interface ProcessMemory {
 }
 
 /** How the process's memory is divided among sessions and their bookkeeping. */
-export interface MemoryBudget {
-  /** The bytes for sessions and tombstones together, as the store counts them. */
-  readonly storeBytes: number;
-  readonly stubsMax: number;
-  /** The most sessions that are tracked for the near caches of clients. */
-  readonly trackedMax: number;
-  /** The most ids that are remembered as missing from a backing store. */
-  readonly missesMax: number;
-  /** The bytes for the indexes of large Redis collections. */
-  readonly indexBytesMax: number;
-  /** Whether the heap may keep more garbage than V8 would; see heap-headroom.ts. */
-  readonly hasHeadroom: boolean;
-}
+export type MemoryBudget = ReturnType<typeof memoryBudget>;
 
 export function processMemory(platform: NodeJS.Platform = process.platform): ProcessMemory {
   const constrained = process.constrainedMemory() || Number.POSITIVE_INFINITY;
@@ -72,7 +60,7 @@ export function memoryBudget(
   { heapBytes, totalBytes }: ProcessMemory,
   { stubsMax }: Pick<Configuration["sessions"], "stubsMax">,
   missesBytesWanted = 0,
-): MemoryBudget {
+) {
   const heap = Math.min(heapBytes, limits.heapBytesMax, heapBudget(totalBytes));
   const spare = (heap - limits.heapBytesMin) * (1 - limits.indexHeapShare);
   const missesBytes = Math.max(0, Math.min(missesBytesWanted, spare * limits.missesSpareShareMax));
@@ -84,11 +72,16 @@ export function memoryBudget(
   const stubsKept = Math.min(stubsMax, stubs);
   const storeBytes = outside - stubsKept * limits.stubBytes;
   return {
+    /** The bytes for sessions and tombstones together, as the store counts them. */
     storeBytes: Math.min(limits.storeBytesMax, Math.max(limits.storeBytesMin, storeBytes)),
     stubsMax: stubsKept,
+    /** The most sessions that are tracked for the near caches of clients. */
     trackedMax: Math.min(nativeLimits.trackedMax, Math.max(limits.trackedMaxMin, tracked)),
+    /** The most ids that are remembered as missing from a backing store. */
     missesMax: Math.floor(missesBytes / limits.missBytes),
+    /** The bytes for the indexes of large Redis collections. */
     indexBytesMax: Math.floor(heap * limits.indexHeapShare),
+    /** Whether the heap may keep more garbage than V8 would; see heap-headroom.ts. */
     hasHeadroom: heap >= limits.heapBytesMin,
   };
 }

@@ -9,24 +9,20 @@ import { limits } from "../limits.ts";
 
 const mebi = 1_048_576;
 
-/** Both values are in bytes, rounded up to whole MiB. */
-export interface Sizing {
-  readonly bytesMax: number;
-  /** The memory limit for the sidecar's container or service. */
-  readonly memoryLimit: number;
-}
-
 /** The size of all sessions, and that of the largest one if it is known. */
 interface Sessions {
   readonly sessionBytes: number;
   readonly largestBytes?: number;
 }
 
-/** Returns the settings that a node needs for the given size of sessions, or `bytesMax`. */
+/**
+ * Returns the settings that a node needs for the given size of sessions, or `bytesMax`. `memoryLimit`
+ * is for the sidecar's container or service. Both values are in bytes, rounded up to whole MiB.
+ */
 export function sizing(
   given: Sessions | Pick<Configuration["sessions"], "bytesMax">,
   { stubsMax = schema["sessions.stubsMax"].default, hasBridge = false } = {},
-): Sizing {
+) {
   const wanted = "bytesMax" in given ? given.bytesMax : bytesMaxFor(given);
   const bytesMax = roundUp(Math.max(wanted, 2 * protocolLimits.smallRecordBytesMax));
   const small = limits.smallLimitFactor * bytesMax + limits.smallLimitBytes;

@@ -1,12 +1,7 @@
-import { createHistogram, performance, type RecordableHistogram } from "node:perf_hooks";
+import { createHistogram, performance } from "node:perf_hooks";
 
 /** The event loop's delay in milliseconds, over the life of this process. */
-export interface EventLoopDelayMs {
-  readonly p50: number;
-  readonly p99: number;
-  readonly p999: number;
-  readonly max: number;
-}
+export type EventLoopDelayMs = Readonly<Record<"p50" | "p99" | "p999" | "max", number>>;
 
 /**
  * The delay is measured with a timer, so a pause may appear shorter by up to one interval. Each
@@ -32,16 +27,11 @@ export function watchEventLoop(): () => EventLoopDelayMs {
     setTimeout(look, waitMs).unref();
   };
   wait(intervalMs);
-  return () => summary(histogram);
+  const at = (share: number) => toMs(histogram.percentile(share));
+  return () => ({ p50: at(50), p99: at(99), p999: at(99.9), max: toMs(histogram.max) });
 }
 
 /** The histogram holds microseconds. */
-function summary(histogram: RecordableHistogram): EventLoopDelayMs {
-  const percentile = (share: number) => round(histogram.percentile(share));
-  const max = histogram.count === 0 ? 0 : round(histogram.max);
-  return { p50: percentile(50), p99: percentile(99), p999: percentile(99.9), max };
-}
-
-function round(micros: number): number {
+function toMs(micros: number): number {
   return Math.round(micros / 10) / 100;
 }

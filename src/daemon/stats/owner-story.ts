@@ -96,12 +96,11 @@ export class OwnerStories {
   async tell(owner: string): Promise<OwnerStory> {
     const answers = await askPeers(this.#driver, Topic.endings, owner, isMemory);
     const memories = [{ node: this.#node, ...this.#memoryOf(owner) }];
-    for (const [{ name }, { logins, live, sinceMs }] of answers)
+    for (const [{ name }, told] of answers)
       memories.push({
+        ...told,
         node: name,
-        logins: logins.slice(0, limits.endingsToldMax + 1),
-        live,
-        sinceMs,
+        logins: told.logins.slice(0, limits.endingsToldMax + 1),
       });
     const seen = memories.flatMap(({ logins }) => logins);
     const live = new Set(memories.flatMap((memory) => memory.live));

@@ -12,8 +12,7 @@ import {
   lastUseMs,
   visibleUntilMs,
 } from "../../core/store/expiry/lifetime.ts";
-import type { KeySurvey } from "../../local/redis/key-facts.ts";
-import { flushesId } from "../../local/redis/key-facts.ts";
+import { flushesId, type KeySurvey } from "../../local/redis/key-facts.ts";
 import type { Driver } from "../../net/driver.ts";
 import { limits as protocolLimits } from "../../protocol/limits.ts";
 import type { SessionState } from "../../session/record.ts";
@@ -177,13 +176,9 @@ export class StoryTeller {
       const { endedMs, usedMs, created, flushTag } = expired;
       if (flushTag !== undefined)
         return this.#flushedLife(created, { atMs: endedMs, by: this.writers.nameOf(flushTag) });
+      const began = this.writers.markOf(created);
       const ended = { atMs: endedMs, by: undefined };
-      return {
-        state: "expired",
-        created: this.writers.markOf(created),
-        usedMs: usedMs || undefined,
-        ended,
-      };
+      return { state: "expired", created: began, usedMs: usedMs || undefined, ended };
     }
     const { life, newest, expiry, ownDeadlineMs = 0 } = record;
     if (!life.alive) {

@@ -114,13 +114,9 @@ test("both sockets are opened as configured and closed together", async (t) => {
   const sockets = { apps: undefined, stats: undefined, redis: undefined };
   const local = localOf({ socket, statsSocket, socketMode: "0600", statsSocketMode: "620" });
   const options = { local, service, log };
-  const paths = await openLocalSockets(sockets, options);
+  const path = await openLocalSockets(sockets, options);
   t.after(() => closeLocalSockets(sockets));
-  assert.deepEqual(paths, {
-    socketPath: socket,
-    statsSocketPath: statsSocket,
-    redisSocketPath: undefined,
-  });
+  assert.equal(path, socket);
   assert.equal(lstatSync(socket).mode & 0o777, 0o600);
   assert.equal(lstatSync(statsSocket).mode & 0o777, 0o620);
   const [app, monitor] = [await RawClient.greet(t, socket), await RawClient.greet(t, statsSocket)];
