@@ -15,14 +15,11 @@ const validToken = new RegExp(
   "g",
 );
 
-export interface CommentedJson {
-  readonly value: unknown;
-  /** Returns the line of a name, which is `section.name` inside a section. */
-  lineOf(name: string): number;
-}
-
-/** Parses JSON with comments and trailing commas. Errors (E_CONFIG_JSON) call the text `file`. */
-export function parseCommentedJson(text: string, file: string): CommentedJson {
+/**
+ * Parses JSON with comments and trailing commas. Errors (E_CONFIG_JSON) call the text `file`.
+ * `lineOf` returns the line of a name, which is `section.name` inside a section.
+ */
+export function parseCommentedJson(text: string, file: string) {
   const json = text.replace(comment, blank).replace(trailingComma, blank);
   const lineAt = (offset: number) => text.slice(0, offset).split("\n").length;
   let value: unknown;
@@ -45,7 +42,7 @@ export function parseCommentedJson(text: string, file: string): CommentedJson {
     }
     offsets.set(name, offset);
   }
-  return { value, lineOf: (name) => lineAt(offsets.get(name) ?? 0) };
+  return { value, lineOf: (name: string) => lineAt(offsets.get(name) ?? 0) };
 }
 
 /** JSON.parse gives no position for a value without double quotes. Returns -1 if there is none. */

@@ -35,7 +35,13 @@ function readWhole(file: string): Buffer {
   try {
     bytes = readBytes(file, limits.configurationFileBytesMax);
   } catch (cause) {
-    throw unreadable(file, cause);
+    const code = codeOf(cause) ?? "unknown error";
+    const remedy =
+      code === "EACCES"
+        ? remedyOfDenied(file)
+        : `Correct the path that --config or ${fileVariable} gives, or leave it out to use defaults`;
+    const fact = `the configuration file ${file} cannot be read (${code})`;
+    throw new OperatorError("E_CONFIG_FILE", fact, remedy, { cause });
   }
   if (bytes !== undefined) return bytes;
   throw new OperatorError(
@@ -43,16 +49,6 @@ function readWhole(file: string): Buffer {
     `the file ${file} has more than ${limits.configurationFileBytesMax} bytes`,
     `Name a configuration file; one looks like this: ${example}`,
   );
-}
-
-function unreadable(file: string, cause: unknown): OperatorError {
-  const code = codeOf(cause) ?? "unknown error";
-  const remedy =
-    code === "EACCES"
-      ? remedyOfDenied(file)
-      : `Correct the path that --config or ${fileVariable} gives, or leave it out to use defaults`;
-  const fact = `the configuration file ${file} cannot be read (${code})`;
-  return new OperatorError("E_CONFIG_FILE", fact, remedy, { cause });
 }
 
 /** `path` is the key prefix of the section, with its trailing dot. It is empty at the top level. */
@@ -67,7 +63,11 @@ function* candidatesIn(
     if (isConfigurationKey(key)) {
       yield [key, { value, place }];
     } else if (!configurationKeys.some((known) => known.startsWith(`${key}.`))) {
-      throw unknownKey({ key, value, place });
+      throw new OperatorError(
+        "E_CONFIG_KEY",
+        `${showKey(key)} = ${showValue(value)} (${place}) is not a known key`,
+        `Remove it or correct its name; the nearest known key is ${nearestKey(key)}`,
+      );
     } else if (isObject(value)) {
       yield* candidatesIn(value, `${key}.`, placeOf);
     } else {
@@ -78,14 +78,6 @@ function* candidatesIn(
       );
     }
   }
-}
-
-function unknownKey(given: { key: string; value: unknown; place: string }): OperatorError {
-  return new OperatorError(
-    "E_CONFIG_KEY",
-    `${showKey(given.key)} = ${showValue(given.value)} (${given.place}) is not a known key`,
-    `Remove it or correct its name; the nearest known key is ${nearestKey(given.key)}`,
-  );
 }
 
 /** Suggests a key for a typo. A missing section (`port` for `gossip.port`) counts as one edit. */

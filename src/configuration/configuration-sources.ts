@@ -85,13 +85,8 @@ function unknownVariable(variable: string): OperatorError {
 }
 
 export function readFlags(flags: ConfigurationFlags): Candidates {
-  const candidates = new Map<ConfigurationKey, Candidate>();
-  for (const key of configurationKeys) {
-    const value = flags[key];
-    if (value === undefined) continue;
-    candidates.set(key, { value, place: flagPlace(key) });
-  }
-  return candidates;
+  const given = configurationKeys.filter((key) => flags[key] !== undefined);
+  return new Map(given.map((key) => [key, { value: flags[key], place: flagPlace(key) }]));
 }
 
 function flagPlace(key: ConfigurationKey): string {

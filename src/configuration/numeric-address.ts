@@ -1,10 +1,4 @@
-import { BlockList, isIP } from "node:net";
-
-/** The families need separate lists, because an IPv4 rule also matches `::ffff:224.0.0.1`. */
-const ipv4Groups = new BlockList();
-ipv4Groups.addSubnet("224.0.0.0", 4);
-const ipv6Groups = new BlockList();
-ipv6Groups.addSubnet("ff00::", 8, "ipv6");
+import { isIP } from "node:net";
 
 export function isIpv4Address(candidate: string): boolean {
   return isIP(candidate) === 4;
@@ -15,7 +9,8 @@ export function isIpv6Address(candidate: string): boolean {
   return isIP(/^([^%]+)(?:%[\w.-]{1,15})?$/.exec(candidate)?.[1] ?? "") === 6;
 }
 
+/** Whether the address is in 224.0.0.0/4 or ff00::/8. */
 export function isMulticastAddress(address: string): boolean {
-  if (isIpv4Address(address)) return ipv4Groups.check(address);
-  return !address.includes("%") && isIpv6Address(address) && ipv6Groups.check(address, "ipv6");
+  if (isIpv4Address(address)) return /^2(?:2[4-9]|3\d)\./.test(address);
+  return isIpv6Address(address) && /^ff[\da-f]{2}:[^%]*$/i.test(address);
 }

@@ -2,24 +2,16 @@ import type { Stats } from "../daemon/stats/stats.ts";
 
 type BackingStats = NonNullable<Stats["backing"]>;
 
-export interface BackingFigures {
-  readonly isReachable: boolean;
-  readonly lagMs: number;
-  /** The number of sessions that wait to be stored, and how full that backlog is. */
-  readonly backlog: number;
-  readonly backlogPercent: number;
-  /** The percentage of commands since startup that did not wait for the backing store. */
-  readonly hitPercent: number;
-}
-
-export function backingFiguresOf(backing: BackingStats): BackingFigures {
+export function backingFiguresOf(backing: BackingStats) {
   const { isReachable, lagMs, backlog, backlogBytes, backlogBytesMax, hits, misses } = backing;
   const commands = hits + misses;
   return {
     isReachable,
     lagMs,
+    /** The number of sessions that wait to be stored, and how full that backlog is. */
     backlog,
     backlogPercent: Math.round((100 * backlogBytes) / Math.max(1, backlogBytesMax)),
+    /** The percentage of commands since startup that did not wait for the backing store. */
     hitPercent: commands === 0 ? 100 : Math.round((100 * hits) / commands),
   };
 }

@@ -21,11 +21,6 @@ export interface ExporterOptions {
   readonly port: number;
 }
 
-export interface Exporter {
-  readonly port: number;
-  close(): Promise<void>;
-}
-
 interface Answer {
   readonly type: string;
   readonly body: string;
@@ -38,7 +33,7 @@ interface Answer {
  * separate process, so the sidecar needs no TCP port for it, and it keeps reporting when the
  * sidecar is down.
  */
-export async function startExporter(options: ExporterOptions): Promise<Exporter> {
+export async function startExporter(options: ExporterOptions) {
   const { host, port } = options;
   const report = sharedReports(options.ask);
   const history = new History();
@@ -110,7 +105,8 @@ function sharedReports(ask: ExporterOptions["ask"]): () => Promise<Report> {
   };
 }
 
-type Pages = ReadonlyMap<string, (request: IncomingMessage) => Answer | Promise<Answer>>;
+type Page = (request: IncomingMessage) => Answer | Promise<Answer>;
+type Pages = ReadonlyMap<string, Page>;
 
 function pagesOf(report: () => Promise<Report>, { charts }: History): Pages {
   const page = statusPage();
@@ -118,7 +114,7 @@ function pagesOf(report: () => Promise<Report>, { charts }: History): Pages {
     const passes = of(await report());
     return { type: "text/plain", body: passes ? "ok\n" : "no\n", code: passes ? 200 : 503 };
   };
-  return new Map<string, (request: IncomingMessage) => Answer | Promise<Answer>>([
+  return new Map<string, Page>([
     ["/", () => page],
     ["/healthz", probe(({ stats }) => stats !== undefined)],
     ["/readyz", probe(({ stats }) => stats?.state === "ready")],
@@ -170,11 +166,8 @@ async function answer(request: IncomingMessage, host: string, pages: Pages): Pro
     return { type: text, code: 421, body: "the Host header must be localhost\n" };
   const page = pages.get(url.replace(/[?#].*/s, ""));
   if (page !== undefined) return await page(request);
-  return {
-    type: text,
-    code: 404,
-    body: `not found; the paths are ${[...pages.keys()].join(" ")}\n`,
-  };
+  const body = `not found; the paths are ${[...pages.keys()].join(" ")}\n`;
+  return { type: text, code: 404, body };
 }
 
 /**

@@ -212,23 +212,17 @@ export const metrics: readonly Metric[] = [
   ofPeers(
     "peer_multicast",
     "1 if the peer is up and its multicast datagrams reach this node, otherwise 0.",
-    (peer) => {
-      return isUp(peer) && peer.multicast === true;
-    },
+    (peer) => isUp(peer) && peer.multicast === true,
   ),
   ofPeers(
     "peer_missed_ratio",
     "Fraction of this node's recent datagrams that the peer has missed.",
-    (peer) => {
-      return peer.missedShare;
-    },
+    (peer) => peer.missedShare,
   ),
   ofPeers(
     "peer_slow",
     "1 if the peer is so much slower than the others that this node's writes no longer wait for it.",
-    (peer) => {
-      return peer.isSlow === true;
-    },
+    (peer) => peer.isSlow === true,
   ),
   ofPeers(
     "peer_confirmation_seconds",
@@ -248,12 +242,7 @@ export const metrics: readonly Metric[] = [
     help: "1 for each node that belongs to the cluster but is dead or cut off from this node. A node that left by a planned stop is not listed.",
     samples: ({ stats }) =>
       stats &&
-      [...new Map(stats.unreachable.map((each) => [memberKey(each), each])).values()].map(
-        (member) => ({
-          labels: labelsOf(member),
-          value: 1,
-        }),
-      ),
+      distinct(stats.unreachable).map((member) => ({ labels: labelsOf(member), value: 1 })),
   }),
 ];
 
@@ -322,21 +311,22 @@ function ofPeers(
     topic: "peers",
     labels: ["peer", "address"],
     help,
-    samples: ({ stats }) => {
-      if (stats === undefined) return undefined;
-      // A series may appear only once, but a node that keeps restarting has several entries.
-      const peers = new Map(presentPeers(stats).map((peer) => [memberKey(peer), peer]));
-      return [...peers.values()].flatMap((peer) => {
+    samples: ({ stats }) =>
+      stats &&
+      distinct(presentPeers(stats)).flatMap((peer) => {
         const value = measure(peer, stats);
         return value === undefined ? [] : { labels: labelsOf(peer), value: Number(value) };
-      });
-    },
+      }),
   });
 }
 
-function labelsOf({
-  node,
-  address,
-}: Pick<PeerStats, "node" | "address">): Record<"peer" | "address", string> {
+type Member = Pick<PeerStats, "node" | "address">;
+
+/** A series may appear only once, but a node that keeps restarting has several entries. */
+function distinct<T extends Member>(members: readonly T[]): T[] {
+  return [...new Map(members.map((member) => [memberKey(member), member])).values()];
+}
+
+function labelsOf({ node, address }: Member): Record<"peer" | "address", string> {
   return { peer: node, address };
 }

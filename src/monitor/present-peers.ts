@@ -16,6 +16,10 @@ export function presentPeers(stats: Stats): readonly PeerStats[] {
     .sort((left, right) => (rank(left) < rank(right) ? -1 : 1));
 }
 
+export function upPeers(stats: Stats): PeerStats[] {
+  return presentPeers(stats).filter(isUp);
+}
+
 export function isUp({ state }: PeerStats): boolean {
   return state === "up";
 }

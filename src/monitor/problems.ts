@@ -1,5 +1,6 @@
 import { OperatorError } from "../base/operator-error.ts";
 import { type Severity, severityOf } from "../daemon/health/warning-codes.ts";
+import type { Finding } from "../daemon/start-check.ts";
 import type { Stats } from "../daemon/stats/stats.ts";
 import { withoutAdvice } from "../local/socket/connect-failure.ts";
 import { isSessioncastError, remedyOf } from "./remedies.ts";
@@ -19,11 +20,7 @@ export interface Report {
   readonly problems: readonly Problem[];
 }
 
-export function problemOf({
-  code,
-  text,
-  isRemark,
-}: Pick<Problem, "code" | "text"> & { readonly isRemark?: boolean }): Problem {
+export function problemOf({ code, text, isRemark }: Finding): Problem {
   return { code, severity: isRemark ? "remark" : severityOf(code), text };
 }
 
@@ -37,11 +34,7 @@ export async function askReport(ask: () => Promise<Stats>): Promise<Report> {
   }
 }
 
-function problemsIn({
-  warnings,
-  warningCodes,
-  harmCodes,
-}: Pick<Stats, "warnings" | "warningCodes" | "harmCodes">): Problem[] {
+function problemsIn({ warnings, warningCodes, harmCodes }: Stats): Problem[] {
   return warnings.map((text, at) => {
     const problem = problemOf({ code: warningCodes[at] ?? "warning", text });
     const isHarmful = harmCodes.some((code) => code === problem.code);
@@ -51,8 +44,11 @@ function problemsIn({
 
 /** Returns what a node reports although it needs no action. */
 export function remarksIn({ remarks, remarkCodes }: Stats): Problem[] {
-  const found = problemsIn({ warnings: remarks, warningCodes: remarkCodes, harmCodes: [] });
-  return found.map((each) => ({ ...each, severity: "remark" }));
+  return remarks.map((text, at) => ({
+    code: remarkCodes[at] ?? "warning",
+    severity: "remark",
+    text,
+  }));
 }
 
 /** Converts an operator or client error to a problem. Rethrows any other, which is a bug. */

@@ -12,12 +12,7 @@ export interface CodedError extends Error {
 
 /** Checks by name, since importing the client library for `instanceof` would slow each command. */
 export function isSessioncastError(error: unknown): error is CodedError {
-  return (
-    error instanceof Error &&
-    error.name === "SessioncastError" &&
-    "code" in error &&
-    typeof error.code === "string"
-  );
+  return error instanceof Error && error.name === "SessioncastError" && codeOf(error) !== undefined;
 }
 
 /** Advice for command-line users. It replaces what the client advises apps. */

@@ -6,25 +6,6 @@ import type { Report } from "./problems.ts";
 
 type Route = "multicast" | "copies" | "nothing";
 
-/** A peer, and how datagrams travel between it and this node in each direction. */
-interface Link {
-  readonly name: string;
-  readonly address: string;
-  readonly state: string;
-  /** Whether this node cannot reach the member. */
-  readonly isUnreachable?: boolean;
-  /** 0 for a member that is not in the node's peer table. */
-  readonly lastHeardMs: number;
-  readonly isHeardBy: Route;
-  readonly hearsBy: Route;
-  /** The fraction of this node's recent datagrams that the peer missed. */
-  readonly missedShare: number;
-  /** How long the peer takes to confirm a write. Absent until a write has waited for it. */
-  readonly confirmMs?: number;
-  /** Set if the peer is so slow that writes no longer wait for it. */
-  readonly isSlow?: true;
-}
-
 /**
  * Returns the JSON that the status page polls every second. `node` is missing if the sidecar does not
  * answer. `charts` has the samples of the last hour, `everyMs` apart, oldest first.
@@ -46,16 +27,12 @@ export function statusOf({ stats, problems }: Report, charts: Charts, everyMs: n
   return { node, problems, peers: linksOf(stats), charts, everyMs };
 }
 
-function linksOf(stats: Stats): Link[] {
+function linksOf(stats: Stats) {
   const peers = presentPeers(stats);
   const known = new Set(peers.map(memberKey));
   const unreachable = new Set(stats.unreachable.map(memberKey));
-  const silence = {
-    isHeardBy: "nothing",
-    hearsBy: "nothing",
-    lastHeardMs: 0,
-    missedShare: 0,
-  } as const;
+  // A member that is not in the node's peer table has no times.
+  const silence = { isHeardBy: "nothing", hearsBy: "nothing", lastHeardMs: 0, missedShare: 0 };
   const unlisted = stats.unreachable
     .filter((member) => !known.has(memberKey(member)))
     .map(({ node, address }) => ({ name: node || "-", address, state: "down", ...silence }));
@@ -68,7 +45,8 @@ function linksOf(stats: Stats): Link[] {
   ];
 }
 
-function linkOf(peer: PeerStats, { paths }: Stats): Link {
+/** Describes a peer, and how datagrams travel between it and this node in each direction. */
+function linkOf(peer: PeerStats, { paths }: Stats) {
   // Without multicast, every peer gets its own unicast copy of each datagram.
   const hasGroup = paths.mode !== "unicast";
   const routeOf = (getsCopies: boolean): Route => {

@@ -2,18 +2,12 @@
 import { readFileSync } from "node:fs";
 import type { NodeRuntime } from "./node-runtime.ts";
 
-export interface Library {
-  readonly deb: string;
-  readonly rpm: string;
-  /** The oldest release that will do, if the binary says so. */
-  readonly version: string | undefined;
-}
-
 /** The first GCC whose libstdc++ has GLIBCXX_3.4.21, GLIBCXX_3.4.22 and so on. */
 const gccReleases = "5.2 6 7 7.2 8 9 9.2 9.3 11 12 13.1 13.2 14 15".split(" ");
 const firstListed = 21;
 
-export function librariesOf({ path, needsLibatomic }: NodeRuntime): Library[] {
+/** Each `version` is the oldest release that will do, if the binary says so. */
+export function librariesOf({ path, needsLibatomic }: NodeRuntime) {
   // The names of symbol versions stand in the binary's table of strings.
   const text = readFileSync(path, "latin1");
   const newest = (pattern: RegExp) =>

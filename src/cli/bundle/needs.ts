@@ -3,7 +3,7 @@ import { accessSync, constants, mkdirSync } from "node:fs";
 import { codeOf } from "../../base/error-code.ts";
 import { OperatorError } from "../../base/operator-error.ts";
 import { requirePackages } from "./contents.ts";
-import { licenseOf, type NodeRuntime, runtimeFor } from "./node-runtime.ts";
+import { licenseOf, runtimeFor } from "./node-runtime.ts";
 import { requireRpmbuild } from "./rpm.ts";
 
 export type Format = "tar" | "deb" | "rpm";
@@ -15,13 +15,8 @@ export interface Request {
   readonly out: string;
 }
 
-export interface Node {
-  readonly runtime: NodeRuntime;
-  /** Undefined if the package depends on the system's Node, and includes none. */
-  readonly license: Buffer | undefined;
-}
-
-export function checkNeeds(request: Request): Node {
+/** Returns the Node and its licence. A package that depends on the system's Node has no licence. */
+export function checkNeeds(request: Request) {
   const lacks: string[] = [];
   const check = <T>(need: () => T): T | undefined => {
     try {
@@ -39,7 +34,7 @@ export function checkNeeds(request: Request): Node {
   return node;
 }
 
-function nodeOf({ format, node, nodeLicense }: Request): Node {
+function nodeOf({ format, node, nodeLicense }: Request) {
   const runtime = runtimeFor(node, format === "deb");
   if (format !== "tar" && runtime.platform !== "linux") {
     const fact = `a .${format} needs a Node for Linux, and this one is for ${runtime.platform}`;

@@ -1,7 +1,7 @@
 /** Decides from a sidecar's stats whether a package may stop or restart it with nobody watching. */
 import type { Configuration } from "../../configuration/configuration.ts";
 import type { Stats } from "../../daemon/stats/stats.ts";
-import { isUp, presentPeers } from "../../monitor/present-peers.ts";
+import { presentPeers, upPeers } from "../../monitor/present-peers.ts";
 import { holderOfAll, soleSessions } from "../commands/drain.ts";
 import { count } from "../output/format.ts";
 
@@ -19,7 +19,7 @@ export function riskOfRestart(
   { gossip, sessions }: Configuration,
 ): string | undefined {
   if (stats.state !== "ready") return `the sidecar is ${stats.state}, and a restart would wait too`;
-  const ready = presentPeers(stats).filter((peer) => isUp(peer) && peer.phase === "ready");
+  const ready = upPeers(stats).filter(({ phase }) => phase === "ready");
   if (ready.length + 1 < gossip.nodesMin) {
     return "fewer nodes than gossip.nodesMin are ready, and a restart would wait for more";
   }

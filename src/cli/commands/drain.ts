@@ -1,7 +1,7 @@
 import { OperatorError } from "../../base/operator-error.ts";
 import { printable } from "../../base/shown-text.ts";
 import type { PeerStats, Stats } from "../../daemon/stats/stats.ts";
-import { isUp, presentPeers } from "../../monitor/present-peers.ts";
+import { presentPeers, upPeers } from "../../monitor/present-peers.ts";
 import type { Command } from "../arguments/command.ts";
 import { readDuration, socketOption, stringOption } from "../arguments/shared-options.ts";
 import { count, formatDuration } from "../output/format.ts";
@@ -39,15 +39,12 @@ export async function drain(socket: string | undefined, timeoutMs: number): Prom
   let proof = "";
   const reason = await waitWhile(async () => {
     const stats = await readStats(socket);
-    const unstored = stats.backing?.unstored;
     const sessions = unstoredSessions(stats);
-    const none = unstored === undefined ? "it has no sessions" : "the backing store has all";
-    const successor = holderOfAll(stats);
     if (soleSessions(stats) > 0) return whyNot(stats, sessions);
-    proof =
-      successor === undefined
-        ? `${stats.node} may stop: ${none}`
-        : `${stats.node} may stop: ${successor.node} has all ${count(sessions, "session")}, too`;
+    const none = stats.backing === undefined ? "it has no sessions" : "the backing store has all";
+    const successor = holderOfAll(stats);
+    const why = successor ? `${successor.node} has all ${count(sessions, "session")}, too` : none;
+    proof = `${stats.node} may stop: ${why}`;
     return undefined;
   }, timeoutMs);
   if (reason === undefined) return printable(proof);
@@ -74,7 +71,7 @@ export function soleSessions(stats: Stats): number {
 }
 
 function whyNot(stats: Stats, sessions: number): string {
-  const up = presentPeers(stats).filter(isUp);
+  const up = upPeers(stats);
   if (up.length === 0) return `no other node is up, and this one has ${count(sessions, "session")}`;
   const all = up.map(({ node, phase, records, stubs }) => {
     if (phase !== "ready") return `${node} is ${phase}, and has ${records} so far`;

@@ -7,12 +7,6 @@ import { count } from "../output/format.ts";
 import { Progress, print, printError, printJson } from "../output/output.ts";
 import { readStats } from "../sidecar-client.ts";
 
-interface Given {
-  readonly socket: string | undefined;
-  readonly json: boolean | undefined;
-  readonly yes: boolean | undefined;
-}
-
 /** A script that has forgotten `--yes` must not hang on an open pipe. */
 const pipedAnswerMsMax = 10_000;
 
@@ -21,7 +15,10 @@ const evictedAdvice =
   "Every node has evicted sessions. If a server is stopped now, its disk may still have some of " +
   "them: repeat the command when that server is back.";
 
-export async function logOutAll({ socket, json, yes }: Given): Promise<void> {
+export async function logOutAll(
+  socket: string | undefined,
+  { json = false, yes = false },
+): Promise<void> {
   printError(await describeLoss(socket));
   if (!yes && !(await isConfirmed())) {
     throw failure("nothing was ended", "Answer yes, or pass --yes");

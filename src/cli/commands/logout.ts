@@ -46,7 +46,7 @@ export const logoutCommand: Command<typeof options, { owner?: string }> = {
       : ["the logout of one user", ["socket", "json", "prefix", "except", "yes"]],
   handler: async ({ owner, except, json, socket, prefix, all, yes }) => {
     if (all) {
-      if (owner === undefined) return await logOutAll({ socket, json, yes });
+      if (owner === undefined) return await logOutAll(socket, { json, yes });
       throw new UsageError("--all ends every session, so it takes no owner");
     }
     if (owner === undefined) throw new UsageError("name a user, or pass --all for everybody");

@@ -40,7 +40,7 @@ export const setCommand: Command<typeof options, { id: string; attributes: reado
       const id = await resolveId(client, argv.id);
       const { checkSet } = await import("../session-ids/prefixes.ts");
       await checkSet(client, { id, socket: argv.socket }, argv.owner);
-      const outcome = await store({ client, id, attributes, idleMs, owner: argv.owner });
+      const outcome = await store(client, id, attributes, { idleMs, owner: argv.owner });
       const session = await client.get(id);
       if (argv.json) {
         printJson({ outcome, session: session ? sessionJson(session, argv.full) : null });
@@ -52,35 +52,29 @@ export const setCommand: Command<typeof options, { id: string; attributes: reado
   },
 };
 
-interface Change {
-  readonly client: Client;
-  readonly id: string;
-  readonly attributes: Attributes;
-  readonly idleMs: number | undefined;
-  readonly owner: string | undefined;
-}
+type Attributes = Record<string, unknown>;
 
-async function store(change: Change): Promise<"changed" | "created"> {
-  if (await patch(change)) return "changed";
-  const { client, id, attributes, idleMs, owner } = change;
+async function store(
+  client: Client,
+  id: string,
+  attributes: Attributes,
+  { idleMs, owner }: { idleMs: number | undefined; owner: string | undefined },
+): Promise<"changed" | "created"> {
+  const patch = async () => {
+    const { applied } = await client.patch(id, { set: attributes, owner, ack: "all" });
+    if (applied && idleMs !== undefined) await client.touch(id, { idleMs, ack: "all" });
+    return applied;
+  };
+  if (await patch()) return "changed";
   try {
     await client.create(id, attributes, { idleMs, owner, ack: "all" });
     return "created";
   } catch (error) {
-    if (codeOf(error) !== "SESSIONCAST_CONFLICT") throw error;
     // An app has created the session since the first patch, so a second one finds it.
-    if (await patch(change)) return "changed";
+    if (codeOf(error) === "SESSIONCAST_CONFLICT" && (await patch())) return "changed";
     throw error;
   }
 }
-
-async function patch({ client, id, attributes, idleMs, owner }: Change): Promise<boolean> {
-  const { applied } = await client.patch(id, { set: attributes, owner, ack: "all" });
-  if (applied && idleMs !== undefined) await client.touch(id, { idleMs, ack: "all" });
-  return applied;
-}
-
-type Attributes = Record<string, unknown>;
 
 /** Parses `name=value` words into attributes. The first equals sign ends the name. */
 export function parseAssignments(words: readonly string[]): Attributes {

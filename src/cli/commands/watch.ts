@@ -22,9 +22,11 @@ export const watchCommand: Command<typeof options> = {
       .example("$0 watch --prefix cart-", "watch ids that start with cart-")
       .example("$0 watch --json", "print JSON; add --full for full ids"),
   handler: async ({ socket, prefix, json, full }) => {
-    const show = (event: SessionEvent) => {
-      if (json) printJson(eventJson(event, full));
-      else print(describe(event, full));
+    const show = ({ type, id }: SessionEvent) => {
+      const at = new Date().toISOString();
+      if (json) printJson({ type, ...(type !== "missed" && idField(id, full)), at });
+      else if (type === "missed") print(`${at} missed     some events were dropped`);
+      else print(`${at} ${type.padEnd(10)} ${shownId(id, full)}`);
     };
     await withClient(socket, async (client) => {
       client.on("disconnect", () => printError("sessioncast: the sidecar is gone; waiting for it"));
@@ -36,14 +38,3 @@ export const watchCommand: Command<typeof options> = {
     });
   },
 };
-
-function eventJson({ type, id }: SessionEvent, full: boolean): object {
-  const at = new Date().toISOString();
-  return type === "missed" ? { type, at } : { type, ...idField(id, full), at };
-}
-
-function describe({ type, id }: SessionEvent, full: boolean): string {
-  const time = new Date().toISOString();
-  if (type === "missed") return `${time} missed     some events were dropped`;
-  return `${time} ${type.padEnd(10)} ${shownId(id, full)}`;
-}

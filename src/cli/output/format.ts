@@ -30,6 +30,10 @@ function trimmed(value: number): string {
   return value.toFixed(1).replace(/\.0$/, "");
 }
 
+export function isoTime(atMs: number): string {
+  return new Date(atMs).toISOString().replace(/\.\d+/, "");
+}
+
 export function count(amount: number, noun: string): string {
   return `${amount} ${noun}${amount === 1 ? "" : "s"}`;
 }

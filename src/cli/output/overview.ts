@@ -21,7 +21,7 @@ export function formatOverview(stats: Stats): string {
   const more = peers.length - shown.length;
   const table = { digest: stats.digest, columnsMax, addresses: false };
   return [
-    ...wrap(formatHeading(stats), columnsMax),
+    ...wrap(formatHeading(stats, stats.warnings.length, "warning"), columnsMax),
     ...warnings,
     "",
     formatPairs(figures(stats, peers)),
@@ -38,18 +38,10 @@ const states: Readonly<Record<string, string>> = {
 };
 
 export function formatHeading(
-  {
-    node,
-    cluster,
-    state,
-    warnings,
-  }: Pick<Stats, "node" | "cluster"> & {
-    readonly state: string;
-    readonly warnings: readonly unknown[];
-  },
-  noun: "warning" | "problem" = "warning",
+  { node, cluster, state }: Record<"node" | "cluster" | "state", string>,
+  faults: number,
+  noun: "warning" | "problem",
 ): string {
-  const faults = warnings.length;
   // A node without warnings can still have a problem that only doctor finds.
   const none = noun === "warning" ? "no warnings" : "no problems found";
   const trouble = faults === 0 ? none : `${count(faults, noun)}:`;
@@ -59,7 +51,9 @@ export function formatHeading(
 
 /** Returns as many full warnings as fit, followed by the codes of the others. */
 function warningLines(stats: Stats, linesMax: number): string[] {
-  const texts = warningTexts(stats).map((text) => wrap(text, columnsMax, "  "));
+  const texts = withCodes(stats.warnings, stats.warningCodes).map((text) =>
+    wrap(text, columnsMax, "  "),
+  );
   const lines: string[] = [];
   for (const [at, text] of texts.entries()) {
     const isLast = at === texts.length - 1;
@@ -101,25 +95,23 @@ function describePeers({ digest }: Stats, peers: readonly PeerStats[]): string {
   const present = peers.filter(isUp);
   const isEqual = present.every((peer) => hasSameSessions(peer, digest) || peer.isBacked === true);
   const sameness = isEqual ? "with the same sessions" : "not all with the same sessions now";
-  const absent = new Set(peers.filter((peer) => !isUp(peer)).map(({ state }) => state));
-  const counts = [...absent].map((state) => {
-    return `${peers.filter((peer) => peer.state === state).length} ${state}`;
-  });
+  const absent = Map.groupBy(
+    peers.filter((peer) => !isUp(peer)),
+    ({ state }) => state,
+  );
+  const counts = [...absent].map(([state, some]) => `${some.length} ${state}`);
   if (present.length > 0) counts.unshift(`${present.length} up ${sameness}`);
   return counts.join(", ") || "none";
 }
 
 /** Appends the code that the log uses for each warning. */
-function warningTexts({
-  warnings,
-  warningCodes,
-}: Pick<Stats, "warnings" | "warningCodes">): readonly string[] {
-  return warnings.map((text, at) => printable(`${text} (${warningCodes[at]})`));
+function withCodes(texts: readonly string[], codes: readonly string[]): string[] {
+  return texts.map((text, at) => printable(`${text} (${codes[at]})`));
 }
 
 export function formatWarnings(stats: Stats): string {
-  const texts = warningTexts(stats);
-  const remarks = warningTexts({ warnings: stats.remarks, warningCodes: stats.remarkCodes });
+  const texts = withCodes(stats.warnings, stats.warningCodes);
+  const remarks = withCodes(stats.remarks, stats.remarkCodes);
   const warnings = texts.length === 0 ? "warnings  none" : ["warnings:", ...texts].join("\n  ");
   return remarks.length === 0 ? warnings : `${warnings}\n${["remarks:", ...remarks].join("\n  ")}`;
 }

@@ -26,13 +26,8 @@ export function printSession(session: Session, isFull: boolean): void {
     ["attributes", attributes.length === 0 ? "none" : String(attributes.length)],
   ];
   print(formatPairs(lines));
-  if (attributes.length === 0) return;
-  print(
-    formatPairs(
-      attributes.map(([name, value]) => [printable(name), formatJson(value)]),
-      "  ",
-    ),
-  );
+  const values = attributes.map(([name, value]) => [printable(name), formatJson(value)] as const);
+  if (values.length > 0) print(formatPairs(values, "  "));
 }
 
 export function printNoSession(id: string, isFull: boolean, advice?: string): void {

@@ -1,10 +1,10 @@
 import { type ChildProcess, fork } from "node:child_process";
 import { once } from "node:events";
-import { setTimeout as delay } from "node:timers/promises";
 import { OperatorError } from "../../base/operator-error.ts";
 import type { LoadedConfiguration } from "../../configuration/configuration.ts";
 import { programFile } from "../../files/program-files.ts";
 import { printError } from "../output/output.ts";
+import { pause } from "./polling.ts";
 import { waitUntilReady } from "./wait-ready.ts";
 
 const program = programFile("app-sidecar");
@@ -33,7 +33,10 @@ export class AppSidecar {
   async ready(): Promise<string> {
     const child = this.#child;
     const [socket] = await Promise.race([once(child, "message"), this.ended.then(() => [])]);
-    if (typeof socket !== "string") throw notStarted();
+    if (typeof socket !== "string") {
+      const fact = "the app was not started, because its sidecar exited";
+      throw new OperatorError("E_NOT_READY", fact, "See the sidecar's messages above");
+    }
     await waitUntilReady({ socket, timeoutMs: Number.POSITIVE_INFINITY, pid: child.pid });
     this.#wasReady = true;
     return socket;
@@ -68,17 +71,9 @@ export class AppSidecar {
       if (signal.aborted || !this.#wasReady) return;
       const how = killedBy === null ? `exited with code ${code}` : `was killed by ${killedBy}`;
       printError(`sessioncast: the sidecar ${how} and will be restarted. The app keeps running`);
-      await delay(pauseMs, undefined, { signal }).catch(() => {});
+      await pause(signal, pauseMs);
       if (signal.aborted) return;
       this.#child = this.#start();
     }
   }
-}
-
-function notStarted(): OperatorError {
-  return new OperatorError(
-    "E_NOT_READY",
-    "the app was not started, because its sidecar exited",
-    "See the sidecar's messages above",
-  );
 }

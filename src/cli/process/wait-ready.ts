@@ -19,10 +19,13 @@ export interface WaitOptions {
 export async function waitUntilReady({ socket, timeoutMs, pid }: WaitOptions): Promise<void> {
   const reason = await waitWhile(async () => {
     const obstacle = await whyNotReady(socket);
-    if (obstacle !== undefined && pid !== undefined && !isRunning(pid)) throw ended(pid);
-    return obstacle;
+    if (obstacle === undefined || pid === undefined || isRunning(pid)) return obstacle;
+    const fact = `process ${pid} exited before it was ready`;
+    throw new OperatorError("E_NOT_READY", fact, "See the sidecar's log");
   }, timeoutMs);
-  if (reason !== undefined) throw notReady(reason, timeoutMs);
+  if (reason === undefined) return;
+  const fact = `not ready after ${formatDuration(timeoutMs)}: ${reason}`;
+  throw new OperatorError("E_NOT_READY", fact, "Raise --timeout, or see the sidecar's log");
 }
 
 async function whyNotReady(socket: string | undefined): Promise<string | undefined> {
@@ -45,20 +48,4 @@ function isRunning(pid: number): boolean {
   } catch (error) {
     return codeOf(error) === "EPERM";
   }
-}
-
-function ended(pid: number): OperatorError {
-  return new OperatorError(
-    "E_NOT_READY",
-    `process ${pid} exited before it was ready`,
-    "See the sidecar's log",
-  );
-}
-
-function notReady(reason: string, timeoutMs: number): OperatorError {
-  return new OperatorError(
-    "E_NOT_READY",
-    `not ready after ${formatDuration(timeoutMs)}: ${reason}`,
-    "Raise --timeout, or see the sidecar's log",
-  );
 }

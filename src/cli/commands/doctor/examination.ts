@@ -3,7 +3,7 @@ import { printable } from "../../../base/shown-text.ts";
 import type { LoadedConfiguration } from "../../../configuration/configuration.ts";
 import type { Stats } from "../../../daemon/stats/stats.ts";
 import { describeBacking } from "../../../monitor/backing-figures.ts";
-import { isUp, presentPeers } from "../../../monitor/present-peers.ts";
+import { presentPeers, upPeers } from "../../../monitor/present-peers.ts";
 import {
   askReport,
   type Problem,
@@ -66,10 +66,10 @@ export async function examine(
     problems.push(problemOfError(error));
     return undefined;
   });
-  const socket = loaded === undefined ? givenSocket : loaded.configuration.local.socket;
+  const socket = (loaded?.configuration.local.socket ?? givenSocket) || undefined;
   let absence: Error | undefined;
   const report = await askReport(() =>
-    readStats(socket || undefined).catch((error: unknown) => {
+    readStats(socket).catch((error: unknown) => {
       // Without a system error code, a sidecar is listening but is suspended or busy.
       if (isTransient(error) && codeOf(error.cause) !== undefined) absence = error;
       throw error;
@@ -79,7 +79,7 @@ export async function examine(
   const { stats } = report;
   if (stats !== undefined) {
     const { node, cluster, state } = stats;
-    const ofPeers = await examinePeers(socket || undefined, stats);
+    const ofPeers = await examinePeers(socket, stats);
     problems.push(...remarksIn(stats), ...ofPeers.problems);
     const remarks = [...remarksOn(stats), ...ofPeers.remarks, ...unconfirmedRemarks(stats)];
     const harmless = isTrial(stats)
@@ -88,7 +88,7 @@ export async function examine(
     if (stats.backing !== undefined)
       remarks.push(`Its backing store is ${describeBacking(stats.backing)}.`);
     // The stats socket refuses the request, and is meant to show less.
-    const survey = await askSurvey(socket || undefined).catch(() => undefined);
+    const survey = await askSurvey(socket).catch(() => undefined);
     const ofSettings = compareSettings(stats, survey, ofPeers);
     problems.push(...ofSettings.problems);
     remarks.push(...ofSettings.remarks, ...flushRemarks(survey?.flush));
@@ -149,7 +149,7 @@ function isOnLoopback({ datagrams }: Stats): boolean {
 }
 
 function remarksOn(stats: Stats): string[] {
-  const up = presentPeers(stats).filter(isUp).length;
+  const up = upPeers(stats).length;
   if (up > 0) return [`It has ${count(up, "peer")}.`];
   return [
     isOnLoopback(stats)
@@ -167,9 +167,8 @@ function unconfirmedRemarks({ consistency }: Stats): string[] {
 
 export function formatExamination(found: Examination): string {
   const { problems, remarks, node, cluster = "", state } = found;
-  const warnings = problems.map(({ text }) => text);
   const heading =
-    node === undefined ? [] : [formatHeading({ node, cluster, state, warnings }, "problem")];
+    node === undefined ? [] : [formatHeading({ node, cluster, state }, problems.length, "problem")];
   const listed = problems.map(({ text, code }, at) => `${at + 1}. ${text} (${code})`);
   const gap = listed.length === 0 || remarks.length === 0 ? [] : [""];
   const lines = [...heading, ...listed, ...gap, ...remarks].map(printable);

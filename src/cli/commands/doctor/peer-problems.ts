@@ -1,6 +1,6 @@
 import type { ReportOf } from "../../../daemon/operator-calls.ts";
 import type { Stats } from "../../../daemon/stats/stats.ts";
-import { isUp, presentPeers } from "../../../monitor/present-peers.ts";
+import { upPeers } from "../../../monitor/present-peers.ts";
 import { type Problem, problemOf } from "../../../monitor/problems.ts";
 import { callSidecar } from "../../operator-requests.ts";
 
@@ -17,7 +17,7 @@ export async function examinePeers(
   socket: string | undefined,
   stats: Stats,
 ): Promise<PeerAnswers & { problems: Problem[]; remarks: string[] }> {
-  const up = presentPeers(stats).filter(isUp);
+  const up = upPeers(stats);
   // The stats socket refuses the request, which leaves all peers unasked.
   const report =
     up.length === 0

@@ -1,5 +1,6 @@
 import { open, rename, unlink } from "node:fs/promises";
 import { dirname } from "node:path";
+import { codeOf } from "../../../base/error-code.ts";
 import { OperatorError } from "../../../base/operator-error.ts";
 import { formatSize } from "../../../base/size.ts";
 import type { StateStream } from "../../../client/state-stream.ts";
@@ -39,7 +40,7 @@ export const exportCommand: Command<typeof options, { file?: string }> = {
     }
     const { StateStream: Stream } = await import("../../../client/state-stream.ts");
     using stream = new Stream(socket);
-    if (file === undefined) await copy(stream, (bytes) => writeOut(bytes), "standard output");
+    if (file === undefined) await copy(stream, writeOut, "standard output");
     else await writeFile(stream, file);
   },
 };
@@ -78,19 +79,11 @@ async function writeFile(stream: StateStream, path: string): Promise<void> {
     await syncFile(file);
     await rename(part, path);
     syncDirectory(dirname(path));
-  } catch (error) {
+  } catch (cause) {
     await unlink(part).catch(() => {});
-    throw unwritable(path, error);
+    if (!(cause instanceof Error && "syscall" in cause)) throw cause;
+    const fact = `${path} cannot be written (${codeOf(cause)})`;
+    const remedy = "Choose a path that has free space and is writable by this user";
+    throw new OperatorError("E_EXPORT_FILE", fact, remedy, { cause });
   }
-}
-
-function unwritable(path: string, cause: unknown): unknown {
-  const isSystemError = cause instanceof Error && "syscall" in cause && "code" in cause;
-  if (!isSystemError) return cause;
-  return new OperatorError(
-    "E_EXPORT_FILE",
-    `${path} cannot be written (${String(cause.code)})`,
-    "Choose a path that has free space and is writable by this user",
-    { cause },
-  );
 }

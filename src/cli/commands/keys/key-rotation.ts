@@ -104,10 +104,5 @@ function holderOf(
   { node, address, uses = "", opens = [] }: Pick<PeerStats, "node" | "address" | "uses" | "opens">,
   state: string,
 ): KeyHolder {
-  return {
-    node: node || address,
-    state,
-    uses,
-    opens,
-  };
+  return { node: node || address, state, uses, opens };
 }

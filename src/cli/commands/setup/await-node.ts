@@ -1,8 +1,7 @@
 import { OperatorError } from "../../../base/operator-error.ts";
 import { printable } from "../../../base/shown-text.ts";
 import type { Configuration } from "../../../configuration/configuration.ts";
-import type { Stats } from "../../../daemon/stats/stats.ts";
-import { isUp, presentPeers } from "../../../monitor/present-peers.ts";
+import { upPeers } from "../../../monitor/present-peers.ts";
 import { askReport, type Report } from "../../../monitor/problems.ts";
 import { formatDuration } from "../../output/format.ts";
 import { waitWhile } from "../../process/polling.ts";
@@ -19,7 +18,7 @@ export async function awaitNode(
     report = await askReport(() => readStats(local.socket));
     const { stats } = report;
     if (stats === undefined) return "the sidecar does not answer";
-    const peers = peersOf(stats).length;
+    const peers = upPeers(stats).length;
     if (needsPeer && peers === 0) return "no peer answers";
     // It is no use waiting for listed servers that the operator sets up next.
     const awaitsOthers =
@@ -32,7 +31,7 @@ export async function awaitNode(
     const fact = `the service does not answer at ${local.socket} ${waited}`;
     throw new OperatorError("E_NOT_READY", fact, "See journalctl --unit sessioncast");
   }
-  const peers = peersOf(stats);
+  const peers = upPeers(stats).map(({ node }) => node);
   if (needsPeer && peers.length === 0) {
     const fact = `the service runs at ${stats.datagrams.address}, but sees no peer ${waited}`;
     const reasons = problems.map(({ text }) => text);
@@ -42,12 +41,6 @@ export async function awaitNode(
   const state = stats.waitsFor ? `${stats.state} (${stats.waitsFor})` : stats.state;
   const sees = peers.join(", ") || "no peer yet";
   return printable(`${stats.node} of cluster ${stats.cluster} is ${state}, and sees ${sees}.`);
-}
-
-function peersOf(stats: Stats): unknown[] {
-  return presentPeers(stats)
-    .filter(isUp)
-    .map(({ node }) => node);
 }
 
 function remedyOfSilence({ mode, port, peers }: Configuration["gossip"]): string {

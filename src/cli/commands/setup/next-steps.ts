@@ -6,6 +6,7 @@ import type { Configuration } from "../../../configuration/configuration.ts";
 import { programRoot } from "../../../files/program-files.ts";
 import { requirePath } from "../../../files/typed-path.ts";
 import { isPackaged, packaged } from "../../service/shipped-units.ts";
+import { usersIn } from "./account-steps.ts";
 import { joinFilePath } from "./join-file.ts";
 import { phpBlock } from "./php-block.ts";
 import { phpSites } from "./php-sites.ts";
@@ -27,12 +28,8 @@ export function nextSteps({ configuration, choices }: Plan, wishes: Wishes): str
   const access = choices.appUser
     ? `The group sessioncast has ${choices.appUser}. An app gets it when it is restarted. Under PM2, log in anew and run pm2 update. A daemon that starts as root and changes its user by itself may not get it: add SupplementaryGroups=sessioncast to [Service] in its unit.`
     : "The app's user must be in the group sessioncast; --app-user adds it.";
-  const {
-    heading,
-    lines,
-    sites = [],
-    guide,
-  } = forApp(configuration.local, wishes, choices.appUser?.split(",") ?? []);
+  const appUsers = usersIn(choices.appUser);
+  const { heading, lines, sites = [], guide } = forApp(configuration.local, wishes, appUsers);
   const copy = copyOf(wishes);
   const removal = copy === undefined ? [] : [`rm -f ${shellWord(copy)}`];
   const paragraphs = [

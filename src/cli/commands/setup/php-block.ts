@@ -4,13 +4,8 @@ import { basename, join } from "node:path";
 import { shellWord } from "../../../base/shell-word.ts";
 import { type PhpSite, pairsIn, textOf } from "./php-sites.ts";
 
-export interface PhpBlock {
-  readonly remarks: readonly string[];
-  readonly commands: readonly string[];
-}
-
 /** The settings are copied, because a link would lead nowhere after a rollback. */
-export function phpBlock(site: PhpSite, config: string, socket: string): PhpBlock {
+export function phpBlock(site: PhpSite, config: string, socket: string) {
   const { kind, version, directory } = site;
   const unit = kind === "fpm" ? `php${version}-fpm` : kind;
   const stem = join(directory, `sessioncast-${site.name.replace(/[^\w.-]/g, "_")}`);

@@ -33,11 +33,14 @@ export const setupCommand: Command<typeof options> = {
   handler: async (argv) => {
     const timeoutMs = readDuration(argv.timeout) || Number.POSITIVE_INFINITY;
     const { planSetup } = await import("./plan.ts");
-    const { applySteps, describeStep } = await import("./steps.ts");
+    const { applyStep, describeStep } = await import("./steps.ts");
     const plan = await planSetup(argv);
     const { steps, configuration, remarks } = plan;
-    if (!argv.dryRun) applySteps(steps);
-    else print([...steps.map(describeStep), "Nothing was changed (--dry-run)."].join("\n"));
+    for (const step of steps) {
+      print(describeStep(step));
+      if (!argv.dryRun) applyStep(step);
+    }
+    if (argv.dryRun) print("Nothing was changed (--dry-run).");
     for (const remark of remarks) print(`\n${remark}`);
     if (argv.dryRun) return;
     const { awaitNode } = await import("./await-node.ts");

@@ -15,7 +15,6 @@ import { OperatorError } from "../../../base/operator-error.ts";
 import { shellWord } from "../../../base/shell-word.ts";
 import { makeWithMode } from "../../../files/permissions.ts";
 import { syncDirectory } from "../../../files/sync-directory.ts";
-import { print } from "../../output/output.ts";
 import { ignoredLines, tryStart } from "../../service/next-start.ts";
 import { readIfPresent, type Service } from "../../service/service.ts";
 
@@ -46,13 +45,6 @@ export function describeStep(step: Step): string {
   if ("check" in step) return "check that the service can start with these settings";
   if ("run" in step) return `run   ${step.run.map(shellWord).join(" ")}`;
   return [`write ${step.write}`, ...(step.shown ?? [])].join("\n        ");
-}
-
-export function applySteps(steps: readonly Step[]): void {
-  for (const step of steps) {
-    print(describeStep(step));
-    applyStep(step);
-  }
 }
 
 export function applyStep(step: Step): void {

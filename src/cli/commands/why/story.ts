@@ -1,6 +1,6 @@
 import { printable } from "../../../base/shown-text.ts";
 import type { Story } from "../../operator-requests.ts";
-import { formatDuration } from "../../output/format.ts";
+import { formatDuration, isoTime } from "../../output/format.ts";
 import { formatEnd } from "../../output/session-output.ts";
 import { idField, shownId } from "../../output/short-id.ts";
 import { formatPairs } from "../../output/table.ts";
@@ -44,24 +44,20 @@ export function formatStory(story: LockedStory, shown: ShownStory): string {
   const time = (atMs: number) => formatTime(atMs, shown.nowMs);
   const mark = (of: LockedStory["lock"] | Story["created"]) =>
     of?.atMs ? `${time(of.atMs)}, on ${of.by ?? "an unknown node"}` : undefined;
-  const names = (having: keyof Story["nodes"]) => nodes[having].join(", ") || undefined;
+  const names = (having: keyof Story["nodes"]) => nodes[having].join(", ");
   const end = state === "alive" ? formatEnd(endsMs ?? 0, shown.nowMs) : undefined;
-  const lines: readonly (readonly [string, string | undefined])[] = [
-    ["created", mark(created)],
-    ["written", mark(written)],
-    ["used", usedMs ? time(usedMs) : undefined],
-    ["ends", created === undefined ? undefined : end],
-    ["locked", story.lock ? `${mark(story.lock)}: other requests of this session wait` : undefined],
-    ["held by", state === "alive" ? names("held") : undefined],
-    ["backing store", story.stored ? storedWords[story.stored] : undefined],
-    ["evicted on", names("evicted")],
-    ["no reply from", names("silent")],
-  ];
-  const listed = lines.flatMap(([title, text]) =>
-    text === undefined ? [] : [[title, text] as const],
-  );
-  const table =
-    listed.length === 0 ? [] : [formatPairs(listed.map(([t, text]) => [t, printable(text)]))];
+  const facts = Object.entries({
+    created: mark(created),
+    written: mark(written),
+    used: usedMs ? time(usedMs) : undefined,
+    ends: created === undefined ? undefined : end,
+    locked: story.lock && `${mark(story.lock)}: other requests of this session wait`,
+    "held by": state === "alive" ? names("held") : undefined,
+    "backing store": story.stored && storedWords[story.stored],
+    "evicted on": names("evicted"),
+    "no reply from": names("silent"),
+  }).flatMap(([title, text]) => (text ? [[title, printable(text)] as const] : []));
+  const table = facts.length === 0 ? [] : [formatPairs(facts)];
   return [printable(headingOf(story, shown)), ...table].join("\n");
 }
 
@@ -107,8 +103,4 @@ export function endingText(story: Ending, session: string, nowMs: number): strin
 /** Shows the time in the log's format, and how long ago it was. */
 export function formatTime(atMs: number, nowMs: number): string {
   return `${isoTime(atMs)} (${formatDuration(Math.max(0, nowMs - atMs))} ago)`;
-}
-
-export function isoTime(atMs: number): string {
-  return new Date(atMs).toISOString().replace(/\.\d+/, "");
 }

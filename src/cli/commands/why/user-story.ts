@@ -2,7 +2,7 @@
 import { printable } from "../../../base/shown-text.ts";
 import type { ReportOf } from "../../../daemon/operator-calls.ts";
 import { callSidecar, type Story, withStories } from "../../operator-requests.ts";
-import { count } from "../../output/format.ts";
+import { count, isoTime } from "../../output/format.ts";
 import { parallelAsksMax } from "../../session-ids/find-session.ts";
 import { ownerAdvice } from "../../session-ids/owner-advice.ts";
 import {
@@ -11,7 +11,7 @@ import {
   ownerNamesOf,
   type User,
 } from "../../session-ids/owner-names.ts";
-import { endingText, formatStory, formatTime, isoTime, storyJson } from "./story.ts";
+import { endingText, formatStory, formatTime, storyJson } from "./story.ts";
 
 /** The story of each live session wakes every peer. */
 const sessionsMax = 16;
