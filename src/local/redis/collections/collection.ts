@@ -77,12 +77,14 @@ export class Collection {
   readonly #mayWait: boolean;
   /** The index from which its items were last taken. */
   source: Source | undefined;
-  #hasAdded = false;
+  /** Whether the command has put any item. If not, it may have removed the last one. */
+  hasAdded = false;
+  /** A value was too large, so none of the changes may be written. */
+  refusal: Oversize | undefined;
   /** The last result of `#holders`, until that item is changed. */
   #found: { readonly name: string; readonly holders: readonly Page[] } | undefined;
   /** The number of pages that the last `#trim` had to keep. */
   #changedPages = 0;
-  #refusal: Oversize | undefined;
 
   constructor(
     parts: CollectionParts,
@@ -143,7 +145,7 @@ export class Collection {
     if (holder !== undefined && value === undefined) return false;
     const packed = packItem(name, item, value ?? emptyText);
     const bytes = bytesOf(name, packed);
-    this.#refusal ??= this.#parts.keyLimits.oversizeOfWrite(
+    this.refusal ??= this.#parts.keyLimits.oversizeOfWrite(
       this.#slot.key,
       { name, value: packed },
       () => holder?.held,
@@ -154,7 +156,7 @@ export class Collection {
     const stays = holder !== undefined && (grownBytes <= 0 || this.#fits(holder, grownBytes));
     if (!stays) holder?.set(name, undefined);
     (stays ? holder : this.#pageFor(name, bytes)).set(name, packed);
-    this.#hasAdded = true;
+    this.hasAdded = true;
     return holder === undefined;
   }
 
@@ -167,19 +169,9 @@ export class Collection {
     return holders.length > 0;
   }
 
-  /** A value was too large, so none of the changes may be written. */
-  get refusal(): Oversize | undefined {
-    return this.#refusal;
-  }
-
-  /** Whether the command has put any item. If not, it may have removed the last one. */
-  get hasAdded(): boolean {
-    return this.#hasAdded;
-  }
-
   /** Returns the changes of the top record, or undefined if the key neither exists nor begins. */
   pendingWrite(): CollectionWrite | undefined {
-    if (!this.existed && !this.#hasAdded) return undefined;
+    if (!this.existed && !this.hasAdded) return undefined;
     return {
       slot: this.#slot,
       kind: this.#kind,

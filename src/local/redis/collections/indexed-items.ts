@@ -4,16 +4,10 @@ import type { Attribute } from "../../../session/record.ts";
 import { compareStamps, type Stamp } from "../../../session/stamp.ts";
 import type { KeyService } from "../../service.ts";
 import { childrenOf } from "../keyspace/pages.ts";
-import {
-  type CollectionKind,
-  type Item,
-  isItem,
-  isItemNamed,
-  itemOf,
-} from "../keyspace/record-layout.ts";
+import { type Item, isItem, isItemNamed, itemOf } from "../keyspace/record-layout.ts";
 import { limits } from "../limits.ts";
 import { emptyText } from "../resp/stored-value.ts";
-import { addToStampSum, type Index } from "./item-lookup.ts";
+import { addToStampSum, Index, type IndexTarget } from "./item-lookup.ts";
 import { SortedItems } from "./sorted-items.ts";
 
 /** An item as one page has it. It never changes, so a copied list of them is a snapshot. */
@@ -33,60 +27,30 @@ interface IndexedPage {
  * It exists beside `PackedIndex` because that merges the order from all parts for each range, which
  * makes a short range many times as expensive.
  */
-export class IndexedItems implements Index {
-  readonly id: string;
-  readonly kind: CollectionKind;
-  readonly hasContent: boolean;
+export class IndexedItems extends Index<string> {
   readonly order = new SortedItems();
+  /** It reads no further page once this exceeds `bytesMax`. */
   bytes = 0;
-  stampSum = 0;
-  isObsolete = false;
-  /** It reads no further page once it is larger. */
-  readonly #bytesMax: number;
-  readonly #keys: KeyService;
   readonly #onPage: (id: string) => void;
   readonly #pages = new Map<string, IndexedPage>();
   readonly #latest = new Map<string, Version>();
   /** Concurrent adds of an item may choose different pages. These are the losing versions. */
   readonly #shadowed = new Map<string, Version[]>();
-  readonly #unread = new Set<string>();
   readonly #changed = new Set<string>();
-  readonly #missing = new Set<string>();
 
   /** `onPage` is called for each page that is found. The caller must report changes of those. */
-  constructor(
-    keys: KeyService,
-    { id, kind, hasContent }: Pick<IndexedItems, "id" | "kind" | "hasContent">,
-    onPage: (id: string) => void,
-    bytesMax: number,
-  ) {
-    this.#bytesMax = bytesMax;
-    this.id = id;
-    this.kind = kind;
-    this.hasContent = hasContent;
-    this.#keys = keys;
+  constructor(keys: KeyService, of: IndexTarget, onPage: (id: string) => void, bytesMax: number) {
+    super(keys, of, bytesMax);
     this.#onPage = onPage;
-    this.#addPage(id);
+    this.#addPage(this.id);
   }
 
   get size(): number {
     return this.#latest.size;
   }
 
-  get hasUnread(): boolean {
-    return this.#unread.size > 0;
-  }
-
-  get hasMissing(): boolean {
-    return this.#missing.size > 0;
-  }
-
   pageIds(): IterableIterator<string> {
     return this.#pages.keys();
-  }
-
-  missingIds(): Iterable<string> {
-    return this.#missing;
   }
 
   items(): Item[] {
@@ -94,23 +58,19 @@ export class IndexedItems implements Index {
   }
 
   changed(id: string): void {
-    if (!this.#unread.has(id)) this.#changed.add(id);
+    if (!this.unread.has(id)) this.#changed.add(id);
   }
 
-  checkPages(top: Held): void {
+  protected checkChildren(top: Held): void {
     const known = this.#pages.get(this.id) as IndexedPage;
-    if (childrenOf(this.#keys, top).length !== known.children.length) this.changed(this.id);
-    const [first] = this.#missing;
-    if (first === undefined || !this.#keys.lookUp(first, true)?.isVisible) return;
-    for (const id of this.#missing) this.#unread.add(id);
-    this.#missing.clear();
+    if (childrenOf(this.keys, top).length !== known.children.length) this.changed(this.id);
   }
 
   update(unreadMax: number): void {
     for (const id of this.#changed) this.#read(id, false);
     let left = unreadMax;
-    for (const id of this.#unread) {
-      if (left <= 0 || this.isObsolete || this.bytes > this.#bytesMax) break;
+    for (const id of this.unread) {
+      if (left <= 0 || this.isObsolete || this.bytes > this.bytesMax) break;
       const { bytes } = this;
       this.#read(id, true);
       left -= Math.max(1, (this.bytes - bytes) / limits.redisPageBytesMax);
@@ -121,22 +81,22 @@ export class IndexedItems implements Index {
 
   #addPage(id: string): void {
     this.#pages.set(id, { versions: [], children: [], stampSum: 0 });
-    this.#unread.add(id);
+    this.unread.add(id);
     this.bytes += limits.redisIndexPageBytes;
   }
 
   #read(id: string, isUse: boolean): void {
-    if (this.bytes > this.#bytesMax) return;
+    if (this.bytes > this.bytesMax) return;
     const page = this.#pages.get(id) as IndexedPage;
-    const held = this.#keys.lookUp(id, isUse);
-    this.#unread.delete(id);
+    const held = this.keys.lookUp(id, isUse);
+    this.unread.delete(id);
     this.#changed.delete(id);
     if (held?.isVisible) {
-      this.#missing.delete(id);
-      this.#link(page, childrenOf(this.#keys, held));
+      this.missing.delete(id);
+      this.#link(page, childrenOf(this.keys, held));
       this.#fill(page, held.record.inPlace());
     } else {
-      this.#missing.add(id);
+      this.missing.set(id, id);
       this.isObsolete ||= id === this.id;
       this.#fill(page, []);
     }

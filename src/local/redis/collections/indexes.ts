@@ -63,6 +63,7 @@ interface Cached {
  * bound. An index that would exceed the bound by itself becomes a `PackedIndex`.
  */
 export class Indexes {
+  bytes = 0;
   readonly bytesMax: number;
   readonly loans: Loans;
   readonly own = new OwnItems();
@@ -75,7 +76,6 @@ export class Indexes {
   readonly #changed = new Set<Cached>();
   /** The indexes with pages left to read or to mark as used, in round-robin order. */
   readonly #queue = new Set<Cached>();
-  #bytes = 0;
   #isDue = false;
 
   constructor(
@@ -90,10 +90,6 @@ export class Indexes {
       bytesMax,
       (source) => this.#cached.get((source as Index).id)?.index === source,
     );
-  }
-
-  get bytes(): number {
-    return this.#bytes;
   }
 
   /** This must be called for every change of a record. */
@@ -152,7 +148,7 @@ export class Indexes {
 
   #use(top: Held, kind: CollectionKind, need: IndexNeed): Cached {
     const { id } = top.record;
-    const sliceMax = this.#bytes > 2 * this.bytesMax ? 1 : limits.redisSlicePages;
+    const sliceMax = this.bytes > 2 * this.bytesMax ? 1 : limits.redisSlicePages;
     const unreadMax = need.mayWait ? sliceMax : Number.POSITIVE_INFINITY;
     let cached = this.#cached.get(id);
     const isLarge = cached?.index instanceof PackedIndex && !cached.index.isSmall;
@@ -203,7 +199,7 @@ export class Indexes {
     };
     own(id);
     this.#cached.set(id, cached);
-    this.#bytes += index.bytes;
+    this.bytes += index.bytes;
     this.#counters.indexesBuilt += 1;
     if (isPacked) this.#pack(cached);
     return cached;
@@ -217,7 +213,7 @@ export class Indexes {
     const of = { id, kind, hasContent: cached.needsContent };
     cached.index = new PackedIndex(this.#service.keys, of, own, this.bytesMax);
     cached.unmarked = undefined;
-    this.#bytes += cached.index.bytes - bytes;
+    this.bytes += cached.index.bytes - bytes;
   }
 
   #own(cached: Cached, id: string): void {
@@ -252,13 +248,13 @@ export class Indexes {
     const { bytes } = index;
     index.update(unreadMax);
     this.#changed.delete(cached);
-    this.#bytes += index.bytes - bytes;
+    this.bytes += index.bytes - bytes;
     if (index.isObsolete) this.#drop(cached);
     else if (index instanceof IndexedItems && index.bytes > this.bytesMax) {
       this.#pack(cached);
       this.#update(cached, unreadMax);
     } else if (index.hasUnread) this.#queue.add(cached);
-    if (this.#queue.size > 0 || this.#bytes > this.bytesMax) this.#runSoon();
+    if (this.#queue.size > 0 || this.bytes > this.bytesMax) this.#runSoon();
   }
 
   #runSoon(): void {
@@ -287,7 +283,7 @@ export class Indexes {
     if (!this.#queue.has(cached)) return;
     const { index, waiters } = cached;
     const isDone = !index.hasUnread && cached.unmarked === undefined;
-    if (isDone || this.#bytes <= this.bytesMax) this.#queue.delete(cached);
+    if (isDone || this.bytes <= this.bytesMax) this.#queue.delete(cached);
     if (!isDone) this.#queue.add(cached);
     // Waiters run before the cache is trimmed, so even an index that does not fit serves them.
     if (!index.hasUnread) for (const done of waiters.splice(0)) done(!this.#isStale(cached));
@@ -304,7 +300,7 @@ export class Indexes {
   /** An index that exceeds the bound by itself is dropped first, and so displaces no other. */
   #trim(): void {
     this.loans.trim();
-    if (this.#bytes <= this.bytesMax) return;
+    if (this.bytes <= this.bytesMax) return;
     const lentBytes = this.loans.bytes;
     const built = [...this.#cached.values()].filter(
       ({ index, waiters }) => !index.hasUnread && waiters.length === 0,
@@ -312,7 +308,7 @@ export class Indexes {
     let bytes = built.reduce((sum, { index }) => sum + index.bytes, 0);
     const tooLarge = built.filter(({ index }) => index.bytes > this.bytesMax);
     for (const cached of new Set([...tooLarge, ...built])) {
-      if (bytes <= this.bytesMax && this.#bytes + lentBytes <= 2 * this.bytesMax) break;
+      if (bytes <= this.bytesMax && this.bytes + lentBytes <= 2 * this.bytesMax) break;
       bytes -= cached.index.bytes;
       this.#counters.indexesEvicted += 1;
       this.#drop(cached);
@@ -324,7 +320,7 @@ export class Indexes {
     this.#cached.delete(index.id);
     this.#changed.delete(cached);
     this.#queue.delete(cached);
-    this.#bytes -= index.bytes;
+    this.bytes -= index.bytes;
     this.#disown(cached);
     // Another command may be in the middle of its reply.
     for (const done of waiters.splice(0)) setImmediate(done, false);
@@ -336,7 +332,7 @@ export class Indexes {
  * missing, a walk through the key finds those below them in fewer rounds.
  */
 function pagesMissingIn(index: Index): PageMissing {
-  const ids = [...new Set(index.missingIds())];
+  const ids = [...new Set(index.missing.values())];
   const wanted = ids.length <= readsLimits.readRepairBatchMax ? ids : [index.id];
   return new PageMissing(wanted, ids[0], index.id);
 }

@@ -1,4 +1,5 @@
 import type { Held } from "../../../core/commands/key-commands.ts";
+import type { KeyService } from "../../service.ts";
 import type { CollectionKind, Item } from "../keyspace/record-layout.ts";
 
 /** Later writes do not change it. An array is one. */
@@ -8,7 +9,7 @@ export interface Snapshot<T> extends Iterable<T> {
 
 /** The members of a sorted set, by score and then by name. */
 export interface Order {
-  readonly size: number;
+  readonly length: number;
   /** Counts the items before a bound. `isBefore` must hold for a prefix of the order. */
   rank(isBefore: (item: Item) => boolean): number;
   /** Returns the items from rank `start` up to, but not including, `end`. */
@@ -23,35 +24,66 @@ export function addToStampSum(sum: number, time: number): number {
   return (sum + (time >>> 0)) >>> 0;
 }
 
-/** The index of one paged collection. It is never stored or sent, but follows the records. */
-export interface Index {
+export type IndexTarget = Pick<Index, "id" | "kind" | "hasContent">;
+
+/**
+ * The index of one paged collection. It is never stored or sent, but follows the records. It reads
+ * them unit by unit, where a `Unit` is the id of a page or the number of a part.
+ */
+export abstract class Index<Unit = unknown> {
   /** The id of the key's own record. */
   readonly id: string;
   readonly kind: CollectionKind;
   /** Without content it can only count. */
-  readonly hasContent: boolean;
-  readonly size: number;
+  hasContent: boolean;
+  abstract readonly size: number;
   /** The memory that it is charged. */
-  readonly bytes: number;
+  abstract readonly bytes: number;
   /** Changes with each write to an item. Both forms of an index have the same sum. */
-  readonly stampSum: number;
+  stampSum = 0;
   /** The key has ended or was replaced. Rebuilding then costs less than removing pages. */
-  readonly isObsolete: boolean;
-  readonly hasUnread: boolean;
-  readonly hasMissing: boolean;
+  isObsolete = false;
   /** This is valid in this turn only, and only for a sorted set. */
-  readonly order: Order;
-  items(): Snapshot<Item>;
-  pageIds(): Iterator<string>;
-  /** Some ids may come twice. */
-  missingIds(): Iterable<string>;
-  /** The store calls this in the middle of a write, so the page is read later. */
-  changed(id: string): void;
+  abstract readonly order: Order;
+  /** The units that lack a page, and its id. Several may lack the same. */
+  readonly missing = new Map<Unit, string>();
+  protected readonly unread = new Set<Unit>();
+  protected readonly keys: KeyService;
+  protected readonly bytesMax: number;
+
+  constructor(keys: KeyService, { id, kind, hasContent }: IndexTarget, bytesMax: number) {
+    this.id = id;
+    this.kind = kind;
+    this.hasContent = hasContent;
+    this.keys = keys;
+    this.bytesMax = bytesMax;
+  }
+
+  get hasUnread(): boolean {
+    return this.unread.size > 0;
+  }
+
+  get hasMissing(): boolean {
+    return this.missing.size > 0;
+  }
+
   /** Looks for evicted pages that are back and for a longer chain, since neither is reported. */
-  checkPages(top: Held): void;
+  checkPages(top: Held): void {
+    this.checkChildren(top);
+    const [first] = this.missing.values();
+    if (first === undefined || !this.keys.lookUp(first, true)?.isVisible) return;
+    for (const unit of this.missing.keys()) this.unread.add(unit);
+    this.missing.clear();
+  }
+
+  protected abstract checkChildren(top: Held): void;
+  abstract items(): Snapshot<Item>;
+  abstract pageIds(): Iterator<string>;
+  /** The store calls this in the middle of a write, so the page is read later. */
+  abstract changed(id: string): void;
   /**
    * Reads all changed pages and about `unreadMax` new ones. The changed ones cost about as much as
    * their writes did, so an index is completed however busy its key is.
    */
-  update(unreadMax: number): void;
+  abstract update(unreadMax: number): void;
 }

@@ -61,16 +61,12 @@ interface Window {
 
 /** The items of several lists. The order of a sorted set is merged from them as it is read. */
 export class PackedLists implements Order, Snapshot<Item> {
-  readonly size: number;
+  readonly length: number;
   readonly #lists: readonly PackedItems[];
 
   constructor(lists: readonly PackedItems[]) {
     this.#lists = lists;
-    this.size = lists.reduce((sum, { length }) => sum + length, 0);
-  }
-
-  get length(): number {
-    return this.size;
+    this.length = lists.reduce((sum, { length }) => sum + length, 0);
   }
 
   *[Symbol.iterator](): Iterator<Item> {
@@ -111,7 +107,7 @@ export class PackedLists implements Order, Snapshot<Item> {
   /** Finds how many of the first `rank` items each list has, as quickselect would. */
   #cut(rank: number): Window[] {
     const all = this.#lists.map((list) => ({ list, start: 0, end: list.length }));
-    let [open, low, high] = [all, 0, this.size];
+    let [open, low, high] = [all, 0, this.length];
     while (low < rank && rank < high) {
       const widest = open.reduce((one, other) => (widthOf(other) > widthOf(one) ? other : one));
       const pivot = widest.list.at(widest.start + (widthOf(widest) >> 1));

@@ -2,9 +2,9 @@ import type { Held } from "../../../core/commands/key-commands.ts";
 import { valueBytesOf } from "../../../session/record.ts";
 import type { KeyService } from "../../service.ts";
 import { childrenOf, pageGroupsOf } from "../keyspace/pages.ts";
-import { type CollectionKind, itemOf } from "../keyspace/record-layout.ts";
+import { itemOf } from "../keyspace/record-layout.ts";
 import { limits } from "../limits.ts";
-import { addToStampSum, type Index } from "./item-lookup.ts";
+import { addToStampSum, Index, type IndexTarget } from "./item-lookup.ts";
 import { PackedItems, PackedLists, packedOverheadOf } from "./packed-items.ts";
 import { PartReader } from "./parts.ts";
 
@@ -28,45 +28,26 @@ const noPart: Part = { size: 0, contentBytes: 0, stampSum: 0, items: undefined }
  * the key, so counting takes the same little memory at any size; see parts.ts. The items, if a
  * command needs them, lie outside the heap. A write costs reading one part.
  */
-export class PackedIndex implements Index {
-  readonly id: string;
-  readonly kind: CollectionKind;
-  hasContent: boolean;
+export class PackedIndex extends Index<number> {
   size = 0;
-  stampSum = 0;
-  isObsolete = false;
   /** The bytes that its items take, or would take. */
   #contentBytes = 0;
   #markCount = 0;
-  readonly #keys: KeyService;
-  readonly #bytesMax: number;
   readonly #children: string;
   readonly #groups: readonly string[];
   readonly #parts = new Map<number, Part>();
   readonly #shared = new Map<string, Shared>();
-  readonly #unread = new Set<number>();
   readonly #changed = new Set<string>();
-  /** The parts that lack a page, and its id. */
-  readonly #missing = new Map<number, string>();
 
   /** `onPage` is called for ids and groups of ids. The caller must report changes of those. */
-  constructor(
-    keys: KeyService,
-    { id, kind, hasContent }: Pick<Index, "id" | "kind" | "hasContent">,
-    onPage: (id: string) => void,
-    bytesMax: number,
-  ) {
-    this.id = id;
-    this.kind = kind;
-    this.hasContent = hasContent;
-    this.#keys = keys;
-    this.#bytesMax = bytesMax;
+  constructor(keys: KeyService, of: IndexTarget, onPage: (id: string) => void, bytesMax: number) {
+    super(keys, of, bytesMax);
     const top = this.#top();
     this.#children = top === undefined ? "" : childrenOf(keys, top).join();
     this.#groups = top === undefined ? [] : pageGroupsOf(keys, top);
     for (const group of this.#groups) onPage(group);
-    const count = top === undefined ? 0 : new PartReader(keys, top, kind).count;
-    for (let part = 0; part < count; part++) this.#unread.add(part);
+    const count = top === undefined ? 0 : new PartReader(keys, top, this.kind).count;
+    for (let part = 0; part < count; part++) this.unread.add(part);
   }
 
   get bytes(): number {
@@ -77,21 +58,13 @@ export class PackedIndex implements Index {
 
   /** Whether its items exceed the bound even when they are packed. */
   get isTooLarge(): boolean {
-    return this.#contentBytes > limits.redisPackedFactor * this.#bytesMax;
+    return this.#contentBytes > limits.redisPackedFactor * this.bytesMax;
   }
 
   /** Whether the key has shrunk so far that the heap has ample room for it. */
   get isSmall(): boolean {
     const bytes = this.#contentBytes + this.size * limits.redisIndexItemBytes;
-    return !this.hasUnread && !this.hasMissing && bytes < this.#bytesMax / 4;
-  }
-
-  get hasUnread(): boolean {
-    return this.#unread.size > 0;
-  }
-
-  get hasMissing(): boolean {
-    return this.#missing.size > 0;
+    return !this.hasUnread && !this.hasMissing && bytes < this.bytesMax / 4;
   }
 
   get order(): PackedLists {
@@ -102,16 +75,12 @@ export class PackedIndex implements Index {
     return new PackedLists([...this.#parts.values()].flatMap(({ items }) => items ?? []));
   }
 
-  missingIds(): Iterable<string> {
-    return this.#missing.values();
-  }
-
   *pageIds(): Iterator<string> {
     yield this.id;
     for (const group of this.#groups) {
       if (!group.endsWith("/")) yield group;
       else {
-        const after = (id: string) => this.#keys.ids(group, id, limits.redisSlicePages);
+        const after = (id: string) => this.keys.ids(group, id, limits.redisSlicePages);
         for (let ids = after(""); ids.length > 0; ids = after(ids.at(-1) as string)) yield* ids;
       }
     }
@@ -121,12 +90,8 @@ export class PackedIndex implements Index {
     this.#changed.add(id);
   }
 
-  checkPages(top: Held): void {
-    this.isObsolete ||= childrenOf(this.#keys, top).join() !== this.#children;
-    const [first] = this.#missing.values();
-    if (first === undefined || !this.#keys.lookUp(first, true)?.isVisible) return;
-    for (const part of this.#missing.keys()) this.#unread.add(part);
-    this.#missing.clear();
+  protected checkChildren(top: Held): void {
+    this.isObsolete ||= childrenOf(this.keys, top).join() !== this.#children;
   }
 
   update(unreadMax: number): void {
@@ -134,7 +99,7 @@ export class PackedIndex implements Index {
     const top = this.#top();
     if (top !== undefined && this.#changed.has(this.id)) this.checkPages(top);
     if (top === undefined || this.isObsolete) return;
-    const open = () => new PartReader(this.#keys, top, this.kind);
+    const open = () => new PartReader(this.keys, top, this.kind);
     const changed = new Set<number>();
     let parts = open();
     for (const id of this.#changed) {
@@ -143,11 +108,11 @@ export class PackedIndex implements Index {
     }
     this.#changed.clear();
     this.#readAll(open, changed, Number.POSITIVE_INFINITY);
-    this.#readAll(open, this.#unread, unreadMax);
+    this.#readAll(open, this.unread, unreadMax);
   }
 
   #top(): Held | undefined {
-    const top = this.#keys.lookUp(this.id, false);
+    const top = this.keys.lookUp(this.id, false);
     this.isObsolete ||= !top?.isVisible;
     return top?.isVisible ? top : undefined;
   }
@@ -163,7 +128,7 @@ export class PackedIndex implements Index {
     } else if (before !== undefined) {
       const after = this.#remember(parts, id);
       if (after?.links !== before.links) {
-        for (let part = start; part < end; part++) this.#unread.add(part);
+        for (let part = start; part < end; part++) this.unread.add(part);
       }
       const marks = after?.marks ?? new Set<number>();
       for (const mark of marks) if (!before.marks.has(mark)) changed.add(mark % parts.count);
@@ -223,8 +188,8 @@ export class PackedIndex implements Index {
     const packed = unpacked.length > 0 ? new PackedItems(kind, unpacked) : undefined;
     if (items.length === 0 && stampSum === 0) this.#parts.delete(part);
     else this.#parts.set(part, { size: items.length, contentBytes, stampSum, items: packed });
-    if (missing === undefined) this.#missing.delete(part);
-    else this.#missing.set(part, missing);
+    if (missing === undefined) this.missing.delete(part);
+    else this.missing.set(part, missing);
     return contentBytes;
   }
 }

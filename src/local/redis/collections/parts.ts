@@ -135,13 +135,7 @@ export class PartReader {
 
   #shareOf(id: string, tree: number, part: number): readonly Attribute[] {
     const page = this.#page(id);
-    if (page.byPart === undefined) {
-      page.byPart = new Map();
-      for (const attribute of page.attributes) {
-        const own = this.#partOf(tree, attribute.name);
-        page.byPart.getOrInsert(own, []).push(attribute);
-      }
-    }
+    page.byPart ??= Map.groupBy(page.attributes, ({ name }) => this.#partOf(tree, name));
     return page.byPart.get(part) ?? [];
   }
 

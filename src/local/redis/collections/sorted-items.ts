@@ -9,16 +9,12 @@ import type { Order } from "./item-lookup.ts";
 export class SortedItems implements Order {
   /** No block is empty. */
   readonly #blocks: Item[][];
-  #size: number;
+  length: number;
 
   /** Takes ownership of the array. */
   constructor(items: Item[] = []) {
     this.#blocks = items.length === 0 ? [] : [items.sort(compareItems)];
-    this.#size = items.length;
-  }
-
-  get size(): number {
-    return this.#size;
+    this.length = items.length;
   }
 
   add(item: Item): void {
@@ -26,7 +22,7 @@ export class SortedItems implements Order {
     const isBefore = (other: Item) => compareItems(other, item) < 0;
     const at = Math.min(this.#blocksBefore(isBefore), blocks.length - 1);
     const block = blocks[at];
-    this.#size += 1;
+    this.length += 1;
     if (block === undefined) {
       blocks.push([item]);
       return;
@@ -42,7 +38,7 @@ export class SortedItems implements Order {
     const isBefore = (other: Item) => compareItems(other, item) < 0;
     const at = this.#blocksBefore(isBefore);
     const block = this.#blocks[at] as Item[];
-    this.#size -= 1;
+    this.length -= 1;
     if (block.length === 1) this.#blocks.splice(at, 1);
     else block.splice(countBefore(block, isBefore), 1);
   }

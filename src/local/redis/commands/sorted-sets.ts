@@ -117,7 +117,7 @@ function readRange({ args, reply }: Call, by: By, isReversed = false): RangeFind
   if (by === "rank") {
     const [first, last] = given.map(integerOf);
     if (first === undefined || last === undefined) return void reply.refuse("notInteger");
-    return ({ size }) => {
+    return ({ length: size }) => {
       const rankOf = (index: bigint) => Number(index) + (index < 0n ? size : 0);
       const start = Math.min(size, Math.max(0, rankOf(first)));
       const end = Math.min(size, Math.max(start, rankOf(last) + 1));
