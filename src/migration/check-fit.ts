@@ -4,9 +4,10 @@ import { databaseCount } from "../local/redis/key-facts.ts";
 import { reasonOf } from "../redis-connector/connector.ts";
 import { type MissingCommand, missingCommands, queueUse } from "./command-usage.ts";
 import type { Endpoint } from "./endpoint.ts";
-import { type InspectedKey, inspectKeys, tooLarge } from "./key-inspection.ts";
+import { type InspectedKey, inspectKey, tooLarge } from "./key-inspection.ts";
 import { limits } from "./limits.ts";
 import { prefixOfNotes } from "./notes.ts";
+import { scan } from "./scan.ts";
 import { UnprotectedKeys, type UnprotectedPattern } from "./unprotected-keys.ts";
 
 /** The keys of one database with one prefix. */
@@ -62,7 +63,10 @@ export async function checkFit(
           prefixOfNotes: prefixOfNotes(redis, number),
           hasWorkers,
         };
-        for await (const keys of inspectKeys(place, pattern)) {
+        // Every key is read rather than a sample, because one key is enough to fail an import.
+        const pages = scan(redis, connection, pattern, { count: limits.checkBatchKeys });
+        for await (const page of pages) {
+          const keys = (await Promise.all(page.map((key) => inspectKey(place, key)))).flat();
           addTo(groups, number, keys);
           unknown.add(keys);
           seen += keys.length;
@@ -92,10 +96,7 @@ function addTo(
     const isSeparate = obstacle !== undefined && (prefix === "" || obstacle === tooLarge);
     const name = `${database} ${isSeparate} ${prefix}`;
     const empty = { database, prefix, types: new Set<string>(), keys: 0, bytes: 0 };
-    const group = groups.getOrInsertComputed(name, () => ({
-      ...empty,
-      obstacles: new Set<string>(),
-    }));
+    const group = groups.getOrInsert(name, { ...empty, obstacles: new Set() });
     group.types.add(type);
     group.keys += 1;
     group.bytes += bytes;

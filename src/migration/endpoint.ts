@@ -30,6 +30,8 @@ export class Endpoint {
   /** The host and port, or the socket's path. */
   readonly name: string;
   readonly isSidecar: boolean;
+  /** Whether `databases` lacked the permission to look beyond database 0. */
+  mayHideDatabases = false;
   readonly #connector: Connector;
   readonly #hasSentinels: boolean;
   readonly #opened: Redis[] = [];
@@ -37,7 +39,6 @@ export class Endpoint {
   #shards: Promise<readonly (Host | string)[]> | undefined;
   /** Whether the server has refused CLUSTER SLOTS, and may still be a node of a cluster. */
   #mayHideShards = false;
-  #mayHideDatabases = false;
   #lastWork: Promise<unknown> = Promise.resolve();
 
   /** For a sidecar, `sidecar` is its host or the path of its socket. */
@@ -76,11 +77,6 @@ export class Endpoint {
       }
     }
     return sizes;
-  }
-
-  /** Whether `databases` lacked the permission to look beyond database 0. */
-  get mayHideDatabases(): boolean {
-    return this.#mayHideDatabases;
   }
 
   /**
@@ -139,7 +135,7 @@ export class Endpoint {
     const sizes = [await server.dbsize()];
     while (sizes.length < limits.migrationDatabasesMax) {
       const selected = server.select(sizes.length).catch((error) => {
-        this.#mayHideDatabases ||= reasonOf(error).startsWith("NOPERM");
+        this.mayHideDatabases ||= reasonOf(error).startsWith("NOPERM");
         throw error;
       });
       if ((await optional(selected)) === undefined) break;

@@ -3,29 +3,25 @@ import { limits } from "./limits.ts";
 
 /** The cost of a key that an import writes in one transaction, which has a limit of its own. */
 export class ImportCost extends KeyCost {
-  readonly #kind: KeyType;
   readonly #keyBytes: number;
-  #items = 0;
   /** The size of the items when they are sent as command arguments. */
   #sentBytes = 0;
 
   constructor(database: number, key: string, kind: KeyType) {
     super(database, key, kind);
-    this.#kind = kind;
     this.#keyBytes = key.length;
   }
 
   override add(item: string, valueBytes: number): this {
-    this.#items += 1;
-    this.#sentBytes += wordBytes(item.length) + (this.#kind === "set" ? 0 : wordBytes(valueBytes));
+    this.#sentBytes += wordBytes(item.length) + (this.kind === "set" ? 0 : wordBytes(valueBytes));
     return super.add(item, valueBytes);
   }
 
   override isTooLarge(isSession: boolean): boolean {
     if (super.isTooLarge(isSession)) return true;
-    if (this.#kind === "list") return false;
+    if (this.kind === "list") return false;
     // One command may delete a key of another type, and one sets the TTL.
-    const commands = Math.ceil(this.#items / limits.migrationItemsPerCommandMax) + 2;
+    const commands = Math.ceil(this.items / limits.migrationItemsPerCommandMax) + 2;
     const commandBytes =
       redisLimits.redisQueuedCommandBytes + limits.commandFrameBytes + wordBytes(this.#keyBytes);
     return this.#sentBytes + commands * commandBytes > redisLimits.redisQueueBytesMax;

@@ -1,10 +1,10 @@
 /** Finds the type of each key in a database, and the memory that it would take in a sidecar. */
 import type { Redis } from "ioredis";
-import type { KeyType } from "../local/redis/key-facts.ts";
 import {
   defaultKindOf,
   isKeyRing,
   isQueueName,
+  type KeyType,
   prefixOf,
   treatments,
 } from "../local/redis/key-facts.ts";
@@ -39,20 +39,8 @@ export interface Place {
 /** The scan command of each type, and the number of reply elements per item. */
 const scans = { hash: ["HSCAN", 2], set: ["SSCAN", 1], zset: ["ZSCAN", 2] } as const;
 
-/** Reads every key rather than a sample, because one key is enough to fail an import. */
-export async function* inspectKeys(place: Place, pattern: string): AsyncGenerator<InspectedKey[]> {
-  const { connection } = place;
-  let cursor = "0";
-  do {
-    const scan = connection.scanBuffer(cursor, "MATCH", pattern, "COUNT", limits.checkBatchKeys);
-    const [next, page] = await scan;
-    cursor = next.toString();
-    yield (await Promise.all(page.map((key) => inspectKey(place, key)))).flat();
-  } while (cursor !== "0");
-}
-
 /** Returns nothing for a key that has expired, was deleted or has changed its type meanwhile. */
-async function inspectKey(place: Place, key: Buffer): Promise<InspectedKey[]> {
+export async function inspectKey(place: Place, key: Buffer): Promise<InspectedKey[]> {
   const { connection, database, prefixOfNotes } = place;
   const type = await connection.type(key);
   if (type === "none") return [];

@@ -100,7 +100,7 @@ async function* keysOf(
   for (const node of await source.primaries(database)) {
     for await (const page of scan(source, node, move.pattern)) yield page.filter(isNew);
     if (!source.isSidecar) continue;
-    for await (const page of scan(source, node, move.pattern, nodeSessionType))
+    for await (const page of scan(source, node, move.pattern, { type: nodeSessionType }))
       yield page.filter(isNew);
   }
   if (isFirstRun) return;
@@ -112,7 +112,7 @@ async function reportNodeSessions(move: Move, database: number, summary: Summary
   const { sidecar, pattern } = move;
   const [first, exported] = [await sidecar.connect(0), await sidecar.connect(database)];
   let count = 0;
-  for await (const keys of scan(sidecar, first, pattern, nodeSessionType)) {
+  for await (const keys of scan(sidecar, first, pattern, { type: nodeSessionType })) {
     // With shared databases, the export has reached them.
     if (keys.length > 0) count += keys.length - (await sidecar.ask(exported.exists(keys)));
   }

@@ -6,14 +6,14 @@ export async function* scan(
   endpoint: Endpoint,
   connection: Redis,
   pattern: string,
-  type?: string,
+  { type, count = 1_000 }: { type?: string; count?: number } = {},
 ): AsyncGenerator<Buffer[]> {
   let cursor = "0";
   do {
     const page =
       type === undefined
-        ? connection.scanBuffer(cursor, "MATCH", pattern, "COUNT", 1_000)
-        : connection.scanBuffer(cursor, "MATCH", pattern, "COUNT", 1_000, "TYPE", type);
+        ? connection.scanBuffer(cursor, "MATCH", pattern, "COUNT", count)
+        : connection.scanBuffer(cursor, "MATCH", pattern, "COUNT", count, "TYPE", type);
     const [next, keys] = await endpoint.ask(page);
     cursor = next.toString();
     yield keys;
