@@ -14,7 +14,7 @@ export { databaseCount, flushesId, idOf, isPageId, isPlain, parseId } from "./ke
 export { nodeSessionType } from "./keyspace/key-listing.ts";
 export { fitsList } from "./keyspace/list-value.ts";
 export { childOf } from "./keyspace/pages.ts";
-export type { KeyType } from "./keyspace/record-layout.ts";
+export { type KeyType, keyOfRecord } from "./keyspace/record-layout.ts";
 export { limits as redisLimits } from "./limits.ts";
 export { refusals } from "./resp/refusals.ts";
 export type { Cause, RedisLimit, RefusedCommand } from "./server/refused-commands.ts";
@@ -34,7 +34,7 @@ export {
   springKeys,
 } from "./sessions/libraries.ts";
 export { LogoutRules, settingOf } from "./sessions/logout-rules.ts";
-export { isOfImport, keyOfRecord, originOf } from "./sessions/record-origins.ts";
+export { isOfImport, originOf } from "./sessions/record-origins.ts";
 
 const defaultRules = new LogoutRules();
 

@@ -3,11 +3,13 @@
  * write it checks that every page that it may use is in memory, and marks those as in use until it ends.
  * The commands of a transaction say which pages those are. A script may use any page of its keys.
  */
+
 import type { Held } from "../../../core/commands/key-commands.ts";
 import type { Keyspace } from "../keyspace/keyspace.ts";
 import { PageMissing, Paths, pageGroupsOf } from "../keyspace/pages.ts";
 import { type CollectionKind, isCollection, nameOfItem } from "../keyspace/record-layout.ts";
 import type { Arguments } from "../resp/arguments.ts";
+import type { Refusal } from "../resp/refusals.ts";
 import { type Call, type Command, isWrite, keysOf, markInUse, mayWait } from "./command.ts";
 
 export interface Queued {
@@ -81,8 +83,18 @@ export function prepareScript(script: Call, write: Call): void {
   }
 }
 
+/** Returns why a command of the transaction would be refused in the node's present state. */
+export function refusalOfQueued(exec: Call): Refusal | undefined {
+  const { backing } = exec.service;
+  const isAboutAll = (command: Command) => command.isAboutAll === true;
+  if (!exec.service.knowsAll() && hasQueuedWrite(exec, isAboutAll)) return "stillJoining";
+  if (!backing?.refuses(false)) return undefined;
+  const isRefused = ({ access }: Command) => backing.refuses(access === "remove");
+  return hasQueuedWrite(exec, isRefused) ? "backlogFull" : undefined;
+}
+
 /** Whether the transaction has a command that may write, and that passes the test. */
-export function hasQueuedWrite(call: Call, test: (command: Command) => boolean): boolean {
+function hasQueuedWrite(call: Call, test: (command: Command) => boolean): boolean {
   for (const { command } of queuedOf(call)) {
     const isWritingScript = command.keyCountAt !== undefined && !command.name.endsWith("_ro");
     if ((isWrite(command) || isWritingScript) && test(command)) return true;

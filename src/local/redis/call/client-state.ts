@@ -35,7 +35,7 @@ export interface SharedLease {
   readonly scopes: readonly LeaseScope[];
   /** The number of commands that have run under it. */
   users: number;
-  /** The number of commands after the first that it was planned for. */
+  /** It was planned for so many commands after the first, up to the last one that may need it. */
   readonly followers: number;
 }
 

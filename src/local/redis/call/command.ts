@@ -88,8 +88,6 @@ export interface Runner {
   runQueued(args: Arguments, client: ClientState): void;
   /** Runs a command of a script, or throws an obstacle if the script has to restart. */
   runScripted(script: Call, args: Arguments, client: ClientState, keys: ScriptGuard): void;
-  /** Returns why a command of the transaction would be refused in the node's present state. */
-  refusalOfQueued(exec: Call): Refusal | undefined;
   /** Runs a piece of a long command like any command, so it may block the client unless queued. */
   runPiece(piece: Piece, client: ClientState, reply: ReplyWriter, isQueued: boolean): void;
   suspend(call: Call, wait: (finish: Finish) => void): void;

@@ -1,5 +1,6 @@
 import type { Value } from "../../../session/record.ts";
 import { type Call, type Command, oneItem, type Run, updatesKey } from "../call/command.ts";
+import { writeReply } from "../lua/replies.ts";
 import { decimalSum, floatOf, integerOf, isInt64 } from "../resp/numbers.ts";
 import { rawOf, storedValue } from "../resp/stored-value.ts";
 import { writing } from "./reads.ts";
@@ -45,16 +46,11 @@ const float: Amount = ({ args, command, reply }, index) => {
   };
 };
 
-function replySum({ reply }: Call, sum: bigint | string): void {
-  if (typeof sum === "string") reply.bulk(sum);
-  else reply.integer(sum);
-}
-
 function onString(amount: Amount): Run {
   return (call) => {
     const add = amount(call, 2);
     const sum = add && updateString(call, (old) => add(old, false));
-    if (sum !== undefined) replySum(call, sum);
+    if (sum !== undefined) writeReply(call.reply, sum);
   };
 }
 
@@ -67,7 +63,7 @@ function onField(amount: Amount): Run {
       const sum = add(fields.get(field), true);
       if (sum === undefined) return;
       fields.put(field, storedValue(String(sum)));
-      if (commit(call, fields)) replySum(call, sum);
+      if (commit(call, fields)) writeReply(call.reply, sum);
     })(call);
   };
 }

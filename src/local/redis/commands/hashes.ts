@@ -12,13 +12,19 @@ import {
   updatesKey,
   writesKey,
 } from "../call/command.ts";
-import type { Item } from "../keyspace/record-layout.ts";
 import { rawOf } from "../resp/stored-value.ts";
 import { isFirstSpringSave } from "../sessions/logout-rules.ts";
 import { commitCounted } from "./claims.ts";
-import { countItems, onItem, onItems, removalCommand, replyExists, scanItems } from "./items.ts";
-import { type RunOn, reading, writing } from "./reads.ts";
-import { replyEach } from "./slices.ts";
+import {
+  allItems,
+  countItems,
+  onItem,
+  onItems,
+  removalCommand,
+  replyExists,
+  scanItems,
+} from "./items.ts";
+import { type RunOn, writing } from "./reads.ts";
 import { replyValue } from "./strings.ts";
 import { commit } from "./writes.ts";
 
@@ -48,28 +54,13 @@ const isWholeSave: Command["isWholeSave"] = ({ args }, isLeased) =>
 const listOfPairs: Command["list"] = (args) =>
   isFirstSpringSave(args) ? undefined : { first: 2, step: 2, writtenTo: "hash" };
 
-const getAll: RunOn = (call, fields) => {
-  const { reply } = call;
-  const all = fields.all();
-  reply.map(all.length);
-  replyEach(
-    call,
-    all,
-    ({ name, value }) => {
-      reply.bulk(name);
-      reply.value(value);
-    },
-    fields.source,
-  );
-};
+const getAll = allItems("hash", "map", (reply, { name, value }) => {
+  reply.bulk(name);
+  reply.value(value);
+});
 
-function eachField(show: (call: Call, field: Item) => void): Run {
-  return reading("hash", (call, fields) => {
-    const all = fields.all();
-    call.reply.array(all.length);
-    replyEach(call, all, (field) => show(call, field), fields.source);
-  });
-}
+const getNames = allItems("hash", "array", (reply, { name }) => reply.bulk(name));
+const getValues = allItems("hash", "array", (reply, { value }) => reply.value(value));
 
 function length({ reply }: Call, value: Value = ""): void {
   reply.integer(rawOf(value).length);
@@ -83,22 +74,12 @@ export const hashCommands: readonly Command[] = [
   { name: "hsetnx", arity: 4, ...updatesKey, items: oneItem, run: writing("hash", setIfNew) },
   { name: "hget", arity: 3, ...readsItem, run: onItem("hash", replyValue) },
   { name: "hmget", arity: -3, ...readsKey, ...manyItems(), run: onItems("hash", replyValue) },
-  { name: "hgetall", arity: 2, ...readsItems, run: reading("hash", getAll) },
+  { name: "hgetall", arity: 2, ...readsItems, run: getAll },
   removalCommand("hdel", "hash"),
   { name: "hexists", arity: 3, ...readsItem, run: onItem("hash", replyExists) },
   { name: "hstrlen", arity: 3, ...readsItem, run: onItem("hash", length) },
   { name: "hlen", arity: 2, ...readsKey, index: "count", run: countItems("hash") },
-  {
-    name: "hkeys",
-    arity: 2,
-    ...readsItems,
-    run: eachField(({ reply }, { name }) => reply.bulk(name)),
-  },
-  {
-    name: "hvals",
-    arity: 2,
-    ...readsItems,
-    run: eachField(({ reply }, { value }) => reply.value(value)),
-  },
+  { name: "hkeys", arity: 2, ...readsItems, run: getNames },
+  { name: "hvals", arity: 2, ...readsItems, run: getValues },
   { name: "hscan", arity: -3, ...readsKey, index: "count", run: scanItems("hash") },
 ];

@@ -14,10 +14,11 @@ import type { Collection } from "../collections/collection.ts";
 import type { Glob } from "../keyspace/glob.ts";
 import type { CollectionKind, Item } from "../keyspace/record-layout.ts";
 import { scoreText } from "../resp/numbers.ts";
+import type { ReplyWriter } from "../resp/reply-writer.ts";
 import { commitCounted } from "./claims.ts";
 import { readScan } from "./listings.ts";
 import { reading, writing } from "./reads.ts";
-import { eachOf, runSlices } from "./slices.ts";
+import { eachOf, replyEach, runSlices } from "./slices.ts";
 
 /** HDEL, SREM or ZREM. */
 export function removalCommand(name: string, kind: CollectionKind): Command {
@@ -30,6 +31,19 @@ export function removalCommand(name: string, kind: CollectionKind): Command {
 
 export function countItems(kind: CollectionKind): Run {
   return reading(kind, ({ reply }, items) => reply.integer(items.count()));
+}
+
+/** Makes a command that shows all items, in a reply of this type. */
+export function allItems(
+  kind: CollectionKind,
+  type: "array" | "map" | "set",
+  show: (reply: ReplyWriter, item: Item) => void,
+): Run {
+  return reading(kind, (call, items) => {
+    const all = items.all();
+    call.reply[type](all.length);
+    replyEach(call, all, (item) => show(call.reply, item), items.source);
+  });
 }
 
 export function onItem(kind: CollectionKind, show: (call: Call, value?: Value) => void): Run {

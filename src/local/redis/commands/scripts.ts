@@ -137,15 +137,8 @@ function evalCommand(name: string): Command {
     const sha = isBySha ? args.raw(1).toLowerCase() : shaOf(args.raw(1));
     return knownScripts.get(sha) === release ? args.raw(4) : undefined;
   };
-  const command = {
-    name,
-    arity: -3,
-    keyCountAt: 2,
-    run,
-    releasedToken,
-    ...(!isBySha && { prepare: prepareFor }),
-  };
-  return { ...command, access: "none", lease: "forCount", inScripts: "never" };
+  const command = { name, arity: -3, keyCountAt: 2, run, releasedToken, ...controlsClient };
+  return { ...command, lease: "forCount", ...(!isBySha && { prepare: prepareFor }) };
 }
 
 function script(call: Call): void {

@@ -1,6 +1,5 @@
 import type { SessionService } from "../../service.ts";
 import type { Call } from "../call/command.ts";
-import type { Databases } from "../keyspace/databases.ts";
 import { Glob } from "../keyspace/glob.ts";
 import { databaseCount } from "../keyspace/key-ids.ts";
 import { estimateKeys } from "../keyspace/key-listing.ts";
@@ -103,7 +102,7 @@ const sections: Readonly<Record<string, Section>> = {
   CPU: cpu,
   Commandstats: commandStats,
   Cluster: () => ({ cluster_enabled: 0 }),
-  Keyspace: ({ databases, service }) => describeKeys(databases, service),
+  Keyspace: describeKeys,
 };
 
 /** Returns the INFO fields that clients and monitors use. `asked` is in upper case. */
@@ -131,7 +130,7 @@ function humanSize(bytes: number): string {
   return unit === 0 ? `${bytes}B` : `${(bytes / 1_024 ** unit).toFixed(2)}${"BKMGT"[unit]}`;
 }
 
-function describeKeys(databases: Databases, service: SessionService): Record<string, string> {
+function describeKeys({ databases, service }: Call): Record<string, string> {
   const lines: Record<string, string> = {};
   for (let number = 0; number < databaseCount; number++) {
     const keyspace = databases.get(number);

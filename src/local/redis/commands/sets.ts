@@ -15,8 +15,16 @@ import { Collection } from "../collections/collection.ts";
 import { KeyTooLarge } from "../collections/indexes.ts";
 import { limits } from "../limits.ts";
 import { commitCounted } from "./claims.ts";
-import { countItems, onItem, onItems, removalCommand, replyExists, scanItems } from "./items.ts";
-import { findFor, reading, writing } from "./reads.ts";
+import {
+  allItems,
+  countItems,
+  onItem,
+  onItems,
+  removalCommand,
+  replyExists,
+  scanItems,
+} from "./items.ts";
+import { findFor, writing } from "./reads.ts";
 import { replyEach } from "./slices.ts";
 
 const add = writing("set", (call, members) => {
@@ -24,11 +32,7 @@ const add = writing("set", (call, members) => {
   commitCounted(call, members, added.length);
 });
 
-const show = reading("set", (call, members) => {
-  const all = members.all();
-  call.reply.set(all.length);
-  replyEach(call, all, ({ name }) => call.reply.bulk(name), members.source);
-});
+const show = allItems("set", "set", (reply, { name }) => reply.bulk(name));
 
 const areMembers = onItems("set", replyExists);
 

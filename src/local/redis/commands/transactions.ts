@@ -1,5 +1,5 @@
 import { isKeepMark } from "../../../session/keep-mark.ts";
-import { prepareTransaction } from "../call/atomic-steps.ts";
+import { prepareTransaction, refusalOfQueued } from "../call/atomic-steps.ts";
 import {
   allKeys,
   type Call,
@@ -58,7 +58,7 @@ function exec(call: Call): void {
     reply.refuse("withoutMulti");
     return;
   }
-  const refusal = runner.refusalOfQueued(call);
+  const refusal = refusalOfQueued(call);
   if (!transaction.isBroken && refusal === undefined) prepareTransaction(call);
   client.transaction = undefined;
   const isStale = isChanged(call);

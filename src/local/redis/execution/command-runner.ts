@@ -1,7 +1,7 @@
 import type { Condition } from "../../../core/commands/writer.ts";
 import type { StartHold } from "../../start-hold.ts";
 import { Waits } from "../../waits.ts";
-import { hasQueuedWrite, prepareScript, queuedOf } from "../call/atomic-steps.ts";
+import { prepareScript, queuedOf } from "../call/atomic-steps.ts";
 import type { ClientState, SharedLease } from "../call/client-state.ts";
 import {
   type Call,
@@ -119,15 +119,6 @@ export class CommandRunner implements Runner {
     // Nobody will see the result of a read once the reply is too long.
     if (command === undefined || (command.access === "read" && this.#reply.isOver)) return;
     this.#executor.runAtOnce(this.#call(command, args, client, "transaction"));
-  }
-
-  refusalOfQueued(exec: Call): Refusal | undefined {
-    const { backing } = exec.service;
-    const isAboutAll = (command: Command) => command.isAboutAll === true;
-    if (!exec.service.knowsAll() && hasQueuedWrite(exec, isAboutAll)) return "stillJoining";
-    if (!backing?.refuses(false)) return undefined;
-    const isRefused = ({ access }: Command) => backing.refuses(access === "remove");
-    return hasQueuedWrite(exec, isRefused) ? "backlogFull" : undefined;
   }
 
   runScripted(script: Call, args: Arguments, client: ClientState, keys: ScriptGuard): void {

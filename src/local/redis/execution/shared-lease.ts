@@ -10,14 +10,8 @@ import { type Call, type Command, isConditional, keysOf } from "../call/command.
 import { findCommand } from "../commands/command-table.ts";
 import type { Arguments } from "../resp/arguments.ts";
 
-/** `followers` counts the next commands up to the last one that may need the lease. */
-export interface LeasePlan {
-  readonly scopes: readonly LeaseScope[];
-  readonly followers: number;
-}
-
 /** A wrong guess does no harm: a command that the lease does not cover takes its own. */
-export function planLease(call: Call): LeasePlan {
+export function planLease(call: Call): Pick<SharedLease, "scopes" | "followers"> {
   const { client, keyspace } = call;
   const upcoming = client.slices === undefined ? client.input.upcoming : [];
   const scopes = [...scopesOf(call.command, call.args, call.ids)];

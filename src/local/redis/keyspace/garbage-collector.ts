@@ -4,12 +4,11 @@ import type { Discard, Held } from "../../../core/commands/key-commands.ts";
 import { stampWallMs } from "../../../session/stamp.ts";
 import type { KeyService, SessionService } from "../../service.ts";
 import { limits } from "../limits.ts";
-import { rawOf } from "../resp/stored-value.ts";
 import { type Flushes, flushTimeOf } from "./flushes.ts";
 import { flushesId, pagePrefix, treePrefix } from "./key-ids.ts";
 import type { ItemFinder } from "./keyspace.ts";
 import { chainOf, linksOf, pagesPrefixOf } from "./pages.ts";
-import { isCollection, typeOf, valueIn } from "./record-layout.ts";
+import { isCollection, textIn, typeOf } from "./record-layout.ts";
 
 const stepMax = limits.redisCollectedPerStepMax;
 
@@ -164,9 +163,8 @@ export class GarbageCollector {
 
   #isOrphan(treeId: string): boolean {
     const top = this.#keys.lookUp(treeId, false);
-    const owner = top?.isVisible ? valueIn(top.record, ownerIdName) : undefined;
-    if (owner === undefined) return false;
-    const id = Buffer.from(rawOf(owner), "latin1").toString();
+    const id = top?.isVisible ? textIn(top.record, ownerIdName) : undefined;
+    if (id === undefined) return false;
     const held = this.#keys.lookUp(id, false);
     if (!held?.isVisible) return !this.#keys.isEvicted(id);
     return !linksOf(held.record).includes(treeId.slice(treePrefix.length));

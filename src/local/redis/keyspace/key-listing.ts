@@ -1,13 +1,12 @@
 /** Lists the keys of a database, in the order of their ids. */
 
-import { keyName, reservedPrefix } from "../../../base/stored-names.ts";
+import { reservedPrefix } from "../../../base/stored-names.ts";
 import type { SessionService } from "../../service.ts";
 import { limits } from "../limits.ts";
-import { rawOf } from "../resp/stored-value.ts";
 import type { Glob } from "./glob.ts";
-import { bytesOfKey, isPlain, keyOfBytes, parseId, prefixesOf } from "./key-ids.ts";
+import { bytesOfKey, isPlain, parseId, prefixesOf } from "./key-ids.ts";
 import type { Keyspace } from "./keyspace.ts";
-import { valueIn } from "./record-layout.ts";
+import { keyOfRecord } from "./record-layout.ts";
 
 /** Only a scan for this type lists the sessions of Node apps, which `export` must not overlook. */
 export const nodeSessionType = "sessioncast.session";
@@ -78,6 +77,5 @@ function keyOfId({ keys }: Keyspace, id: string): string | undefined {
   const key = parseId(id)?.key;
   if (key !== undefined) return key;
   const held = keys.lookUp(id, false);
-  const value = held && valueIn(held.record, keyName);
-  return value === undefined ? undefined : keyOfBytes(rawOf(value));
+  return held && keyOfRecord(held.record);
 }

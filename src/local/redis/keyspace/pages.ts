@@ -127,7 +127,7 @@ export function* walkPages(keys: KeyService, top: Held): Generator<Held | undefi
   }
 }
 
-/** Returns ids that cover all pages of a key for a `Retention`. A key without pages has none. */
+/** Returns ids that cover all pages of a key for `markInUse`. A key without pages has none. */
 export function pageGroupsOf(keys: KeyService, top: Held): string[] {
   return childrenOf(keys, top).flatMap((id) =>
     id.startsWith(treePrefix) ? [id, pagesPrefixOf(id)] : [id],

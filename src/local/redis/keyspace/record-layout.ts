@@ -18,7 +18,7 @@ import { limits } from "../../../protocol/limits.ts";
 import { type Attribute, isFixed, type Value, valueBytesOf } from "../../../session/record.ts";
 import { floatOf } from "../resp/numbers.ts";
 import { emptyText, headerBytesOf, rawOf, storedValue } from "../resp/stored-value.ts";
-import { bytesOfKey, hashOf, isShortText, keyOfBytes } from "./key-ids.ts";
+import { bytesOfKey, hashOf, isPlain, isShortText, keyOfBytes, parseId } from "./key-ids.ts";
 
 export type CollectionKind = "hash" | "set" | "zset";
 export type KeyType = "string" | "list" | CollectionKind;
@@ -131,6 +131,19 @@ export function attributesOf({ record, access }: Held): Attribute[] {
 
 export function valueIn(record: StoredRecord, name: string): Value | undefined {
   return record.peek(name)?.value;
+}
+
+export function textIn(record: StoredRecord, name: string): string | undefined {
+  const value = valueIn(record, name);
+  return value && keyOfBytes(rawOf(value));
+}
+
+/** Returns the Redis key that a record holds, or undefined if the record is a page. */
+export function keyOfRecord(record: StoredRecord): string | undefined {
+  const { id } = record;
+  const own = parseId(id);
+  if (own !== undefined) return own.key ?? textIn(record, keyName);
+  return isPlain(id) ? id : undefined;
 }
 
 export function stringOf({ held, kind }: Entry): Value | undefined {

@@ -13,18 +13,13 @@ export class ScriptKeys implements ScriptGuard {
   #trial: Trial | undefined;
   readonly #leased: ReadonlySet<string>;
   readonly #unleased = new Set<string>();
-  /** Earlier commands of a transaction may have written. */
-  #hasWritten: boolean;
+  /** Whether it is too late to restart. Earlier commands of a transaction may have written. */
+  hasWritten: boolean;
 
   constructor(script: Call) {
     this.#script = script;
     this.#leased = new Set(script.ids);
-    this.#hasWritten = script.isQueued;
-  }
-
-  /** Whether it is too late to restart. */
-  get hasWritten(): boolean {
-    return this.#hasWritten;
+    this.hasWritten = script.isQueued;
   }
 
   /** Runs the script, which is a trial if it has not asked for a lease yet. */
@@ -49,7 +44,7 @@ export class ScriptKeys implements ScriptGuard {
 
   /** The script is likely to use these, maybe after its first write. */
   expect(ids: readonly string[]): void {
-    if (!this.#hasWritten) for (const id of ids) if (!this.#leased.has(id)) this.#unleased.add(id);
+    if (!this.hasWritten) for (const id of ids) if (!this.#leased.has(id)) this.#unleased.add(id);
   }
 
   /** Runs before each command. Returns false if that cannot run, or throws `LeaseNeeded`. */
@@ -60,7 +55,7 @@ export class ScriptKeys implements ScriptGuard {
     const restarts = this.#script.restarts - 1;
     const others = ids.filter((id) => !this.#leased.has(id));
     const doubted = others.filter(loader.hasDoubt);
-    if (!this.#hasWritten) {
+    if (!this.hasWritten) {
       for (const id of others) this.#unleased.add(id);
       const fetches = doubted.length > 0 && restarts < limits.scriptFetchesMax;
       const leases = isWrite && this.#unleased.size > 0 && restarts < limits.scriptLeasesMax;
@@ -68,7 +63,7 @@ export class ScriptKeys implements ScriptGuard {
     }
     // Loading them now lets the next call of the script succeed.
     if (doubted.length > 0) loader.resolve(doubted, "read", () => {});
-    this.#hasWritten ||= isWrite;
+    this.hasWritten ||= isWrite;
     return doubted.length === 0;
   }
 }

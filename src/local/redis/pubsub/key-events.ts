@@ -1,4 +1,3 @@
-import { keyName } from "../../../base/stored-names.ts";
 import type { Change } from "../../../core/store/change.ts";
 import type { StoredRecord } from "../../../core/store/stored-record.ts";
 import type { Flushes } from "../keyspace/flushes.ts";
@@ -9,10 +8,9 @@ import {
   isCollection,
   isMarked,
   isNodeSession,
+  keyOfRecord,
   typeOf,
-  valueIn,
 } from "../keyspace/record-layout.ts";
-import { rawOf } from "../resp/stored-value.ts";
 import type { Channels } from "./channels.ts";
 
 export const eventsKey = "notify-keyspace-events";
@@ -45,17 +43,14 @@ export class KeyEvents {
     if (this.#channels.bytes === 0 || state === undefined) return;
     const name = eventOf(change, state);
     if (name === undefined) return;
+    const text = keyOfRecord(state);
+    if (text === undefined) return;
     const isOfNode = isPlain(id) && isNodeSession(state, this.#isShared);
     const isOfFirstDatabase = isMarked(state) || (isOfNode && !this.#isShared);
-    const parsed = isPlain(id)
-      ? { key: id, database: isOfFirstDatabase ? 0 : undefined }
-      : parseId(id);
-    if (parsed === undefined) return;
-    const stored = valueIn(state, keyName);
-    const key = parsed.key === undefined ? stored && rawOf(stored) : bytesOfKey(parsed.key);
-    if (key === undefined) return;
+    const own = parseId(id)?.database ?? (isOfFirstDatabase ? 0 : undefined);
+    const key = bytesOfKey(text);
     const { time } = state.life.stamp;
-    for (const database of parsed.database === undefined ? this.#selected : [parsed.database]) {
+    for (const database of own === undefined ? this.#selected : [own]) {
       if (!isOfNode && time > 0 && time < this.#flushes.timeOf(database)) continue;
       this.#channels.publish(`__keyevent@${database}__:${name}`, key);
       this.#channels.publish(`__keyspace@${database}__:${key}`, name);

@@ -12,10 +12,10 @@ const keptMax = 256;
  * RESP length before an argument with a MessagePack header, so that one call reads both.
  */
 export class Arguments {
+  count = 0;
   #buffer: Native<Buffer> = Buffer.alloc(0) as Native<Buffer>;
   /** The command starts here, and all offsets are relative to it. */
   #base = 0;
-  #count = 0;
   /** These may be longer than `count`, since truncating them costs more than the rest of a read. */
   #starts: number[] = [];
   #ends: number[] = [];
@@ -35,30 +35,26 @@ export class Arguments {
     return args;
   }
 
-  get count(): number {
-    return this.#count;
-  }
-
   /** The length of the command up to the end of the last added argument. */
   get bytes(): number {
-    return this.#count === 0 ? 0 : (this.#ends[this.#count - 1] as number);
+    return this.count === 0 ? 0 : (this.#ends[this.count - 1] as number);
   }
 
   clear(): void {
     // One long command must not keep its memory for good.
-    if (this.#count > keptMax) {
+    if (this.count > keptMax) {
       this.#starts = [];
       this.#ends = [];
     }
-    this.#count = 0;
+    this.count = 0;
     this.#first = undefined;
   }
 
   /** `start` and `end` count from the command's first byte. */
   add(start: number, end: number): void {
-    this.#starts[this.#count] = start;
-    this.#ends[this.#count] = end;
-    this.#count += 1;
+    this.#starts[this.count] = start;
+    this.#ends[this.count] = end;
+    this.count += 1;
   }
 
   /** Sets where the command is, and whether its bytes are known to be ASCII. */
@@ -71,12 +67,10 @@ export class Arguments {
   /** Returns a copy with its own memory, for a command that runs later. */
   copy(): Arguments {
     const copy = new Arguments();
-    copy.#buffer = Buffer.from(
-      this.#buffer.subarray(this.#base, this.#base + this.bytes),
-    ) as Native<Buffer>;
-    copy.#count = this.#count;
-    copy.#starts = this.#starts.slice(0, this.#count);
-    copy.#ends = this.#ends.slice(0, this.#count);
+    copy.locate(Buffer.from(this.#buffer.subarray(this.#base, this.#base + this.bytes)), 0);
+    copy.count = this.count;
+    copy.#starts = this.#starts.slice(0, this.count);
+    copy.#ends = this.#ends.slice(0, this.count);
     return copy;
   }
 

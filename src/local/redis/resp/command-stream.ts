@@ -30,6 +30,10 @@ export interface Overlong {
  * Pipelined commands are parsed ahead, so that they share a reading of the clock, and a lease.
  */
 export class CommandStream {
+  /** The announced length of an argument that is still arriving, or -1 until that is read. */
+  awaitedBytes = -1;
+  /** The command that has caused the `fault` by its length, if any. */
+  overlong: Overlong | undefined;
   readonly #onBatch: () => void;
   /** Reusable argument objects: one per parsed command, plus one being parsed. */
   readonly #pool: Arguments[] = [new Arguments()];
@@ -47,10 +51,7 @@ export class CommandStream {
   #end = 0;
   /** Its number of arguments, or 0 until its first line is read. */
   #expected = 0;
-  /** The length of the next argument, or -1 until that is read. */
-  #argumentBytes = -1;
   #fault: string | undefined;
-  #overlong: Overlong | undefined;
   /** The bytes of empty lines and empty commands since the last real one. */
   #skippedBytes = 0;
 
@@ -62,16 +63,6 @@ export class CommandStream {
   /** The protocol error that ends this client's input, in Redis' words. */
   get fault(): string | undefined {
     return this.#taken < this.#ahead.length ? undefined : this.#fault;
-  }
-
-  /** The command that has caused the `fault` by its length, if any. */
-  get overlong(): Overlong | undefined {
-    return this.#overlong;
-  }
-
-  /** The announced length of an argument that is still arriving, or -1. */
-  get awaitedBytes(): number {
-    return this.#argumentBytes;
   }
 
   /** The arguments of the incomplete command that have arrived. They are valid until the next `feed`. */
@@ -214,7 +205,7 @@ export class CommandStream {
   }
 
   #readArgument(): boolean {
-    if (this.#argumentBytes < 0) {
+    if (this.awaitedBytes < 0) {
       const first = this.#buffer[this.#position] as number;
       if (first !== dollar) {
         return this.#fail(`expected '$', got '${String.fromCharCode(first)}'`);
@@ -225,14 +216,14 @@ export class CommandStream {
       const isOverlong = start + bytes > limits.redisCommandBytesMax;
       if (isOverlong) this.#noteOverlong(bytes);
       if (bytes < 0 || isOverlong) return this.#fail("invalid bulk length");
-      this.#argumentBytes = bytes;
+      this.awaitedBytes = bytes;
     }
-    const end = this.#position + this.#argumentBytes;
+    const end = this.#position + this.awaitedBytes;
     // Like Redis, this skips the two bytes of the line end without checking them.
     if (this.#end < end + 2) return false;
     this.#current().add(this.#position - this.#base, end - this.#base);
     this.#position = end + 2;
-    this.#argumentBytes = -1;
+    this.awaitedBytes = -1;
     return true;
   }
 
@@ -277,7 +268,7 @@ export class CommandStream {
   }
 
   #noteOverlong(argumentBytes: number): void {
-    this.#overlong = { start: this.arrived.copy(), argumentBytes };
+    this.overlong = { start: this.arrived.copy(), argumentBytes };
   }
 
   #fail(fault: string): false {

@@ -18,13 +18,13 @@ export interface LoginOptions {
  * is closed: an app sends its password at once, and so still gets in.
  */
 export class Logins {
+  /** The oldest comes first. */
+  readonly waiting = new Map<Connection, NodeJS.Timeout>();
   readonly #digest: Buffer;
   readonly #countMax: number;
   readonly #msMax: number;
   readonly #connections: Connections;
   readonly #refusals: RefusalCounters;
-  /** The oldest comes first. */
-  readonly #waiting = new Map<Connection, NodeJS.Timeout>();
 
   constructor(options: LoginOptions, connections: Connections, refusals: RefusalCounters) {
     this.#digest = digestOf(Buffer.from(options.password));
@@ -34,21 +34,13 @@ export class Logins {
     this.#refusals = refusals;
   }
 
-  get waiting(): number {
-    return this.#waiting.size;
-  }
-
-  get all(): Iterable<Connection> {
-    return this.#waiting.keys();
-  }
-
   add(connection: Connection): void {
-    if (this.#waiting.size >= this.#countMax) {
-      const [oldest] = this.#waiting.keys();
+    if (this.waiting.size >= this.#countMax) {
+      const [oldest] = this.waiting.keys();
       if (oldest !== undefined) this.#drop(oldest, "unauthenticatedTooMany");
     }
     const drop = () => this.#drop(connection, "passwordLate");
-    this.#waiting.set(connection, setTimeout(drop, this.#msMax).unref());
+    this.waiting.set(connection, setTimeout(drop, this.#msMax).unref());
   }
 
   /**
@@ -58,7 +50,7 @@ export class Logins {
   logIn(connection: Connection, password: string): Refusal | undefined {
     const given = digestOf(Buffer.from(password, "latin1"));
     if (!timingSafeEqual(given, this.#digest)) return "wrongPassword";
-    if (!this.#waiting.has(connection)) return undefined;
+    if (!this.waiting.has(connection)) return undefined;
     if (this.#connections.isFull) return "clientsTooMany";
     this.delete(connection);
     this.#connections.add(connection);
@@ -66,12 +58,12 @@ export class Logins {
   }
 
   delete(connection: Connection): void {
-    clearTimeout(this.#waiting.get(connection));
-    this.#waiting.delete(connection);
+    clearTimeout(this.waiting.get(connection));
+    this.waiting.delete(connection);
   }
 
   shutDown(): void {
-    for (const connection of this.#waiting.keys()) connection.destroy();
+    for (const connection of this.waiting.keys()) connection.destroy();
   }
 
   #drop(connection: Connection, reason: Refusal): void {

@@ -78,11 +78,11 @@ export class RedisServer extends SocketServer<RedisCounters> {
 
   /** The number of connections to the port that have not given the password yet. */
   get unauthenticated(): number {
-    return this.#logins?.waiting ?? 0;
+    return this.#logins?.waiting.size ?? 0;
   }
 
   protected override allConnections(): Drainable[] {
-    return [...super.allConnections(), ...(this.#logins?.all ?? [])];
+    return [...super.allConnections(), ...(this.#logins?.waiting.keys() ?? [])];
   }
 
   override close(): Promise<void> {

@@ -91,10 +91,7 @@ export class RefusedCommands {
     if (name === undefined) return;
     // A client without the password must not control what the log shows.
     const command = reason === "passwordMissing" ? "commands before AUTH" : name;
-    const key = `${cause} ${command}`;
-    const refused = this.#all.get(key) ?? { command, cause, count: 0 };
-    refused.count += 1;
-    this.#all.set(key, refused);
+    this.#all.getOrInsert(`${cause} ${command}`, { command, cause, count: 0 }).count += 1;
   }
 
   /** Such a command ends its connection, and PHP then only logs that it could not save. */

@@ -39,14 +39,9 @@ export class DroppedWrites {
     const shown = given.slice(-limits.redisDroppedPrefixBytesMax).replace(/[^ -~]/g, "?");
     const hasRoom = this.#all.size < limits.redisDroppedPrefixesMax;
     const keys = hasRoom || this.#all.has(`${rule}=${shown}`) ? shown : "other keys";
-    const dropped = this.#all.get(`${rule}=${keys}`) ?? {
-      rule,
-      keys,
-      count: 0,
-      logins: { count: 0, key: "" },
-    };
+    const none = { rule, keys, count: 0, logins: { count: 0, key: "" } };
+    const dropped = this.#all.getOrInsert(`${rule}=${keys}`, none);
     dropped.count += 1;
-    this.#all.set(`${rule}=${keys}`, dropped);
     if (sinceLogoutMs === undefined) return;
     if (sinceLogoutMs > limits.redisSlowRequestMsMax || this.#wasMissed.peek(key)) {
       dropped.logins.count += 1;

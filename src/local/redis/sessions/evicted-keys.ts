@@ -1,8 +1,8 @@
 import type { Classifier } from "../../../core/store/eviction/eviction-class.ts";
 import type { StoredRecord } from "../../../core/store/stored-record.ts";
 import { limits } from "../../limits.ts";
+import { keyOfRecord } from "../keyspace/record-layout.ts";
 import { patternOf } from "./key-patterns.ts";
-import { keyOfRecord } from "./record-origins.ts";
 
 export interface EvictedPattern {
   /** See `patternOf`. */

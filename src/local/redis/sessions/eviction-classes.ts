@@ -5,9 +5,10 @@ import type { Classifier, EvictionClass } from "../../../core/store/eviction/evi
 import type { StoredRecord } from "../../../core/store/stored-record.ts";
 import { Glob } from "../keyspace/glob.ts";
 import { chainMark, databaseCount, isPageId, parseId } from "../keyspace/key-ids.ts";
+import { keyOfRecord, textIn } from "../keyspace/record-layout.ts";
 import { evidentKindOf, kindOfPage, type RecordKind, treatments } from "./kinds/record-kinds.ts";
 import { LogoutRules } from "./logout-rules.ts";
-import { isOfNodeApp, keyOfRecord, textIn } from "./record-origins.ts";
+import { isOfNodeApp } from "./record-origins.ts";
 
 /** `evictLast` has patterns of keys and ids in the syntax of `KEYS`. */
 export function classifier(options: {

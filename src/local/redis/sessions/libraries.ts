@@ -6,6 +6,7 @@
  * The patterns are joined into a few expressions, so they must have no flags, their capturing
  * groups need names of their own, and one that starts with `^` is tried only at the start of a key.
  */
+import { parseJson } from "../../../base/parse-json.ts";
 
 /**
  * Says which writes to a deleted session are dropped; see late-saves.ts. If a library reuses ids, only
@@ -274,12 +275,8 @@ export const libraries: readonly SessionLibrary[] = [
 /** From 11.2 on, @fastify/session may send the store's id and the session's id as a JSON array. */
 function storeIdOfFastify(value: string): string | undefined {
   const [, encoded = ""] = /^(?:[\w.-]+=)?@fastify\/session:v1\.([\w-]+)/.exec(value) ?? [];
-  try {
-    const [storeId] = JSON.parse(fromBase64(encoded));
-    return typeof storeId === "string" ? storeId : undefined;
-  } catch {
-    return undefined;
-  }
+  const ids = parseJson(fromBase64(encoded));
+  return Array.isArray(ids) && typeof ids[0] === "string" ? ids[0] : undefined;
 }
 
 function fromBase64(text: string): string {

@@ -153,22 +153,13 @@ export class LogoutRules {
       const isLenient = (rule: LogoutRule) => rule === "connection" || rule === "pool";
       if (after === "off" || (isLenient(after) && !isLenient(this.ruleOf(key)))) continue;
       // The prefix is a client's text, which may have wildcards and the setting's separators.
-      entries.push(
-        `off=${rest
-          .matchOf(key)
-          .keys.slice(0, -1)
-          .replace(/[^\w:.{}-]/g, "?")}*`,
-      );
+      const prefix = rest.matchOf(key).keys.slice(0, -1);
+      entries.push(`off=${prefix.replace(/[^\w:.{}-]/g, "?")}*`);
     }
     return entries;
   }
 
-  /** Whether the key holds a session whose library reuses the id after a logout. */
-  isReused(key: string): boolean {
-    return this.reuseOf(key) !== undefined;
-  }
-
-  /** Returns the key's rule if its library reuses ids. */
+  /** Returns the key's rule if its library reuses the id after a logout. */
   reuseOf(key: string): LogoutRule | undefined {
     const rule = this.#configured.length > 0 || reused.test(key) ? this.ruleOf(key) : "off";
     return isReusing(rule) ? rule : undefined;

@@ -10,7 +10,6 @@
  * that note itself. After a crash, the next holder leaves a note of the session as it finds it.
  */
 
-import { createHash } from "node:crypto";
 import { notePrefix, stringName, versionName } from "../../../base/stored-names.ts";
 import type { Held } from "../../../core/commands/key-commands.ts";
 import { type Value, valueBytesOf } from "../../../session/record.ts";
@@ -163,9 +162,7 @@ function versionOf({ held, kind }: Slot): string {
   const string = kind === undefined ? undefined : held?.record.attribute(stringName);
   if (string === undefined) return missing;
   if (valueBytesOf(string) > limits.redisLockHashedBytesMax) return String(string.stamp.time);
-  return createHash("sha256")
-    .update(string.value ?? "", "latin1")
-    .digest("base64url");
+  return hashOf(string.value ?? "");
 }
 
 function noteIdOf({ database }: Keyspace, key: string): string {

@@ -1,25 +1,12 @@
 /** Tells which socket has written a record, from its layout; see redis/LAYOUT.md. */
 import { importNotePrefix } from "../../../base/import-marks.ts";
-import { keyName, storeMarkName, stringName } from "../../../base/stored-names.ts";
+import { storeMarkName, stringName } from "../../../base/stored-names.ts";
 import { Origin } from "../../../core/store/packed/live-sessions.ts";
 import type { StoredRecord } from "../../../core/store/stored-record.ts";
 import { isFixed } from "../../../session/record.ts";
-import { isPlain, keyOfBytes, parseId } from "../keyspace/key-ids.ts";
-import { databaseMark, isSet, valueIn } from "../keyspace/record-layout.ts";
-import { rawOf } from "../resp/stored-value.ts";
-
-/** Returns the Redis key that a record holds, or undefined if the record is a page. */
-export function keyOfRecord(record: StoredRecord): string | undefined {
-  const { id } = record;
-  const own = parseId(id);
-  if (own !== undefined) return own.key ?? textIn(record, keyName);
-  return isPlain(id) ? id : undefined;
-}
-
-export function textIn(record: StoredRecord, name: string): string | undefined {
-  const value = valueIn(record, name);
-  return value && keyOfBytes(rawOf(value));
-}
+import { isPlain, parseId } from "../keyspace/key-ids.ts";
+import { databaseMark, isSet, keyOfRecord } from "../keyspace/record-layout.ts";
+import { emptyText } from "../resp/stored-value.ts";
 
 /** If the databases are shared, a hash without a TTL cannot be told from a native session. */
 function isKey(record: StoredRecord): boolean {
@@ -52,14 +39,11 @@ export function isOfImport(id: string, record: () => StoredRecord | undefined): 
   return (held ? keyOfRecord(held) : own.key)?.startsWith(importNotePrefix) === true;
 }
 
-/** The empty text in MessagePack. */
-const emptyPrefix = "\xa0";
-
 /** Express and Fastify keep the cookie in each session, and their stores know their own by it. */
 export function originOf(record: StoredRecord): Origin {
   if (isOfImport(record.id, () => record)) return Origin.import;
   if (isOfRedisClient(record)) return Origin.redisClient;
   const prefix = record.peek(storeMarkName)?.value;
-  const isUnprefixed = prefix === undefined ? record.has("cookie") : prefix === emptyPrefix;
+  const isUnprefixed = prefix === undefined ? record.has("cookie") : prefix === emptyText;
   return isUnprefixed ? Origin.unprefixedStore : Origin.other;
 }

@@ -114,7 +114,7 @@ export class WriteJudge {
     if (maybeSession && author.client.readSet.succession.begins(key, keys))
       marks.push(returnedMark);
     // Fields that slow requests wrote on other nodes after a logout must not reappear.
-    const startsEmpty = maybeSession && isTombstone(held) && this.#rules.isReused(key);
+    const startsEmpty = maybeSession && isTombstone(held) && this.#rules.reuseOf(key) !== undefined;
     return { marks, startsEmpty, accessNames: undefined };
   }
 
@@ -145,8 +145,8 @@ export class WriteJudge {
 
   /** Says how an empty collection ends. A logout rule would take a tombstone for a logout. */
   ofEmptied({ key, kind }: Slot): Discard {
-    const isRuled = kind === "hash" ? this.#rules.ruleOf(key) !== "off" : this.#rules.isReused(key);
-    return isRuled ? "expiry" : "tombstone";
+    const rule = kind === "hash" ? this.#rules.ruleOf(key) : (this.#rules.reuseOf(key) ?? "off");
+    return rule === "off" ? "tombstone" : "expiry";
   }
 
   /** Says how long the end of the record is remembered, and whether its reply waits for peers. */

@@ -13,10 +13,10 @@ import type { StoredRecord } from "../../../../core/store/stored-record.ts";
 import { isFixed } from "../../../../session/record.ts";
 import { flushesId } from "../../keyspace/key-ids.ts";
 import { firstItemOf } from "../../keyspace/list-value.ts";
-import { type KeyType, typeOf } from "../../keyspace/record-layout.ts";
+import { type KeyType, keyOfRecord, typeOf } from "../../keyspace/record-layout.ts";
 import { isLock } from "../lock-keys.ts";
 import type { LogoutRules } from "../logout-rules.ts";
-import { isOfNodeApp, keyOfRecord } from "../record-origins.ts";
+import { isOfNodeApp } from "../record-origins.ts";
 import { isKeyRing, mayNameSession, namesIndex, namesLock } from "./key-words.ts";
 import {
   firstMemberOf,
@@ -81,11 +81,11 @@ export interface Treatment {
 export const treatments: Readonly<Record<RecordKind, Treatment>> = {
   session:         { evicted: "session",  mayBeLarge: true,  tombstone: "logout",  isSession: true,  endsAtLogoutAll: true },
   index:           { evicted: "kept",     mayBeLarge: true,  tombstone: "lasting", isSession: false, endsAtLogoutAll: true },
-  companion:      { evicted: "session",  mayBeLarge: true,  tombstone: "brief",   isSession: false, endsAtLogoutAll: true },
+  companion:       { evicted: "session",  mayBeLarge: true,  tombstone: "brief",   isSession: false, endsAtLogoutAll: true },
   lock:            { evicted: "lock",     mayBeLarge: false, tombstone: "brief",   isSession: false, endsAtLogoutAll: false },
   vital:           { evicted: "kept",     mayBeLarge: false, tombstone: "brief",   isSession: false, endsAtLogoutAll: false },
   importNote:      { evicted: "first",    mayBeLarge: false, tombstone: "brief",   isSession: false, endsAtLogoutAll: false },
-  unruledSession:     { evicted: "session",  mayBeLarge: true,  tombstone: "lasting", isSession: true,  endsAtLogoutAll: true },
+  unruledSession:  { evicted: "session",  mayBeLarge: true,  tombstone: "lasting", isSession: true,  endsAtLogoutAll: true },
   probableSession: { evicted: "probable", mayBeLarge: true,  tombstone: "lasting", isSession: true,  endsAtLogoutAll: true },
   possibleSession: { evicted: "first",    mayBeLarge: true,  tombstone: "brief",   isSession: true,  endsAtLogoutAll: true },
   probableIndex:   { evicted: "probable", mayBeLarge: false, tombstone: "brief",   isSession: false, endsAtLogoutAll: true },
