@@ -93,6 +93,7 @@ test("a member of unknown release keeps short lists short, and lets long ones gr
   assert.match(String(await one("RPUSH", "short", "token")), /^-ERR .* limit of 1024 items/);
   assert.equal(await one("RPUSH", "long", "token"), ":1026");
   useLimits({ peerForgetMs: 2_000 });
+  t.after(() => useLimits({}));
   cluster.advance(4_000);
   assert.equal(await one("RPUSH", "short", "token"), ":1025");
 });
