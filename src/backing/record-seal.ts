@@ -1,22 +1,15 @@
 /** Names and seals the records of the backing store; see FORMAT.md. */
 
-import {
-  createCipheriv,
-  createDecipheriv,
-  createHmac,
-  createSecretKey,
-  type KeyObject,
-  randomBytes,
-} from "node:crypto";
+import { createHmac, createSecretKey, type KeyObject, randomBytes } from "node:crypto";
 import { lru } from "../base/lru.ts";
 import type { Value } from "../session/record.ts";
+import { decrypt, encrypt } from "../wire/gcm.ts";
 import { derive, keyBytes } from "../wire/keyring.ts";
 import { limits } from "./limits.ts";
 
 export const formatVersion = 1;
 
-const algorithm = "aes-256-gcm";
-const gcmOptions = { authTagLength: 16 };
+const tagBytes = 16;
 const saltAt = 5;
 const counterAt = 21;
 /** Every value has a unique header, so comparing headers shows whether a value has changed. */
@@ -89,9 +82,9 @@ export class RecordSealer {
       this.#counter = 0;
     }
     head.writeUIntBE(this.#counter++, counterAt, headBytes - counterAt);
-    const cipher = createCipheriv(algorithm, this.#secret, nonceOf(head), gcmOptions);
-    cipher.setAAD(associated(head, name));
-    return Buffer.concat([head, cipher.update(content), cipher.final(), cipher.getAuthTag()]);
+    const value = Buffer.concat([head], headBytes + content.length + tagBytes);
+    encrypt(this.#secret, nonceOf(head), associated(head, name), content, value, headBytes);
+    return value;
   }
 }
 
@@ -118,19 +111,10 @@ export class RecordOpener {
 
   /** Decrypts a value, and never throws. `foreign` means a later format or an unknown key. */
   open(name: string, value: Buffer): Buffer | "foreign" | "damaged" {
-    const tagAt = value.length - gcmOptions.authTagLength;
-    if (tagAt < headBytes) return "damaged";
+    if (value.length < headBytes + tagBytes) return "damaged";
     const secret = value[0] === formatVersion ? this.#secretOf(value) : undefined;
     if (secret === undefined) return "foreign";
-    const decipher = createDecipheriv(algorithm, secret, nonceOf(value), gcmOptions);
-    decipher.setAAD(associated(value, name)).setAuthTag(value.subarray(tagAt));
-    const content = decipher.update(value.subarray(headBytes, tagAt));
-    try {
-      decipher.final();
-      return content;
-    } catch {
-      return "damaged";
-    }
+    return decrypt(secret, nonceOf(value), associated(value, name), value, headBytes) ?? "damaged";
   }
 
   #secretOf(value: Buffer): KeyObject | undefined {

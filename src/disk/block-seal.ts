@@ -1,13 +1,8 @@
-import {
-  createCipheriv,
-  createDecipheriv,
-  createSecretKey,
-  type KeyObject,
-  randomBytes,
-} from "node:crypto";
+import { createSecretKey, type KeyObject, randomBytes } from "node:crypto";
 import { assert } from "../base/assert.ts";
 import { wholeMs } from "../base/now.ts";
 import type { ClusterTime } from "../core/time/cluster-time.ts";
+import { decrypt, encrypt } from "../wire/gcm.ts";
 import { type ClusterIdentity, derive, type Key, type Keyring, keyBytes } from "../wire/keyring.ts";
 import {
   type BlockHead,
@@ -19,8 +14,6 @@ import {
   writeHead,
 } from "./block-head.ts";
 
-const algorithm = "aes-256-gcm";
-const gcmOptions = { authTagLength: tagBytes };
 const nonceBytes = 12;
 /** Block numbers have 32 bits. */
 const blocksMax = 2 ** 32;
@@ -71,11 +64,8 @@ export class BlockSealer {
       machineMs: wholeMs(wallMs + this.#time.machineAheadMs),
       salt: this.#salt,
     });
-    const cipher = createCipheriv(algorithm, this.#secret, nonceOf(this.#number));
-    cipher.setAAD(block.subarray(0, headBytes));
-    cipher.update(content).copy(block, headBytes);
-    cipher.final();
-    cipher.getAuthTag().copy(block, headBytes + content.length);
+    const associated = block.subarray(0, headBytes);
+    encrypt(this.#secret, nonceOf(this.#number), associated, content, block, headBytes);
     this.#number += 1;
     return block;
   }
@@ -105,22 +95,9 @@ export class BlockOpener {
 
   /** Returns the decrypted content in a new buffer, or undefined if authentication fails. */
   open(head: BlockHead, block: Buffer): Buffer | undefined {
-    const end = headBytes + head.length;
-    const decipher = createDecipheriv(
-      algorithm,
-      this.#fileKey(head),
-      nonceOf(head.number),
-      gcmOptions,
-    );
-    decipher.setAAD(block.subarray(0, headBytes));
-    decipher.setAuthTag(block.subarray(end, end + tagBytes));
-    const content = decipher.update(block.subarray(headBytes, end));
-    try {
-      decipher.final();
-      return content;
-    } catch {
-      return undefined;
-    }
+    const associated = block.subarray(0, headBytes);
+    const sealed = block.subarray(0, headBytes + head.length + tagBytes);
+    return decrypt(this.#fileKey(head), nonceOf(head.number), associated, sealed, headBytes);
   }
 
   #fileKey({ key, salt }: BlockHead): KeyObject {

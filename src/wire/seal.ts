@@ -1,13 +1,14 @@
-import { createCipheriv, createDecipheriv, createSecretKey, type KeyObject } from "node:crypto";
+import { createSecretKey, type KeyObject } from "node:crypto";
 import { lru } from "../base/lru.ts";
 import type { BootId } from "../protocol/frames.ts";
 import { limits as protocolLimits } from "../protocol/limits.ts";
 import { BootTrials } from "./boot-trials.ts";
+import { decrypt, encrypt } from "./gcm.ts";
 import type { Header } from "./header.ts";
 import { derive, type Key, type Keyring, keyBytes, markOf } from "./keyring.ts";
 import { limits } from "./limits.ts";
 
-const algorithm = "aes-256-gcm";
+const { headerBytes, sealBytes } = protocolLimits;
 const counterOffset = 20;
 const counterBytes = 6;
 const nonceBytes = 12;
@@ -64,14 +65,9 @@ export class Seal {
 
   /** Seals a datagram in place. Its header is complete, and its last bytes are free for the tag. */
   seal(datagram: Buffer): void {
-    const end = datagram.length - protocolLimits.sealBytes;
-    const cipher = createCipheriv(algorithm, this.#own.secret, this.#nonceOf(datagram));
-    cipher.setAAD(datagram.subarray(0, protocolLimits.headerBytes));
-    cipher
-      .update(datagram.subarray(protocolLimits.headerBytes, end))
-      .copy(datagram, protocolLimits.headerBytes);
-    cipher.final();
-    cipher.getAuthTag().copy(datagram, end);
+    const header = datagram.subarray(0, headerBytes);
+    const content = datagram.subarray(headerBytes, -sealBytes);
+    encrypt(this.#own.secret, this.#nonceOf(datagram), header, content, datagram, headerBytes);
   }
 
   /** Decrypts a datagram into a new buffer. `source` is the sender's address. */
@@ -90,24 +86,19 @@ export class Seal {
       return "boots_throttled";
     }
     const subKey = known ?? this.#subKey(key, datagram.subarray(8, 20));
-    const opened = this.#open(datagram, subKey);
+    const header = datagram.subarray(0, headerBytes);
+    const opened = decrypt(subKey.secret, this.#nonceOf(datagram), header, datagram, headerBytes);
     if (opened === undefined) {
       if (known === undefined) this.#trials.failed(source, nowMs);
       return "bad_seal";
     }
+    // A use is recorded, so that replays do not evict live boots. Doing so for every datagram would
+    // cost more than the lookup.
     if (!isOwn && nowMs >= subKey.placedMs + limits.subKeyMoveMs) {
-      this.#remember(name, subKey, nowMs);
+      subKey.placedMs = nowMs;
+      this.#known.set(name, subKey);
     }
     return opened;
-  }
-
-  #open(datagram: Buffer, { secret }: SubKey): Buffer | undefined {
-    const end = datagram.length - protocolLimits.sealBytes;
-    const decipher = createDecipheriv(algorithm, secret, this.#nonceOf(datagram), gcmOptions);
-    decipher.setAAD(datagram.subarray(0, protocolLimits.headerBytes));
-    decipher.setAuthTag(datagram.subarray(end));
-    const plain = decipher.update(datagram.subarray(protocolLimits.headerBytes, end));
-    return isAuthentic(decipher) ? plain : undefined;
   }
 
   #nonceOf(datagram: Buffer): Buffer {
@@ -120,15 +111,6 @@ export class Seal {
     const derived = derive(key.secret, this.#purpose, keyBytes, boot);
     return { key, secret: createSecretKey(derived), placedMs: Number.NEGATIVE_INFINITY };
   }
-
-  /**
-   * Marks a sub-key as recently used, so that replays do not evict live boots. Doing so for every
-   * datagram would cost more than the lookup.
-   */
-  #remember(name: string, subKey: SubKey, nowMs: number): void {
-    subKey.placedMs = nowMs;
-    this.#known.set(name, subKey);
-  }
 }
 
 interface SubKey {
@@ -137,20 +119,4 @@ interface SubKey {
   readonly secret: KeyObject;
   /** When it was last moved to the end. */
   placedMs: number;
-}
-
-const gcmOptions = { authTagLength: protocolLimits.sealBytes };
-
-/** Verifies the tag. Stack traces are turned off, to keep a flood of forgeries cheap. */
-function isAuthentic(decipher: { final(): Buffer }): boolean {
-  const { stackTraceLimit } = Error;
-  Error.stackTraceLimit = 0;
-  try {
-    decipher.final();
-    return true;
-  } catch {
-    return false;
-  } finally {
-    Error.stackTraceLimit = stackTraceLimit;
-  }
 }
