@@ -273,7 +273,7 @@ export class Driver implements Outbox {
     const now = this.now();
     const isOther = source !== undefined && this.#uplink?.isOurs(source, via) === false;
     const passage = isOther
-      ? this.#gate.refuseOther(source)
+      ? this.#gate.refuse("other_network", source)
       : this.#gate.take(bytes, source, via, now);
     if (passage === "taken" && source !== undefined) this.#uplink?.heard(source);
     if (passage === "taken") this.wakeForWrites();

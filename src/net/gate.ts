@@ -89,33 +89,33 @@ export class Gate {
 
   /** `source`: undefined if nobody can be answered there. */
   take(bytes: Buffer, source: Address | undefined, via: Via, now: Now): Passage {
-    if (source === undefined) return this.#refuse("portless");
+    if (source === undefined) return this.refuse("portless");
     const codec = this.#codec;
     const header = codec.readHeader(bytes);
-    if (typeof header === "string") return this.#refuse(header, source);
+    if (typeof header === "string") return this.refuse(header, source);
     if (codec.isOwn(header)) return this.#takeOwn({ bytes, header, source, now }, via);
     const { boot, counter } = header;
     const { peers } = this.#receiver;
     const peer = peers.get(boot);
     if (peer?.replay.isReplayed(counter, via)) {
-      if (!peer.replay.conflictsWithSeen(counter, tailOf(bytes))) return this.#refuse("replayed");
+      if (!peer.replay.conflictsWithSeen(counter, tailOf(bytes))) return this.refuse("replayed");
       return this.#suspect("twin", { bytes, header, source, now });
     }
-    if (peers.isRelayed(boot, source)) return this.#refuse("strayed");
+    if (peers.isRelayed(boot, source)) return this.refuse("strayed");
     const isUnproven = !peer?.wasUp;
     if (isUnproven && !this.#unproven.admits(boot, source, now.monotonicMs)) {
-      return this.#refuse("unanswered");
+      return this.refuse("unanswered");
     }
     const opened = codec.open(bytes, header, source, now.monotonicMs);
-    if (!opened.ok) {
-      if (opened.reject === "boots_throttled") peers.throttledAtMs = now.monotonicMs;
-      return this.#refuse(opened.reject, source);
+    if (typeof opened === "string") {
+      if (opened === "boots_throttled") peers.throttledAtMs = now.monotonicMs;
+      return this.refuse(opened, source);
     }
     if (isUnproven) {
-      const ageMs = Math.abs(now.wallMs - stampWallMs(opened.datagram.clock));
+      const ageMs = Math.abs(now.wallMs - stampWallMs(opened.clock));
       this.#unproven.opened(boot, source, now.monotonicMs, ageMs < limits.unprovenRecentMs);
     }
-    this.#receiver.receive(opened.datagram, source, now, via);
+    this.#receiver.receive(opened, source, now, via);
     return "taken";
   }
 
@@ -126,11 +126,11 @@ export class Gate {
   #takeOwn(came: Came, via: Via): Passage {
     const echo = this.#codec.echo(came.header, came.bytes);
     if (echo === "other") return this.#suspect("cloned", came);
-    if (echo === "again") return this.#refuse("replayed");
+    if (echo === "again") return this.refuse("replayed");
     if (via === "multicast") return "own";
     const onEcho = this.#echoes.get(came.header.counter);
     onEcho?.();
-    return onEcho ? "own" : this.#refuse("replayed");
+    return onEcho ? "own" : this.refuse("replayed");
   }
 
   /**
@@ -141,18 +141,14 @@ export class Gate {
    */
   #suspect(found: "cloned" | "twin", { bytes, header, source, now }: Came): Passage {
     const otherwise = found === "cloned" ? "not_ours" : "replayed";
-    if (!this.#codec.isSealed) return this.#refuse(otherwise);
-    if (!this.#twins.tryTake(now.monotonicMs)) return this.#refuse("twins_throttled");
-    const isAuthentic = this.#codec.open(bytes, header, source, now.monotonicMs).ok;
-    return isAuthentic ? found : this.#refuse(otherwise);
+    if (!this.#codec.isSealed) return this.refuse(otherwise);
+    if (!this.#twins.tryTake(now.monotonicMs)) return this.refuse("twins_throttled");
+    const opened = this.#codec.open(bytes, header, source, now.monotonicMs);
+    return typeof opened === "string" ? this.refuse(otherwise) : found;
   }
 
-  /** Refuses a datagram that came by another network, without looking at it. */
-  refuseOther(source: Address): GateReject {
-    return this.#refuse("other_network", source);
-  }
-
-  #refuse(reason: GateReject, source?: Address): GateReject {
+  /** Counts a dropped datagram. */
+  refuse(reason: GateReject, source?: Address): GateReject {
     this.rejects[reason] = (this.rejects[reason] ?? 0) + 1;
     if (source !== undefined) this.rejectedFrom[reason] = source;
     return reason;

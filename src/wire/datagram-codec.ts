@@ -13,10 +13,6 @@ import { type Echo, SentTails, tailOf } from "./sent-tails.ts";
 /** Why a datagram was dropped. Each reason has a counter of the same name in `stats`. */
 export type Reject = HeaderReject | SealReject | "bad_frame";
 
-export type Opened =
-  | { readonly ok: true; readonly datagram: Datagram }
-  | { readonly ok: false; readonly reject: Reject };
-
 /**
  * Encodes and decodes the datagrams of one boot: the header, then the preamble (the sender's clock)
  * and the frames, which are sealed if there are keys. A node with keys accepts only sealed
@@ -52,12 +48,7 @@ export class DatagramCodec {
     this.#seal.rekey(ring);
   }
 
-  /** Encodes a datagram into a new buffer. */
-  encode(frames: readonly Frame[], clock: number): Buffer {
-    return Buffer.from(this.encodeInPlace(frames, clock));
-  }
-
-  /** Encodes into the codec's buffer, which the next call reuses unless `letGo` comes first. */
+  /** Encodes into the codec's buffer, which the next call reuses unless `detachBuffer` comes first. */
   encodeInPlace(frames: readonly Frame[], clock: number): Buffer {
     assert(frames.length > 0, "a datagram has a frame");
     const writer = this.#writer;
@@ -110,23 +101,17 @@ export class DatagramCodec {
    * Decrypts and parses a datagram whose header is valid. It never throws. The frames hold views
    * into a new buffer or, without a seal, into `bytes`. `source` is the sender's address.
    */
-  open(bytes: Buffer, header: Header, source: string, nowMs: number): Opened {
+  open(bytes: Buffer, header: Header, source: string, nowMs: number): Datagram | Reject {
     const plain =
       this.#seal === undefined
         ? bytes.subarray(limits.headerBytes)
         : this.#seal.open(bytes, header, source, nowMs);
-    if (typeof plain === "string") return { ok: false, reject: plain };
+    if (typeof plain === "string") return plain;
     const reader = new ByteReader(plain, 0);
     const clock = reader.u64();
     const frames = readFrames(reader);
-    if (frames === undefined) return { ok: false, reject: "bad_frame" };
+    if (frames === undefined) return "bad_frame";
     const { boot, counter } = header;
-    return { ok: true, datagram: { boot, counter, tail: tailOf(bytes), clock, frames } };
-  }
-
-  decode(bytes: Buffer, nowMs: number, source = "somewhere:1"): Opened {
-    const header = this.readHeader(bytes);
-    if (typeof header === "string") return { ok: false, reject: header };
-    return this.open(bytes, header, source, nowMs);
+    return { boot, counter, tail: tailOf(bytes), clock, frames };
   }
 }

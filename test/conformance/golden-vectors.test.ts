@@ -12,7 +12,6 @@ import { limits as protocolLimits } from "../../src/protocol/limits.ts";
 import { hashComponent, hashId } from "../../src/session/fingerprint.ts";
 import { limits as sessionLimits } from "../../src/session/limits.ts";
 import { copyOf } from "../../src/session/record.ts";
-import { DatagramCodec } from "../../src/wire/datagram-codec.ts";
 import { deltaCodec } from "../../src/wire/delta-codec.ts";
 import { clusterIdentity, Keyring } from "../../src/wire/keyring.ts";
 import {
@@ -23,6 +22,7 @@ import {
   hashHex,
   readVectors,
 } from "../support/golden-form.ts";
+import { TestCodec } from "../support/replica/test-codec.ts";
 
 const limits = { ...protocolLimits, ...sessionLimits };
 
@@ -79,14 +79,14 @@ test("a difference encodes to its golden bytes, and decodes from them", () => {
 
 for (const { name, cluster, boot, counter, clock, frames, hex } of vectors.datagrams) {
   test(`datagram "${name}" encodes to its golden bytes`, () => {
-    const codec = new DatagramCodec(boot, clusterIdentity(cluster));
+    const codec = new TestCodec(boot, clusterIdentity(cluster));
     const written = frames.map(frameFromJson);
     for (let before = 1; before < counter; before++) codec.encode(written, clock);
     assert.equal(codec.encode(written, clock).toString("hex"), hex);
   });
 
   test(`the golden bytes of datagram "${name}" decode to its frames`, () => {
-    const codec = new DatagramCodec("f".repeat(24), clusterIdentity(cluster));
+    const codec = new TestCodec("f".repeat(24), clusterIdentity(cluster));
     const bytes = Buffer.from(hex, "hex");
     const opened = codec.decode(bytes, 0);
     assert(opened.ok);
@@ -101,7 +101,7 @@ for (const { name, cluster, secret, key, fingerprint, boot, clock, frames, hex }
   const material = { identity, use: Buffer.from(key, "hex"), open: [] };
   const ring = new Keyring(material);
   const codecOf = (sender: string) =>
-    new DatagramCodec(sender, clusterIdentity(cluster, identity), ring);
+    new TestCodec(sender, clusterIdentity(cluster, identity), ring);
 
   test(`${name} encrypts to its golden bytes`, () => {
     assert.deepEqual(ring.fingerprints, [fingerprint]);

@@ -5,7 +5,6 @@ import { mergeHead } from "../../src/session/merge.ts";
 import { copyOf, emptyState, type SessionDelta } from "../../src/session/record.ts";
 import { ByteReader } from "../../src/wire/byte-reader.ts";
 import { ByteWriter } from "../../src/wire/byte-writer.ts";
-import { DatagramCodec } from "../../src/wire/datagram-codec.ts";
 import { deltaCodec } from "../../src/wire/delta-codec.ts";
 import { readFrames, writeFrame } from "../../src/wire/frame-codec.ts";
 import { readHeader, writeHeader } from "../../src/wire/header.ts";
@@ -15,12 +14,13 @@ import { frameLists, plain } from "../support/generators/frame-arbitraries.ts";
 import { fc } from "../support/generators/seeded-fast-check.ts";
 import { deltas, everything, joinOf } from "../support/generators/session-arbitraries.ts";
 import { readVectors } from "../support/golden-form.ts";
+import { TestCodec } from "../support/replica/test-codec.ts";
 import { breedSections } from "./sections.ts";
 import { type Breed, type FuzzTarget, sized } from "./target.ts";
 
 /** That of most golden vectors, so that they are in the corpus as they are. */
 export const cluster = clusterIdentity("golden");
-export const codec = new DatagramCodec("0190abcdef010123456789ab", cluster);
+export const codec = new TestCodec("0190abcdef010123456789ab", cluster);
 
 /** What comes before the frames. */
 const clearBytes = limits.headerBytes + limits.preambleBytes;
@@ -266,7 +266,7 @@ const seals = readVectors().seals.filter(({ cluster, secret, key }) => {
 });
 const identity = Buffer.from(firstSeal?.secret ?? "", "hex");
 const ring = new Keyring({ identity, use: Buffer.from(firstSeal?.key ?? "", "hex"), open: [] });
-const sealedCodec = new DatagramCodec(
+const sealedCodec = new TestCodec(
   "f".repeat(24),
   clusterIdentity(firstSeal?.cluster ?? "", identity),
   ring,

@@ -3,7 +3,6 @@ import { test } from "node:test";
 import { type Frame, Tag } from "../../src/protocol/frames.ts";
 import { framesBytesMax, limits } from "../../src/protocol/limits.ts";
 import { ByteWriter } from "../../src/wire/byte-writer.ts";
-import { DatagramCodec } from "../../src/wire/datagram-codec.ts";
 import { writeFrame } from "../../src/wire/frame-codec.ts";
 import { clusterIdentity } from "../../src/wire/keyring.ts";
 import {
@@ -14,6 +13,7 @@ import {
   plain,
 } from "../support/generators/frame-arbitraries.ts";
 import { fc, tries } from "../support/generators/seeded-fast-check.ts";
+import { TestCodec } from "../support/replica/test-codec.ts";
 
 const boot = "0123456789ab0123456789ab";
 const identity = clusterIdentity("property");
@@ -36,9 +36,9 @@ const lists = frameLists(4).map(thatFit);
 test("law 11: a datagram's boot, clock and frames round-trip", async () => {
   const law = fc.property(lists, clocks, bootIds, (list, clock, sender) => {
     fc.pre(list.length > 0);
-    const bytes = new DatagramCodec(sender, identity).encode(list, clock);
+    const bytes = new TestCodec(sender, identity).encode(list, clock);
     assert(bytes.length <= limits.datagramBytesMax - limits.sealBytes);
-    const opened = new DatagramCodec(boot, identity).decode(bytes, 0);
+    const opened = new TestCodec(boot, identity).decode(bytes, 0);
     assert(opened.ok);
     const { datagram } = opened;
     assert.deepEqual([datagram.boot, datagram.clock], [sender, clock]);
@@ -48,7 +48,7 @@ test("law 11: a datagram's boot, clock and frames round-trip", async () => {
 });
 
 test("law 12: arbitrary bytes are refused with a reason, and never throw", async () => {
-  const codec = new DatagramCodec(boot, identity);
+  const codec = new TestCodec(boot, identity);
   const law = fc.property(fc.uint8Array({ maxLength: 1_500, size: "max" }), (bytes) => {
     const opened = codec.decode(Buffer.from(bytes), 0);
     assert.equal(opened.ok, false);
@@ -57,7 +57,7 @@ test("law 12: arbitrary bytes are refused with a reason, and never throw", async
 });
 
 test("law 12: arbitrary bytes after a valid header never throw", async () => {
-  const codec = new DatagramCodec(boot, identity);
+  const codec = new TestCodec(boot, identity);
   const valid = codec.encode([{ tag: Tag.leave }], 1).subarray(0, limits.headerBytes);
   const law = fc.property(fc.uint8Array({ maxLength: 1_300 }), (bytes) => {
     const opened = codec.decode(Buffer.concat([valid, bytes]), 0);
@@ -68,7 +68,7 @@ test("law 12: arbitrary bytes after a valid header never throw", async () => {
 });
 
 test("law 12: damaged datagrams never throw", async () => {
-  const codec = new DatagramCodec(boot, identity);
+  const codec = new TestCodec(boot, identity);
   const law = fc.property(lists, clocks, damages, (list, clock, sequence) => {
     fc.pre(list.length > 0);
     const opened = codec.decode(damaged(codec.encode(list, clock), sequence), 0);
@@ -78,7 +78,7 @@ test("law 12: damaged datagrams never throw", async () => {
 });
 
 test("law 11: a truncated datagram is never read as complete", async () => {
-  const codec = new DatagramCodec(boot, identity);
+  const codec = new TestCodec(boot, identity);
   const law = fc.property(lists, fc.nat(), (list, cut) => {
     fc.pre(list.length > 0);
     const bytes = codec.encode(list, 1);
@@ -88,7 +88,7 @@ test("law 11: a truncated datagram is never read as complete", async () => {
   await fc.assert(law, tries(300));
 });
 
-const valid = new DatagramCodec(boot, identity).encode([{ tag: Tag.ping, nonce: 1 }], 4096);
+const valid = new TestCodec(boot, identity).encode([{ tag: Tag.ping, nonce: 1 }], 4096);
 const changedAt = (at: number, byte: number) => {
   const bytes = Buffer.from(valid);
   bytes[at] = byte;
@@ -113,13 +113,13 @@ const refusals: readonly (readonly [string, Buffer])[] = [
 
 for (const [reason, bytes] of refusals) {
   test(`${bytes.length} bytes that begin ${bytes.toString("hex", 0, 8)}: ${reason}`, () => {
-    const opened = new DatagramCodec(boot, identity).decode(bytes, 0);
+    const opened = new TestCodec(boot, identity).decode(bytes, 0);
     assert.deepEqual(opened, { ok: false, reject: reason });
   });
 }
 
 test("each datagram of a boot has the next counter", () => {
-  const codec = new DatagramCodec(boot, identity);
+  const codec = new TestCodec(boot, identity);
   for (let counter = 1; counter <= 300; counter++) {
     const bytes = codec.encode([{ tag: Tag.leave }], 1);
     assert.equal(bytes.readUIntBE(20, 6), counter);
@@ -129,14 +129,14 @@ test("each datagram of a boot has the next counter", () => {
 test("a node recognizes exactly its own datagrams as echoes", async () => {
   const law = fc.property(bootIds, bootIds, lists, lists, (own, other, sent, foreign) => {
     fc.pre(sent.length > 0 && foreign.length > 0);
-    const codec = new DatagramCodec(own, identity);
+    const codec = new TestCodec(own, identity);
     const told = (bytes: Buffer) => {
       const header = codec.readHeader(bytes);
       assert(typeof header !== "string");
       return codec.isOwn(header) ? codec.echo(header, bytes) : "of another boot";
     };
     const bytes = codec.encode(sent, 1);
-    const elsewhere = new DatagramCodec(other, identity).encode(foreign, 1);
+    const elsewhere = new TestCodec(other, identity).encode(foreign, 1);
     assert.equal(told(bytes), "echo");
     assert.equal(told(bytes), "again");
     const isSame = bytes.subarray(-4).equals(elsewhere.subarray(-4));
@@ -148,8 +148,8 @@ test("a node recognizes exactly its own datagrams as echoes", async () => {
 test("a buffer that the kernel still holds is not overwritten by the next datagram", async () => {
   const law = fc.property(lists, lists, clocks, (first, second, clock) => {
     fc.pre(first.length > 0 && second.length > 0);
-    const codec = new DatagramCodec(boot, identity);
-    const expected = new DatagramCodec(boot, identity);
+    const codec = new TestCodec(boot, identity);
+    const expected = new TestCodec(boot, identity);
     const held = codec.encodeInPlace(first, clock);
     const before = expected.encode(first, clock);
     codec.detachBuffer();
@@ -160,7 +160,7 @@ test("a buffer that the kernel still holds is not overwritten by the next datagr
 });
 
 test("clusters of different names do not hear each other", () => {
-  const foreign = new DatagramCodec(boot, clusterIdentity("other"));
+  const foreign = new TestCodec(boot, clusterIdentity("other"));
   const opened = foreign.decode(valid, 0);
   assert.deepEqual(opened, { ok: false, reject: "wrong_cluster" });
 });

@@ -11,7 +11,6 @@ import { Replica } from "../../src/core/replica.ts";
 import { Gate } from "../../src/net/gate.ts";
 import type { Frame } from "../../src/protocol/frames.ts";
 import { limits } from "../../src/protocol/limits.ts";
-import { DatagramCodec } from "../../src/wire/datagram-codec.ts";
 import { deltaCodec } from "../../src/wire/delta-codec.ts";
 import { clusterIdentity } from "../../src/wire/keyring.ts";
 import { datagramBytesMaxOf } from "./replica/datagram-limit.ts";
@@ -19,6 +18,7 @@ import { EventQueue } from "./replica/event-queue.ts";
 import type { MemoryBacking } from "./replica/memory-backing.ts";
 import { type Naming, nodeName } from "./replica/naming.ts";
 import { type Machine, NodeDriver } from "./replica/node-driver.ts";
+import { TestCodec } from "./replica/test-codec.ts";
 
 export interface NetworkFaults {
   /** Probabilities per datagram and receiver. */
@@ -302,7 +302,7 @@ export class VirtualNode implements Outbox {
       this,
       new Prng(seed * 1_000 + this.index * 10 + this.#starts),
     );
-    const codec = new DatagramCodec(boot, identity);
+    const codec = new TestCodec(boot, identity);
     this.#driver = new NodeDriver(started, codec, this.#cluster, this.#machine);
     started.start(this.now);
     this.wake();

@@ -17,13 +17,13 @@ import {
   Tag,
 } from "../../../src/protocol/frames.ts";
 import { tagOf } from "../../../src/session/stamp.ts";
-import { DatagramCodec } from "../../../src/wire/datagram-codec.ts";
 import { deltaCodec } from "../../../src/wire/delta-codec.ts";
 import { clusterIdentity, Keyring, keyBytes } from "../../../src/wire/keyring.ts";
 import { limits } from "../../support/limits.ts";
 import { datagramBytesMaxOf } from "../../support/replica/datagram-limit.ts";
 import { nodeName } from "../../support/replica/naming.ts";
 import { type Machine, NodeDriver } from "../../support/replica/node-driver.ts";
+import { TestCodec } from "../../support/replica/test-codec.ts";
 import { FetchWatch } from "../judges/fetch-watch.ts";
 import { GuardWatch } from "../judges/guard-watch.ts";
 import type { Issued } from "../judges/issued.ts";
@@ -79,7 +79,7 @@ export interface Life {
   readonly replica: Replica;
   readonly driver: NodeDriver;
   readonly service: SessionService;
-  readonly codec: DatagramCodec;
+  readonly codec: TestCodec;
   readonly gate: Gate;
   readonly guard: GuardWatch | undefined;
   readonly stores: StoreWatch | undefined;
@@ -346,7 +346,7 @@ export class SimNode implements Outbox {
     const watch = { label, tag: tagOf(boot), foreign, tombstoneRetentionMs, mayEvict };
     const ring = this.#ring;
     const sealed = clusterIdentity(identity.name, secret);
-    const codec = new DatagramCodec(boot, ring === undefined ? identity : sealed, ring);
+    const codec = new TestCodec(boot, ring === undefined ? identity : sealed, ring);
     const receiver: Receiver = {
       peers: replica.peers,
       receive: (datagram, source, now, via) => {

@@ -3,10 +3,10 @@ import type { Via } from "../../../src/core/membership/reachability.ts";
 import { streamOf } from "../../../src/core/stream/peer-stream.ts";
 import { Gate, type Passage } from "../../../src/net/gate.ts";
 import { type BootId, type Frame, Tag } from "../../../src/protocol/frames.ts";
-import { DatagramCodec } from "../../../src/wire/datagram-codec.ts";
 import { clusterIdentity, type KeyMaterial, Keyring, keyBytes } from "../../../src/wire/keyring.ts";
 import { knownPath } from "./known-path.ts";
 import { LoneReplica, peerAddress, peerHeartbeat } from "./lone-replica.ts";
+import { TestCodec } from "./test-codec.ts";
 
 const secretOf = (fill: number) => Buffer.alloc(keyBytes, fill);
 
@@ -20,12 +20,12 @@ export const ownBoot: BootId = "00000000aaaa000000000001";
 /** The sending side of some node: what it seals is what the network carries. */
 export class Sender {
   readonly boot: BootId;
-  readonly codec: DatagramCodec;
+  readonly codec: TestCodec;
 
   constructor(boot: BootId, material: KeyMaterial | null = keysOf(1), cluster = "guarded") {
     const ring = material === null ? undefined : new Keyring(material);
     this.boot = boot;
-    this.codec = new DatagramCodec(boot, clusterIdentity(cluster, material?.identity), ring);
+    this.codec = new TestCodec(boot, clusterIdentity(cluster, material?.identity), ring);
   }
 
   seal(clock: number, ...frames: Frame[]): Buffer {
@@ -36,7 +36,7 @@ export class Sender {
 /** One replica behind its gate, in a cluster with keys. */
 export class GuardedReplica {
   readonly lone = new LoneReplica();
-  readonly codec: DatagramCodec;
+  readonly codec: TestCodec;
   readonly gate: Gate;
 
   constructor(material: KeyMaterial | null = keysOf(1)) {

@@ -3,7 +3,7 @@ import type { Linger } from "../../../src/core/lifecycle/handover.ts";
 import type { Replica } from "../../../src/core/replica.ts";
 import type { Frame } from "../../../src/protocol/frames.ts";
 import { stampTimeOf } from "../../../src/session/stamp.ts";
-import type { DatagramCodec } from "../../../src/wire/datagram-codec.ts";
+import type { TestCodec } from "./test-codec.ts";
 
 export interface Scheduler {
   readonly nowMs: number;
@@ -29,7 +29,7 @@ export interface Machine {
 /** Does in virtual time what `src/net/driver.ts` does in real time, for one start of a node. */
 export class NodeDriver {
   readonly replica: Replica;
-  readonly codec: DatagramCodec;
+  readonly codec: TestCodec;
   readonly #scheduler: Scheduler;
   readonly #machine: Machine;
   #state: "serving" | "handing over" | "leaving" | "stopped" = "serving";
@@ -38,7 +38,7 @@ export class NodeDriver {
   /** Whether `Replica.tickWrites` is enough for all commands since the last wake. */
   #areWrites = true;
 
-  constructor(replica: Replica, codec: DatagramCodec, scheduler: Scheduler, machine: Machine) {
+  constructor(replica: Replica, codec: TestCodec, scheduler: Scheduler, machine: Machine) {
     this.replica = replica;
     this.codec = codec;
     this.#scheduler = scheduler;

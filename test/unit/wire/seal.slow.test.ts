@@ -1,10 +1,10 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { Tag } from "../../../src/protocol/frames.ts";
-import { DatagramCodec } from "../../../src/wire/datagram-codec.ts";
 import { clusterIdentity, Keyring } from "../../../src/wire/keyring.ts";
 import { limits } from "../../support/limits.ts";
 import { keysOf, ownBoot } from "../../support/replica/guarded-replica.ts";
+import { TestCodec } from "../../support/replica/test-codec.ts";
 
 const bootOf = (index: number) => `00000000dddd${index.toString(16).padStart(12, "0")}`;
 const cluster = clusterIdentity("seal", keysOf(1).identity);
@@ -12,8 +12,8 @@ const rings = { before: new Keyring(keysOf(1, 2)), after: new Keyring(keysOf(2, 
 
 /** Each sender has a boot of its own. */
 class Scene {
-  readonly #receiver = new DatagramCodec(ownBoot, cluster, rings.before);
-  readonly peer = new DatagramCodec(bootOf(0), cluster, rings.before);
+  readonly #receiver = new TestCodec(ownBoot, cluster, rings.before);
+  readonly peer = new TestCodec(bootOf(0), cluster, rings.before);
   #senders = 0;
   nowMs = 0;
 
@@ -23,13 +23,13 @@ class Scene {
     return opened.ok ? "ok" : opened.reject;
   }
 
-  openOf(sender: DatagramCodec): string {
+  openOf(sender: TestCodec): string {
     return this.open(sender.encode([{ tag: Tag.leave }], 1));
   }
 
   openOfUnknown(): string {
     this.#senders += 1;
-    return this.openOf(new DatagramCodec(bootOf(this.#senders), cluster, rings.before));
+    return this.openOf(new TestCodec(bootOf(this.#senders), cluster, rings.before));
   }
 
   /** Until no unknown sub-key is tried any more in this moment. */
