@@ -232,10 +232,8 @@ export class Engine {
 
   #shardAt(primary: Primary): Shard {
     const { database = 0 } = this.options;
-    const shard =
-      this.#shards.get(nameOf(primary)) ?? new Shard(primary, this.#connector, database);
-    this.#shards.set(shard.name, shard);
-    return shard;
+    const connect = () => new Shard(primary, this.#connector, database);
+    return this.#shards.getOrInsertComputed(nameOf(primary), connect);
   }
 }
 

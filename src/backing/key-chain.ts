@@ -25,7 +25,7 @@ const fieldForm = /^key:([\da-f]{8}):([\da-f]{8})$/;
  */
 export class KeyChain {
   readonly opener = new RecordOpener();
-  #sealer: RecordSealer;
+  sealer: RecordSealer;
   /** Seals only from the next `exchange` on, so the engine lists it before a value needs it. */
   #inUse: StorageKey;
   /** The keys that will be used later. They must not be stored under an older key. */
@@ -36,11 +36,7 @@ export class KeyChain {
 
   constructor(keys: ClusterKeys) {
     this.#inUse = this.rekey(keys);
-    this.#sealer = new RecordSealer(this.#inUse);
-  }
-
-  get sealer(): RecordSealer {
-    return this.#sealer;
+    this.sealer = new RecordSealer(this.#inUse);
   }
 
   /** Values stored before this time are ignored. With 0, none are. */
@@ -49,7 +45,7 @@ export class KeyChain {
   }
 
   set voidMs(wallMs: number) {
-    if (wallMs !== this.#voidMs) this.#sealWith(this.#sealer.key, wallMs);
+    if (wallMs !== this.#voidMs) this.#sealWith(this.sealer.key, wallMs);
   }
 
   rekey({ use, open, olderCount }: ClusterKeys): StorageKey {
@@ -90,19 +86,19 @@ export class KeyChain {
     const { keys } = this.opener;
     const { fingerprint: inUse } = this.#inUse;
     this.learn(fields);
-    if (inUse !== this.#sealer.key.fingerprint) this.#sealWith(this.#inUse, this.#voidMs);
+    if (inUse !== this.sealer.key.fingerprint) this.#sealWith(this.#inUse, this.#voidMs);
     const lacking: Record<string, Buffer> = {};
     for (const [fingerprint, secret] of keys) {
       const field = `key:${hexWord(fingerprint)}:${hexWord(inUse)}`;
       if (fingerprint === inUse || this.#upcoming.has(fingerprint) || field in fields) continue;
-      lacking[field] = this.#sealer.seal(field, secret);
+      lacking[field] = this.sealer.seal(field, secret);
     }
     return lacking;
   }
 
   #sealWith(key: StorageKey, voidMs: number): void {
     this.#voidMs = voidMs;
-    this.#sealer = new RecordSealer(key, () => saltAfter(voidMs));
+    this.sealer = new RecordSealer(key, () => saltAfter(voidMs));
   }
 }
 

@@ -171,7 +171,6 @@ export class Marks {
   #knownOf(part: number): Known {
     const never = Number.NEGATIVE_INFINITY;
     const fresh = { times: new Map(), lost: undefined, markedMs: never, stale: [] };
-    const known = this.#known.getOrInsert(part, fresh);
-    return known;
+    return this.#known.getOrInsert(part, fresh);
   }
 }

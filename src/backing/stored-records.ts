@@ -139,19 +139,12 @@ export class StoredRecords {
   }
 
   async #save(save: Save & BackingRequest, metLarge: () => void): Promise<Reply> {
-    const byId = new Map<string, Change>();
-    for (const delta of deltaCodec.decode(save.block) ?? fail("a save has no valid block")) {
-      const { id } = delta;
-      const change = byId.getOrInsertComputed(id, () => ({
-        id,
-        key: this.#names.record(id),
-        deltas: [],
-      }));
-      change.deltas.push(delta);
-    }
+    const all = deltaCodec.decode(save.block) ?? fail("a save has no valid block");
+    const byId = Map.groupBy(all, ({ id }) => id);
+    const changes = [...byId].map(([id, deltas]) => ({ id, key: this.#names.record(id), deltas }));
     const outcome: Outcome = { failed: [], written: [], more: [], large: [] };
     const { failed, written, more, large } = outcome;
-    await this.#saveTogether([...byId.values()], save, outcome, save.isLarge === true);
+    await this.#saveTogether(changes, save, outcome, save.isLarge === true);
     if (large.length > 0) metLarge();
     for (const change of large) await this.#saveTogether([change], save, outcome, true);
     return { block: this.#pack(more), failed, written, large: large.map(({ id }) => id) };

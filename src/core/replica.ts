@@ -395,8 +395,8 @@ export class Replica {
     const { outgoing, baseMisses, donor, puller } = this.#parts;
     return {
       ...receiveBuffersOf([...this.peers.all()]),
-      repairRingBytes: outgoing.ringBytes,
-      repairRingDatagrams: outgoing.ringDatagrams,
+      repairRingBytes: outgoing.ring.bytes,
+      repairRingDatagrams: outgoing.ring.datagrams,
       differenceBaseBytes: outgoing.packer.baseBytes,
       baseMisses: baseMisses.size,
       outgoingTransfers: donor.transferCount,

@@ -87,12 +87,8 @@ export class BlockScanner {
         return undefined;
       }
       const head = readHead(this.#buffer.subarray(this.#start, this.#end));
-      if (typeof head === "string") {
+      if (typeof head === "string" || head.length > protocolLimits.transferBlockBytesMax) {
         this.#skip(blockStep, head === "newer" ? "newerBytes" : "damagedBytes");
-        continue;
-      }
-      if (head.length > protocolLimits.transferBlockBytesMax) {
-        this.#skip(blockStep, "damagedBytes");
         continue;
       }
       if (left < bytesOfBlock(head.length) && !this.#isAtEnd) return undefined;

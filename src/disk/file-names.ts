@@ -77,13 +77,10 @@ export function replacedFiles(names: readonly string[], soundFrom = 0): string[]
 export function lacksRanges(names: readonly string[]): boolean {
   const newest = newestSnapshots(names);
   const isSome = newest.some((number) => number > 0) && newest.includes(0);
-  const numbersOf = (isWanted: (range: number | undefined) => boolean) =>
-    names.flatMap((name) => {
-      const file = readFileName(name);
-      return file !== undefined && isWanted(file.range) ? [file.number] : [];
-    });
-  const first = Math.min(...numbersOf((range) => range !== undefined));
-  return isSome && !numbersOf((range) => range === undefined).some((number) => number < first);
+  const files = names.flatMap((name) => readFileName(name) ?? []);
+  const ofRanges = files.filter(({ range }) => range !== undefined);
+  const first = Math.min(...ofRanges.map(({ number }) => number));
+  return isSome && !files.some(({ number, range }) => range === undefined && number < first);
 }
 
 function digits(value: number, count: number): string {

@@ -17,5 +17,5 @@ export async function readHistory(file: SmallFile, opener: BlockOpener): Promise
 export function writeHistory(file: SmallFile, past: Past): Promise<void> {
   const writer = new ByteWriter();
   writePast(writer, past);
-  return file.write(Buffer.from(writer.memory.subarray(0, writer.position)));
+  return file.write(Buffer.from(writer.written()));
 }

@@ -37,7 +37,7 @@ export class SmallFile {
   async read(opener: BlockOpener): Promise<ScannedBlock | undefined> {
     let found: ScannedBlock | undefined;
     await readFile(this.#directory, this.#name, opener, (block) => {
-      found = { ...block, content: Buffer.from(block.content) };
+      found = block;
     });
     return found;
   }

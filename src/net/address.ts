@@ -56,8 +56,6 @@ export function isIpv6(host: string): boolean {
 export function canonicalHost(host: string): string {
   if (!isIpv6(host)) return host;
   const [plain = "", scope] = host.split("%");
-  const canonical = URL.canParse(`http://[${plain}]/`)
-    ? new URL(`http://[${plain}]/`).hostname.slice(1, -1)
-    : plain.toLowerCase();
+  const canonical = URL.parse(`http://[${plain}]/`)?.hostname.slice(1, -1) ?? plain.toLowerCase();
   return scope === undefined ? canonical : `${canonical}%${scope}`;
 }

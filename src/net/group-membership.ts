@@ -3,7 +3,7 @@ import type { Socket } from "node:dgram";
 /**
  * Controls whom the group's socket hears: all senders, or only some hosts (source-specific
  * membership, RFC 3678). The kernel drops what comes from others before it costs this process
- * anything. All methods but the constructor throw the system's errors, and can be called again
+ * anything. All methods throw the system's errors, and can be called again
  * after one.
  */
 export class GroupMembership {

@@ -175,8 +175,9 @@ export function followInterface(
   const usable = setting === "auto" && (hasNetwork || !isOnAdded) ? own : interfaces;
   const onSame = candidatesOf(usable, family).filter(({ name }) => name === used.name);
   const same = onSame.find(({ address }) => address === used.address);
+  const hasBetter = onSame.some(({ address }) => !isLinkLocal(address));
   const isStopgap =
-    same !== undefined && ["auto", used.name].includes(setting) && isSecondChoice(same, onSame);
+    same && isLinkLocal(same.address) && hasBetter && ["auto", used.name].includes(setting);
   const next = isStopgap ? onSame[0] : (same ?? (setting === "auto" ? onSame[0] : undefined));
   return next === undefined ? chooseInterface(setting, usable, family) : chosen(next);
 }
@@ -259,12 +260,6 @@ function candidatesOf(interfaces: Interfaces, family: Family): Candidate[] {
   }
   const rank = ({ address, loopback }: Candidate) => (loopback ? -1 : isLinkLocal(address) ? 1 : 0);
   return candidates.sort((left, right) => rank(left) - rank(right));
-}
-
-/** Whether the address is link-local, while the interface has another that is not. */
-function isSecondChoice(candidate: Candidate, all: readonly Candidate[]): boolean {
-  if (!isLinkLocal(candidate.address)) return false;
-  return all.some(({ name, address }) => name === candidate.name && !isLinkLocal(address));
 }
 
 export function isLoopback(address: string): boolean {

@@ -6,7 +6,6 @@ import type { GossipMode } from "../core/membership/group.ts";
 import type { Via } from "../core/membership/reachability.ts";
 import type { Address } from "../core/outbox.ts";
 import { formatAddress, isIpv6, parseAddress, portMax, sourceOf } from "./address.ts";
-import type { Narrowable } from "./flood-shield.ts";
 import { GroupMembership } from "./group-membership.ts";
 import type { ChosenInterface } from "./interface-choice.ts";
 import { datagramBytesOf } from "./interface-size.ts";
@@ -78,7 +77,7 @@ interface Joined {
   readonly membership: GroupMembership;
 }
 
-export class UdpTransport implements Narrowable {
+export class UdpTransport {
   readonly counters: TransportCounters;
   /** Where peers reach this node: the source address of all that it sends. */
   readonly address: Address;
@@ -218,8 +217,7 @@ export async function canHavePort(
 }
 
 function undefinedIfTaken(error: Error): undefined {
-  const { cause } = error;
-  if (codeOf(cause) === "EADDRINUSE") return undefined;
+  if (codeOf(error.cause) === "EADDRINUSE") return undefined;
   throw error;
 }
 

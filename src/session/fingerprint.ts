@@ -12,10 +12,7 @@ export interface Hash64 {
   low: number;
 }
 
-export interface HashKey {
-  readonly high: number;
-  readonly low: number;
-}
+export type HashKey = Readonly<Hash64>;
 
 export type Component = "life" | "floor" | "expiry" | "attribute";
 

@@ -1,8 +1,7 @@
-import { attributeWins, headAfter } from "./merge.ts";
-import { type Attribute, emptyState, type SessionDelta, wholeDelta } from "./record.ts";
-import { compareStamps } from "./stamp.ts";
+import { admitted, headAfter } from "./merge.ts";
+import { emptyState, type SessionDelta, wholeDelta } from "./record.ts";
 
-/** Larger deltas are left apart, since their names are compared one by one. */
+/** Larger deltas are left apart, since each join goes through all their names. */
 const attributesMax = 16;
 
 /**
@@ -24,13 +23,6 @@ export function joinDeltas(deltas: readonly SessionDelta[]): SessionDelta[] {
 
 function join(left: SessionDelta, right: SessionDelta): SessionDelta {
   const { life, floor, expiry } = headAfter(headAfter(emptyState(left.id), left), right);
-  const attributes: Attribute[] = [];
-  for (const attribute of left.attributes.concat(right.attributes)) {
-    if (compareStamps(attribute.stamp, floor) < 0) continue;
-    const index = attributes.findIndex(({ name }) => name === attribute.name);
-    if (index < 0) attributes.push(attribute);
-    else if (attributeWins(attribute, attributes[index] as Attribute))
-      attributes[index] = attribute;
-  }
+  const attributes = admitted(left.attributes.concat(right.attributes), floor);
   return wholeDelta({ id: left.id, life, floor, attributes, expiry });
 }

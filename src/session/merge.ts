@@ -1,4 +1,4 @@
-import { type Hash64, hashComponent, xorInto } from "./fingerprint.ts";
+import { type Component, type Hash64, hashComponent, xorInto } from "./fingerprint.ts";
 import { isKeepMark } from "./keep-mark.ts";
 import type { Attribute, Expiry, Life, SessionDelta, SessionHead, SessionState } from "./record.ts";
 import { compareStamps, laterStamp, type Stamp } from "./stamp.ts";
@@ -95,16 +95,27 @@ function dropBelowFloor(state: SessionState, idHash: Hash64, fingerprint: Hash64
  */
 const scannedMax = 512;
 
-export function indexesOf(attributes: readonly Attribute[]): Map<string, number> {
-  return new Map(attributes.map(({ name }, index) => [name, index]));
+/** Above this many incoming names, a map replaces linear search in a packed record or a delta. */
+export const incomingScannedMax = 8;
+
+/** Drops attributes that are older than the floor, and the losers among duplicate names. */
+export function admitted(attributes: readonly Attribute[], floor: Stamp): Attribute[] {
+  const kept: Attribute[] = [];
+  const indexes = attributes.length > incomingScannedMax ? new Map<string, number>() : undefined;
+  for (const attribute of attributes) {
+    if (compareStamps(attribute.stamp, floor) < 0) continue;
+    const { name } = attribute;
+    let index = indexes === undefined ? 0 : (indexes.get(name) ?? kept.length);
+    while (index < kept.length && kept[index]?.name !== name) index += 1;
+    indexes?.set(name, index);
+    if (index === kept.length) kept.push(attribute);
+    else if (attributeWins(attribute, kept[index] as Attribute)) kept[index] = attribute;
+  }
+  return kept;
 }
 
-/** The index of the attribute with this name; negative: there is none. */
-function indexOf(attributes: readonly Attribute[], name: string): number {
-  for (let index = 0; index < attributes.length; index++) {
-    if ((attributes[index] as Attribute).name === name) return index;
-  }
-  return -1;
+export function indexesOf(attributes: readonly Attribute[]): Map<string, number> {
+  return new Map(attributes.map(({ name }, index) => [name, index]));
 }
 
 function mergeAttribute(
@@ -117,7 +128,10 @@ function mergeAttribute(
   if (compareStamps(incoming.stamp, state.floor) < 0) return false;
   const { attributes } = state;
   const { name } = incoming;
-  const index = indexes === undefined ? indexOf(attributes, name) : (indexes.get(name) ?? -1);
+  const index =
+    indexes === undefined
+      ? attributes.findIndex((held) => held.name === name)
+      : (indexes.get(name) ?? -1);
   if (index >= 0) {
     const held = attributes[index] as Attribute;
     if (!attributeWins(incoming, held)) return false;
@@ -134,7 +148,7 @@ function mergeAttribute(
 function swap(
   fingerprint: Hash64,
   idHash: Hash64,
-  component: "life" | "floor" | "expiry" | "attribute",
+  component: Component,
   name: string,
   before: Stamp,
   after: Stamp,

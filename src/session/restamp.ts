@@ -74,14 +74,10 @@ function moverOf(
   const byTime = byMs * stampsPerMs;
   let lastKept = 0;
   let firstMoved = Number.POSITIVE_INFINITY;
-  const consider = ({ time }: Stamp): void => {
+  for (const { time } of stampsOf(state)) {
     if (time <= keptTime) lastKept = Math.max(lastKept, time);
     else firstMoved = Math.min(firstMoved, time);
-  };
-  consider(state.life.stamp);
-  consider(state.floor);
-  consider(state.expiry.stamp);
-  for (const { stamp } of state.attributes) consider(stamp);
+  }
   if (firstMoved === Number.POSITIVE_INFINITY) return undefined;
   if (firstMoved + byTime <= lastKept) return inOrder(state, keptTime, byTime);
   // All changes of one request share a stamp, and must go on doing so.

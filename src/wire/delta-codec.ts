@@ -34,11 +34,7 @@ const blockCodec: Omit<DeltaCodec, "differences"> = {
 
 class Packer implements DeltaPacker {
   readonly #writer = new DeltaWriter();
-  #count = 0;
-
-  get count(): number {
-    return this.#count;
-  }
+  count = 0;
 
   get bytes(): number {
     return this.#writer.out.position;
@@ -49,13 +45,13 @@ class Packer implements DeltaPacker {
     const { out } = writer;
     const { position } = out;
     const { time, tag } = writer.last;
-    if (this.#count === 0) writer.begin(firstStamp(delta));
+    if (this.count === 0) writer.begin(firstStamp(delta));
     writer.head(delta.id, delta.life, delta.floor, delta.expiry);
     out.varint(delta.attributes.length);
-    const endMax = this.#count === 0 ? Number.POSITIVE_INFINITY : bytesMax;
+    const endMax = this.count === 0 ? Number.POSITIVE_INFINITY : bytesMax;
     let fits = out.position <= endMax;
     for (const attribute of delta.attributes) fits &&= this.#attribute(attribute, endMax);
-    if (fits) this.#count += 1;
+    if (fits) this.count += 1;
     else {
       out.position = position;
       writer.follow({ time, tag });
@@ -73,7 +69,7 @@ class Packer implements DeltaPacker {
     const { bytes, headAt, base } = record;
     for (let left = record.count; left > 0; left--) record.next();
     this.#splice(bytes, headAt, record.at, base, record.stamp);
-    this.#count += 1;
+    this.count += 1;
   }
 
   take(): Uint8Array {
@@ -82,7 +78,7 @@ class Packer implements DeltaPacker {
   }
 
   show(): Uint8Array {
-    this.#count = 0;
+    this.count = 0;
     return this.#writer.out.finish();
   }
 
@@ -93,7 +89,7 @@ class Packer implements DeltaPacker {
   #splice(bytes: Uint8Array, headAt: number, end: number, first: Stamp, last: Stamp): void {
     const writer = this.#writer;
     const stampAt = firstStampAt(bytes, headAt);
-    if (this.#count === 0) writer.begin(first);
+    if (this.count === 0) writer.begin(first);
     writer.out.part(bytes, headAt, stampAt);
     writer.stamp(first);
     writer.out.part(bytes, stampAt + 1, end);

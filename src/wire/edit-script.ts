@@ -182,12 +182,9 @@ class ScriptWriter {
 }
 
 const views = new WeakMap<ArrayBufferLike, DataView>();
+const viewOf = (memory: ArrayBufferLike) => new DataView(memory);
 
 /** Caches views, since the buffers recur and creating a view costs more than comparing. */
 function wordsOf(memory: ArrayBufferLike): DataView {
-  const known = views.get(memory);
-  if (known !== undefined) return known;
-  const view = new DataView(memory);
-  views.set(memory, view);
-  return view;
+  return views.getOrInsertComputed(memory, viewOf);
 }

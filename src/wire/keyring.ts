@@ -78,13 +78,11 @@ export function fingerprintOfKey(key: Buffer): number {
   return derive(key, "sessioncast key id 1", 4).readUInt32BE(0);
 }
 
-const noSalt = Buffer.alloc(0);
-
 export function derive(
   secret: Buffer | KeyObject,
   purpose: string,
   length: number,
-  salt: Uint8Array = noSalt,
+  salt: Uint8Array = Buffer.alloc(0),
 ): Buffer {
   return Buffer.from(hkdfSync("sha256", secret, salt, purpose, length));
 }

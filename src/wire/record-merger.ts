@@ -2,7 +2,7 @@ import { ownerName } from "../base/stored-names.ts";
 import type { MergeTarget, RecordMerger } from "../protocol/delta-codec.ts";
 import { type Hash64, hashComponent, xorInto } from "../session/fingerprint.ts";
 import { keepMsOf } from "../session/keep-mark.ts";
-import { attributeWins, indexesOf } from "../session/merge.ts";
+import { admitted, attributeWins, incomingScannedMax, indexesOf } from "../session/merge.ts";
 import { type Attribute, valueBytesOf } from "../session/record.ts";
 import { compareStamps, type Stamp, zeroStamp } from "../session/stamp.ts";
 import { ByteWriter } from "./byte-writer.ts";
@@ -10,9 +10,6 @@ import { OutOfLine } from "./delta-layout.ts";
 import type { DeltaReader } from "./delta-reader.ts";
 import { DeltaWriter } from "./delta-writer.ts";
 import { Gather } from "./gather.ts";
-
-/** Above this many incoming names, a map replaces linear search. A peer may send a million. */
-const scannedMax = 8;
 
 /**
  * Merges attributes into a packed record in one pass, without unpacking it. A property test checks
@@ -82,7 +79,7 @@ export class PackedMerger implements RecordMerger {
   ): void {
     const { stamp, bytes } = held;
     const { floor, idHash } = record;
-    const indexes = incoming.length > scannedMax ? indexesOf(incoming) : undefined;
+    const indexes = incoming.length > incomingScannedMax ? indexesOf(incoming) : undefined;
     let run = -1;
     for (let left = held.count; left > 0; left--) {
       held.next();
@@ -169,20 +166,4 @@ export class PackedMerger implements RecordMerger {
     this.#writer.head(record.id, life, floor, expiry);
     this.#countPiece = this.#content.add(this.#countWriter.memory, 0, 0);
   }
-}
-
-/** Drops attributes that are older than the floor, and the losers among duplicate names. */
-function admitted(attributes: readonly Attribute[], floor: Stamp): Attribute[] {
-  const kept: Attribute[] = [];
-  const indexes = attributes.length > scannedMax ? new Map<string, number>() : undefined;
-  for (const attribute of attributes) {
-    if (compareStamps(attribute.stamp, floor) < 0) continue;
-    const { name } = attribute;
-    let index = indexes === undefined ? 0 : (indexes.get(name) ?? kept.length);
-    while (index < kept.length && kept[index]?.name !== name) index += 1;
-    indexes?.set(name, index);
-    if (index === kept.length) kept.push(attribute);
-    else if (attributeWins(attribute, kept[index] as Attribute)) kept[index] = attribute;
-  }
-  return kept;
 }

@@ -254,8 +254,7 @@ export class OwnerSearch {
   /** The order of the store's index. */
   readonly #compare = (id: string, other: string): number => {
     const { codec } = this.#parts;
-    const bytes = codec.utf8(id);
-    return compareBytes(bytes, 0, bytes.length, codec.utf8(other));
+    return compareBytes(codec.utf8(id), codec.utf8(other));
   };
 
   #fetch(page: Page, id: string, nowMs: number): void {

@@ -147,11 +147,9 @@ export class Store {
   }
 
   /** Sets the observer. Changes of notes are reported as `touched`, only to invalidate caches. */
-  observe(observer: Observer | undefined): void {
-    this.#observer =
-      observer &&
-      ((id, change, state, end) =>
-        isNote(id) ? observer(id, "touched") : observer(id, change, state, end));
+  observe(observer: Observer): void {
+    this.#observer = (id, change, state, end) =>
+      isNote(id) ? observer(id, "touched") : observer(id, change, state, end);
   }
 
   observeOwners(observer: OwnerObserver): void {
@@ -247,7 +245,9 @@ export class Store {
 
   /** Whether the record is held, but peers may have its create or a later state. */
   isPartial(id: string): boolean {
-    return this.records.sessions.partialCount > 0 && this.records.isPart(id);
+    const { sessions } = this.records;
+    const row = sessions.partialCount > 0 ? sessions.find(id, this.records.hashOf(id)) : 0;
+    return row > 0 && sessions.isPart(row);
   }
 
   /** Whether a tombstone has attributes that were written after the deletion. */
@@ -355,7 +355,7 @@ export class Store {
     else {
       if (record.row > 0) {
         if (life.stamp.time === 0) this.records.sessions.setPart(record.row, !hasLife(record));
-        this.#expiryQueue.schedule(record.row, this.#expiryQueue.dueAtMs(record), wallMs);
+        this.#expiryQueue.schedule(record, wallMs);
       }
       // A record that replaces its stub is not new to observers, so only a destroy is reported.
       const isDestroyed = hasLife(record) && !record.life.alive;
@@ -378,7 +378,7 @@ export class Store {
     this.records.packSession(record, content);
     this.live.add(record);
     this.#changedTime = Math.min(this.#changedTime, record.newest.time);
-    this.#expiryQueue.schedule(record.row, this.#expiryQueue.dueAtMs(record), wallMs);
+    this.#expiryQueue.schedule(record, wallMs);
     this.#observer?.(record.id, "created", record);
     this.#capacity.put(record);
   }
@@ -491,7 +491,7 @@ export class Store {
     if (record.hasEnded) this.records.packTombstone(record, record.place === "aged");
     else {
       this.records.packSession(record);
-      this.#expiryQueue.schedule(record.row, this.#expiryQueue.dueAtMs(record), wallMs);
+      this.#expiryQueue.schedule(record, wallMs);
     }
     this.#observer?.(record.id, "touched");
   }
@@ -503,7 +503,7 @@ export class Store {
     record.detach();
     this.records.mergeWhole(record);
     this.#pack(record, false, false);
-    this.#expiryQueue.schedule(record.row, this.#expiryQueue.dueAtMs(record), wallMs);
+    this.#expiryQueue.schedule(record, wallMs);
     this.#observer?.(id, "created", record);
     this.#capacity.put(record);
   }

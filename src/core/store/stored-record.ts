@@ -224,11 +224,8 @@ export class StoredRecord implements SessionState, MergeTarget {
     }
     let count = 0;
     const reader = this.#source.openRecord(this);
-    for (
-      let left = reader?.count ?? 0;
-      reader !== undefined && left > 0 && count < countMax;
-      left--
-    ) {
+    if (reader === undefined) return 0;
+    for (let left = reader.count; left > 0 && count < countMax; left--) {
       reader.skip();
       if (reader.valueBytes >= 0 && test(reader.attribute())) count += 1;
     }
@@ -436,19 +433,17 @@ export const tombstoneBytesMax = withHoles(recordBytes + limits.sessionIdBytesMa
 
 /** The memory that is charged for a record, which is what it takes on average. */
 export function measureBytes({ id, attributes }: Sized): number {
-  let textBytes = 0;
-  for (const attribute of attributes) {
-    textBytes += nameBytesOf(attribute) + Math.max(0, valueBytesOf(attribute));
-  }
-  return chargeOf(id, attributes.length, textBytes);
+  return chargeOf(id, attributes.length, textBytesOf(attributes));
 }
 
 /** An upper bound of the bytes of a delta in a block, which has a stamp for each attribute. */
 export function packedBytesMax({ attributes }: Sized): number {
-  let bytes = packedHeadBytesMax;
-  for (const each of attributes) {
-    bytes += nameBytesOf(each) + Math.max(0, valueBytesOf(each)) + packedAttributeBytesMax;
-  }
+  return packedHeadBytesMax + attributes.length * packedAttributeBytesMax + textBytesOf(attributes);
+}
+
+function textBytesOf(attributes: readonly Unstamped[]): number {
+  let bytes = 0;
+  for (const each of attributes) bytes += nameBytesOf(each) + Math.max(0, valueBytesOf(each));
   return bytes;
 }
 

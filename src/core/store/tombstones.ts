@@ -108,16 +108,12 @@ export class Tombstones {
     return this.#expiredSessions.oldest;
   }
 
-  add(record: StoredRecord, content: Content): void {
-    this.#tableFor(record.life, false).add(record, content);
+  add(record: StoredRecord, content: Content, isAged: boolean): void {
+    this.#tableFor(record.life, isAged).add(record, content);
+    if (isAged) this.#trie.toggleAged(record.leaf, record.fingerprint);
   }
 
-  addAged(record: StoredRecord, content: Content): void {
-    this.#tableFor(record.life, true).add(record, content);
-    this.#trie.toggleAged(record.leaf, record.fingerprint);
-  }
-
-  /** Like `add` or `addAged`, for a tombstone of which there is no `StoredRecord`. */
+  /** Like `add`, for a tombstone of which there is no `StoredRecord`. */
   insert(
     state: SessionState,
     idHash: Hash64,

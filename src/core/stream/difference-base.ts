@@ -4,9 +4,8 @@ import type { StoredRecord } from "../store/stored-record.ts";
 
 /** Returns the base attributes (see `BaseName`), which are valid until the store changes. */
 export function baseIn(record: StoredRecord, names: readonly string[]): Attribute[] {
-  if (names.length === 0) return record.inPlace().filter(hasValue);
-  const wanted = record.inPlace().filter((old) => hasValue(old) && names.includes(old.name));
-  return inOrderOf(names, wanted);
+  const held = record.inPlace().filter(hasValue);
+  return names.length === 0 ? held : inOrderOf(names, held);
 }
 
 export function hasValue(attribute: Attribute): boolean {

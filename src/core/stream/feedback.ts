@@ -18,7 +18,8 @@ export class Feedback {
   #askedUpTo = 0;
   #missed = 0;
   #expected = 0;
-  #base = 0;
+  /** The baseline: the loss rate that does not depend on the send rate. */
+  base = 0;
   #baseUntilMs = Number.POSITIVE_INFINITY;
   /** The peer's loss rate in the last interval. */
   share = 0;
@@ -52,33 +53,28 @@ export class Feedback {
     this.#expected = datagrams;
     this.#missed = 0;
     if (nowMs >= this.#baseUntilMs) {
-      this.#base = 0;
+      this.base = 0;
       this.#baseUntilMs = Number.POSITIVE_INFINITY;
     }
     // The baseline ignores random variation, or it would creep below the real loss rate.
-    if ((this.#base - this.share) * datagrams > this.#margin()) {
-      this.#base += (this.share - this.#base) * baseDecay;
+    if ((this.base - this.share) * datagrams > this.#margin()) {
+      this.base += (this.share - this.base) * baseDecay;
     }
-  }
-
-  /** The baseline: the loss rate that does not depend on the send rate. */
-  get base(): number {
-    return this.#base;
   }
 
   /** Whether the loss rate is significantly above the baseline. */
   get losesMore(): boolean {
-    return (this.share - this.#base) * this.#expected > this.#margin();
+    return (this.share - this.base) * this.#expected > this.#margin();
   }
 
   #margin(): number {
-    const deviation = Math.sqrt(this.#expected * Math.max(this.#base, excessShareMin));
+    const deviation = Math.sqrt(this.#expected * Math.max(this.base, excessShareMin));
     return Math.max(this.#expected * excessShareMin, excessDeviations * deviation);
   }
 
   /** Sets a temporary baseline, after a rate cut has failed to lower the loss. */
   learnBase(share: number, nowMs: number): void {
-    this.#base = share;
+    this.base = share;
     this.#baseUntilMs = nowMs + limits.lossBaseMs;
   }
 }

@@ -15,6 +15,7 @@ import type { Stamp } from "../../session/stamp.ts";
 import type { Counters } from "../counters.ts";
 import type { Path } from "../membership/path.ts";
 import type { Address, GroupOutbox } from "../outbox.ts";
+import type { Records } from "../store/packed/records.ts";
 import type { StoredRecord } from "../store/stored-record.ts";
 import { DirtyQueue } from "./dirty-queue.ts";
 import type { Feedback } from "./feedback.ts";
@@ -51,19 +52,12 @@ interface OutgoingBlock {
   index: number;
 }
 
-/** Keeps the same object for a record as long as the record has unsent changes. */
-export interface RecordKeeper {
-  hold(record: StoredRecord): void;
-  release(record: StoredRecord): void;
-  /** Frees the values that were cached for unsent records. */
-  endTurn(): void;
-}
-
 /** The node that owns the stream. */
 export interface Sender {
   readonly boot: BootId;
   readonly tag: number;
-  readonly keeper: RecordKeeper;
+  /** Keeps the same object for a record as long as the record has unsent changes. */
+  readonly keeper: Pick<Records, "hold" | "release" | "endTurn">;
   /** Whether all peers can use differences at present. */
   makesDifferences(): boolean;
   /** A record was evicted, and its unsent changes will never be sent. */
@@ -104,7 +98,7 @@ export class OutgoingStream {
   readonly #window: SendWindow;
   readonly #outbox: GroupOutbox;
   readonly #counters: Counters;
-  readonly #ring = new RepairRing();
+  readonly ring = new RepairRing();
   readonly #dirty = new DirtyQueue();
   readonly #groups = new Map<StoredRecord, Set<StoredRecord>>();
   /** The dirty records that are large sessions. */
@@ -164,8 +158,7 @@ export class OutgoingStream {
   }
 
   #groupOf(record: StoredRecord): Set<StoredRecord> {
-    const group = this.#groups.getOrInsertComputed(record, () => new Set([record]));
-    return group;
+    return this.#groups.getOrInsertComputed(record, () => new Set([record]));
   }
 
   /** The stamp time since which the oldest dirty record has waited. */
@@ -216,14 +209,6 @@ export class OutgoingStream {
   get sequenceTaken(): number {
     const sending = this.#sending;
     return this.#sequence + (sending === undefined ? 0 : sending.count - sending.index);
-  }
-
-  get ringBytes(): number {
-    return this.#ring.bytes;
-  }
-
-  get ringDatagrams(): number {
-    return this.#ring.datagrams;
   }
 
   get dirtyRecords(): number {
@@ -287,7 +272,7 @@ export class OutgoingStream {
     const { address, path, feedback } = requester;
     for (let sequence = last - count + 1; sequence <= last; sequence++) {
       this.#counters.consistency.probes += 1;
-      const frame = this.#ring.get(sequence)?.frame;
+      const frame = this.ring.get(sequence)?.frame;
       if (frame === undefined) continue;
       const bytes = datagramBytesOf(frame);
       if (bytes > path.datagramBytes || !this.#pacer.mayRepair(feedback.isOutlier, nowMs)) continue;
@@ -304,7 +289,7 @@ export class OutgoingStream {
   sweep(isFollowed: boolean, nowMs: number): void {
     const { sinceMs, sequence } = this.#followed;
     if (isFollowed && nowMs < sinceMs + limits.repairKeptMs) return;
-    if (isFollowed) this.#ring.release(sequence);
+    if (isFollowed) this.ring.release(sequence);
     this.#followed = { sinceMs: nowMs, sequence: this.#sequence };
   }
 
@@ -440,18 +425,16 @@ export class OutgoingStream {
         missedUpTo = Math.max(missedUpTo, sequence);
       }
     }
-    if (missedUpTo > 0) this.#miss(address, Math.max(this.#ring.oldest, missedUpTo + 1));
-  }
-
-  /** Tells a peer that no number before this one will be repeated for it. */
-  #miss(address: Address, oldest: number): void {
+    if (missedUpTo === 0) return;
+    // No number before this one will be repeated for the peer.
+    const oldest = Math.max(this.ring.oldest, missedUpTo + 1);
     this.#outbox.unicast(address, [{ tag: Tag.nakMiss, oldest }]);
   }
 
   /** Returns false if the frame has left the ring, or exceeds the peer's path MTU. */
   #repairOne(sequence: number, requester: Requester, nowMs: number): boolean {
     const { address, feedback, path } = requester;
-    const sent = this.#ring.get(sequence);
+    const sent = this.ring.get(sequence);
     if (sent === undefined) return false;
     const sinceMs = nowMs - sent.repairedAtMs;
     const isShared = sent.requester !== address && sinceMs < limits.repairSharedMs;
@@ -489,7 +472,7 @@ export class OutgoingStream {
 
   #emit(frame: DeltaFrame | Fragment, nowMs: number): void {
     this.#sequence = frame.sequence;
-    this.#ring.push(frame);
+    this.ring.push(frame);
     this.#counters.stream.datagramsSent += 1;
     this.#pacer.flushed(datagramBytesOf(frame) * this.#outbox.fanOut, nowMs);
     const isLast = frame.tag === Tag.delta || frame.index === frame.count - 1;

@@ -31,14 +31,15 @@ export class Pacer {
   readonly #repairs = new TokenBucket();
   readonly #outliers = new TokenBucket();
   #rate: number;
-  #datagrams = 0;
+  datagrams = 0;
   #bytes = 0;
   /** Speed is measured in windows of `rateWindowMs`. This is the sum of their squared bytes. */
   #squaredBytes = 0;
   #windowBytes = 0;
   #windowEndMs = Number.NEGATIVE_INFINITY;
   #limited = false;
-  #limitedMs = 0;
+  /** The total time that deltas have waited for the rate limit. */
+  limitedMs = 0;
   #waitsSinceMs = Number.POSITIVE_INFINITY;
 
   /** `rateMax` is the maximum and initial rate, in bytes per second. */
@@ -75,15 +76,10 @@ export class Pacer {
 
   mayFlush(nowMs: number): boolean {
     const isOpen = this.#all.isOpen(nowMs);
-    if (this.#waitsSinceMs < nowMs) this.#limitedMs += nowMs - this.#waitsSinceMs;
+    if (this.#waitsSinceMs < nowMs) this.limitedMs += nowMs - this.#waitsSinceMs;
     this.#waitsSinceMs = isOpen ? Number.POSITIVE_INFINITY : nowMs;
     if (!isOpen) this.#limited = true;
     return isOpen;
-  }
-
-  /** The total time that deltas have waited for the rate limit. */
-  get limitedMs(): number {
-    return this.#limitedMs;
   }
 
   /** `outlier`: the repair is for an unusually lossy peer. */
@@ -93,7 +89,7 @@ export class Pacer {
 
   /** A datagram was sent for the first time. */
   flushed(bytes: number, nowMs: number): void {
-    this.#datagrams += 1;
+    this.datagrams += 1;
     this.#charge(bytes, nowMs);
   }
 
@@ -123,19 +119,15 @@ export class Pacer {
     return this.#all.dueMs;
   }
 
-  get datagrams(): number {
-    return this.#datagrams;
-  }
-
   /** Returns what was sent since the last call. */
   takeSent(): Sent {
     this.#closeWindow();
     const sent = {
-      datagrams: this.#datagrams,
+      datagrams: this.datagrams,
       bytesPerMs: this.#squaredBytes / Math.max(1, this.#bytes) / limits.rateWindowMs,
       limited: this.#limited,
     };
-    this.#datagrams = 0;
+    this.datagrams = 0;
     this.#bytes = 0;
     this.#squaredBytes = 0;
     this.#limited = false;

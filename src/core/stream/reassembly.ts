@@ -14,10 +14,10 @@ interface Partial {
  */
 export class Reassembly {
   readonly #partials = new Map<number, Partial>();
-  #bytes = 0;
+  bytes = 0;
   #dropped = 0;
   /** The highest number of a dropped block. */
-  #droppedUpTo = 0;
+  droppedUpTo = 0;
 
   /** Returns the whole block, if this was its last missing fragment. */
   add(fragment: Fragment, nowMs: number): Uint8Array | undefined {
@@ -29,9 +29,9 @@ export class Reassembly {
     partial.missing -= 1;
     partial.bytes += fragment.bytes.length;
     partial.progressMs = nowMs;
-    this.#bytes += fragment.bytes.length;
+    this.bytes += fragment.bytes.length;
     if (partial.missing > 0) {
-      while (this.#bytes > limits.reassemblyBytesMax) this.#dropOldest();
+      while (this.bytes > limits.reassemblyBytesMax) this.#dropOldest();
       return undefined;
     }
     this.#remove(first);
@@ -45,10 +45,6 @@ export class Reassembly {
     }
   }
 
-  get droppedUpTo(): number {
-    return this.#droppedUpTo;
-  }
-
   get hasDropped(): boolean {
     return this.#dropped > 0;
   }
@@ -58,10 +54,6 @@ export class Reassembly {
     const dropped = this.#dropped;
     this.#dropped = 0;
     return dropped;
-  }
-
-  get bytes(): number {
-    return this.#bytes;
   }
 
   /** The number of incomplete blocks. */
@@ -87,12 +79,12 @@ export class Reassembly {
   #drop(first: number): void {
     this.#dropped += 1;
     const count = this.#partials.get(first)?.pieces.length ?? 1;
-    this.#droppedUpTo = Math.max(this.#droppedUpTo, first + count - 1);
+    this.droppedUpTo = Math.max(this.droppedUpTo, first + count - 1);
     this.#remove(first);
   }
 
   #remove(first: number): void {
-    this.#bytes -= this.#partials.get(first)?.bytes ?? 0;
+    this.bytes -= this.#partials.get(first)?.bytes ?? 0;
     this.#partials.delete(first);
   }
 }

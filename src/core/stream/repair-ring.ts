@@ -61,9 +61,9 @@ export class RepairRing {
   readonly #pages: Page[] = [];
   readonly #sparePages: Page[] = [];
   #offset = 0;
-  #oldest = 1;
+  oldest = 1;
   #next = 1;
-  #bytes = 0;
+  bytes = 0;
 
   constructor() {
     // When a process first shrinks a buffer, V8 discards all optimised code that reads typed arrays.
@@ -77,10 +77,10 @@ export class RepairRing {
     const content = frame.tag === Tag.delta ? frame.block : frame.bytes;
     assert(content.length <= protocolLimits.datagramBytesMax, "a frame fits a datagram");
     this.#next += 1;
-    this.#bytes += content.length + frameOverheadBytes;
+    this.bytes += content.length + frameOverheadBytes;
     while (
-      this.#next - this.#oldest > limits.repairRingDatagramsMax ||
-      this.#bytes > limits.repairRingBytesMax
+      this.#next - this.oldest > limits.repairRingDatagramsMax ||
+      this.bytes > limits.repairRingBytesMax
     ) {
       this.#dropOldest();
     }
@@ -98,35 +98,27 @@ export class RepairRing {
    */
   release(last: number): void {
     for (const page of this.#sparePages.splice(0)) page.buffer.resize(0);
-    while (this.#oldest <= last) {
-      const index = this.#oldest % limits.repairRingDatagramsMax;
+    while (this.oldest <= last) {
+      const index = this.oldest % limits.repairRingDatagramsMax;
       this.#dropOldest();
       this.#slots[index] = undefined;
     }
-    this.#spareUnusedPages(this.get(this.#oldest)?.page);
+    this.#spareUnusedPages(this.get(this.oldest)?.page);
   }
 
   get(sequence: number): SentFrame | undefined {
-    if (sequence < this.#oldest || sequence >= this.#next) return undefined;
+    if (sequence < this.oldest || sequence >= this.#next) return undefined;
     return this.#slot(sequence);
   }
 
-  get oldest(): number {
-    return this.#oldest;
-  }
-
   get datagrams(): number {
-    return this.#next - this.#oldest;
-  }
-
-  get bytes(): number {
-    return this.#bytes;
+    return this.#next - this.oldest;
   }
 
   #turnPage(): Page {
     // The slot of the newest frame is not filled yet, and still describes an older one.
-    const isAlone = this.#oldest === this.#next - 1;
-    this.#spareUnusedPages(isAlone ? undefined : this.#slot(this.#oldest).page);
+    const isAlone = this.oldest === this.#next - 1;
+    this.#spareUnusedPages(isAlone ? undefined : this.#slot(this.oldest).page);
     const page = this.#sparePages.pop() ?? newPage();
     this.#pages.push(page);
     this.#offset = 0;
@@ -145,8 +137,8 @@ export class RepairRing {
   }
 
   #dropOldest(): void {
-    this.#bytes -= this.#slot(this.#oldest).bytes;
-    this.#oldest += 1;
+    this.bytes -= this.#slot(this.oldest).bytes;
+    this.oldest += 1;
   }
 }
 

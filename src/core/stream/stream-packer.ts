@@ -38,7 +38,7 @@ export class StreamPacker {
   readonly #table: DifferenceTable;
   readonly #counters: Counters["stream"];
   #bases = new Map<string, Base>();
-  #baseBytes = 0;
+  baseBytes = 0;
 
   constructor(
     self: { readonly tag: number; makesDifferences(): boolean },
@@ -55,10 +55,6 @@ export class StreamPacker {
 
   get count(): number {
     return this.#packer.count;
-  }
-
-  get baseBytes(): number {
-    return this.#baseBytes;
   }
 
   /** Call it before a write of this node is merged into the record. It keeps the old values. */
@@ -79,20 +75,20 @@ export class StreamPacker {
     const replaced = held.filter((old) => hasValue(old) && (isAll || isReplaced(old)));
     const bytes = bytesOf(replaced) + replaced.length * limits.differenceAttributeBytes;
     const isFull =
-      this.#baseBytes + bytes > limits.differenceBasesBytesMax ||
+      this.baseBytes + bytes > limits.differenceBasesBytesMax ||
       base.attributes.length + replaced.length > protocolLimits.attributesPerSessionMax;
     if (replaced.length === 0 || isFull) return;
     for (const old of replaced) base.attributes.push(copyOf(old));
     base.bytes += bytes;
-    this.#baseBytes += bytes;
+    this.baseBytes += bytes;
     this.#bases.set(record.id, base);
   }
 
   /** Drops the record's base, once its changes are sent or must be sent whole. */
   forget(record: StoredRecord): void {
-    const base = this.#baseBytes === 0 ? undefined : this.#bases.get(record.id);
+    const base = this.baseBytes === 0 ? undefined : this.#bases.get(record.id);
     if (base === undefined) return;
-    this.#baseBytes -= base.bytes;
+    this.baseBytes -= base.bytes;
     this.#bases.delete(record.id);
     // In V8 a long-lived Map's discarded tables would keep every base alive until a full GC.
     if (this.#bases.size === 0) this.#bases = new Map();
@@ -135,7 +131,7 @@ export class StreamPacker {
 
   /** Returns the bytes saved, or 0 if the attributes must be sent whole. */
   #addDifference(record: StoredRecord, { attributes }: SessionDelta): number {
-    const base = this.#baseBytes === 0 ? undefined : this.#bases.get(record.id);
+    const base = this.baseBytes === 0 ? undefined : this.#bases.get(record.id);
     if (base === undefined || !this.#makesDifferences()) return 0;
     // An edit script reads its base forwards only, so both lists need the same order.
     const old = base.isAll ? base.attributes : inOrderOf(namesOf(attributes), base.attributes);

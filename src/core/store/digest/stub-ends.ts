@@ -9,25 +9,21 @@ const rowsPerBlock = 256;
  */
 export class StubEnds {
   readonly #blocks: number[] = [];
-  #earliest = noSlot;
-
   /** No stub expires before this slot. */
-  get earliest(): number {
-    return this.#earliest;
-  }
+  earliest = noSlot;
 
   note(row: number, endSlot: number): void {
     const block = Math.floor(row / rowsPerBlock);
     while (this.#blocks.length <= block) this.#blocks.push(noSlot);
     this.#blocks[block] = Math.min(this.#blocks[block] as number, endSlot);
-    this.#earliest = Math.min(this.#earliest, endSlot);
+    this.earliest = Math.min(this.earliest, endSlot);
   }
 
   /** Visits each row that may expire by this slot. `visit` returns the row's new expiry slot. */
   visitDue(slot: number, visit: (row: number) => number): void {
-    if (slot < this.#earliest) return;
+    if (slot < this.earliest) return;
     const blocks = this.#blocks;
-    this.#earliest = noSlot;
+    this.earliest = noSlot;
     for (let block = 0; block < blocks.length; block++) {
       let end = blocks[block] as number;
       if (end <= slot) {
@@ -36,7 +32,7 @@ export class StubEnds {
         for (let row = first; row < first + rowsPerBlock; row++) end = Math.min(end, visit(row));
         blocks[block] = end;
       }
-      this.#earliest = Math.min(this.#earliest, end);
+      this.earliest = Math.min(this.earliest, end);
     }
   }
 }

@@ -71,14 +71,15 @@ export class Stubs {
   #columns = columnsFor(rowsMin);
   /** The head of the free list (row plus 1, or 0 if empty), which is linked through `next`. */
   #free = 0;
-  /** Rows from here on were never used. */
-  #rows = 0;
+  /** Rows from here on were never used. They are numbered from 0, and some hold no stub. */
+  rows = 0;
   /** How many rows hold a stub, and how many of those a dead one. */
   #used = 0;
   #dead = 0;
   /** Counts the stubs of evicted records that were new, or whose fingerprint became known again. It only grows. */
   inserted = 0;
-  #bytes = 0;
+  /** The memory that all evicted records would be charged. */
+  bytes = 0;
   /** The row of roughly the oldest stub, since rows are filled and dropped in order. */
   #oldest = 0;
   readonly #ends = new StubEnds();
@@ -111,11 +112,6 @@ export class Stubs {
   /** Whether dead stubs were dropped or refused at the limit. */
   get hasDroppedDead(): boolean {
     return this.#deadDroppedUpTo > 0 || this.full;
-  }
-
-  /** The memory that all evicted records would be charged. */
-  get bytes(): number {
-    return this.#bytes;
   }
 
   /** Dead stubs do not count, since they are dropped to admit others. */
@@ -201,11 +197,6 @@ export class Stubs {
     return wasEvicted;
   }
 
-  /** Rows are numbered from 0, and some hold no stub. */
-  get rows(): number {
-    return this.#rows;
-  }
-
   at(row: number): Stub | undefined {
     return this.#columns.end[row] === free ? undefined : this.#stubAt(row);
   }
@@ -237,7 +228,7 @@ export class Stubs {
   /** Caps the expiry of dead stubs at this slot, after the tombstone retention was lowered. */
   endDeadBy(slot: number): void {
     const { end } = this.#columns;
-    for (let row = 0; row < this.#rows; row++) {
+    for (let row = 0; row < this.rows; row++) {
       if (!this.#isDeadAt(row) || (end[row] as number) <= slot) continue;
       end[row] = slot;
       this.#deadEnds.note(row, slot);
@@ -313,7 +304,7 @@ export class Stubs {
     this.#heads[bucket] = row + 1;
     this.#trie.toggle(leafOf(idHash), fingerprint);
     this.#used += 1;
-    this.#bytes += stub.bytes;
+    this.bytes += stub.bytes;
     if (isDead(stub)) this.#dead += 1;
     if (endSlot > 0) (isDead(stub) ? this.#deadEnds : this.#ends).note(row, endSlot);
   }
@@ -324,13 +315,13 @@ export class Stubs {
       this.#free = this.#columns.next[row] as number;
       return row;
     }
-    if (this.#rows === this.#columns.end.length) {
-      const larger = columnsFor(this.#rows * 2);
+    if (this.rows === this.#columns.end.length) {
+      const larger = columnsFor(this.rows * 2);
       for (const name of columnNames) larger[name].set(this.#columns[name]);
       this.#columns = larger;
     }
-    this.#rows += 1;
-    return this.#rows - 1;
+    this.rows += 1;
+    return this.rows - 1;
   }
 
   #remove(row: number): void {
@@ -350,14 +341,14 @@ export class Stubs {
     next[row] = this.#free;
     this.#free = row + 1;
     this.#used -= 1;
-    this.#bytes -= bytes;
+    this.bytes -= bytes;
   }
 
   /** Until the dropped stub would have expired, any unknown id may be its session. */
   #dropOldest(): void {
     const { end } = this.#columns;
-    if (this.#oldest >= this.#rows) this.#oldest = 0;
-    while (end[this.#oldest] === free) this.#oldest = (this.#oldest + 1) % this.#rows;
+    if (this.#oldest >= this.rows) this.#oldest = 0;
+    while (end[this.#oldest] === free) this.#oldest = (this.#oldest + 1) % this.rows;
     this.markIncomplete(end[this.#oldest] as number);
     this.#counters.stubsDropped += 1;
     this.#remove(this.#oldest);

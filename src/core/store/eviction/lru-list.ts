@@ -15,10 +15,11 @@ export function listNumberOf(rows: RecordRows, row: number): number {
 export class LruList {
   readonly #rows: RecordRows;
   readonly #listBits: number;
-  #oldest = 0;
+  /** The least recently used row, or 0 if the list is empty. */
+  oldest = 0;
   #latest = 0;
-  #size = 0;
-  #bytes = 0;
+  size = 0;
+  bytes = 0;
 
   constructor(rows: RecordRows, number: number) {
     assert(number < 2 ** (32 - rowBits), "the list number fits in a link");
@@ -26,32 +27,19 @@ export class LruList {
     this.#listBits = number << rowBits;
   }
 
-  get size(): number {
-    return this.#size;
-  }
-
-  get bytes(): number {
-    return this.#bytes;
-  }
-
-  /** The least recently used row, or 0 if the list is empty. */
-  get oldest(): number {
-    return this.#oldest;
-  }
-
   /** Adds a session as the most recently used. It must not be in a list yet. */
   add(row: number, bytes: number): void {
     assert(row <= rowMask, "the row fits in a link");
-    this.#size += 1;
-    this.#bytes += bytes;
+    this.size += 1;
+    this.bytes += bytes;
     this.#append(row);
   }
 
   /** `bytes` must be the value that was passed to `add`. */
   remove(row: number, bytes: number): void {
-    this.#size -= 1;
-    this.#bytes -= bytes;
-    assert(this.#size >= 0 && this.#bytes >= 0, "what leaves has been added");
+    this.size -= 1;
+    this.bytes -= bytes;
+    assert(this.size >= 0 && this.bytes >= 0, "what leaves has been added");
     this.#unlink(row);
   }
 
@@ -63,8 +51,8 @@ export class LruList {
 
   /** Reorders the list, so that the row with the earliest time is the least recently used. */
   sort(timeOf: (row: number) => number): void {
-    const rows = new Uint32Array(this.#size);
-    for (let row = this.#oldest, at = 0; row > 0; row = this.#rows.get(row, Field.usedAfter))
+    const rows = new Uint32Array(this.size);
+    for (let row = this.oldest, at = 0; row > 0; row = this.#rows.get(row, Field.usedAfter))
       rows[at++] = row;
     // Memory is read fastest in the order of the rows.
     const keys = new Float64Array(rows.sort()).map(timeOf);
@@ -82,7 +70,7 @@ export class LruList {
     const before = this.#latest;
     this.#rows.set(row, Field.usedBefore, before | this.#listBits);
     this.#rows.set(row, Field.usedAfter, 0);
-    if (before === 0) this.#oldest = row;
+    if (before === 0) this.oldest = row;
     else this.#rows.set(before, Field.usedAfter, row);
     this.#latest = row;
   }
@@ -90,7 +78,7 @@ export class LruList {
   #unlink(row: number): void {
     const before = this.#rows.get(row, Field.usedBefore) & rowMask;
     const after = this.#rows.get(row, Field.usedAfter);
-    if (before === 0) this.#oldest = after;
+    if (before === 0) this.oldest = after;
     else this.#rows.set(before, Field.usedAfter, after);
     if (after === 0) this.#latest = before;
     else this.#rows.set(after, Field.usedBefore, before | this.#listBits);

@@ -12,7 +12,8 @@ export class Segment extends LruList {
   readonly promoted: Segment;
   /** The rows of the large sessions in this list, the least recently used first. */
   readonly largeRows = new Set<number>();
-  #largeBytes = 0;
+  /** The charge of the large sessions. */
+  largeBytes = 0;
 
   constructor(rows: RecordRows, number: number, holds: Segment["holds"], promoted?: Segment) {
     super(rows, number);
@@ -24,11 +25,6 @@ export class Segment extends LruList {
     return this.promoted !== this;
   }
 
-  /** The charge of the large sessions. */
-  get largeBytes(): number {
-    return this.#largeBytes;
-  }
-
   /** Whether a record with this charge counts as a large session here. */
   isLarge(bytes: number): boolean {
     return bytes > protocolLimits.smallRecordBytesMax && this.holds === "sessions";
@@ -38,14 +34,14 @@ export class Segment extends LruList {
     super.add(row, bytes);
     if (!this.isLarge(bytes)) return;
     this.largeRows.add(row);
-    this.#largeBytes += bytes;
+    this.largeBytes += bytes;
   }
 
   override remove(row: number, bytes: number): void {
     super.remove(row, bytes);
     if (!this.isLarge(bytes)) return;
     this.largeRows.delete(row);
-    this.#largeBytes -= bytes;
+    this.largeBytes -= bytes;
   }
 
   override use(row: number): void {
@@ -94,8 +90,8 @@ export class Segments {
   /** The used-once segment of each database that has had a key, by its number and as a list. */
   readonly #byDatabase: (Segment | undefined)[] = [];
   readonly #databases: Segment[] = [];
-  #size = 0;
-  #bytes = 0;
+  size = 0;
+  bytes = 0;
 
   constructor(rows: RecordRows) {
     this.#rows = rows;
@@ -103,14 +99,6 @@ export class Segments {
     this.#visitors = this.#make("sessions", this.#users);
     this.#locks = this.#make("locks");
     this.#probable = this.#make("keys");
-  }
-
-  get size(): number {
-    return this.#size;
-  }
-
-  get bytes(): number {
-    return this.#bytes;
   }
 
   /** The charge of the records that are evicted last: returning users and locks. */
@@ -139,14 +127,14 @@ export class Segments {
 
   add(row: number, bytes: number, segment: Segment): void {
     segment.add(row, bytes);
-    this.#size += 1;
-    this.#bytes += bytes;
+    this.size += 1;
+    this.bytes += bytes;
   }
 
   remove(row: number, bytes: number): void {
     this.of(row).remove(row, bytes);
-    this.#size -= 1;
-    this.#bytes -= bytes;
+    this.size -= 1;
+    this.bytes -= bytes;
   }
 
   /** The non-empty segments, in the order to try if the victim segment cannot evict. */

@@ -93,8 +93,8 @@ export class StubPolicy implements EvictionPolicy {
   }
 
   dropping(ended: StoredRecord): void {
-    this.#parts.counters[this.#isMinor(ended) ? "minorTombstonesDropped" : "tombstonesDropped"] +=
-      1;
+    const counter = this.#isMinor(ended) ? "minorTombstonesDropped" : "tombstonesDropped";
+    this.#parts.counters[counter] += 1;
     this.#noteDropped(ended);
   }
 

@@ -51,8 +51,8 @@ export class ExpiryQueue {
    * Must be called for a new session, and whenever its expiry may have become earlier. Tombstones
    * need no scheduling, since they expire in the order of their age.
    */
-  schedule(row: number, atMs: number, wallMs: number): void {
-    this.#wheel.schedule(row, atMs, wallMs);
+  schedule(record: StoredRecord, wallMs: number): void {
+    this.#wheel.schedule(record.row, this.dueAtMs(record), wallMs);
   }
 
   remove(row: number): void {
@@ -67,7 +67,7 @@ export class ExpiryQueue {
       const record = this.#records.read(row);
       const atMs = this.dueAtMs(record);
       if (isPast(atMs, untilMs)) past.push(record);
-      else this.schedule(row, atMs, untilMs);
+      else this.#wheel.schedule(row, atMs, untilMs);
     }
     return [...past, ...this.pastEnded(untilMs, sweptPerTurnMax - past.length)];
   }

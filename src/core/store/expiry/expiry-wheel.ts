@@ -36,7 +36,7 @@ export class ExpiryWheel {
     if (waitsIn > 0 && waitsIn <= slot) return;
     this.remove(row);
     this.#earliest = Math.min(this.#earliest, slot);
-    this.#push(this.#slots, slot, row);
+    this.#push(slot, row);
   }
 
   remove(row: number): void {
@@ -80,14 +80,14 @@ export class ExpiryWheel {
     return this.#dueSlots.size > 0 || this.#isDueAgain;
   }
 
-  #push(slots: Map<number, number>, slot: number, row: number): void {
+  #push(slot: number, row: number): void {
     const rows = this.#rows;
-    const first = slots.get(slot) ?? 0;
+    const first = this.#slots.get(slot) ?? 0;
     rows.set(row, Field.slot, slot);
     rows.set(row, Field.slotBefore, 0);
     rows.set(row, Field.slotAfter, first);
     if (first > 0) rows.set(first, Field.slotBefore, row);
-    slots.set(slot, row);
+    this.#slots.set(slot, row);
   }
 
   /** Moves due slots to `#dueSlots`, so that a session rescheduled into one is not taken twice. */

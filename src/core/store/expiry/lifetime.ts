@@ -135,9 +135,7 @@ export function dueAtMs(state: SessionState, retentionMs: number): number {
   if (life.stamp.time > 0) {
     return tombstoneEndMs(life.stamp.time, briefTermOf(life), retentionMs);
   }
-  let newest = Math.max(state.floor.time, state.expiry.stamp.time);
-  for (const attribute of state.attributes) newest = Math.max(newest, attribute.stamp.time);
-  return stampWallMs(newest) + limits.unbornRetentionMs;
+  return stampWallMs(latestTime(state)) + limits.unbornRetentionMs;
 }
 
 /** Until when an older copy of the record could be alive, or 0 if none outlives it. */

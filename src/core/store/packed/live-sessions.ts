@@ -28,7 +28,8 @@ export class LiveSessions {
   /** Holds the origin under which each row is counted. */
   #origins = new Uint8Array(0);
   #keyCount = 0;
-  #unprefixedCount = 0;
+  /** The number of sessions of the stores without a prefix. */
+  unprefixedSize = 0;
   #importCount = 0;
 
   constructor(sessions: PackedSessions, originOf: OriginOf = () => Origin.other) {
@@ -49,11 +50,6 @@ export class LiveSessions {
   /** The number of sessions that belong to no client of Redis. */
   get nativeSize(): number {
     return this.size - this.#keyCount;
-  }
-
-  /** The number of sessions of the stores without a prefix. */
-  get unprefixedSize(): number {
-    return this.#unprefixedCount;
   }
 
   /** The number of ids with this prefix. Byte 255 is an upper bound, as UTF-8 never has it. */
@@ -96,7 +92,7 @@ export class LiveSessions {
     this.#origins[row] = origin;
     const gainOf = (counted: Origin) => Number(origin === counted) - Number(before === counted);
     this.#keyCount += gainOf(Origin.redisClient);
-    this.#unprefixedCount += gainOf(Origin.unprefixedStore);
+    this.unprefixedSize += gainOf(Origin.unprefixedStore);
     this.#importCount += gainOf(Origin.import);
   }
 
@@ -124,8 +120,7 @@ export class LiveSessions {
    */
   *ids(prefix: string, after: string, owner: Value | undefined): Generator<string> {
     const sessions = this.#sessions;
-    const last = sessions.utf8Of(after);
-    const isAfter = compareBytes(last, 0, last.length, sessions.utf8Of(prefix)) > 0;
+    const isAfter = compareBytes(sessions.utf8Of(after), sessions.utf8Of(prefix)) > 0;
     const start = isAfter ? after : prefix;
     const rows =
       owner === undefined

@@ -1,3 +1,5 @@
+import { compareBytes } from "./packed-id.ts";
+
 /** A block that would have more rows is split in two. */
 const rowsMax = 512;
 /** A block's array grows by this many rows. */
@@ -30,19 +32,15 @@ export class OrderedRows {
   /** The short keys of all fences but the first, after their common `#fencePrefixBytes`. */
   #fenceKeys = new Int32Array(0);
   #fencePrefixBytes = 0;
-  #size = 0;
+  size = 0;
 
   /** `textOf` returns a row's sort key, which need be valid only until the next call. */
   constructor(textOf: (row: number) => Uint8Array) {
     this.#textOf = textOf;
   }
 
-  get size(): number {
-    return this.#size;
-  }
-
   add(row: number, text: Uint8Array): void {
-    this.#size += 1;
+    this.size += 1;
     let index = this.#indexOf(text);
     if (this.#at(index).length === rowsMax) {
       this.#split(index);
@@ -59,7 +57,7 @@ export class OrderedRows {
 
   /** Removes the row with this text, which must be there. */
   remove(text: Uint8Array): void {
-    this.#size -= 1;
+    this.size -= 1;
     const index = this.#indexOf(text);
     const block = this.#at(index);
     const place = this.#lowerBound(block, text) * 2;
@@ -107,7 +105,7 @@ export class OrderedRows {
       const middle = (low + high) >>> 1;
       const order = (this.#fenceKeys[middle] as number) - key;
       const isAfter =
-        order === 0 ? compareTexts(this.#at(middle).fence, text, prefixBytes) > 0 : order > 0;
+        order === 0 ? compareBytes(this.#at(middle).fence, text, prefixBytes) > 0 : order > 0;
       if (isAfter) high = middle;
       else low = middle;
     }
@@ -158,7 +156,7 @@ export class OrderedRows {
       const order = (cells[middle * 2 + 1] as number) - key;
       const isBefore =
         order === 0
-          ? compareTexts(this.#textOf(cells[middle * 2] as number), text, shared) < 0
+          ? compareBytes(this.#textOf(cells[middle * 2] as number), text, shared) < 0
           : order < 0;
       if (isBefore) low = middle + 1;
       else high = middle;
@@ -231,16 +229,6 @@ function keyOf(text: Uint8Array, at: number): number {
   const [first, second, third, fourth] = [text[at], text[at + 1], text[at + 2], text[at + 3]];
   const key = ((first ?? 0) << 24) | ((second ?? 0) << 16) | ((third ?? 0) << 8) | (fourth ?? 0);
   return key ^ (1 << 31);
-}
-
-/** Compares two texts that have the same first `shared` bytes. */
-function compareTexts(text: Uint8Array, other: Uint8Array, shared: number): number {
-  const shorter = Math.min(text.length, other.length);
-  for (let index = shared; index < shorter; index++) {
-    const difference = (text[index] as number) - (other[index] as number);
-    if (difference !== 0) return difference;
-  }
-  return text.length - other.length;
 }
 
 /** Compares the first `bytes` bytes of a fence and a text, which may be shorter. */

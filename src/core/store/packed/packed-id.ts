@@ -11,7 +11,8 @@ export function isPackedId(
   const length = bytes[at] as number;
   // A string has at least as many UTF-8 bytes as UTF-16 units.
   if (length < id.length) return false;
-  if (length > id.length) return !isAscii(id) && comparePackedId(bytes, at, utf8(id)) === 0;
+  if (length > id.length)
+    return !isAscii(id) && compareBytes(bytes.subarray(at + 1, at + 1 + length), utf8(id)) === 0;
   // Both are ASCII, or they differ. Ids share their prefix, so they differ sooner from the end.
   for (let index = length - 1; index >= 0; index--) {
     const unit = id.charCodeAt(index);
@@ -26,21 +27,12 @@ function isAscii(text: string): boolean {
   return bits < 128;
 }
 
-/** Orders a packed id and a UTF-8 id bytewise. */
-export function comparePackedId(bytes: Uint8Array, at: number, id: Uint8Array): number {
-  return compareBytes(bytes, at + 1, bytes[at] as number, id);
-}
-
-export function compareBytes(
-  bytes: Uint8Array,
-  start: number,
-  length: number,
-  others: Uint8Array,
-): number {
-  const shorter = Math.min(length, others.length);
-  for (let index = 0; index < shorter; index++) {
-    const difference = (bytes[start + index] as number) - (others[index] as number);
+/** Orders two texts bytewise. Their first `shared` bytes are known to be equal. */
+export function compareBytes(text: Uint8Array, other: Uint8Array, shared = 0): number {
+  const shorter = Math.min(text.length, other.length);
+  for (let index = shared; index < shorter; index++) {
+    const difference = (text[index] as number) - (other[index] as number);
     if (difference !== 0) return difference;
   }
-  return length - others.length;
+  return text.length - other.length;
 }

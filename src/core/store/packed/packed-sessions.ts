@@ -34,7 +34,7 @@ export class PackedSessions implements RecordSource {
   #openRow = 0;
   readonly #wide = new WideRecords();
   readonly #hashKey: HashKey;
-  #partialCount = 0;
+  partialCount = 0;
   #removals = 0;
 
   constructor(codec: DeltaCodec, hashKey: HashKey) {
@@ -49,10 +49,6 @@ export class PackedSessions implements RecordSource {
       setNext: (row, next) => rows.set(row, Field.next, next),
       high: (row) => rows.get(row, Field.high),
     });
-  }
-
-  get partialCount(): number {
-    return this.#partialCount;
   }
 
   /** Whether no more records can be kept, however small they are. */
@@ -149,7 +145,7 @@ export class PackedSessions implements RecordSource {
     const own = this.rows.get(row, Field.own);
     if (own < 0 === isPart) return;
     this.rows.set(row, Field.own, own ^ partialFlag);
-    this.#partialCount += isPart ? 1 : -1;
+    this.partialCount += isPart ? 1 : -1;
   }
 
   /** The record must already be out of all lists and indexes. */

@@ -28,8 +28,9 @@ export class PackedTombstones implements RecordSource {
   /** A second reader, so that lookups do not disturb the one that `inPlace` yields. */
   readonly #ownReader: RecordReader;
   readonly #hashKey: HashKey;
-  #size = 0;
-  #behind = false;
+  size = 0;
+  /** Whether the last call of `past` stopped at `countMax`. */
+  behind = false;
 
   constructor(codec: DeltaCodec, hashKey: HashKey, place: StoredRecord["place"] = "tombstones") {
     this.place = place;
@@ -47,13 +48,9 @@ export class PackedTombstones implements RecordSource {
     });
   }
 
-  get size(): number {
-    return this.#size;
-  }
-
   /** The memory of all tombstones, excluding holes. */
   get bytes(): number {
-    return this.#pages.held + this.#size * tableBytes;
+    return this.#pages.held + this.size * tableBytes;
   }
 
   get pageBytes(): number {
@@ -76,7 +73,7 @@ export class PackedTombstones implements RecordSource {
     const entry = this.#pages.add(0, gaveUp, content);
     this.#ages.note(entry, timeOf(state, this.place));
     this.#table.link(entry, high);
-    this.#size += 1;
+    this.size += 1;
   }
 
   /** The session must have a tombstone. */
@@ -84,16 +81,16 @@ export class PackedTombstones implements RecordSource {
     const entry = this.#find(id, idHash);
     this.#table.unlink(entry, idHash.high);
     this.#pages.remove(entry);
-    this.#size -= 1;
+    this.size -= 1;
   }
 
   has(id: string, hash: Readonly<Hash64>): boolean {
-    return this.#size > 0 && this.#find(id, hash) > 0;
+    return this.size > 0 && this.#find(id, hash) > 0;
   }
 
   /** A copy of the record. */
   find(id: string, hash: Readonly<Hash64>): StoredRecord | undefined {
-    if (this.#size === 0) return undefined;
+    if (this.size === 0) return undefined;
     const entry = this.#find(id, hash);
     return entry === 0 ? undefined : this.#read(entry, id, hash);
   }
@@ -104,7 +101,7 @@ export class PackedTombstones implements RecordSource {
   }
 
   holds({ high, low }: Readonly<Hash64>): boolean {
-    if (this.#size === 0) return false;
+    if (this.size === 0) return false;
     let entry = this.#table.first(high);
     for (; entry > 0; entry = this.#pages.linkOf(entry)) {
       const hash = this.#hashOf(entry);
@@ -114,17 +111,17 @@ export class PackedTombstones implements RecordSource {
   }
 
   hasLeaf(leaf: number): boolean {
-    return this.#size > 0 && this.#table.hasLeaf(leaf);
+    return this.size > 0 && this.#table.hasLeaf(leaf);
   }
 
   /** Copies of the records of a leaf, in no particular order. */
   ofLeaf(leaf: number): StoredRecord[] {
-    return this.#size === 0 ? [] : this.#table.ofLeaf(leaf).map((entry) => this.#read(entry));
+    return this.size === 0 ? [] : this.#table.ofLeaf(leaf).map((entry) => this.#read(entry));
   }
 
   /** See `PackedSessions.inPlace`. */
   *inPlace(leaf: number, range: TrieRange): Generator<RecordReader> {
-    if (this.#size === 0) return;
+    if (this.size === 0) return;
     for (const entry of this.#table.ofLeaf(leaf)) {
       if (!isWithin(range, this.#hashOf(entry))) continue;
       this.#reader.open(this.#pages.pageOf(entry).bytes, contentAt(entry));
@@ -154,18 +151,13 @@ export class PackedTombstones implements RecordSource {
   /** Returns up to `countMax` records whose `timeOf` is past. The caller must remove them. */
   past(isPast: (time: number) => boolean, countMax: number): StoredRecord[] {
     const found: StoredRecord[] = [];
-    this.#behind = false;
+    this.behind = false;
     for (const entry of this.#ages.past(isPast)) {
-      this.#behind = found.length === countMax;
-      if (this.#behind) break;
+      this.behind = found.length === countMax;
+      if (this.behind) break;
       found.push(this.#read(entry));
     }
     return found;
-  }
-
-  /** Whether the last call of `past` stopped at `countMax`. */
-  get behind(): boolean {
-    return this.#behind;
   }
 
   /** Compacts the pages if necessary. It should be called after changes. */

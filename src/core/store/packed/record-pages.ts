@@ -62,23 +62,15 @@ export class RecordPages {
   #compacting: Page | undefined;
   #compactedTo = 0;
   #hand = 0;
-  #bytes = 0;
-  #held = 0;
+  /** The bytes of all pages. */
+  bytes = 0;
+  /** The bytes of all entries. */
+  held = 0;
   #holes = 0;
   readonly #codec: Pick<DeltaCodec, "memory">;
 
   constructor(codec: Pick<DeltaCodec, "memory">) {
     this.#codec = codec;
-  }
-
-  /** The bytes of all entries. */
-  get held(): number {
-    return this.#held;
-  }
-
-  /** The bytes of all pages. */
-  get bytes(): number {
-    return this.#bytes;
   }
 
   /** True if nothing more may be added, because the 32-bit references are nearly used up. */
@@ -87,7 +79,7 @@ export class RecordPages {
   }
 
   get hasManyHoles(): boolean {
-    return this.#holes > Math.max(pageBytes, this.#held * holesShareMax);
+    return this.#holes > Math.max(pageBytes, this.held * holesShareMax);
   }
 
   byAge(): Iterable<Page> {
@@ -154,7 +146,7 @@ export class RecordPages {
     const bytes = sizeOf(page, marks);
     mark(page, start, marks | removedMark);
     page.held -= bytes;
-    this.#held -= bytes;
+    this.held -= bytes;
     this.#holes += bytes;
     if (page.held === 0) this.#drop(page);
   }
@@ -224,21 +216,21 @@ export class RecordPages {
     const page = { number, bytes, words, end: 0, held: 0 };
     this.#pages[number] = page;
     this.#byAge.add(page);
-    this.#bytes += size;
+    this.bytes += size;
     return page;
   }
 
   #count(page: Page, bytes: number): void {
     page.end += bytes;
     page.held += bytes;
-    this.#held += bytes;
+    this.held += bytes;
   }
 
   #drop(page: Page): void {
     this.#pages[page.number] = undefined;
     this.#freeNumbers.push(page.number);
     this.#byAge.delete(page);
-    this.#bytes -= page.bytes.length;
+    this.bytes -= page.bytes.length;
     this.#holes -= page.end;
     if (page.bytes.length === pageBytes) this.#spare = page.bytes;
     if (page === this.#current) this.#current = undefined;

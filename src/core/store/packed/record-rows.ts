@@ -46,12 +46,8 @@ export class RecordRows {
   /** The chunks that have free rows. Rows are taken from the last. */
   readonly #nonFull: ChunkUse[] = [];
   #spare: ChunkUse | undefined;
-  #size = 0;
-
   /** The number of rows in use. */
-  get size(): number {
-    return this.#size;
-  }
+  size = 0;
 
   get(row: number, field: Field): number {
     const chunk = this.#chunks[row >>> chunkBits] as Int32Array;
@@ -75,7 +71,7 @@ export class RecordRows {
       const first = (row & (rowsPerChunk - 1)) * fieldCount;
       this.#chunks[use.number]?.fill(0, first, first + fieldCount);
     }
-    this.#size += 1;
+    this.size += 1;
     use.count += 1;
     if (use.count === rowsPerChunk) this.#nonFull.pop();
     return row;
@@ -86,7 +82,7 @@ export class RecordRows {
     const use = this.#uses[row >>> chunkBits];
     assert(row > 0 && use !== undefined && use.count > 0, "a row is given back once");
     if (use.count === rowsPerChunk) this.#nonFull.push(use);
-    this.#size -= 1;
+    this.size -= 1;
     use.count -= 1;
     this.set(row, Field.next, use.free);
     use.free = row;

@@ -139,8 +139,7 @@ export class Records {
   packTombstone(record: StoredRecord, isAged: boolean): void {
     this.#changes += 1;
     if (record.hasEnded) this.tombstones.remove(record);
-    if (isAged) this.tombstones.addAged(record, this.#merger);
-    else this.tombstones.add(record, this.#merger);
+    this.tombstones.add(record, this.#merger, isAged);
   }
 
   /** Stores a tombstone that is packed already. The store must have no record of its id. */
@@ -171,12 +170,6 @@ export class Records {
     const oldest = among === "all" ? this.tombstones.oldest : this.tombstones.oldestExpired;
     assert(oldest !== undefined, "a full table has a first entry");
     return this.current(oldest);
-  }
-
-  /** Whether the record is partial: peers may have its create, or a later state. */
-  isPart(id: string): boolean {
-    const row = this.sessions.find(id, this.hashOf(id));
-    return row > 0 && this.sessions.isPart(row);
   }
 
   /** Marks the record as partial if a peer's stub has another fingerprint. */

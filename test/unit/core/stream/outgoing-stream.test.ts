@@ -177,7 +177,7 @@ test("the largest session is sent in as many fragments as one block may have", (
   sender.flush();
   const fragments = sender.outbox.framesOf(Tag.fragment);
   assert(fragments.length <= limits.fragmentsPerMessageMax);
-  assert(sender.stream.ringBytes <= limits.repairRingBytesMax);
+  assert(sender.stream.ring.bytes <= limits.repairRingBytesMax);
 });
 
 test("unsent changes that exceed the largest block are sent in several [slow]", () => {
